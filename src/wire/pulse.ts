@@ -34,6 +34,7 @@ const pulseSchema: z.ZodType<Pulse> = z.object({
   electorate: shortText,
   echo: z.object({ incarnation: shortText, seq: count }).nullable(),
   isOdd: z.exactOptional(z.boolean()),
+  ping: z.exactOptional(z.enum(['request', 'reply'])),
   forcedIndex,
   reports: z
     .array(

@@ -22,6 +22,8 @@ export interface Pulse extends PacketGossip {
   readonly echo: { readonly incarnation: string; readonly seq: number } | null;
   /** According to the sender's log, the receiver is one of the nodes that should leave the ring. */
   readonly isOdd?: boolean;
+  /** It is sent between two pulses, only as a sign of life (node/fence-devices/pings.ts). Absent from a pulse. */
+  readonly ping?: 'request' | 'reply';
   /** The index at which quorum was last forced in the sender's log. Absent if it never was. */
   readonly forcedIndex?: number;
   /** The sender's own report first. The others are relayed from nodes with bad links. */
@@ -60,6 +62,8 @@ export interface MissingPulses {
 }
 
 export const pulseMs = 1_000;
+/** If a node has sent nothing for longer, a pulse is missing. */
+export const overdueMs = 1_250;
 /** The number of most recent pulses that are tracked for each node. */
 export const countedPulses = 32;
 /** A node that is silent for this long counts as not heard at all. Three lost pulses in a row do not matter. */

@@ -23,7 +23,6 @@ import {
   missingHere,
   type Pulse,
   presentReports,
-  pulseMs,
   reportsToSend,
 } from '../links/links.js';
 import { lostHere } from '../links/paths.js';
@@ -39,12 +38,11 @@ import { type ClusterPart, hasHeartbeatDisk, type LocalNode } from './local-node
 import type { BadLinkWatch } from './memory.js';
 
 /**
- * Once a second, sends a pulse to every other node and considers whether this node should be in the ring.
- * @returns the sequence number of the pulses, see `stamp`; null if none were due
+ * Sends a pulse to every other node, and considers whether this node should be in the ring. It is called once a second.
+ * @returns the sequence number of the pulses, see `stamp`
  */
-export function attendLinks(node: LocalNode, cluster: ClusterPart, nowMs: number, effects: Effect[]): number | null {
-  const { links, aside } = cluster;
-  if (nowMs - links.sentMs < pulseMs) return null;
+export function attendLinks(node: LocalNode, cluster: ClusterPart, nowMs: number, effects: Effect[]): number {
+  const { aside } = cluster;
   const reports = linkReports(cluster, nowMs);
   const seq = sendPulses(node, cluster, reports, nowMs, effects);
   logBadLinks(cluster, reports, nowMs, effects);

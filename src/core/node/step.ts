@@ -1,4 +1,4 @@
-import { echoOnlyTo, isHeld, lastingMs } from '../fencing/lease.js';
+import { echoOnlyTo, isHeld, lastingMs, stamp } from '../fencing/lease.js';
 import { onWatchdog } from '../fencing/watchdog-control.js';
 import { pulseMs } from '../links/links.js';
 import { participants } from '../log/compatibility.js';
@@ -22,12 +22,13 @@ import { onConfiguration, reconfigure } from './configuration.js';
 import { onPowered } from './fence-devices/calls.js';
 import { checkDevices, onChecked } from './fence-devices/checks.js';
 import { afterDiskPulse, beforeHearing } from './fence-devices/hearing.js';
+import { nodesToPing, onPing, sendPings } from './fence-devices/pings.js';
 import { continuePowerCycles } from './fence-devices/power-cycles.js';
 import { untilReadingMs } from './fence-devices/power-off.js';
 import { onDiskPulse, writeDiskPulse } from './heartbeat-disk/exchange.js';
 import { isReleasedArmed, keptBreakMs } from './heartbeat-disk/grants.js';
 import { considerIsolation } from './heartbeat-disk/isolation.js';
-import { heartbeatMs, isRepetition, onHeartbeat, onReport, sendHeartbeat } from './heartbeats.js';
+import { hastenHeartbeat, heartbeatMs, isRepetition, onHeartbeat, onReport, sendHeartbeat } from './heartbeats.js';
 import type { ClusterPart, LocalNode, NodeEvent, Now, Turn } from './local-node.js';
 import { manage } from './manager-turn.js';
 import { noteProgress, stallOf } from './progress.js';
@@ -35,6 +36,7 @@ import { attendLinks, onPulse } from './pulses.js';
 import { echoersOf } from './quorum-device/lease.js';
 import { followsDeviceVote } from './quorum-device/vote.js';
 import { logRisks } from './risks.js';
+import { awaitsEcho, reliesOnDisk } from './short-lease.js';
 import { onEnd } from './shutdown/agent-end.js';
 import { followClusterShutdown } from './shutdown/cluster-shutdown.js';
 import { resetIfUnstoppable } from './shutdown/self-reset.js';
@@ -51,42 +53,84 @@ export function step(node: LocalNode, event: NodeEvent, now: Now): Effect[] {
   if (event.type === 'configuration') onConfiguration(node, event.configuration, effects);
   const { cluster } = node;
   if (cluster === null) return beforeConfiguration(event, effects);
-  if (event.type === 'pulse') {
+  const nowMs = now.bootMs;
+  if (event.type === 'pulse' || event.type === 'disk-pulse') {
+    onAnyPulse(node, cluster, event, nowMs, effects);
     // Nothing else can have become due, and the next tick checks soon.
-    beforeHearing(node, cluster, now.bootMs);
-    onPulse(node, cluster, event.fromId, event.pulse, now.bootMs);
-    return effects;
-  }
-  if (event.type === 'disk-pulse') {
-    onDiskPulse(node, cluster, event.fromId, event.pulse, now.bootMs);
-    afterDiskPulse(node, cluster, event.fromId, event.pulse, now.bootMs);
-    return effects;
+    if (!awaitsEcho(cluster, nowMs)) return effects;
   }
   const { hold, view, enteredMs } = cluster.replica;
   // Longer timeouts prolong both a stale vote and the time for a new ring, and the others wait for neither.
   const gapMs = cluster.times.budget.rideThroughMs - 2 * cluster.lease.excessMs;
-  expireHold(hold, { epoch: view?.epoch ?? 0, enteredMs }, gapMs, now.bootMs);
-  if (event.type === 'tick') {
-    const seq = attendLinks(node, cluster, now.bootMs, effects);
-    if (seq !== null) writeDiskPulse(node, cluster, seq, effects);
-    if (isCalm(node, cluster, now.bootMs)) return effects;
-  }
+  expireHold(hold, { epoch: view?.epoch ?? 0, enteredMs }, gapMs, nowMs);
+  if (event.type === 'tick' && !onTick(node, cluster, event, nowMs, effects)) return effects;
   if (isAckForOther(cluster, event)) return effects;
-  const isRepeated = isRepetition(cluster, event, now.bootMs);
+  const isRepeated = isRepetition(cluster, event, nowMs);
   onEvent(newTurn(node, cluster, now, effects), event);
   // Such a heartbeat only extends leases. The next turn does that in time, with everything else that has become due.
-  if (isRepeated && effects.length === 0 && !cluster.heartbeats.isDue) return effects;
+  if (isRepeated && effects.length === 0 && !cluster.heartbeats.isDue) {
+    if (shouldTickEarly(node, cluster, nowMs)) return step(node, { type: 'tick', isEarly: true }, now);
+    if (!awaitsEcho(cluster, nowMs)) return effects;
+  }
   if (changesMembership.has(event.type)) {
     settleReach(node.membership);
-    syncPeers(node, cluster, now.bootMs);
+    syncPeers(node, cluster, nowMs);
   }
-  noteForce(node, cluster, now.bootMs);
+  noteForce(node, cluster, nowMs);
   const turn = newTurn(node, cluster, now, effects);
   afterEvent(turn);
   if (event.type === 'tick') logRisks(turn);
-  const isQuiet = event.type === 'tick' || event.type === 'outcome';
-  if (!isQuiet || cluster.heartbeats.isDue || !effects.every(isRoutine)) cluster.busyMs = now.bootMs;
+  const isQuiet = isRepeated || quietEvents.has(event.type);
+  if (!isQuiet || cluster.heartbeats.isDue || !effects.every(isRoutine)) cluster.busyMs = nowMs;
   return effects;
+}
+
+const quietEvents: ReadonlySet<NodeEvent['type']> = new Set(['tick', 'outcome', 'pulse', 'disk-pulse'] as const);
+
+function onAnyPulse(
+  node: LocalNode,
+  cluster: ClusterPart,
+  event: NodeEvent & { type: 'pulse' | 'disk-pulse' },
+  nowMs: number,
+  effects: Effect[],
+): void {
+  if (event.type === 'disk-pulse') {
+    onDiskPulse(node, cluster, event.fromId, event.pulse, nowMs);
+    afterDiskPulse(node, cluster, event.fromId, event.pulse, nowMs);
+    return;
+  }
+  beforeHearing(node, cluster, nowMs);
+  if (event.pulse.ping === undefined) onPulse(node, cluster, event.fromId, event.pulse, nowMs);
+  else onPing(node, cluster, event, nowMs, effects);
+}
+
+/** Sends what bypasses corosync. Returns false if the tick has nothing more to do. */
+function onTick(
+  node: LocalNode,
+  cluster: ClusterPart,
+  { isEarly }: NodeEvent & { type: 'tick' },
+  nowMs: number,
+  effects: Effect[],
+): boolean {
+  const wasCalm = isCalm(node, cluster, nowMs);
+  if (!wasCalm) sendPings(node, cluster, nowMs, effects);
+  if (isEarly || nowMs - cluster.links.sentMs >= pulseMs) {
+    writeDiskPulse(node, cluster, attendLinks(node, cluster, nowMs, effects), effects);
+    // The heartbeat shares this tick from now on.
+    if (wasCalm) hastenHeartbeat(cluster.heartbeats);
+    return true;
+  }
+  if (reliesOnDisk(node, cluster, nowMs)) writeDiskPulse(node, cluster, stamp(cluster.lease, nowMs), effects);
+  return !wasCalm;
+}
+
+/**
+ * True if this node should send its next pulses and heartbeat now, along with a heartbeat that has just arrived. So all
+ * nodes soon send together. After a message, corosync passes its token around 30 times, which is most of an idle
+ * cluster's CPU time. It then does that once a second, and not once for each node.
+ */
+function shouldTickEarly(node: LocalNode, cluster: ClusterPart, nowMs: number): boolean {
+  return nowMs - cluster.links.sentMs >= pulseMs / 2 && isCalm(node, cluster, nowMs);
 }
 
 /** Corosync delivers every acknowledgement to all nodes, but only the leader needs them. */
@@ -125,25 +169,22 @@ function isCalm(node: LocalNode, cluster: ClusterPart, nowMs: number): boolean {
     node.shutdown === null &&
     node.end === null &&
     node.log.committed.shutdown?.phase !== 'stopping' &&
-    lastIndex(node.log.record) === node.log.record.commitIndex
+    lastIndex(node.log.record) === node.log.record.commitIndex &&
+    nodesToPing(node, cluster, nowMs).length === 0 &&
+    !reliesOnDisk(node, cluster, nowMs)
   );
 }
 
 /** The tick interval while there is something to do. */
 const busyTickMs = 250;
 
-/**
- * Returns when the core needs its next tick, in milliseconds from now. When all is well, that is the next heartbeat or
- * pulse. If both are due within one short tick, they wait for each other, and share a tick from then on.
- */
+/** Returns when the core needs its next tick, in milliseconds from now. When all is well, that is the next heartbeat or pulse. */
 export function nextTickMs(node: LocalNode, nowMs: number): number {
   const { cluster } = node;
   if (cluster === null) return busyTickMs;
-  if (!isCalm(node, cluster, nowMs)) return Math.min(busyTickMs, untilReadingMs(cluster.power, nowMs));
-  const heartbeatDueMs = cluster.heartbeats.last.atMs + heartbeatMs - nowMs;
   const pulseDueMs = Math.max(0, cluster.links.sentMs + pulseMs - nowMs);
-  const [first, second] = [Math.min(heartbeatDueMs, pulseDueMs), Math.max(heartbeatDueMs, pulseDueMs)];
-  return second - first <= busyTickMs ? second : first;
+  if (!isCalm(node, cluster, nowMs)) return Math.min(busyTickMs, pulseDueMs, untilReadingMs(cluster.power, nowMs));
+  return Math.min(cluster.heartbeats.last.atMs + heartbeatMs - nowMs, pulseDueMs);
 }
 
 const changesMembership: ReadonlySet<NodeEvent['type']> = new Set<NodeEvent['type']>([
@@ -188,10 +229,12 @@ export function newTurn(node: LocalNode, cluster: ClusterPart, now: Now, effects
   };
 }
 
-function onEvent(turn: Turn, event: Exclude<NodeEvent, { type: 'pulse' | 'disk-pulse' }>): void {
+function onEvent(turn: Turn, event: NodeEvent): void {
   const { node, cluster, nowMs, effects } = turn;
   switch (event.type) {
     case 'tick':
+    case 'pulse':
+    case 'disk-pulse':
       return;
     case 'configuration':
       if (!cluster.connected) cluster.connectedMs = nowMs;

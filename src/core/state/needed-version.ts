@@ -77,6 +77,10 @@ export const resumeSince = 3;
 /** The version that introduced `endsMaintenance` in `node-power`. */
 export const ownValidationSince = 3;
 
+/** The version that introduced pings (node/fence-devices/pings.ts). Without them, `fence-silence` has to be four missing pulses. */
+export const pingsSince = 3;
+const shortestSilenceS = clusterOptions.fenceSilenceS.default;
+
 /** The newest feature that a command uses. */
 export interface Need {
   readonly version: number;
@@ -113,7 +117,12 @@ function needsOfFields(command: Command): Need[] {
     case 'options-set':
       return newerRows(clusterOptions)
         .filter(([name]) => Object.hasOwn(command.changes, name))
-        .map(([, { since, pveName }]) => ({ version: since, feature: `the option ${pveName}` }));
+        .map(([, { since, pveName }]): Need => ({ version: since, feature: `the option ${pveName}` }))
+        .concat(
+          (command.changes.fenceSilenceS ?? shortestSilenceS) < shortestSilenceS
+            ? { version: pingsSince, feature: `a fence-silence below ${shortestSilenceS} s` }
+            : [],
+        );
     case 'channels-set':
       return [{ version: commandsSince[command.type], feature: 'cluster-wide notification channels' }];
     case 'batch':

@@ -85,7 +85,7 @@ export class PulseSocket implements Pulses {
       if (address === undefined) continue;
       // An unreachable network is reported here. The receiver notices that the pulse is missing.
       const sendData = (data: Buffer) => socket.send(data, this.#options.port, address, () => undefined);
-      const bytes = largest === null ? null : probeBytes(pulse.number, largest);
+      const bytes = largest === null || pulse.ping !== undefined ? null : probeBytes(pulse.number, largest);
       // The kernel does not fragment a datagram that fits the MTU, and forbids routers to do so.
       if (bytes !== null) sendData(encodeProbe({ fromId, toId }, this.#key, bytes - headBytes));
       sendData(encodePulse({ fromId, toId, pulse: largest === null ? pulse : { ...pulse, largest } }, this.#key));
@@ -201,7 +201,7 @@ export class PulseSocket implements Pulses {
     if (message !== null && isStranger && strangers.size < maxStrangers) strangers.set(message.fromId, sender);
     if (message !== null && (isStranger || isFrom(message.fromId))) {
       const arrival = { link: number, probes: probes.get(message.fromId) ?? [] };
-      probes.delete(message.fromId);
+      if (message.pulse.ping === undefined) probes.delete(message.fromId);
       this.#handler(message.fromId, { ...message.pulse, arrival });
     }
     const probe = message === null ? decodeProbe(data, this.#key, selfId) : null;

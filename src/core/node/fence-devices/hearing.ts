@@ -10,19 +10,21 @@ const gapMs = 2_500;
 /** After a power outage of the whole cluster, some servers take this much longer to boot than others. */
 const bootSpreadMs = 300_000;
 
-function networkMs({ heartbeats, links }: ClusterPart, nodeId: number): number {
-  return Math.max(heartbeats.heardMs.get(nodeId) ?? 0, links.heard.get(nodeId)?.atMs ?? 0);
+/** Returns when the node was last heard over the network; 0 if never. */
+export function networkMs({ heartbeats, links, hearing }: ClusterPart, nodeId: number): number {
+  const pulseMs = links.heard.get(nodeId)?.atMs ?? 0;
+  return Math.max(heartbeats.heardMs.get(nodeId) ?? 0, pulseMs, hearing.pingMs.get(nodeId) ?? 0);
 }
 
 /**
  * The heartbeat disk does not count here, because it says nothing about this node's own network. A quorum device cannot be heard,
  * so its vote is assumed: with one, `silenceTowards` counts only while this node holds quorum.
  */
-function hearsQuorum(cluster: ClusterPart, nowMs: number): boolean {
+export function hearsQuorum(cluster: ClusterPart, nowMs: number, withinMs = gapMs): boolean {
   const { selfId, otherIds, electorate } = cluster;
   const isHeard = (nodeId: number): boolean => {
     const atMs = networkMs(cluster, nodeId);
-    return atMs > 0 && nowMs - atMs <= gapMs;
+    return atMs > 0 && nowMs - atMs <= withinMs;
   };
   const heard = [selfId, ...otherIds.filter(isHeard)];
   return isQuorum(electorate, heard) || isDeviceQuorum(electorate, heard);

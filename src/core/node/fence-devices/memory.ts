@@ -103,10 +103,12 @@ export interface Hearing {
   quorumSinceMs: number;
   /** By node id, the last write to the heartbeat disk by the host that the log knows under that id. */
   readonly diskMs: Map<number, number>;
+  /** By node id, the last ping or reply to one. */
+  readonly pingMs: Map<number, number>;
 }
 
 export function newHearing(startedMs: number): Hearing {
-  return { quorumSinceMs: startedMs, diskMs: new Map() };
+  return { quorumSinceMs: startedMs, diskMs: new Map(), pingMs: new Map() };
 }
 
 export interface DeviceCheck {

@@ -1,0 +1,28 @@
+/**
+ * A node with little lease left cannot afford the usual pace of one turn and one pulse a second. That is the case with a
+ * short fence bound, after an agent restart, and late in any outage.
+ */
+
+import { isCounting } from '../fencing/watchdog-control.js';
+import { overdueMs } from '../links/links.js';
+import { hearsQuorum } from './fence-devices/hearing.js';
+import { type ClusterPart, hasHeartbeatDisk, type LocalNode } from './local-node.js';
+
+const shortMs = 10_000;
+
+function isLeaseShort({ lease, watchdog }: ClusterPart, nowMs: number): boolean {
+  return lease.deadlineMs - nowMs < shortMs && isCounting(watchdog);
+}
+
+/** True if an echo has to renew the lease when it arrives, and not at the next tick. */
+export function awaitsEcho(cluster: ClusterPart, nowMs: number): boolean {
+  return isLeaseShort(cluster, nowMs) && nowMs - cluster.lease.echoedMs > overdueMs;
+}
+
+/**
+ * True if this node writes to the heartbeat disk on every tick. A slot is read only after a write, so at the usual pace
+ * an echo takes up to 3 s.
+ */
+export function reliesOnDisk(node: LocalNode, cluster: ClusterPart, nowMs: number): boolean {
+  return isLeaseShort(cluster, nowMs) && hasHeartbeatDisk(node) && !hearsQuorum(cluster, nowMs, overdueMs);
+}
