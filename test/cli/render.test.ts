@@ -468,6 +468,7 @@ t.test('groups, rules and options', async (t) => {
     'max_workers=4',
     'retry-errors=1',
     'isolated=stop',
+    'fence-bound=60',
     'fence-silence=4.5',
     'on-degraded=migrate',
     'overcommit=0',

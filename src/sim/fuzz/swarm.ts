@@ -57,9 +57,9 @@ export function swarmPlan(seed: number, mix: FuzzMix = {}): FuzzPlan {
   if (drawn.hasOlderAgents) plan = withOlderAgents(plan, random);
   if (drawn.hasDefaultTimes) plan = { ...plan, times: realTimes(plan, random) };
   plan = withOptions(plan, drawn, random);
-  return afterBoot(
-    withWorkload(outage === undefined ? withStorm(plan, random) : withOutages(plan, outage, random), mix.workload),
-  );
+  plan = outage === undefined ? withStorm(plan, random) : withOutages(plan, outage, random);
+  if (hasDefaultBound && !drawn.hasOlderAgents && random.chance(0.25)) plan = withBoundChanges(plan, random);
+  return afterBoot(withWorkload(plan, mix.workload));
 }
 
 /** Corosync's defaults, and servers that may need a while to boot. */
@@ -99,7 +99,29 @@ function withOptions(plan: FuzzPlan, { keepsIsolated, hasOlderAgents }: Features
   const asked = commands.map(
     (command): TimedFault => ({ atMs: bootstrapMs, fault: { kind: 'ask', node: 1, command } }),
   );
+  if (plan.hasFenceDevices && !hasOlderAgents && random.chance(0.25)) {
+    const command = { type: 'options-set', changes: { fenceSilenceS: random.pick([2.5, 3]) ?? 3 } } as const;
+    asked.push({ atMs: bootstrapMs + 1_000, fault: { kind: 'ask', node: 1, command } });
+  }
   return { ...plan, network, faults: [...asked, ...plan.faults] };
+}
+
+/** An operator changes the option `fence-bound` amid the faults. */
+function withBoundChanges(plan: FuzzPlan, random: Random): FuzzPlan {
+  const ask = (atMs: number, command: Command): TimedFault => ({
+    atMs,
+    fault: { kind: 'ask', node: random.pick(plan.nodes)?.nodeId ?? 1, command },
+  });
+  const changes = Array.from({ length: random.int(1, 4) }, (_, i) => {
+    const fenceBoundS = random.pick([12, 14, 14, 20, 36, 60]) ?? 60;
+    const atMs = i === 0 ? bootstrapMs : random.int(bootstrapMs, plan.faultsEndMs);
+    return ask(atMs, { type: 'options-set', changes: { fenceBoundS } });
+  });
+  return {
+    ...plan,
+    nodes: plan.nodes.map((node) => ({ ...node, followsBoundOption: true })),
+    faults: [...plan.faults, ...changes].sort((a, b) => a.atMs - b.atMs),
+  };
 }
 
 /** Many faults that pile up, of every feature that the cluster has. */

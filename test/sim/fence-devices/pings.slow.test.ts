@@ -16,10 +16,15 @@ t.test('no node is powered off, at whatever moment of the second the interruptio
   for (const silenceS of [4.5, 3.8, 2.8]) {
     const { world, shots } = await withSilence(silenceS);
     for (let round = 0; round < 12; round++) {
-      await world.runFor(40_000 + world.random.int(0, 999));
+      await world.runFor(40_000);
+      // Corosync may need seconds to bring a link back up, so it must not be what saves the node.
+      world.node(3).corosync.stop();
+      await world.runFor(3_000 + world.random.int(0, 999));
       world.networkOff(3);
       await world.runFor(silenceS * 1_000 - 1_500);
       world.networkOn(3);
+      await world.runFor(3_000);
+      world.node(3).corosync.advance();
     }
     await world.runFor(10_000);
     t.strictSame(shots, [], `fence-silence=${silenceS}`);

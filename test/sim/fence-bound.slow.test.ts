@@ -1,0 +1,146 @@
+/** The option `fence-bound` is changed while resources run (§2.3). */
+
+import t from 'tap';
+import type { WorldOptions } from '../../src/sim/world/options.js';
+import type { World } from '../../src/sim/world/world.js';
+import { clusterAtHome, isAtHome, lostIn, until, untilElsewhere } from '../fixtures/corosync/cluster-at-home.js';
+import { ask } from '../fixtures/sim/cluster-with-devices.js';
+import { controlOf, statusOf } from '../fixtures/sim/simulated-status.js';
+
+const nodes = [1, 2, 3].map((nodeId) => ({ nodeId, name: `node${nodeId}`, followsBoundOption: true as const }));
+const cluster = (seed: number, more: Partial<WorldOptions> = {}) =>
+  clusterAtHome(seed, 3, { nodes, tokenMs: 1_625, consensusMs: 1_950, ...more });
+const setBound = (world: World, fenceBoundS: number) => ask(world, { type: 'options-set', changes: { fenceBoundS } });
+const registered = (world: World): number[] =>
+  Object.values(world.state.nodes).map((node) => node.fenceBoundMs / 1_000);
+const timeouts = (world: World) => world.nodes.map(({ watchdog }) => watchdog?.timeoutS);
+
+async function withShortBound(seed: number): Promise<World> {
+  const world = await cluster(seed);
+  await setBound(world, 14);
+  await world.runFor(45_000 + world.random.int(0, 1_000));
+  return world;
+}
+
+t.test('the bound and the watchdog follow the option in both directions, without a restart', async (t) => {
+  const world = await cluster(1);
+  await setBound(world, 14);
+  await world.runFor(20_000);
+  t.same(
+    [registered(world), timeouts(world)],
+    [
+      [60, 60, 60],
+      [2, 2, 2],
+    ],
+    'a long lease is left',
+  );
+  await world.runFor(25_000);
+  t.same(registered(world), [14, 14, 14]);
+  await setBound(world, 60);
+  await world.runFor(3_000);
+  t.same(
+    [registered(world), timeouts(world)],
+    [
+      [60, 60, 60],
+      [6, 6, 6],
+    ],
+  );
+  t.same([world.resets, world.violations, world.nodes.every(isAtHome)], [[], [], true]);
+});
+
+t.test('with a bound of 14 s, a lost node is declared fenced within 16 s', async (t) => {
+  const world = await withShortBound(1);
+  const lostMs = world.nowMs;
+  world.node(3).powerOff();
+  await until(world, 'node3 is fenced', () => world.declarations.length > 0);
+  t.ok(world.nowMs - lostMs <= 16_000, `${world.nowMs - lostMs} ms`);
+  t.not(await untilElsewhere(world, 3), null);
+});
+
+t.test('that bound survives a switch reboot, and an agent restart during it', async (t) => {
+  for (let seed = 1; seed <= 6; seed++) {
+    const world = await withShortBound(seed);
+    for (const { nodeId } of nodes) world.networkOff(nodeId);
+    await world.runFor(10_000);
+    world.node(1 + (seed % 3)).endAgent(1_000);
+    await world.runFor(10_000);
+    for (const { nodeId } of nodes) world.networkOn(nodeId);
+    await world.runFor(15_000);
+    t.same([lostIn(world), world.nodes.every(isAtHome)], [[], true], `seed ${seed}`);
+  }
+});
+
+t.test(
+  'a watchdog that refuses the shorter timeout keeps its node at the old bound, and the status says so',
+  async (t) => {
+    const world = await cluster(1);
+    const { watchdog } = world.node(3);
+    if (watchdog === null) throw new Error('node3 has no watchdog');
+    watchdog.trouble = 'timeout';
+    await setBound(world, 14);
+    await world.runFor(50_000);
+    t.same(registered(world), [14, 14, 60]);
+    t.match(statusOf(world.node(3)).lease, { leaseMs: 40_000 });
+    t.ok(statusOf(world.node(3)).warnings.some(({ about }) => about === 'times'));
+    watchdog.trouble = null;
+    await world.runFor(60_000);
+    t.same(registered(world), [14, 14, 14]);
+    t.notOk(statusOf(world.node(3)).warnings.some(({ about }) => about === 'times'));
+  },
+);
+
+t.test('a node that cannot store the shorter bound does not announce it', async (t) => {
+  const world = await cluster(1);
+  await setBound(world, 14);
+  await world.runFor(10_000);
+  world.node(3).disk.hangsUntilMs = world.nowMs + 60_000;
+  await world.runFor(50_000);
+  t.same(registered(world), [14, 14, 60]);
+  await world.runFor(40_000);
+  t.same(registered(world), [14, 14, 14]);
+});
+
+t.test('a restarted agent continues with the stored bound, whatever its log says', async (t) => {
+  const world = await cluster(1);
+  const node = world.node(3);
+  const log = node.agent?.node.log;
+  if (log === undefined) throw new Error('node3 has no agent');
+  // It has announced the shorter bound. The registration has not reached its disk, but the next change of the option has.
+  await Promise.all([node.disk.save({ ...log.record, bound: { bootId: node.bootId, boundMs: 14_000 } }), world.runFor(200)]);
+  world.networkOff(3);
+  node.endAgent(300);
+  await world.runFor(1_500);
+  t.match(node.agent?.node.cluster?.times, { boundMs: 14_000, timeoutS: 2 });
+});
+
+t.test(
+  'a shorter bound in holdfast.conf is not registered while the watchdog has the timeout of a restart',
+  async (t) => {
+    const world = await clusterAtHome(1, 3, { hasPulseDisk: false });
+    const node = world.node(3);
+    if (node.watchdog === null) throw new Error('node3 has no watchdog');
+    node.fenceBoundMs = 14_000;
+    node.endAgent(300);
+    await world.runFor(200);
+    node.watchdog.trouble = 'open';
+    await world.runFor(3_000);
+    world.networkOff(3);
+    t.not(await untilElsewhere(world, 3), null);
+    t.same(world.violations, []);
+  },
+);
+
+t.test('the shortest safe bound is recommended only with a working heartbeat disk', async (t) => {
+  const adviceIn = (world: World) => controlOf(world.node(1)).reports.timing().shortestBound;
+  const world = await cluster(1);
+  t.match(adviceIn(world), { boundMs: 14_000, failoverMs: 15_015, remedy: /fence-bound=14/, costs: { length: 3 } });
+  t.equal(statusOf(world.node(1)).shorterBound?.boundMs, 14_000);
+  await setBound(world, 14);
+  t.equal(statusOf(world.node(1)).shorterBound, undefined);
+  world.pulseDisk?.behave(2, { fails: true });
+  await world.runFor(40_000);
+  t.match(adviceIn(world), { boundMs: null, text: /node2/ });
+  t.match(adviceIn(await cluster(1, { hasPulseDisk: false })), { boundMs: null, remedy: /disk set/ });
+  const slow = await cluster(1, { nodes: nodes.map((node) => ({ ...node, minTimeoutS: 5 })) });
+  t.equal(adviceIn(slow)?.boundMs, 23_000, 'a watchdog with a minimum of 5 s');
+});
