@@ -46,6 +46,12 @@ export function wholeNumber(option: string, text: string, least: number, most: n
   throw new Error(`${option} is '${text}', but must be a whole number from ${least} to ${most}`);
 }
 
+/** The same for a number above 0 that may have decimals. */
+export function positiveNumber(option: string, text: string): number {
+  if (/^\d{1,9}(\.\d{1,3})?$/.test(text) && Number(text) > 0) return Number(text);
+  throw new Error(`${option} is '${text}', but must be a number above 0, such as 2.5`);
+}
+
 /** Returns the names in comma-separated `lists`, in the order of `known`; all of `known` if none is given. */
 export function chosenNames<N extends string>(option: string, lists: readonly string[], known: readonly N[]): N[] {
   const wanted: readonly string[] = lists.flatMap((list) => list.split(','));

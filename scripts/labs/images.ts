@@ -131,6 +131,28 @@ async function withFreshLists<T>(ask: () => Promise<T>): Promise<T> {
   }
 }
 
+/**
+ * Returns a directory with the files of these packages, and of those that they need and this host lacks. Nothing is
+ * installed, so none of their services starts.
+ */
+export async function cachedPackages(say: Say, kind: string, packages: readonly string[]): Promise<string> {
+  const plan = await withFreshLists(() =>
+    aptGet(['install', '-s', '--reinstall', '--no-install-recommends', ...packages]),
+  );
+  const versions = [...plan.matchAll(/^Inst (\S+) (?:\[\S+\] )?\((\S+)/gm)].map(
+    ([, name, version]) => `${name}=${version}`,
+  );
+  const unpack = async (directory: string) => {
+    await withFreshLists(() => aptGet(['download', ...versions], directory));
+    for (const name of readdirSync(directory)) {
+      await run('dpkg-deb', ['--extract', name, '.'], { cwd: directory });
+      rmSync(join(directory, name));
+    }
+  };
+  mkdirSync(cacheDirectory, { recursive: true });
+  return alone(cacheDirectory, say, () => cached(say, kind, versions, unpack));
+}
+
 /** The versions of Debian that nodes can have, with their names in the archive. */
 const suites = { 12: 'bookworm', 13: 'trixie' } as const;
 export type Debian = keyof typeof suites;

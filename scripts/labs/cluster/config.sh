@@ -1,14 +1,18 @@
 # The settings of scripts/lab, and the configuration files that `up` writes for each node. Sourced by scripts/lab.
-settings='N NODE TOKEN COEF PING EXTRA_TOTEM EXTRA_QUORUM BOUND KAPPA WATCHDOG NOAGENT AGENT AGENT_ENV RESTART_MS BOOT_DELAY_MS DISK_KB PULSE_DISK BMC QDEVICE EXTRA_DEVICE WITNESS PROXMOX LOG_LEVEL'
+settings='N NODE TOKEN COEF PING EXTRA_TOTEM EXTRA_QUORUM BOUND KAPPA WATCHDOG NOAGENT AGENT AGENT_ENV NODE_FLAGS AGENT_NICE DISK_NICE SCHED_RR RESTART_MS BOOT_DELAY_MS DISK_KB PULSE_DISK BMC QDEVICE EXTRA_DEVICE WITNESS PROXMOX LOG_LEVEL'
 
 default_settings() {
   NODE=$(readlink -f "$(type -P node)") || die 'Node is missing: run scripts/setup'
   : "${TOKEN:=1000}" "${COEF:=0}" "${PING:=100}" "${EXTRA_TOTEM:=}" "${EXTRA_QUORUM:=}" "${BOUND:=18000}" "${KAPPA:=}" "${WATCHDOG:=}"
   : "${NOAGENT:=}" "${AGENT:=$root/dist/bundle/bin/holdfastd.js}" "${AGENT_ENV:=}" "${RESTART_MS:=300}" "${BOOT_DELAY_MS:=3000}" "${DISK_KB:=16384}" "${PULSE_DISK:=}" "${BMC:=}" "${LOG_LEVEL:=info}"
   : "${QDEVICE:=}" "${EXTRA_DEVICE:=}" "${WITNESS:=}" "${PROXMOX:=}"
+  : "${NODE_FLAGS:=}" "${AGENT_NICE:=-10}" "${DISK_NICE:=0}" "${SCHED_RR:=}"
   local name
   for name in TOKEN COEF PING BOUND RESTART_MS BOOT_DELAY_MS DISK_KB; do
     [[ ${!name} =~ ^[0-9]{1,9}$ ]] || die "$name is '${!name}', not a whole number of at most 9 digits"
+  done
+  for name in AGENT_NICE DISK_NICE; do
+    [[ ${!name} =~ ^-?1?[0-9]$ ]] || die "$name is '${!name}', not a nice value from -19 to 19"
   done
   ((BOOT_DELAY_MS >= 100)) || die "BOOT_DELAY_MS is $BOOT_DELAY_MS, less than 100"
   [[ $KAPPA =~ ^[12]?$ ]] || die "KAPPA is '$KAPPA', not 1 or 2"
@@ -79,7 +83,7 @@ quorum {
 }
 system {
   state_dir: $dir/corosync
-  sched_rr: no
+  sched_rr: $([ "$SCHED_RR" ] && echo yes || echo no)
   move_to_root_cgroup: no
 }
 resources {
@@ -97,7 +101,7 @@ CONF
 
 write_holdfast_conf() { # NODE
   cat <<CONF
-fenceBoundMs = $BOUND
+$( ((BOUND == 0)) || echo "fenceBoundMs = $BOUND")
 stateDir = "$LAB/n$1/disk/holdfast"
 socket = "/run/holdfast/holdfast.sock"
 logLevel = "$LOG_LEVEL"

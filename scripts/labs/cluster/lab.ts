@@ -1,7 +1,7 @@
 /** A lab cluster: nodes in namespaces of this host, driven through `scripts/lab` and the agents' sockets. */
 
 import { type ChildProcess, execFile, spawn, spawnSync } from 'node:child_process';
-import { cpSync, existsSync, mkdtempSync, readdirSync, rmSync } from 'node:fs';
+import { cpSync, existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Agents } from '../agents.js';
@@ -75,6 +75,16 @@ export class Lab extends Agents {
   /** The path of a file in the directory that all nodes see. */
   shared(name = ''): string {
     return join(this.dir, 'shared', name);
+  }
+
+  /** The pid that a node's PID 1 has on this host, which is a new one after each boot; null while the node is off. */
+  pidOf(node: number): number | null {
+    try {
+      return Number.parseInt(readFileSync(this.path(node, 'machine.proc'), 'utf8'), 10);
+    } catch (error) {
+      if ((error as NodeJS.ErrnoException).code === 'ENOENT') return null;
+      throw error;
+    }
   }
 
   protected override socketOf(node: number): string {

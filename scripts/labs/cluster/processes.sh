@@ -45,6 +45,13 @@ end_noted() {
   until_gone "$pid" "$start" || kill -KILL "$pid"
 }
 
+# exec_with_nice NICE COMMAND...: becomes the command, in a session of its own. Between sessions, the kernel goes by the
+# priority of the autogroup (sched(7)), not by that of the process.
+exec_with_nice() {
+  # shellcheck disable=SC2016
+  exec setsid sh -c 'echo "$0" 2>/dev/null >/proc/self/autogroup; exec nice -n "$0" "$@"' "$@"
+}
+
 # stamp: copies its input, with the seconds since this host's boot before each line.
 stamp() {
   local line up

@@ -33,7 +33,7 @@ export class LogTail<T> {
 
 // --- watchdogs
 
-interface WatchdogEvent {
+export interface WatchdogEvent {
   readonly bootMs: number;
   readonly event: string;
   /** On `killed` and `no-reboot`. */
@@ -41,6 +41,8 @@ interface WatchdogEvent {
   /** Whether the watchdog counts. */
   readonly active?: boolean;
   readonly wasActive?: boolean;
+  /** On `settimeout`. */
+  readonly timeoutS?: number;
   /** The errno that the agent got. */
   readonly error?: number;
 }
@@ -55,6 +57,21 @@ function isPet({ event, active, wasActive, error }: WatchdogEvent): boolean {
   if (event === 'pet') return active === true;
   if (event === 'open') return active === true && wasActive !== true;
   return event === 'release-pet' || (event === 'settimeout' && error === 0);
+}
+
+/** The least time that a counting watchdog had left when it was petted or released; infinite if it never counted. */
+export function leastMarginMs(events: readonly WatchdogEvent[]): number {
+  let leastMs = Number.POSITIVE_INFINITY;
+  let timeoutMs = Number.POSITIVE_INFINITY;
+  let expiresMs = Number.POSITIVE_INFINITY;
+  for (const each of events) {
+    const ends = ['magic-close', 'expired', 'machine-gone'].includes(each.event);
+    if (!ends && !isPet(each)) continue;
+    leastMs = Math.min(leastMs, expiresMs - each.bootMs);
+    if (each.timeoutS !== undefined) timeoutMs = each.timeoutS * 1_000;
+    expiresMs = ends ? Number.POSITIVE_INFINITY : each.bootMs + timeoutMs;
+  }
+  return leastMs;
 }
 
 /** The watchdog of one node, by its emulator's log. */
@@ -99,6 +116,11 @@ export class WatchdogRecord {
   longestPetGapMs(): number {
     const pets = this.#log.records().filter(isPet);
     return pets.slice(1).reduce((longest, pet, i) => Math.max(longest, pet.bootMs - (pets[i]?.bootMs ?? 0)), 0);
+  }
+
+  /** Needs a record that began before the agent set the timeout. */
+  leastMarginMs(): number {
+    return leastMarginMs(this.#log.records());
   }
 
   /** Whether the last agent that opened the watchdog released it, so that it no longer counts. */
