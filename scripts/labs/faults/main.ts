@@ -7,14 +7,15 @@ import { writeFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { loadNative } from '../../../src/host/os/native.js';
 import { Lab } from '../cluster/lab.js';
-import { chosenNames, columns, endOnSignals, messageOf, readOptions, wholeNumber } from '../command.js';
+import { chosenNames, columns, endOnSignals, messageOf, positiveNumber, readOptions, wholeNumber } from '../command.js';
 import { type Endured, endure, enduredLine, enduredTable, sizeOf } from './endurance.js';
 import { faults } from './faults.js';
 import { diskFaults } from './heartbeat-disk-faults.js';
 import { type LastingFault, lastingFaults } from './lasting-faults.js';
+import { Overload, overloadSettings } from './overload.js';
 import { addBmcs, type PowerFault, powerFaults, strikePower } from './power-faults.js';
 import { addProbe, type Figure, heal, placeOn, Run } from './run.js';
-import { Storm, stormSize } from './storm.js';
+import { Storm, type StormResult, stormSize } from './storm.js';
 import { twoNodeFaults } from './two-node-faults.js';
 import { type Setup, setups } from './two-node-run.js';
 import { clusterOf, strikeTwoNodes, type TwoNodeResult, twoNodeLine, twoNodeTable } from './two-nodes.js';
@@ -25,6 +26,7 @@ const names = [...faults, ...powerFaults, ...allLasting].map(({ name }) => name)
 const twoNodeNames = twoNodeFaults.map(({ name }) => name);
 const usage = `usage: npm run faults -- [--only NAME[,NAME...]] [--times N] [--bound MS] [--size N] [--labs N] [--bmc] [--json FILE]
        npm run faults -- --storm MINUTES [--seed N]
+       npm run faults -- --load MINUTES [--fence-bound S] [--fence-silence S] [--seed N]
        npm run faults -- --two-nodes witness|device|witness,device [--only NAME[,NAME...]] [--times N] [--labs N] [--json FILE]
 
 Injects faults into clusters of three nodes, which live in namespaces of this host with real corosync and an
@@ -37,7 +39,10 @@ emulated watchdog each, and measures from outside. Needs root and takes about 70
   --bmc         faults that last: each node has a BMC, and no healthy one may be powered off
   --json FILE   writes the figures of every run to FILE
   --storm MINUTES  instead: random faults for 1 to 1440 minutes in one cluster of ${stormSize} nodes
-  --seed N      decides the faults of the storm (random)
+  --load MINUTES  instead: three times more busy processes than cores for 2 to 1440 minutes, with an agent restart about
+                every two minutes and a switch reboot every ten; no node may be lost, and no resource interrupted
+  --fence-bound S, --fence-silence S  the cluster options for --load (14 and 3)
+  --seed N      decides the faults of --storm and --load (random)
   --two-nodes SETUP  instead: two servers with a witness or a quorum device, with corosync's default times and a
                 bound of 60 s; each fault runs once, in 6 clusters at the same time
 Exits with 0 only if every expectation held.
@@ -80,6 +85,9 @@ const options = readOptions(
     bmc: { type: 'boolean' },
     json: text,
     storm: text,
+    load: text,
+    'fence-bound': text,
+    'fence-silence': text,
     seed: text,
     'two-nodes': { ...text, multiple: true },
   },
@@ -93,6 +101,9 @@ const options = readOptions(
     hasBmcs: values.bmc === true,
     json: values.json ?? null,
     storm: values.storm === undefined ? null : wholeNumber('--storm', values.storm, 1, 1_440),
+    load: values.load === undefined ? null : wholeNumber('--load', values.load, 2, 1_440),
+    fenceBoundS: positiveNumber('--fence-bound', values['fence-bound'] ?? '14'),
+    fenceSilenceS: positiveNumber('--fence-silence', values['fence-silence'] ?? '3'),
     seed: wholeNumber('--seed', values.seed ?? String(Math.floor(Math.random() * 1e6)), 0, 999_999_999),
   }),
 );
@@ -228,11 +239,36 @@ async function shoot(wanted: readonly PowerFault[]): Promise<string[][]> {
   });
 }
 
+// --- one cluster for a long time
+
+function say(line: string): void {
+  process.stdout.write(`${line}\n`);
+}
+
 async function storm(minutes: number): Promise<void> {
-  const say = (line: string) => process.stdout.write(`${line}\n`);
   say(`Storm of ${minutes} min with seed ${options.seed}`);
   const lab = await newLab({ ...defaultTimes, WATCHDOG: '--nowayout' }, stormSize);
-  const { text, failures } = await new Storm(lab, minutes, options.seed, boottimeMs, say).run();
+  conclude(lab, await new Storm(lab, minutes, options.seed, boottimeMs, say).run());
+}
+
+async function overload(minutes: number): Promise<void> {
+  const { fenceBoundS, fenceSilenceS, seed } = options;
+  const settings = overloadSettings();
+  const token = `token ${settings.TOKEN} ms with a coefficient of ${settings.COEF} ms`;
+  say(
+    `Load test of ${minutes} min with seed ${seed}: fence-bound=${fenceBoundS}, fence-silence=${fenceSilenceS}, ${token}`,
+  );
+  const lab = new Lab('holdfast-faults', settings);
+  labs.add(lab);
+  const test = new Overload(lab, { minutes, fenceBoundS, fenceSilenceS, seed }, boottimeMs, say);
+  conclude(
+    lab,
+    await test.run().catch((error) => ({ text: 'The cluster could not be set up.', failures: [messageOf(error)] })),
+  );
+  if (process.exitCode === 0) say('No node was reset or powered off, and no resource was interrupted or ran twice.');
+}
+
+function conclude(lab: Lab, { text, failures }: StormResult): void {
   say(`\n${text}\n`);
   for (const failure of failures) say(`FAILED ${failure}`);
   if (failures.length > 0) say(`logs: ${lab.saveLogs()}`);
@@ -392,6 +428,7 @@ async function injectAll(): Promise<void> {
 
 try {
   if (options.setups !== null) await twoNodes(options.setups);
+  else if (options.load !== null) await overload(options.load);
   else await (options.storm === null ? injectAll() : storm(options.storm));
 } finally {
   for (const lab of labs) lab.down();
