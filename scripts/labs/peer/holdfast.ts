@@ -1,0 +1,81 @@
+/** Holdfast in the comparison, configured through its command line. */
+
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { numberOf } from '../agents.js';
+import { machines } from '../cluster/lab.js';
+import { setOptions } from '../cluster/packaged.js';
+import { root, until } from '../command.js';
+import { addBmcs } from '../faults/power-faults.js';
+import { Contender, dummyNames, limitMs, type Setup, serviceOf } from './contender.js';
+
+/** Holdfast powers a fenced node on again within this time. */
+const powerOnMs = 15_000;
+
+export class Holdfast extends Contender {
+  readonly product = 'holdfast';
+  readonly statusCommand = [process.execPath, join(root, 'dist/bundle/bin/holdfast.js'), 'status'];
+
+  constructor(setup: Setup) {
+    super(setup, { PULSE_DISK: setup.hasBmcs ? '' : '1' });
+  }
+
+  async up(): Promise<void> {
+    await this.lab.up();
+    if (this.setup.hasBmcs) await addBmcs(this.lab);
+    await setOptions(this.lab, this.setup.options);
+    if (this.setup.resources === 'many') return this.#addDummies();
+    for (const node of machines) {
+      const sid = `ocf:${serviceOf(node)}`;
+      await this.#cli('add', sid, '--agent', 'ocf:holdfast:patient', `record=${this.lab.shared()}`);
+      await this.#prefer(`on-node${node}`, [sid], node);
+    }
+  }
+
+  async leader(): Promise<number> {
+    return numberOf(await until('a leader', async () => (await this.lab.status(1))?.leader, limitMs));
+  }
+
+  async untilIdle(): Promise<void> {
+    await this.lab.untilWhole(limitMs);
+    const isIdle = async () =>
+      (await this.lab.status(1))?.services.every(
+        ({ state, detail }) => state === 'stopped' || (state === 'started' && detail === null),
+      );
+    await until('all resources to be started or stopped', isIdle, limitMs);
+  }
+
+  async startAll(): Promise<void> {
+    await this.#cli('start', 'ocf:r*', '--yes');
+  }
+
+  gather(node: number): Promise<void> {
+    return this.#prefer(
+      'gather',
+      dummyNames.map((name) => `ocf:${name}`),
+      node,
+    );
+  }
+
+  protected async powerOn(): Promise<void> {
+    // A node that came on by itself while it is being fenced would be powered off again.
+    if (this.setup.hasBmcs)
+      await until('the BMC', () => this.offNodes().length === 0, powerOnMs).catch(() => undefined);
+    for (const node of this.offNodes()) await this.lab.run('boot', node);
+  }
+
+  async #addDummies(): Promise<void> {
+    const file = this.lab.shared('dummies.toml');
+    const table = (name: string) => `[resources."ocf:${name}"]\nagent = "ocf:heartbeat:Dummy"\nstate = "stopped"\n`;
+    writeFileSync(file, dummyNames.map(table).join('\n'));
+    await this.#cli('apply', file, '--yes');
+  }
+
+  async #prefer(rule: string, sids: readonly string[], node: number): Promise<void> {
+    await this.#cli('rules', 'add', 'node-affinity', rule, '--resources', sids.join(','), '--nodes', `node${node}`);
+  }
+
+  #cli(...args: readonly string[]): Promise<string> {
+    return this.lab.run('cli', 2, ...args);
+  }
+}

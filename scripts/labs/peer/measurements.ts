@@ -1,0 +1,162 @@
+/** How each figure of the comparison is measured. The same code measures both products. */
+
+import { setTimeout as sleep } from 'node:timers/promises';
+import { loadNative } from '../../../src/host/os/native.js';
+import { machines } from '../cluster/lab.js';
+import { type Contender, dummyNames } from './contender.js';
+import { type Measure, spreadOf } from './figures.js';
+import { memoryMibOf, type ProcessUsage, processesOf, usedBetween } from './usage.js';
+
+export type Note = (contender: Contender, measure: Measure, value: number) => void;
+
+const { boottimeMs } = loadNative();
+const seconds = (title: string, digits = 1): Measure => ({ title, unit: 's', digits });
+
+/** Waits for all, so that nothing still uses a cluster when it is removed after a failure. */
+export async function forAll(
+  contenders: readonly Contender[],
+  work: (contender: Contender) => Promise<unknown>,
+): Promise<void> {
+  for (const result of await Promise.allSettled(contenders.map(work)))
+    if (result.status === 'rejected') throw result.reason;
+}
+
+// --- failovers
+
+const faults = [
+  { title: 'a member loses power', how: 'power-off', whom: 'member' },
+  { title: 'a member is isolated', how: 'cut', whom: 'member' },
+  { title: 'the leader loses power', how: 'power-off', whom: 'leader' },
+] as const;
+
+/** The products fail over in turn. They recover together, while nothing is measured. */
+export async function failovers(pair: readonly Contender[], row: string, runs: number, note: Note): Promise<void> {
+  for (let run = 0; run < runs; run++) {
+    for (const { title, how, whom } of faults) {
+      for (const contender of pair) {
+        const node = await contender[whom]();
+        const atMs = await contender.strike(node, how);
+        note(contender, seconds(`${row}: ${title}`), ((await contender.untilTakenOver(node, atMs)) - atMs) / 1_000);
+      }
+      await forAll(pair, (contender) => contender.recover());
+    }
+  }
+}
+
+// --- short cuts
+
+const cutStepMs = 500;
+const longestCutMs = 10_000;
+const triesPerCut = 3;
+/** A fence that a cut has caused is under way by then. */
+const afterCutMs = 5_000;
+
+/** Isolates a member, and returns the number of nodes that were powered off. */
+async function cutFor(contender: Contender, durationMs: number): Promise<number> {
+  const { lab } = contender;
+  const node = await contender.member();
+  const before = machines.map((each) => lab.pidOf(each));
+  await sleep(Math.random() * 1_000);
+  // Both verbs take equally long to act, so the time counts from call to call.
+  await Promise.all([lab.run('cut', node), sleep(durationMs)]);
+  await lab.run('uncut', node);
+  await sleep(afterCutMs);
+  await contender.recover();
+  return machines.filter((each, i) => lab.pidOf(each) !== before[i]).length;
+}
+
+/** Finds the longest cut that powers off nobody in any try. */
+export async function tolerance(contender: Contender, row: string, note: Note): Promise<void> {
+  const survives = async (durationMs: number) => {
+    for (let i = 0; i < triesPerCut; i++) if ((await cutFor(contender, durationMs)) > 0) return false;
+    return true;
+  };
+  let longestMs = 0;
+  while (longestMs < longestCutMs && (await survives(longestMs + cutStepMs))) longestMs += cutStepMs;
+  note(contender, seconds(`${row}: longest harmless cut (more is better)`), longestMs / 1_000);
+}
+
+/** Holdfast promises that this powers off nobody with its defaults. */
+export async function shortCuts(contender: Contender, row: string, runs: number, note: Note): Promise<void> {
+  for (let run = 0; run < runs; run++) {
+    const count = await cutFor(contender, 3_000);
+    note(contender, { title: `${row}: powered off by a cut of 3 s`, unit: 'nodes', digits: 0 }, count);
+    if (count > 0 && contender.product === 'holdfast')
+      throw new Error('Holdfast powered off a node after a cut of 3 s');
+  }
+}
+
+// --- costs
+
+/** After work, Node compiles and collects garbage for a while. */
+export const settleMs = 20_000;
+/** A multiple of the monitor interval, so that each window has the same number of monitors. */
+const idleMs = 20_000;
+const statusCalls = 5;
+
+/** Notes the mean of the three nodes. */
+export async function idle(contender: Contender, resources: number, note: Note): Promise<void> {
+  const look = () =>
+    machines.map((node) => {
+      const pid = contender.lab.pidOf(node);
+      if (pid === null) throw new Error(`node${node} was powered off or reset`);
+      return processesOf(pid);
+    });
+  const fromMs = performance.now();
+  const before = look();
+  await sleep(idleMs);
+  const tookMs = performance.now() - fromMs;
+  const used = look().map((after, i) => usedBetween(before[i] ?? [], after));
+  const mean = (values: readonly number[]) => values.reduce((sum, each) => sum + each, 0) / machines.length;
+  const share = (title: string, msOf: (each: ProcessUsage) => number) =>
+    note(
+      contender,
+      { title: `${resources} resources: ${title}`, unit: '%', digits: 2 },
+      (100 * mean(used.flat().map(msOf))) / tookMs,
+    );
+  share('idle CPU with corosync', ({ cpuMs }) => cpuMs);
+  share('of that, corosync', ({ kind, cpuMs }) => (kind === 'corosync' ? cpuMs : 0));
+  share('in addition, resource agents', ({ childrenMs }) => childrenMs);
+  const mib = mean(used.map((processes) => memoryMibOf(processes.filter(({ kind }) => kind === 'daemon'))));
+  note(contender, { title: `${resources} resources: memory without corosync`, unit: 'MiB', digits: 0 }, mib);
+}
+
+/** Times the command inside the node, because entering the node takes longer than a fast command does. */
+export async function status(contender: Contender, resources: number, note: Note): Promise<void> {
+  const script = `TIMEFORMAT=%R; for i in {1..${statusCalls}}; do { time "$@" >/dev/null 2>&3; } 3>&2 2>&1; done`;
+  const out = await contender.lab.run(
+    'in',
+    await contender.member(),
+    'bash',
+    '-ec',
+    script,
+    'bash',
+    ...contender.statusCommand,
+  );
+  note(
+    contender,
+    seconds(`${resources} resources: status`, 3),
+    spreadOf(out.split('\n').map(Number))?.median ?? Number.NaN,
+  );
+}
+
+// --- many resources
+
+export async function startMany(contender: Contender, note: Note): Promise<void> {
+  const fromMs = boottimeMs();
+  await contender.startAll();
+  const lastMs = await contender.untilDummiesOn(machines);
+  note(contender, seconds(`${dummyNames.length} resources: start all`), (lastMs - fromMs) / 1_000);
+  await contender.untilIdle();
+}
+
+export async function failOverMany(contender: Contender, note: Note): Promise<void> {
+  const node = await contender.member();
+  await contender.gather(node);
+  await contender.untilDummiesOn([node]);
+  await contender.untilIdle();
+  await contender.untilDummiesOn(machines); // none may be left on another node
+  const atMs = await contender.strike(node, 'power-off');
+  const lastMs = await contender.untilDummiesOn(machines.filter((each) => each !== node));
+  note(contender, seconds(`${dummyNames.length} resources: fail over all`), (lastMs - atMs) / 1_000);
+}
