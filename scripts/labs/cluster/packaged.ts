@@ -5,8 +5,6 @@
 
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { tokenForMs } from '../../../src/core/fencing/budget.js';
-import { parseConfig } from '../../../src/host/config.js';
 import { newConf } from '../../../src/host/corosync/conf.js';
 import { root } from '../command.js';
 import { type Lab, machines } from './lab.js';
@@ -62,8 +60,7 @@ export function tokenIn(conf: string): Settings {
 /** The token that `holdfast cluster create` writes for three nodes. */
 export function createdToken(): Settings {
   const nodes = machines.map((node) => ({ name: `node${node}`, addresses: [`10.77.0.${node}`] }));
-  const { fenceBoundMs } = parseConfig('', 'holdfast.conf');
-  return tokenIn(newConf('lab', nodes, tokenForMs(fenceBoundMs, nodes.length)).text);
+  return tokenIn(newConf('lab', nodes).text);
 }
 
 /** Sets cluster options, such as `fence-silence=3`. */

@@ -253,7 +253,7 @@ async function storm(minutes: number): Promise<void> {
 
 async function overload(minutes: number): Promise<void> {
   const { fenceBoundS, fenceSilenceS, seed } = options;
-  const settings = overloadSettings();
+  const settings = await overloadSettings(say);
   const token = `token ${settings.TOKEN} ms with a coefficient of ${settings.COEF} ms`;
   say(
     `Load test of ${minutes} min with seed ${seed}: fence-bound=${fenceBoundS}, fence-silence=${fenceSilenceS}, ${token}`,

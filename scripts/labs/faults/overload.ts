@@ -11,7 +11,7 @@ import { asPackaged, createdToken, type Settings, setOptions } from '../cluster/
 import { WatchdogRecord } from '../cluster/records.js';
 import { columns, messageOf, until } from '../command.js';
 import { outageMs, planOverload, type Step } from './overload-plan.js';
-import { addBmcs } from './power-faults.js';
+import { withValidatedBmcs } from './validated-bmcs.js';
 import { addServices, Watch } from './watch.js';
 
 const busyPerCore = 3;
@@ -25,8 +25,8 @@ export interface OverloadOptions {
   readonly seed: number;
 }
 
-export function overloadSettings(): Settings {
-  return { ...asPackaged(), ...createdToken(), BMC: '1', PULSE_DISK: '1' };
+export async function overloadSettings(say: (line: string) => void): Promise<Settings> {
+  return { ...asPackaged(), ...createdToken(), ...(await withValidatedBmcs(say)), PULSE_DISK: '1' };
 }
 
 /** Has a session of its own: the kernel would give all processes of one session a single share of the CPU. */
@@ -95,7 +95,6 @@ export class Overload {
     const { lab } = this;
     const { fenceBoundS, fenceSilenceS } = this.options;
     await lab.up();
-    await addBmcs(lab);
     await setOptions(lab, [`fence-bound=${fenceBoundS}`, `fence-silence=${fenceSilenceS}`]);
     const watch = new Watch(lab, await addServices(lab, lab.machines.length * servicesPerNode), this.nowMs);
     await watch.untilAllRun(10_000);

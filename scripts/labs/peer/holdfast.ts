@@ -4,25 +4,21 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { numberOf } from '../agents.js';
 import { machines } from '../cluster/lab.js';
-import { setOptions } from '../cluster/packaged.js';
+import { type Settings, setOptions } from '../cluster/packaged.js';
 import { root, until } from '../command.js';
-import { addBmcs } from '../faults/power-faults.js';
 import { Contender, dummyNames, limitMs, type Setup, serviceOf } from './contender.js';
-
-/** Holdfast powers a fenced node on again within this time. */
-const powerOnMs = 15_000;
 
 export class Holdfast extends Contender {
   readonly product = 'holdfast';
   readonly statusCommand = [process.execPath, join(root, 'dist/bundle/bin/holdfast.js'), 'status'];
 
-  constructor(setup: Setup) {
-    super(setup, { PULSE_DISK: setup.hasBmcs ? '' : '1' });
+  /** @param withBmcs what `withValidatedBmcs` has returned */
+  constructor(setup: Setup, withBmcs: Settings) {
+    super(setup, setup.hasBmcs ? withBmcs : { PULSE_DISK: '1' });
   }
 
   async up(): Promise<void> {
     await this.lab.up();
-    if (this.setup.hasBmcs) await addBmcs(this.lab);
     await setOptions(this.lab, this.setup.options);
     if (this.setup.resources === 'many') return this.#addDummies();
     for (const node of machines) {
@@ -58,10 +54,17 @@ export class Holdfast extends Contender {
   }
 
   protected async powerOn(): Promise<void> {
-    // A node that came on by itself while it is being fenced would be powered off again.
-    if (this.setup.hasBmcs)
-      await until('the BMC', () => this.offNodes().length === 0, powerOnMs).catch(() => undefined);
-    for (const node of this.offNodes()) await this.lab.run('boot', node);
+    // With BMCs, the cluster does this itself.
+    if (!this.setup.hasBmcs) for (const node of this.offNodes()) await this.lab.run('boot', node);
+    const areOnline = async () => (await this.lab.statuses()).every((status) => status?.nodes.every(({ state }) => state === 'online'));
+    await until('all nodes to be on again', areOnline, limitMs);
+    // The cluster watches the power of a fenced node for a minute, and gives it no resources. Maintenance ends that.
+    const watched = async () => (await this.lab.status(await this.leader()))?.nodes.filter(({ power }) => power) ?? [];
+    for (const { name } of await watched()) {
+      await this.lab.change(1, `/v1/nodes/${name}/maintenance`, { enabled: true });
+      await until(`the fencing of ${name} to end`, async () => (await watched()).every((each) => each.name !== name), limitMs);
+      await this.lab.change(1, `/v1/nodes/${name}/maintenance`, { enabled: false });
+    }
   }
 
   async #addDummies(): Promise<void> {

@@ -3,8 +3,9 @@
 import { availableParallelism, loadavg } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { machines } from '../cluster/lab.js';
-import { createdToken, defaultToken } from '../cluster/packaged.js';
+import { createdToken, defaultToken, type Settings } from '../cluster/packaged.js';
 import { chosenNames, columns, endOnSignals, messageOf, readOptions, wholeNumber } from '../command.js';
+import { withValidatedBmcs } from '../faults/validated-bmcs.js';
 import { run } from '../host.js';
 import { cachedPackages } from '../images.js';
 import { type Contender, dummyNames, type Setup } from './contender.js';
@@ -101,10 +102,10 @@ async function using(title: string, contenders: readonly Contender[], work: () =
 
 const created: Setup = { token: createdToken(), hasBmcs: true, options: [], resources: 'few' };
 
-async function measureFew(packages: string): Promise<void> {
+async function measureFew(packages: string, withBmcs: Settings): Promise<void> {
   const onPair = (title: string, setup: Setup, work: (pair: Contender[], title: string) => Promise<void>) => {
     // Pacemaker goes first, because it leaves a fenced node off: no boot disturbs Holdfast's turn.
-    const pair = [new Pacemaker(setup, packages), new Holdfast(setup)];
+    const pair = [new Pacemaker(setup, packages), new Holdfast(setup, withBmcs)];
     return using(title, pair, () => work(pair, title));
   };
   const onlyFailovers = (pair: Contender[], title: string) => failovers(pair, title, runs, note);
@@ -131,7 +132,7 @@ async function measureFew(packages: string): Promise<void> {
 }
 
 /** These rows need the CPU, so only one cluster runs at a time. Each run has a new one, with its resources spread evenly. */
-async function measureMany(packages: string): Promise<void> {
+async function measureMany(packages: string, withBmcs: Settings): Promise<void> {
   const setup = { ...created, resources: 'many' } as const;
   const measure = (contender: Contender) =>
     using(`${dummyNames.length} resources`, [contender], async () => {
@@ -145,7 +146,7 @@ async function measureMany(packages: string): Promise<void> {
     });
   for (let i = 0; i < runs && wants('start-200', 'idle-200', 'failover-200'); i++) {
     await measure(new Pacemaker(setup, packages));
-    await measure(new Holdfast(setup));
+    await measure(new Holdfast(setup, withBmcs));
   }
 }
 
@@ -153,8 +154,9 @@ async function main(): Promise<void> {
   const host = { cores: availableParallelism(), loadBefore: load(), node: process.version };
   const packages = await cachedPackages(say, 'pacemaker', pacemakerPackages);
   const pacemaker = /^Version: (.*)/m.exec(await run('apt-cache', ['show', '--no-all-versions', 'pacemaker']))?.[1];
-  await measureFew(packages);
-  await measureMany(packages);
+  const withBmcs = options.only.some((row) => row !== 'no-bmc') ? await withValidatedBmcs(say) : {};
+  await measureFew(packages, withBmcs);
+  await measureMany(packages, withBmcs);
   const comparisons = compare(samples);
   const token = { tokenMs: Number(created.token.TOKEN), coefficientMs: Number(created.token.COEF) };
   const lines = [
