@@ -53,7 +53,8 @@ export class Lab extends Agents {
 
   /** Ends and removes everything that belongs to the lab, even while other commands still run on it. */
   down(): void {
-    spawnSync(script, ['down'], { env: this.env, stdio: 'ignore', timeout: commandMs });
+    // In its own session, or a second signal to this process group could end it and leave the nodes running.
+    spawnSync('setsid', ['--wait', script, 'down'], { env: this.env, stdio: 'ignore', timeout: commandMs });
     rmSync(this.#parent, { recursive: true, force: true });
   }
 

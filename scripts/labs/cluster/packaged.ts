@@ -6,7 +6,7 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { newConf } from '../../../src/host/corosync/conf.js';
-import { root } from '../command.js';
+import { root, until } from '../command.js';
 import { type Lab, machines } from './lab.js';
 
 export type Settings = Readonly<Record<string, string>>;
@@ -63,7 +63,20 @@ export function createdToken(): Settings {
   return tokenIn(newConf('lab', nodes).text);
 }
 
-/** Sets cluster options, such as `fence-silence=3`. */
+/** Returns the fence bounds by which the cluster waits for its nodes. The status does not have them, but the agent's log. */
+function registeredBoundsMs(lab: Lab): number[] {
+  const lines = readFileSync(lab.path(1, 'agent.log'), 'utf8').split('\n').slice(0, -1);
+  const entries: { command?: string; node: string; fenceBoundMs: number }[] = lines.map((line) => JSON.parse(line));
+  const ups = entries.filter(({ command }) => command === 'node-up');
+  return [...new Map(ups.map(({ node, fenceBoundMs }) => [node, fenceBoundMs])).values()];
+}
+
+/** Sets cluster options, such as `fence-silence=3`, and waits until they apply. */
 export async function setOptions(lab: Lab, options: readonly string[]): Promise<void> {
   if (options.length > 0) await lab.run('cli', 1, 'options', ...options);
+  const boundS = options.find((option) => option.startsWith('fence-bound='))?.split('=')[1];
+  if (boundS === undefined) return;
+  // A shorter bound applies only when the longer leases have run out.
+  const applies = () => registeredBoundsMs(lab).filter((ms) => ms === Number(boundS) * 1_000).length === lab.machines.length;
+  await until(`all nodes to have a fence bound of ${boundS} s`, applies, 120_000);
 }

@@ -11,7 +11,7 @@ import { asPackaged, createdToken, type Settings, setOptions } from '../cluster/
 import { WatchdogRecord } from '../cluster/records.js';
 import { columns, messageOf, until } from '../command.js';
 import { outageMs, planOverload, type Step } from './overload-plan.js';
-import { withValidatedBmcs } from './validated-bmcs.js';
+import { expectValidatedBmcs, withValidatedBmcs } from './validated-bmcs.js';
 import { addServices, Watch } from './watch.js';
 
 const busyPerCore = 3;
@@ -95,6 +95,7 @@ export class Overload {
     const { lab } = this;
     const { fenceBoundS, fenceSilenceS } = this.options;
     await lab.up();
+    await expectValidatedBmcs(lab);
     await setOptions(lab, [`fence-bound=${fenceBoundS}`, `fence-silence=${fenceSilenceS}`]);
     const watch = new Watch(lab, await addServices(lab, lab.machines.length * servicesPerNode), this.nowMs);
     await watch.untilAllRun(10_000);

@@ -4,7 +4,7 @@ import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { Lab } from '../cluster/lab.js';
 import type { Settings } from '../cluster/packaged.js';
-import { root } from '../command.js';
+import { root, until } from '../command.js';
 import { alone } from '../host.js';
 import { cacheDirectory, cached, hashOf, type Say } from '../images.js';
 import { addBmcs } from './power-faults.js';
@@ -27,5 +27,15 @@ async function validate(directory: string): Promise<void> {
 export async function withValidatedBmcs(say: Say): Promise<Settings> {
   const ingredients = [hashOf(join(root, 'dist/bundle/bin/holdfastd.js'))];
   mkdirSync(cacheDirectory, { recursive: true });
-  return { BMC: '1', FROM: await alone(cacheDirectory, say, () => cached(say, 'validated-bmcs', ingredients, validate)) };
+  return {
+    BMC: '1',
+    FROM: await alone(cacheDirectory, say, () => cached(say, 'validated-bmcs', ingredients, validate)),
+  };
+}
+
+/** Throws unless each node has a validated BMC. Without one, a node could not be powered off, rightly or wrongly. */
+export async function expectValidatedBmcs(lab: Lab): Promise<void> {
+  const areValidated = async () =>
+    (await lab.status(1))?.fenceDevices.filter(({ state }) => state === 'validated').length === lab.machines.length;
+  await until('each node to have a validated BMC', areValidated, 10_000);
 }

@@ -6,6 +6,7 @@ import { numberOf } from '../agents.js';
 import { machines } from '../cluster/lab.js';
 import { type Settings, setOptions } from '../cluster/packaged.js';
 import { root, until } from '../command.js';
+import { expectValidatedBmcs } from '../faults/validated-bmcs.js';
 import { Contender, dummyNames, limitMs, type Setup, serviceOf } from './contender.js';
 
 export class Holdfast extends Contender {
@@ -19,6 +20,7 @@ export class Holdfast extends Contender {
 
   async up(): Promise<void> {
     await this.lab.up();
+    if (this.setup.hasBmcs) await expectValidatedBmcs(this.lab);
     await setOptions(this.lab, this.setup.options);
     if (this.setup.resources === 'many') return this.#addDummies();
     for (const node of machines) {
@@ -56,13 +58,18 @@ export class Holdfast extends Contender {
   protected async powerOn(): Promise<void> {
     // With BMCs, the cluster does this itself.
     if (!this.setup.hasBmcs) for (const node of this.offNodes()) await this.lab.run('boot', node);
-    const areOnline = async () => (await this.lab.statuses()).every((status) => status?.nodes.every(({ state }) => state === 'online'));
+    const areOnline = async () =>
+      (await this.lab.statuses()).every((status) => status?.nodes.every(({ state }) => state === 'online'));
     await until('all nodes to be on again', areOnline, limitMs);
     // The cluster watches the power of a fenced node for a minute, and gives it no resources. Maintenance ends that.
     const watched = async () => (await this.lab.status(await this.leader()))?.nodes.filter(({ power }) => power) ?? [];
     for (const { name } of await watched()) {
       await this.lab.change(1, `/v1/nodes/${name}/maintenance`, { enabled: true });
-      await until(`the fencing of ${name} to end`, async () => (await watched()).every((each) => each.name !== name), limitMs);
+      await until(
+        `the fencing of ${name} to end`,
+        async () => (await watched()).every((each) => each.name !== name),
+        limitMs,
+      );
       await this.lab.change(1, `/v1/nodes/${name}/maintenance`, { enabled: false });
     }
   }
