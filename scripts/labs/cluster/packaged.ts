@@ -77,6 +77,7 @@ export async function setOptions(lab: Lab, options: readonly string[]): Promise<
   const boundS = options.find((option) => option.startsWith('fence-bound='))?.split('=')[1];
   if (boundS === undefined) return;
   // A shorter bound applies only when the longer leases have run out.
-  const applies = () => registeredBoundsMs(lab).filter((ms) => ms === Number(boundS) * 1_000).length === lab.machines.length;
+  const applies = () =>
+    registeredBoundsMs(lab).filter((ms) => ms === Number(boundS) * 1_000).length === lab.machines.length;
   await until(`all nodes to have a fence bound of ${boundS} s`, applies, 120_000);
 }

@@ -85,7 +85,8 @@ export class Holdfast extends Contender {
     await this.#cli('rules', 'add', 'node-affinity', rule, '--resources', sids.join(','), '--nodes', `node${node}`);
   }
 
-  #cli(...args: readonly string[]): Promise<string> {
-    return this.lab.run('cli', 2, ...args);
+  async #cli(...args: readonly string[]): Promise<void> {
+    const { code, out, err } = await this.lab.tryWithin(limitMs, 'cli', 2, ...args);
+    if (code !== 0) throw new Error(`holdfast ${args[0]} ended with ${code}: ${err || out.split('\n').at(-1)}`);
   }
 }
