@@ -12,6 +12,8 @@ import { Contender, dummyNames, limitMs, type Setup, serviceOf } from './contend
 export class Holdfast extends Contender {
   readonly product = 'holdfast';
   readonly statusCommand = [process.execPath, join(root, 'dist/bundle/bin/holdfast.js'), 'status'];
+  /** Tells which nodes have booted since the last recovery. */
+  readonly #pids = new Map<number, number | null>();
 
   /** @param withBmcs what `withValidatedBmcs` has returned */
   constructor(setup: Setup, withBmcs: Settings) {
@@ -20,6 +22,7 @@ export class Holdfast extends Contender {
 
   async up(): Promise<void> {
     await this.lab.up();
+    this.#notePids();
     if (this.setup.hasBmcs) await expectValidatedBmcs(this.lab);
     await setOptions(this.lab, this.setup.options);
     if (this.setup.resources === 'many') return this.#addDummies();
@@ -61,17 +64,20 @@ export class Holdfast extends Contender {
     const areOnline = async () =>
       (await this.lab.statuses()).every((status) => status?.nodes.every(({ state }) => state === 'online'));
     await until('all nodes to be on again', areOnline, limitMs);
-    // The cluster watches the power of a fenced node for a minute, and gives it no resources. Maintenance ends that.
-    const watched = async () => (await this.lab.status(await this.leader()))?.nodes.filter(({ power }) => power) ?? [];
-    for (const { name } of await watched()) {
-      await this.lab.change(1, `/v1/nodes/${name}/maintenance`, { enabled: true });
-      await until(
-        `the fencing of ${name} to end`,
-        async () => (await watched()).every((each) => each.name !== name),
-        limitMs,
-      );
-      await this.lab.change(1, `/v1/nodes/${name}/maintenance`, { enabled: false });
+    // A node gets no resources while its fencing lasts, or after it was lost twice. Maintenance ends both.
+    for (const node of machines.filter((each) => this.lab.pidOf(each) !== this.#pids.get(each))) {
+      const path = `/v1/nodes/node${node}/maintenance`;
+      await this.lab.change(1, path, { enabled: true });
+      const isOver = async () =>
+        (await this.lab.status(1))?.nodes.some(({ nodeId, power }) => nodeId === node && !power);
+      await until(`the fencing of node${node} to end`, isOver, limitMs);
+      await this.lab.change(1, path, { enabled: false });
     }
+    this.#notePids();
+  }
+
+  #notePids(): void {
+    for (const node of machines) this.#pids.set(node, this.lab.pidOf(node));
   }
 
   async #addDummies(): Promise<void> {

@@ -55,7 +55,7 @@ const caveats = [
   "The nodes share this host's cores, their disks are in memory, and their BMCs are simulated and answer at once.",
   "The nodes have no systemd. Holdfast has the Node options, environment and priority of its unit, but this host's Node, no sandbox, and it runs OCF operations itself: as packaged, each is a systemd service, which costs more.",
   "Pacemaker is tuned: stonith-action=off, power_wait=0, no throttling by load, and Holdfast's priority. Both run four operations at a time on a node.",
-  'After a fence, Holdfast gives the node no resources for a minute. The lab ends that early with maintenance.',
+  'Holdfast avoids a node that was lost twice. Between faults, the lab clears that with maintenance.',
   'sbd has no watchdog device. It trusts one watchdog timeout of 5 s, and Pacemaker waits 10 s for it.',
 ];
 
