@@ -1,30 +1,67 @@
-// Bundles each program into one file, minified and without zod's languages. holdfastd then needs 14 MB less memory.
+// Bundles each program into one file, minified and without the unused parts of zod, which saves memory in holdfastd.
 // The bundles are as deep in the checkout as dist/src/*, so that their relative paths to the package are the same.
+import { execFileSync } from 'node:child_process';
+import { createHash } from 'node:crypto';
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { build } from 'esbuild';
 import { packagesIn, writeNotices } from './notices.mjs';
 
-const { metafile } = await build({
-  entryPoints: [
-    'src/daemon/holdfastd.ts',
-    'src/cli/holdfast.ts',
-    'src/cli/simulate/fuzz-worker.ts', // a worker thread of holdfast
-    'src/proxmox/files/file-server.ts', // a child of holdfastd on Proxmox VE hosts
-  ],
-  entryNames: '[name]',
-  outdir: 'dist/bundle/bin',
+const outdir = 'dist/bundle/bin';
+
+/** esbuild keeps all of zod, with its 60 languages, if a single file imports its `z` by name. */
+const zodAsNamespace = {
+  name: 'zod-as-namespace',
+  setup: ({ onLoad }) =>
+    onLoad({ filter: /\.ts$/ }, ({ path }) => ({
+      contents: readFileSync(path, 'utf8').replace("import { z } from 'zod'", "import * as z from 'zod'"),
+      loader: 'ts',
+    })),
+};
+
+const prologue = "'use strict';const bundleUrl=require('node:url').pathToFileURL(__filename).href;";
+const options = {
+  outdir,
   bundle: true,
   metafile: true,
   platform: 'node',
-  format: 'esm',
+  // An ES module loads all of Node's modules that it names at once, with everything that they export. Under Node 24,
+  // that includes an HTTP client for which `node:http` alone needs 60 ms.
+  format: 'cjs',
+  define: { 'import.meta.url': 'bundleUrl' },
+  banner: { js: prologue },
   target: 'node20',
   logLevel: 'warning',
   minifyWhitespace: true,
   minifySyntax: true,
-  // pino is a CommonJS module and loads Node's modules with require.
-  banner: {
-    js: "import { createRequire as createRequireOfBundle } from 'node:module';\nconst require = createRequireOfBundle(import.meta.url);",
+  plugins: [zodAsNamespace],
+};
+
+mkdirSync(outdir, { recursive: true });
+writeFileSync(`${outdir}/package.json`, '{ "type": "commonjs" }\n');
+const programs = await build({
+  ...options,
+  entryPoints: {
+    holdfastd: 'src/daemon/holdfastd.ts',
+    holdfast: 'src/cli/launcher.ts',
+    'fuzz-worker': 'src/cli/simulate/fuzz-worker.ts', // a worker thread of holdfast
+    'file-server': 'src/proxmox/files/file-server.ts', // a child of holdfastd on Proxmox VE hosts
   },
 });
+
+// The launcher calls this bundle as a function.
+const commands = await build({
+  ...options,
+  entryPoints: { commands: 'src/cli/holdfast.ts' },
+  banner: { js: `(function(require,__filename){${prologue}` },
+  footer: { js: '})' },
+  write: false,
+});
+// esbuild escapes other characters than ASCII in strings, but not in regular expressions.
+const escaped = (character) => `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`;
+const source = commands.outputFiles[0].text.replace(/[\u0080-\uffff]/g, escaped);
+writeFileSync(`${outdir}/commands.js`, `// ${createHash('sha256').update(source).digest('hex')}\n${source}`);
+execFileSync(process.execPath, ['scripts/bytecode.mjs', outdir]);
+
 // The addon is compiled with the headers of node-addon-api.
-writeNotices('programs', [...packagesIn(metafile), resolve('node_modules/node-addon-api')]);
+writeNotices('programs', [...packagesIn(programs.metafile, commands.metafile), resolve('node_modules/node-addon-api')]);

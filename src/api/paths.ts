@@ -1,12 +1,13 @@
-/** Matches request paths against the patterns of the route table, and extracts the names in them. */
+/**
+ * Matches request paths against the patterns of the route table, and extracts the names in them. Every command loads
+ * this file, so it must not load zod.
+ */
 
-import { type NameKind, pathNames } from '../control/fields.js';
-import { quoted } from '../control/parse-body.js';
-import { HoldfastError } from '../core/errors.js';
+import type { NameKind } from '../control/fields.js';
 
 const pathVariable = /^\{(sid|group|rule|node|agent|device)\}$/;
 
-interface NameInPath {
+export interface NameInPath {
   readonly kind: NameKind;
   readonly encoded: string;
 }
@@ -21,20 +22,4 @@ export function matchPath(pattern: string, path: string): { readonly name: NameI
   const at = wanted.findIndex((part) => pathVariable.test(part));
   const kind = pathVariable.exec(wanted[at] ?? '')?.[1] as NameKind | undefined;
   return { name: kind === undefined ? null : { kind, encoded: given[at] ?? '' } };
-}
-
-/** @throws HF_ARGUMENT */
-export function decodeName({ kind, encoded }: NameInPath): string {
-  try {
-    return parseName(kind, decodeURIComponent(encoded));
-  } catch (error) {
-    if (error instanceof HoldfastError) throw error;
-    throw new HoldfastError('HF_ARGUMENT', 'the path has a % that is not followed by two hexadecimal digits');
-  }
-}
-
-function parseName(kind: NameKind, value: string): string {
-  const { what, rule, schema } = pathNames[kind];
-  if (schema.safeParse(value).success) return value;
-  throw new HoldfastError('HF_ARGUMENT', `the name of the ${what} ${rule}, not ${quoted(value)}`);
 }

@@ -3,12 +3,13 @@
 import { z } from 'zod';
 import type { Rehearsal } from '../control/changes/cluster-changes.js';
 import { type Mutation, parseMutation } from '../control/changes/table.js';
-import { agent, boolean, list, node, parameters, sid, word } from '../control/fields.js';
+import { agent, boolean, list, type NameKind, node, parameters, pathNames, sid, word } from '../control/fields.js';
 import { parseBody, quoted } from '../control/parse-body.js';
 import type { CheckRequest } from '../control/resource-check.js';
 import { HoldfastError } from '../core/errors.js';
 import { limits } from '../core/state/cluster-state.js';
 import type { Changes } from './agent-access.js';
+import type { NameInPath } from './paths.js';
 
 const checkSchema = z.strictObject({
   sid,
@@ -99,4 +100,20 @@ function rehearsedMutation(path: string, body: unknown): Mutation {
   const known = rehearsable.find((each) => each === path);
   if (known === undefined) throw new HoldfastError('HF_ARGUMENT', `the path ${quoted(path)} ${pathRule}`);
   return parseMutation(known, '', body);
+}
+
+/** Returns the name that a path contains. @throws HF_ARGUMENT */
+export function decodeName({ kind, encoded }: NameInPath): string {
+  try {
+    return parseName(kind, decodeURIComponent(encoded));
+  } catch (error) {
+    if (error instanceof HoldfastError) throw error;
+    throw new HoldfastError('HF_ARGUMENT', 'the path has a % that is not followed by two hexadecimal digits');
+  }
+}
+
+function parseName(kind: NameKind, value: string): string {
+  const { what, rule, schema } = pathNames[kind];
+  if (schema.safeParse(value).success) return value;
+  throw new HoldfastError('HF_ARGUMENT', `the name of the ${what} ${rule}, not ${quoted(value)}`);
 }

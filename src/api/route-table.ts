@@ -22,8 +22,9 @@ import type { StatusReport } from '../status/report.js';
 import { type Changes, serverLimits } from './agent-access.js';
 import type { Acts, Reads } from './answers.js';
 import { metricsMediaType, metricsText } from './metrics.js';
-import { decodeName, matchPath } from './paths.js';
+import { matchPath } from './paths.js';
 import {
+  decodeName,
   maxRehearsalBytes,
   parseBalance,
   parseChangeList,

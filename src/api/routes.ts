@@ -10,7 +10,8 @@ import { nearestName } from '../core/names.js';
 import type { Changes, EventStream } from './agent-access.js';
 import type { ChangeAnswer } from './answers.js';
 import { HttpRefusal, jsonBytes, readJson, send } from './http-messages.js';
-import { decodeName, matchPath } from './paths.js';
+import { matchPath } from './paths.js';
+import { decodeName } from './requests.js';
 import { revealedMessage } from './revealed.js';
 import { type ChangeRoute, type Route, routes } from './route-table.js';
 

@@ -1,5 +1,4 @@
-#!/usr/bin/env node
-/** The executable. Its other name is `ha-manager`, for scripts that were written for Proxmox VE. */
+/** The entry point. Its other name is `ha-manager`, for scripts that were written for Proxmox VE. */
 
 import { basename } from 'node:path';
 import { runProgram } from './program.js';
@@ -12,4 +11,4 @@ const words = process.argv.slice(2);
 // Replaces the command line of this process. Every user can read it, and it may contain a password for a resource.
 process.title = name;
 // Exits immediately, although the connection of a timed-out request may still be open.
-process.exit(await runProgram(name, words));
+void runProgram(name, words).then((exitCode) => process.exit(exitCode));

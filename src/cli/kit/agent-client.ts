@@ -2,6 +2,7 @@
 
 import { statSync } from 'node:fs';
 import { type ClientRequest, request as httpRequest, type IncomingMessage } from 'node:http';
+import { connect } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Acts, ChangeAnswer, Reads } from '../../api/answers.js';
 import { matchPath } from '../../api/paths.js';
@@ -260,7 +261,9 @@ export class AgentClient {
         : { 'content-type': 'application/json', 'content-length': Buffer.byteLength(payload) }),
     };
     const abort = signal === undefined ? {} : { signal };
-    const request = httpRequest({ socketPath: this.#socketPath, method, path, headers, agent: false, ...abort });
+    // An HTTP agent would check whether the host is an IPv6 address, which takes 3 ms the first time.
+    const createConnection = () => connect(this.#socketPath);
+    const request = httpRequest({ createConnection, method, path, headers, ...abort });
     let connected = false;
     request.once('socket', (socket) => {
       socket.once('connect', () => {

@@ -15,6 +15,8 @@ import type { NodeStatus, ServiceStatus, StatusReport, Warning } from '../../sta
 
 /** @param announced the value of the version header */
 export function isOlderVersion(announced: unknown): boolean {
+  // The first comparison by locale takes 10 ms.
+  if (announced === packageVersion) return false;
   return typeof announced !== 'string' || announced.localeCompare(packageVersion, 'en', { numeric: true }) < 0;
 }
 

@@ -5,8 +5,19 @@ import { text as readAll } from 'node:stream/consumers';
 import { HoldfastError } from '../../core/errors.js';
 import { output } from './output.js';
 
-/** The input of the terminal. Tests replace it. */
-export const terminal: { input: NodeJS.ReadableStream & { readonly isTTY?: boolean } } = { input: process.stdin };
+type Input = NodeJS.ReadableStream & { readonly isTTY?: boolean };
+
+let replacement: Input | undefined;
+
+/** The input of the terminal, which Node opens at its first use. Most commands have none. Tests replace it. */
+export const terminal = {
+  get input(): Input {
+    return replacement ?? process.stdin;
+  },
+  set input(input: Input) {
+    replacement = input;
+  },
+};
 
 /** True if there is a terminal to prompt on. */
 export function canAsk(): boolean {

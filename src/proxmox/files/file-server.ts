@@ -112,10 +112,14 @@ function answer(line: string): FileAnswer {
   }
 }
 
-// The agent may be gone.
-process.stdout.on('error', () => undefined);
-for await (const line of createInterface({ input: process.stdin })) {
-  process.stdout.write(`${JSON.stringify(answer(line))}\n`);
+async function serve(): Promise<void> {
+  // The agent may be gone.
+  process.stdout.on('error', () => undefined);
+  for await (const line of createInterface({ input: process.stdin })) {
+    process.stdout.write(`${JSON.stringify(answer(line))}\n`);
+  }
+  // Otherwise users could change nothing about HA until the lock expires.
+  unlock();
 }
-// Otherwise users could change nothing about HA until the lock expires.
-unlock();
+
+void serve();

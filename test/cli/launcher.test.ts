@@ -1,0 +1,33 @@
+/** The bundle of the command line, and its stored bytecode. */
+
+import { execFileSync } from 'node:child_process';
+import { cpSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import t from 'tap';
+import { packageFile } from '../../src/host/package-files.js';
+
+const root = t.testdir();
+for (const path of ['package.json', 'dist/bundle/bin'])
+  cpSync(packageFile(path), join(root, path), { recursive: true });
+const file = (name: string): string => join(root, 'dist/bundle/bin', name);
+const help = (): string => execFileSync(process.execPath, [file('holdfast.js'), '--help'], { encoding: 'utf8' });
+
+t.test('the bytecode is used only with the source that it was compiled from', async (t) => {
+  const edited = readFileSync(file('commands.js'), 'latin1').replace('show this help', 'SHOW THIS HELP');
+  writeFileSync(file('commands.js'), edited, 'latin1');
+  t.match(help(), 'show this help', 'with the same hash');
+  writeFileSync(file('commands.js'), edited.replace(/^\/\/ ./, '// x'), 'latin1');
+  t.match(help(), 'SHOW THIS HELP', 'with another hash');
+  rmSync(file('commands.bytecode'));
+  t.match(help(), 'SHOW THIS HELP', 'without bytecode');
+});
+
+t.test('the declarations of the commands load no zod', async (t) => {
+  const program = `
+    await import(${JSON.stringify(packageFile('dist/src/cli/program.js'))});
+    await import(${JSON.stringify(packageFile('dist/src/cli/status/status.js'))});
+    const before = '__zod_globalRegistry' in globalThis;
+    await import(${JSON.stringify(packageFile('dist/src/control/fields.js'))});
+    console.log(before, '__zod_globalRegistry' in globalThis);`;
+  t.equal(execFileSync(process.execPath, ['--input-type=module', '-e', program], { encoding: 'utf8' }), 'false true\n');
+});
