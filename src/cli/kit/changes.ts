@@ -53,13 +53,17 @@ async function makeChange(wanted: Change, options: ChangeOptions): Promise<ExitC
 }
 
 /** Makes a change, and prints nothing. */
-export async function made(wanted: Change, { socket, timeoutMs }: ChangeOptions): Promise<ChangeAnswer> {
+export async function made(
+  wanted: Change,
+  { socket, timeoutMs }: ChangeOptions,
+  showsProgress = true,
+): Promise<ChangeAnswer> {
   const { path, body, make, ifUnknown } = wanted;
   const client = new AgentClient(socket);
   const message = 'interrupted: the change may or may not have been made; check before you retry';
   const answer = make === undefined ? client.change(path, body, timeoutMs) : make(client, timeoutMs);
   try {
-    return await interruptibly('the commit', message, answer);
+    return await interruptibly(showsProgress ? 'the commit' : null, message, answer);
   } catch (error) {
     if (!(error instanceof HoldfastError) || error.code !== 'HF_OUTCOME_UNKNOWN' || ifUnknown === undefined)
       throw error;
@@ -77,11 +81,16 @@ async function printChange(answer: ChangeAnswer, done: Change['done']): Promise<
   for (const warning of answer.warnings) warn(warning);
 }
 
-/** Waits for an answer. Ctrl-C and SIGTERM end the wait with the message. */
-export async function interruptibly<Answer>(what: string, message: string, answer: Promise<Answer>): Promise<Answer> {
+/** Waits for an answer. Ctrl-C and SIGTERM end the wait with the message. @param what null shows no progress */
+export async function interruptibly<Answer>(
+  what: string | null,
+  message: string,
+  answer: Promise<Answer>,
+): Promise<Answer> {
   const interrupted = interruption(message);
   try {
-    return await withProgress(what, Promise.race([answer, interrupted.passed]));
+    const ended = Promise.race([answer, interrupted.passed]);
+    return await (what === null ? ended : withProgress(what, ended));
   } finally {
     interrupted.stop();
   }

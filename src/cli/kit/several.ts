@@ -1,6 +1,6 @@
 /**
- * Commands for several resources: one preview of the combined effect, one confirmation, and then the changes in
- * sequence. Each is a separate command in the log, so some may be made and others refused.
+ * Commands for several resources: one preview of the combined effect, one confirmation, and then the changes.
+ * Each is a separate command in the log, so some may be made and others refused.
  */
 
 import type { ChangeAnswer } from '../../api/answers.js';
@@ -43,6 +43,8 @@ export interface Several {
   readonly isMove?: boolean;
   /** The changes are made in the order in which the names were typed. */
   readonly isOrdered?: boolean;
+  /** No change depends on the result of another, so several may be in progress at once. */
+  readonly isIndependent?: boolean;
 }
 
 /** Changes one resource as any command does, or several after a confirmation. */
@@ -53,8 +55,9 @@ export async function changeSeveral(several: Several, options: SeveralOptions): 
   const isStack = stackNamed(only ?? '') !== null && several.isMove !== true;
   if (only !== undefined && isOne && !isStack) return change(changeOf(only), options);
   const changes = (await sidsOf(several, options)).map((sid) => ({ sid, change: changeOf(sid) }));
+  const isIndependent = several.isIndependent === true && names.every((name) => stackNamed(name) === null);
   // A stack is a single object, so it needs no confirmation.
-  return changeAll({ verb: several.verb, changes }, { ...options, yes: options.yes || isOne });
+  return changeAll({ verb: several.verb, changes, isIndependent }, { ...options, yes: options.yes || isOne });
 }
 
 async function sidsOf(
@@ -84,6 +87,7 @@ export interface ChangeList {
   readonly changes: readonly Named[];
   /** The user has already seen the effect, so no preview is needed. */
   readonly isKnown?: boolean;
+  readonly isIndependent?: boolean;
 }
 
 interface Failure {
@@ -100,7 +104,7 @@ type Result = { readonly sid: string } & (
 
 /** Shows the combined effect of the changes, asks for confirmation, and makes them. */
 export async function changeAll(
-  { verb, changes, isKnown = false }: ChangeList,
+  { verb, changes, isKnown = false, isIndependent = false }: ChangeList,
   options: SeveralOptions,
 ): Promise<ExitCode> {
   const { json, dryRun, yes } = options;
@@ -116,7 +120,7 @@ export async function changeAll(
   if (!yes && open.length > 0 && !(await isConfirmed(`${verb} ${count}?`))) {
     throw new HoldfastError('HF_ARGUMENT', 'not confirmed: nothing was changed');
   }
-  const made = await makeAll(open, options);
+  const made = await makeAll(open, isIndependent ? maxAtOnce : 1, options);
   const results = [...made, ...[...refused].map(([sid, error]): Result => ({ sid, error }))];
   if (json) await printJson({ changes: results.map(shown) });
   return conclude(results, json);
@@ -152,28 +156,34 @@ const lastingErrors: ReadonlySet<ErrorCode> = new Set([
   'HF_UNREACHABLE',
 ]);
 
-async function makeAll(changes: readonly Named[], options: SeveralOptions): Promise<readonly Result[]> {
+/** Changes that are in progress together share disk writes and messages. An agent accepts 32 from all its clients. */
+const maxAtOnce = 8;
+
+/** Makes the changes in rounds. The first rounds are small, so that an error that affects all of them occurs once. */
+async function makeAll(changes: readonly Named[], atOnce: number, options: SeveralOptions): Promise<readonly Result[]> {
   const results: Result[] = [];
-  let end: string | null = null;
-  for (const { sid, change } of changes) {
-    if (end !== null) {
-      results.push({
-        sid,
-        error: { code: 'HF_BUSY', message: `${sid} was skipped, because the change to ${end} failed` },
-      });
-      continue;
+  let end: string | undefined;
+  while (end === undefined && results.length < changes.length) {
+    const round = changes.slice(results.length, results.length + Math.min(atOnce, results.length || 1));
+    const started = round.map(async (each, at) => [each, await resultOf(each, options, at === 0)] as const);
+    for (const [{ sid, change }, result] of await Promise.all(started)) {
+      results.push(result);
+      if ('error' in result && lastingErrors.has(result.error.code)) end ??= sid;
+      if (!options.json) await printResult(result, change);
     }
-    const result = await resultOf(sid, change, options);
-    results.push(result);
-    if ('error' in result && lastingErrors.has(result.error.code)) end = sid;
-    if (!options.json) await printResult(result, change);
   }
-  return results;
+  const skipped = changes.slice(results.length).map(
+    ({ sid }): Result => ({
+      sid,
+      error: { code: 'HF_BUSY', message: `${sid} was skipped, because the change to ${end} failed` },
+    }),
+  );
+  return [...results, ...skipped];
 }
 
-async function resultOf(sid: string, change: Change, options: SeveralOptions): Promise<Result> {
+async function resultOf({ sid, change }: Named, options: SeveralOptions, showsProgress: boolean): Promise<Result> {
   try {
-    return { sid, answer: await made(change, options) };
+    return { sid, answer: await made(change, options, showsProgress) };
   } catch (error) {
     if (!(error instanceof HoldfastError)) throw error;
     const { code, message } = error;

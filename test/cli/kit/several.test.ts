@@ -271,3 +271,26 @@ t.test('a stack is changed from the top without a confirmation, and shown from t
   t.match(await run(['set', 'stack:web', '--stack', 'www']), { stderr: /cannot be renamed.*HF_ARGUMENT/ });
   t.match(await run(['stop', 'stack:db']), { stderr: /there is no stack db.*HF_NOT_FOUND/ });
 });
+
+t.test('independent changes are made in rounds, and none begins after an unknown outcome', async (t) => {
+  const sids = Array.from({ length: 30 }, (_, at) => `ocf:many${at}`);
+  for (const sid of sids) await control.mutate({ path: '/v1/resources', name: '', body: { sid } });
+  control.report = { ...healthyReport, services: sids.map((sid) => service(sid)) };
+  control.mutations.length = 0;
+  t.match(await run(['stop', 'many*', '--yes']), {
+    exitCode: 0,
+    stdout: sids.map((sid) => `stopping ${sid}\n`).join(''),
+    stderr: /^$/,
+  });
+  control.refused.set('ocf:many9', new HoldfastError('HF_OUTCOME_UNKNOWN', 'it may have been made'));
+  for (const [words, tried] of [
+    [['stop', 'many*'], 16],
+    [['migrate', 'many*', 'node2'], 10],
+  ] as const) {
+    control.mutations.length = 0;
+    const { exitCode, stderr } = await run([...words, '--yes']);
+    t.equal(exitCode, 4);
+    t.match(stderr, `${30 - tried} of 30 changes were not made, and 1 may have been made`);
+    t.equal(control.mutations.length, tried, words[0]);
+  }
+});
