@@ -28,6 +28,7 @@
         "native/addon/watchdog/keeper_binding.cc",
         "native/addon/watchdog/keeper_memory.cc",
         "native/addon/watchdog/kernel_device.cc",
+        "native/addon/spawn.cc",
         "native/addon/system.cc"
       ],
       "include_dirs": ["<!@(node -p \"require('node-addon-api').include\")"],

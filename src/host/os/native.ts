@@ -11,7 +11,7 @@ import { HoldfastError } from '../../core/errors.js';
 import type { ClusterEvent, SendResult } from '../../ports/cluster.js';
 import { packageFile } from '../package-files.js';
 
-export type Native = WatchdogNative & CorosyncNative;
+export type Native = WatchdogNative & CorosyncNative & SpawnNative;
 
 const addonPath = packageFile('build/Release/holdfast.node');
 
@@ -163,6 +163,23 @@ export interface NativePet {
   readonly error: number;
   readonly startMs: number;
   readonly endMs: number;
+}
+
+/** The part of the addon that starts programs, implemented in native/addon/spawn.cc. */
+export interface SpawnNative {
+  /**
+   * Returns the descriptors of the program's streams, or null if it cannot be started.
+   * @param args begin with the name of the program
+   * @param environment as NAME=VALUE
+   */
+  spawn(
+    path: string,
+    args: readonly string[],
+    environment: readonly string[],
+    hasInput: boolean,
+  ): Readonly<Record<'pid' | 'stdin' | 'stdout' | 'stderr', number>> | null;
+  /** Returns the exit status of a child, the negated number of the signal that has killed it, or null while it runs. */
+  reap(pid: number): number | null;
 }
 
 /** The part of the addon for corosync, implemented in native/addon/corosync/corosync.cc. */

@@ -1,18 +1,13 @@
 /** Runs programs with a timeout and bounded output, and kills process groups. */
 
-import { type ChildProcess, spawn } from 'node:child_process';
 import { readdir, readFile } from 'node:fs/promises';
 import { getPriority, setPriority } from 'node:os';
 import { join } from 'node:path';
 import type { Readable } from 'node:stream';
-import { setTimeout as sleep, setImmediate as turn } from 'node:timers/promises';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { type Child, type Program, startProgram } from './spawn.js';
 
-export interface ProcessRequest {
-  readonly file: string;
-  readonly args: readonly string[];
-  readonly environment: Readonly<Record<string, string>>;
-  /** Text for stdin. Default: none. */
-  readonly input?: string;
+export interface ProcessRequest extends Program {
   readonly timeoutMs: number;
   /** Time between SIGTERM and SIGKILL after the timeout. */
   readonly killGraceMs: number;
@@ -66,38 +61,26 @@ const slow = { afterBytes: 4 * 1024 * 1024, pauseMs: 20 } as const;
  * killed or times out, its whole process group is killed before this resolves.
  */
 export async function runProcess(request: ProcessRequest): Promise<ProcessEnd & ProcessOutput> {
-  let child: ChildProcess;
+  let child: Child;
   try {
-    child = withNormalPriority(() =>
-      spawn(request.file, request.args, {
-        cwd: '/',
-        env: { ...request.environment },
-        detached: true,
-        stdio: [request.input === undefined ? 'ignore' : 'pipe', 'pipe', 'pipe'],
-      }),
-    );
-    // A program need not read its input.
-    child.stdin?.on('error', () => undefined).end(request.input);
+    child = withNormalPriority(() => startProgram(request));
   } catch (error) {
     return { kind: 'unstartable', code: errorCode(error), stdout: '', stderr: '', truncated: false };
   }
-  // Despite their types, stdout and stderr are undefined if there were no file descriptors left (EMFILE).
-  const stdout = new Tail(child.stdout ?? null, request);
-  const stderr = new Tail(child.stderr ?? null, request);
+  const stdout = new Tail(child.stdout, request);
+  const stderr = new Tail(child.stderr, request);
   try {
     const end = await settle(child, request);
     if (end.kind === 'exit' || end.kind === 'signal') {
       // The end of a program's output is the most useful part.
       stdout.hurry();
       stderr.hurry();
-      // If the event loop was blocked, the timer fires before the output is read. One more turn reads it.
-      await Promise.race([Promise.all([stdout.ended, stderr.ended]), sleep(drainMs).then(() => turn())]);
+      await within(drainMs, Promise.all([stdout.ended, stderr.ended]));
     }
     return { ...end, stdout: stdout.text(), stderr: stderr.text(), truncated: stdout.truncated };
   } finally {
     stdout.close();
     stderr.close();
-    child.unref();
   }
 }
 
@@ -129,22 +112,19 @@ function trySetPriority(priority: number): void {
   }
 }
 
-type ProgramEnd =
-  | Exclude<ProcessEnd, { readonly kind: 'signal' | 'timeout' }>
-  | { readonly kind: 'signal'; readonly signal: string };
+/** Resolves with undefined if `result` is late. */
+function within<T>(limitMs: number, result: Promise<T>): Promise<T | undefined> {
+  return new Promise((resolve, reject) => {
+    // If the event loop was blocked, the timer fires before input is read. One more turn reads it.
+    const timer = setTimeout(() => setImmediate(resolve, undefined), limitMs);
+    result.finally(() => clearTimeout(timer)).then(resolve, reject);
+  });
+}
 
 /** Waits for the program to exit. Kills its group if it is killed or times out. */
-async function settle(child: ChildProcess, request: ProcessRequest): Promise<ProcessEnd> {
-  const exited = new Promise<ProgramEnd>((resolve) => {
-    child.once('error', (error) => resolve({ kind: 'unstartable', code: errorCode(error) }));
-    child.once('exit', (status, signal) => {
-      resolve(signal === null ? { kind: 'exit', status: status ?? -1 } : { kind: 'signal', signal });
-    });
-  });
-  const deadline = new AbortController();
-  const late = sleep(request.timeoutMs, undefined, { signal: deadline.signal }).catch(() => undefined);
-  const end = await Promise.race([exited, late]);
-  deadline.abort();
+async function settle(child: Child, request: ProcessRequest): Promise<ProcessEnd> {
+  const unstartable = (error: unknown) => ({ kind: 'unstartable', code: errorCode(error) }) as const;
+  const end = await within(request.timeoutMs, child.ended).catch(unstartable);
   if (end?.kind === 'unstartable' || (end?.kind === 'exit' && !request.endsGroup)) return end;
   // If the program was interrupted, its children must not continue its work after the result is reported.
   const survivors = child.pid === undefined ? [] : await endGroup(child.pid, request.killGraceMs);

@@ -153,8 +153,8 @@ export class OcfDriver implements ResourceDriver {
   }
 
   /** Returns the meta-data of an agent, which is cached until the agent's file changes. @throws HF_AGENT */
-  async metaData(name: AgentName): Promise<AgentMetaData> {
-    const file = await findAgent(this.#directories.ocfRoot, name);
+  async metaData(name: AgentName, found?: ProgramFile): Promise<AgentMetaData> {
+    const file = found ?? (await findAgent(this.#directories.ocfRoot, name));
     return this.#metaData.get(file, () => this.#readMetaData(name, file));
   }
 
@@ -186,8 +186,8 @@ export class OcfDriver implements ResourceDriver {
    * Returns the times that the agent recommends for an action; undefined if there are none or the meta-data is
    * unusable.
    */
-  #action(operation: ResourceOperation, name: AgentName) {
-    return this.metaData(name)
+  #action(operation: ResourceOperation, name: AgentName, file?: ProgramFile) {
+    return this.metaData(name, file)
       .then((metaData) => findAction(metaData, operation))
       .catch(() => undefined);
   }
@@ -201,7 +201,7 @@ export class OcfDriver implements ResourceDriver {
       return { outcome: 'unclear', detail };
     }
     const file = await findAgent(this.#directories.ocfRoot, name);
-    const action = await this.#action(operation, name);
+    const action = await this.#action(operation, name, file);
     // A timeout of 0 requests a forced stop. OCF has no such action, and an agent that is killed at once stops nothing.
     const limitMs = givenMs || (definition[timeoutSettings[operation]] ?? 0) * 1_000 || undefined;
     const timeoutMs = Math.min(maxTimeoutMs, limitMs ?? action?.timeoutMs ?? defaultTimeoutMs);
