@@ -30,6 +30,8 @@ const options = {
   format: 'cjs',
   define: { 'import.meta.url': 'bundleUrl' },
   banner: { js: prologue },
+  // A script that the launcher runs has `require`, but no `import()`.
+  supported: { 'dynamic-import': false },
   target: 'node20',
   logLevel: 'warning',
   minifyWhitespace: true,
@@ -42,26 +44,28 @@ writeFileSync(`${outdir}/package.json`, '{ "type": "commonjs" }\n');
 const programs = await build({
   ...options,
   entryPoints: {
-    holdfastd: 'src/daemon/holdfastd.ts',
-    holdfast: 'src/cli/launcher.ts',
+    holdfastd: 'src/host/launcher.ts',
+    holdfast: 'src/host/launcher.ts',
     'fuzz-worker': 'src/cli/simulate/fuzz-worker.ts', // a worker thread of holdfast
     'file-server': 'src/proxmox/files/file-server.ts', // a child of holdfastd on Proxmox VE hosts
   },
 });
 
-// The launcher calls this bundle as a function.
-const commands = await build({
+// The launcher calls each of these as a function.
+const launched = await build({
   ...options,
-  entryPoints: { commands: 'src/cli/holdfast.ts' },
+  entryPoints: { 'holdfast.main': 'src/cli/holdfast.ts', 'holdfastd.main': 'src/daemon/holdfastd.ts' },
   banner: { js: `(function(require,__filename){${prologue}` },
   footer: { js: '})' },
   write: false,
 });
 // esbuild escapes other characters than ASCII in strings, but not in regular expressions.
 const escaped = (character) => `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`;
-const source = commands.outputFiles[0].text.replace(/[\u0080-\uffff]/g, escaped);
-writeFileSync(`${outdir}/commands.js`, `// ${createHash('sha256').update(source).digest('hex')}\n${source}`);
+for (const { path, text } of launched.outputFiles) {
+  const source = text.replace(/[\u0080-\uffff]/g, escaped);
+  writeFileSync(path, `// ${createHash('sha256').update(source).digest('hex')}\n${source}`);
+}
 execFileSync(process.execPath, ['scripts/bytecode.mjs', outdir]);
 
 // The addon is compiled with the headers of node-addon-api.
-writeNotices('programs', [...packagesIn(programs.metafile, commands.metafile), resolve('node_modules/node-addon-api')]);
+writeNotices('programs', [...packagesIn(programs.metafile, launched.metafile), resolve('node_modules/node-addon-api')]);

@@ -1,17 +1,25 @@
-// `node scripts/bytecode.mjs DIRECTORY` stores the bytecode of the bundle DIRECTORY/commands.js, for src/cli/launcher.ts.
-// It serves only the version of Node that runs this. V8 compiles a function when it is first called, so the bundle runs
-// `holdfast --version` first, which declares all commands.
+// `node scripts/bytecode.mjs DIRECTORY` stores the bytecode of the bundles in DIRECTORY, for src/host/launcher.ts. It
+// serves only the version of Node that runs this, and for holdfastd only the options of Node in its unit.
+import { execFileSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { resolve } from 'node:path';
 import { Script } from 'node:vm';
 
-const [directory] = process.argv.splice(2, Number.POSITIVE_INFINITY, '--version');
-const filename = resolve(directory, 'commands.js');
-const source = readFileSync(filename, 'latin1');
-const stamp = Buffer.from(source.slice(0, source.indexOf('\n') + 1));
-const script = new Script(source, { filename });
-process.on('exit', () => {
-  writeFileSync(resolve(directory, 'commands.bytecode'), Buffer.concat([stamp, script.createCachedData()]));
-});
-script.runInThisContext()(createRequire(filename), filename);
+const [, self, directory, name] = process.argv;
+if (name === undefined) {
+  const unit = readFileSync(new URL('../src/package/holdfast.service', import.meta.url), 'utf8');
+  const options = { holdfast: [], holdfastd: /^ExecStart=.*/m.exec(unit)[0].match(/--\S+/g) };
+  for (const [each, own] of Object.entries(options)) execFileSync(process.execPath, [...own, self, directory, each]);
+} else {
+  const filename = resolve(directory, `${name}.main.js`);
+  const source = readFileSync(filename, 'latin1');
+  const stamp = Buffer.from(source.slice(0, source.indexOf('\n') + 1));
+  const script = new Script(source, { filename });
+  process.on('exit', () => {
+    writeFileSync(resolve(directory, `${name}.bytecode`), Buffer.concat([stamp, script.createCachedData()]));
+  });
+  // V8 compiles a function when it is first called. This calls those that every start needs.
+  process.argv.splice(2, 2, '--version');
+  script.runInThisContext()(createRequire(filename), filename);
+}

@@ -13,12 +13,12 @@ const file = (name: string): string => join(root, 'dist/bundle/bin', name);
 const help = (): string => execFileSync(process.execPath, [file('holdfast.js'), '--help'], { encoding: 'utf8' });
 
 t.test('the bytecode is used only with the source that it was compiled from', async (t) => {
-  const edited = readFileSync(file('commands.js'), 'latin1').replace('show this help', 'SHOW THIS HELP');
-  writeFileSync(file('commands.js'), edited, 'latin1');
+  const edited = readFileSync(file('holdfast.main.js'), 'latin1').replace('show this help', 'SHOW THIS HELP');
+  writeFileSync(file('holdfast.main.js'), edited, 'latin1');
   t.match(help(), 'show this help', 'with the same hash');
-  writeFileSync(file('commands.js'), edited.replace(/^\/\/ ./, '// x'), 'latin1');
+  writeFileSync(file('holdfast.main.js'), edited.replace(/^\/\/ ./, '// x'), 'latin1');
   t.match(help(), 'SHOW THIS HELP', 'with another hash');
-  rmSync(file('commands.bytecode'));
+  rmSync(file('holdfast.bytecode'));
   t.match(help(), 'SHOW THIS HELP', 'without bytecode');
 });
 

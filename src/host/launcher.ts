@@ -1,16 +1,17 @@
 #!/usr/bin/env node
 /**
- * The executable in the bundle. It runs the bundle of `holdfast.ts` with the bytecode that `scripts/bytecode.mjs` has
- * stored, because parsing it would take longer than most commands do. V8 rejects the bytecode of another version of
- * Node, and then parses the source.
+ * The executables holdfast.js and holdfastd.js of the bundle. NAME.js runs NAME.main.js with the bytecode that
+ * `scripts/bytecode.mjs` has stored in NAME.bytecode, because parsing would take longer than the rest of the start. V8
+ * rejects the bytecode of another version of Node, or of other options, and then parses the source.
  */
 
 import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
+import { fileURLToPath } from 'node:url';
 import { Script } from 'node:vm';
-import { packageFile } from '../host/package-files.js';
 
-const filename = packageFile('dist/bundle/bin/commands.js');
+const program = fileURLToPath(import.meta.url).replace(/\.js$/, '');
+const filename = `${program}.main.js`;
 // The bundle is ASCII, and this is the fastest decoding.
 const source = readFileSync(filename, 'latin1');
 
@@ -21,7 +22,7 @@ const source = readFileSync(filename, 'latin1');
 function storedBytecode(): { readonly cachedData?: Buffer } {
   const stamp = source.slice(0, source.indexOf('\n') + 1);
   try {
-    const stored = readFileSync(packageFile('dist/bundle/bin/commands.bytecode'));
+    const stored = readFileSync(`${program}.bytecode`);
     return stored.toString('latin1', 0, stamp.length) === stamp ? { cachedData: stored.subarray(stamp.length) } : {};
   } catch {
     return {};
