@@ -58,6 +58,8 @@ export class PulseSocket implements Pulses {
   #timer: NodeJS.Timeout | undefined;
   #closed = false;
   #problem: string | null = null;
+  /** The newest pulse for each node, until the sockets are first opened. A new agent must not wait for its second. */
+  #early: Map<number, Pulse> | null = new Map();
 
   constructor(options: PulseSocketOptions) {
     this.#options = options;
@@ -78,6 +80,10 @@ export class PulseSocket implements Pulses {
   }
 
   send(toId: number, pulse: Pulse): void {
+    if (this.#early !== null && this.#configuration !== null) {
+      this.#early.set(toId, pulse);
+      return;
+    }
     if (this.#key === null || this.#configuration === null) return;
     const fromId = this.#configuration.localNodeId;
     for (const { socket, addresses, strangers, largest, headBytes } of this.#links.values()) {
@@ -106,6 +112,9 @@ export class PulseSocket implements Pulses {
       if (this.#closed || this.#configuration === null) return;
       const problems = await this.#update(this.#configuration);
       if (this.#closed) return;
+      const early = this.#early ?? [];
+      this.#early = null;
+      for (const [toId, pulse] of early) this.send(toId, pulse);
       this.#report(problems.length === 0 ? null : problems.join('; '));
       this.#timer = setTimeout(() => this.#refresh(), this.#options.pollMs ?? defaultPollMs).unref();
     });
@@ -239,6 +248,7 @@ function whyUnknown(name: string): (error: NodeJS.ErrnoException) => never {
 
 /** One IPv6 address can be written in several ways. */
 export function isSame(a: string, b: string): boolean {
+  if (a === b) return true;
   const [x, y] = [a, b].map((address) => new SocketAddress({ address, family: isIP(address) === 6 ? 'ipv6' : 'ipv4' }));
   return x?.address === y?.address;
 }

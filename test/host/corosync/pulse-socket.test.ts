@@ -6,7 +6,7 @@ import t, { type Test } from 'tap';
 import type { Pulse } from '../../../src/core/links/links.js';
 import { PulseSocket } from '../../../src/host/corosync/pulse-socket.js';
 import type { ClusterConfiguration, ClusterNetwork } from '../../../src/ports/cluster.js';
-import { encodePulse, pulseKey } from '../../../src/wire/pulse.js';
+import { decodePulse, encodePulse, pulseKey } from '../../../src/wire/pulse.js';
 
 const address = (nodeId: number): string => `127.0.0.${nodeId}`;
 const report = { nodeId: 2, ageMs: 0, inRing: true, hasLease: true, services: 0, missing: [] };
@@ -170,4 +170,17 @@ t.test("the key is corosync's, wherever it is stored, and may change", async (t)
   await hears('second');
   socket.configure(configurationOf([address(1)], { key: 'in corosync.conf' }));
   await hears('in corosync.conf');
+});
+
+t.test('the first pulse of an agent is sent although its sockets were not open yet', async (t) => {
+  const { port, socket } = await receiverOf(t);
+  const peer = createSocket('udp4');
+  t.teardown(() => peer.close());
+  await new Promise<void>((done) => peer.bind(port, address(2), done));
+  const numbers: number[] = [];
+  peer.on('message', (data) => numbers.push(...[decodePulse(data, key, 2)?.pulse.number ?? []].flat()));
+  socket.configure(configurationOf([address(1)]));
+  socket.send(2, pulse);
+  await until(() => numbers.length > 0);
+  t.strictSame(numbers, [1]);
 });
