@@ -11,7 +11,7 @@ import { type ResourceSettings, settingDefaults } from '../../src/core/state/set
 import { protocolVersion } from '../../src/core/versions.js';
 import { World } from '../../src/sim/world/world.js';
 
-const settings: ResourceSettings = {
+export const settings: ResourceSettings = {
   agent: '',
   parameters: {},
   definition: '',
@@ -22,7 +22,7 @@ const settings: ResourceSettings = {
 };
 
 /** CPU time of all threads of this process. */
-function cpuS(): number {
+export function cpuS(): number {
   const { user, system } = process.cpuUsage();
   return (user + system) / 1e6;
 }
@@ -57,7 +57,7 @@ async function clusterOf(nodes: number, services: number): Promise<World> {
   return world;
 }
 
-function sidOf(i: number): string {
+export function sidOf(i: number): string {
   return `vm:${101 + i}`;
 }
 

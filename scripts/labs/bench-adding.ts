@@ -1,0 +1,99 @@
+/** Measures what it costs the leader to add one resource, from the body of the request until the resource runs. */
+
+import { ClusterChanges } from '../../src/control/changes/cluster-changes.js';
+import { parseMutation } from '../../src/control/changes/table.js';
+import { follow, noteCondition } from '../../src/core/lrm/lrm.js';
+import { newResource } from '../../src/core/state/apply/resources.js';
+import type { ServiceRecord } from '../../src/core/state/cluster-state.js';
+import type { ResourceDriver } from '../../src/ports/resource-driver.js';
+import type { HostedAgent } from '../../src/sim/world/agent.js';
+import { World } from '../../src/sim/world/world.js';
+import { cpuS, settings, sidOf } from './benchmarks.js';
+
+const nodeIds = [1, 2, 3];
+const additions = 30;
+
+/** Routine monitors are no cost of an addition, so none becomes due. */
+const monitorIntervalMs = 3_600_000;
+
+/** Returns a driver whose operations take no time. */
+function newDriver(): ResourceDriver {
+  const running = new Set<string>();
+  return {
+    type: 'vm',
+    validate: async () => undefined,
+    monitorIntervalMs: async () => monitorIntervalMs,
+    run: async (operation, { sid }) => {
+      if (operation === 'start') running.add(sid);
+      return { outcome: running.has(sid) ? 'running' : 'stopped', detail: '', durationMs: 0 };
+    },
+  };
+}
+
+/**
+ * Returns the mean CPU time in milliseconds, in a simulated cluster of three nodes that already runs so many resources.
+ * It includes the simulator, but neither the events of the other two agents nor what real adapters would do.
+ */
+export async function additionMs(services: number): Promise<number> {
+  const world = new World({
+    seed: 1,
+    nodes: nodeIds.map((nodeId) => ({ nodeId, name: `node${nodeId}`, load: { cpus: 256, memoryBytes: 2 ** 44 } })),
+    portsOf: () => ({
+      drivers: new Map([['vm', newDriver()]]),
+      startGuard: { enforce: () => undefined, admitOwnStart: () => undefined },
+    }),
+  });
+  await world.run(30_000);
+  populate(world, services);
+  await world.runFor(5_000);
+  const leader = world.leader()?.agent;
+  if (leader == null) throw new Error('the cluster of the benchmark has no leader');
+  const followers = world.nodes.flatMap(({ agent }) => (agent === null || agent === leader ? [] : agent));
+  const followersS = meter(followers);
+  const changes = new ClusterChanges(leader, new Map([['vm', newDriver()]]));
+  const beforeS = cpuS();
+  for (let i = 0; i < additions; i++) {
+    const sid = sidOf(services + i);
+    const answer = changes.mutate(parseMutation('/v1/resources', '', { sid }));
+    const runs = world.runUntil(() => world.state.services[sid]?.running === true, world.nowMs + 60_000);
+    const [, isRunning] = await Promise.all([answer, runs]);
+    if (!isRunning) throw new Error(`${sid} does not run`);
+  }
+  return ((cpuS() - beforeS - followersS()) * 1_000) / additions;
+}
+
+/** Makes the agents believe that they run so many resources. Probing and starting thousands would take minutes. */
+function populate({ nodes, state }: World, services: number): void {
+  const records = Array.from({ length: services }, (_, i): ServiceRecord => {
+    const nodeId = (i % nodeIds.length) + 1;
+    const added = newResource(state, { type: 'resource-add', sid: sidOf(i), nodeId, ...settings }, 1);
+    return { ...added, state: 'started', bootId: state.nodes[nodeId]?.bootId ?? null, running: true };
+  });
+  for (const record of records) state.services[record.sid] = record;
+  for (const { agent, name, clock } of nodes) {
+    if (agent?.node.cluster == null) throw new Error(`${name} has not joined the cluster of the benchmark`);
+    const { lrm } = agent.node.cluster;
+    const { log } = agent.node;
+    log.committed = { ...log.committed, services: Object.fromEntries(records.map((each) => [each.sid, each])) };
+    follow(lrm, log.committed, log.record.commitIndex);
+    for (const local of lrm.services.values()) {
+      local.condition = local.service.nodeId === lrm.selfId ? 'running' : 'stopped';
+      local.nextMonitorMs = clock.bootMs() + monitorIntervalMs;
+      noteCondition(lrm, local);
+    }
+  }
+}
+
+/** Returns a function that tells how much CPU time the events of these agents have taken since. */
+function meter(agents: readonly HostedAgent[]): () => number {
+  let spentS = 0;
+  for (const agent of agents) {
+    const dispatch = agent.dispatch.bind(agent);
+    agent.dispatch = (event) => {
+      const beforeS = cpuS();
+      dispatch(event);
+      spentS += cpuS() - beforeS;
+    };
+  }
+  return () => spentS;
+}
