@@ -6,7 +6,8 @@
  * resource, or have seen it run here.
  */
 
-import type { Lrm } from '../core/lrm/lrm.js';
+import { committedAfter, type Log } from '../core/log/log.js';
+import { isMine, type Lrm } from '../core/lrm/lrm.js';
 import { rightsOf } from '../core/lrm/standing.js';
 import type { LocalNode } from '../core/node/local-node.js';
 import { isEnding } from '../core/node/shutdown/shutdown.js';
@@ -23,8 +24,12 @@ const repeatMs = 10_000;
 
 export class StartRulings {
   readonly #guard: StartGuard;
-  /** Changes whenever a ruling does. */
-  #fingerprint = '';
+  /** By sid. With thousands of resources, making all of them again after each commit would take most of the CPU time. */
+  readonly #rulings = new Map<string, StartRuling>();
+  /** The resources that are not refused, although the LRM does not count them as this node's. */
+  readonly #leaving = new Set<string>();
+  /** What the rulings were made from. The LRM replaces `idle` whenever anything in it changes. */
+  #basis: { state: ClusterState; index: number; idle: Lrm['idle']; isGivingUp: boolean } | null = null;
   #repeatAtMs = 0;
 
   constructor(guard: StartGuard) {
@@ -39,45 +44,84 @@ export class StartRulings {
     const { committed, record } = node.log;
     // A node that has lost its store knows less than the guard.
     if (record.commitIndex === 0) return;
-    const verdictOf = verdicts(node);
-    const fingerprint = [record.commitIndex, ...(node.cluster?.lrm.mine ?? []).map(verdictOf)].join();
+    const lrm = node.cluster?.lrm;
+    const basis = {
+      state: committed,
+      index: record.commitIndex,
+      idle: lrm?.idle ?? null,
+      isGivingUp: isGivingUp(node),
+    };
+    const before = this.#basis;
+    this.#basis = basis;
+    const isContinued = before?.state === committed && nowMs < this.#repeatAtMs;
+    const isSameLrm = basis.idle !== null && basis.idle === before?.idle && basis.isGivingUp === before.isGivingUp;
     const starts = effects.filter((effect) => effect.type === 'operate').filter((each) => each.operation === 'start');
-    if (fingerprint === this.#fingerprint && nowMs < this.#repeatAtMs && starts.length === 0) return;
-    this.#fingerprint = fingerprint;
-    this.#repeatAtMs = nowMs + repeatMs;
-    const managed = Object.values(committed.services).filter(({ state }) => state !== 'ignored');
-    this.#guard.enforce(
-      managed.map((service) => ({
-        sid: service.sid,
-        definition: service.definition,
-        verdict: verdictOf(service),
-        refusal: refusalOf(service, committed, node.options.bootId),
-      })),
-    );
+    if (isContinued && isSameLrm && basis.index === before.index && starts.length === 0) return;
+    const commanded = isContinued ? commandedAfter(node.log, before.index) : null;
+    if (commanded === null) this.#ruleOnAll(node, nowMs);
+    else {
+      const changed = [...commanded, ...this.#withNewVerdict(node)];
+      if (changed.length === 0 && starts.length === 0) return;
+      for (const sid of changed) this.#ruleOn(node, sid);
+    }
+    this.#guard.enforce([...this.#rulings.values()]);
     for (const { service } of starts) this.#guard.admitOwnStart(service.sid);
+  }
+
+  /** Without a commit, only the verdict on a resource that is here, or has just been, can change. */
+  #withNewVerdict(node: LocalNode): string[] {
+    const { services } = node.log.committed;
+    const isNew = (service: ServiceRecord): boolean =>
+      verdictOf(node, service) !== this.#rulings.get(service.sid)?.verdict;
+    const leaving = [...this.#leaving].flatMap((sid) => services[sid] ?? []);
+    return [...leaving.filter(isNew), ...(node.cluster?.lrm.mine ?? []).filter(isNew)].map(({ sid }) => sid);
+  }
+
+  #ruleOnAll(node: LocalNode, nowMs: number): void {
+    this.#repeatAtMs = nowMs + repeatMs;
+    this.#rulings.clear();
+    this.#leaving.clear();
+    for (const sid of Object.keys(node.log.committed.services)) this.#ruleOn(node, sid);
+  }
+
+  #ruleOn(node: LocalNode, sid: string): void {
+    const { committed } = node.log;
+    const service = committed.services[sid];
+    this.#leaving.delete(sid);
+    if (service === undefined || service.state === 'ignored') {
+      this.#rulings.delete(sid);
+      return;
+    }
+    const verdict = verdictOf(node, service);
+    const refusal = refusalOf(service, committed, node.options.bootId);
+    this.#rulings.set(sid, { sid, definition: service.definition, verdict, refusal });
+    if (verdict !== 'refuse' && !(node.cluster && isMine(node.cluster.lrm, service))) this.#leaving.add(sid);
   }
 }
 
-function verdicts(node: LocalNode): (service: ServiceRecord) => StartRuling['verdict'] {
-  const { cluster, options, shutdown } = node;
-  // Such a node may report that it runs nothing, and never learn where its resources went.
-  const isDown = isEnding(node) && shutdown?.kind !== 'restart';
-  const isGivingUp = cluster !== null && (isDown || rightsOf[cluster.acting.standing].stopsAll);
-  return (service) => {
-    const local = cluster?.lrm.services.get(service.sid);
-    const operation = cluster && operationOn(cluster.lrm, service.sid);
-    if (operation === 'start') return service.definition === '' ? 'allow' : 'prepare';
-    const isToRunHere = service.bootId === options.bootId && ['started', 'freeze'].includes(service.state);
-    if (!isToRunHere || isGivingUp || operation === 'stop' || operation === 'migrate') return 'refuse';
-    if (local?.condition === 'running') return 'allow';
-    // After a failure, the manager may assign it to another node without asking for a stop.
-    return local === undefined || local.failure === null ? 'keep' : 'refuse';
-  };
+/** Returns the resources that were changed after this log index; null if any of them may have been. */
+function commandedAfter({ record }: Log, index: number): string[] | null {
+  const sids = committedAfter(record, index)?.map(({ command }) => ('sid' in command ? command.sid : null));
+  return sids?.every((sid) => sid !== null) ? sids : null;
 }
 
-function operationOn({ services, operations }: Lrm, sid: string) {
-  const id = services.get(sid)?.operationId ?? null;
-  return id === null ? null : (operations.get(id)?.operation ?? null);
+/** Such a node may report that it runs nothing, and never learn where its resources went. */
+function isGivingUp(node: LocalNode): boolean {
+  const { cluster, shutdown } = node;
+  const isDown = isEnding(node) && shutdown?.kind !== 'restart';
+  return cluster !== null && (isDown || rightsOf[cluster.acting.standing].stopsAll);
+}
+
+function verdictOf(node: LocalNode, service: ServiceRecord): StartRuling['verdict'] {
+  const { cluster, options } = node;
+  const local = cluster?.lrm.services.get(service.sid);
+  const operation = local?.operationId == null ? null : cluster?.lrm.operations.get(local.operationId)?.operation;
+  if (operation === 'start') return service.definition === '' ? 'allow' : 'prepare';
+  const isToRunHere = service.bootId === options.bootId && (service.state === 'started' || service.state === 'freeze');
+  if (!isToRunHere || isGivingUp(node) || operation === 'stop' || operation === 'migrate') return 'refuse';
+  if (local?.condition === 'running') return 'allow';
+  // After a failure, the manager may assign it to another node without asking for a stop.
+  return local === undefined || local.failure === null ? 'keep' : 'refuse';
 }
 
 function refusalOf({ sid, state, nodeId, bootId }: ServiceRecord, { nodes }: ClusterState, ownBootId: string): string {

@@ -1,5 +1,7 @@
+import { isDeepStrictEqual } from 'node:util';
 import t from 'tap';
-import type { StartGuard } from '../../../src/ports/start-guard.js';
+import { StartRulings } from '../../../src/agent/start-guard.js';
+import type { StartGuard, StartRuling } from '../../../src/ports/start-guard.js';
 import type { SimNode } from '../../../src/sim/world/node.js';
 import type { World } from '../../../src/sim/world/world.js';
 import { add } from '../../fixtures/core/add-resource.js';
@@ -138,4 +140,29 @@ t.test('an isolated node also refuses a resource that it had no need to stop', a
   world.partition([[1, 2], [3]]);
   await guards.watch(world, 'vm:3', 60_000);
   t.same([world.where('vm:3').length, world.resets], [1, []]);
+});
+
+t.test('after every event, the rulings are those that would be made from scratch', async (t) => {
+  const enforced = new Map<string, Map<string, StartRuling>>();
+  const guardOf = (key: string): StartGuard => ({
+    enforce: (rulings) => enforced.set(key, new Map(rulings.map((ruling) => [ruling.sid, ruling]))),
+    admitOwnStart: () => undefined,
+  });
+  const world = await clusterAtHome(1, 3, { portsOf: ({ bootId }) => ({ startGuard: guardOf(bootId) }) });
+  const isStale = ({ agent, bootId }: SimNode): boolean => {
+    if (agent?.node.cluster == null) return false;
+    new StartRulings(guardOf('fresh')).follow(agent.node, [], 0);
+    return !isDeepStrictEqual(enforced.get(bootId), enforced.get('fresh'));
+  };
+  const changes: Record<string, () => unknown> = {
+    addition: () => world.request(1, add('vm:4')),
+    crash: () => world.node(2).setRunning('vm:2', false),
+    migration: () => world.request(1, { type: 'resource-move', sid: 'vm:1', kind: 'migrate', nodeId: 2 }),
+    removal: () => world.request(1, { type: 'resource-remove', sid: 'vm:4', purge: true }),
+    shutdown: () => world.node(3).shutDown('reboot'),
+  };
+  for (const [name, change] of Object.entries(changes)) {
+    void change();
+    t.notOk(await world.runUntil(() => world.nodes.some(isStale), world.nowMs + 20_000), name);
+  }
 });
