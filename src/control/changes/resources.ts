@@ -3,7 +3,8 @@
 import { firstRecord, sharingRemarks } from '../../agent/health/shared-disks.js';
 import { HoldfastError } from '../../core/errors.js';
 import { nearestName, typeOf } from '../../core/names.js';
-import { tryOut } from '../../core/state/apply/apply.js';
+import { ruledAmong } from '../../core/placement/rules.js';
+import { refuseAddition } from '../../core/state/apply/resources.js';
 import { type Command, limits, type NodeRecord, type ServiceRecord } from '../../core/state/cluster-state.js';
 import { dependsOnOthers, isPrivate, type LocatedDisks } from '../../core/state/disk-locations.js';
 import { tracksOwnership } from '../../core/state/needed-version.js';
@@ -44,16 +45,18 @@ export async function planAdd(
   const given = { ...rest, ...dependenciesOf(context, options) };
   const settings = { ...settingDefaults, ...found, ...given, ...stackedRequires(context.state, sid, given) };
   const command = { type: 'resource-add', sid, nodeId, agent, parameters, definition, requested, ...settings } as const;
-  const { result } = tryOut(context.state, command);
+  const refusal = refuseAddition(context.state, command);
   // Nothing is fixed for a resource that is refused anyway.
-  if (!result.ok) throw new HoldfastError(result.code, result.message);
+  if (refusal?.ok === false) throw new HoldfastError(refusal.code, refusal.message);
   const wish = { fix: fix === true, isReal: context.isReal };
   const fixes = await fixObstacles(context, command, wish);
   // If the driver does not answer, there are no remarks. `holdfast doctor` asks again.
   const remarks = (await driver.remarks?.({ ...settings, ...resource }).catch(() => [])) ?? [];
   const { warnings, ...kept } = await fixFlaw(driver, resource, wish);
   const { added, unshared } = await withDiskLocations(context, { ...command, ...kept }, options);
-  return planned(sid, added, [...fixes, ...unshared, ...warnings, ...remarks, ...ruleWarnings(context, command)]);
+  const ofRules =
+    ruledAmong([command], Object.values(context.state.rules)).length > 0 ? ruleWarnings(context, command) : [];
+  return planned(sid, added, [...fixes, ...unshared, ...warnings, ...remarks, ...ofRules]);
 }
 
 function refuseAgentless(sid: string, agent: string): void {

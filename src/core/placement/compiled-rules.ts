@@ -26,6 +26,7 @@ import {
   nodeChoice,
   type RuleInput,
   type RuleNote,
+  ruledAmong,
   type Separation,
   type SortedRules,
   type TogetherSet,
@@ -33,7 +34,8 @@ import {
 } from './rules.js';
 
 /** Depends only on rules, groups, resources and the list of nodes. Call it when these change, not in every round. */
-export function compileRules(input: RuleInput): CompiledRules {
+export function compileRules(all: RuleInput): CompiledRules {
+  const input = { ...all, services: ruledAmong(all.services, all.rules) };
   const { rules, sets, dropped } = consistentRules(enabledRules(input));
   const grouped = bundlesOf(input, rules, sets);
   const separated = rules.apart.map((rule) => separationOf(rule, grouped));

@@ -74,6 +74,12 @@ export interface SortedRules {
   readonly apart: readonly ResourceAffinityRule[];
 }
 
+/** Returns the resources that have an effect on the compiled rules. Most have none. */
+export function ruledAmong(services: readonly RuledService[], rules: readonly Rule[]): RuledService[] {
+  const named = new Set(rules.flatMap(({ resources }) => resources));
+  return services.filter(({ sid, group, failback, stack }) => group !== null || !failback || stack || named.has(sid));
+}
+
 /** Returns the enabled rules, and the groups and stacks as rules, sorted by id. They name only resources that exist. */
 export function enabledRules({ rules, groups, services }: RuleInput): SortedRules {
   const exists = new Set(services.map((service) => service.sid));

@@ -616,7 +616,9 @@ export function sizeOfResource(resource: Sized): number {
 }
 
 export function sizeOfParameters(parameters: Readonly<Record<string, string>>): number {
-  return Object.entries(parameters).reduce((sum, [name, value]) => sum + name.length + value.length, 0);
+  let size = 0;
+  for (const name in parameters) size += name.length + (parameters[name]?.length ?? 0);
+  return size;
 }
 
 export function sizeOfRule(rule: Rule): number {

@@ -66,17 +66,20 @@ export function addResource(
   command: Command & { type: 'resource-add' },
   index: number,
 ): ApplyResult {
+  const refusal = refuseAddition(state, command);
+  if (refusal !== null) return refusal;
+  state.services[command.sid] = newResource(state, command, index);
+  return done;
+}
+
+/** Returns null if the resource can be added. Unlike `tryOut`, it needs no copy of the state. */
+export function refuseAddition(state: ClusterState, command: Command & { type: 'resource-add' }): ApplyResult | null {
   const { sid } = command;
   if (state.services[sid] !== undefined) return alreadyExists(sid);
   if (Object.keys(state.services).length >= limits.services) {
     return refuse('HF_CONFLICT', `the cluster has the maximum of ${limits.services} resources: remove one first`);
   }
-  const tooLarge = refuseTooLarge(state, 0, sizeOfResource(command));
-  if (tooLarge !== null) return tooLarge;
-  const problem = refuseReferences(state, sid, command);
-  if (problem !== null) return problem;
-  state.services[sid] = newResource(state, command, index);
-  return done;
+  return refuseTooLarge(state, 0, sizeOfResource(command)) ?? refuseReferences(state, sid, command);
 }
 
 export function newResource(
