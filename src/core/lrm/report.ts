@@ -5,7 +5,7 @@
 
 import type { DownService, HeldService, Looking, LrmReport, LrmResult } from '../protocol/messages.js';
 import { isToBeKilled, limits, type ServiceRecord } from '../state/cluster-state.js';
-import { isIncoming, isInDoubt, isMine, type LocalService, type Lrm, mayBeHere } from './lrm.js';
+import { isIncoming, isInDoubt, isMine, isSettled, type LocalService, type Lrm, mayBeHere } from './lrm.js';
 import { rightsOf, type Standing } from './standing.js';
 
 /**
@@ -85,24 +85,63 @@ export function probingOf({ unknown, newestIndex, newestStartIndex }: Lrm): Look
   return { sids: [...unknown], addedIndex: newestIndex, startIndex: newestStartIndex };
 }
 
+/** Returns what this node has to say about single resources. */
+export function newsOf(lrm: Lrm, standing: Standing) {
+  // Nearly all of them simply run, and one pass is enough to rule those out.
+  const notable: ServiceRecord[] = [];
+  let ownCopies = 0;
+  for (const service of lrm.mine) {
+    const local = lrm.services.get(service.sid);
+    if (local?.condition === 'running' || local?.condition === 'broken') ownCopies++;
+    if (local !== undefined && !simplyRuns(local, service)) notable.push(service);
+  }
+  const hasForeign = lrm.present.size - lrm.unknown.size !== ownCopies;
+  return {
+    results: results(lrm, standing, notable),
+    strays: hasForeign ? strays(lrm) : [],
+    remains: hasForeign ? foreign(lrm, 'broken') : [],
+    unseen: unseen(lrm, notable),
+    down: down(lrm, notable),
+    delays: delaysOf(lrm, notable),
+  };
+}
+
+function simplyRuns(local: LocalService, service: ServiceRecord): boolean {
+  const isDelayed = local.hold !== null || local.isWarmingUp || local.isOutOfTime;
+  return isSettled(local, service) && local.failure === null && !isInDoubt(local) && !isDelayed;
+}
+
+/** The same as `newsOf` without its shortcuts. The simulator compares the two. */
+export function newsInFull(lrm: Lrm, standing: Standing): ReturnType<typeof newsOf> {
+  return {
+    results: results(lrm, standing),
+    strays: strays(lrm),
+    remains: foreign(lrm, 'broken'),
+    unseen: unseen(lrm),
+    down: down(lrm, lrm.mine),
+    delays: delaysOf(lrm, lrm.mine),
+  };
+}
+
 /** Returns everything that the leader has to hear at once, as a string for comparison. */
 export function answersOf(lrm: Lrm): string {
-  const all = results(lrm, 'active').map(({ sid, uid, outcome, detail, permanent, hasArrived }) => {
+  const news = newsOf(lrm, 'active');
+  const all = news.results.map(({ sid, uid, outcome, detail, permanent, hasArrived }) => {
     return `${sid} ${uid} ${outcome} ${permanent ?? false} ${hasArrived ?? false} ${detail}`;
   });
-  const left = remains(lrm).map((sid) => `remains ${sid}`);
-  const hidden = unseen(lrm).map(({ sid, detail }) => `unseen ${sid} ${detail}`);
-  const ended = down(lrm).map(({ sid, crashes, detail }) => `down ${sid} ${crashes} ${detail}`);
-  const rest = JSON.stringify([duplicatesOf(lrm), delaysOf(lrm)]);
-  return [...strays(lrm), ...left, ...hidden, ...ended, ...all, rest].join('\n');
+  const left = news.remains.map((sid) => `remains ${sid}`);
+  const hidden = news.unseen.map(({ sid, detail }) => `unseen ${sid} ${detail}`);
+  const ended = news.down.map(({ sid, crashes, detail }) => `down ${sid} ${crashes} ${detail}`);
+  const rest = JSON.stringify([duplicatesOf(lrm), news.delays]);
+  return [...news.strays, ...left, ...hidden, ...ended, ...all, rest].join('\n');
 }
 
 /** Returns the resources here that wait for others, that others wait for, and whose migration time is up. */
-export function delaysOf(lrm: Lrm): Pick<LrmReport, 'held' | 'warmingUp' | 'outOfTime'> {
+function delaysOf(lrm: Lrm, among: readonly ServiceRecord[]): Pick<LrmReport, 'held' | 'warmingUp' | 'outOfTime'> {
   const held: HeldService[] = [];
   const warmingUp: string[] = [];
   const outOfTime: string[] = [];
-  for (const { sid } of lrm.mine) {
+  for (const { sid } of among) {
     const local = lrm.services.get(sid);
     if (local?.hold != null) held.push({ sid, by: local.hold.sid, role: local.hold.role });
     if (local?.isWarmingUp) warmingUp.push(sid);
@@ -134,9 +173,9 @@ export function duplicatesOf({ duplicates }: Lrm): Pick<LrmReport, 'copies' | 'c
 }
 
 /** Returns the answers to the manager's current requests, except those that are already in the committed state. */
-export function results(lrm: Lrm, standing: Standing): LrmResult[] {
+export function results(lrm: Lrm, standing: Standing, among = lrm.mine): LrmResult[] {
   const all: LrmResult[] = [];
-  for (const service of lrm.mine) {
+  for (const service of among) {
     const local = lrm.services.get(service.sid);
     const outcome = local === undefined || local.uid !== service.uid ? null : answerAsHost(local, service);
     if (local !== undefined && outcome !== null) all.push(resultOf(local, outcome));
@@ -208,14 +247,9 @@ export function strays(lrm: Lrm): string[] {
   return foreign(lrm, 'running');
 }
 
-/** Returns the ids of the resources that are partly running here but are not assigned to this node. */
-export function remains(lrm: Lrm): string[] {
-  return foreign(lrm, 'broken');
-}
-
 /** Returns this node's resources that can be neither monitored nor stopped now, with the reason. */
-export function unseen(lrm: Lrm): { readonly sid: string; readonly detail: string }[] {
-  return lrm.mine.flatMap(({ sid }) => {
+export function unseen(lrm: Lrm, among = lrm.mine): { readonly sid: string; readonly detail: string }[] {
+  return among.flatMap(({ sid }) => {
     const local = lrm.services.get(sid);
     return local === undefined || !isInDoubt(local) ? [] : [{ sid, detail: local.detail }];
   });
@@ -224,8 +258,8 @@ export function unseen(lrm: Lrm): { readonly sid: string; readonly detail: strin
 /**
  * Returns the resources that run here according to the log, but have crashed and are not restarted yet, with the cause.
  */
-export function down(lrm: Lrm): DownService[] {
-  return lrm.mine.flatMap(({ sid, state, running }) => {
+function down(lrm: Lrm, among: readonly ServiceRecord[]): DownService[] {
+  return among.flatMap(({ sid, state, running }) => {
     const local = state === 'started' && running ? lrm.services.get(sid) : undefined;
     const isDown = local?.condition === 'stopped' || local?.condition === 'broken';
     return isDown && !local.hasVanished
@@ -234,6 +268,7 @@ export function down(lrm: Lrm): DownService[] {
   });
 }
 
+/** Returns the ids of the resources that are in this condition here, but are not assigned to this node. */
 function foreign(lrm: Lrm, condition: LocalService['condition']): string[] {
   const found: string[] = [];
   for (const sid of lrm.present) {

@@ -9,19 +9,7 @@ import { forcedIndexField } from '../log/log.js';
 import { heard } from '../log/membership.js';
 import { proveHold } from '../log/quorum-hold.js';
 import { onRepeated } from '../log/replication.js';
-import {
-  delaysOf,
-  down,
-  duplicatesOf,
-  probedThroughOf,
-  probingOf,
-  remains,
-  reprobedThroughOf,
-  results,
-  revisionOf,
-  strays,
-  unseen,
-} from '../lrm/report.js';
+import { duplicatesOf, newsOf, probedThroughOf, probingOf, reprobedThroughOf, revisionOf } from '../lrm/report.js';
 import type { Heartbeat, LrmReport, NodeReport } from '../protocol/messages.js';
 import { isWaitedFor, limits, provedDead } from '../state/cluster-state.js';
 import { fingerprint, hasDevice, votersOf } from '../state/electorate.js';
@@ -195,18 +183,16 @@ function apartOf({ electorate, replica }: ClusterPart, nowMs: number): Pick<Hear
 
 function lrmReport(node: LocalNode, cluster: ClusterPart, nowMs: number): LrmReport {
   const { lrm, watchdog } = cluster;
-  const left = remains(lrm);
-  const hidden = unseen(lrm);
-  const ended = down(lrm);
+  const { results, strays, remains, unseen, down, delays } = newsOf(lrm, cluster.acting.standing);
   const looking = probingOf(lrm);
   return {
-    results: results(lrm, cluster.acting.standing),
-    strays: strays(lrm),
-    ...(left.length > 0 ? { remains: left } : {}),
-    ...(hidden.length > 0 ? { unseen: hidden } : {}),
-    ...(ended.length > 0 ? { down: ended } : {}),
+    results,
+    strays,
+    ...(remains.length > 0 ? { remains } : {}),
+    ...(unseen.length > 0 ? { unseen } : {}),
+    ...(down.length > 0 ? { down } : {}),
     ...duplicatesOf(lrm),
-    ...delaysOf(lrm),
+    ...delays,
     ...(lrm.overdue > 0 && { overdue: lrm.overdue }),
     probedThrough: probedThroughOf(lrm),
     lookedThrough: reprobedThroughOf(lrm),

@@ -6,7 +6,7 @@ import { isSettledLeader } from '../../core/log/replica.js';
 import { propose } from '../../core/log/replication.js';
 import { follow, type Lrm, monitorGapMs } from '../../core/lrm/lrm.js';
 import { reconcile } from '../../core/lrm/reconcile.js';
-import { answersOf } from '../../core/lrm/report.js';
+import { answersOf, newsInFull, newsOf } from '../../core/lrm/report.js';
 import { newRound } from '../../core/manager/round.js';
 import { decideInFull, keepsRunning } from '../../core/manager/services/services.js';
 import type { ClusterPart, NodeEvent, NodeOptions, ShutdownKind } from '../../core/node/local-node.js';
@@ -96,6 +96,8 @@ export class HostedAgent extends Agent {
   #checkDerived(lrm: Lrm): void {
     const { answers, idle } = lrm;
     if (answers !== null && answers !== answersOf(lrm)) this.#watch.onStale('its report of the resources');
+    if (!isDeepStrictEqual(newsOf(lrm, 'active'), newsInFull(lrm, 'active')))
+      this.#watch.onStale('its choice of the resources to report');
     const { mine, incoming, state } = lrm;
     if (state !== null && lrm.index >= 0) {
       const copy = { ...structuredClone(lrm), state: null };
