@@ -149,12 +149,14 @@ function best(situation: Situation, nodes: readonly PlacementNode[]): Choice | n
   const service = context.service(query.sid);
   const { by, byNode } = context.usage.scores(service?.load ?? null);
   const score = (node: PlacementNode): number => byNode.get(node.nodeId) ?? 0;
-  const ordered = [...sparingNodes(situation, nodes)].sort(
-    (a, b) => score(a) - score(b) || compareText(a.name, b.name),
-  );
-  const after = ordered.findIndex((node) => node.nodeId === service?.nodeId) + 1;
-  const node = query.preference === 'try-next' ? (ordered[after] ?? ordered[0]) : ordered[0];
-  return node === undefined ? null : { node, reason: merit(situation, node, by) };
+  const compare = (a: PlacementNode, b: PlacementNode): number => score(a) - score(b) || compareText(a.name, b.name);
+  const sparing = sparingNodes(situation, nodes);
+  const last = query.preference === 'try-next' ? sparing.find(({ nodeId }) => nodeId === service?.nodeId) : undefined;
+  const later = last === undefined ? [] : sparing.filter((node) => compare(node, last) > 0);
+  const candidates = later.length > 0 ? later : sparing;
+  if (candidates.length === 0) return null;
+  const node = candidates.reduce((first, other) => (compare(other, first) < 0 ? other : first));
+  return { node, reason: merit(situation, node, by) };
 }
 
 function merit({ context, bundle, query }: Situation, node: PlacementNode, by: Scheduling): string {

@@ -94,7 +94,8 @@ export class Usage {
       return { by: 'basic', byNode: new Map(this.nodes.map((node) => [node.nodeId, node.services])) };
     }
     const near = closeness(this.criteriaIfStarted(service), criteriaWeights);
-    const byNode = new Map(this.nodes.map((node, index) => [node.nodeId, 1 - (near[index] ?? 0)]));
+    const byNode = new Map<number, number>();
+    for (const { nodeId } of this.nodes) byNode.set(nodeId, 1 - (near[byNode.size] ?? 0));
     return { by: this.scheduling, byNode };
   }
 
@@ -105,7 +106,8 @@ export class Usage {
     return this.nodes.map((node, index) => {
       const cpus = (node.cpus + maxCpusOn(node, service)) / node.maxCpus;
       const bytes = (node.memoryBytes + service.maxMemoryBytes) / node.maxMemoryBytes;
-      return [...cpu.meanAndMost(index, cpus), ...memory.meanAndMost(index, bytes)];
+      const [ofCpu, ofMemory] = [cpu.meanAndMost(index, cpus), memory.meanAndMost(index, bytes)];
+      return [ofCpu[0], ofCpu[1], ofMemory[0], ofMemory[1]];
     });
   }
 }
@@ -128,11 +130,19 @@ export const criteriaWeights = [1, 2, 5, 10] as const;
 /** The share of CPU or of memory that is in use on each node. */
 export class Ratios {
   private readonly squares: number;
-  private readonly fullestFirst: readonly number[];
+  /** The three fullest nodes. At least one of them keeps its ratio. */
+  private readonly fullestFirst: number[] = [];
 
   constructor(private readonly values: readonly number[]) {
     this.squares = values.reduce((sum, value) => sum + value * value, 0);
-    this.fullestFirst = values.map((_, index) => index).sort((a, b) => (values[b] ?? 0) - (values[a] ?? 0));
+    while (this.fullestFirst.length < Math.min(3, values.length)) {
+      let fullest = -1;
+      for (let index = 0; index < values.length; index++) {
+        const isFuller = fullest < 0 || (values[index] ?? 0) > (values[fullest] ?? 0);
+        if (isFuller && !this.fullestFirst.includes(index)) fullest = index;
+      }
+      this.fullestFirst.push(fullest);
+    }
   }
 
   /**
