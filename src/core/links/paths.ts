@@ -85,13 +85,15 @@ export interface LostSize {
 }
 
 export function lostHere(paths: Paths, nodeIds: readonly number[]): LostSize[] {
-  return nodeIds.flatMap((nodeId) =>
-    [...(paths.get(nodeId) ?? [])].flatMap(([link, { largest, count, arrived }]) => {
-      if (count - (arrived.get(largest) ?? 0) < lostAfter) return [];
+  const lost: LostSize[] = [];
+  for (const nodeId of nodeIds) {
+    for (const [link, { largest, count, arrived }] of paths.get(nodeId) ?? []) {
+      if (count - (arrived.get(largest) ?? 0) < lostAfter) continue;
       const passing = [...arrived].filter(([bytes, at]) => bytes < largest && count - at < knownFor);
-      return [{ nodeId, link, bytes: largest, passes: Math.max(0, ...passing.map(([bytes]) => bytes)) }];
-    }),
-  );
+      lost.push({ nodeId, link, bytes: largest, passes: Math.max(0, ...passing.map(([bytes]) => bytes)) });
+    }
+  }
+  return lost;
 }
 
 /** The part of a report that only agents with MTU probes send. */

@@ -111,9 +111,13 @@ function byName<Health>(
   loads: Loads,
   entriesOf: (load: Pick<NodeReport, 'supplies'>) => Named<Health>,
 ): (readonly [string, readonly Seen<Health>[]])[] {
+  const reported: { readonly nodeId: number; readonly entries: Named<Health> }[] = [];
+  for (const [nodeId, load] of loads)
+    if (load.supplies !== undefined) reported.push({ nodeId, entries: entriesOf(load) });
+  if (reported.length === 0) return [];
   const all = new Map<string, Seen<Health>[]>();
-  for (const [nodeId, load] of [...loads].sort(([a], [b]) => a - b)) {
-    for (const [name, health] of entriesOf(load)) {
+  for (const { nodeId, entries } of reported.sort((a, b) => a.nodeId - b.nodeId)) {
+    for (const [name, health] of entries) {
       const seen = all.get(name);
       if (seen === undefined) all.set(name, [{ nodeId, health }]);
       else seen.push({ nodeId, health });
