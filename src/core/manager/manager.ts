@@ -80,7 +80,9 @@ function decideServices(round: Round): Round {
 function decideInOrder(round: Round, largestFirst: boolean): void {
   const { state } = round.input;
   const isLimited = limitsMemory(state);
-  const seeking = round.services.filter((service) => seeksNode(service.state) || isRestarting(state, service));
+  const seeking = round.notable.filter(
+    (service) => seeksNode(service.state) || isRestarting(state, service, round.lost),
+  );
   for (const service of seeking) bookRoom(service, round, false);
   const leaving: ServiceRecord[] = [];
   const stopped: ServiceRecord[] = [];

@@ -17,7 +17,7 @@ import {
   type ServiceRecord,
   unmanagedIsGone,
 } from '../state/cluster-state.js';
-import { lostRequirement } from '../state/dependencies.js';
+import { type Findings, lostRequirement } from '../state/dependencies.js';
 import { type Electorate, nodeName, votesOf } from '../state/electorate.js';
 import type { ServiceLoad } from '../state/load.js';
 import { mayRun, type ServiceState } from '../state/service-states.js';
@@ -151,6 +151,8 @@ export interface Round {
   readonly input: ManagerInput;
   /** All resources, in the order in which the manager processes them. */
   readonly services: readonly ServiceRecord[];
+  /** The same without those that simply run. Each pass over thousands of records takes a millisecond. */
+  readonly notable: readonly ServiceRecord[];
   /** Tracks the decisions of this round, so that each one takes the earlier ones into account. */
   readonly placement: PlacementContext;
   readonly commands: Command[];
@@ -186,26 +188,32 @@ export interface Round {
    * The VMs that count towards `maxBooting`, including those that this round starts. Empty if there is no such limit.
    */
   readonly booting: Set<string>;
+  /** What this round has found among requirements: those that cannot run, and those that are interrupted. */
+  readonly lost: Findings;
+  readonly interrupted: Findings;
 }
 
 export function newRound(input: ManagerInput): Round {
   const services = servicesOf(input);
   const reports = [...input.members.values(), ...input.newcomers.values()].map(({ lrm }) => lrm);
-  const withoutStuckNodes = placementOf(input, services);
-  const toReset = nodeToReset(input, services, withoutStuckNodes);
-  const isResetBlocked = toReset === null && services.some(asksForReset);
-  const placement = isResetBlocked ? placementOf(input, services, false) : withoutStuckNodes;
+  const notable = services.filter(isNotable);
+  const stuck = notable.filter(asksForReset);
+  const withoutStuckNodes = placementOf(input, services, stuck);
+  const toReset = stuck.length > 0 ? nodeToReset(input, services, withoutStuckNodes) : null;
+  const isResetBlocked = toReset === null && stuck.length > 0;
+  const placement = isResetBlocked ? placementOf(input, services, stuck, false) : withoutStuckNodes;
   const calmBoots = calmBootsOf(input);
   if (toReset !== null) calmBoots.delete(toReset.nodeId);
   const warmingUp = reportedByHosts(input, (lrm) => lrm.warmingUp);
   return {
     input,
     services,
+    notable,
     placement,
     toReset,
     commands: [],
     calmBoots,
-    isFencing: services.some(({ state }) => state === 'fence'),
+    isFencing: notable.some(({ state }) => state === 'fence'),
     decided: new Set(),
     withoutRoom: new Set(),
     strays: placesOf(input, ({ strays }) => strays),
@@ -219,12 +227,18 @@ export function newRound(input: ManagerInput): Round {
         new Map(lrm.results.map((result) => [result.sid, result])),
       ]),
     ),
-    dependants: dependantsOf(services),
+    dependants: dependantsOf(notable),
     down: reportedByHosts(input, ({ down }) => down),
     held: reportedByHosts(input, ({ held }) => held),
     warmingUp,
     booting: bootingOf(input, services, warmingUp),
+    lost: new Map(),
+    interrupted: new Map(),
   };
+}
+
+function isNotable(service: ServiceRecord): boolean {
+  return service.state !== 'started' || service.requires.length > 0 || wasEvacuated(service);
 }
 
 /** A report about a resource that the node no longer owns is stale. */
@@ -290,7 +304,7 @@ function dependantsOf(services: readonly ServiceRecord[]): Map<string, string[]>
   for (const { sid, state, requires } of services) {
     if (requires.length === 0 || !mayRun(state)) continue;
     if (state === 'error' || state === 'fence' || state === 'freeze') continue;
-    for (const required of requires) dependants.set(required, [...(dependants.get(required) ?? []), sid]);
+    for (const required of requires) if (!dependants.get(required)?.push(sid)) dependants.set(required, [sid]);
   }
   return dependants;
 }
@@ -304,22 +318,24 @@ function dependantsOf(services: readonly ServiceRecord[]): Map<string, string[]>
 export function placementOf(
   input: ManagerInput,
   services: readonly ServiceRecord[],
+  stuck: readonly ServiceRecord[] = services.filter(asksForReset),
   mayReset = input.electorate.nodes.every(({ nodeId }) => input.members.has(nodeId)),
 ): PlacementContext {
+  const lost: Findings = new Map();
   const isPlaced = (service: ServiceRecord): boolean =>
-    service.state !== 'ignored' && (service.state !== 'stopped' || isRestarting(input.state, service));
+    service.state !== 'ignored' && (service.state !== 'stopped' || isRestarting(input.state, service, lost));
   const placedService = (service: ServiceRecord): PlacedService =>
     placed(service, input, input.serviceLoads.get(service.sid));
   return new PlacementContext({
     rules: input.rules,
-    nodes: placementNodes(input, services, mayReset),
+    nodes: placementNodes(input, services, stuck, mayReset),
     services: {
       get: (sid) => {
         const service = input.state.services[sid];
         return service !== undefined && isPlaced(service) ? placedService(service) : undefined;
       },
-      *values() {
-        for (const service of services) if (isPlaced(service)) yield placedService(service);
+      forEach: (visit) => {
+        for (const service of services) if (isPlaced(service)) visit(placedService(service));
       },
     },
     scheduling: input.state.options.scheduler,
@@ -327,13 +343,13 @@ export function placementOf(
 }
 
 /** True if it was stopped only because of a requirement, and is about to wait for a node again. */
-export function isRestarting(state: ClusterState, service: ServiceRecord): boolean {
+export function isRestarting(state: ClusterState, service: ServiceRecord, lost: Findings): boolean {
   return (
     service.state === 'stopped' &&
     service.requires.length > 0 &&
     state.shutdown === undefined &&
     isWanted(service) &&
-    lostRequirement(state, service) === null
+    lostRequirement(state, service, lost) === null
   );
 }
 
@@ -386,8 +402,13 @@ function expectedNode({ sid, nodeId }: ServiceRecord, { rules, state, members }:
   return present.length === 1 ? (present[0] ?? null) : null;
 }
 
-function placementNodes(input: ManagerInput, services: readonly ServiceRecord[], mayReset: boolean): PlacementNode[] {
-  const stuck = new Map(services.filter(asksForReset).map(({ nodeId, sid }) => [nodeId, sid]));
+function placementNodes(
+  input: ManagerInput,
+  services: readonly ServiceRecord[],
+  stuck: readonly ServiceRecord[],
+  mayReset: boolean,
+): PlacementNode[] {
+  const stuckOn = new Map(stuck.map(({ nodeId, sid }) => [nodeId, sid]));
   const loads = presentLoads(input);
   const memoryLimitOf = memoryLimits(input, services);
   const bars = healthBars(loads, input.state, input.rules);
@@ -397,7 +418,7 @@ function placementNodes(input: ManagerInput, services: readonly ServiceRecord[],
     bars.get(input.state.services[sid]?.nodeId ?? 0)?.lacking.has(sid) === true;
   return Object.values(input.state.nodes).map((record) => {
     const report = input.loads.get(record.nodeId);
-    const stuckSid = stuck.get(record.nodeId);
+    const stuckSid = stuckOn.get(record.nodeId);
     const stuckReason = stuckSid === undefined || mayReset ? null : `that node cannot stop ${stuckSid}`;
     const lastResort =
       stuckReason === null

@@ -65,7 +65,7 @@ export interface PlacementInput {
 /** The resources by sid. The manager derives each one lazily, since it needs few out of thousands. */
 export interface PlacedServices {
   get(sid: string): PlacedService | undefined;
-  values(): Iterable<PlacedService>;
+  forEach(visit: (service: PlacedService) => void): void;
 }
 
 /** Resource counts, by node id. */
@@ -117,7 +117,9 @@ export class PlacementContext {
     this.byId = new Map(nodes.map((node) => [node.nodeId, node]));
     this.usage = new Usage(this.available, scheduling);
     this.given = services;
-    for (const service of services.values()) this.count(service, 1);
+    services.forEach((service) => {
+      this.count(service, 1);
+    });
   }
 
   node(nodeId: number): PlacementNode | null {
@@ -133,8 +135,12 @@ export class PlacementContext {
   }
 
   /** All resources that were given to this context, in their current state. */
-  *allServices(): Generator<PlacedService> {
-    for (const service of this.given.values()) yield this.known.get(service.sid) ?? service;
+  allServices(): PlacedService[] {
+    const all: PlacedService[] = [];
+    this.given.forEach((service) => {
+      all.push(this.known.get(service.sid) ?? service);
+    });
+    return all;
   }
 
   /** True if no rule applies to the resource, and its node can keep it. */

@@ -91,18 +91,44 @@ function isStarting(state: ClusterState, service: ServiceRecord): boolean {
  * Returns why the resource has to stop, as a clause that could follow "because". Returns null if all its direct and
  * indirect requirements are requested to run. They need not be running yet.
  */
-export function lostRequirement(state: ClusterState, service: ServiceRecord): string | null {
-  const seen = new Set<string>();
-  const open = service.requires.map((sid) => ({ sid, first: sid }));
-  for (let next = open.pop(); next !== undefined; next = open.pop()) {
-    const { sid, first } = next;
-    if (seen.has(sid)) continue;
-    seen.add(sid);
-    const problem = obstacleTo(state, sid);
-    if (problem !== null) return sid === first ? problem : `it requires ${first}, which cannot run: ${problem}`;
-    for (const on of state.services[sid]?.requires ?? []) open.push({ sid: on, first });
+export function lostRequirement(
+  state: ClusterState,
+  service: ServiceRecord,
+  known: Findings = new Map(),
+): string | null {
+  for (const first of service.requires.toReversed()) {
+    const problem = firstFinding(state, first, (sid) => obstacleTo(state, sid), known);
+    if (problem !== null) return obstacleTo(state, first) ?? `it requires ${first}, which cannot run: ${problem}`;
   }
   return null;
+}
+
+/** Results of `firstFinding`, by sid. They are valid for one test, and only until the state changes. */
+export type Findings = Map<string, string | null>;
+
+/**
+ * Returns the first result of the test that is not null, for the resource or any of its direct and indirect
+ * requirements. Callers that share `known` walk a long chain once, and not once for each of its links.
+ */
+export function firstFinding(
+  { services }: ClusterState,
+  start: string,
+  test: (sid: string) => string | null,
+  known: Findings,
+): string | null {
+  // A chain may be longer than the call stack allows.
+  const path = known.has(start) ? [] : [start];
+  for (let sid = path.at(-1); sid !== undefined; sid = path.at(-1)) {
+    const own = test(sid);
+    known.set(sid, own);
+    const next = own === null ? services[sid]?.requires.findLast((on) => known.get(on) !== null) : undefined;
+    if (next !== undefined && !known.has(next)) path.push(next);
+    else {
+      if (next !== undefined) known.set(sid, known.get(next) ?? null);
+      path.pop();
+    }
+  }
+  return known.get(start) ?? null;
 }
 
 function obstacleTo(state: ClusterState, sid: string): string | null {
@@ -118,13 +144,18 @@ export function prioritiesOf(
   state: ClusterState,
 ): (service: ServiceRecord) => number {
   const inherited = new Map<string, number>();
-  const priorityOf = ({ sid, priority }: ServiceRecord): number => inherited.get(sid) ?? priority;
-  for (const service of services) {
-    if (service.requires.length === 0) continue;
-    for (const required of allRequirementsOf(state, service))
-      inherited.set(required.sid, Math.max(priorityOf(required), service.priority));
+  // The most important dependants come first, so that no requirement is visited twice.
+  const dependants = services.filter(({ requires }) => requires.length > 0).sort((a, b) => b.priority - a.priority);
+  for (const { requires, priority } of dependants) {
+    const open = [...requires];
+    for (let sid = open.pop(); sid !== undefined; sid = open.pop()) {
+      const required = state.services[sid];
+      if (required === undefined || inherited.has(sid)) continue;
+      inherited.set(sid, Math.max(required.priority, priority));
+      open.push(...required.requires);
+    }
   }
-  return priorityOf;
+  return ({ sid, priority }) => inherited.get(sid) ?? priority;
 }
 
 /** Returns the direct and indirect requirements of the resource. */
@@ -163,7 +194,7 @@ function reachedFrom(
 ): ServiceRecord[] {
   // The loop also visits what it adds to the set.
   const all = new Set([service]);
-  for (const from of all) for (const other of next(from).flatMap((sid) => services[sid] ?? [])) all.add(other);
+  for (const from of all) for (const sid of next(from)) all.add(services[sid] ?? service);
   return [...all].slice(1);
 }
 

@@ -1,7 +1,13 @@
 import t from 'tap';
 import { apply } from '../../../src/core/state/apply/apply.js';
-import { emptyState } from '../../../src/core/state/cluster-state.js';
-import { cycleThrough, lostRequirement } from '../../../src/core/state/dependencies.js';
+import { type ClusterState, emptyState } from '../../../src/core/state/cluster-state.js';
+import {
+  cycleThrough,
+  type Findings,
+  firstFinding,
+  lostRequirement,
+  prioritiesOf,
+} from '../../../src/core/state/dependencies.js';
 import { add } from '../../fixtures/core/add-resource.js';
 
 t.test('a long chain of dependencies is followed in linear time, and gives a short reason', async (t) => {
@@ -21,4 +27,45 @@ t.test('a long chain of dependencies is followed in linear time, and gives a sho
   const cycle = cycleThrough(state, 'vm:1', [`vm:${last}`]);
   t.equal(cycle?.length, last + 1);
   t.same([cycle?.[0], cycle?.[1], cycle?.at(-1)], ['vm:1', `vm:${last}`, 'vm:1']);
+});
+
+/** Returns a state with vm:0, vm:1 and so on, which have these settings. */
+function stateOf(settings: readonly Parameters<typeof add>[1][]): ClusterState {
+  const state = emptyState();
+  for (const [i, each] of settings.entries()) apply(state, add(`vm:${i}`, each), i + 1);
+  return state;
+}
+
+t.test('all links of a chain together walk it once', async (t) => {
+  const state = stateOf(Array.from({ length: 300 }, (_, i) => ({ requires: i === 0 ? [] : [`vm:${i - 1}`] })));
+  for (const atBottom of [null, 'found']) {
+    const known: Findings = new Map();
+    let tests = 0;
+    const test = (sid: string): string | null => {
+      tests++;
+      return sid === 'vm:0' ? atBottom : null;
+    };
+    const sids = Object.keys(state.services).reverse();
+    t.same(new Set(sids.map((sid) => firstFinding(state, sid, test, known))), new Set([atBottom]));
+    t.ok(tests <= 600, `${tests} tests`);
+  }
+});
+
+t.test('shared findings give each dependant its own reason', async (t) => {
+  const state = stateOf([{ requested: 'stopped' }, {}, { requires: ['vm:0', 'vm:1'] }, { requires: ['vm:2', 'vm:1'] }]);
+  const known: Findings = new Map();
+  const stopped = 'it requires vm:0, which is not requested to run';
+  t.same(
+    Object.values(state.services)
+      .reverse()
+      .map((service) => lostRequirement(state, service, known)),
+    [`it requires vm:2, which cannot run: ${stopped}`, stopped, null, null],
+  );
+});
+
+t.test('a shared requirement has the priority of its most important dependant', async (t) => {
+  const above = (priority: number) => ({ requires: ['vm:1'], priority });
+  const state = stateOf([{ priority: 9 }, { requires: ['vm:0'] }, above(2), above(5)]);
+  const services = Object.values(state.services);
+  t.same(services.map(prioritiesOf(services, state)), [9, 5, 2, 5]);
 });

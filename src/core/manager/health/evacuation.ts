@@ -91,10 +91,10 @@ export function evacuateDegradedNodes(round: Round): void {
 }
 
 /** The end of the hour is recorded in the log, or the next leader would start it again. */
-function expireEvacuations({ services, input, decided, commands }: Round): void {
+function expireEvacuations({ notable, input, decided, commands }: Round): void {
   const since = input.memory.evacuatedSince;
   for (const sid of since.keys()) if (input.state.services[sid]?.rescue === undefined) since.delete(sid);
-  for (const service of services) {
+  for (const service of notable) {
     if (!wasEvacuated(service) || service.state !== 'started' || decided.has(service.sid)) continue;
     if (ageMs({ since }, service, input.nowMs) < staysMs) continue;
     commands.push({ type: 'service-rescue-expired', sid: service.sid, expectUid: service.uid });

@@ -22,7 +22,7 @@ export function bookRoom(service: ServiceRecord, round: Round, isItsTurn: boolea
   const { sid, failedNodeIds } = service;
   const placed = limitsMemory(input.state) ? placement.service(sid) : null;
   if (!placed?.load?.maxMemoryBytes || placed.occupies || !isWanted(service)) return;
-  if (lostRequirement(input.state, service) !== null) return;
+  if (lostRequirement(input.state, service, round.lost) !== null) return;
   placement.book(sid, null);
   const bases = basesOf(service, round).flatMap((base) => placement.service(base.sid) ?? []);
   const claimedId = (): number | null => {

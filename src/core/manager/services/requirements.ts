@@ -6,7 +6,7 @@
 import { typeOf } from '../../names.js';
 import { selectNode } from '../../placement/placement.js';
 import type { ServiceRecord } from '../../state/cluster-state.js';
-import { waitsFor } from '../../state/dependencies.js';
+import { firstFinding, waitsFor } from '../../state/dependencies.js';
 import { mayRun, seeksNode } from '../../state/service-states.js';
 import { ageMs, hostOf, nameOf, type Round } from '../round.js';
 import { isYetToStart } from './cluster-start.js';
@@ -20,11 +20,17 @@ const noNodePatienceMs = 300_000;
  * not.
  */
 export function interruptedRequirement(service: ServiceRecord, round: Round): string | null {
-  const { services } = round.input.state;
+  const { state } = round.input;
+  const { services } = state;
+  // Usually nothing is interrupted. Which interruption counts depends on the dependant, but that does not.
+  const test = (sid: string): string | null => (services[sid] ? interruptionOf(services[sid], false, round) : null);
+  if (service.requires.every((sid) => firstFinding(state, sid, test, round.interrupted) === null)) return null;
   // The loop also visits what it adds to the map: each resource, and whether all on the path to it share one node.
   const all = new Map([[service, true]]);
   for (const [dependant, isOnOneNode] of all) {
-    for (const required of dependant.requires.flatMap((sid) => services[sid] ?? [])) {
+    for (const sid of dependant.requires) {
+      const required = services[sid];
+      if (required === undefined) continue;
       const isLocal = isOnOneNode && required.nodeId === service.nodeId;
       const what = interruptionOf(required, isLocal, round);
       if (what !== null) return `it requires ${required.sid}, which ${what}`;

@@ -213,7 +213,7 @@ function whileStarted(service: ServiceRecord, round: Round): Command | null {
 /** Returns undefined if the resource should keep running, and null if its dependants have to be stopped first. */
 function stopIfNeeded(service: ServiceRecord, round: Round): Command | null | undefined {
   const { sid, nodeId } = service;
-  const lasting = isWanted(service) ? lostRequirement(round.input.state, service) : asRequested(service);
+  const lasting = isWanted(service) ? lostRequirement(round.input.state, service, round.lost) : asRequested(service);
   // An agent before cluster version 3 stops in any order.
   if (lasting !== null) return round.dependants.has(sid) ? null : transition(service, 'request_stop', nodeId, lasting);
   const reason = interruptedRequirement(service, round);
@@ -304,7 +304,7 @@ function whileStopped(service: ServiceRecord, round: Round): Command | null {
     const reason = `parts of it were found on ${nameOf(round, remainsOn)}, which has to stop them first`;
     return transition(service, 'request_stop', remainsOn, reason);
   }
-  const hindrance = isWanted(service) ? lostRequirement(round.input.state, service) : asRequested(service);
+  const hindrance = isWanted(service) ? lostRequirement(round.input.state, service, round.lost) : asRequested(service);
   if (hindrance === null) {
     if (round.input.state.disarm !== null) return null;
     if (awaitsItsNode(service, round) && !round.strays.has(service.sid)) return null;
@@ -498,7 +498,8 @@ function whileFrozen(service: ServiceRecord, round: Round): Command | null {
   const { state, memory, nowMs, members } = round.input;
   if (state.disarm !== null) return null;
   // Its node is shutting down, and has not stopped it yet. Its requirements wait for that.
-  const lost = hostOf(round, service) && (lostRequirement(state, service) ?? interruptedRequirement(service, round));
+  const lost =
+    hostOf(round, service) && (lostRequirement(state, service, round.lost) ?? interruptedRequirement(service, round));
   if (lost) return transition(service, 'request_stop', service.nodeId, lost);
   const strayOn = round.strays.get(service.sid);
   // It was migrated just before its node went down. That node must not start it when it is back.
