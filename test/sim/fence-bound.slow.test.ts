@@ -106,7 +106,7 @@ t.test('a restarted agent continues with the stored bound, whatever its log says
   const log = node.agent?.node.log;
   if (log === undefined) throw new Error('node3 has no agent');
   // It has announced the shorter bound. The registration has not reached its disk, but the next change of the option has.
-  await Promise.all([node.disk.save({ ...log.record, bound: { bootId: node.bootId, boundMs: 14_000 } }), world.runFor(200)]);
+  node.disk.finish({ ...log.record, bound: { bootId: node.bootId, boundMs: 14_000 } });
   world.networkOff(3);
   node.endAgent(300);
   await world.runFor(1_500);
