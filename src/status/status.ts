@@ -25,6 +25,7 @@ import { mayRun, needsFencing, serviceStates } from '../core/state/service-state
 import type { Protection } from '../ports/watchdog.js';
 import { type BlockedByNode, blockedIn } from './blocked.js';
 import { zeros } from './event-counts.js';
+import { shorterBound, shortestBound, whyBoundLags } from './fence-bound.js';
 import { fenceDeviceStatus, fenceTimes } from './fence-devices.js';
 import { lostSupplies, pauseOf } from './health.js';
 import { heartbeatDiskTimes } from './heartbeat-disk/report.js';
@@ -42,7 +43,6 @@ import type {
   TimingReport,
   WatchdogStatus,
 } from './report.js';
-import { shorterBound, shortestBound } from './shortest-bound.js';
 import { versionStatus } from './upgrade.js';
 import { badLinkStatus, presentProtection, type ReportInput, warnings } from './warnings.js';
 
@@ -359,7 +359,13 @@ export function timingReport(node: LocalNode, kappaSource: string): TimingReport
       problems: ['corosync has not reported its timeouts yet: check that it is running'],
     };
   const large = largePacketProblems(linkReports(cluster, cluster.links.sentMs), cluster.electorate);
-  const problems = textsOf([...cluster.times.budget.problems, ...risksOf(node, cluster), ...large]);
+  const lag = whyBoundLags(node, cluster);
+  const problems = textsOf([
+    ...cluster.times.budget.problems,
+    ...(lag === null ? [] : [lag]),
+    ...risksOf(node, cluster),
+    ...large,
+  ]);
   return {
     lines: [
       ...withDeviceTimes(budgetLines(cluster.times.budgetInput, cluster.times.budget, kappaSource), cluster),

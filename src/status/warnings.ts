@@ -23,6 +23,7 @@ import { type BlockedByNode, blockedWarnings } from './blocked.js';
 import { shutdownWarnings } from './cluster-shutdown.js';
 import { duplicateWarnings } from './duplicates.js';
 import type { EventCounts } from './event-counts.js';
+import { whyBoundLags } from './fence-bound.js';
 import { fenceDeviceStatus, fenceWarnings } from './fence-devices.js';
 import { healthWarnings, ioErrorWarnings, lostSupplies } from './health.js';
 import { heartbeatDiskWarnings } from './heartbeat-disk/report.js';
@@ -127,12 +128,7 @@ function clusterWarnings(input: ReportInput, cluster: ClusterPart): Line[] {
     ...each('nodes', 'warning', othersIsolated(node, cluster, nowMs)),
     ...each('quorum', 'problem', deviceVoteWarnings(cluster)),
     ...each('times', 'warning', cluster.times.budget.problems),
-    [
-      'times',
-      'warning',
-      cluster.times.retimeFailure &&
-        prefixed('the new fence bound is not fully in force: ', withMarkedRemedy(cluster.times.retimeFailure.problem)),
-    ],
+    ['times', 'warning', whyBoundLags(node, cluster)],
     ...each('quorum', 'warning', risksOf(node, cluster)),
     ['quorum', 'problem', cluster.leaseWatch.isRunningOut && cutOff === null && runsOut(cluster, nowMs)],
     ...each('disk', 'warning', heartbeatDiskWarnings(heartbeatDiskStatus(cluster))),

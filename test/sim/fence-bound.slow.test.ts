@@ -34,8 +34,11 @@ t.test('the bound and the watchdog follow the option in both directions, without
     ],
     'a long lease is left',
   );
+  t.match(statusOf(world.node(2)).warnings, [{ about: 'times', text: /still 60 s, and becomes 14 s/ }]);
+  t.notOk(controlOf(world.node(2)).reports.timing().fits);
   await world.runFor(25_000);
   t.same(registered(world), [14, 14, 14]);
+  t.strictSame(statusOf(world.node(2)).warnings, []);
   await setBound(world, 60);
   await world.runFor(3_000);
   t.same(

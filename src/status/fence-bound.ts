@@ -1,18 +1,32 @@
-/** Recommends the shortest fence bound that is safe on this cluster, and says what it costs. */
+/** Says whether the configured fence bound is in force, and which is the shortest safe one on this cluster. */
 
 import { type Budget, type BudgetInput, deriveBudget, echoAgeMs, restartTimes } from '../core/fencing/budget.js';
 import { forcedStopLeadMs } from '../core/links/heartbeat-disk.js';
+import { registeredBoundMs } from '../core/log/log.js';
 import { patience } from '../core/node/heartbeat-disk/isolation.js';
 import type { ClusterPart, LocalNode } from '../core/node/local-node.js';
-import { type Problem, problem } from '../core/problem.js';
+import { type Problem, prefixed, problem } from '../core/problem.js';
 import { clusterOptions, defaultOptions } from '../core/state/settings.js';
 import { list } from '../core/text.js';
 import { leaseForWritesMs } from './heartbeat-disk/report.js';
 import { heartbeatDiskStatus } from './heartbeat-disk/verdict.js';
+import { withMarkedRemedy } from './remedies.js';
 import type { BoundAdvice, StatusReport } from './report.js';
 
 /** An agent needs about 2 s until it pets again. */
 const leastRestartMs = 3_000;
+
+const s = (ms: number): string => `${Math.round(ms / 100) / 10} s`;
+
+/** Returns null if this node has the bound and the watchdog timeout that it is configured for. */
+export function whyBoundLags({ log, options }: LocalNode, { selfId, times }: ClusterPart): Problem | null {
+  if (times.retimeFailure !== null)
+    return prefixed('the new fence bound is not fully in force: ', withMarkedRemedy(times.retimeFailure.problem));
+  const [registeredMs, { fenceBoundMs }] = [registeredBoundMs(log, selfId, options.bootId) ?? 0, times.budget];
+  if (registeredMs <= fenceBoundMs) return null;
+  const text = `this node's fence bound is still ${s(registeredMs)}, and becomes ${s(fenceBoundMs)} when its present lease has run out`;
+  return problem(text, 'wait for that');
+}
 
 export function shortestBound(node: LocalNode, cluster: ClusterPart): BoundAdvice {
   const disk = heartbeatDiskStatus(cluster);
@@ -46,7 +60,6 @@ function none(why: Problem): BoundAdvice {
 function advice({ options, log }: LocalNode, input: BudgetInput, budget: Budget): BoundAdvice {
   const { fenceBoundMs: boundMs, takeoverMs: failoverMs, leaseMs } = budget;
   const { cleanMs, crashMs } = restartTimes(input, budget);
-  const s = (ms: number): string => `${Math.round(ms / 100) / 10} s`;
   const isolation = `an isolated node stops its resources after ${s(leaseMs * patience)}, and forces them off after ${s(leaseMs - forcedStopLeadMs(leaseMs))}`;
   const costs = [
     `a node is reset if its agent hangs for ${s(leaseMs - echoAgeMs)}, or is not back within ${s(cleanMs)} of a restart or ${s(crashMs)} of a crash`,
