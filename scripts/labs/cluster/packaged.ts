@@ -5,6 +5,7 @@
 
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { takeoverMs } from '../../../src/core/fencing/budget.js';
 import { newConf } from '../../../src/host/corosync/conf.js';
 import { root, until } from '../command.js';
 import { type Lab, machines } from './lab.js';
@@ -63,21 +64,17 @@ export function createdToken(): Settings {
   return tokenIn(newConf('lab', nodes).text);
 }
 
-/** Returns the fence bounds by which the cluster waits for its nodes. The status does not have them, but the agent's log. */
-function registeredBoundsMs(lab: Lab): number[] {
-  const lines = readFileSync(lab.path(1, 'agent.log'), 'utf8').split('\n').slice(0, -1);
-  const entries: { command?: string; node: string; fenceBoundMs: number }[] = lines.map((line) => JSON.parse(line));
-  const ups = entries.filter(({ command }) => command === 'node-up');
-  return [...new Map(ups.map(({ node, fenceBoundMs }) => [node, fenceBoundMs])).values()];
-}
-
 /** Sets cluster options, such as `fence-silence=3`, and waits until they apply. */
 export async function setOptions(lab: Lab, options: readonly string[]): Promise<void> {
   if (options.length > 0) await lab.run('cli', 1, 'options', ...options);
   const boundS = options.find((option) => option.startsWith('fence-bound='))?.split('=')[1];
   if (boundS === undefined) return;
   // A shorter bound applies only when the longer leases have run out.
-  const applies = () =>
-    registeredBoundsMs(lab).filter((ms) => ms === Number(boundS) * 1_000).length === lab.machines.length;
+  const applies = async (): Promise<boolean> => {
+    const { nodes = [] } = (await lab.status(1)) ?? {};
+    return (
+      nodes.length > 0 && nodes.every(({ failover }) => failover?.watchdogMs === takeoverMs(Number(boundS) * 1_000))
+    );
+  };
   await until(`all nodes to have a fence bound of ${boundS} s`, applies, 120_000);
 }
