@@ -303,6 +303,7 @@ function serviceDetail(
     case 'started': {
       const local = localServiceOf(cluster, service);
       if (local?.condition === 'broken' && local.detail !== '') return `starting: ${local.detail}`;
+      if (local?.startFailure && local.condition !== 'running') return `starting: ${local.startFailure}`;
       const ended = reported(cluster, service, 'down');
       if (ended !== undefined) return `restarting: ${ended}`;
       const warming = lrm?.warmingUp?.includes(service.sid) && 'its health probe or start delay is pending';

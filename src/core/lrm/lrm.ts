@@ -119,6 +119,8 @@ export interface LocalService {
   isUnable: boolean;
   /** The stop or the move of this request was carried out, whatever its result. */
   done: boolean;
+  /** Why the last start of this request has failed; null if it has not. `detail` is replaced by the stop that follows. */
+  startFailure: string | null;
   /** The last stop of this request had to be forced. */
   wasForced: boolean;
   /** The last result was that it has vanished from this node, see evidence.ts. The manager has to find it. */
@@ -462,6 +464,7 @@ function addLocalService(lrm: Lrm, service: ServiceRecord): void {
     isUnable: false,
     done: false,
     hasVanished: false,
+    startFailure: null,
     wasForced: false,
     hasLeftPaused: null,
     arrivesPaused: false,
@@ -516,6 +519,7 @@ function newRequest(local: LocalService, uid: number): void {
   local.failure = null;
   local.isUnable = false;
   local.done = false;
+  local.startFailure = null;
   local.wasForced = false;
   local.hasLeftPaused = null;
   local.isSpared = false;

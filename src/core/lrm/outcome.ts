@@ -307,6 +307,7 @@ function afterStart(
   nowMs: number,
   effects: Effect[],
 ): void {
+  local.startFailure = outcome.outcome === 'running' ? null : outcome.detail;
   if (outcome.outcome === 'running') {
     local.condition = 'running';
     local.attempts = 0;
