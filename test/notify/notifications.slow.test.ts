@@ -115,6 +115,11 @@ t.test('resources that stay down are named with the reason, and their recovery i
     fault: ({ operation }) => (operation === 'start' && isBroken ? { kind: 'fail' } : null),
   });
   world.setBehaviour(slow, { startMs: [200_000, 200_000] });
+  // Otherwise the notification may coincide with a retry.
+  await Promise.all([
+    world.request('node1', { type: 'options-set', changes: { retryErrors: false } }),
+    world.runFor(1_000),
+  ]);
   node.powerOff();
   await world.runFor(230_000);
   t.strictSame(sent.map(inShort), [

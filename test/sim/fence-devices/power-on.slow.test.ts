@@ -79,9 +79,8 @@ t.test('a stalled node does not power on for a refused validation that it has on
   await ask(world, { type: 'node-maintenance', nodeId: 2, enabled: true });
   await world.runFor(20_000);
   const validation = { type: 'node-power', nodeId: 2, bootId: 'earlier', phase: 'off', testedLevel: 2 } as const;
-  t.match(await ask(world, validation), /no longer in boot/);
-  await world.runFor(1_000);
-  // A commit alone is not written to disk, so the restarted agent does not know the outcome.
+  await Promise.all([t.rejects(world.request('node1', validation), /no longer in boot/), world.runFor(300)]);
+  // The commit is written to disk only a moment later, so the restarted agent does not know the outcome.
   world.node(3).killAgent(500);
   for (const nodeId of [1, 2]) world.node(nodeId).powerOff();
   await world.runFor(5_000);

@@ -40,14 +40,14 @@ t.test('agents do not change the messages that they share, and messages survive 
 });
 
 /** The watchdogs need twice the time that the agents assume. The faults keep a node alive for as long as possible. */
-function withLyingWatchdogs(): FuzzPlan {
+function withLyingWatchdogs(shiftMs: number): FuzzPlan {
   const plan = newPlan(1, 3);
   const faults: TimedFault[] = [
     { atMs: 4_000, fault: { kind: 'ask', node: 1, command: add('vm:1') } },
     ...[1, 2, 3].map((node) => ({ atMs: 4_000, fault: { kind: 'reset-broken', node, broken: true } }) as const),
     { atMs: 10_000, fault: { kind: 'partition', groups: [[1], [2], [3]] } },
-    { atMs: 15_400, fault: { kind: 'stall-keeper', node: 1, whileMs: 3_300 } },
-    { atMs: 22_500, fault: { kind: 'kill-agent', node: 1, restartMs: null } },
+    { atMs: 15_400 + shiftMs, fault: { kind: 'stall-keeper', node: 1, whileMs: 3_300 } },
+    { atMs: 22_500 + shiftMs, fault: { kind: 'kill-agent', node: 1, restartMs: null } },
     { atMs: 40_000, fault: { kind: 'heal' } },
   ];
   const nodes = plan.nodes.map((node) => ({ ...node, kappa: 2, isKappaLogged: 1 }) as const);
@@ -55,7 +55,10 @@ function withLyingWatchdogs(): FuzzPlan {
 }
 
 t.test('a broken rule is found, and its schedule is shrunk', async (t) => {
-  const plan = withLyingWatchdogs();
+  // The stall has to hit the last pet of the lease, whose end depends on when the nodes send their heartbeats.
+  const plans = [0, -250, 250, -500, 500, -750, 750, -1_000, 1_000].map(withLyingWatchdogs);
+  let plan = withLyingWatchdogs(0);
+  for (plan of plans) if ((await runPlan(plan)).violation !== null) break;
   const { violation } = await runPlan(plan);
   t.match(violation, { rule: 'outlives-bound' });
   if (violation === null) return;
