@@ -25,7 +25,7 @@ async function validate(directory: string): Promise<void> {
 
 /** Returns the settings with which `scripts/lab` starts a copy of that cluster. It has three nodes and no resources. */
 export async function withValidatedBmcs(say: Say): Promise<Settings> {
-  const ingredients = [hashOf(join(root, 'dist/bundle/bin/holdfastd.js'))];
+  const ingredients = [hashOf(join(root, 'dist/bundle/bin/holdfastd.main.js'))];
   mkdirSync(cacheDirectory, { recursive: true });
   return {
     BMC: '1',
