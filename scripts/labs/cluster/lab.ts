@@ -88,6 +88,13 @@ export class Lab extends Agents {
     }
   }
 
+  /** Like `pidOf`, for a node that must be powered on. */
+  runningPidOf(node: number): number {
+    const pid = this.pidOf(node);
+    if (pid === null) throw new Error(`node${node} was powered off or reset`);
+    return pid;
+  }
+
   protected override socketOf(node: number): string {
     return this.path(node, 'run/holdfast.sock');
   }

@@ -118,9 +118,8 @@ export abstract class Contender {
 
   /** A Dummy runs while its state file exists. */
   #dummyFiles(node: number): { name: string; path: string }[] {
-    const pid = this.lab.pidOf(node);
-    if (pid === null) throw new Error(`node${node} was powered off or reset`);
-    const directory = `/proc/${pid}/root/run/resource-agents`;
+    const nodeRoot = `/proc/${this.lab.runningPidOf(node)}/root`;
+    const directory = join(nodeRoot, 'run/resource-agents');
     const names = readdirSync(directory).filter((name) => /^Dummy-.*\.state$/.test(name));
     return names.map((name) => ({ name, path: join(directory, name) }));
   }

@@ -96,12 +96,7 @@ const statusCalls = 5;
 
 /** Notes the mean of the three nodes. */
 export async function idle(contender: Contender, resources: number, note: Note): Promise<void> {
-  const look = () =>
-    machines.map((node) => {
-      const pid = contender.lab.pidOf(node);
-      if (pid === null) throw new Error(`node${node} was powered off or reset`);
-      return processesOf(pid);
-    });
+  const look = () => machines.map((node) => processesOf(contender.lab.runningPidOf(node)));
   const fromMs = performance.now();
   const before = look();
   await sleep(idleMs);
