@@ -1,6 +1,7 @@
 /**
  * This node's fence bound may change while resources run: an operator sets it, corosync's times change, the cluster
- * grows, or pulses are blocked. This file adjusts the bound, the lease and the watchdog's timeout so that the others always wait long enough (§2.3).
+ * grows, or pulses are blocked. This file adjusts the bound, the lease and the watchdog's timeout so that the
+ * others always wait long enough (§2.3).
  */
 
 import { afterLeaseMs, type BudgetInput, deriveBudget } from '../fencing/budget.js';

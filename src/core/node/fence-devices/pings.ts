@@ -23,7 +23,6 @@ export function nodesToPing(node: LocalNode, cluster: ClusterPart, nowMs: number
   });
 }
 
-/** It is called on every tick. */
 export function sendPings(node: LocalNode, cluster: ClusterPart, nowMs: number, effects: Effect[]): void {
   for (const toId of nodesToPing(node, cluster, nowMs))
     effects.push({ type: 'pulse', toId, pulse: ping('request', node, cluster, nowMs) });
