@@ -238,6 +238,25 @@ t.test('a VM returns to a node that has just booted only if its storage and its 
   }
 });
 
+t.test('a VM does not return to a node without a network while the third node is away', async (t) => {
+  for (const how of ['frozen', 'off'] as const) {
+    const { world } = await cluster('move', 3, { fenceBoundMs: 60_000 });
+    await ask(world, { type: 'rule-set', mode: 'add', rule: prefer('home', ['vm:1'], 'node1') });
+    await ask(world, { type: 'node-maintenance', nodeId: 1, enabled: true });
+    t.same(idsOf(world.where('vm:1')), [2]);
+    world.supplies.setUplink(1, 'mute');
+    await world.runFor(90_000);
+    // Node2 keeps hearing the beacons of a frozen agent's node, but not those of a node that is off.
+    if (how === 'frozen') world.node(3).stopAgent();
+    else world.node(3).powerOff();
+    await world.runFor(20_000);
+    await ask(world, { type: 'node-maintenance', nodeId: 1, enabled: false });
+    await world.runFor(120_000);
+    t.equal(world.state.nodes[1]?.maintenance, false);
+    t.same(idsOf(world.where('vm:1')), [2], how);
+  }
+});
+
 t.test('a VM without a network does not return to a node that has just booted without its storage', async (t) => {
   const { world, host } = await cluster('tell');
   await ask(world, { type: 'rule-set', mode: 'add', rule: prefer('home', ['vm:1'], 'node1') });

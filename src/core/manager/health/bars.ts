@@ -59,7 +59,7 @@ export function healthDoubts(
     doubt(nodeId, sids, text);
   }
   for (const fault of healthFaults(loads, 0)) {
-    const isWorse = fault.kind === 'storage' || fault.better.length > 0;
+    const isWorse = fault.kind === 'storage' || fault.better.length > 0 || fault.isSingledOut === true;
     if (isWorse) doubt(fault.nodeId, fault.sids, `its ${wordsForLack(fault)}`);
   }
   const isWatched = [...loads.values()].some(

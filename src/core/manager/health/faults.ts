@@ -28,6 +28,8 @@ export interface HealthFault {
    * A single node that hears others on the bridge. That does not show which node is at fault, but that one is no worse.
    */
   readonly noWorse?: readonly number[];
+  /** Another node still hears beacons, or kept hearing them after this one had stopped. */
+  readonly isSingledOut?: boolean;
   /** Other nodes monitor it too. */
   readonly isShared: boolean;
   /** Nothing that needs it may run on the node. */
@@ -151,7 +153,8 @@ function bridgeFaults(name: string, seen: readonly Seen<BridgeHealth>[]): Health
     if (deafS === 0 || (deafS === null && hearing.length === 0)) return [];
     const lastsS = (isIsolated ? isSettling : isAnySettling) ? Math.min(deafS ?? 0, lastingS - 1) : deafS;
     const others = isIsolated ? { better: hearing } : { better: [], noWorse: hearing };
-    return [{ kind: 'silence', ...common, lastsS, ...others, isShared: beaconing.length > 1 }];
+    const isSingledOut = hearing.length > 0 || wentDeafFirst(health, beaconing);
+    return [{ kind: 'silence', ...common, lastsS, ...others, isSingledOut, isShared: beaconing.length > 1 }];
   });
 }
 
@@ -163,9 +166,11 @@ const reportSkewS = 20;
  * hearing each other after it had stopped hearing them.
  */
 function lastLinked([last, ...more]: readonly Seen<BridgeHealth>[], seen: readonly Seen<BridgeHealth>[]): number[] {
-  if (last === undefined || more.length > 0) return [];
-  // It may have booted after the others had lost their carrier.
-  const lastDeafS = last.health.deafS ?? 0;
-  const wasIsolated = seen.some(({ health: { deafS } }) => deafS !== null && deafS + reportSkewS < lastDeafS);
-  return wasIsolated ? [] : [last.nodeId];
+  return last === undefined || more.length > 0 || wentDeafFirst(last.health, seen) ? [] : [last.nodeId];
+}
+
+function wentDeafFirst(own: BridgeHealth, seen: readonly Seen<BridgeHealth>[]): boolean {
+  // A node that has never heard a beacon may have booted after the others had lost their carrier.
+  const ownDeafS = own.deafS ?? 0;
+  return seen.some(({ health: { deafS } }) => deafS !== null && deafS + reportSkewS < ownDeafS);
 }
