@@ -1,7 +1,7 @@
 /** The parts of `npm run faults -- --load` that need no cluster. */
 
 import t from 'tap';
-import { asPackaged, settingsOfUnits, tokenIn } from '../../scripts/labs/cluster/packaged.js';
+import { asPackaged, createdToken, settingsOfUnits, tokenIn } from '../../scripts/labs/cluster/packaged.js';
 import { leastMarginMs } from '../../scripts/labs/cluster/records.js';
 import { planOverload } from '../../scripts/labs/faults/overload-plan.js';
 
@@ -28,6 +28,7 @@ CPUWeight=1000`;
 t.test("the token is that of corosync.conf, or else corosync's default", async (t) => {
   t.match(tokenIn('totem {\n  token_coefficient: 125\n  token: 1500\n}'), { TOKEN: '1500', COEF: '125' });
   t.match(tokenIn('totem {\n  # token: 1\n}'), { TOKEN: '3000', COEF: '650' });
+  t.equal(createdToken().EXTRA_TOTEM, 'seqno_unchanged_const: 5');
 });
 
 t.test('an hour has 30 restarts and 6 switch reboots, and the shortest test has one of each', async (t) => {

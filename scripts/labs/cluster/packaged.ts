@@ -48,11 +48,13 @@ export function asPackaged(): Settings {
 
 export const defaultToken = { TOKEN: '3000', COEF: '650', PING: '0' } as const;
 
-/** Returns the token of a corosync.conf. What it does not set is corosync's default. */
+/** Returns the token settings of a corosync.conf. What it does not set is corosync's default. */
 export function tokenIn(conf: string): Settings {
   const value = (key: string) => new RegExp(`^\\s*${key}: *(\\d+)`, 'm').exec(conf)?.[1];
+  const rotations = value('seqno_unchanged_const');
   return {
     ...defaultToken,
+    ...(rotations !== undefined && { EXTRA_TOTEM: `seqno_unchanged_const: ${rotations}` }),
     TOKEN: value('token') ?? defaultToken.TOKEN,
     COEF: value('token_coefficient') ?? defaultToken.COEF,
   };

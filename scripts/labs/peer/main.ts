@@ -122,7 +122,7 @@ async function measureFew(packages: string, withBmcs: Settings): Promise<void> {
   }
   if (wants('default-token')) await onPair('BMC, default token', { ...created, token: defaultToken }, onlyFailovers);
   if (wants('1s-token', 'tolerance')) {
-    const setup = { ...created, token: { ...defaultToken, TOKEN: '1000', COEF: '0' }, options: ['fence-silence=2.5'] };
+    const setup = { ...created, token: { ...created.token, TOKEN: '1000', COEF: '0' }, options: ['fence-silence=2.5'] };
     await onPair('BMC, 1 s token', setup, async (pair, title) => {
       if (wants('1s-token')) await failovers(pair, title, runs, note);
       if (wants('tolerance')) await forAll(pair, (each) => tolerance(each, title, note));

@@ -126,7 +126,7 @@ function onTick(
 
 /**
  * True if this node should send its next pulses and heartbeat now, along with a heartbeat that has just arrived. So all
- * nodes soon send together. After a message, corosync passes its token around 30 times, which is most of an idle
+ * nodes soon send together. After a message, corosync passes its token around up to 30 times, which is most of an idle
  * cluster's CPU time. It then does that once a second, and not once for each node.
  */
 function shouldTickEarly(node: LocalNode, cluster: ClusterPart, nowMs: number): boolean {

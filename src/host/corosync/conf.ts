@@ -168,6 +168,8 @@ totem {
   # A failover waits for corosync to drop the lost node. A ring that re-forms by mistake resets no node.
   token: ${newTokenMs.base}
   token_coefficient: ${newTokenMs.perNode}
+  # The token rests after this many rotations without a message. The default of 30 costs more CPU time than the messages.
+  seqno_unchanged_const: 5
 }
 quorum {
   provider: corosync_votequorum
