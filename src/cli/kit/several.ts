@@ -157,7 +157,7 @@ const lastingErrors: ReadonlySet<ErrorCode> = new Set([
 ]);
 
 /** Changes that are in progress together share disk writes and messages. An agent accepts 32 from all its clients. */
-const maxAtOnce = 8;
+const maxAtOnce = 16;
 
 /** Makes the changes in rounds. The first rounds are small, so that an error that affects all of them occurs once. */
 async function makeAll(changes: readonly Named[], atOnce: number, options: SeveralOptions): Promise<readonly Result[]> {
