@@ -49,6 +49,8 @@ class FuzzRun {
   readonly #injection: FaultInjection;
   readonly #triggers: Triggers;
   readonly #checker: Checker;
+  /** The log index is no count, because a forced quorum skips ahead. */
+  #commits = 0;
 
   constructor(plan: FuzzPlan, options: Pick<WorldOptions, 'log' | 'codec'>) {
     this.#plan = plan;
@@ -67,7 +69,10 @@ class FuzzRun {
       offAfterResetMs: [2_000, 20_000],
       observer: {
         violation: (violation) => this.#checker.noteViolation(violation),
-        committed: (entry, result) => this.#checker.noteCommit(entry, result),
+        committed: (entry, result) => {
+          this.#commits++;
+          this.#checker.noteCommit(entry, result);
+        },
         reset: (reset) => this.#checker.noteReset(reset),
         truth: (change) => this.#checker.noteTruth(change),
         operation: (begun) => this.#checker.workloads.noteOperation(begun),
@@ -93,7 +98,7 @@ class FuzzRun {
     return {
       violation,
       simulatedMs: nowMs,
-      commits: invariants.committedIndex,
+      commits: this.#commits,
       declarations: declarations.length,
       resets: resets.length,
       excuses: [...excuses],

@@ -146,6 +146,17 @@ t.test('a failover waits for a node that has just joined and runs the resource b
   }
 });
 
+t.test('the gap that a forced quorum leaves in the log does not count as commits', async (t) => {
+  const faults: TimedFault[] = [
+    { atMs: 4_000, fault: { kind: 'power-off', nodes: [2, 3] } },
+    { atMs: 90_000, fault: { kind: 'force-quorum', node: 1 } },
+  ];
+  const plan = { ...newPlan(1, 3), sids: [], fenceBoundMs: 60_000, network: {} };
+  const { commits, violation } = await runPlan({ ...plan, faults, faultsEndMs: 200_000 });
+  t.equal(violation, null);
+  t.ok(commits > 0 && commits < 100, `${commits} commits`);
+});
+
 t.test('a campaign runs every seed once, on several threads', async (t) => {
   const none = (): void => undefined;
   const limits = { mix: {}, shrunkFindings: 1, findingsLimit: 10, onFinding: none, onProgress: none };
