@@ -146,12 +146,24 @@ export async function withProgress<Answer>(what: string, answer: Promise<Answer>
   }
 }
 
+/** They share one listener, because Node prints a warning if a signal has more than ten. */
+const interruptible = new Set<() => void>();
+
+function interruptAll(): void {
+  for (const interrupt of interruptible) interrupt();
+}
+
 /** Returns a promise that rejects with HF_OUTCOME_UNKNOWN on SIGINT or SIGTERM, until `stop` is called. */
 export function interruption(message: string): { readonly passed: Promise<never>; stop(): void } {
   let onSignal = (): void => undefined;
   const passed = new Promise<never>((_resolve, reject) => {
     onSignal = () => reject(new HoldfastError('HF_OUTCOME_UNKNOWN', message));
   });
-  process.once('SIGINT', onSignal).once('SIGTERM', onSignal);
-  return { passed, stop: () => void process.off('SIGINT', onSignal).off('SIGTERM', onSignal) };
+  if (interruptible.size === 0) process.once('SIGINT', interruptAll).once('SIGTERM', interruptAll);
+  interruptible.add(onSignal);
+  const stop = (): void => {
+    interruptible.delete(onSignal);
+    if (interruptible.size === 0) process.off('SIGINT', interruptAll).off('SIGTERM', interruptAll);
+  };
+  return { passed, stop };
 }

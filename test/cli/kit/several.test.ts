@@ -277,11 +277,13 @@ t.test('independent changes are made in rounds, and none begins after an unknown
   for (const sid of sids) await control.mutate({ path: '/v1/resources', name: '', body: { sid } });
   control.report = { ...healthyReport, services: sids.map((sid) => service(sid)) };
   control.mutations.length = 0;
+  const warnings = t.capture(process, 'emitWarning');
   t.match(await run(['stop', 'many*', '--yes']), {
     exitCode: 0,
     stdout: sids.map((sid) => `stopping ${sid}\n`).join(''),
     stderr: /^$/,
   });
+  t.same(warnings(), [], 'Node does not warn of too many signal listeners');
   control.refused.set('ocf:many9', new HoldfastError('HF_OUTCOME_UNKNOWN', 'it may have been made'));
   for (const [words, tried] of [
     [['stop', 'many*'], 16],
