@@ -259,7 +259,9 @@ function factsOf(service: ServiceStatus, report: StatusReport, paint: Paint, ver
 
 function leaseLine({ lease }: StatusReport, paint: Paint): string {
   if (!lease.held) return `lease ${paint('faint', 'not held')}`;
-  return `lease ${paint('good', 'held')} (${seconds(lease.remainingMs)} of ${seconds(lease.leaseMs)} left)`;
+  // After the fence bound was shortened, the present lease is longer than the next ones.
+  const whole = lease.remainingMs > lease.leaseMs ? '' : ` of ${seconds(lease.leaseMs)}`;
+  return `lease ${paint('good', 'held')} (${seconds(lease.remainingMs)}${whole} left)`;
 }
 
 function watchdogLine({ watchdog, protection }: StatusReport, paint: Paint): string {

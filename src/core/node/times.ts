@@ -87,7 +87,8 @@ export function followTimes(turn: Turn): void {
   }
   const allowedMs = Math.min(times.boundMs, registeredMs ?? times.boundMs) - afterLeaseMs(effectiveMsOf(times));
   // A shorter lease would only cost tolerance while the watchdog keeps the bound from following.
-  lease.leaseMs = times.timeoutS > budget.timeoutS ? allowedMs : Math.min(allowedMs, budget.leaseMs);
+  const isBlocked = times.timeoutS > budget.timeoutS && (times.retiming === null || times.retimeFailure !== null);
+  lease.leaseMs = isBlocked ? allowedMs : Math.min(allowedMs, budget.leaseMs);
 }
 
 /** T_eff with the timeout that the watchdog has now. It differs from the budget's while the bound is changing. */
