@@ -1,13 +1,15 @@
-/** Says whether the configured fence bound is in force, and which is the shortest safe one on this cluster. */
+/** Says whether the configured fence bound is in force, what it puts at risk, and which is the shortest safe one. */
 
 import { type Budget, type BudgetInput, deriveBudget, echoAgeMs, restartTimes } from '../core/fencing/budget.js';
 import { forcedStopLeadMs } from '../core/links/heartbeat-disk.js';
 import { registeredBoundMs } from '../core/log/log.js';
 import { patience } from '../core/node/heartbeat-disk/isolation.js';
-import type { ClusterPart, LocalNode } from '../core/node/local-node.js';
+import { type ClusterPart, hasHeartbeatDisk, type LocalNode } from '../core/node/local-node.js';
+import { configuredBoundMs } from '../core/node/times.js';
 import { type Problem, prefixed, problem } from '../core/problem.js';
-import { clusterOptions, defaultOptions } from '../core/state/settings.js';
+import { type ClusterOptions, clusterOptions, defaultOptions } from '../core/state/settings.js';
 import { list } from '../core/text.js';
+import { outrunsDevices } from './fence-devices.js';
 import { leaseForWritesMs } from './heartbeat-disk/report.js';
 import { heartbeatDiskStatus } from './heartbeat-disk/verdict.js';
 import { withMarkedRemedy } from './remedies.js';
@@ -25,7 +27,40 @@ export function whyBoundLags({ log, options }: LocalNode, { selfId, times }: Clu
   const [registeredMs, { fenceBoundMs }] = [registeredBoundMs(log, selfId, options.bootId) ?? 0, times.budget];
   if (registeredMs <= fenceBoundMs) return null;
   const text = `this node's fence bound is still ${s(registeredMs)}, and becomes ${s(fenceBoundMs)} when its present lease has run out`;
-  return problem(text, 'wait for that');
+  return problem(text, 'no action is needed');
+}
+
+/** Returns what the option `fence-bound` puts at risk. The options are those in force, or those after a change. */
+export function boundRisks(node: LocalNode, cluster: ClusterPart, options: ClusterOptions): Problem[] {
+  const { fenceBoundS, fenceSilenceS } = options;
+  if (node.options.fenceBoundMs !== null || fenceBoundS >= defaultOptions.fenceBoundS) return [];
+  const { input, budget } = timesWith(cluster, fenceBoundS);
+  const asAdvised = "set it as 'holdfast timing' recommends";
+  const risk = (effect: string, remedy: string) => problem(`with fence-bound=${fenceBoundS}, ${effect}`, remedy);
+  const outage = `a network outage of ${s(budget.leaseMs - echoAgeMs)} resets all nodes with resources`;
+  const risks = [
+    !hasHeartbeatDisk(node) &&
+      risk(outage, `run 'holdfast disk set PATH', or 'holdfast options fence-bound=${defaultOptions.fenceBoundS}'`),
+    !hasMargin(input, budget, 0) && risk('an agent restart or a slow heartbeat disk can reset a node', asAdvised),
+    disablesDevices(node, cluster, budget, fenceSilenceS) &&
+      risk('the lease ends too soon for the fence devices to be used', asAdvised),
+  ];
+  return risks.filter((each) => each !== false);
+}
+
+function timesWith({ times }: ClusterPart, boundS: number): { input: BudgetInput; budget: Budget } {
+  const input = { ...times.budgetInput, fenceBoundMs: boundS * 1_000 };
+  return { input, budget: deriveBudget(input) };
+}
+
+function hasMargin(input: BudgetInput, budget: Budget, writeMs: number): boolean {
+  return budget.leaseMs >= leaseForWritesMs(writeMs) && restartTimes(input, budget).cleanMs >= leastRestartMs;
+}
+
+/** A `fence-silence` that is too long even for the default bound is deliberate: it protects crash dumps. */
+function disablesDevices(node: LocalNode, cluster: ClusterPart, budget: Budget, silenceS: number): boolean {
+  const outruns = (each: Budget): boolean => outrunsDevices(node, cluster, each, silenceS * 1_000);
+  return outruns(budget) && !outruns(timesWith(cluster, defaultOptions.fenceBoundS).budget);
 }
 
 export function shortestBound(node: LocalNode, cluster: ClusterPart): BoundAdvice {
@@ -37,13 +72,12 @@ export function shortestBound(node: LocalNode, cluster: ClusterPart): BoundAdvic
   const unsure = disk.nodes.flatMap(({ node, state }) => (state === 'ok' ? [] : node));
   if (unsure.length > 0)
     return none(problem(`the heartbeat disk is not known to work on ${list(unsure)}`, "see 'holdfast disk'"));
-  const leaseMs = leaseForWritesMs(Math.max(...disk.nodes.map(({ tookMs }) => tookMs ?? 0)));
-  const { budgetInput } = cluster.times;
+  const writeMs = Math.max(...disk.nodes.map(({ tookMs }) => tookMs ?? 0));
+  const { fenceSilenceS } = node.log.committed.options;
   for (let boundS = clusterOptions.fenceBoundS.min; boundS <= defaultOptions.fenceBoundS; boundS++) {
-    const input = { ...budgetInput, fenceBoundMs: boundS * 1_000 };
-    const budget = deriveBudget(input);
-    const isSafe = budget.leaseMs >= leaseMs && restartTimes(input, budget).cleanMs >= leastRestartMs;
-    if (isSafe && budget.problems.length === 0) return advice(node, input, budget);
+    const { input, budget } = timesWith(cluster, boundS);
+    const isSafe = hasMargin(input, budget, writeMs) && budget.problems.length === 0;
+    if (isSafe && !disablesDevices(node, cluster, budget, fenceSilenceS)) return advice(node, input, budget);
   }
   return none(problem("this node's watchdog, corosync's times or the heartbeat disk are too slow for a shorter bound"));
 }
@@ -57,7 +91,8 @@ function none(why: Problem): BoundAdvice {
   return { boundMs: null, failoverMs: null, costs: [], ...why };
 }
 
-function advice({ options, log }: LocalNode, input: BudgetInput, budget: Budget): BoundAdvice {
+function advice(node: LocalNode, input: BudgetInput, budget: Budget): BoundAdvice {
+  const { options, log } = node;
   const { fenceBoundMs: boundMs, takeoverMs: failoverMs, leaseMs } = budget;
   const { cleanMs, crashMs } = restartTimes(input, budget);
   const isolation = `an isolated node stops its resources after ${s(leaseMs * patience)}, and forces them off after ${s(leaseMs - forcedStopLeadMs(leaseMs))}`;
@@ -67,9 +102,13 @@ function advice({ options, log }: LocalNode, input: BudgetInput, budget: Budget)
     ...(log.committed.options.isolated === 'keep' ? [] : [isolation]),
   ];
   const set = `run 'holdfast options fence-bound=${boundMs / 1_000}'`;
-  const why = problem(
-    `with a fence bound of ${s(boundMs)}, a failover without a fence device begins after ${s(failoverMs)}`,
-    options.fenceBoundMs === null ? set : `remove fenceBoundMs from holdfast.conf, restart the agent, and ${set}`,
-  );
-  return { boundMs, failoverMs, costs, ...why };
+  const remedy =
+    options.fenceBoundMs === null ? set : `remove fenceBoundMs from holdfast.conf, restart the agent, and ${set}`;
+  const gain = `with a fence bound of ${s(boundMs)}, a failover without a fence device begins after ${s(failoverMs)}`;
+  return {
+    boundMs,
+    failoverMs,
+    costs,
+    ...(boundMs === configuredBoundMs(node) ? problem(gain) : problem(gain, remedy)),
+  };
 }

@@ -1,5 +1,7 @@
 /** Describes the fence devices for the status and its warnings. */
 
+import type { Budget } from '../core/fencing/budget.js';
+import { pulseMs } from '../core/links/links.js';
 import { leastLimitMs } from '../core/manager/fence-devices.js';
 import { deviceProblems } from '../core/node/fence-devices/checks.js';
 import { requiredSilenceMs } from '../core/node/fence-devices/hearing.js';
@@ -94,16 +96,30 @@ export function fenceWarnings(devices: readonly FenceDeviceStatus[]): Problem[] 
 /** The power state is read twice, and the result must be committed. */
 const proofMs = 2_000;
 
-function powerTimes(node: LocalNode, cluster: ClusterPart) {
-  const silenceMs = requiredSilenceMs(node, cluster);
+/** The budget and the silence are those in force, unless others are being considered. */
+function powerTimes(
+  node: LocalNode,
+  cluster: ClusterPart,
+  { leaseMs, takeoverMs } = cluster.times.budget,
+  silenceMs = requiredSilenceMs(node, cluster),
+) {
   const [ringMs, waitMs] = [newRingMs(cluster), deviceWaitMs(cluster)];
   // With a quorum device, the silence counts only from its vote.
   const isFromVote = hasDevice(cluster.electorate);
   const powerOffMs = isFromVote ? ringMs + Math.max(silenceMs, waitMs) : Math.max(silenceMs, ringMs);
-  const { leaseMs, takeoverMs } = cluster.times.budget;
   const [end, endMs] = waitMs > 0 ? (['takeover wait', takeoverMs] as const) : (['lease', leaseMs] as const);
-  const isTooLate = powerOffMs - (isFromVote ? ringMs : 0) > endMs - leastLimitMs;
+  // The lease counts from the last grant, which may be a pulse older than the loss.
+  const isTooLate = pulseMs + powerOffMs - (isFromVote ? ringMs : 0) > endMs - leastLimitMs;
   return { silenceMs, ringMs, waitMs, isFromVote, powerOffMs, end, endMs, isTooLate };
+}
+
+function hasValidatedDevice(node: LocalNode, cluster: ClusterPart): boolean {
+  return fenceDeviceStatus(node, cluster).some(({ state }) => state === 'validated');
+}
+
+/** True if a lost node may be about to self-fence before its validated devices are due to power it off. */
+export function outrunsDevices(node: LocalNode, cluster: ClusterPart, budget: Budget, silenceMs: number): boolean {
+  return powerTimes(node, cluster, budget, silenceMs).isTooLate && hasValidatedDevice(node, cluster);
 }
 
 /** See `fenceDeviceMs` in `FailoverTimes`. */
@@ -117,7 +133,7 @@ export function powerFencingMs(node: LocalNode, cluster: ClusterPart, record: No
 
 /** Returns the timing lines for power fencing; none if this cluster has no validated device. */
 export function fenceTimes(node: LocalNode, cluster: ClusterPart): TimingLine[] {
-  if (!fenceDeviceStatus(node, cluster).some(({ state }) => state === 'validated')) return [];
+  if (!hasValidatedDevice(node, cluster)) return [];
   const { silenceMs, ringMs, waitMs, isFromVote, powerOffMs, end, endMs, isTooLate } = powerTimes(node, cluster);
   const source = isFromVote
     ? `the vote of the quorum device (${ringMs}) + the larger of fence-silence (${silenceMs}) and the wait for a new view (${waitMs})`

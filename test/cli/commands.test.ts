@@ -42,7 +42,7 @@ t.test('reads', async (t) => {
   t.same(JSON.parse((await run(['--json', 'timing'])).stdout), fittingTiming);
   t.match(await run(['timing']), { exitCode: 0, stdout: /leaseMs +\d+ ms +fenceBound.*These times are consistent\./s });
   control.budget = { ...fittingTiming, fits: false, problems: ['lower totem.token'] };
-  t.match(await run(['timing']), { exitCode: 1, stdout: /Please change this:\n {2}lower totem.token/ });
+  t.match(await run(['timing']), { exitCode: 1, stdout: /Warnings:\n {2}lower totem.token/ });
   t.equal((await run(['timing', '--json'])).exitCode, 1);
   t.match(await run(['config']), { exitCode: 0, stdout: /^$/ });
   t.same(JSON.parse((await run(['config', '--json'])).stdout), { resources: [] });

@@ -299,7 +299,7 @@ t.test('timing', async (t) => {
     'These times are consistent.',
   ]);
   const unfit = { ...fittingTiming, fits: false, problems: ['lower totem.token'] };
-  t.same(renderTiming(unfit, plain).slice(-2), ['Please change this:', '  lower totem.token']);
+  t.same(renderTiming(unfit, plain).slice(-2), ['Warnings:', '  lower totem.token']);
 });
 
 t.test('a resource', async (t) => {

@@ -1,10 +1,12 @@
 /** The option `fence-bound` is changed while resources run (§2.3). */
 
 import t from 'tap';
+import { parseMutation } from '../../src/control/changes/table.js';
+import { protocolVersion } from '../../src/core/versions.js';
 import type { WorldOptions } from '../../src/sim/world/options.js';
 import type { World } from '../../src/sim/world/world.js';
 import { clusterAtHome, isAtHome, lostIn, until, untilElsewhere } from '../fixtures/corosync/cluster-at-home.js';
-import { ask } from '../fixtures/sim/cluster-with-devices.js';
+import { ask, withDevices } from '../fixtures/sim/cluster-with-devices.js';
 import { controlOf, statusOf } from '../fixtures/sim/simulated-status.js';
 
 const nodes = [1, 2, 3].map((nodeId) => ({ nodeId, name: `node${nodeId}`, followsBoundOption: true as const }));
@@ -140,10 +142,62 @@ t.test('the shortest safe bound is recommended only with a working heartbeat dis
   t.equal(statusOf(world.node(1)).shorterBound?.boundMs, 14_000);
   await setBound(world, 14);
   t.equal(statusOf(world.node(1)).shorterBound, undefined);
+  t.notMatch(adviceIn(world)?.text, /options/, 'it is set already');
   world.pulseDisk?.behave(2, { fails: true });
   await world.runFor(40_000);
   t.match(adviceIn(world), { boundMs: null, text: /node2/ });
   t.match(adviceIn(await cluster(1, { hasPulseDisk: false })), { boundMs: null, remedy: /disk set/ });
   const slow = await cluster(1, { nodes: nodes.map((node) => ({ ...node, minTimeoutS: 5 })) });
   t.equal(adviceIn(slow)?.boundMs, 23_000, 'a watchdog with a minimum of 5 s');
+});
+
+t.test('a second shortening does not lengthen the lease', async (t) => {
+  const world = await cluster(1);
+  await setBound(world, 20);
+  await setBound(world, 14);
+  await world.runFor(40_000);
+  t.same(registered(world), [14, 14, 14]);
+});
+
+const timeWarnings = (world: World): string[] =>
+  statusOf(world.node(1)).warnings.flatMap(({ about, text }) => (about === 'times' ? text : []));
+
+t.test('the recommended bound keeps the fence devices in use, and a shorter one causes a warning', async (t) => {
+  for (const [fenceSilenceS, tokenMs, boundS] of [
+    [4.5, 1_625, 16],
+    [3, 1_625, 15],
+    [2.5, 1_000, 14],
+    [4.5, 3_650, 23],
+  ] as const) {
+    const times = { nodes, hasPulseDisk: true, tokenMs, consensusMs: 1.2 * tokenMs };
+    const { world } = await withDevices(1, 3, times);
+    await ask(world, { type: 'cluster-version', version: protocolVersion });
+    await ask(world, { type: 'options-set', changes: { fenceSilenceS } });
+    t.equal(controlOf(world.node(1)).reports.timing().shortestBound?.boundMs, boundS * 1_000);
+    await setBound(world, boundS - 1);
+    await world.runFor(45_000);
+    t.match(timeWarnings(world).join(), /too soon for the fence devices/);
+    await setBound(world, boundS);
+    await world.runFor(45_000);
+    t.same(timeWarnings(world), []);
+    const lostMs = world.nowMs;
+    world.node(3).powerOff();
+    await until(world, 'node3 is fenced', () => world.declarations.length > 0);
+    t.ok(world.nowMs - lostMs < 11_000, `with a bound of ${boundS} s, its BMC is faster than its watchdog`);
+  }
+});
+
+t.test('a bound that puts healthy nodes at risk causes a warning, also in a dry run', async (t) => {
+  for (const [hasPulseDisk, fenceBoundS, risk] of [
+    [false, 14, /a network outage of 3.5 s resets all nodes/],
+    [true, 13, /a slow heartbeat disk can reset a node/],
+  ] as const) {
+    const world = await cluster(1, { hasPulseDisk });
+    const preview = await controlOf(world.node(1)).changes.preview(parseMutation('/v1/options', '', { fenceBoundS }));
+    t.match(preview.warnings, [risk]);
+    await setBound(world, fenceBoundS);
+    await world.runFor(45_000);
+    t.match(timeWarnings(world), [risk]);
+    t.notOk(controlOf(world.node(1)).reports.timing().fits);
+  }
 });

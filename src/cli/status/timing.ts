@@ -22,7 +22,7 @@ export function renderTiming(report: TimingReport, paint: Paint): readonly strin
   const table = rows.map(
     ([name, value, source]) => `${name.padEnd(nameWidth)}  ${value.padStart(valueWidth)}  ${source}`,
   );
-  const result = report.fits ? paint('good', 'These times are consistent.') : paint('bad', 'Please change this:');
+  const result = report.fits ? paint('good', 'These times are consistent.') : paint('bad', 'Warnings:');
   const indented = (sentence: string): string => `  ${printable(sentence)}`;
   const advice = report.shortestBound;
   return [

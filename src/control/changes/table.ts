@@ -18,6 +18,7 @@ import { planClusterShutdown, planClusterStart } from './cluster-shutdown.js';
 import { planFenceAdd, planFenceRemove, planFenceSet, planFenceValidate } from './fence-devices.js';
 import { planForcedQuorum } from './forced-quorum.js';
 import { planCancel, planConfirmOff, planMaintenance, planMove } from './nodes.js';
+import { planOptions } from './options.js';
 import { type PlannedChange, planned, type RowContext } from './planned-change.js';
 import { planGroupAdd, planGroupRemove, planGroupSet, planRuleAdd, planRuleRemove, planRuleSet } from './policies.js';
 import { planAdd, planRemove, planSet, planStop } from './resources.js';
@@ -145,7 +146,7 @@ const rows = {
     subject: null,
     body: z.strictObject(optionalShapeOf(clusterOptions)),
     check: (_name, changes) => refuseNoChange('the cluster options', changes, []),
-    plan: (_context, _name, changes) => planned('', { type: 'options-set', changes }),
+    plan: (context, _name, changes) => planOptions(context, changes),
   }),
   '/v1/notifications': row({
     description: "sets the cluster's notification channels; null removes one: {command, webhook}",
