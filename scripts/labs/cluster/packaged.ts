@@ -66,6 +66,11 @@ export function createdToken(): Settings {
   return tokenIn(newConf('lab', nodes).text);
 }
 
+/** The shortest token that holdfast-fencing(7) recommends. */
+export function shortestToken(): Settings {
+  return { ...createdToken(), TOKEN: '1000', COEF: '0' };
+}
+
 /** Sets cluster options, such as `fence-silence=3`, and waits until they apply. */
 export async function setOptions(lab: Lab, options: readonly string[]): Promise<void> {
   if (options.length > 0) await lab.run('cli', 1, 'options', ...options);

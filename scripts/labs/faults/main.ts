@@ -41,7 +41,7 @@ emulated watchdog each, and measures from outside. Needs root and takes about 70
   --storm MINUTES  instead: random faults for 1 to 1440 minutes in one cluster of ${stormSize} nodes
   --load MINUTES  instead: three times more busy processes than cores for 2 to 1440 minutes, with an agent restart about
                 every two minutes and a switch reboot every ten; no node may be lost, and no resource interrupted
-  --fence-bound S, --fence-silence S  the cluster options for --load (14 and 3)
+  --fence-bound S, --fence-silence S  the cluster options for --load (14 and 2.5)
   --seed N      decides the faults of --storm and --load (random)
   --two-nodes SETUP  instead: two servers with a witness or a quorum device, with corosync's default times and a
                 bound of 60 s; each fault runs once, in 6 clusters at the same time
@@ -103,7 +103,7 @@ const options = readOptions(
     storm: values.storm === undefined ? null : wholeNumber('--storm', values.storm, 1, 1_440),
     load: values.load === undefined ? null : wholeNumber('--load', values.load, 2, 1_440),
     fenceBoundS: positiveNumber('--fence-bound', values['fence-bound'] ?? '14'),
-    fenceSilenceS: positiveNumber('--fence-silence', values['fence-silence'] ?? '3'),
+    fenceSilenceS: positiveNumber('--fence-silence', values['fence-silence'] ?? '2.5'),
     seed: wholeNumber('--seed', values.seed ?? String(Math.floor(Math.random() * 1e6)), 0, 999_999_999),
   }),
 );

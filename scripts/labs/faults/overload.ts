@@ -7,7 +7,7 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { availableParallelism, loadavg } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Lab } from '../cluster/lab.js';
-import { asPackaged, createdToken, type Settings, setOptions } from '../cluster/packaged.js';
+import { asPackaged, type Settings, setOptions, shortestToken } from '../cluster/packaged.js';
 import { WatchdogRecord } from '../cluster/records.js';
 import { columns, messageOf, until } from '../command.js';
 import { outageMs, planOverload, type Step } from './overload-plan.js';
@@ -26,7 +26,7 @@ export interface OverloadOptions {
 }
 
 export async function overloadSettings(say: (line: string) => void): Promise<Settings> {
-  return { ...asPackaged(), ...createdToken(), ...(await withValidatedBmcs(say)), PULSE_DISK: '1' };
+  return { ...asPackaged(), ...shortestToken(), ...(await withValidatedBmcs(say)), PULSE_DISK: '1' };
 }
 
 /** Has a session of its own: the kernel would give all processes of one session a single share of the CPU. */
@@ -105,6 +105,13 @@ export class Overload {
         (status) => status?.watchdog.state === 'armed' && status.lease.leaseMs < fenceBoundS * 1_000,
       );
     await until('all nodes to arm their watchdog, with a lease shorter than the fence bound', isAtRisk, backMs);
+    const mayBePoweredOff = async () =>
+      (await lab.status(1))?.nodes.every(({ failover }) => failover?.fenceDeviceMs != null);
+    await until(
+      'the fence devices to be in use, which needs a longer bound or a shorter silence',
+      mayBePoweredOff,
+      backMs,
+    );
     return watch;
   }
 

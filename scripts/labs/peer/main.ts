@@ -3,7 +3,7 @@
 import { availableParallelism, loadavg } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { machines } from '../cluster/lab.js';
-import { createdToken, defaultToken, type Settings } from '../cluster/packaged.js';
+import { createdToken, defaultToken, type Settings, shortestToken } from '../cluster/packaged.js';
 import { chosenNames, columns, endOnSignals, messageOf, readOptions, wholeNumber } from '../command.js';
 import { withValidatedBmcs } from '../faults/validated-bmcs.js';
 import { run } from '../host.js';
@@ -122,7 +122,7 @@ async function measureFew(packages: string, withBmcs: Settings): Promise<void> {
   }
   if (wants('default-token')) await onPair('BMC, default token', { ...created, token: defaultToken }, onlyFailovers);
   if (wants('1s-token', 'tolerance')) {
-    const setup = { ...created, token: { ...created.token, TOKEN: '1000', COEF: '0' }, options: ['fence-silence=2.5'] };
+    const setup = { ...created, token: shortestToken(), options: ['fence-silence=2.5'] };
     await onPair('BMC, 1 s token', setup, async (pair, title) => {
       if (wants('1s-token')) await failovers(pair, title, runs, note);
       if (wants('tolerance')) await forAll(pair, (each) => tolerance(each, title, note));
