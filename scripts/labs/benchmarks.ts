@@ -248,7 +248,7 @@ function inputOf(world: ManagerWorld, memory: ManagerInput['memory']): ManagerIn
       ]),
     ),
     serviceLoads: new Map(),
-    leaseMs: 40_000,
+    leaseMsOf: () => 40_000,
     inRing: [],
     witnessIds: [],
     fenceSilenceMs: 4_500,

@@ -6,6 +6,7 @@ import { leastLimitMs } from '../core/manager/fence-devices.js';
 import { deviceProblems } from '../core/node/fence-devices/checks.js';
 import { requiredSilenceMs } from '../core/node/fence-devices/hearing.js';
 import type { ClusterPart, LocalNode } from '../core/node/local-node.js';
+import { budgetFor } from '../core/node/times.js';
 import type { Problem } from '../core/problem.js';
 import { problem } from '../core/problem.js';
 import { isSecret } from '../core/secrets.js';
@@ -127,7 +128,7 @@ export function powerFencingMs(node: LocalNode, cluster: ClusterPart, record: No
   const levels = provingLevels(node.log.committed, record.nodeId, record.bootId);
   const failing = levels.length === 0 ? [] : failuresOf(cluster).map(({ id }) => id);
   if (!levels.some((devices) => devices.every(({ id }) => !failing.includes(id)))) return null;
-  const { powerOffMs, isTooLate } = powerTimes(node, cluster);
+  const { powerOffMs, isTooLate } = powerTimes(node, cluster, budgetFor(cluster.times, record.fenceBoundMs));
   return isTooLate && !record.unprotected ? null : powerOffMs + proofMs;
 }
 

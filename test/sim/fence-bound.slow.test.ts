@@ -201,3 +201,15 @@ t.test('a bound that puts healthy nodes at risk causes a warning, also in a dry 
     t.notOk(controlOf(world.node(1)).reports.timing().fits);
   }
 });
+
+t.test('a node that is lost before its shorter bound applies is fenced by its BMC', async (t) => {
+  const { world } = await withDevices(1, 3, { nodes });
+  await ask(world, { type: 'cluster-version', version: protocolVersion });
+  await setBound(world, 14);
+  await world.runFor(10_000);
+  t.ok(statusOf(world.node(1)).nodes[2]?.failover?.fenceDeviceMs, 'the status expects that');
+  const lostMs = world.nowMs;
+  world.node(3).powerOff();
+  await until(world, 'node3 is fenced', () => world.declarations.length > 0);
+  t.ok(world.nowMs - lostMs < 11_000, `${world.nowMs - lostMs} ms`);
+});

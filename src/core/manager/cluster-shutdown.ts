@@ -46,13 +46,14 @@ function hasPowerReturned({ state, members, unheard, witnessIds }: ManagerInput)
 
 /** True if the resource may still be running, and waiting will change that. */
 export function isPending(service: ServiceRecord, round: Round): boolean {
-  const { memory, nowMs, leaseMs } = round.input;
+  const { memory, nowMs, leaseMsOf } = round.input;
   if (service.state === 'freeze') return hostOf(round, service) !== undefined;
   if (!needsFencing(service.state)) return false;
   if (hostOf(round, service) !== undefined)
     return service.state !== 'request_stop' || answerOfHost(round, service)?.outcome !== 'error';
   // Its node may come back for as long as its lease lasts.
-  return service.state !== 'fence' && ageMs(memory, service, nowMs) < leaseMs;
+  const node = nodeOf(round, service.nodeId);
+  return service.state !== 'fence' && node !== undefined && ageMs(memory, service, nowMs) < leaseMsOf(node);
 }
 
 /** Returns those that have not used up their share of the deadline. A stop that hangs cannot be forced. */

@@ -51,14 +51,14 @@ export function presenceOf(node: NodeRecord, isHolder: boolean, input: ManagerIn
  * wait.
  */
 export function powerFencingLimitMs(node: NodeRecord, input: ManagerInput): number | null {
-  const { state, electorate, members, silences, leaseMs } = input;
+  const { state, electorate, members, silences, leaseMsOf } = input;
   const isPossible = provingLevels(state, node.nodeId, node.bootId).length > 0;
   if (!isPossible) return null;
   // Nothing resets an unprotected node.
   if (node.unprotected) return powerLimitMs;
   const silenceMs = Math.max(0, ...(silences.get(node.nodeId) ?? []).map((report) => report.silenceMs));
   const needsDevice = hasDevice(electorate) && !isQuorum(electorate, members.keys());
-  const endMs = needsDevice ? neededSilenceMs(electorate, node.fenceBoundMs) : leaseMs;
+  const endMs = needsDevice ? neededSilenceMs(electorate, node.fenceBoundMs) : leaseMsOf(node);
   const leftMs = Math.min(powerLimitMs, endMs - silenceMs);
   return leftMs < leastLimitMs ? null : leftMs;
 }

@@ -164,7 +164,7 @@ function absentNode(node: NodeRecord, isHolder: boolean, input: ManagerInput): C
   if (mayDeclareFenced(input.electorate, reports, node.fenceBoundMs)) {
     return { type: 'node-fenced', nodeId, bootId, proof: 'takeover' };
   }
-  const hasLostLease = reports.length > 0 && reports.every((report) => report.silenceMs >= input.leaseMs);
+  const hasLostLease = reports.length > 0 && reports.every((report) => report.silenceMs >= input.leaseMsOf(node));
   return hasLostLease && node.state === 'unknown' ? { type: 'node-state', nodeId, state: 'fence' } : null;
 }
 

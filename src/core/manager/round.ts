@@ -52,7 +52,7 @@ export interface ManagerInput {
   /** The load of each resource, as last reported by its node. */
   readonly serviceLoads: ReadonlyMap<string, ServiceLoad>;
   /** A node that has been lost for longer than this has lost its lease, and cannot resume where it left off. */
-  readonly leaseMs: number;
+  readonly leaseMsOf: (node: NodeRecord) => number;
   /** The nodes in corosync's ring. A node whose corosync is in the ring is alive, whatever its agent does. */
   readonly inRing: readonly number[];
   readonly witnessIds: readonly number[];

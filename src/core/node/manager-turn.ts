@@ -17,6 +17,7 @@ import type { ClusterPart, LocalNode, Turn } from './local-node.js';
 import { memberIds, reportOf, roleOf } from './members.js';
 import type { CompiledRulesOf, Managing } from './memory.js';
 import { reportsNoDeviceVote } from './quorum-device/vote.js';
+import { budgetFor } from './times.js';
 
 /** The shortest time between two rounds. It is shorter after a commit, since one decision often waits for another. */
 const roundGapMs = 50;
@@ -121,7 +122,7 @@ export function managerInput(node: LocalNode, cluster: ClusterPart, nowMs: numbe
     withdrawn: withdrawnFrom(cluster),
     loads: loadsOf(cluster.peers, nowMs),
     serviceLoads: cluster.heartbeats.serviceLoads,
-    leaseMs: cluster.times.budget.leaseMs,
+    leaseMsOf: ({ fenceBoundMs }) => budgetFor(cluster.times, fenceBoundMs).leaseMs,
     inRing: node.membership.quorum?.members ?? [],
     witnessIds: cluster.configuration.witnessIds ?? [],
     fenceSilenceMs: requiredSilenceMs(node, cluster),

@@ -105,7 +105,7 @@ class ArbitraryCluster {
       ),
       loads: new Map(),
       serviceLoads: new Map(),
-      leaseMs: 46_000,
+      leaseMsOf: () => 46_000,
       inRing: [],
       witnessIds: [],
       fenceSilenceMs: 4_500,
