@@ -373,13 +373,15 @@ function placed(service: ServiceRecord, input: ManagerInput, measured: ServiceLo
   const host = nodeId === null ? undefined : input.members.get(nodeId);
   // A resource that is moving or stopping has been running.
   const hasRun = mayRun(state) && state !== 'started';
+  // Its node was lost during a live migration.
+  const mayHaveArrived = state === 'fence' && service.targetBootId !== null;
   const measuredSince = input.loads.get(nodeId ?? 0)?.sinceIndex ?? 0;
   return {
     sid,
     nodeId,
     occupies: mayRun(state),
     expectedNodeId: state === 'request_start' ? expectedNode(service, input) : null,
-    targetNodeId: state === 'migrate' || state === 'relocate' ? service.targetId : null,
+    targetNodeId: state === 'migrate' || state === 'relocate' || mayHaveArrived ? service.targetId : null,
     running: running || hasRun,
     measured: hasRun || (running && measuredSince >= service.uid),
     originNodeId: service.maintenanceNodeId,

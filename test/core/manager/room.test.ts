@@ -53,6 +53,21 @@ t.test('resources that have made room do not come back before the other one has 
   t.same(world.places(), ['vm:1 started node2', 'vm:2 started node2', 'vm:3 started node1']);
 });
 
+t.test('a VM whose node was lost during its migration still counts on the target', async (t) => {
+  const world = new ManagerWorld(3);
+  world.run({ ...add('vm:1'), nodeId: 1 }, { ...add('vm:2'), nodeId: 3 });
+  world.settle();
+  world.answer = (service) => (service.sid === 'vm:1' ? null : obliging(service));
+  world.run({ type: 'resource-move', sid: 'vm:1', kind: 'migrate', nodeId: 2 });
+  world.settle();
+  world.absent.add(1);
+  world.run({ type: 'node-state', nodeId: 1, state: 'unknown' });
+  world.run({ type: 'node-fenced', nodeId: 1, bootId: world.service('vm:1').bootId ?? '', proof: 'takeover' });
+  world.run(add('vm:3', { requested: 'stopped' }), rule(apart('a', 'vm:1', 'vm:3')), start('vm:3'));
+  world.settle();
+  t.same(world.places(), ['vm:1 fence node1', 'vm:2 started node3', 'vm:3 started node3']);
+});
+
 t.test('whatever the rules are, resources settle, and none that runs has to wait', async (t) => {
   const pairs = fc.array(fc.tuple(fc.nat(7), fc.nat(7)), { maxLength: 16 });
   const preferences = fc.array(fc.tuple(fc.nat(7), fc.integer({ min: 1, max: 4 }), fc.boolean()), { maxLength: 4 });
