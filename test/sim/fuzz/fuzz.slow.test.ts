@@ -17,6 +17,7 @@ import { swarmPlan } from '../../../src/sim/fuzz/swarm.js';
 import { breachAt, PlacementChecker, rulesInForce } from '../../../src/sim/invariants/rules/placement.js';
 import { scheduleLine } from '../../../src/sim/schedule.js';
 import { add, defaultSettings } from '../../fixtures/core/add-resource.js';
+import { prefer } from '../../fixtures/core/placement-world.js';
 
 t.test('the same seed gives the same plan and the same run', async (t) => {
   t.same(newPlan(17), newPlan(17));
@@ -143,6 +144,28 @@ t.test('a failover waits for a node that has just joined and runs the resource b
     const plan = { ...newPlan(seed, 3), sids: ['vm:1'], fenceBoundMs: 60_000, network: {} };
     const { violation } = await runPlan({ ...plan, faults, faultsEndMs: 40_000 });
     t.equal(violation, null, `seed ${seed}`);
+  }
+});
+
+t.test('a failover that has waited for an operator gets the time for a start', async (t) => {
+  const rule = { ...prefer('home', ['vm:1'], 'node3'), strict: true };
+  const set = (requested: 'started' | 'stopped'): Fault => ({
+    kind: 'ask',
+    node: 2,
+    command: { type: 'resource-set', sid: 'vm:1', changes: { requested }, unset: [] },
+  });
+  const faults: TimedFault[] = [
+    { atMs: 4_000, fault: { kind: 'ask', node: 1, command: { ...add('vm:1'), nodeId: 3 } } },
+    { atMs: 4_000, fault: { kind: 'ask', node: 1, command: { type: 'rule-set', mode: 'add', rule } } },
+    { atMs: 22_000, fault: set('stopped') },
+    { atMs: 37_000, fault: { kind: 'watchdog-fails', node: 1, how: 'open' } },
+    { atMs: 42_000, fault: { kind: 'by-hand', node: 1, sid: 'vm:1' } },
+    { atMs: 42_002, fault: set('started') },
+    { atMs: 99_000, fault: { kind: 'replace', node: 1 } },
+  ];
+  for (const seed of [1, 2, 3, 4]) {
+    const plan = { ...newPlan(seed, 3), sids: ['vm:1'], fenceBoundMs: 60_000, network: {} };
+    t.equal((await runPlan({ ...plan, faults, faultsEndMs: 194_000 })).violation, null, `seed ${seed}`);
   }
 });
 

@@ -45,6 +45,8 @@ export class FailoverChecker {
   readonly #obstacles: Spans<Excuse>;
   /** The log says that a start or a stop of the resource has failed. */
   readonly #failed: Spans<string>;
+  /** The resource is down, and only an operator can prove its node dead. */
+  readonly #unprovable: Spans<string>;
   /** For how long each resource that is down has waited for one of the workers that `max_workers` allows. */
   readonly #queuedMs = new Map<string, number>();
   #checkedMs = 0;
@@ -60,6 +62,7 @@ export class FailoverChecker {
     this.#cycling = new Spans(world);
     this.#obstacles = new Spans(world);
     this.#failed = new Spans(world);
+    this.#unprovable = new Spans(world);
   }
 
   /** A new fault on the node of a resource begins a new failover. */
@@ -151,6 +154,7 @@ export class FailoverChecker {
     if (group === undefined || target === undefined) return;
     const owners = [nodeId, service.targetId].flatMap((id) => (id === null ? [] : world.node(id)));
     const wasUnmanaged = state === 'request_start' && service.bootId !== null && !group.includes(nodeId ?? 0);
+    this.#unprovable.note(sid, wasUnmanaged || owners.some((node) => world.state.nodes[node.nodeId]?.unprotected));
     const isSick = ({ nodeId: id }: SimNode): boolean =>
       conditions.present.heldWithin(id, promisedMs) &&
       !conditions.healthy.hasHeld(id, promisedMs) &&
@@ -158,7 +162,8 @@ export class FailoverChecker {
     const text = `${sid} has been down for ${Math.round(promisedMs / 1_000)} s (${state}: ${reason}), although ${target} could run it, and these nodes are healthy: ${conditions.names(group)}`;
     this.#verdict.alarm('no-failover', text, {
       ...this.#pleasOf(service, rules, group, promisedMs),
-      'unprotected-owner': wasUnmanaged || owners.some((node) => world.state.nodes[node.nodeId]?.unprotected),
+      // The start takes its time after the operator's proof too.
+      'unprotected-owner': this.#unprovable.heldWithin(sid, startMs),
       'sick-owner': owners.some((node) => isSick(node) || this.#hasNoWorker(node, sid)),
     });
   }
