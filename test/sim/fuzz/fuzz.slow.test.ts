@@ -73,8 +73,6 @@ t.test('a broken rule is found, and its schedule is shrunk', async (t) => {
 
 /** A user starts vm:1 by hand on node1, which is isolated at once. Holdfast starts it on node2. Then node1 is back. */
 function besideWhatNobodySaw(then: readonly TimedFault[]): FuzzPlan {
-  const set = (requested: 'started' | 'ignored'): Fault =>
-    ask({ type: 'resource-set', sid: 'vm:1', changes: { requested }, unset: [] });
   const faults: TimedFault[] = [
     { atMs: 4_000, fault: ask({ ...add('vm:1'), nodeId: 2 }) },
     { atMs: 10_000, fault: set('ignored') },
@@ -89,6 +87,10 @@ function besideWhatNobodySaw(then: readonly TimedFault[]): FuzzPlan {
 
 function ask(command: Command): Fault {
   return { kind: 'ask', node: 2, command };
+}
+
+function set(requested: ServiceRecord['requested']): Fault {
+  return ask({ type: 'resource-set', sid: 'vm:1', changes: { requested }, unset: [] });
 }
 
 t.test('a resource that also runs unseen by hand stays excused when it is moved', async (t) => {
@@ -108,9 +110,6 @@ t.test('a resource that also runs unseen by hand stays excused when it is found 
 
 /** vm:1 is ignored, and perhaps removed. It is set to run again while its node is unreachable. */
 function leftRunning(isRemoved: boolean): FuzzPlan {
-  const ask = (command: Command): Fault => ({ kind: 'ask', node: 2, command });
-  const set = (requested: 'started' | 'ignored'): Fault =>
-    ask({ type: 'resource-set', sid: 'vm:1', changes: { requested }, unset: [] });
   const faults: TimedFault[] = [
     { atMs: 4_000, fault: ask({ ...add('vm:1'), nodeId: 1 }) },
     { atMs: 10_000, fault: set('ignored') },
@@ -128,8 +127,6 @@ t.test('a resource that was left running when it was removed counts as started b
 });
 
 t.test('a failover waits for a node that has just joined and runs the resource by hand', async (t) => {
-  const set = (requested: 'started' | 'ignored'): Fault =>
-    ask({ type: 'resource-set', sid: 'vm:1', changes: { requested }, unset: [] });
   const faults: TimedFault[] = [
     { atMs: 4_000, fault: ask({ ...add('vm:1'), nodeId: 1 }) },
     { atMs: 10_000, fault: set('ignored') },
@@ -149,11 +146,6 @@ t.test('a failover waits for a node that has just joined and runs the resource b
 
 t.test('a failover that has waited for an operator gets the time for a start', async (t) => {
   const rule = { ...prefer('home', ['vm:1'], 'node3'), strict: true };
-  const set = (requested: 'started' | 'stopped'): Fault => ({
-    kind: 'ask',
-    node: 2,
-    command: { type: 'resource-set', sid: 'vm:1', changes: { requested }, unset: [] },
-  });
   const faults: TimedFault[] = [
     { atMs: 4_000, fault: { kind: 'ask', node: 1, command: { ...add('vm:1'), nodeId: 3 } } },
     { atMs: 4_000, fault: { kind: 'ask', node: 1, command: { type: 'rule-set', mode: 'add', rule } } },
