@@ -3,6 +3,7 @@
 import { type Budget, type BudgetInput, deriveBudget, echoAgeMs, restartTimes } from '../core/fencing/budget.js';
 import { forcedStopLeadMs } from '../core/links/heartbeat-disk.js';
 import { registeredBoundMs } from '../core/log/log.js';
+import { requiredSilenceMs } from '../core/node/fence-devices/hearing.js';
 import { patience } from '../core/node/heartbeat-disk/isolation.js';
 import { type ClusterPart, hasHeartbeatDisk, type LocalNode } from '../core/node/local-node.js';
 import { configuredBoundMs } from '../core/node/times.js';
@@ -32,17 +33,17 @@ export function whyBoundLags({ log, options }: LocalNode, { selfId, times }: Clu
 
 /** Returns what the option `fence-bound` puts at risk. The options are those in force, or those after a change. */
 export function boundRisks(node: LocalNode, cluster: ClusterPart, options: ClusterOptions): Problem[] {
-  const { fenceBoundS, fenceSilenceS } = options;
+  const { fenceBoundS } = options;
   if (node.options.fenceBoundMs !== null || fenceBoundS >= defaultOptions.fenceBoundS) return [];
   const { input, budget } = timesWith(cluster, fenceBoundS);
   const asAdvised = "set it as 'holdfast timing' recommends";
   const risk = (effect: string, remedy: string) => problem(`with fence-bound=${fenceBoundS}, ${effect}`, remedy);
   const outage = `a network outage of ${s(budget.leaseMs - echoAgeMs)} resets all nodes with resources`;
   const risks = [
-    !hasHeartbeatDisk(node) &&
+    !hasHeartbeatDisk(node, options) &&
       risk(outage, `run 'holdfast disk set PATH', or 'holdfast options fence-bound=${defaultOptions.fenceBoundS}'`),
     !hasMargin(input, budget, 0) && risk('an agent restart or a slow heartbeat disk can reset a node', asAdvised),
-    disablesDevices(node, cluster, budget, fenceSilenceS) &&
+    disablesDevices(node, cluster, budget, options) &&
       risk('the lease ends too soon for the fence devices to be used', asAdvised),
   ];
   return risks.filter((each) => each !== false);
@@ -58,8 +59,9 @@ function hasMargin(input: BudgetInput, budget: Budget, writeMs: number): boolean
 }
 
 /** A `fence-silence` that is too long even for the default bound is deliberate: it protects crash dumps. */
-function disablesDevices(node: LocalNode, cluster: ClusterPart, budget: Budget, silenceS: number): boolean {
-  const outruns = (each: Budget): boolean => outrunsDevices(node, cluster, each, silenceS * 1_000);
+function disablesDevices(node: LocalNode, cluster: ClusterPart, budget: Budget, options: ClusterOptions): boolean {
+  const silenceMs = requiredSilenceMs(node, cluster, options);
+  const outruns = (each: Budget): boolean => outrunsDevices(node, cluster, each, silenceMs);
   return outruns(budget) && !outruns(timesWith(cluster, defaultOptions.fenceBoundS).budget);
 }
 
@@ -73,11 +75,11 @@ export function shortestBound(node: LocalNode, cluster: ClusterPart): BoundAdvic
   if (unsure.length > 0)
     return none(problem(`the heartbeat disk is not known to work on ${list(unsure)}`, "see 'holdfast disk'"));
   const writeMs = Math.max(...disk.nodes.map(({ tookMs }) => tookMs ?? 0));
-  const { fenceSilenceS } = node.log.committed.options;
+  const { options } = node.log.committed;
   for (let boundS = clusterOptions.fenceBoundS.min; boundS <= defaultOptions.fenceBoundS; boundS++) {
     const { input, budget } = timesWith(cluster, boundS);
     const isSafe = hasMargin(input, budget, writeMs) && budget.problems.length === 0;
-    if (isSafe && !disablesDevices(node, cluster, budget, fenceSilenceS)) return advice(node, input, budget);
+    if (isSafe && !disablesDevices(node, cluster, budget, options)) return advice(node, input, budget);
   }
   return none(problem("this node's watchdog, corosync's times or the heartbeat disk are too slow for a shorter bound"));
 }

@@ -2,6 +2,7 @@
 
 import t from 'tap';
 import { parseMutation } from '../../src/control/changes/table.js';
+import { applyRequest } from '../../src/control/configuration/configuration.js';
 import { protocolVersion } from '../../src/core/versions.js';
 import type { WorldOptions } from '../../src/sim/world/options.js';
 import type { World } from '../../src/sim/world/world.js';
@@ -200,6 +201,30 @@ t.test('a bound that puts healthy nodes at risk causes a warning, also in a dry 
     t.match(timeWarnings(world), [risk]);
     t.notOk(controlOf(world.node(1)).reports.timing().fits);
   }
+});
+
+t.test('apply warns of a risky bound, and counts the heartbeat disk that the document sets or removes', async (t) => {
+  const world = await cluster(1, { nodes: nodes.map((node) => ({ ...node, followsDiskOption: true })) });
+  const warningsOf = async (options: object) => {
+    const request = applyRequest.parse({ configuration: { options } });
+    const { errors, warnings } = await controlOf(world.node(1)).configuration.preview(request);
+    t.same(errors, []);
+    return warnings;
+  };
+  t.match(await warningsOf({ 'fence-bound': 14 }), [/a network outage/]);
+  t.same(await warningsOf({ 'fence-bound': 14, 'heartbeat-disk': '/dev/sdb' }), []);
+  await ask(world, { type: 'options-set', changes: { fenceBoundS: 14, heartbeatDisk: '/dev/sdb' } });
+  t.match(await warningsOf({ 'heartbeat-disk': '' }), [/a network outage/]);
+});
+
+t.test('with blocked pulses, the warning about fence devices allows for the longer silence', async (t) => {
+  const times = { nodes, hasPulseDisk: true, tokenMs: 1_625, consensusMs: 1_950, network: { blocksPulses: true } };
+  const { world } = await withDevices(1, 3, times);
+  await ask(world, { type: 'cluster-version', version: protocolVersion });
+  await setBound(world, 16);
+  await world.runFor(60_000);
+  t.equal(statusOf(world.node(1)).nodes[2]?.failover?.fenceDeviceMs, null);
+  t.match(timeWarnings(world).join(), /too soon for the fence devices/);
 });
 
 t.test('a node that is lost before its shorter bound applies is fenced by its BMC', async (t) => {

@@ -5,9 +5,12 @@ import type { ClusterOptions } from '../../core/state/settings.js';
 import { boundRisks } from '../../status/fence-bound.js';
 import { type PlannedChange, planned, type RowContext } from './planned-change.js';
 
-export function planOptions({ agent: { node }, state }: RowContext, changes: Partial<ClusterOptions>): PlannedChange {
-  const changesTimes = changes.fenceBoundS !== undefined || changes.fenceSilenceS !== undefined;
-  const risks =
-    changesTimes && node.cluster !== null ? boundRisks(node, node.cluster, { ...state.options, ...changes }) : [];
-  return planned('', { type: 'options-set', changes }, textsOf(risks));
+export function planOptions(context: RowContext, changes: Partial<ClusterOptions>): PlannedChange {
+  return planned('', { type: 'options-set', changes }, optionWarnings(context, changes));
+}
+
+export function optionWarnings({ agent: { node }, state }: RowContext, changes: Partial<ClusterOptions>): string[] {
+  const affectsBound = (changes.fenceBoundS ?? changes.fenceSilenceS ?? changes.heartbeatDisk) !== undefined;
+  if (!affectsBound || node.cluster === null) return [];
+  return textsOf(boundRisks(node, node.cluster, { ...state.options, ...changes }));
 }

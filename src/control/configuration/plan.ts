@@ -20,7 +20,8 @@ import { list } from '../../core/text.js';
 import type { Finding } from '../../ports/resource-driver.js';
 import type { FenceAdd } from '../changes/bodies.js';
 import { deviceWarnings, fencedNode } from '../changes/fence-devices.js';
-import type { ChangeContext } from '../changes/planned-change.js';
+import { optionWarnings } from '../changes/options.js';
+import type { RowContext } from '../changes/planned-change.js';
 import { newGroup, newRule, unknownNodes } from '../changes/policies.js';
 import { driverOf } from '../changes/resources.js';
 import { newPause } from '../unhurried.js';
@@ -52,7 +53,7 @@ export class Plan {
   readonly summaries = new Map<string, string>();
   /** The state with all parts applied. */
   readonly after: ClusterState;
-  readonly #context: ChangeContext;
+  readonly #context: RowContext;
   readonly #options: PlanOptions;
   readonly #errors: DocumentErrors;
   /** The new resources that cannot run on this node, by the reason. */
@@ -60,7 +61,7 @@ export class Plan {
   /** The sids of the new resources with a definition, by its identity. */
   readonly #identities = new Map<string, string>();
 
-  constructor(context: ChangeContext, options: PlanOptions, errors: DocumentErrors) {
+  constructor(context: RowContext, options: PlanOptions, errors: DocumentErrors) {
     this.#context = context;
     this.#options = options;
     this.#errors = errors;
@@ -100,8 +101,9 @@ export class Plan {
     const { options, channels: present = noChannels } = this.#context.state;
     const { prune } = this.#options;
     const all = Object.entries({ ...(prune && defaultOptions), ...wanted.options });
-    const changes = all.filter(([name, value]) => value !== Reflect.get(options, name));
-    if (changes.length > 0) this.#add(['options'], { type: 'options-set', changes: Object.fromEntries(changes) });
+    const changes = Object.fromEntries(all.filter(([name, value]) => value !== Reflect.get(options, name)));
+    if (Object.keys(changes).length > 0) this.#add(['options'], { type: 'options-set', changes });
+    this.warnings.push(...optionWarnings(this.#context, changes));
     const channels = { ...(prune ? noChannels : present), ...wanted.channels };
     if (!isDeepStrictEqual(channels, { ...present })) this.#add(['notify'], { type: 'channels-set', channels });
   }

@@ -290,6 +290,6 @@ export function newNode(options: NodeOptions, record: DurableRecord): LocalNode 
   return { options, log: openLog(record), membership: newMembership(), cluster: null, shutdown: null, end: null };
 }
 
-export function hasHeartbeatDisk({ options: { pulseDisk }, log }: LocalNode): boolean {
-  return pulseDisk !== null && (!pulseDisk.followsOption || log.committed.options.heartbeatDisk !== '');
+export function hasHeartbeatDisk({ options: { pulseDisk }, log }: LocalNode, options = log.committed.options): boolean {
+  return pulseDisk !== null && (!pulseDisk.followsOption || options.heartbeatDisk !== '');
 }

@@ -75,15 +75,12 @@ function isSilenceReported({ peers }: ClusterPart, nodeId: number): boolean {
  * Returns how long a lost node must be silent before it may be powered off. A quorum device adds nothing: two nodes can both
  * believe that they have its vote, but only one of them can commit a power-off.
  */
-export function requiredSilenceMs(node: LocalNode, cluster: ClusterPart): number {
-  return configuredSilenceMs(node) + ringAllowanceMs(node, cluster);
+export function requiredSilenceMs({ log }: LocalNode, { times }: ClusterPart, options = log.committed.options): number {
+  // Where pulses are blocked, a healthy node is silent while corosync forms its ring, which may outlast `fence-silence`.
+  const ringMs = times.budgetInput.lacksPulses === true ? times.budget.rideThroughMs : 0;
+  return Math.max(options.fenceSilenceS * 1_000, ringMs);
 }
 
-function configuredSilenceMs({ log }: LocalNode): number {
-  return log.committed.options.fenceSilenceS * 1_000;
-}
-
-/** Where pulses are blocked, a healthy node is silent while corosync forms its ring, which may outlast `fence-silence`. */
-function ringAllowanceMs(node: LocalNode, { times: { budget, budgetInput } }: ClusterPart): number {
-  return budgetInput.lacksPulses === true ? Math.max(0, budget.rideThroughMs - configuredSilenceMs(node)) : 0;
+function ringAllowanceMs(node: LocalNode, cluster: ClusterPart): number {
+  return requiredSilenceMs(node, cluster) - node.log.committed.options.fenceSilenceS * 1_000;
 }
