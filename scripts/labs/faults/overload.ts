@@ -10,6 +10,7 @@ import type { Lab } from '../cluster/lab.js';
 import { asPackaged, type Settings, setOptions, shortestToken } from '../cluster/packaged.js';
 import { WatchdogRecord } from '../cluster/records.js';
 import { columns, messageOf, until } from '../command.js';
+import { unpackedPackage } from '../debian-package.js';
 import { outageMs, planOverload, type Step } from './overload-plan.js';
 import { expectValidatedBmcs, withValidatedBmcs } from './validated-bmcs.js';
 import { addServices, Watch } from './watch.js';
@@ -26,7 +27,8 @@ export interface OverloadOptions {
 }
 
 export async function overloadSettings(say: (line: string) => void): Promise<Settings> {
-  return { ...asPackaged(), ...shortestToken(), ...(await withValidatedBmcs(say)), PULSE_DISK: '1' };
+  const BUILD = await unpackedPackage(say);
+  return { ...asPackaged(), ...shortestToken(), ...(await withValidatedBmcs(say)), BUILD, PULSE_DISK: '1' };
 }
 
 /** Has a session of its own: the kernel would give all processes of one session a single share of the CPU. */

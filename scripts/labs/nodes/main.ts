@@ -1,9 +1,9 @@
 /** `npm run nodes`: installs the package on three new nodes with systemd, and on one with a watchdog. */
 
-import { endOnSignals, messageOf, readOptions, root } from '../command.js';
+import { endOnSignals, messageOf, readOptions } from '../command.js';
+import { buildPackage } from '../debian-package.js';
 import { prepareImages } from '../guests/images.js';
 import { GuestLab } from '../guests/lab.js';
-import { run } from '../host.js';
 import { debianVersion } from '../images.js';
 import { print, step } from '../steps.js';
 import { life } from './life.js';
@@ -16,14 +16,6 @@ failover, upgrades, shutdowns, power cuts, and the removal of a node. At the end
 VM whose watchdog is hardware to it. Needs root and Debian on x86-64.
   --debian VERSION   the Debian of the nodes, 12 or 13 (12)
 Exits with 0 only if everything held.`;
-
-const buildMs = 600_000;
-
-/** Builds the package with this version and returns its path. */
-async function buildPackage(version: string): Promise<string> {
-  const said = await run('env', ['FAST=1', `${root}scripts/package`, version], { limitMs: buildMs });
-  return `${root}${/^package: (\S+\.deb)$/m.exec(said)?.[1] ?? 'no package'}`;
-}
 
 try {
   const debian = readOptions('nodes', usage, { debian: { type: 'string' } }, (values) => debianVersion(values.debian));

@@ -5,19 +5,27 @@ import { join } from 'node:path';
 import { numberOf } from '../agents.js';
 import { machines } from '../cluster/lab.js';
 import { type Settings, setOptions } from '../cluster/packaged.js';
-import { root, until } from '../command.js';
+import { until } from '../command.js';
 import { expectValidatedBmcs } from '../faults/validated-bmcs.js';
 import { Contender, dummyNames, limitMs, type Setup, serviceOf } from './contender.js';
 
+/** What all of Holdfast's clusters start from. */
+export interface Prepared {
+  /** From `unpackedPackage`. */
+  readonly build: string;
+  /** From `withValidatedBmcs`. */
+  readonly withBmcs: Settings;
+}
+
 export class Holdfast extends Contender {
   readonly product = 'holdfast';
-  readonly statusCommand = [process.execPath, join(root, 'dist/bundle/bin/holdfast.js'), 'status'];
+  readonly statusCommand: readonly string[];
   /** Tells which nodes have booted since the last recovery. */
   readonly #pids = new Map<number, number | null>();
 
-  /** @param withBmcs what `withValidatedBmcs` has returned */
-  constructor(setup: Setup, withBmcs: Settings) {
-    super(setup, setup.hasBmcs ? withBmcs : { PULSE_DISK: '1' });
+  constructor(setup: Setup, { build, withBmcs }: Prepared) {
+    super(setup, { BUILD: build, ...(setup.hasBmcs ? withBmcs : { PULSE_DISK: '1' }) });
+    this.statusCommand = [join(build, 'bin/node'), join(build, 'dist/bundle/bin/holdfast.js'), 'status'];
   }
 
   async up(): Promise<void> {

@@ -1,16 +1,18 @@
 /** `npm run bench:peer`: measures Debian's Pacemaker and Holdfast side by side, on lab clusters of three nodes. */
 
 import { availableParallelism, loadavg } from 'node:os';
+import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { machines } from '../cluster/lab.js';
-import { createdToken, defaultToken, type Settings, shortestToken } from '../cluster/packaged.js';
+import { createdToken, defaultToken, shortestToken } from '../cluster/packaged.js';
 import { chosenNames, columns, endOnSignals, messageOf, readOptions, wholeNumber } from '../command.js';
+import { unpackedPackage } from '../debian-package.js';
 import { withValidatedBmcs } from '../faults/validated-bmcs.js';
 import { run } from '../host.js';
 import { cachedPackages } from '../images.js';
 import { type Contender, dummyNames, type Setup } from './contender.js';
 import { compare, type Sample, tableOf } from './figures.js';
-import { Holdfast } from './holdfast.js';
+import { Holdfast, type Prepared } from './holdfast.js';
 import {
   failOverMany,
   failovers,
@@ -53,7 +55,7 @@ ${columns(Object.entries(rows), 2)}`;
 
 const caveats = [
   "The nodes share this host's cores, their disks are in memory, and their BMCs are simulated and answer at once.",
-  "The nodes have no systemd. Holdfast has the Node options, environment and priority of its unit, but this host's Node, no sandbox, and it runs OCF operations itself: as packaged, each is a systemd service, which costs more.",
+  'The nodes have no systemd. Holdfast runs from its Debian package, with the Node options, environment and priority of its unit. But it has no sandbox, and runs OCF operations itself: under systemd, each is a service, which costs more.',
   "Pacemaker is tuned: stonith-action=off, power_wait=0, no throttling by load, and Holdfast's priority. Both run four operations at a time on a node.",
   'Holdfast avoids a node that was lost twice. Between faults, the lab clears that with maintenance.',
   'sbd has no watchdog device. It trusts one watchdog timeout of 5 s, and Pacemaker waits 10 s for it.',
@@ -103,10 +105,10 @@ async function using(title: string, contenders: readonly Contender[], work: () =
 
 const created: Setup = { token: createdToken(), hasBmcs: true, options: [], resources: 'few' };
 
-async function measureFew(packages: string, withBmcs: Settings): Promise<void> {
+async function measureFew(packages: string, prepared: Prepared): Promise<void> {
   const onPair = (title: string, setup: Setup, work: (pair: Contender[], title: string) => Promise<void>) => {
     // Pacemaker goes first, because it leaves a fenced node off: no boot disturbs Holdfast's turn.
-    const pair = [new Pacemaker(setup, packages), new Holdfast(setup, withBmcs)];
+    const pair = [new Pacemaker(setup, packages), new Holdfast(setup, prepared)];
     return using(title, pair, () => work(pair, title));
   };
   const onlyFailovers = (pair: Contender[], title: string) => failovers(pair, title, runs, note);
@@ -133,7 +135,7 @@ async function measureFew(packages: string, withBmcs: Settings): Promise<void> {
 }
 
 /** These rows need the CPU, so only one cluster runs at a time. Each run has a new one, with its resources spread evenly. */
-async function measureMany(packages: string, withBmcs: Settings): Promise<void> {
+async function measureMany(packages: string, prepared: Prepared): Promise<void> {
   const setup = { ...created, resources: 'many' } as const;
   const measure = (contender: Contender) =>
     using(`${dummyNames.length} resources`, [contender], async () => {
@@ -147,17 +149,20 @@ async function measureMany(packages: string, withBmcs: Settings): Promise<void> 
     });
   for (let i = 0; i < runs && wants('start-200', 'idle-200', 'failover-200'); i++) {
     await measure(new Pacemaker(setup, packages));
-    await measure(new Holdfast(setup, withBmcs));
+    await measure(new Holdfast(setup, prepared));
   }
 }
 
 async function main(): Promise<void> {
-  const host = { cores: availableParallelism(), loadBefore: load(), node: process.version };
+  const loadBefore = load();
+  const build = await unpackedPackage(say);
+  const node = (await run(join(build, 'bin/node'), ['--version'])).trim();
+  const host = { cores: availableParallelism(), loadBefore, node };
   const packages = await cachedPackages(say, 'pacemaker', pacemakerPackages);
   const pacemaker = /^Version: (.*)/m.exec(await run('apt-cache', ['show', '--no-all-versions', 'pacemaker']))?.[1];
   const withBmcs = options.only.some((row) => row !== 'no-bmc') ? await withValidatedBmcs(say) : {};
-  await measureFew(packages, withBmcs);
-  await measureMany(packages, withBmcs);
+  await measureFew(packages, { build, withBmcs });
+  await measureMany(packages, { build, withBmcs });
   const comparisons = compare(samples);
   const token = { tokenMs: Number(created.token.TOKEN), coefficientMs: Number(created.token.COEF) };
   const lines = [
