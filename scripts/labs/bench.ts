@@ -7,12 +7,13 @@ import { spawnSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { cpus, totalmem } from 'node:os';
 import { fileURLToPath } from 'node:url';
-import { additionMs } from './bench-adding.js';
-import { failover, foresights, managerRounds, recovery, simulatedHoursPerMinute } from './benchmarks.js';
+import type { Speed } from './bench-speed.js';
+import { failover, recovery } from './benchmarks.js';
 import { columns, endOnSignals } from './command.js';
 import { prepareImages } from './guests/images.js';
 import { GuestLab } from './guests/lab.js';
 import { idleAgent } from './guests/many.js';
+import { spreadOf, spreadText } from './spread.js';
 
 const json = process.argv.includes('--json');
 const directory = process.argv.slice(2).find((argument) => !argument.startsWith('-')) ?? 'test/scenarios';
@@ -36,12 +37,24 @@ interface FailoverCost {
   readonly memoryMb: number;
 }
 
+/** Runs a program of this folder, and returns the JSON that it prints. */
+function measuredBy<Figures>(file: string, ...args: readonly string[]): Figures {
+  const program = fileURLToPath(new URL(file, import.meta.url));
+  const run = spawnSync(process.execPath, [program, ...args], { encoding: 'utf8' });
+  if (run.status !== 0) throw new Error(`${[file, ...args].join(' ')} failed: ${run.stderr}`);
+  return JSON.parse(run.stdout);
+}
+
 /** Measures a whole process, from its start to the end of the failover. */
 function failoverCost(services: number): FailoverCost {
-  const program = fileURLToPath(import.meta.url);
-  const run = spawnSync(process.execPath, [program, `${failoverOption}${services}`], { encoding: 'utf8' });
-  if (run.status !== 0) throw new Error(`the failover of ${services} resources cannot be measured: ${run.stderr}`);
-  return JSON.parse(run.stdout);
+  return measuredBy('bench.js', `${failoverOption}${services}`);
+}
+
+const speedRuns = 5;
+
+function speedRun(number: number): Speed {
+  progress(`the manager and the simulator, run ${number} of ${speedRuns}`);
+  return measuredBy('bench-speed.js');
 }
 
 function progress(text: string): void {
@@ -91,55 +104,46 @@ progress('recovery after the death of a node');
 const follower = await recovery(false);
 progress('recovery after the death of the leader');
 const leader = await recovery(true);
-progress('rounds of the manager');
-// The first rounds are slow, because the code is not compiled yet. A leader has decided every few seconds before.
-for (let i = 0; i < 5; i++) managerRounds(8, 500);
-const manager = managerRounds(32, 10_000);
-foresights(8, 500);
-const losses = foresights(32, 10_000);
-progress('adding resources to 200 and to 10 000');
-await additionMs(200);
-const adding = { fewMs: await additionMs(200), manyMs: await additionMs(10_000) };
+const first = speedRun(1);
+const runs = [first, ...Array.from({ length: speedRuns - 1 }, (_, i) => speedRun(i + 2))];
 progress('failover of 16 nodes with 200 and 1 000 resources');
 const [few, many] = [failoverCost(200), failoverCost(1_000)];
-progress('simulated time');
-await simulatedHoursPerMinute(1);
-const hoursPerMinute = await simulatedHoursPerMinute(5);
 progress('scenarios');
 const suite = runScenarios();
 progress('idle agents with 3 and with 1 000 running units (6 minutes)');
 const [calm, full] = process.getuid?.() === 0 ? await idleAgents() : [];
 
 if (json) {
-  console.log(
-    JSON.stringify({
-      machine,
-      hoursPerMinute,
-      manager,
-      losses,
-      adding,
-      few,
-      many,
-      follower,
-      leader,
-      suite,
-      calm,
-      full,
-    }),
-  );
+  console.log(JSON.stringify({ machine, ...first, runs, few, many, follower, leader, suite, calm, full }));
 } else {
   const seconds = (ms: number) => `${(ms / 1_000).toFixed(2)} s`;
   const percent = (value?: number) => (value === undefined ? 'needs root' : `${value.toFixed(2)} %`);
-  const milliseconds = (ms: number) => `${ms.toFixed(1)} ms`;
+  const ofRuns = (figure: (run: Speed) => number, digits: number) => spreadText(spreadOf(runs.map(figure)), digits);
+  const milliseconds = (figure: (run: Speed) => number) => `${ofRuns(figure, 1)} ms`;
   console.log(`machine: ${machine.cores} x ${machine.cpu}, ${machine.memoryGiB} GiB, Node ${machine.node}`);
   const rows = [
-    ['simulated cluster-hours per CPU minute (3 nodes, 6 VMs)', hoursPerMinute.toFixed(0), '>= 300'],
-    ['largest round of the manager, 32 nodes, 10 000 resources', milliseconds(manager.largestMs), '<= 20 ms'],
-    [`  median of ${manager.rounds} rounds, ${manager.recovered} services recovered`, milliseconds(manager.medianMs)],
-    ['largest step of the capacity check, 32 nodes, 10 000 resources', milliseconds(losses.at(-1) ?? 0), '<= 30 ms'],
-    [`  median of ${losses.length} steps`, milliseconds(losses[losses.length >> 1] ?? 0)],
-    ['CPU of the leader to add and start a resource, 3 nodes with 200', milliseconds(adding.fewMs), '<= 20 ms'],
-    ['  with 10 000', milliseconds(adding.manyMs), '<= 20 ms'],
+    ['simulated cluster-hours per CPU minute (3 nodes, 6 VMs)', ofRuns((run) => run.hoursPerMinute, 0), '>= 300'],
+    [
+      'largest round of the manager, 32 nodes, 10 000 resources',
+      milliseconds(({ manager }) => manager.largestMs),
+      '<= 20 ms',
+    ],
+    [
+      `  median of ${first.manager.rounds} rounds, ${first.manager.recovered} services recovered`,
+      milliseconds(({ manager }) => manager.medianMs),
+    ],
+    [
+      'largest step of the capacity check, 32 nodes, 10 000 resources',
+      milliseconds(({ losses }) => losses.at(-1) ?? 0),
+      '<= 30 ms',
+    ],
+    [`  median of ${first.losses.length} steps`, milliseconds(({ losses }) => losses[losses.length >> 1] ?? 0)],
+    [
+      'CPU of the leader to add and start a resource, 3 nodes with 200',
+      milliseconds(({ adding }) => adding.fewMs),
+      '<= 20 ms',
+    ],
+    ['  with 10 000', milliseconds(({ adding }) => adding.manyMs), '<= 20 ms'],
     ['failover of 16 nodes, 1 000 resources: CPU of the process', `${many.cpuS.toFixed(1)} s`, '<= 12 s'],
     ['  compared with 200 services', `${(many.cpuS / few.cpuS).toFixed(1)} times`, '<= 5 times'],
     ['  memory of the process', `${many.memoryMb.toFixed(0)} MB`, '<= 120 MB'],
@@ -155,5 +159,5 @@ if (json) {
       suite === null ? 'not there' : seconds(suite.wallMs),
     ],
   ].map(([name = '', value = '', aim]) => [name, value, aim === undefined ? '' : `aim ${aim}`]);
-  console.log(columns(rows));
+  console.log(`${columns(rows)}\n\nA figure with a range is the median of ${speedRuns} runs.`);
 }

@@ -5,8 +5,9 @@ import { join } from 'node:path';
 import t from 'tap';
 import { root } from '../../scripts/labs/command.js';
 import { membershipIn } from '../../scripts/labs/peer/cib.js';
-import { compare, type Product, type Sample, spreadOf, tableOf } from '../../scripts/labs/peer/figures.js';
+import { compare, type Product, type Sample, tableOf } from '../../scripts/labs/peer/figures.js';
 import { childrenMsIn, kindOf, memoryMibIn, usedBetween } from '../../scripts/labs/peer/usage.js';
+import { spreadOf } from '../../scripts/labs/spread.js';
 
 t.test('the median is that of the numbers, not of their text', async (t) => {
   t.same(spreadOf([10, 9, 100]), { median: 10, least: 9, most: 100 });

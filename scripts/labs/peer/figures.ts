@@ -1,6 +1,7 @@
 /** The figures of the comparison: their medians, their ratios, and the table. */
 
 import { columns } from '../command.js';
+import { type Spread, spreadOf, spreadText } from '../spread.js';
 
 export type Product = 'pacemaker' | 'holdfast';
 
@@ -18,25 +19,11 @@ export interface Sample extends Measure {
   readonly load: number;
 }
 
-export interface Spread {
-  readonly median: number;
-  readonly least: number;
-  readonly most: number;
-}
-
 export interface Comparison extends Measure, Readonly<Record<Product, Spread | null>> {
   /** Holdfast's median divided by Pacemaker's. */
   readonly ratio: number | null;
   /** The highest of its samples. */
   readonly load: number;
-}
-
-export function spreadOf(values: readonly number[]): Spread | null {
-  if (values.length === 0) return null;
-  const sorted = [...values].sort((a, b) => a - b);
-  const middle = sorted.slice((sorted.length - 1) >> 1, (sorted.length >> 1) + 1);
-  const median = middle.reduce((sum, each) => sum + each, 0) / middle.length;
-  return { median, least: Math.min(...values), most: Math.max(...values) };
 }
 
 /** Returns one comparison for each title, in the order of their first samples. */
@@ -55,11 +42,7 @@ export function compare(samples: readonly Sample[]): Comparison[] {
 
 export function tableOf(comparisons: readonly Comparison[]): string {
   const rows = comparisons.map(({ title, unit, digits, pacemaker, holdfast, ratio, load }) => {
-    const cell = (spread: Spread | null) => {
-      if (spread === null) return '-';
-      const [median, least, most] = [spread.median, spread.least, spread.most].map((value) => value.toFixed(digits));
-      return least === most ? `${median}` : `${median} (${least}–${most})`;
-    };
+    const cell = (spread: Spread | null) => spreadText(spread, digits);
     return [title, unit, cell(pacemaker), cell(holdfast), ratio?.toFixed(2) ?? '-', load.toFixed(1)];
   });
   return columns([['three nodes', '', 'Pacemaker', 'Holdfast', 'ratio', 'load'], ...rows], 2);

@@ -3,8 +3,9 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { loadNative } from '../../../src/host/os/native.js';
 import { machines } from '../cluster/lab.js';
+import { spreadOf } from '../spread.js';
 import { type Contender, dummyNames } from './contender.js';
-import { type Measure, spreadOf } from './figures.js';
+import type { Measure } from './figures.js';
 import { memoryMibOf, type ProcessUsage, processesOf, usedBetween } from './usage.js';
 
 export type Note = (contender: Contender, measure: Measure, value: number) => void;
