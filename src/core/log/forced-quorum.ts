@@ -76,10 +76,12 @@ export function noteForcedIndex(replica: Replica, nodeId: number, forcedIndex = 
 
 /**
  * True while freshly booted nodes must not begin a view that lacks some node. Quorum may have been forced on that node
- * while they were off. Corosync can form their ring first, but that node's pulses reveal it.
+ * while they were off. Corosync can form their ring first, but that node's pulses reveal it. Where pulses are
+ * blocked, only corosync can, so it gets the time for another ring.
  */
 export function isListening(replica: Replica, live: readonly Peer[], context: ViewContext): boolean {
-  if (context.nowMs - replica.quorateSinceMs >= listenMs) return false;
+  const lacksPulses = live.some(({ nodeId }) => nodeId !== replica.selfId && !context.pulseSenders.has(nodeId));
+  if (context.nowMs - replica.quorateSinceMs >= listenMs + (lacksPulses ? context.rideThroughMs : 0)) return false;
   const wasUp = ({ nodeId, heartbeat }: Peer): boolean =>
     heartbeat !== null &&
     (heartbeat.stored !== null || heartbeat.bootId === replica.log.committed.nodes[nodeId]?.bootId);

@@ -172,6 +172,8 @@ export interface ViewContext {
   readonly rideThroughMs: number;
   /** The reachable agents that can read the log, including this one. No others count for views, commits or leases. */
   readonly participants: Peers;
+  /** The nodes from which this agent has received a pulse. */
+  readonly pulseSenders: Pick<ReadonlySet<number>, 'has'>;
   /** The ring in which messages are delivered has quorum, according to corosync or an operator. */
   readonly quorate: boolean;
   readonly vote: RingVote;

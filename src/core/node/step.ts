@@ -222,6 +222,7 @@ export function newTurn(node: LocalNode, cluster: ClusterPart, now: Now, effects
     configured: cluster.configured,
     rideThroughMs: cluster.times.budget.rideThroughMs,
     participants: participants(cluster.replica, cluster.peers),
+    pulseSenders: cluster.links.heard,
     quorate: isQuorate(node.membership),
     vote: ringVoteOf(node.membership),
     nowMs: now.bootMs,

@@ -30,7 +30,16 @@ function context(nowMs: number): ViewContext {
     ]),
   );
   const configured = { nodes, expectedVotes: 3 };
-  return { configured, rideThroughMs: 6_200, participants: peers, quorate: true, vote: 'quorum', nowMs, wallMs: 0 };
+  return {
+    configured,
+    rideThroughMs: 6_200,
+    participants: peers,
+    pulseSenders: peers,
+    quorate: true,
+    vote: 'quorum',
+    nowMs,
+    wallMs: 0,
+  };
 }
 
 function sent(effects: readonly Effect[]): Message[] {

@@ -99,6 +99,20 @@ t.test('a returning majority with a newer log starts nothing, although its ring 
   assertWhole(t, world);
 });
 
+t.test('with blocked pulses, a returning majority gives corosync the time to find the forced node', async (t) => {
+  const world = await clusterAtHome(1, 3, { ...short, bootMs: [500, 600], network: { blocksPulses: true } });
+  await powerOutage(world, 3);
+  await force(world, 3);
+  world.node(3).corosync.stop();
+  for (const nodeId of [1, 2]) world.node(nodeId).powerOn();
+  await world.runFor(7_000);
+  world.node(3).corosync.advance();
+  await world.runFor(150_000);
+  assertWhole(t, world);
+  await powerOutage(world, 1, 2);
+  t.equal(await ask(world, { type: 'options-set', changes: {} }), 'done', 'it does not wait for a node that stays off');
+});
+
 t.test('of two nodes that were forced without knowing of each other, the later one keeps its resources', async (t) => {
   const world = await clusterAtHome(1, 3, { ...short, bootMs: [500, 600] });
   await powerOutage(world, 1);
