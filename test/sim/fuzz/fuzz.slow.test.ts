@@ -144,6 +144,28 @@ t.test('a failover waits for a node that has just joined and runs the resource b
   }
 });
 
+t.test('a node that returns with a shorter bound does not shorten the time for its own failover', async (t) => {
+  const faults: TimedFault[] = [
+    { atMs: 4_000, fault: ask({ ...add('vm:1'), nodeId: 3 }) },
+    { atMs: 10_000, fault: ask({ type: 'options-set', changes: { fenceBoundS: 14 } }) },
+    { atMs: 20_000, fault: { kind: 'power-off', nodes: [3] } },
+    { atMs: 25_000, fault: { kind: 'power-on', nodes: [3] } },
+    { atMs: 30_000, fault: ask({ type: 'node-maintenance', nodeId: 3, enabled: true }) },
+  ];
+  const times = { tokenMs: 1_000, consensusMs: 1_200, deviceTimeoutMs: 0, deviceSyncTimeoutMs: 0 };
+  const bootMs = 40_000;
+  for (const seed of [1, 2, 3, 4]) {
+    const plan: FuzzPlan = {
+      ...{ ...newPlan(seed, 3), sids: ['vm:1'], fenceBoundMs: 60_000, deviceVotes: 0, network: {} },
+      nodes: [1, 2, 3].map((nodeId) => ({ nodeId, name: `node${nodeId}`, followsBoundOption: true })),
+      times: { ...times, bootMs: [bootMs - 2_000, bootMs] },
+      faults: faults.map(({ atMs, fault }) => ({ atMs: atMs + bootMs, fault })),
+      faultsEndMs: bootMs + 90_000,
+    };
+    t.equal((await runPlan(plan)).violation, null, `seed ${seed}`);
+  }
+});
+
 t.test('a failover that has waited for an operator gets the time for a start', async (t) => {
   const rule = { ...prefer('home', ['vm:1'], 'node3'), strict: true };
   const faults: TimedFault[] = [

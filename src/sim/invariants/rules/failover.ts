@@ -31,6 +31,14 @@ const evacuationMs = 100_000;
 /** A BMC may carry out a power-off a minute late, and the power-on run that waits for it may begin again with another leader. */
 const lateOffMs = 150_000;
 
+/** The time that a resource may be down. */
+interface Allowance {
+  /** The longest during this outage: a shorter fence bound does not apply to a boot that was lost before it. */
+  readonly promisedMs: number;
+  /** For how long it has waited for one of the workers that `max_workers` allows. */
+  readonly queuedMs: number;
+}
+
 export class FailoverChecker {
   readonly #world: World;
   readonly #conditions: Conditions;
@@ -47,8 +55,7 @@ export class FailoverChecker {
   readonly #failed: Spans<string>;
   /** The resource is down, and only an operator can prove its node dead. */
   readonly #unprovable: Spans<string>;
-  /** For how long each resource that is down has waited for one of the workers that `max_workers` allows. */
-  readonly #queuedMs = new Map<string, number>();
+  readonly #allowances = new Map<string, Allowance>();
   #checkedMs = 0;
 
   /** @param failedMs when an operation on each resource last went wrong */
@@ -91,7 +98,7 @@ export class FailoverChecker {
       this.#down.note(sid, isDown && this.#targets(service, rules(), group).length > 0);
       if (group !== undefined && (this.#down.hasHeld(sid) || this.#degraded.hasHeld(sid))) this.#noteObstacles(group);
       if (this.#down.hasHeld(sid)) this.#checkDown(service, rules());
-      else this.#queuedMs.delete(sid);
+      else this.#allowances.delete(sid);
       const isDegraded = isWanted && this.#isDegraded(service, group);
       this.#degraded.note(sid, isDegraded && this.#refuges(service, rules(), group).length > 0);
       if (this.#degraded.hasHeld(sid)) this.#checkDegraded(service);
@@ -144,10 +151,11 @@ export class FailoverChecker {
     const world = this.#world;
     const conditions = this.#conditions;
     const { sid, nodeId, state, reason } = service;
-    const promisedMs = Math.max(restartMs, takeoverMs(world) + startMs);
+    const before = this.#allowances.get(sid) ?? { promisedMs: restartMs, queuedMs: 0 };
+    const promisedMs = Math.max(before.promisedMs, takeoverMs(world) + startMs);
     if (nodeId !== null && !conditions.healthy.hasHeld(nodeId)) this.#verdict.exercised.add('no-failover');
-    const queuedMs = (this.#queuedMs.get(sid) ?? 0) + (this.#isQueued(service) ? world.nowMs - this.#checkedMs : 0);
-    this.#queuedMs.set(sid, queuedMs);
+    const queuedMs = before.queuedMs + (this.#isQueued(service) ? world.nowMs - this.#checkedMs : 0);
+    this.#allowances.set(sid, { promisedMs, queuedMs });
     if (!this.#down.hasHeld(sid, promisedMs + queuedMs)) return;
     const [group] = this.#inOneRing(promisedMs);
     const [target] = group === undefined ? [] : this.#targets(service, rules, group);
