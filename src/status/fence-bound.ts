@@ -6,6 +6,7 @@ import { registeredBoundMs } from '../core/log/log.js';
 import { requiredSilenceMs } from '../core/node/fence-devices/hearing.js';
 import { patience } from '../core/node/heartbeat-disk/isolation.js';
 import { type ClusterPart, hasHeartbeatDisk, type LocalNode } from '../core/node/local-node.js';
+import { isWitness } from '../core/node/members.js';
 import { configuredBoundMs } from '../core/node/times.js';
 import { type Problem, prefixed, problem } from '../core/problem.js';
 import { type ClusterOptions, clusterOptions, defaultOptions } from '../core/state/settings.js';
@@ -14,7 +15,7 @@ import { outrunsDevices } from './fence-devices.js';
 import { leaseForWritesMs } from './heartbeat-disk/report.js';
 import { heartbeatDiskStatus } from './heartbeat-disk/verdict.js';
 import { withMarkedRemedy } from './remedies.js';
-import type { BoundAdvice, StatusReport } from './report.js';
+import type { BoundAdvice, HeartbeatDiskStatus, StatusReport } from './report.js';
 
 /** An agent needs about 2 s until it pets again. */
 const leastRestartMs = 3_000;
@@ -31,18 +32,27 @@ export function whyBoundLags({ log, options }: LocalNode, { selfId, times }: Clu
   return problem(text, 'no action is needed');
 }
 
-/** Returns what the option `fence-bound` puts at risk. The options are those in force, or those after a change. */
+/** Returns the risks of the option `fence-bound` as it is now; none if holdfast.conf overrides it on this node. */
+export function currentBoundRisks(node: LocalNode, cluster: ClusterPart): Problem[] {
+  return node.options.fenceBoundMs === null ? boundRisks(node, cluster, node.log.committed.options) : [];
+}
+
+/** Returns what the option `fence-bound` puts at risk with these options, on the nodes that follow it. */
 export function boundRisks(node: LocalNode, cluster: ClusterPart, options: ClusterOptions): Problem[] {
   const { fenceBoundS } = options;
-  if (node.options.fenceBoundMs !== null || fenceBoundS >= defaultOptions.fenceBoundS) return [];
+  if (fenceBoundS >= defaultOptions.fenceBoundS) return [];
   const { input, budget } = timesWith(cluster, fenceBoundS);
+  const disk = heartbeatDiskStatus(cluster);
+  // A witness knows of a disk in the holdfast.conf of the others only from their reports.
+  const hasUnlistedDisk = disk !== null && node.log.committed.options.heartbeatDisk === '';
+  const hasDisk = hasHeartbeatDisk(node, options) || (isWitness(cluster, cluster.selfId) && hasUnlistedDisk);
   const asAdvised = "set it as 'holdfast timing' recommends";
   const risk = (effect: string, remedy: string) => problem(`with fence-bound=${fenceBoundS}, ${effect}`, remedy);
   const outage = `a network outage of ${s(budget.leaseMs - echoAgeMs)} resets all nodes with resources`;
   const risks = [
-    !hasHeartbeatDisk(node, options) &&
+    !hasDisk &&
       risk(outage, `run 'holdfast disk set PATH', or 'holdfast options fence-bound=${defaultOptions.fenceBoundS}'`),
-    !hasMargin(input, budget, 0) && risk('an agent restart or a slow heartbeat disk can reset a node', asAdvised),
+    !hasMargin(input, budget, disk) && risk('an agent restart or a slow heartbeat disk can reset a node', asAdvised),
     disablesDevices(node, cluster, budget, options) &&
       risk('the lease ends too soon for the fence devices to be used', asAdvised),
   ];
@@ -54,7 +64,8 @@ function timesWith({ times }: ClusterPart, boundS: number): { input: BudgetInput
   return { input, budget: deriveBudget(input) };
 }
 
-function hasMargin(input: BudgetInput, budget: Budget, writeMs: number): boolean {
+function hasMargin(input: BudgetInput, budget: Budget, disk: HeartbeatDiskStatus | null): boolean {
+  const writeMs = Math.max(0, ...(disk?.nodes ?? []).map(({ tookMs }) => tookMs ?? 0));
   return budget.leaseMs >= leaseForWritesMs(writeMs) && restartTimes(input, budget).cleanMs >= leastRestartMs;
 }
 
@@ -74,11 +85,10 @@ export function shortestBound(node: LocalNode, cluster: ClusterPart): BoundAdvic
   const unsure = disk.nodes.flatMap(({ node, state }) => (state === 'ok' ? [] : node));
   if (unsure.length > 0)
     return none(problem(`the heartbeat disk is not known to work on ${list(unsure)}`, "see 'holdfast disk'"));
-  const writeMs = Math.max(...disk.nodes.map(({ tookMs }) => tookMs ?? 0));
   const { options } = node.log.committed;
   for (let boundS = clusterOptions.fenceBoundS.min; boundS <= defaultOptions.fenceBoundS; boundS++) {
     const { input, budget } = timesWith(cluster, boundS);
-    const isSafe = hasMargin(input, budget, writeMs) && budget.problems.length === 0;
+    const isSafe = hasMargin(input, budget, disk) && budget.problems.length === 0;
     if (isSafe && !disablesDevices(node, cluster, budget, options)) return advice(node, input, budget);
   }
   return none(problem("this node's watchdog, corosync's times or the heartbeat disk are too slow for a shorter bound"));

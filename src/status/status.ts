@@ -25,7 +25,7 @@ import { mayRun, needsFencing, serviceStates } from '../core/state/service-state
 import type { Protection } from '../ports/watchdog.js';
 import { type BlockedByNode, blockedIn } from './blocked.js';
 import { zeros } from './event-counts.js';
-import { boundRisks, shorterBound, shortestBound, whyBoundLags } from './fence-bound.js';
+import { currentBoundRisks, shorterBound, shortestBound, whyBoundLags } from './fence-bound.js';
 import { fenceDeviceStatus, fenceTimes } from './fence-devices.js';
 import { lostSupplies, pauseOf } from './health.js';
 import { heartbeatDiskTimes } from './heartbeat-disk/report.js';
@@ -364,7 +364,7 @@ export function timingReport(node: LocalNode, kappaSource: string): TimingReport
   const problems = textsOf([
     ...cluster.times.budget.problems,
     ...(lag === null ? [] : [lag]),
-    ...boundRisks(node, cluster, node.log.committed.options),
+    ...currentBoundRisks(node, cluster),
     ...risksOf(node, cluster),
     ...large,
   ]);

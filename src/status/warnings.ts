@@ -23,7 +23,7 @@ import { type BlockedByNode, blockedWarnings } from './blocked.js';
 import { shutdownWarnings } from './cluster-shutdown.js';
 import { duplicateWarnings } from './duplicates.js';
 import type { EventCounts } from './event-counts.js';
-import { boundRisks, whyBoundLags } from './fence-bound.js';
+import { currentBoundRisks, whyBoundLags } from './fence-bound.js';
 import { fenceDeviceStatus, fenceWarnings } from './fence-devices.js';
 import { healthWarnings, ioErrorWarnings, lostSupplies } from './health.js';
 import { heartbeatDiskWarnings } from './heartbeat-disk/report.js';
@@ -129,7 +129,7 @@ function clusterWarnings(input: ReportInput, cluster: ClusterPart): Line[] {
     ...each('quorum', 'problem', deviceVoteWarnings(cluster)),
     ...each('times', 'warning', cluster.times.budget.problems),
     ['times', 'warning', whyBoundLags(node, cluster)],
-    ...each('times', 'warning', boundRisks(node, cluster, node.log.committed.options)),
+    ...each('times', 'warning', currentBoundRisks(node, cluster)),
     ...each('quorum', 'warning', risksOf(node, cluster)),
     ['quorum', 'problem', cluster.leaseWatch.isRunningOut && cutOff === null && runsOut(cluster, nowMs)],
     ...each('disk', 'warning', heartbeatDiskWarnings(heartbeatDiskStatus(cluster))),

@@ -5,7 +5,7 @@ import { parseMutation } from '../../src/control/changes/table.js';
 import { applyRequest } from '../../src/control/configuration/configuration.js';
 import { protocolVersion } from '../../src/core/versions.js';
 import type { WorldOptions } from '../../src/sim/world/options.js';
-import type { World } from '../../src/sim/world/world.js';
+import { World } from '../../src/sim/world/world.js';
 import { clusterAtHome, isAtHome, lostIn, until, untilElsewhere } from '../fixtures/corosync/cluster-at-home.js';
 import { ask, withDevices } from '../fixtures/sim/cluster-with-devices.js';
 import { controlOf, statusOf } from '../fixtures/sim/simulated-status.js';
@@ -188,18 +188,44 @@ t.test('the recommended bound keeps the fence devices in use, and a shorter one 
   }
 });
 
+const dryRun = async (world: World, nodeId: number, fenceBoundS: number) =>
+  (await controlOf(world.node(nodeId)).changes.preview(parseMutation('/v1/options', '', { fenceBoundS }))).warnings;
+
 t.test('a bound that puts healthy nodes at risk causes a warning, also in a dry run', async (t) => {
   for (const [hasPulseDisk, fenceBoundS, risk] of [
     [false, 14, /a network outage of 3.5 s resets all nodes/],
     [true, 13, /a slow heartbeat disk can reset a node/],
   ] as const) {
     const world = await cluster(1, { hasPulseDisk });
-    const preview = await controlOf(world.node(1)).changes.preview(parseMutation('/v1/options', '', { fenceBoundS }));
-    t.match(preview.warnings, [risk]);
+    t.match(await dryRun(world, 1, fenceBoundS), [risk]);
     await setBound(world, fenceBoundS);
     await world.runFor(45_000);
     t.match(timeWarnings(world), [risk]);
     t.notOk(controlOf(world.node(1)).reports.timing().fits);
+  }
+});
+
+t.test('the warning allows for the measured speed of the heartbeat disk', async (t) => {
+  const world = await cluster(1);
+  t.same(await dryRun(world, 1, 14), []);
+  world.pulseDisk?.behave(2, { writeMs: 2_000 });
+  await world.runFor(30_000);
+  t.match(await dryRun(world, 1, 14), [/a slow heartbeat disk/]);
+});
+
+t.test('a node with its own bound warns of a risky change for the others, but not in its status', async (t) => {
+  const world = await cluster(1, { nodes: [{ nodeId: 1, name: 'node1' }, ...nodes.slice(1)] });
+  t.match(await dryRun(world, 1, 13), [/an agent restart/]);
+  await setBound(world, 13);
+  t.same(timeWarnings(world), []);
+});
+
+t.test('a witness counts the heartbeat disk of the other nodes', async (t) => {
+  const withWitness = nodes.map((node) => ({ ...node, isWitness: node.nodeId === 3 }));
+  for (const hasPulseDisk of [true, false]) {
+    const world = new World({ seed: 1, nodes: withWitness, hasPulseDisk });
+    await world.runFor(30_000);
+    t.equal((await dryRun(world, 3, 30)).length, hasPulseDisk ? 0 : 1);
   }
 });
 

@@ -48,7 +48,7 @@ export async function setDisk(typed: string, options: ChangeOptions, steps = rea
     await made(diskChange(previous), options);
     throw unusable(path, broken);
   }
-  const all = [...warnings, ...overrides(path, nodes)];
+  const all = [...warnings, ...answer.warnings, ...overrides(path, nodes)];
   await printAnswer({ ...answer, path, unchanged: previous === path, nodes, warnings: all }, options.json, () => [
     wanted.done(''),
     ...nodes.map((node) => `\t${nodeLine(node, paintFor())}`),

@@ -121,7 +121,6 @@ export class SimDiskPort implements HeartbeatDisk {
   readonly #known = new Map<number, DiskPulse>();
   #handler: (fromId: number, pulse: DiskPulse) => void = () => undefined;
   readonly remember: (view: LastView) => void;
-  readonly condition: DiskCondition = { path: '/shared', id: 'simulated', tookMs: 5, answeredMs: 0, problem: null };
 
   constructor(
     process: SimDiskProcess,
@@ -135,6 +134,11 @@ export class SimDiskPort implements HeartbeatDisk {
     this.#nodeId = agent.nodeId;
     this.#deliver = agent.deliver;
     this.remember = agent.remember;
+  }
+
+  get condition(): DiskCondition {
+    const { writeMs } = this.#process.disk.behaviourOn(this.#nodeId);
+    return { path: '/shared', id: 'simulated', tookMs: writeMs, answeredMs: 0, problem: null };
   }
 
   start(handler: (fromId: number, pulse: DiskPulse) => void): void {

@@ -18,7 +18,12 @@ const ok = (node: string): NodeHeartbeatDisk => ({
 const failed = (node: string): NodeHeartbeatDisk => ({ ...ok(node), state: 'failed', problem: 'is missing' });
 
 /** The nodes report this once the option is set. Returns the command, and the option after it. */
-async function run(t: Test, nodes: readonly NodeHeartbeatDisk[], isReachedByMajority: boolean) {
+async function run(
+  t: Test,
+  nodes: readonly NodeHeartbeatDisk[],
+  isReachedByMajority: boolean,
+  warnings: string[] = [],
+) {
   const control = new FakeAgentControl();
   const socket = join(diskDirectory(t), 'socket');
   const log = { warn: () => undefined, error: () => undefined };
@@ -32,6 +37,7 @@ async function run(t: Test, nodes: readonly NodeHeartbeatDisk[], isReachedByMajo
   t.teardown(() => server.close());
   await control.changes.mutate({ path: '/v1/options', name: '', body: { heartbeatDisk: '/old' } });
   control.report = { ...healthyReport, pulseDisk: { nodes, isReachedByMajority } };
+  control.told = { ...control.told, warnings };
   const steps = { prepare: async () => ({ warnings: [] }), waitMs: 20, pollMs: 5 };
   const ended = await withOutput(() =>
     setDisk('/new', { socket, json: false, dryRun: false, timeoutMs: 30_000 }, steps),
@@ -55,6 +61,10 @@ t.test('a disk that protects no node does not replace the previous one', async (
     option: '/old',
     ended: { code: 'HF_CONFLICT', message: /on node2 and node3, \/new is missing/ },
   });
+});
+
+t.test("it passes on the agent's warnings", async (t) => {
+  t.match(await run(t, [ok('node1')], true, ['the bound is short']), { ended: { stderr: /the bound is short/ } });
 });
 
 t.test('it names the nodes whose holdfast.conf overrides the option', async (t) => {
