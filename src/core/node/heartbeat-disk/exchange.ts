@@ -10,6 +10,7 @@ import { forcedIndexField } from '../../log/log.js';
 import { isLive } from '../../log/membership.js';
 import { leads } from '../../log/replica.js';
 import type { Effect } from '../../protocol/effects.js';
+import { provedDead } from '../../state/cluster-state.js';
 import { type ClusterPart, hasHeartbeatDisk, type LocalNode } from '../local-node.js';
 import { isHolder, isInView, memberIds } from '../members.js';
 import { cannotRestart, mayGrantOnDisk } from './grants.js';
@@ -64,9 +65,12 @@ function followOption(node: LocalNode, { disk }: ClusterPart): boolean {
 }
 
 function ledView(node: LocalNode, cluster: ClusterPart, epoch: number): LedView {
-  const isTarget = (nodeId: number): boolean =>
-    Object.values(node.log.committed.services).some(
-      ({ targetId, targetBootId }) => targetId === nodeId && targetBootId !== null,
+  const { committed } = node.log;
+  // The log keeps the target of a dead source until it reports, but nothing more can arrive there.
+  const isTarget = (id: number): boolean =>
+    Object.values(committed.services).some(
+      ({ nodeId, bootId, targetId, targetBootId }) =>
+        targetId === id && targetBootId !== null && !provedDead(committed, nodeId, bootId),
     );
   const outsideIds = cluster.otherIds.filter((nodeId) => !isInView(cluster, nodeId));
   const holderIds = outsideIds.filter((nodeId) => isHolder(node, cluster, nodeId));
