@@ -161,6 +161,8 @@ function isUnderWay(service: ServiceRecord, round: Round): boolean {
     case 'request_stop':
       return answerOfHost(round, service)?.outcome !== 'error' && !isBlocked(service, round);
     case 'recovery': {
+      // What it waits for is under way itself, or may never start.
+      if (waitsFor(round.input.state, service) !== null) return false;
       const query = { sid: service.sid, preference: 'best-score', failedNodeIds: service.failedNodeIds } as const;
       return service.requested === 'started' && selectNode(round.placement, query).nodeId !== null;
     }

@@ -259,3 +259,17 @@ t.test('`after` waits only five minutes for a resource that finds no node', asyn
   await world.runFor(60_000);
   t.match(hostsOf(world, 'vm:huge', 'ocf:web'), /^- \d$/);
 });
+
+t.test('a disarm does not wait for a recovery whose requirement is stopped', async (t) => {
+  const { world } = await clusterWith([
+    { ...add('ocf:db'), nodeId: 1 },
+    { ...add('vm:app', { requires: ['ocf:db'] }), nodeId: 3 },
+  ]);
+  world.node(3).powerOff();
+  await world.runFor(15_000);
+  await request(world, { type: 'resource-set', sid: 'ocf:db', changes: { requested: 'stopped' }, unset: [] });
+  await world.runFor(120_000);
+  await request(world, { type: 'disarm', mode: 'freeze' });
+  await world.runFor(30_000);
+  t.match(world.state, { disarm: { phase: 'disarmed' }, services: { 'vm:app': { state: 'recovery' } } });
+});
