@@ -20,7 +20,7 @@ import {
 import { type Findings, lostRequirement } from '../state/dependencies.js';
 import { type Electorate, nodeName, votesOf } from '../state/electorate.js';
 import type { ServiceLoad } from '../state/load.js';
-import { mayRun, type ServiceState } from '../state/service-states.js';
+import { mayRun, type ServiceState, seeksNode } from '../state/service-states.js';
 import { healthBars, healthDoubts } from './health/bars.js';
 import type { HealthFault } from './health/faults.js';
 import { bytesPerMiB, memoryLimits } from './memory/limit.js';
@@ -322,8 +322,6 @@ export function placementOf(
   mayReset = input.electorate.nodes.every(({ nodeId }) => input.members.has(nodeId)),
 ): PlacementContext {
   const lost: Findings = new Map();
-  const isPlaced = (service: ServiceRecord): boolean =>
-    service.state !== 'ignored' && (service.state !== 'stopped' || isRestarting(input.state, service, lost));
   const placedService = (service: ServiceRecord): PlacedService =>
     placed(service, input, input.serviceLoads.get(service.sid));
   return new PlacementContext({
@@ -332,14 +330,20 @@ export function placementOf(
     services: {
       get: (sid) => {
         const service = input.state.services[sid];
-        return service !== undefined && isPlaced(service) ? placedService(service) : undefined;
+        return service !== undefined && isPlaced(input.state, service, lost) ? placedService(service) : undefined;
       },
       forEach: (visit) => {
-        for (const service of services) if (isPlaced(service)) visit(placedService(service));
+        for (const service of services) if (isPlaced(input.state, service, lost)) visit(placedService(service));
       },
     },
     scheduling: input.state.options.scheduler,
   });
+}
+
+/** True if the resource has a node or will need one. One that cannot run must not claim room for its bundle. */
+function isPlaced(state: ClusterState, service: ServiceRecord, lost: Findings): boolean {
+  if (service.state === 'stopped') return isRestarting(state, service, lost);
+  return seeksNode(service.state) ? lostRequirement(state, service, lost) === null : service.state !== 'ignored';
 }
 
 /** True if it was stopped only because of a requirement, and is about to wait for a node again. */

@@ -269,3 +269,13 @@ t.test('resources that fit together on neither of their nodes meet on a third', 
   await world.runFor(60_000);
   t.equal(hostsOf(world, 'vm:a', 'vm:b'), '3 3');
 });
+
+t.test('a part of a stack that cannot run does not count towards the memory that its base needs', async (t) => {
+  const base = add('vm:base', { stack: 'app', memoryMiB: 40_960, requested: 'stopped' });
+  const top = add('vm:top', { stack: 'app', requires: ['vm:base', 'ocf:db'], memoryMiB: 40_960 });
+  const { world } = await clusterWith([add('ocf:db', { requested: 'stopped' }), base, top], {}, 64);
+  await request(world, { type: 'resource-set', sid: 'vm:base', changes: { requested: 'started' }, unset: [] });
+  await world.runFor(30_000);
+  t.match(hostsOf(world, 'vm:base', 'vm:top'), /^\d -$/);
+  t.match(detailOf(world, 'vm:top'), /requires ocf:db/);
+});
