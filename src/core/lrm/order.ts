@@ -79,15 +79,15 @@ function holdOf(
   }
   const waitedMs = nowMs - (local.orderedSinceMs ?? nowMs);
   const isPatient = permission.isOrderManaged && waitedMs < patienceMs(dependants, isPlanned);
+  // A restarted agent may lack the entry by which its predecessor started a dependant.
+  const maySoonCatchUp = stopsAll && waitedMs < recoveryPatienceMs;
   // An older leader moves a resource without stopping its dependants.
   const mayBeOverlooked = waitedMs >= recoveryPatienceMs && lrm.state !== null && !managesWorkloads(lrm.state);
   const awaited = dependants.find((each) => {
     const [dependant, other] = each;
     // It was killed and only its last writes are outstanding, or its driver does not answer.
     if (!isPlanned && other.condition !== 'running' && !other.hasFailedToRun && nowMs < other.retryMs) return false;
-    // It was ignored until now, and the manager is about to adopt it if it runs here.
-    if (dependant.state === 'request_start') return isPlanned && isPatient && other.condition !== 'stopped';
-    if (dependant.state === 'stopped' && other.condition === 'running') return isPlanned && isPatient;
+    if (isToBeAdopted(each) && !isHere(each)) return isPlanned && (isPatient || maySoonCatchUp);
     const isAsked =
       dependant.state === 'request_stop' ||
       dependant.state === 'relocate' ||
@@ -125,6 +125,11 @@ function dependantsOf({ dependants, state, services }: Lrm, requiredSid: string)
     }
   }
   return found;
+}
+
+/** True if it may be running here without an assignment, which the manager is about to make. */
+function isToBeAdopted([{ state }, { condition }]: Dependant): boolean {
+  return state === 'request_start' ? condition !== 'stopped' : state === 'stopped' && condition === 'running';
 }
 
 /** True in the states in which a dependant is being stopped, or will be. */

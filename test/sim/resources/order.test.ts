@@ -273,3 +273,21 @@ t.test('a disarm does not wait for a recovery whose requirement is stopped', asy
   await world.runFor(30_000);
   t.match(world.state, { disarm: { phase: 'disarmed' }, services: { 'vm:app': { state: 'recovery' } } });
 });
+
+for (const name of ['a shutdown', 'an isolation'])
+  t.test(`${name} keeps the order although a new agent does not know that a dependant was started`, async (t) => {
+    const { world, events } = await clusterWith(stack.slice(0, 1), { hasPulseDisk: true });
+    const node = world.node(1);
+    world.setBehaviour('ocf:ip', { startMs: [10, 10], stopMs: [2_000, 2_000] });
+    for (const command of stack.slice(1, 2)) world.request('node2', command).catch(() => undefined);
+    await world.runUntil(() => node.running.has('ocf:ip'), world.nowMs + 10_000);
+    node.killAgent(300);
+    world.networkOff(1);
+    await world.runFor(1_000);
+    t.equal(node.agent?.node.log.committed.services['ocf:ip']?.state, 'request_start');
+    events.length = 0;
+    await paths[name]?.(world);
+    if (name === 'a shutdown') world.networkOn(1);
+    await world.runFor(60_000);
+    t.same(events.slice(0, 2), stops.slice(1));
+  });
