@@ -226,6 +226,11 @@ export class PlacementContext {
     return (this.byId.get(nodeId)?.usableBytes?.(takenBytes + neededBytes) ?? Number.POSITIVE_INFINITY) - takenBytes;
   }
 
+  /** True if the node's resources need more memory than it has in total. */
+  isOverfull(nodeId: number): boolean {
+    return this.reservedBytes(nodeId) > (this.byId.get(nodeId)?.load?.memoryBytes || Number.POSITIVE_INFINITY);
+  }
+
   /** Reserves memory on the node for a resource that cannot start yet. Null cancels the reservation. */
   book(sid: string, nodeId: number | null): void {
     const bytes = this.service(sid)?.load?.maxMemoryBytes ?? 0;

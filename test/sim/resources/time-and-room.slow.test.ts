@@ -279,3 +279,13 @@ t.test('a part of a stack that cannot run does not count towards the memory that
   t.match(hostsOf(world, 'vm:base', 'vm:top'), /^\d -$/);
   t.match(detailOf(world, 'vm:top'), /requires ocf:db/);
 });
+
+t.test('after a reboot, an overfull node starts only the frozen resources that fit', async (t) => {
+  const { world } = await clusterWith(tight, {}, 64);
+  for (const sid of ['vm:a', 'vm:low'])
+    await request(world, { type: 'resource-set', sid, changes: { memoryMiB: 51_200 }, unset: [] });
+  world.node(1).shutDown('reboot', 5_000);
+  await world.runFor(90_000);
+  t.equal(hostsOf(world, 'vm:vip', 'vm:low'), '1 -');
+  t.match(detailOf(world, 'vm:low'), /it needs 50 GiB of memory/);
+});

@@ -14,9 +14,7 @@ const mostTries = 16;
 export function shedLoad(round: Round): void {
   const { input, placement, services } = round;
   if (!limitsMemory(input.state) || input.state.disarm !== null || input.unheard.size > 0) return;
-  const overfull = placement.available.filter(
-    ({ nodeId, load }) => placement.reservedBytes(nodeId) > (load?.memoryBytes || Number.POSITIVE_INFINITY),
-  );
+  const overfull = placement.available.filter(({ nodeId }) => placement.isOverfull(nodeId));
   const cramped = (input.rules.bundles.size === 0 ? [] : services).flatMap(
     (service) => partWithoutRoom(service, round) ?? [],
   );

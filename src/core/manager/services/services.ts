@@ -11,6 +11,7 @@ import {
 import { lostRequirement } from '../../state/dependencies.js';
 import { forcedStopSince, managesWorkloads } from '../../state/needed-version.js';
 import { type ServiceState, seeksNode } from '../../state/service-states.js';
+import { limitsMemory } from '../memory/limit.js';
 import {
   ageMs,
   answerOfHost,
@@ -512,6 +513,9 @@ function whileFrozen(service: ServiceRecord, round: Round): Command | null {
     heartbeat?.lrm.mode === 'active' || (heartbeat?.lrm.mode === 'maintenance' && !heartbeat.lrm.leaving);
   if (node?.state === 'online' && heartbeat?.bootId === node.bootId && managesServices && !node.unprotected) {
     if (isToBeIgnored(service)) return ignore(service);
+    const lacksRoom = limitsMemory(state) && round.placement.isOverfull(node.nodeId);
+    if (lacksRoom && provedDead(state, service.nodeId, service.bootId))
+      return transition(service, 'recovery', service.nodeId, `${node.name} has too little memory for its resources`);
     return resume(service, service.nodeId, `${node.name} is managing its resources again`);
   }
   if (heartbeat !== undefined) return null;
