@@ -374,25 +374,29 @@ function placed(service: ServiceRecord, input: ManagerInput, measured: ServiceLo
           cpus: measured?.cpus ?? 0,
           memoryBytes: measured?.memoryBytes ?? 0,
         };
-  const host = nodeId === null ? undefined : input.members.get(nodeId);
+  const occupies = mayRun(state);
   // A resource that is moving or stopping has been running.
-  const hasRun = mayRun(state) && state !== 'started';
+  const hasRun = occupies && state !== 'started';
   // Its node was lost during a live migration.
   const mayHaveArrived = state === 'fence' && service.targetBootId !== null;
   const measuredSince = input.loads.get(nodeId ?? 0)?.sinceIndex ?? 0;
   return {
     sid,
     nodeId,
-    occupies: mayRun(state),
+    occupies,
     expectedNodeId: state === 'request_start' ? expectedNode(service, input) : null,
     targetNodeId: state === 'migrate' || state === 'relocate' || mayHaveArrived ? service.targetId : null,
     running: running || hasRun,
     measured: hasRun || (running && measuredSince >= service.uid),
     originNodeId: service.maintenanceNodeId,
     load,
-    balanced:
-      state === 'started' && running && service.autoRebalance && !wasEvacuated(service) && movesLive(service, host),
+    balanced: input.state.options.autoRebalance && mayBeBalanced(service, input),
   };
+}
+
+function mayBeBalanced(service: ServiceRecord, { members }: ManagerInput): boolean {
+  if (service.state !== 'started' || !service.running || !service.autoRebalance) return false;
+  return !wasEvacuated(service) && movesLive(service, members.get(service.nodeId ?? 0));
 }
 
 /**

@@ -6,7 +6,16 @@ import type { ClusterOptions } from '../state/settings.js';
 import { headingFor, type PlacementContext, type PlacementNode } from './context.js';
 import type { Bundle } from './rules.js';
 import { isOpen, type Situation, situationOf } from './situation.js';
-import { closeness, criteriaWeights, type NodeUsage, Ratios, withoutNoise } from './usage.js';
+import {
+  closeness,
+  cpuShare,
+  criteriaWeights,
+  memoryShare,
+  type NodeUsage,
+  Ratios,
+  type Shares,
+  withoutNoise,
+} from './usage.js';
 
 /**
  * `bruteforce`: the move that leaves the smallest imbalance. `topsis`: the best move by CPU and memory usage, see
@@ -149,8 +158,8 @@ function indexOfLeast(values: Float64Array): number {
 
 /** Returns the index of the move that TOPSIS rates best. */
 function nearestToIdeal(nodes: readonly NodeUsage[], all: readonly Candidate[]): number {
-  const cpu = new Ratios(nodes.map(cpuShare));
-  const memory = new Ratios(nodes.map(memoryShare));
+  const cpu = new Ratios(nodes, cpuShare);
+  const memory = new Ratios(nodes, memoryShare);
   const rows = all.map(({ bundle, sourceIndex, targetIndex }) => {
     const source = changed(nodes[sourceIndex], bundle, -1);
     const target = changed(nodes[targetIndex], bundle, 1);
@@ -167,8 +176,6 @@ function nearestToIdeal(nodes: readonly NodeUsage[], all: readonly Candidate[]):
   return near.reduce((top, value, index) => (value > (near[top] ?? 0) ? index : top), 0);
 }
 
-type Shares = Pick<NodeUsage, 'cpus' | 'memoryBytes' | 'maxCpus' | 'maxMemoryBytes'>;
-
 /** Returns the usage of a node with or without the bundle. The figures may not match exactly, so it is at least 0. */
 function changed(node: NodeUsage | undefined, { cpus, memoryBytes }: MovableBundle, sign: -1 | 1): Shares {
   return {
@@ -181,14 +188,6 @@ function changed(node: NodeUsage | undefined, { cpus, memoryBytes }: MovableBund
 
 function loadWith(node: NodeUsage | undefined, bundle: MovableBundle, sign: -1 | 1): number {
   return loadOf(changed(node, bundle, sign));
-}
-
-function cpuShare(node: Shares): number {
-  return node.cpus / node.maxCpus;
-}
-
-function memoryShare(node: Shares): number {
-  return node.memoryBytes / node.maxMemoryBytes;
 }
 
 function loadOf(node: Shares): number {

@@ -1,4 +1,9 @@
-/** Tracks the load of each node, and scores the nodes for a resource that is about to start. */
+/**
+ * Tracks the load of each node, and scores the nodes for a resource that is about to start.
+ *
+ * Scoring builds its arrays with `push`. Once optimized, `map` returns another kind of array, and V8 then deoptimizes
+ * every function that reads it, in the middle of a large failover.
+ */
 
 import type { NodeLoad, ServiceLoad } from '../state/load.js';
 import type { ClusterOptions } from '../state/settings.js';
@@ -101,14 +106,17 @@ export class Usage {
 
   /** Returns one row per node: the criteria of the whole cluster if the resource were started on that node. */
   private criteriaIfStarted(service: ServiceLoad): number[][] {
-    const cpu = new Ratios(this.nodes.map((node) => node.cpus / node.maxCpus));
-    const memory = new Ratios(this.nodes.map((node) => node.memoryBytes / node.maxMemoryBytes));
-    return this.nodes.map((node, index) => {
+    const cpu = new Ratios(this.nodes, cpuShare);
+    const memory = new Ratios(this.nodes, memoryShare);
+    const rows: number[][] = [];
+    for (const node of this.nodes) {
       const cpus = (node.cpus + maxCpusOn(node, service)) / node.maxCpus;
       const bytes = (node.memoryBytes + service.maxMemoryBytes) / node.maxMemoryBytes;
-      const [ofCpu, ofMemory] = [cpu.meanAndMost(index, cpus), memory.meanAndMost(index, bytes)];
-      return [ofCpu[0], ofCpu[1], ofMemory[0], ofMemory[1]];
-    });
+      const ofCpu = cpu.meanAndMost(rows.length, cpus);
+      const ofMemory = memory.meanAndMost(rows.length, bytes);
+      rows.push([ofCpu[0], ofCpu[1], ofMemory[0], ofMemory[1]]);
+    }
+    return rows;
   }
 }
 
@@ -127,13 +135,26 @@ function isKnown(load: ServiceLoad | null): load is ServiceLoad {
  */
 export const criteriaWeights = [1, 2, 5, 10] as const;
 
+export type Shares = Pick<NodeUsage, 'cpus' | 'memoryBytes' | 'maxCpus' | 'maxMemoryBytes'>;
+
+export function cpuShare(node: Shares): number {
+  return node.cpus / node.maxCpus;
+}
+
+export function memoryShare(node: Shares): number {
+  return node.memoryBytes / node.maxMemoryBytes;
+}
+
 /** The share of CPU or of memory that is in use on each node. */
 export class Ratios {
+  private readonly values: number[] = [];
   private readonly squares: number;
   /** The three fullest nodes. At least one of them keeps its ratio. */
   private readonly fullestFirst: number[] = [];
 
-  constructor(private readonly values: readonly number[]) {
+  constructor(nodes: readonly NodeUsage[], shareOf: (node: Shares) => number) {
+    const { values } = this;
+    for (const node of nodes) values.push(shareOf(node));
     this.squares = values.reduce((sum, value) => sum + value * value, 0);
     while (this.fullestFirst.length < Math.min(3, values.length)) {
       let fullest = -1;
@@ -168,8 +189,10 @@ export class Ratios {
  * everything). Equal alternatives get equal figures.
  */
 export function closeness(alternatives: readonly (readonly number[])[], weights: readonly number[]): number[] {
-  const columns = weights.map((weight, criterion) => scaling(alternatives, criterion, weight));
-  return alternatives.map((row) => {
+  const columns: Scaling[] = [];
+  for (const weight of weights) columns.push(scaling(alternatives, columns.length, weight));
+  const figures: number[] = [];
+  for (const row of alternatives) {
     let toBest = 0;
     let toWorst = 0;
     for (const { criterion, factor, best, worst } of columns) {
@@ -178,8 +201,9 @@ export function closeness(alternatives: readonly (readonly number[])[], weights:
       toWorst += (value - worst) ** 2;
     }
     const span = Math.sqrt(toBest) + Math.sqrt(toWorst);
-    return span === 0 ? 1 : withoutNoise(Math.sqrt(toWorst) / span);
-  });
+    figures.push(span === 0 ? 1 : withoutNoise(Math.sqrt(toWorst) / span));
+  }
+  return figures;
 }
 
 interface Scaling {
