@@ -166,6 +166,8 @@ export interface Round {
   readonly decided: Set<string>;
   /** Resources for which this round has found no node with enough memory. */
   readonly withoutRoom: Set<string>;
+  /** What this round has found not to fit on a rebooted node, by node id. See memory/reboot.ts. */
+  readonly evicted: Map<number, ReadonlySet<string>>;
   /** The strays, each with the node on which it runs. */
   readonly strays: ReadonlyMap<string, number>;
   /** Resources with leftovers on a node that does not own them, each with that node. */
@@ -216,6 +218,7 @@ export function newRound(input: ManagerInput): Round {
     isFencing: notable.some(({ state }) => state === 'fence'),
     decided: new Set(),
     withoutRoom: new Set(),
+    evicted: new Map(),
     strays: placesOf(input, ({ strays }) => strays),
     remains: placesOf(input, ({ remains }) => remains ?? []),
     reports,

@@ -100,9 +100,9 @@ const transitions: Readonly<Record<ServiceState, readonly ServiceState[]>> = {
   ],
   freeze: [
     'started', // its node is back, or the cluster is armed again
-    'request_stop', // the same, but meanwhile it is no longer requested to run; or it loses a requirement
+    'request_stop', // the same, but it is no longer requested to run or no longer fits; or it loses a requirement
     'fence', // its node has not come back within `freezeLimitS`
-    'recovery', // the same, or it runs elsewhere, or its node is back but overfull; and its boot is proved dead
+    'recovery', // the same, or it runs elsewhere; and the node is proved dead
     'ignored', // disarmed in mode `ignore`; or requested by the operator, once its node is back
   ],
   error: [

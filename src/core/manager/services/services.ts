@@ -11,7 +11,7 @@ import {
 import { lostRequirement } from '../../state/dependencies.js';
 import { forcedStopSince, managesWorkloads } from '../../state/needed-version.js';
 import { type ServiceState, seeksNode } from '../../state/service-states.js';
-import { limitsMemory } from '../memory/limit.js';
+import { isEvicted } from '../memory/reboot.js';
 import {
   ageMs,
   answerOfHost,
@@ -513,9 +513,14 @@ function whileFrozen(service: ServiceRecord, round: Round): Command | null {
     heartbeat?.lrm.mode === 'active' || (heartbeat?.lrm.mode === 'maintenance' && !heartbeat.lrm.leaving);
   if (node?.state === 'online' && heartbeat?.bootId === node.bootId && managesServices && !node.unprotected) {
     if (isToBeIgnored(service)) return ignore(service);
-    const lacksRoom = limitsMemory(state) && round.placement.isOverfull(node.nodeId);
-    if (lacksRoom && provedDead(state, service.nodeId, service.bootId))
-      return transition(service, 'recovery', service.nodeId, `${node.name} has too little memory for its resources`);
+    // Only the old boot is proved dead. The new one may be running it, so it has to confirm the stop.
+    if (isEvicted(service, node.nodeId, round))
+      return transition(
+        service,
+        'request_stop',
+        service.nodeId,
+        `${node.name} has too little memory for its resources`,
+      );
     return resume(service, service.nodeId, `${node.name} is managing its resources again`);
   }
   if (heartbeat !== undefined) return null;
