@@ -3,12 +3,11 @@
  * committed state and the members' reports, and returns the next steps as commands for the log. The nodes act on a
  * command only when it is committed.
  *
- * A round decides about nodes (nodes.ts), then disarming (below), then resources (services/services.ts) and degraded
+ * A round decides about nodes (nodes.ts), then resources (services/services.ts), disarming (below) and degraded
  * nodes (health/evacuation.ts). With nothing else to do, it relieves overcommitted nodes (memory/shedding.ts) and
  * balances the load (services/moves.ts). While the whole cluster is shut down, cluster-shutdown.ts decides about resources.
  */
 
-import { selectNode } from '../placement/placement.js';
 import type { Command, ServiceRecord } from '../state/cluster-state.js';
 import { prioritiesOf, waitsFor } from '../state/dependencies.js';
 import { needsFencing, seeksNode } from '../state/service-states.js';
@@ -33,6 +32,7 @@ import { finishStart } from './services/cluster-start.js';
 import { noteStableNodes } from './services/crashes.js';
 import { balance } from './services/moves.js';
 import { nextStep } from './services/services.js';
+import { selectStart } from './services/starts.js';
 
 /** The commands of a round must fit into one message. What is left over is decided in the next round. */
 const commandsPerRound = 128;
@@ -45,9 +45,9 @@ export function decide(input: ManagerInput): Command[] {
   const { shutdown } = input.state;
   if (shutdown !== undefined && shutdown.phase !== 'starting')
     return decideShutdown(first, shutdown).slice(0, commandsPerRound);
-  const disarming = decideDisarm(first);
-  if (disarming !== null) return disarming.slice(0, commandsPerRound);
   const round = decideServices(first);
+  const disarming = decideDisarm(round);
+  if (disarming !== null) return disarming.slice(0, commandsPerRound);
   evacuateDegradedNodes(round);
   round.commands.push(...finishStart(round));
   // The loads mean little while nodes are still booting.
@@ -128,6 +128,7 @@ function decideOne(round: Round, service: ServiceRecord): void {
 /**
  * Disarming takes three steps: all operations in progress finish, then the manager stops managing all resources, and
  * then the nodes may release their watchdogs while resources run. Returns null if the resources are managed as usual.
+ * @param round has decided about the resources, so it knows which recoveries have room
  */
 function decideDisarm(round: Round): Command[] | null {
   const { disarm } = round.input.state;
@@ -161,10 +162,11 @@ function isUnderWay(service: ServiceRecord, round: Round): boolean {
     case 'request_stop':
       return answerOfHost(round, service)?.outcome !== 'error' && !isBlocked(service, round);
     case 'recovery': {
+      if (round.decided.has(service.sid)) return true;
       // What it waits for is under way itself, or may never start.
       if (waitsFor(round.input.state, service) !== null) return false;
       const query = { sid: service.sid, preference: 'best-score', failedNodeIds: service.failedNodeIds } as const;
-      return service.requested === 'started' && selectNode(round.placement, query).nodeId !== null;
+      return service.requested === 'started' && selectStart(service, round, query).nodeId !== null;
     }
     case 'started':
       return !service.running && service.requested === 'started';

@@ -289,3 +289,62 @@ t.test('after a reboot, an overfull node starts only the frozen resources that f
   t.equal(hostsOf(world, 'vm:vip', 'vm:low'), '1 -');
   t.match(detailOf(world, 'vm:low'), /it needs 50 GiB of memory/);
 });
+
+const growTo50GiB = (sid: string): Command => ({
+  type: 'resource-set',
+  sid,
+  changes: { memoryMiB: 51_200 },
+  unset: [],
+});
+
+t.test('what no longer fits after a reboot moves only when the new boot has stopped it', async (t) => {
+  const { world } = await clusterWith(tight, {}, 64);
+  await request(world, { type: 'disarm', mode: 'freeze' });
+  await world.runFor(10_000);
+  await request(world, growTo50GiB('vm:vip'));
+  world.node(1).shutDown('reboot', 20_000);
+  await world.runFor(90_000);
+  world.setBehaviour('vm:low', { monitorMs: [18_000, 18_000] });
+  world.node(1).setRunning('vm:low', true);
+  await request(world, { type: 'arm' });
+  await world.runFor(150_000);
+  t.equal(hostsOf(world, 'vm:vip', 'vm:low'), '1 2');
+  t.same(world.violations, []);
+});
+
+t.test('a rebooted node keeps the highest priority, and a requirement rather than its dependant', async (t) => {
+  const { world } = await clusterWith(
+    [
+      { ...sized('vm:a', 60), nodeId: 2 },
+      { ...sized('vm:b', 60), nodeId: 3 },
+      onNode1(add('vm:base', { memoryMiB: 10_240, stack: 's' })),
+      onNode1(add('vm:app', { memoryMiB: 10_240, stack: 's', requires: ['vm:base'] })),
+      onNode1(sized('vm:vip', 10, 5)),
+    ],
+    {},
+    64,
+  );
+  await request(world, growTo50GiB('vm:app'));
+  world.node(1).shutDown('reboot', 5_000);
+  await world.runFor(150_000);
+  t.equal(hostsOf(world, 'vm:vip', 'vm:base', 'vm:app'), '1 1 -');
+});
+
+t.test('a disarm does not wait for a recovery whose only node is reserved for another resource', async (t) => {
+  const { world } = await clusterWith(
+    [
+      { ...sized('vm:b', 56), nodeId: 2 },
+      { ...add('ocf:db'), nodeId: 3 },
+      onNode1(add('vm:app', { memoryMiB: 40_960, requires: ['ocf:db'] })),
+      { ...sized('vm:low', 40), nodeId: 3 },
+    ],
+    {},
+    64,
+  );
+  world.node(3).powerOff();
+  await world.runFor(15_000);
+  await request(world, { type: 'disarm', mode: 'freeze' });
+  await world.runFor(120_000);
+  t.equal(world.state.disarm?.phase, 'disarmed');
+  t.match(hostsOf(world, 'ocf:db', 'vm:low'), /^\d -$/);
+});
