@@ -94,7 +94,8 @@ function holdOf(
       failedRequirement(lrm, dependant) !== null;
     if (isHere(each) && !isAsked && !stopsAll && mayBeOverlooked) return false;
     if (isHere(each)) return !stuck.includes(each) && mayBeUp(other) && (stopsAll || isEnding(lrm, dependant));
-    return isPatient && permission.isInView(dependant.nodeId) && isEnding(lrm, dependant);
+    const maySoonBeFound = isPlanned && wasUnmanaged(dependant) && waitedMs < recoveryPatienceMs;
+    return isPatient && permission.isInView(dependant.nodeId) && (isEnding(lrm, dependant) || maySoonBeFound);
   });
   if (awaited !== undefined) return { sid: awaited[0].sid, role: 'dependant' };
   const sid = operation === 'start' ? service.requires.find((each) => !isReady(lrm, each, local)) : undefined;
@@ -130,6 +131,11 @@ function dependantsOf({ dependants, state, services }: Lrm, requiredSid: string)
 /** True if it may be running here without an assignment, which the manager is about to make. */
 function isToBeAdopted([{ state }, { condition }]: Dependant): boolean {
   return state === 'request_start' ? condition !== 'stopped' : state === 'stopped' && condition === 'running';
+}
+
+/** True if it is managed again, and the log does not say yet whether its node was still running it. */
+function wasUnmanaged({ state, bootId }: ServiceRecord): boolean {
+  return bootId !== null && (state === 'request_start' || state === 'stopped');
 }
 
 /** True in the states in which a dependant is being stopped, or will be. */

@@ -291,3 +291,23 @@ for (const name of ['a shutdown', 'an isolation'])
     await world.runFor(60_000);
     t.same(events.slice(0, 2), stops.slice(1));
   });
+
+for (const nodeId of [1, 2])
+  t.test(
+    `an ignored dependant on node ${nodeId} stops first if it is stopped together with its requirement`,
+    async (t) => {
+      const { world, events } = await clusterWith([
+        { ...add('ocf:db'), nodeId: 1 },
+        { ...add('vm:app', { requires: ['ocf:db'] }), nodeId },
+      ]);
+      await request(world, { type: 'resource-set', sid: 'vm:app', changes: { requested: 'ignored' }, unset: [] });
+      await world.runFor(20_000);
+      world.setBehaviour('vm:app', { monitorMs: [1_000, 1_000], stopMs: [3_000, 3_000] });
+      events.length = 0;
+      const answers = ['vm:app', 'ocf:db'].map((sid) =>
+        world.request('node1', { type: 'resource-set', sid, changes: { requested: 'stopped' }, unset: [] }),
+      );
+      await Promise.all([...answers, world.runFor(30_000)]);
+      t.same(events, [`-vm:app@${nodeId} beside ocf:db`, '-ocf:db@1']);
+    },
+  );
