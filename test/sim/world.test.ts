@@ -509,3 +509,20 @@ t.test('a frozen agent takes a request only when it resumes', async (t) => {
   await world.runFor(1_000);
   t.strictSame(Object.keys(world.state.services), ['vm:1']);
 });
+
+t.test('the probe of a restarted agent waits for a slow start that its predecessor began', async (t) => {
+  const world = await running([]);
+  const node = world.node(1);
+  world.setBehaviour('vm:1', {
+    startMs: [3_000, 3_000],
+    fault: ({ operation }) => (operation === 'start' ? { kind: 'slow', byMs: 20_000 } : null),
+  });
+  world.request('node2', { ...add('vm:1'), nodeId: 1 }).catch(() => undefined);
+  await world.runFor(2_000);
+  node.killAgent(100);
+  const condition = () => node.agent?.node.cluster?.lrm.services.get('vm:1')?.condition;
+  await world.runFor(10_000);
+  t.equal(condition(), 'unknown');
+  await world.runFor(15_000);
+  t.equal(condition(), 'running');
+});

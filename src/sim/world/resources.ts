@@ -222,6 +222,12 @@ class SimDriver implements ResourceDriver {
       let isOver = false;
       const end = (): void => {
         if (isOver) return;
+        // The operation of an earlier agent, for which this one has waited, may have turned out to be slow.
+        const freeMs = beginsMs > startMs && isAlive() && !cancelled?.aborted ? (busyUntilMs.get(sid) ?? 0) : 0;
+        if (freeMs > timeline.nowMs && Number.isFinite(freeMs)) {
+          timeline.at(freeMs, end);
+          return;
+        }
         isOver = true;
         if (!cancelled?.aborted) {
           this.#end(operation, sid, target, answer);
