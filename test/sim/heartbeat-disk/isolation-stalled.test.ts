@@ -83,18 +83,19 @@ t.test('the target of a migration hands over once the leader says that nothing a
   t.strictSame(world.violations, []);
 });
 
-t.test('the target of a migration hands over once its source is proved dead', async (t) => {
-  const world = await clusterAtHome(1);
-  world.setBehaviour('vm:2', { migrateMs: [15_000, 15_000] });
-  world.request('node1', { type: 'resource-move', sid: 'vm:2', kind: 'migrate', nodeId: 3 }).catch(() => undefined);
-  await world.runFor(2_000);
-  world.networkOff(3);
-  world.node(2).powerOff();
-  world.node(2).powerOn();
-  await world.runFor(120_000);
-  t.strictSame([world.resets, world.violations], [[], []]);
-  t.equal(world.where('vm:2').length, 1);
-});
+for (const isolated of ['stop', 'keep'])
+  t.test(`with isolated=${isolated}, the target of a migration hands over once its source is dead`, async (t) => {
+    const world = await (isolated === 'keep' ? keepingCluster() : clusterAtHome(1));
+    world.setBehaviour('vm:2', { migrateMs: [15_000, 15_000] });
+    world.request('node1', { type: 'resource-move', sid: 'vm:2', kind: 'migrate', nodeId: 3 }).catch(() => undefined);
+    await world.runFor(2_000);
+    world.networkOff(3);
+    world.node(2).powerOff();
+    world.node(2).powerOn();
+    await world.runFor(120_000);
+    t.strictSame([world.resets, world.violations], [[], []]);
+    t.equal(world.where('vm:2').length, 1);
+  });
 
 t.test('with isolated=keep, a node is not kept if its new agent may not start what is down', async (t) => {
   const world = await keepingCluster();

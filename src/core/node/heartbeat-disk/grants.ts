@@ -48,7 +48,8 @@ function isStalled({ replica, progress, lease }: ClusterPart): boolean {
 /**
  * True if `isolated=keep` leaves the resources on this node although it is outside the view. It does not if one of them
  * would run nowhere: the node cannot restart it, or it is moving, about to start or waiting for the node to be fenced,
- * which the node may never have learned.
+ * which the node may never have learned. Nor does it keep the target of a migration whose source is lost: outside the
+ * view, that node cannot report whether the VM has arrived.
  */
 export function isKeptByOption(node: LocalNode, cluster: ClusterPart, nodeId: number): boolean {
   const { log } = node;
@@ -57,8 +58,12 @@ export function isKeptByOption(node: LocalNode, cluster: ClusterPart, nodeId: nu
     return false;
   const isPending = ({ state, running }: ServiceRecord): boolean =>
     state === 'relocate' || state === 'request_stop' || state === 'fence' || (state === 'started' && !running);
+  const waitsForNode = (service: ServiceRecord): boolean =>
+    service.nodeId === nodeId
+      ? isPending(service)
+      : service.state === 'fence' && service.targetId === nodeId && service.targetBootId !== null;
   return !Object.values(log.committed.services).some(
-    (service) => service.nodeId === nodeId && service.requested === 'started' && isPending(service),
+    (service) => service.requested === 'started' && waitsForNode(service),
   );
 }
 
