@@ -348,3 +348,21 @@ t.test('a disarm does not wait for a recovery whose only node is reserved for an
   t.equal(world.state.disarm?.phase, 'disarmed');
   t.match(hostsOf(world, 'ocf:db', 'vm:low'), /^\d -$/);
 });
+
+t.test('a rebooted node keeps what a high priority on another node requires', async (t) => {
+  const { world } = await clusterWith(
+    [
+      { ...sized('vm:b', 60), nodeId: 3 },
+      onNode1(sized('vm:db', 20)),
+      onNode1(sized('vm:mid', 20, 2)),
+      { ...sized('vm:a', 50), nodeId: 2 },
+      { ...add('vm:app', { priority: 9, requires: ['vm:db'] }), nodeId: 2 },
+    ],
+    {},
+    64,
+  );
+  await request(world, growTo50GiB('vm:mid'));
+  world.node(1).shutDown('reboot', 5_000);
+  await world.runFor(150_000);
+  t.equal(hostsOf(world, 'vm:db', 'vm:app', 'vm:mid'), '1 2 -');
+});

@@ -19,7 +19,7 @@ function evictedFrom(nodeId: number, { input: { state }, notable, placement }: R
   const frozen = hosted.filter((service) => service.state === 'freeze' && provedDead(state, nodeId, service.bootId));
   let freeBytes = (placement.node(nodeId)?.load?.memoryBytes ?? 0) - placement.reservedBytes(nodeId);
   for (const service of frozen) freeBytes += sizeOf(service);
-  const priorityOf = prioritiesOf(frozen, state);
+  const priorityOf = prioritiesOf(notable.filter(isWanted), state);
   const depthOf = (service: ServiceRecord): number => allRequirementsOf(state, service).length;
   const wanted = frozen.filter(isWanted).sort((a, b) => priorityOf(b) - priorityOf(a) || depthOf(a) - depthOf(b));
   const evicted = new Set<string>();
