@@ -124,7 +124,8 @@ export function act(turn: Turn): void {
     isOrderManaged:
       caughtUp &&
       acting.standing !== 'isolated' &&
-      cluster.progress.stalledMs < stalledAfterMs &&
+      // Only a shutdown cannot wait for the end of a stall, which may be no more than a ring that is forming.
+      (acting.standing !== 'leaving' || cluster.progress.stalledMs < stalledAfterMs) &&
       managesWorkloads(state),
     isDraining: isLeaving(node) || isShutDown(state) || state.nodes[cluster.selfId]?.maintenance === true,
   };

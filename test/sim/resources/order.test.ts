@@ -311,3 +311,19 @@ for (const nodeId of [1, 2])
       t.same(events, [`-vm:app@${nodeId} beside ocf:db`, '-ocf:db@1']);
     },
   );
+
+t.test('a move keeps waiting for a dependant on another node while corosync is slow to form a ring', async (t) => {
+  const { world, events } = await clusterWith(
+    [
+      { ...add('ocf:db'), nodeId: 2 },
+      { ...add('vm:app', { requires: ['ocf:db'] }), nodeId: 3 },
+    ],
+    { tokenMs: 6_000, consensusMs: 7_200 },
+  );
+  world.setBehaviour('vm:app', { stopMs: [25_000, 25_000] });
+  events.length = 0;
+  await request(world, { type: 'resource-move', sid: 'ocf:db', kind: 'relocate', nodeId: 3 });
+  world.networkOff(1);
+  await world.runFor(60_000);
+  t.same(events, ['-vm:app@3 beside ocf:db', '-ocf:db@2', '+ocf:db@3', '+vm:app@3']);
+});
