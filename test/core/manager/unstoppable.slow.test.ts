@@ -214,3 +214,15 @@ t.test('no node is reset while corosync.conf on the others gives them no quorum 
   t.match(world.state.services['vm:1'], { stopFailed: true });
   t.same(world.resets, []);
 });
+
+t.test('no node is reset when another one has just died, and is still in the view', async (t) => {
+  const { world, host, others } = await unstoppable();
+  await world.runUntil(
+    () => host.agent?.node.log.committed.services['vm:2']?.nodeId !== host.nodeId,
+    world.nowMs + limitMs,
+  );
+  t.same(world.resets, []);
+  others[0]?.powerOff();
+  await world.runFor(60_000);
+  t.same(world.resets, []);
+});

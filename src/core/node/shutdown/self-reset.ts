@@ -19,7 +19,8 @@ const checkGapMs = 1_000;
 
 export function resetIfUnstoppable({ node, cluster, nowMs, effects }: Turn): void {
   const { selfId, lrm, unstoppable } = cluster;
-  const isCheckDue = nowMs - unstoppable.checkedMs >= checkGapMs;
+  // The view lists a lost node until the next ring forms. Only a fresh delivery shows that the ring is still whole.
+  const isCheckDue = (cluster.heartbeats.heardMs.get(selfId) ?? 0) - unstoppable.checkedMs >= checkGapMs;
   if (isCheckDue) unstoppable.checkedMs = nowMs;
   else if (unstoppable.due === null) return;
   const isStuck = hasCaughtUp(cluster.replica) && node.shutdown === null && lrm.mine.some(asksForReset);
