@@ -58,3 +58,7 @@ for (const [seed, promise] of Object.entries(stackSeeds)) {
     t.equal(violation, null);
   });
 }
+
+t.test('a dependant may wait for the last writes of its killed requirement', async (t) => {
+  for (const seed of [891_772, 894_846]) t.equal((await runPlan(swarmPlan(seed))).violation, null);
+});

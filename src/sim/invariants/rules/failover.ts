@@ -5,6 +5,7 @@
 
 import { typeOf } from '../../../core/names.js';
 import type { ServiceRecord } from '../../../core/state/cluster-state.js';
+import { allRequirementsOf } from '../../../core/state/dependencies.js';
 import type { Fault } from '../../faults.js';
 import { needsStorageAndNetwork, storageOf } from '../../world/health.js';
 import type { SimNode } from '../../world/node.js';
@@ -122,7 +123,10 @@ export class FailoverChecker {
   }
 
   #targets(service: ServiceRecord, rules: RulesInForce, group: Group): string[] {
-    const { state, supplies } = this.#world;
+    const { state, supplies, nodes } = this.#world;
+    // The log shows a killed VM as running, but it must not restart before its last writes have arrived.
+    const isKilled = ({ sid }: ServiceRecord): boolean => nodes.some(({ writesUntilMs }) => writesUntilMs.has(sid));
+    if (allRequirementsOf(state, service).some(isKilled)) return [];
     return freeNodes(state, rules, service)
       .filter(({ nodeId, maintenance }) => group.includes(nodeId) && !maintenance && !this.#mayGoOff(nodeId))
       .filter(({ nodeId }) => supplies.healthyForMs(service.sid, nodeId) > 0)
