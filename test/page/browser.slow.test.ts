@@ -12,6 +12,24 @@ const holdfast = join(root, 'dist/bundle/bin/holdfast.js');
 
 const servicesOn = (page: Page, name: string) => page.getByRole('list', { name: `Resources on ${name}` }).textContent();
 
+/** Toggles whether starts fail. The view that shows it is newer than all earlier clicks. */
+async function setStartsFail(page: Page, pressed: boolean): Promise<void> {
+  await button(page, 'Make starts fail').click();
+  await page.getByRole('button', { name: 'Make starts fail', pressed }).waitFor();
+}
+
+/** Pauses while the selected VM is in error, and lets it start. The cluster retries by itself, so a pause can be late. */
+async function pauseAndRepair(page: Page, error: RegExp): Promise<void> {
+  for (;;) {
+    await headline(page, error);
+    await button(page, 'Pause').click();
+    await setStartsFail(page, false);
+    if (await button(page, 'Try again').isVisible()) return;
+    await setStartsFail(page, true);
+    await button(page, 'Run').click();
+  }
+}
+
 t.test('a node is isolated, its resources fail over, and it comes back', async (t) => {
   const page = await opened(t);
   await button(page, 'disconnect node3 from the network').click();
@@ -77,12 +95,10 @@ t.test('VMs, rules, groups and maintenance, and a recording that replays the sam
   await page.getByRole('button', { name: 'vm:102', exact: true }).click();
   await button(page, 'Make starts fail').click();
   await button(page, 'Crash it').click();
-  await headline(page, /^vm:102 is in error: /);
-  await button(page, '1×').click();
-  // Meanwhile, the cluster may have retried it by itself.
-  await headline(page, /^vm:102 is in error: /);
-  await button(page, 'Make starts fail').click();
+  await pauseAndRepair(page, /^vm:102 is in error: /);
   await button(page, 'Try again').click();
+  await button(page, '1×').click();
+  await button(page, 'Run').click();
   await headline(page, /^All is well: 7 of 7 resources are running$/);
   await button(page, 'Pause').click();
   await page.keyboard.press('Escape');
