@@ -53,6 +53,7 @@ import {
   pausedBy,
 } from './libvirt.js';
 import { countVms, type FindControlGroup, vmUsage } from './qemu-process.js';
+import { QueuedStarts } from './queued-starts.js';
 import { RunNotes } from './run-notes.js';
 
 export interface VmDriverOptions {
@@ -75,7 +76,7 @@ export interface VmDriverOptions {
   readonly notesDirectory?: string;
   /** Times that tests shorten, milliseconds. */
   readonly times?: Partial<VmTimes>;
-  /** Runs virsh, and provides the clock for `graceMs`. For tests. */
+  /** Runs virsh, and provides the clock for `graceMs` and `queuedMs`. For tests. */
   readonly runVirsh?: typeof runProcess;
   readonly nowMs?: () => number;
   /** Prefix of /etc, /run, /sys and /proc, for tests. */
@@ -85,6 +86,8 @@ export interface VmDriverOptions {
 export interface VmTimes {
   /** How long to wait for a start that is already in progress, unless the start has a timeout. */
   readonly startMs: number;
+  /** How long libvirt may keep a start queued. It waits up to 30 s for another job on the VM. */
+  readonly queuedMs: number;
   /** A guest that has not shut down by then is powered off, unless the stop has its own timeout. */
   readonly stopMs: number;
   /** The power button is pressed again after this time, because a guest that is still booting ignores it. */
@@ -96,6 +99,7 @@ export interface VmTimes {
 
 const defaultTimes: VmTimes = {
   startMs: 60_000,
+  queuedMs: 60_000,
   stopMs: 60_000,
   pressAgainMs: 10_000,
   pollMs: 500,
@@ -128,6 +132,7 @@ export class VmDriver implements ResourceDriver {
   readonly #root: string;
   readonly #runVirsh: typeof runProcess;
   readonly #runs: RunNotes;
+  readonly #queuedStarts: QueuedStarts;
   readonly #onPrepared: (sid: string) => void;
   readonly #warn: (text: string) => void;
   /** When the UEFI variables were last read, for each VM that this agent has seen running since its last start. */
@@ -155,6 +160,7 @@ export class VmDriver implements ResourceDriver {
     this.#root = root;
     this.#runVirsh = options.runVirsh ?? runProcess;
     this.#runs = new RunNotes(notesDirectory ?? null);
+    this.#queuedStarts = new QueuedStarts(notesDirectory ?? null, this.#times.queuedMs, options.nowMs);
     this.#onPrepared = options.onPrepared ?? (() => undefined);
     this.#warn = options.warn ?? (() => undefined);
     this.definitions = new Ownership(libvirt, this.#runs, {
@@ -403,6 +409,7 @@ export class VmDriver implements ResourceDriver {
       return this.#afterEnd(given, status, result.detail, isHere === true && !orderlyEnds.has(status.reason));
     }
     await this.#runs.follow(given.resource, status);
+    await this.#queuedStarts.remove(given.domain.uuid);
     // The operator is migrating it. It runs here until it vanishes.
     if (result === isMoving && isHere && status.state === 'running') return running;
     // A possible duplicate is only observed. If it were resumed, it would write to the shared disk.
@@ -432,6 +439,7 @@ export class VmDriver implements ResourceDriver {
   async #start(given: Vm, known: string | null, endMs: number | null): Promise<DriverOutcome> {
     const status = known === null ? null : await this.#libvirt.statusOf(known);
     if (await this.#runs.follow(given.resource, status)) return vanished(status);
+    if (status !== null && status.state !== 'off') await this.#queuedStarts.remove(given.domain.uuid);
     if (known !== null) {
       const before = await this.#afterStart(known, endMs);
       // If the state is unclear, the VM may be migrating in right now.
@@ -456,7 +464,9 @@ export class VmDriver implements ResourceDriver {
     await this.#lastWrites.forget(target.domain.uuid);
     this.#onPrepared(target.resource.sid);
     const liveXml = emptyDrives.length > 0 ? withoutMedia(xml, emptyDrives) : null;
+    await this.#queuedStarts.add(domain.uuid);
     const refusal = await this.#launch(target, path, liveXml, endMs);
+    await this.#queuedStarts.remove(domain.uuid);
     if (refusal !== null) return refusal;
     await this.#runs.set(target.resource.sid, true);
     return { ...(await this.#afterStart(path, endMs)), ...changeOf(vm.cluster, { xml, variables }) };
@@ -532,6 +542,7 @@ export class VmDriver implements ResourceDriver {
       if (state === 'off') {
         return this.#afterEnd(vm, status, 'it is off', reason !== offBy.unknown && !orderlyEnds.has(reason));
       }
+      await this.#queuedStarts.remove(vm.domain.uuid);
       const { sid } = vm.resource;
       if (!this.#readMs.has(sid)) this.#readMs.set(sid, Number.NEGATIVE_INFINITY);
       const nowMs = performance.now();
@@ -561,6 +572,7 @@ export class VmDriver implements ResourceDriver {
 
   /** Classifies a VM that is not running here. @param status null if libvirt does not know it */
   async #afterEnd(vm: Vm, status: DomainStatus | null, detail: string, wasKilled: boolean): Promise<DriverOutcome> {
+    if (await this.#queuedStarts.has(vm.domain.uuid)) return unclear('libvirt may still have a start of it queued');
     const hasVanished = await this.#runs.follow(vm.resource, status);
     const end = await this.#classifyEnd(vm, detail, wasKilled);
     return hasVanished && end.outcome === 'stopped' ? vanished(status) : end;

@@ -313,6 +313,27 @@ t.test('a check finds what a VM lacks on this node, and what would start it at b
   t.same(await driver.check(vm), []);
 });
 
+t.test('a VM is not reported as stopped while a start of an earlier agent may be queued', async (t) => {
+  for (const isCarriedOut of [true, false]) {
+    let nowMs = 1_000;
+    const notesDirectory = mkdtempSync(join(tmpdir(), 'holdfast-notes-'));
+    t.teardown(() => rmSync(notesDirectory, { recursive: true }));
+    const { libvirt, driver, newDriver } = await start(t, 5_000, { notesDirectory, nowMs: () => nowMs });
+    const queued: (() => void)[] = [];
+    libvirt.queuedStarts = queued;
+    void driver.run('start', vm, 5_000);
+    while (queued.length === 0) await sleep(5);
+    const next = newDriver();
+    nowMs += 59_000;
+    for (const operation of ['monitor', 'stop'] as const)
+      t.match(await next.run(operation, vm), { outcome: 'unclear' });
+    if (isCarriedOut) queued[0]?.();
+    else nowMs += 1_000;
+    t.match(await next.run('stop', vm), { outcome: 'stopped' });
+    t.equal(libvirt.calls.includes('Shutdown 100'), isCarriedOut);
+  }
+});
+
 t.test('a VM that has left this node without Holdfast is reported as vanished, and not started', async (t) => {
   const { libvirt, driver, newDriver } = await start(t, 5_000, { notesDirectory: t.testdir() });
   const assigned = { ...vm, isAssigned: true };
