@@ -44,6 +44,7 @@ const pulseSchema: z.ZodType<Pulse> = z.object({
         inRing: z.boolean(),
         hasLease: z.boolean(),
         cannotVote: z.exactOptional(z.literal(true)),
+        newVotes: z.exactOptional(count),
         services: count,
         missing: z
           .array(z.object({ nodeId: count, pulses, isRecovering: z.exactOptional(z.literal(true)) }))

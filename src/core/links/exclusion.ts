@@ -6,7 +6,7 @@
  * to leave. All agents select from the same reports, and so they select the same nodes.
  */
 
-import { type Electorate, isDeviceQuorum, isQuorum } from '../state/electorate.js';
+import { type Electorate, isDeviceQuorum, isQuorum, type Votes } from '../state/electorate.js';
 import { type BadLink, badLinks, type LinkReport, reportedPulses } from './links.js';
 
 /** The search gives up after this many steps. No node leaves then, and none loses its lease (§2.5). */
@@ -16,7 +16,9 @@ const maxSteps = 5_000;
  * Returns the nodes that should leave; empty if there is no bad link, or if the others would have no quorum.
  *
  * If possible, the remaining nodes are a quorum without those whose vote helps no view, because only then can they
- * commit. As few nodes as possible leave. Nodes without a lease cost nothing, because their resources are lost anyway.
+ * commit. For the same reason, they should also be a quorum by new votes in corosync.conf that the log still lacks.
+ *
+ * As few nodes as possible leave. Nodes without a lease cost nothing, because their resources are lost anyway.
  * On a tie, the nodes that miss pulses on more links leave, even if not all of these are bad yet: a node that loses
  * packets does so on all its links. Further tie-breakers, in order: having left already, more missing pulses, fewer
  * resources, a higher id.
@@ -30,14 +32,37 @@ export function nodesToExclude(reports: readonly LinkReport[], electorate: Elect
   const links = badLinks(inRing);
   if (links.length === 0) return [];
   const costs = costsOf(inRing, links);
-  const keepingQuorumOf = (voters: readonly LinkReport[]): number[] | null => {
-    const search: Search = { electorate, costs, best: null, steps: 0 };
-    const voterIds = voters.map(({ nodeId }) => nodeId);
-    leave(search, links, [], voterIds);
+  const cheapest = (mayLeave: Search['mayLeave']): number[] | null => {
+    const search: Search = { mayLeave, costs, best: null, steps: 0 };
+    leave(search, links, []);
     return search.steps > maxSteps || search.best === null ? null : [...search.best.nodeIds].sort((a, b) => a - b);
+  };
+  const configured = withNewVotes(electorate, reports);
+  const keepingQuorumOf = (voters: readonly LinkReport[]): number[] | null => {
+    const byLog: Search['mayLeave'] = (gone) => areEnough(electorate, idsWithout(voters, gone));
+    if (configured === null) return cheapest(byLog);
+    return cheapest((gone) => byLog(gone) && areEnough(configured, idsWithout(inRing, gone))) ?? cheapest(byLog);
   };
   const able = inRing.filter(({ cannotVote }) => !cannotVote);
   return (able.length < inRing.length ? keepingQuorumOf(able) : null) ?? keepingQuorumOf(inRing) ?? [];
+}
+
+function idsWithout(reports: readonly LinkReport[], gone: readonly number[]): number[] {
+  return reports.flatMap(({ nodeId }) => (gone.includes(nodeId) ? [] : nodeId));
+}
+
+/**
+ * Returns the votes that corosync counts, or null if they are those of the log. They come from the reports, because
+ * all agents have to select the same nodes even if their files differ.
+ */
+function withNewVotes(electorate: Electorate, reports: readonly LinkReport[]): Votes | null {
+  if (reports.every(({ newVotes }) => newVotes === undefined)) return null;
+  const nodes = electorate.nodes.map((node) => ({
+    ...node,
+    votes: reports.find(({ nodeId }) => nodeId === node.nodeId)?.newVotes ?? node.votes,
+  }));
+  const deviceVotes = electorate.deviceVotes ?? 0;
+  return { nodes, deviceVotes, expectedVotes: nodes.reduce((sum, { votes }) => sum + votes, deviceVotes) };
 }
 
 /**
@@ -51,7 +76,8 @@ export function areEnough(electorate: Electorate, nodeIds: readonly number[]): b
 type Cost = readonly number[];
 
 interface Search {
-  readonly electorate: Electorate;
+  /** True if the others have a quorum without these nodes. */
+  readonly mayLeave: (nodeIds: readonly number[]) => boolean;
   readonly costs: ReadonlyMap<number, Cost>;
   best: { readonly nodeIds: readonly number[]; readonly cost: Cost } | null;
   steps: number;
@@ -74,8 +100,8 @@ function costsOf(reports: readonly LinkReport[], links: readonly BadLink[]): Map
 }
 
 /** Tries both ends of the first remaining link, starting with the one that has more bad links. */
-function leave(search: Search, links: readonly BadLink[], gone: readonly number[], stay: readonly number[]): void {
-  if (++search.steps > maxSteps || !areEnough(search.electorate, stay)) return;
+function leave(search: Search, links: readonly BadLink[], gone: readonly number[]): void {
+  if (++search.steps > maxSteps || !search.mayLeave(gone)) return;
   const cost = totalCost(search.costs, gone);
   // Only these two parts of the cost can never decrease when more nodes leave.
   if (search.best !== null && compareCosts(cost.slice(0, 2), search.best.cost.slice(0, 2)) > 0) return;
@@ -87,12 +113,7 @@ function leave(search: Search, links: readonly BadLink[], gone: readonly number[
   const degree = (id: number): number => links.filter(({ a, b }) => a === id || b === id).length;
   for (const id of degree(link.a) >= degree(link.b) ? [link.a, link.b] : [link.b, link.a]) {
     const others = links.filter(({ a, b }) => a !== id && b !== id);
-    leave(
-      search,
-      others,
-      [...gone, id],
-      stay.filter((nodeId) => nodeId !== id),
-    );
+    leave(search, others, [...gone, id]);
   }
 }
 

@@ -44,6 +44,8 @@ export interface LinkReport {
   readonly hasLease: boolean;
   /** Its store is lost or cannot be written, or its corosync hangs, so its vote helps no view. Absent if not, and from older agents. */
   readonly cannotVote?: true;
+  /** Its votes in its own corosync.conf, while its log has other ones. Absent otherwise, and from older agents. */
+  readonly newVotes?: number;
   /** Number of resources that run there. */
   readonly services: number;
   /**

@@ -32,7 +32,7 @@ import { declaresFenced, forcedIndexField, forcedIndexOf } from '../log/log.js';
 import { textsOf } from '../problem.js';
 import { type Effect, notice } from '../protocol/effects.js';
 import { isHeldByOther } from '../state/cluster-state.js';
-import { nodeName, quorumValue } from '../state/electorate.js';
+import { nodeName, quorumValue, votesOf } from '../state/electorate.js';
 import { list } from '../text.js';
 import { type ClusterPart, hasHeartbeatDisk, type LocalNode } from './local-node.js';
 import type { BadLinkWatch } from './memory.js';
@@ -116,12 +116,14 @@ export function linkReports(cluster: ClusterPart, nowMs: number): LinkReport[] {
   // Corosync delivers heartbeats to their sender too. With a quorum device, this may be the only node left.
   const stuckMs = connected ? nowMs - Math.max(heardMs.get(selfId) ?? 0, connectedMs) : 0;
   const isHung = stuckMs > budget.rideThroughMs + hungAfterMs;
+  const newVotes = votesOf(cluster.configured, [selfId]);
   const own: LinkReport = {
     nodeId: selfId,
     ageMs: 0,
     inRing: connected,
     hasLease: isHeld(lease, nowMs) && (connected || aside.state !== 'in'),
     ...((isHung || !(replica.storing && replica.log.record.valid)) && { cannotVote: true }),
+    ...(newVotes !== votesOf(cluster.electorate, [selfId]) && { newVotes }),
     services: lrm.mine.length,
     missing: missingHere(links, otherIds, nowMs),
     large: {

@@ -318,6 +318,19 @@ t.test('the node that has left the ring swaps with one whose corosync hangs', as
   }
 });
 
+t.test('the nodes that stay in the ring have a quorum by votes that were changed during the fault', async (t) => {
+  for (const [nodeId, votes] of [
+    [1, 0],
+    [3, 2],
+  ] as const) {
+    const { world } = await suffer(1, 3, cut([[1, 3]]), 3_000);
+    world.configure({ nodes: world.nodeList([1, 2, 3], new Map([[nodeId, votes]])) });
+    await committingS(world, 40);
+    t.ok((await committingS(world, 60)) > 40, `node${nodeId} has ${votes} votes`);
+    t.same(world.violations, []);
+  }
+});
+
 t.test('a short lease that needs the quorum device outlasts a bad link', async (t) => {
   const device = { deviceVotes: 1, deviceTimeoutMs: 2_000, deviceSyncTimeoutMs: 3_000 };
   for (const seed of seeds) {
