@@ -76,6 +76,9 @@ inline renumber() {
 /* What follows at once from a step, like `afterEvent` in core/node/step.ts. */
 inline settle() {
   settleViews();
+#if defined(DEVICE) && !defined(NEW_NODES)
+  confirmPeers();
+#endif
 #ifdef FORCE
   settleForce();
 #endif

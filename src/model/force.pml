@@ -4,7 +4,7 @@
  */
 
 /* The partition cannot commit, and all nodes outside it are off, as the operator confirms. */
-#define hasProof(i) (n[i].generation == 0 && has(vote, i) && (n[i].ring & valid & (sole | unbroken)) != 0)
+#define hasProof(i) (n[i].generation == 0 && has(vote, i) && (n[i].ring & valid & (sole | proving)) != 0)
 #define canForce(i) \
   (generation < FORCES && n[i].candidate == i && n[i].ring == (up | booting) && \
     !isMajority(n[i].ring & valid, n[i].voters) && !hasProof(i))

@@ -25,6 +25,9 @@ inline forgetMemory(i) {
   n[i].isolation = NONE;
   n[i].others = 0;
   n[i].poweredOn = 0;
+#ifdef DEVICE
+  n[i].confirmed = 0;
+#endif
 #ifdef FORCE
   /* The assumption: an agent that starts hears the pulses of the newest generation before it takes part in a view. */
   n[i].news = generation;

@@ -137,6 +137,9 @@ inline install(i, leader) {
   n[i].view = JOINED;
   n[i].grantees = n[leader].members;
   advance(i, leader);
+#ifdef DEVICE
+  n[i].confirmed = 0;
+#endif
 #if defined(NEW_NODES)
   n[i].storingIds = n[leader].members;
 #elif defined(DEVICE)
@@ -146,6 +149,9 @@ inline install(i, leader) {
   unbroken = unbroken | bit(i);
 #endif
 }
+
+#define confirmers ((n[0].confirmed != 0) | (n[1].confirmed != 0) << 1 | (n[NODES - 1].confirmed != 0) << (NODES - 1))
+#define proving (unbroken | confirmers)
 
 /* whyNotWithDevice, deviceWait. The wait ends only after a node outside the ring has noticed its gap. */
 #if !defined(DEVICE)
@@ -158,7 +164,7 @@ inline install(i, leader) {
 /* knowLastView: with two nodes, it matters only for a view that one has stored alone. */
 #define mayStartWithDevice(i) \
   ((n[i].followers & valid & sole) != 0 || \
-    ((n[i].followers & valid & unbroken) != 0 && without(vote | unbroken, n[i].ring) == 0))
+    ((n[i].followers & valid & proving) != 0 && without(vote | proving, n[i].ring) == 0))
 #endif
 
 /* countingAnswers */
@@ -294,10 +300,30 @@ inline loseVote(i) {
 }
 
 /* expireHold, which needs no event from corosync */
-#define canNoticeGap(i) has(without(unbroken, holding), i)
+#define canNoticeGap(i) has(without(proving, holding), i)
 inline noticeGap(i) {
   unbroken = without(unbroken, bit(i));
+  n[i].confirmed = 0;
   printf("node%d notices a gap in its proofs of quorum\n", i + 1)
+}
+
+/* confirmAfterGap, confirmPeer */
+#ifdef BUG_CONFIRMS_ANY_PEER
+#define isStillInView(i, peer) true
+#else
+#define isStillInView(i, peer) \
+  (n[peer].view != NONE && n[peer].viewEpoch == n[i].viewEpoch && n[peer].entered == n[i].viewEpoch)
+#endif
+inline confirmPeers() {
+  each(a) {
+    set = (n[a].view == CAUGHT_UP && has(without(holding & storing, unbroken), a) -> without(n[a].ring, bit(a)) : 0);
+    each(b) { n[a].confirmed = n[a].confirmed | (has(set, b) && isStillInView(a, b) -> bit(b) : 0) }
+#ifdef FORCE
+    n[a].confirmed = (n[a].generation == 0 -> n[a].confirmed : 0);
+#endif
+    /* giveUpHold */
+    n[a].confirmed = (has(storing, a) -> n[a].confirmed : 0)
+  }
 }
 #endif
 

@@ -122,6 +122,9 @@ typedef Node {
   byte tried;       /* nodes that it has sent `off` for */
   byte sending;     /* those of them whose command has not landed */
   byte poweredOn;   /* nodes for which its run without a quorum has ended */
+#ifdef DEVICE
+  byte confirmed;   /* the peers that were still in its view after its last gap */
+#endif
 
   byte grants;      /* who has granted this node a lease that has not run out; see lease.pml */
   byte slot;        /* the epoch of the last withdrawal in its slot on the heartbeat disk */

@@ -52,12 +52,15 @@ inline endChange(i) {
 #else
 #define areAllHere(e, ids) (without(newSide(e) | formerSide(e), ids) == 0)
 #endif
+#define confirmedBy(ids, i) (has(ids, i) -> n[i].confirmed : 0)
+#define knownTo(ids) ((ids) | confirmedBy(ids, 0) | confirmedBy(ids, 1) | confirmedBy(ids, 2))
 /* deviceWait. It outlasts the vote of the other voters, and the time in which they notice a gap, if they have one. */
-#define hasWaited(i, e) (without((vote | without(unbroken, holding)) & (newSide(e) | formerSide(e)), n[i].ring) == 0)
+#define hasWaited(i, e) (without((vote | without(proving, holding)) & (newSide(e) | formerSide(e)), n[i].ring) == 0)
 
 inline settleVotes() {
   holding = vote;
   each(a) { holding = holding | (holdsByNodes(a) << a) }
+  confirmPeers();
   startable = 0;
   each(a) {
     findSource(a);
@@ -66,7 +69,7 @@ inline settleVotes() {
       set = counting(a);
       entry = newest(b);
       startable = startable | ((isNodeQuorum(entry, set) || (isDeviceQuorum(a, entry, set) && \
-        (without(n[b].storingIds, set) == 0 || ((areAllHere(entry, set) || (set & unbroken) != 0) && hasWaited(a, entry))))) << a)
+        (without(n[b].storingIds, set) == 0 || ((areAllHere(entry, knownTo(set)) || (set & unbroken) != 0) && hasWaited(a, entry))))) << a)
     :: else
     fi
   }

@@ -259,6 +259,7 @@ const message: z.ZodType<Message> = z.discriminatedUnion('type', [
     blank: z.boolean(),
     electorate: electorateSchema.nullable(),
     unbrokenEpoch: count,
+    confirmedIds: z.array(count).max(maxGroupMembers).exactOptional(),
     forcedIndex,
     storingIds: z.array(count).max(maxGroupMembers).exactOptional(),
   }),

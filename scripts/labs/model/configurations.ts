@@ -89,6 +89,7 @@ export const configurations: readonly Configuration[] = [
   fails('bug-old-slot', 3, `${flapping} BUG_OLD_SLOT`, 'ownerStarts'),
   fails('bug-counts-lost-store', 3, 'NETWORK LOST_STORE BUG_COUNTS_LOST_STORE', 'logStable'),
   fails('bug-ignores-gap', 3, `${twoNodes} BUG_IGNORES_GAP`, 'logStable'),
+  fails('bug-confirms-any-peer', 4, `${twoNodes} BUG_CONFIRMS_ANY_PEER`, 'logStable'),
   fails('bug-absent-keeps-hold', 4, 'DEVICE POWER FULL_STORE BUG_ABSENT_KEEPS_HOLD', 'logStable'),
   fails('bug-early-hold', 4, `${twoNodes} BUG_EARLY_HOLD`, 'logStable'),
   fails('bug-survivor-forgets', 2, 'DEVICE POWER BUG_SURVIVOR_FORGETS', 'survivorRuns'),

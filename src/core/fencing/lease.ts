@@ -119,7 +119,7 @@ function extend(lease: Lease, seq: number | undefined, lengthMs: number): boolea
 }
 
 /** Searches from the end, because callers nearly always want one of the newest. */
-function stampOf({ sent }: Lease, seq: number): number | null {
+export function stampOf({ sent }: Lease, seq: number): number | null {
   return sent.findLast((heartbeat) => heartbeat.seq === seq)?.atMs ?? null;
 }
 

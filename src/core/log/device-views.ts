@@ -126,10 +126,11 @@ export function whyNotWithDevice(
   const absent = namesOf(electorate, (nodeId) => !hasEntered(nodeId));
   const lost = namesOf(electorate, (nodeId) => hasEntered(nodeId) && !counting.some(([id]) => id === nodeId));
   const unbrokenIds = counting.flatMap(([nodeId, { unbrokenEpoch }]) => (unbrokenEpoch > 0 ? nodeId : []));
-  const countingIds = counting.map(([nodeId]) => nodeId);
+  // A confirmed node has no newer log than the node that has confirmed it.
+  const knownIds = [...new Set(counting.flatMap(([nodeId, { confirmedIds = [] }]) => [nodeId, ...confirmedIds]))];
   // The others noticed their gap before that view began, so there is nothing to wait for.
   if (knowLastView(counting)) return null;
-  if (!isDeviceQuorumWithout(electorate, countingIds) || unbrokenIds.length > 0)
+  if (!isDeviceQuorumWithout(electorate, knownIds) || unbrokenIds.length > 0)
     return deviceWait(hold, electorate, answeredIds, unbrokenIds, context);
   return absent === ''
     ? `the store of ${lost} was lost, and may have been newer than the others: restore a copy (see holdfast-maintenance(7)), or ${forceQuorum}`

@@ -27,6 +27,10 @@ export interface QuorumHold {
   viewSinceMs: number;
   /** The last view in which there was a gap. No later proof makes up for it, see `expireHold`. */
   brokenEpoch: number;
+  /** The last view whose commits may not have waited for this node, see `giveUpHold`. */
+  givenUpEpoch: number;
+  /** The peers that were still in this node's view after its last gap, with the epoch of that view. See `confirmPeer`. */
+  readonly confirmed: Map<number, number>;
   /**
    * For each node outside the ring, since when it has been in none of this node's rings while this node has held quorum
    * without a gap. It cannot have had quorum itself during that time.
@@ -48,6 +52,8 @@ export function newQuorumHold(): QuorumHold {
     viewEpoch: 0,
     viewSinceMs: 0,
     brokenEpoch: 0,
+    givenUpEpoch: 0,
+    confirmed: new Map(),
     apartSinceMs: new Map(),
   };
 }
@@ -64,7 +70,7 @@ export function suspendHold(hold: QuorumHold): void {
 /** Must be called when the others need not wait: this node has left corosync's group. */
 export function breakHold(hold: QuorumHold): void {
   suspendHold(hold);
-  hold.unbrokenEpoch = 0;
+  dropProofs(hold);
 }
 
 /**
@@ -72,8 +78,14 @@ export function breakHold(hold: QuorumHold): void {
  * epoch.
  */
 export function giveUpHold(hold: QuorumHold, epoch: number): void {
-  hold.unbrokenEpoch = 0;
+  dropProofs(hold);
   hold.brokenEpoch = Math.max(hold.brokenEpoch, epoch);
+  hold.givenUpEpoch = Math.max(hold.givenUpEpoch, epoch);
+}
+
+function dropProofs(hold: QuorumHold): void {
+  hold.unbrokenEpoch = 0;
+  hold.confirmed.clear();
 }
 
 /** Must be called when corosync has formed another ring. Quorum has to be proved in it again, but there was no gap. */
@@ -97,7 +109,7 @@ export function expireHold(hold: QuorumHold, view: ViewEntry, gapMs: number, now
   const sinceProofMs = nowMs - hold.provedMs;
   if (sinceProofMs > silentAfterMs) hold.sinceMs = null;
   if (sinceProofMs > gapMs) {
-    hold.unbrokenEpoch = 0;
+    dropProofs(hold);
     hold.apartSinceMs.clear();
   }
   // A view cannot start without quorum, so it counts as a proof until the first heartbeat comes back. That proof dates
@@ -122,6 +134,22 @@ export function proveHold(
   hold.provedMs = Math.max(hold.provedMs, sentMs);
   hold.sinceMs ??= nowMs;
   if (inViewEpoch > hold.brokenEpoch) hold.unbrokenEpoch = inViewEpoch;
+}
+
+/**
+ * Records that a peer is still in this node's established view, and has entered no later epoch. After a gap, this shows
+ * that the peer did not continue without this node, and it cannot do so before the next gap. So the next view does not
+ * need its log, even if its store is lost by then.
+ * @param echoedMs send time of the heartbeat that the peer has echoed. It dates the peer's own heartbeat, which a
+ * suspended corosync may have held back.
+ */
+export function confirmPeer(hold: QuorumHold, nodeId: number, epoch: number, echoedMs: number): void {
+  if (hold.sinceMs !== null && echoedMs >= hold.sinceMs && epoch > hold.givenUpEpoch) hold.confirmed.set(nodeId, epoch);
+}
+
+/** Returns the peers that were confirmed in the view of this epoch. */
+export function confirmedIn(hold: QuorumHold, viewEpoch: number): number[] {
+  return [...hold.confirmed].flatMap(([nodeId, epoch]) => (epoch === viewEpoch ? nodeId : []));
 }
 
 /** Returns how long quorum has been proved in the current ring. */

@@ -8,7 +8,7 @@ import type { DurableRecord } from '../protocol/durable-record.js';
 import { type Effect, notice } from '../protocol/effects.js';
 import type { DoViewChange } from '../protocol/messages.js';
 import { forcedIndexField, isBlank, lastIndex } from './log.js';
-import { giveUpHold } from './quorum-hold.js';
+import { confirmedIn, giveUpHold } from './quorum-hold.js';
 import type { Replica, ViewContext } from './replica.js';
 
 const saveRetryMs = 5_000;
@@ -112,6 +112,7 @@ export function doViewChange(
   // A candidate starts no view without its own store, so its answer to itself enables no commit.
   if (!entered && !replica.storing && to !== replica.selfId)
     giveUpHold(replica.hold, Math.max(epoch, record.enteredEpoch));
+  const confirmedIds = confirmedIn(replica.hold, record.viewEpoch);
   return {
     type: 'do-view-change',
     epoch,
@@ -130,5 +131,6 @@ export function doViewChange(
     blank: isBlank(record),
     electorate: replica.log.electorate,
     unbrokenEpoch: replica.hold.unbrokenEpoch,
+    ...(confirmedIds.length > 0 && { confirmedIds }),
   };
 }

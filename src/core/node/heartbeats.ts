@@ -19,6 +19,7 @@ import type { ClusterPart, LocalNode, NodeEvent, Turn } from './local-node.js';
 import { isHolder, isIdleWitness, isInView, isMissing, isWitness } from './members.js';
 import type { Heartbeats, SentHeartbeat } from './memory.js';
 import { mayGrant } from './pulses.js';
+import { confirmAfterGap } from './quorum-device/confirmation.js';
 import { noteWaiver, waiveEchoes } from './quorum-device/lease.js';
 import { lacksDeviceVote } from './quorum-device/vote.js';
 import { recentResets } from './shutdown/earlier-resets.js';
@@ -310,7 +311,9 @@ export function onHeartbeat(turn: Turn, fromId: number, heartbeat: Heartbeat): v
   if (fromId === selfId) onOwnHeartbeat(turn, heartbeat);
   else noteWaiver(node, cluster, fromId, heartbeat, nowMs);
   const echo = heartbeat.echoes.find(({ nodeId }) => nodeId === selfId);
-  if (echo !== undefined) noteEcho(lease, fromId, echo.incarnation, echo.seq, heartbeat.electorate);
+  if (echo === undefined) return;
+  noteEcho(lease, fromId, echo.incarnation, echo.seq, heartbeat.electorate);
+  confirmAfterGap(cluster, fromId, heartbeat, echo);
 }
 
 /** Corosync has delivered a heartbeat of this node, which proves that this node has quorum if its ring has (quorum-hold.ts). */

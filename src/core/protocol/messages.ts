@@ -437,6 +437,8 @@ export interface DoViewChange extends Versioned, Forced {
   readonly electorate: Electorate | null;
   /** The sender has held quorum without a gap since it was in this view; 0 if there was a gap. See quorum-hold.ts. */
   readonly unbrokenEpoch: number;
+  /** The nodes that were still in the view `viewEpoch` after the sender's last gap (`confirmPeer`). Absent if none. */
+  readonly confirmedIds?: readonly number[];
 }
 
 /** The new leader asks the node with the newest log for the entries after `afterIndex`. */

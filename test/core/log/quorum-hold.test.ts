@@ -1,5 +1,13 @@
 import t from 'tap';
-import { expireHold, newQuorumHold, proveHold } from '../../../src/core/log/quorum-hold.js';
+import {
+  breakHold,
+  confirmedIn,
+  confirmPeer,
+  expireHold,
+  giveUpHold,
+  newQuorumHold,
+  proveHold,
+} from '../../../src/core/log/quorum-hold.js';
 import { World } from '../../../src/sim/world/world.js';
 
 t.test('after a gap, quorum cannot be proved again in the same view, but in the next one', async (t) => {
@@ -19,6 +27,28 @@ t.test('after a gap, quorum cannot be proved again in the same view, but in the 
   check(3, 109_000);
   proveHold(hold, 109_000, 3, [], 109_010);
   t.equal(hold.unbrokenEpoch, 3);
+});
+
+t.test('a peer is confirmed only by a fresh heartbeat, for one view, and until the next gap', async (t) => {
+  const withPeer = (echoedMs = 101_000) => {
+    const hold = newQuorumHold();
+    proveHold(hold, 100_000, 0, [], 100_010);
+    confirmPeer(hold, 5, 2, echoedMs);
+    return hold;
+  };
+  t.strictSame(confirmedIn(withPeer(), 2), [5]);
+  t.strictSame(confirmedIn(withPeer(), 3), []);
+  t.strictSame(confirmedIn(withPeer(100_000), 2), [], 'the heartbeat may have been held back');
+
+  const [expired, broken, givenUp] = [withPeer(), withPeer(), withPeer()];
+  expireHold(expired, { epoch: 2, enteredMs: 0 }, 7_000, 107_001);
+  breakHold(broken);
+  giveUpHold(givenUp, 2);
+  for (const [name, hold] of Object.entries({ expired, broken, givenUp })) {
+    t.strictSame(confirmedIn(hold, 2), [], name);
+    confirmPeer(hold, 5, 2, 108_000);
+    t.strictSame(confirmedIn(hold, 2), [], `${name}, and heard again`);
+  }
 });
 
 t.test('a node whose corosync was stopped while the other had the vote of the device starts no view', async (t) => {

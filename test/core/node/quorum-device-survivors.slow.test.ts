@@ -4,7 +4,7 @@ import t from 'tap';
 import { giveUpHold } from '../../../src/core/log/quorum-hold.js';
 import type { World } from '../../../src/sim/world/world.js';
 import { timingReport } from '../../../src/status/status.js';
-import { clusterAtHome, isAtHome, lostIn, untilElsewhere } from '../../fixtures/corosync/cluster-at-home.js';
+import { clusterAtHome, isAtHome, lostIn, until, untilElsewhere } from '../../fixtures/corosync/cluster-at-home.js';
 import { ask, beginTest, deviceOf, withDevices } from '../../fixtures/sim/cluster-with-devices.js';
 import { statusOf } from '../../fixtures/sim/simulated-status.js';
 
@@ -49,6 +49,29 @@ t.test('two of three nodes need no proof, because the third cannot commit alone'
   const world = await clusterAtHome(1, 3, short);
   world.node(3).powerOff();
   await reboot(world, 1, 2);
+  t.ok(await commits(world));
+  t.strictSame(world.violations, []);
+});
+
+/** A bad link stalls the ring for longer than a gap. Node3 then leaves it, and the others wait for a stable quorum. */
+async function afterGap(): Promise<World> {
+  const world = await clusterAtHome(1, 5, { ...short, deviceVotes: 4 });
+  world.network.setLink(2, 3, false);
+  world.network.changed();
+  const { hold, view } = world.node(1).agent?.node.cluster?.replica ?? {};
+  await until(world, 'node1 has a gap', () => hold?.brokenEpoch === view?.epoch);
+  await until(world, 'node1 has quorum again', () => hold?.sinceMs !== null);
+  return world;
+}
+
+t.test('a node that was heard after a gap may lose its store before the next view', async (t) => {
+  const world = await afterGap();
+  const epoch = world.node(1).stored?.viewEpoch;
+  await world.runFor(4_000);
+  t.equal(world.node(1).stored?.viewEpoch, epoch);
+  world.replace(5);
+  world.heal();
+  await world.runFor(120_000);
   t.ok(await commits(world));
   t.strictSame(world.violations, []);
 });
