@@ -349,6 +349,21 @@ t.test('a disarm does not wait for a recovery whose only node is reserved for an
   t.match(hostsOf(world, 'ocf:db', 'vm:low'), /^\d -$/);
 });
 
+t.test('a resource reserves no memory on a node that a rule excludes', async (t) => {
+  const resources = ['vm:a', 'vm:b', 'vm:c', 'vm:app'];
+  const rule = { id: 'r1', disabled: false, comment: '', type: 'resource-affinity', affinity: 'negative' } as const;
+  const { world } = await clusterWith([
+    { ...sized('vm:a', 64), nodeId: 1 },
+    { ...sized('vm:b', 32), nodeId: 2 },
+    { ...sized('vm:c', 64), nodeId: 3 },
+    { ...add('vm:app', { memoryMiB: 81_920, requires: ['vm:a'] }), nodeId: 2 },
+    { type: 'rule-set', mode: 'add', rule: { ...rule, resources } },
+  ]);
+  await request(world, sized('vm:late', 90));
+  await world.runFor(30_000);
+  t.equal(hostsOf(world, ...resources, 'vm:late'), '1 2 3 - 2');
+});
+
 t.test('a rebooted node keeps what a high priority on another node requires', async (t) => {
   const { world } = await clusterWith(
     [

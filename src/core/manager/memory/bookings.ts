@@ -3,7 +3,7 @@
  * meanwhile.
  */
 
-import { headingFor } from '../../placement/context.js';
+import { headingFor, type PlacementContext, type PlacementNode } from '../../placement/context.js';
 import { selectNode } from '../../placement/placement.js';
 import { lackOfMemory } from '../../placement/situation.js';
 import type { ServiceRecord } from '../../state/cluster-state.js';
@@ -32,11 +32,18 @@ export function bookRoom(service: ServiceRecord, round: Round, isItsTurn: boolea
     return isWaiting ? selectNode(placement, { sid, preference: 'none', failedNodeIds }).nodeId : null;
   };
   const node = placement.node(claimedId() ?? 0);
-  if (node?.unavailable !== null || lackOfMemory(placement, sid, node) !== null) return;
+  if (node === null || !mayStartOn(placement, sid, node)) return;
   placement.book(sid, node.nodeId);
   // The reservation is useless if what it waits for finds no node, perhaps because of this very reservation.
   const hasPlace = ({ sid: other }: ServiceRecord): boolean =>
     placement.service(other)?.occupies === true ||
     selectNode(placement, { sid: other, preference: 'none', failedNodeIds: [] }).nodeId !== null;
   if (!allPredecessorsOf(input.state, service).filter(isWanted).every(hasPlace)) placement.book(sid, null);
+}
+
+/** A reservation on a node that its rules exclude would only keep other resources down. */
+function mayStartOn(placement: PlacementContext, sid: string, node: PlacementNode): boolean {
+  const bundle = placement.bundle(sid);
+  const isAllowed = placement.classes(bundle.choice).some((nodes) => nodes.includes(node));
+  return isAllowed && !placement.isKeptApart(bundle, node.nodeId) && lackOfMemory(placement, sid, node) === null;
 }
