@@ -110,11 +110,9 @@ const hungAfterMs = 20_000;
 
 /** Returns the current link reports, this node's own first. */
 export function linkReports(cluster: ClusterPart, nowMs: number): LinkReport[] {
-  const { links, selfId, otherIds, lease, lrm, connected, aside, connectedMs, replica } = cluster;
+  const { links, selfId, otherIds, lease, lrm, connected, aside, replica } = cluster;
   const { budget } = cluster.times;
-  const { heardMs } = cluster.heartbeats;
-  // Corosync delivers heartbeats to their sender too. With a quorum device, this may be the only node left.
-  const stuckMs = connected ? nowMs - Math.max(heardMs.get(selfId) ?? 0, connectedMs) : 0;
+  const stuckMs = stuckMsOf(cluster, nowMs);
   const isHung = stuckMs > budget.rideThroughMs + hungAfterMs;
   const newVotes = votesOf(cluster.configured, [selfId]);
   const own: LinkReport = {
@@ -206,23 +204,38 @@ export function onPulse(node: LocalNode, cluster: ClusterPart, fromId: number, p
  * members grant nothing (§2.4). It does not matter whether this node is still in that view: until another view begins,
  * no member's resources fail over.
  *
- * While links are bad, corosync's rings, and so the views, may leave out healthy nodes for a while. They keep their
+ * While the ring is unstable, it may leave out healthy nodes for a while, and so may the views. They keep their
  * leases until they are back, or until they stop their corosync (§2.5).
  */
 export function mayGrant(
   node: LocalNode,
-  { replica, selfId, grants, badLinks: known }: ClusterPart,
+  cluster: ClusterPart,
   fromId: number,
   sender: { readonly incarnation: string; readonly bootId: string; readonly reports?: Pulse['reports'] },
   nowMs: number,
 ): boolean {
+  const { replica, selfId, grants } = cluster;
   if (fromId === selfId || isBarred(node, fromId, sender.bootId)) return false;
   const { incarnation } = sender;
   const member = replica.grantees.find(({ nodeId }) => nodeId === fromId);
   // An agent that was restarted in the same boot needs a lease at once, or the watchdog of its predecessor resets the node.
   const isSameBoot = node.log.committed.nodes[fromId]?.bootId === sender.bootId;
   if (member !== undefined && (member.incarnation === incarnation || isSameBoot)) return true;
-  return known.present && sender.reports?.[0]?.inRing === true && isGranting(grants, fromId, incarnation, nowMs);
+  const runsCorosync = sender.reports?.[0]?.inRing === true;
+  return runsCorosync && isRingUnstable(cluster, nowMs) && isGranting(grants, fromId, incarnation, nowMs);
+}
+
+/**
+ * Pulses show a bad link only if agents have been running at both ends for a few seconds. A node that has just booted
+ * disrupts the ring before that, so a ring that delivers nothing counts too.
+ */
+export function isRingUnstable(cluster: ClusterPart, nowMs: number): boolean {
+  return cluster.badLinks.present || stuckMsOf(cluster, nowMs) > lateMs;
+}
+
+/** Corosync delivers heartbeats to their sender too. With a quorum device, this may be the only node left. */
+function stuckMsOf({ connected, connectedMs, heartbeats, selfId }: ClusterPart, nowMs: number): number {
+  return connected ? nowMs - Math.max(heartbeats.heardMs.get(selfId) ?? 0, connectedMs) : 0;
 }
 
 /** True if this boot must not be granted anything, whatever else would allow it. */

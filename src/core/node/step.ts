@@ -32,7 +32,7 @@ import { hastenHeartbeat, heartbeatMs, isRepetition, onHeartbeat, onReport, send
 import type { ClusterPart, LocalNode, NodeEvent, Now, Turn } from './local-node.js';
 import { manage } from './manager-turn.js';
 import { noteProgress, stallOf } from './progress.js';
-import { attendLinks, onPulse } from './pulses.js';
+import { attendLinks, isRingUnstable, onPulse } from './pulses.js';
 import { echoersOf } from './quorum-device/lease.js';
 import { followsDeviceVote } from './quorum-device/vote.js';
 import { logRisks } from './risks.js';
@@ -438,6 +438,6 @@ function updateView(turn: Turn): void {
 function limitEchoes({ node, cluster, nowMs }: Turn): void {
   const grantees = new Set(cluster.replica.grantees.map(({ nodeId }) => nodeId));
   for (const nodeId of cluster.disk.slots.keys()) if (isReleasedArmed(node, cluster, nodeId)) grantees.add(nodeId);
-  const sparedMs = Math.max(cluster.badLinks.present ? lastingMs : 0, keptBreakMs(node, cluster));
+  const sparedMs = Math.max(isRingUnstable(cluster, nowMs) ? lastingMs : 0, keptBreakMs(node, cluster));
   echoOnlyTo(cluster.grants, grantees, sparedMs, nowMs);
 }

@@ -3,7 +3,7 @@ import type { SimNode } from '../../../src/sim/world/node.js';
 import type { WorldOptions } from '../../../src/sim/world/options.js';
 import type { World } from '../../../src/sim/world/world.js';
 import { add } from '../../fixtures/core/add-resource.js';
-import { clusterAtHome, untilElsewhere } from '../../fixtures/corosync/cluster-at-home.js';
+import { clusterAtHome, lostIn, until, untilElsewhere } from '../../fixtures/corosync/cluster-at-home.js';
 import { newWorld } from '../../fixtures/sim/simulated-cluster.js';
 import { statusOf } from '../../fixtures/sim/simulated-status.js';
 
@@ -327,6 +327,29 @@ t.test('the nodes that stay in the ring have a quorum by votes that were changed
     world.configure({ nodes: world.nodeList([1, 2, 3], new Map([[nodeId, votes]])) });
     await committingS(world, 40);
     t.ok((await committingS(world, 60)) > 40, `node${nodeId} has ${votes} votes`);
+    t.same(world.violations, []);
+  }
+});
+
+t.test('a node that boots with a bad link does not cost the other end its short lease', async (t) => {
+  for (const seed of seeds) {
+    const more = { fenceBoundMs: 14_000, tokenMs: 4_950, consensusMs: 5_940, hasPulseDisk: false };
+    const world = await clusterAtHome(seed, 5, more);
+    world.node(2).powerOff();
+    world.setLinks([[1, 2]], false);
+    await world.runFor(40_000);
+    // This makes the ring with node2 leave out node1, which otherwise happens only by chance.
+    world.node(1).corosync.stop();
+    world.node(2).powerOn();
+    await until(world, 'node2 has an agent', () => world.node(2).agent !== null);
+    world.node(2).killAgent();
+    const members = () => world.node(3).agent?.node.cluster?.replica.view?.members ?? [];
+    await until(world, 'a view lacks node1', () => members()[0]?.nodeId === 3);
+    world.node(1).corosync.advance();
+    await world.runFor(4_000);
+    world.node(2).startAgent();
+    await world.runFor(60_000);
+    t.notOk(lostIn(world).includes(1), `seed ${seed}`);
     t.same(world.violations, []);
   }
 });
