@@ -21,7 +21,7 @@ export class QueuedStarts {
     this.#now = now;
   }
 
-  /** Must be called before the start is requested. */
+  /** Must be called before the start is requested, and again if the call ends without an answer. */
   add(uuid: string): Promise<void> {
     return this.#requested.set(uuid, this.#now());
   }

@@ -465,7 +465,11 @@ export class VmDriver implements ResourceDriver {
     this.#onPrepared(target.resource.sid);
     const liveXml = emptyDrives.length > 0 ? withoutMedia(xml, emptyDrives) : null;
     await this.#queuedStarts.add(domain.uuid);
-    const refusal = await this.#launch(target, path, liveXml, endMs);
+    const refusal = await this.#launch(target, path, liveXml, endMs).catch(async (error: unknown) => {
+      // The call may have timed out, which does not remove it from libvirt's queue.
+      await this.#queuedStarts.add(domain.uuid);
+      throw error;
+    });
     await this.#queuedStarts.remove(domain.uuid);
     if (refusal !== null) return refusal;
     await this.#runs.set(target.resource.sid, true);

@@ -334,6 +334,18 @@ t.test('a VM is not reported as stopped while a start of an earlier agent may be
   }
 });
 
+t.test('a start that has timed out may still be queued', async (t) => {
+  let nowMs = 1_000;
+  const { libvirt, driver } = await start(t, 2_000, { nowMs: () => nowMs });
+  const queued: (() => void)[] = [];
+  libvirt.queuedStarts = queued;
+  const started = driver.run('start', vm, 2_000);
+  while (queued.length === 0) await sleep(5);
+  nowMs += 120_000;
+  t.not((await started).outcome, 'running');
+  t.match(await driver.run('stop', vm), { outcome: 'unclear' });
+});
+
 t.test('a VM that has left this node without Holdfast is reported as vanished, and not started', async (t) => {
   const { libvirt, driver, newDriver } = await start(t, 5_000, { notesDirectory: t.testdir() });
   const assigned = { ...vm, isAssigned: true };
