@@ -92,6 +92,8 @@ interface Check {
 const withoutAgent = ({ status }: Facts): string | null => (status === null ? 'the agent does not answer' : null);
 const withoutCorosync = (facts: Facts): string | null =>
   withoutAgent(facts) ?? (facts.status?.cluster.connected ? null : 'the agent cannot reach corosync');
+const withoutQuorum = (facts: Facts): string | null =>
+  withoutCorosync(facts) ?? (facts.status?.cluster.quorate ? null : 'this node has no quorum');
 const withoutConf = ({ corosyncConf }: Facts): string | null =>
   corosyncConf === null ? 'corosync.conf cannot be read' : null;
 const withoutCluster = ({ corosyncConf }: Facts): string | null =>
@@ -209,7 +211,7 @@ export const checks: Readonly<Record<string, readonly Check[]>> = {
       name: 'services',
       isClusterWide: true,
       good: () => 'all resources that should run are running, and none starts by itself or runs twice',
-      unknown: withoutCorosync,
+      unknown: withoutQuorum,
       find: checkServices,
     },
     {

@@ -27,6 +27,11 @@ t.test('what holds on all nodes is said once', async (t) => {
   t.equal(renderFindings(cluster(), plain)[0], 'no problems found');
 });
 
+t.test('a node without quorum does not vouch for the resources', async (t) => {
+  const facts = withStatus({ cluster: { ...status.cluster, quorate: false } });
+  t.match(lines(facts, 'services'), [{ level: 'note', text: /^unknown, because this node has no quorum/ }]);
+});
+
 t.test('a fault on another node names that node, sets the exit code and is the next step', async (t) => {
   const facts = { hosts: [checked('node2'), checked('node3', { unitState: 'disabled' })] };
   t.match(lines(facts, 'boot'), [
