@@ -11,6 +11,7 @@ import { protocolOf } from '../core/log/compatibility.js';
 import { isLive, isQuorate, loadsOf } from '../core/log/membership.js';
 import { isMine, type LocalService } from '../core/lrm/lrm.js';
 import { newRound, type Round } from '../core/manager/round.js';
+import { isIsolated } from '../core/node/heartbeat-disk/isolation.js';
 import type { ClusterPart, LocalNode } from '../core/node/local-node.js';
 import { managerInput } from '../core/node/manager-turn.js';
 import { isWitness } from '../core/node/members.js';
@@ -305,7 +306,8 @@ function serviceDetail(
       if (local?.condition === 'broken' && local.detail !== '') return `starting: ${local.detail}`;
       if (local?.startFailure && local.condition !== 'running') return `starting: ${local.startFailure}`;
       const ended = reported(cluster, service, 'down');
-      if (ended !== undefined) return `restarting: ${ended}`;
+      const isHandedOver = cluster !== null && service.nodeId === cluster.selfId && isIsolated(cluster);
+      if (ended !== undefined) return isHandedOver ? 'stopped, because this node is isolated' : `restarting: ${ended}`;
       const warming = lrm?.warmingUp?.includes(service.sid) && 'its health probe or start delay is pending';
       const facts = [warming, pauseOf(host?.load?.supplies, service.sid), staying.get(service.sid)].filter(Boolean);
       return facts.join('; ') || (service.running ? null : 'starting');

@@ -35,6 +35,7 @@ const slotSchema = z.object({
     .object({ epoch: count, memberIds: ids, targetIds: z.exactOptional(ids), holderIds: z.exactOptional(ids) })
     .nullable(),
   withdrawn: z.object({ epoch: count, commitIndex: count, isArmed: z.exactOptional(z.literal(true)) }).nullable(),
+  isHandingOver: z.exactOptional(z.literal(true)),
   cannotRestart: z.exactOptional(z.literal(true)),
   forcedIndex,
   hearing: z.exactOptional(diskHearing),

@@ -24,6 +24,8 @@ export interface DiskPulse {
    * committed the log up to this index. With `isArmed`, it still needs a lease, see node/heartbeat-disk/isolation.ts.
    */
   readonly withdrawn: { readonly epoch: number; readonly commitIndex: number; readonly isArmed?: true } | null;
+  /** The sender is stopping its resources in order to withdraw, so migrations to it have to be cancelled. */
+  readonly isHandingOver?: true;
   /** The sender has a resource that is down and that it will not start, so `isolated=keep` must not apply to it. */
   readonly cannotRestart?: true;
   /** See log/forced-quorum.ts. */

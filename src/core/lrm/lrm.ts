@@ -169,6 +169,8 @@ export interface Permission {
   /** The target of the resource's move has reported in this view that it is protected and ready. */
   readonly isAwaited: (service: ServiceRecord) => boolean;
   readonly isInView: (nodeId: number | null) => boolean;
+  /** That node is isolated, and cannot finish its hand-over while a migration to it is in progress. */
+  readonly isHandingOver: (nodeId: number | null) => boolean;
   /** The manager stops dependants on other nodes if this node waits for them. */
   readonly isOrderManaged: boolean;
   /** This node is in maintenance, or is shutting down. */

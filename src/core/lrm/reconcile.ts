@@ -28,7 +28,7 @@ import { rightsOf } from './standing.js';
 const offIntervalMs = 60_000;
 const offGapMs = 1_000;
 
-/** An operation that waits for another resource checks this often whether it may begin. */
+/** An operation that waits for another resource checks this often whether it may begin, and a migration its target. */
 const heldGapMs = 250;
 
 /** The target of a move has this long to arm its watchdog and report that it is ready. */
@@ -51,10 +51,9 @@ export function reconcile(lrm: Lrm, permission: Permission, nowMs: number, effec
     if (local.operationId !== null) {
       // Only a migration is cancelled, never the stop that follows it.
       if (lrm.operations.get(local.operationId)?.operation !== 'migrate') return;
-      if (!isCalledBack(service) && !isHurried && !local.isOutOfTime && failedRequirement(lrm, service) === null)
-        return;
-      effects.push({ type: 'cancel', operationId: local.operationId });
-      untilMs = nowMs;
+      const isCancelled = isHurried || mustCancel(lrm, local, service, permission);
+      if (isCancelled) effects.push({ type: 'cancel', operationId: local.operationId });
+      untilMs = isCancelled ? nowMs : Math.min(untilMs, nowMs + heldGapMs);
       return;
     }
     const operation = nextOperation(lrm, local, service, permission, nowMs);
@@ -78,7 +77,7 @@ export function reconcile(lrm: Lrm, permission: Permission, nowMs: number, effec
     if (operation === 'migrate') {
       local.moveDeadlineMs ??= nowMs + service.timeoutMigrateS * 1_000;
       lrm.timed.add(local.sid);
-      untilMs = Math.min(untilMs, local.moveDeadlineMs);
+      untilMs = Math.min(untilMs, local.moveDeadlineMs, nowMs + heldGapMs);
     }
     if (operation !== 'monitor') announce(lrm, local, service, operation, permission, effects);
     const limitMs = operation === 'stop' ? stopLimitMs(permission, state, service, nowMs) : null;
@@ -89,6 +88,11 @@ export function reconcile(lrm: Lrm, permission: Permission, nowMs: number, effec
   // The wait for another node also ends when that node leaves the view, or takes too long.
   if (isAnyHeld) untilMs = Math.min(untilMs, nowMs + heldGapMs);
   lrm.idle = { standing, untilMs, isHeldBack: isAnyHeld || admitted.length < due.length };
+}
+
+function mustCancel(lrm: Lrm, local: LocalService, service: ServiceRecord, { isHandingOver }: Permission): boolean {
+  if (isCalledBack(service) || local.isOutOfTime) return true;
+  return failedRequirement(lrm, service) !== null || isHandingOver(service.targetId);
 }
 
 function isForeign(lrm: Lrm, service: ServiceRecord | undefined): boolean {

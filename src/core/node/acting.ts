@@ -16,7 +16,7 @@ import { notice } from '../protocol/effects.js';
 import { isShutDown } from '../state/cluster-shutdown.js';
 import { isFenced, type ServiceRecord } from '../state/cluster-state.js';
 import { managesWorkloads } from '../state/needed-version.js';
-import { forcedStopMs } from './heartbeat-disk/isolation.js';
+import { forcedStopMs, isHandingOver } from './heartbeat-disk/isolation.js';
 import { type ClusterPart, hasHeartbeatDisk, type Turn } from './local-node.js';
 import { isInView, reportOf } from './members.js';
 import type { Acting, LeaseWatch } from './memory.js';
@@ -121,6 +121,7 @@ export function act(turn: Turn): void {
     shutdownDeadlineMs: shutdownDeadlineMs(node, cluster),
     isAwaited: (service) => isAwaited(cluster, service, nowMs),
     isInView: (nodeId) => isInView(cluster, nodeId),
+    isHandingOver: (nodeId) => isHandingOver(cluster, nodeId),
     isOrderManaged:
       caughtUp &&
       acting.standing !== 'isolated' &&

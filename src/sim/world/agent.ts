@@ -114,6 +114,7 @@ export class HostedAgent extends Agent {
       forcedStopMs: null,
       isAwaited: () => true,
       isInView: () => true,
+      isHandingOver: () => false,
       isOrderManaged: true,
       isDraining,
     };

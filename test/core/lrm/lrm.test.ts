@@ -30,6 +30,7 @@ const permission: Permission = {
   isOrderManaged: true,
   isDraining: false,
   isInView: () => true,
+  isHandingOver: () => false,
 };
 
 /** The state with ocf:a, which is on node 1 if `assigned`. */

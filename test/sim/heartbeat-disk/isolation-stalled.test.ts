@@ -83,6 +83,46 @@ t.test('the target of a migration hands over once the leader says that nothing a
   t.strictSame(world.violations, []);
 });
 
+t.test('a node that has handed over does not claim to restart its resources', async (t) => {
+  const world = await clusterAtHome(1);
+  world.networkOff(3);
+  await world.runFor(60_000);
+  const { detail } = statusOf(world.node(3)).services.find(({ sid }) => sid === 'vm:3') ?? {};
+  t.equal(detail, 'stopped, because this node is isolated');
+});
+
+/** Isolates node3 during a long migration to it. */
+async function isolateTarget(world: World): Promise<void> {
+  world.setBehaviour('vm:2', { migrateMs: [120_000, 120_000] });
+  world.request('node1', { type: 'resource-move', sid: 'vm:2', kind: 'migrate', nodeId: 3 }).catch(() => undefined);
+  await world.runFor(2_000);
+  world.networkOff(3);
+}
+
+for (const fenceBoundMs of [14_000, 60_000]) {
+  const times = { fenceBoundMs, tokenMs: 1_000, consensusMs: 1_200 };
+
+  t.test(`a migration that would outlast its isolated target's lease is cancelled (${fenceBoundMs} ms)`, async (t) => {
+    const world = await clusterAtHome(1, 3, times);
+    await isolateTarget(world);
+    await world.runFor(fenceBoundMs);
+    t.strictSame([world.resets, world.violations], [[], []]);
+    t.ok(isAtHome(world.node(2)));
+    t.equal(world.where('vm:3').length, 1);
+  });
+
+  t.test(`a kept target keeps its lease until its source is proved dead (${fenceBoundMs} ms)`, async (t) => {
+    const world = await clusterAtHome(1, 5, times);
+    world.request('node1', { type: 'options-set', changes: { isolated: 'keep' } }).catch(() => undefined);
+    await isolateTarget(world);
+    await world.runFor(4_000);
+    world.node(2).powerOff();
+    await world.runFor(150_000);
+    t.strictSame([world.resets, world.violations], [[], []]);
+    t.equal(world.where('vm:2').length, 1);
+  });
+}
+
 for (const isolated of ['stop', 'keep'])
   t.test(`with isolated=${isolated}, the target of a migration hands over once its source is dead`, async (t) => {
     const world = await (isolated === 'keep' ? keepingCluster() : clusterAtHome(1));

@@ -38,6 +38,7 @@ export function writeDiskPulse(node: LocalNode, cluster: ClusterPart, seq: numbe
       echoes,
       leads: view !== null && leads(replica) ? ledView(node, cluster, view.epoch) : null,
       withdrawn: withdrawal(node, cluster),
+      ...(cluster.isolation.phase === 'stopping' && { isHandingOver: true }),
       ...(cannotRestart(cluster) && { cannotRestart: true }),
       ...forcedIndexField(node.log),
       hearing: disk.hearing,

@@ -2,7 +2,7 @@
 
 import { silenceMs, slowRenewalMs } from '../../fencing/lease.js';
 import { hasCaughtUp } from '../../log/replica.js';
-import type { ServiceRecord } from '../../state/cluster-state.js';
+import { provedDead, type ServiceRecord } from '../../state/cluster-state.js';
 import { type ClusterPart, hasHeartbeatDisk, type LocalNode } from '../local-node.js';
 import { isHolder } from '../members.js';
 import { isBarred, mayGrant } from '../pulses.js';
@@ -48,7 +48,7 @@ function isStalled({ replica, progress, lease }: ClusterPart): boolean {
 /**
  * True if `isolated=keep` leaves the resources on this node although it is outside the view. It does not if one of them
  * would run nowhere: the node cannot restart it, or it is moving, about to start or waiting for the node to be fenced,
- * which the node may never have learned. Nor does it keep the target of a migration whose source is lost: outside the
+ * which the node may never have learned. Nor does it keep the target of a migration whose source is dead: outside the
  * view, that node cannot report whether the VM has arrived.
  */
 export function isKeptByOption(node: LocalNode, cluster: ClusterPart, nodeId: number): boolean {
@@ -58,10 +58,13 @@ export function isKeptByOption(node: LocalNode, cluster: ClusterPart, nodeId: nu
     return false;
   const isPending = ({ state, running }: ServiceRecord): boolean =>
     state === 'relocate' || state === 'request_stop' || state === 'fence' || (state === 'started' && !running);
+  // Until the source is proved dead, the target could not withdraw, and would be reset instead.
+  const hasDeadSource = ({ state, nodeId: sourceId, bootId }: ServiceRecord): boolean =>
+    state === 'fence' && provedDead(log.committed, sourceId, bootId);
   const waitsForNode = (service: ServiceRecord): boolean =>
     service.nodeId === nodeId
       ? isPending(service)
-      : service.state === 'fence' && service.targetId === nodeId && service.targetBootId !== null;
+      : service.targetId === nodeId && service.targetBootId !== null && hasDeadSource(service);
   return !Object.values(log.committed.services).some(
     (service) => service.requested === 'started' && waitsForNode(service),
   );

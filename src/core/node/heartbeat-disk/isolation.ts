@@ -170,6 +170,11 @@ export function isIsolated({ isolation }: ClusterPart): boolean {
   return isolation.phase !== 'none';
 }
 
+/** True if that node is outside this node's view, and says in its slot that it is stopping its resources. */
+export function isHandingOver(cluster: ClusterPart, nodeId: number | null): boolean {
+  return cluster.disk.slots.get(nodeId ?? 0)?.pulse.isHandingOver === true && !isInView(cluster, nodeId);
+}
+
 /** Returns when the resources of an isolated node have to be force-stopped; null if there is no need. */
 export function forcedStopMs(cluster: ClusterPart): number | null {
   return isIsolated(cluster) ? cluster.lease.deadlineMs - forcedStopLeadMs(cluster.lease.leaseMs) : null;
