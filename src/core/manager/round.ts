@@ -450,7 +450,8 @@ function placementNodes(
       ]),
       lacking: new Map([...lastResort, ...(bars.get(record.nodeId)?.lacking ?? [])]),
       doubtAbout: (sid) =>
-        instabilityOf(record) ?? doubtAbout(record.nodeId, sid) ?? (isOnDegradedNode(sid) ? stuckReason : null),
+        instabilityOf(record) ?? doubtAbout(record.nodeId, sid, false) ?? (isOnDegradedNode(sid) ? stuckReason : null),
+      doubtAboutJoining: (sid) => doubtAbout(record.nodeId, sid, true),
     };
   });
 }

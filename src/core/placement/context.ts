@@ -32,6 +32,8 @@ export interface PlacementNode {
   readonly lacking: ReadonlyMap<string, string>;
   /** Says why a resource that runs elsewhere should move here only as a last resort; null if there is no objection. */
   readonly doubtAbout: (sid: string) => string | null;
+  /** Says why a resource that can stay where it runs should not join its colocated resources here yet. */
+  readonly doubtAboutJoining?: (sid: string) => string | null;
 }
 
 /** A resource that runs or should run. Resources that are stopped and stay stopped are omitted. */

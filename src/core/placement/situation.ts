@@ -84,12 +84,14 @@ export function isOpen(situation: Situation, node: PlacementNode): boolean {
 /**
  * Returns why the resource cannot start on the node; null if nothing is known to prevent it, or if it is there. A rule
  * that keeps it together with others on the node takes precedence: the start will show whether the check still holds.
+ * A running resource does not take that risk while its storage or network may have failed there.
  */
 export function barredBy(situation: Situation, node: PlacementNode): string | null {
   const { query, current, mates } = situation;
   const lack = node.lacking.get(query.sid);
   if (lack !== undefined && avoidsLack(situation, node)) return lack;
-  if (node === current || mates.has(node.nodeId)) return null;
+  if (node === current) return null;
+  if (mates.has(node.nodeId)) return canStay(situation) ? (node.doubtAboutJoining?.(query.sid) ?? null) : null;
   const doubt = node.doubtAbout(query.sid);
   return node.barred.get(query.sid) ?? (doubt !== null && avoidsDoubt(situation) ? doubt : null);
 }
@@ -98,15 +100,17 @@ export function barredBy(situation: Situation, node: PlacementNode): string | nu
  * A resource avoids a suspect node if it can stay where it is. If it has to leave, it first tries the others with room.
  */
 function avoidsDoubt(situation: Situation): boolean {
-  const { context, query, bundle, current, classes, isChoosy } = situation;
-  const canStay = (node: PlacementNode): boolean =>
-    !isFailed(situation, node) &&
-    !context.isKeptApart(bundle, node.nodeId) &&
-    lackOfMemory(context, query.sid, node) === null;
-  if (current !== null && canStay(current)) return true;
+  const { query, classes, isChoosy } = situation;
+  if (canStay(situation)) return true;
   const isWelcome = (node: PlacementNode): boolean =>
     node.doubtAbout(query.sid) === null && !isFailed(situation, node) && hasRoom(situation, node);
   return isChoosy && classes.some((nodes) => nodes.some(isWelcome));
+}
+
+function canStay(situation: Situation): boolean {
+  const { context, query, bundle, current } = situation;
+  if (current === null || isFailed(situation, current) || context.isKeptApart(bundle, current.nodeId)) return false;
+  return lackOfMemory(context, query.sid, current) === null;
 }
 
 /**

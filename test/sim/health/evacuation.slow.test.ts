@@ -477,3 +477,17 @@ for (const apartMs of [0, 30_000])
       t.notOk(await world.runUntil(() => host.isBusyWith('vm:1'), world.nowMs + 100_000));
     },
   );
+
+t.test('a running VM does not join a mate on a node whose new agent has yet to find its storage hung', async (t) => {
+  const { world } = await cluster('move');
+  await ask(world, { ...add('vm:2'), nodeId: 2 });
+  await ask(world, { ...add('vm:4'), nodeId: 2 });
+  world.supplies.setStorage(2, '/srv/a', 'hangs');
+  await world.runFor(90_000);
+  world.node(2).killAgent(500);
+  await world.runFor(4_000);
+  await ask(world, { type: 'rule-set', mode: 'add', rule: together('r1', 'vm:1', 'vm:2', 'vm:4') });
+  t.notOk(await world.runUntil(() => world.state.services['vm:1']?.nodeId === 2, world.nowMs + 120_000));
+  t.equal(new Set(['vm:1', 'vm:2', 'vm:4'].map((sid) => world.where(sid)[0]?.nodeId)).size, 1);
+  t.same(world.violations, []);
+});

@@ -41,13 +41,14 @@ export function healthBars(loads: Loads, state: ClusterState, rules: CompiledRul
 /**
  * Returns a function that says why a running resource should not move to a node; null if there is no objection. Most
  * such moves can wait, so the node first has to show that its storage and networks work.
+ * `isToJoin`: the move would join colocated resources, which waits only while the resource itself might not work there.
  */
 export function healthDoubts(
   loads: Loads,
   state: ClusterState,
   rules: CompiledRules,
   members: ReadonlyMap<number, unknown>,
-): (nodeId: number, sid: string) => string | null {
+): (nodeId: number, sid: string, isToJoin: boolean) => string | null {
   const doubts = new Map<number, Map<string, string>>();
   const doubt = (nodeId: number, sids: readonly string[], text: string): void => {
     const ofNode = doubts.get(nodeId) ?? new Map<string, string>();
@@ -58,10 +59,10 @@ export function healthDoubts(
     const text = `that node's connection to ${name} failed recently: wait until it has been healthy for ten minutes`;
     doubt(nodeId, sids, text);
   }
-  for (const fault of healthFaults(loads, 0)) {
-    const isWorse = fault.kind === 'storage' || fault.better.length > 0 || fault.isSingledOut === true;
-    if (isWorse) doubt(fault.nodeId, fault.sids, `its ${wordsForLack(fault)}`);
-  }
+  const present = healthFaults(loads, 0).filter(
+    ({ kind, better, isSingledOut }) => kind === 'storage' || better.length > 0 || isSingledOut === true,
+  );
+  for (const fault of present) doubt(fault.nodeId, fault.sids, `its ${wordsForLack(fault)}`);
   const isWatched = [...loads.values()].some(
     ({ supplies }) => supplies !== undefined && supplies.storage.length + supplies.bridges.length > 0,
   );
@@ -72,8 +73,9 @@ export function healthDoubts(
     const { state: now, running, nodeId: hostId = null } = state.services[sid] ?? {};
     return now === 'started' && running === true && hostId !== null && hostId !== nodeId && members.has(hostId);
   };
-  return (nodeId, sid) => {
-    const text = doubts.get(nodeId)?.get(sid) ?? (isLooking(nodeId) ? stillProbing : null);
+  return (nodeId, sid, isToJoin) => {
+    const counts = !isToJoin || present.some((fault) => fault.nodeId === nodeId && fault.sids.includes(sid));
+    const text = (counts ? doubts.get(nodeId)?.get(sid) : undefined) ?? (isLooking(nodeId) ? stillProbing : null);
     return text !== null && runsElsewhere(sid, nodeId) ? text : null;
   };
 }
