@@ -150,8 +150,13 @@ inline install(i, leader) {
 #endif
 }
 
+/* The nodes whose hold can prove the newest log. */
+#ifdef DEVICE
 #define confirmers ((n[0].confirmed != 0) | (n[1].confirmed != 0) << 1 | (n[NODES - 1].confirmed != 0) << (NODES - 1))
 #define proving (unbroken | confirmers)
+#else
+#define proving unbroken
+#endif
 
 /* whyNotWithDevice, deviceWait. The wait ends only after a node outside the ring has noticed its gap. */
 #if !defined(DEVICE)
