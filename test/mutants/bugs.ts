@@ -328,9 +328,9 @@ export const bugs: Readonly<Record<string, Bug>> = {
   'stamp-after-send': {
     flaw: 'A lease counts from when the echo is heard, instead of from before the heartbeat was sent.',
     file: 'src/core/node/heartbeats.ts',
-    code: 'if (echo !== undefined) noteEcho(',
-    replacement: `if (echo !== undefined) lease.sent = lease.sent.map((one) => (one.seq === echo.seq ? { ...one, atMs: nowMs } : one));
-  if (echo !== undefined) noteEcho(`,
+    code: 'noteEcho(lease,',
+    replacement: `lease.sent = lease.sent.map((one) => (one.seq === echo.seq ? { ...one, atMs: nowMs } : one));
+  noteEcho(lease,`,
   },
   'start-without-lease': {
     flaw: 'A node starts resources without a lease that its watchdog is armed on.',
