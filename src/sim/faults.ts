@@ -129,7 +129,7 @@ export type Fault =
 /**
  * Faults of a resource's operations.
  * - `half`: an operation reports failure although it worked.
- * - `hangs`: an operation hangs until its node is reset.
+ * - `hangs`: an operation times out and leaves a process that cannot be killed, so no other begins until a reset.
  * - `lies`: an operation reports the wrong outcome.
  * - `cannot-start`: only starts fail.
  * - `no-storage`: no node can start it, because its storage is missing.
@@ -198,6 +198,8 @@ const bmcBehaviours = {
 } as const satisfies Readonly<Record<string, Partial<BmcBehaviour> | null>>;
 /** Additional duration of a `slow` operation, milliseconds. */
 const slowMs = [5_000, 40_000] as const;
+/** The timeout of an operation that hangs. Every real driver has one. */
+const hangMs = 240_000;
 
 export class FaultInjection {
   /** Resources that have ever reported a wrong outcome. Holdfast promises nothing about them. */
@@ -208,8 +210,8 @@ export class FaultInjection {
   readonly hidden = new Set<string>();
   readonly #world: World;
   readonly #ask: (node: SimNode, command: Command) => unknown;
-  /** The ids of boots in which some operation hangs for ever. */
-  readonly #hung = new Set<string>();
+  /** For each resource, the boots in which an operation has left a process that cannot be killed. */
+  readonly #hung = new Map<string, ReadonlySet<string>>();
   /** `bootId/sid` of resources that cannot be stopped in that boot. */
   readonly #unstoppable = new Set<string>();
   #votes: Readonly<Record<number, number>> = {};
@@ -504,15 +506,20 @@ export class FaultInjection {
   #behave(sid: string, how: ResourceFaultKind, rate: number, random: Random): void {
     if (how === 'cannot-ask') this.hidden.add(sid);
     else this.hidden.delete(sid);
-    if (how === 'well') {
+    if (how === 'well' && !this.#hung.has(sid)) {
       this.#world.setBehaviour(sid, null);
       return;
     }
     const able = random.pick(this.#world.nodes.map(({ nodeId }) => nodeId)) ?? 1;
+    const drawn = (call: OperationCall): ResourceFault | null => {
+      if (this.#hung.get(sid)?.has(this.#world.node(call.nodeId).bootId)) return { kind: 'unbegun' };
+      if (how === 'well') return null;
+      return random.chance(rate) ? this.#resourceFault(call, how, random, able) : this.#refuseStop(call);
+    };
     this.#world.setBehaviour(sid, {
       fault: (call) => {
-        const fault = random.chance(rate) ? this.#resourceFault(call, how, random, able) : this.#refuseStop(call);
-        if (fault !== null) this.failedMs.set(sid, call.atMs);
+        const fault = drawn(call);
+        if (fault !== null) this.failedMs.set(sid, call.atMs + (fault.kind === 'timeout' ? fault.byMs : 0));
         if (fault?.kind === 'lie') this.liars.add(sid);
         return fault;
       },
@@ -554,8 +561,8 @@ export class FaultInjection {
       case 'slow':
         return { kind: 'slow', byMs: random.within(slowMs) };
       case 'hangs':
-        this.#hung.add(this.#world.node(call.nodeId).bootId);
-        return { kind: 'hang' };
+        this.#hung.set(sid, new Set(this.#hung.get(sid)).add(this.#world.node(nodeId).bootId));
+        return { kind: 'timeout', byMs: hangMs };
       case 'lies':
         return { kind: 'lie', outcome: random.pick(['running', 'stopped'] as const) ?? 'stopped' };
     }
@@ -616,9 +623,9 @@ export class FaultInjection {
     return (node.agent?.stopRequest ?? 'restart') !== 'restart' || (fenced && !node.resetWorks);
   }
 
-  /** True if an operation on the node hangs for ever. */
+  /** True if a process that an operation has left on the node hangs for ever. */
   needsReset(node: SimNode): boolean {
-    return node.up && this.#hung.has(node.bootId);
+    return node.up && [...this.#hung.values()].some((bootIds) => bootIds.has(node.bootId));
   }
 }
 

@@ -59,7 +59,7 @@ export const excuses = {
   'operator-starts-corosync': 'after two failed rejoins, a node would stay out of the ring for minutes',
   'operator-confirms-off': 'a replaced host had no armed watchdog, or ran an unmanaged resource',
   'operator-forces-quorum': 'a store was lost that may have been the only one with the newest log',
-  'operator-resets-hung-node': 'an operation is stuck in the kernel, and outlasts every timeout',
+  'operator-resets-hung-node': 'an operation has left a process that is stuck in the kernel',
   'operator-powers-on': 'the node is in maintenance, removed or replaced, or no running node has kept its store',
 } as const;
 

@@ -24,6 +24,8 @@ export type ResourceFault =
   | { readonly kind: 'fail'; readonly permanent?: boolean; readonly half?: boolean; readonly detail?: string }
   /** The operation hangs, and no other can begin, until the node is reset. */
   | { readonly kind: 'hang' }
+  /** The operation hangs, and fails when its timeout has passed. */
+  | { readonly kind: 'timeout'; readonly byMs: number }
   /** The operation cannot begin at the moment, for instance because there are no file descriptors left. */
   | { readonly kind: 'unbegun' }
   /**

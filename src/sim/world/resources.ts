@@ -262,7 +262,7 @@ class SimDriver implements ResourceDriver {
     else if (fault.kind === 'killed' && operation === 'stop' && runs) answer(this.#kill(host, sid, fault.waitMs));
     else if (fault.kind === 'killed') answer(this.#carryOut(host, operation, sid, target));
     else if (fault.kind === 'lie') answer(said(fault.outcome, 'simulated: a lie'));
-    else if (fault.kind === 'slow') this.#endLater(fault.byMs, operation, sid, target, answer);
+    else if (fault.kind === 'slow' || fault.kind === 'timeout') this.#endLater(fault, operation, sid, target, answer);
     else answer(this.#fail(host, operation, sid, target, fault));
   }
 
@@ -276,12 +276,20 @@ class SimDriver implements ResourceDriver {
     return killed(waitMs);
   }
 
-  #endLater(byMs: number, operation: SimOperation, sid: string, target: Target | null, answer: Answer): void {
+  #endLater(
+    { kind, byMs }: ResourceFault & { kind: 'slow' | 'timeout' },
+    operation: SimOperation,
+    sid: string,
+    target: Target | null,
+    answer: Answer,
+  ): void {
     const { timeline, busyUntilMs, truth } = this.#world;
     if (operation !== 'monitor') busyUntilMs.set(sid, timeline.nowMs + byMs);
     timeline.after(byMs, () => {
       const host = truth();
-      if (host !== null) answer(this.#carryOut(host, operation, sid, target));
+      if (host === null) return;
+      if (kind === 'slow') answer(this.#carryOut(host, operation, sid, target));
+      else answer(this.#fail(host, operation, sid, target, { kind: 'fail', detail: 'simulated: it has timed out' }));
     });
   }
 
