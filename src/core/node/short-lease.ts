@@ -24,5 +24,18 @@ export function awaitsEcho(cluster: ClusterPart, nowMs: number): boolean {
  * an echo takes up to 3 s.
  */
 export function reliesOnDisk(node: LocalNode, cluster: ClusterPart, nowMs: number): boolean {
-  return isLeaseShort(cluster, nowMs) && hasHeartbeatDisk(node) && !hearsQuorum(cluster, nowMs, overdueMs);
+  if (!hasHeartbeatDisk(node)) return false;
+  return (isLeaseShort(cluster, nowMs) && !hearsQuorum(cluster, nowMs, overdueMs)) || isPeerHurried(cluster, nowMs);
+}
+
+/**
+ * True if another node hands over at the end of its lease, and needs an answer in time: the cancellation of a
+ * migration, or the grants that follow the withdrawal of a restarted agent.
+ */
+function isPeerHurried({ disk }: ClusterPart, nowMs: number): boolean {
+  for (const { atMs, pulse } of disk.slots.values()) {
+    const isWaiting = pulse.isHandingOver === true || pulse.withdrawn?.isArmed === true;
+    if (isWaiting && atMs !== null && nowMs - atMs < shortMs) return true;
+  }
+  return false;
 }

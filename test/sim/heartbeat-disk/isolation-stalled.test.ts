@@ -251,3 +251,14 @@ async function restartWhileIsolated(world: World): Promise<void> {
   await world.runFor(20_000);
   for (const nodeId of [1, 2]) world.networkOn(nodeId);
 }
+
+t.test('a restarted agent that withdraws late in a short lease gets its grants in time', async (t) => {
+  for (let seed = 1; seed <= 6; seed++) {
+    const world = await clusterAtHome(seed, 3, { fenceBoundMs: 15_000, tokenMs: 1_000, consensusMs: 1_200 });
+    world.setBehaviour('vm:3', { stopMs: [2_000, 2_000] });
+    await restartWhileIsolated(world);
+    await world.runFor(60_000);
+    t.strictSame([lostIn(world), world.violations], [[], []], `seed ${seed}`);
+    t.notOk(isAtHome(world.node(3)));
+  }
+});
