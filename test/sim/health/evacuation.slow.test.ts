@@ -491,3 +491,18 @@ t.test('a running VM does not join a mate on a node whose new agent has yet to f
   t.equal(new Set(['vm:1', 'vm:2', 'vm:4'].map((sid) => world.where(sid)[0]?.nodeId)).size, 1);
   t.same(world.violations, []);
 });
+
+t.test('a resource that keeps crashing takes no running VM to a node where its storage hangs', async (t) => {
+  const { world, host } = await cluster('tell');
+  await ask(world, { type: 'node-maintenance', nodeId: 3, enabled: true });
+  await ask(world, { ...add('ocf:db'), nodeId: 1 });
+  await ask(world, { type: 'rule-set', mode: 'add', rule: together('pair', 'vm:1', 'ocf:db') });
+  for (const nodeId of [1, 2, 3]) world.supplies.setStorage(nodeId, '/srv/a', 'hangs');
+  await world.runFor(90_000);
+  const isMoving = (): boolean => world.state.services['vm:1']?.state === 'migrate';
+  for (let crash = 1; crash <= 4; crash++) {
+    host.setRunning('ocf:db', false);
+    t.notOk(await world.runUntil(isMoving, world.nowMs + 60_000), `crash ${crash}`);
+  }
+  t.same(idsOf(world.where('ocf:db')), [1]);
+});

@@ -203,6 +203,19 @@ t.test('with overcommit all starts, and without it an overfull node sheds load w
   t.equal(hostsOf(world, 'vm:a', 'vm:b', 'vm:low'), '2 3 1');
 });
 
+t.test('an overfull node sheds no running VM to a node where its storage has failed', async (t) => {
+  const stack = ['vm:1', 'vm:2'].map((sid) => onNode1(add(sid, { memoryMiB: 20_480, stack: 's' })));
+  const vms = [...stack, onNode1(sized('vm:3', 40))];
+  const overcommit = (isOn: boolean) => ({ type: 'options-set', changes: { overcommit: isOn } }) as const;
+  const { world } = await clusterWith([overcommit(true), ...vms], { monitorsHealth: true }, 64);
+  for (const nodeId of [1, 2, 3]) world.supplies.setStorage(nodeId, '/srv/a', 'hangs');
+  await world.runFor(90_000);
+  await request(world, overcommit(false));
+  const isMoving = (): boolean => Object.values(world.state.services).some(({ state }) => state === 'migrate');
+  t.notOk(isMoving() || (await world.runUntil(isMoving, world.nowMs + 60_000)));
+  t.equal(hostsOf(world, 'vm:1', 'vm:2', 'vm:3'), '1 1 1');
+});
+
 t.test('a stack moves to a node that has room for its new part', async (t) => {
   const { world } = await clusterWith([onNode1(sized('vm:a', 56)), onNode1(add('ocf:fs', { stack: 'db' }))], {}, 64);
   await request(world, add('ocf:db', { stack: 'db', requires: ['ocf:fs'], memoryMiB: 20_480 }));

@@ -4,7 +4,7 @@ import { selectNode } from '../../placement/placement.js';
 import { lackOfMemory } from '../../placement/situation.js';
 import type { ServiceRecord } from '../../state/cluster-state.js';
 import { bundleOf, hostOf, isWanted, movesLive, nameOf, type Round } from '../round.js';
-import { isPausing, moveAlong } from '../services/moves.js';
+import { isPausing, isRisky, moveAlong } from '../services/moves.js';
 import { limitsMemory } from './limit.js';
 
 /** Each attempt compares all nodes, so a round makes only this many for each overcommitted node. */
@@ -59,7 +59,7 @@ function moveAway(service: ServiceRecord, round: Round): boolean {
   const failedNodeIds = parts.flatMap((part) => [part.nodeId ?? 0, ...part.failedNodeIds]);
   const query = { sid: service.sid, preference: 'try-next', failedNodeIds, withBundle: true } as const;
   const { nodeId: targetId, lacksMemory } = selectNode(round.placement, query);
-  if (targetId === null || lacksMemory) return false;
+  if (targetId === null || lacksMemory || isRisky(parts, round, targetId)) return false;
   moveAlong(parts, round, targetId, `${nameOf(round, service.nodeId)} has too little memory for its resources`);
   return true;
 }

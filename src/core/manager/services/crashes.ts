@@ -6,7 +6,7 @@
 import { selectNode } from '../../placement/placement.js';
 import { type Command, limits, type ServiceRecord } from '../../state/cluster-state.js';
 import { ageMs, nameOf, type Round } from '../round.js';
-import { isPausing, matesBeside, moveAlong, moveTo } from './moves.js';
+import { isPausing, isRisky, matesBeside, moveAlong, moveTo } from './moves.js';
 
 /** A node that has been up for this long is stable again. */
 export const stableNodeMs = 2 * 3_600_000;
@@ -31,7 +31,7 @@ export function leaveAfterCrashes(service: ServiceRecord, round: Round): Command
     failedNodeIds,
     withBundle: mates.length > 0,
   });
-  if (selection.nodeId === null || selection.lacksMemory) return null;
+  if (selection.nodeId === null || selection.lacksMemory || isRisky(mates, round, selection.nodeId)) return null;
   const what = `keeps crashing on ${nameOf(round, nodeId)}`;
   moveAlong(mates, round, selection.nodeId, `it is kept together with ${sid}, which ${what}`);
   const reason = `it ${what} (${detail}); ${selection.reason}`;

@@ -129,6 +129,12 @@ export function awaitsMate(service: ServiceRecord, round: Round): boolean {
   );
 }
 
+/** True if one of these running resources might not work on that node. A move that can wait must not take that risk. */
+export function isRisky(parts: readonly ServiceRecord[], round: Round, targetId: number): boolean {
+  const target = round.placement.node(targetId);
+  return parts.some(({ sid }) => target?.doubtAboutJoining?.(sid) != null);
+}
+
 export function moveAlong(mates: readonly ServiceRecord[], round: Round, targetId: number, reason: string): void {
   for (const mate of mates) {
     round.decided.add(mate.sid);
