@@ -127,6 +127,9 @@ t.test('everything can be reached with the keyboard, and changes are announced o
   await help.waitFor();
   await page.keyboard.press('Escape');
   await help.waitFor({ state: 'hidden' });
+  // The focus stays in a closed dialog until the next frame.
+  await page.locator('dialog[aria-label=Keys] button').dispatchEvent('keydown', { key: 'ArrowRight' });
+  await page.getByRole('heading', { name: 'node1', exact: true }).waitFor();
   await page.keyboard.press('ArrowLeft');
   await page.getByRole('heading', { name: 'node3', exact: true }).waitFor();
   await page.keyboard.press('n');

@@ -66,5 +66,6 @@ export function useKeys(keys: Readonly<Record<string, () => void>>): void {
 
 /** Returns a selector of the elements that need this key for themselves. */
 function otherKeys(key: string): string {
-  return key === ' ' ? 'input, select, textarea, button, summary, dialog' : 'input, select, textarea, dialog';
+  const typing = 'input, select, textarea, dialog[open]';
+  return key === ' ' ? `${typing}, button, summary` : typing;
 }
