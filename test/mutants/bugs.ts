@@ -226,6 +226,7 @@ export const bugs: Readonly<Record<string, Bug>> = {
     file: 'src/core/node/times.ts',
     code: 'kappa: watchdog?.kappa ?? 1,',
     replacement: 'kappa: 1,',
+    needs: 'storms',
   },
   'killed-is-silent': {
     flaw: 'A resource that was killed counts as stopped at once, although it may still write.',
