@@ -2,7 +2,7 @@
 
 import { isEnforced } from '../core/fencing/watchdog-control.js';
 import { largePacketProblems } from '../core/links/large-packets.js';
-import { badLinks, countedPulses } from '../core/links/links.js';
+import { countedPulses, provenBadLinks } from '../core/links/links.js';
 import { forceQuorum } from '../core/log/forced-quorum.js';
 import { overdueMs } from '../core/lrm/queue.js';
 import { instabilityOf } from '../core/manager/round.js';
@@ -358,7 +358,7 @@ function stallWarning(stall: Stall | null, { progress, replica }: ClusterPart): 
 
 export function badLinkStatus(cluster: ClusterPart, nowMs: number): StatusReport['badLinks'] {
   const name = (nodeId: number): string => nodeName(cluster.electorate, nodeId);
-  return badLinks(linkReports(cluster, nowMs)).map(({ a, b, pulses }) => ({
+  return provenBadLinks(linkReports(cluster, nowMs)).map(({ a, b, pulses }) => ({
     nodes: [name(a), name(b)],
     lost: pulses / countedPulses,
   }));

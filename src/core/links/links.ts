@@ -252,3 +252,13 @@ export function badLinks(reports: readonly LinkReport[], leastPulses = badPulses
   }
   return [...links.values()].sort((x, y) => x.a - y.a || x.b - y.b);
 }
+
+/**
+ * Returns the bad links that no dead node explains. The last report of a node that has lost power stays current for a
+ * moment after it counts as not heard, so a silent link needs reports that were made during the silence.
+ */
+export function provenBadLinks(reports: readonly LinkReport[]): BadLink[] {
+  const isAlive = (id: number): boolean =>
+    reports.some(({ nodeId, ageMs }) => nodeId === id && ageMs < silentMs - pulseMs);
+  return badLinks(reports).filter(({ a, b, pulses }) => pulses < countedPulses || (isAlive(a) && isAlive(b)));
+}
