@@ -115,6 +115,8 @@ export interface LocalService {
   failure: string | null;
   /** `failure` and `retryMs` concern a failed start or a crash, so they do not delay a node that stops everything. */
   hasFailedToRun: boolean;
+  /** The last monitor found it stopped, and no other operation has begun since. */
+  isSeenStopped: boolean;
   /** The start has failed, and would always fail on this node. */
   isUnable: boolean;
   /** The stop or the move of this request was carried out, whatever its result. */
@@ -463,6 +465,7 @@ function addLocalService(lrm: Lrm, service: ServiceRecord): void {
     isOutOfTime: false,
     failure: null,
     hasFailedToRun: false,
+    isSeenStopped: false,
     isUnable: false,
     done: false,
     hasVanished: false,

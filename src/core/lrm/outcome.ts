@@ -79,7 +79,10 @@ export function onOutcome(lrm: Lrm, reported: OperationOutcome, nowMs: number, e
   if (outcome.outcome !== 'unclear' && outcome.outcome !== 'unable') {
     local.hasVanished = hasVanished && service !== undefined && isMine(lrm, service);
   }
-  if (running.operation === 'monitor') answerRivals(lrm, local, outcome, nowMs, effects);
+  if (running.operation === 'monitor') {
+    local.isSeenStopped = outcome.outcome === 'stopped';
+    answerRivals(lrm, local, outcome, nowMs, effects);
+  }
   if (probedUid !== undefined) {
     if (running.operation === 'stop') afterDuplicateStop(lrm, local, outcome, nowMs, effects);
     else afterProbe(lrm, local, probedUid, outcome, nowMs, effects);

@@ -285,7 +285,10 @@ export function begin(
   local.isToBeProbed = false;
   local.orderedSinceMs = null;
   local.queuedSinceMs = null;
-  if (operation !== 'monitor') local.hasFailedToRun = false;
+  if (operation !== 'monitor') {
+    local.hasFailedToRun = false;
+    local.isSeenStopped = false;
+  }
   if (operation === 'start') local.attempts++;
   lrm.operations.set(operationId, { sid: local.sid, operation });
   noteChange(lrm, isHere(lrm, local) && !isSettled(local, service));

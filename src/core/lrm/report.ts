@@ -226,6 +226,9 @@ function answerAsHost(local: LocalService, service: ServiceRecord): LrmResult['o
       // It could not be stopped, so it has stayed.
       if (local.condition === 'broken' && local.failure !== null) return 'running';
       return whatIsSeen(local);
+    case 'error':
+      // It has ended since its stop failed, so this node need not be reset for it.
+      return service.stopFailed && local.isSeenStopped ? 'stopped' : null;
     default:
       return null;
   }

@@ -47,6 +47,13 @@ export function endsByItself(service: ServiceRecord, loads: Presence['loads']): 
   return service.rescue === 'kill' && !lacksStorage(loads, service);
 }
 
+/** True if its node has found it stopped since the stop failed. Another stop is then likely to succeed. */
+export function hasEnded({ sid, uid, nodeId, bootId }: ServiceRecord, members: Presence['members']): boolean {
+  const host = members.get(nodeId ?? 0);
+  const answer = host?.bootId === bootId ? host.lrm.results.find((result) => result.sid === sid) : undefined;
+  return answer?.uid === uid && answer.outcome === 'stopped';
+}
+
 /** True if the resource should run, a stop of it has failed, and its node may be reset because of that. */
 export function asksForReset(service: ServiceRecord): boolean {
   // Every round asks this of every resource.
@@ -69,8 +76,9 @@ export function nodeToReset(
   services: readonly ServiceRecord[],
   placement: PlacementContext,
 ): Unstoppable | null {
+  const isNeeded = (service: ServiceRecord): boolean => !endsByItself(service, loads) && !hasEnded(service, members);
   const mayHelp = (service: ServiceRecord): boolean =>
-    lostRequirement(state, service) === null && !hadItsResets(members, service.sid) && !endsByItself(service, loads);
+    lostRequirement(state, service) === null && !hadItsResets(members, service.sid) && isNeeded(service);
   const stuck = services.filter((service) => asksForReset(service) && mayHelp(service));
   if (stuck.length === 0 || !state.options.retryErrors || state.disarm !== null || unheard.size > 0) return null;
   if (isShutDown(state)) return null;

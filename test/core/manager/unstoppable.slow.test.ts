@@ -9,6 +9,7 @@ import type { Command } from '../../../src/core/state/cluster-state.js';
 import type { ResourceFault } from '../../../src/sim/world/resource-faults.js';
 import type { World } from '../../../src/sim/world/world.js';
 import { add } from '../../fixtures/core/add-resource.js';
+import { lostIn } from '../../fixtures/corosync/cluster-at-home.js';
 import { clusterWithService, idsOf } from '../../fixtures/sim/simulated-cluster.js';
 
 /** A resource runs again this soon after it has broken. */
@@ -71,6 +72,27 @@ t.test('while a node is absent, one that cannot stop a resource is the last reso
     await world.runFor(25_000);
     t.match(world.state.services['vm:1'], { stopFailed: true });
     t.same(idsOf(world.where('vm:3')), [isLast ? 2 : 1]);
+  }
+});
+
+t.test('a node is not reset for a resource that it has found stopped since', async (t) => {
+  for (const doesStopWork of [true, false]) {
+    const { world, host, others } = await unstoppable({}, 5, 2);
+    // The absence of this node delays the reset.
+    others[1]?.powerOff();
+    await world.runUntil(() => world.state.services['vm:1']?.stopFailed === true, world.nowMs + limitMs);
+    host.setRunning('vm:1', false);
+    const fault: ResourceFault = { kind: 'fail', detail: 'the script is broken' };
+    world.setBehaviour('vm:1', {
+      fault: ({ operation, nodeId }) =>
+        !doesStopWork && operation === 'stop' && nodeId === host.nodeId ? fault : null,
+    });
+    host.endAgent(500);
+    others[1]?.powerOn();
+    await world.runFor(limitMs);
+    t.equal(placesOf(world).length, 1);
+    t.same(lostIn(world), doesStopWork ? [] : [host.nodeId], 'a stop that fails again still leads to a reset');
+    t.same(world.violations, []);
   }
 });
 

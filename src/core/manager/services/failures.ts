@@ -25,7 +25,7 @@ import {
   type Round,
   transition,
 } from '../round.js';
-import { endsByItself } from '../unstoppable.js';
+import { endsByItself, hasEnded } from '../unstoppable.js';
 import { matesBeside, moveAlong } from './moves.js';
 
 /** Delay before a resource in `error` is retried. It grows with each failed start, up to the maximum. */
@@ -121,8 +121,8 @@ function failedForMs(service: ServiceRecord, { input: { memory, nowMs } }: Round
 /** True if a node could take the resource now, and the delay since the last attempt is over. */
 function isDueAgain(service: ServiceRecord, failedMs: number, round: Round): boolean {
   const { sid, failedStarts, stopFailed } = service;
-  const { memory, nowMs, state, loads } = round.input;
-  if (stopFailed && endsByItself(service, loads) && state.disarm === null) return true;
+  const { memory, nowMs, state, loads, members } = round.input;
+  if (stopFailed && (endsByItself(service, loads) || hasEnded(service, members)) && state.disarm === null) return true;
   // The delay restarts in each view, and an unknown part of it has passed in earlier ones.
   const grownMs = service.uid > memory.baseIndex ? failedStarts * pausePerStartMs : 0;
   const startPauseMs = Math.min(longestPauseMs, Math.max(shortestPauseMs, grownMs));
