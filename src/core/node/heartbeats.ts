@@ -70,6 +70,7 @@ function urgentFacts(node: LocalNode, cluster: ClusterPart, epoch: number, nowMs
     replica.storing,
     electorate.version,
     leadsLast(node, cluster),
+    cluster.configuration.deviceIsVoting,
     canRun(node, cluster),
     watchdog.state === 'armed',
     isExposed(watchdog, effectiveMsOf(cluster.times), nowMs),

@@ -3,6 +3,7 @@
 import t from 'tap';
 import { explain } from '../../../src/core/explain/explanation.js';
 import { newRound } from '../../../src/core/manager/round.js';
+import { isQuorateWithout } from '../../../src/core/manager/unstoppable.js';
 import { managerInput } from '../../../src/core/node/manager-turn.js';
 import { apply } from '../../../src/core/state/apply/apply.js';
 import type { Command } from '../../../src/core/state/cluster-state.js';
@@ -93,6 +94,22 @@ t.test('a node is not reset for a resource that it has found stopped since', asy
     t.equal(placesOf(world).length, 1);
     t.same(lostIn(world), doesStopWork ? [] : [host.nodeId], 'a stop that fails again still leads to a reset');
     t.same(world.violations, []);
+  }
+});
+
+t.test('a node that is about to reset itself learns at once that its partner has lost the quorum device', async (t) => {
+  for (const seed of [1, 2, 3]) {
+    const { world } = await clusterWithService({ seed, nodes: 2, options: { deviceVotes: 1 } });
+    const isNeeded = (): boolean => {
+      const input = world.node(2).agent?.managerInput();
+      return input !== null && input !== undefined && !isQuorateWithout(input, 2);
+    };
+    t.notOk(isNeeded());
+    world.quorumDevice.setUp(false);
+    const { corosync } = world.node(1);
+    await world.runUntil(() => corosync.ring?.countsDevice(corosync) === false, world.nowMs + 60_000);
+    await world.runFor(100);
+    t.ok(isNeeded(), `seed ${seed}`);
   }
 });
 
