@@ -36,9 +36,9 @@ async function checked(count: number, options: Partial<WorldOptions> = {}) {
     injection.inject(fault);
     checker.noteFault(fault);
   };
-  const reset = (nodeId: number): string | undefined => {
+  const reset = (nodeId: number, forSid: string | null = null): string | undefined => {
     const { name: node, bootId } = world.node(nodeId);
-    const resources = { ran: [], unstopped: [], obstructed: [], forSid: null };
+    const resources = { ran: [], unstopped: forSid === null ? [] : [forSid], obstructed: [], forSid };
     checker.noteReset({ nodeId, node, bootId, why: 'planted', atMs: world.nowMs, sincePetMs: 0, ...resources });
     return checker.verdict.violation?.rule;
   };
@@ -63,6 +63,24 @@ t.test('a failover has to happen while the node is still off', async (t) => {
   t.equal(await run(65), undefined, 'not before the promised time');
   t.equal(await run(15), 'no-failover');
 });
+
+t.test(
+  'a reset for a failed stop must not cost quorum, unless corosync still counts a lost quorum device',
+  async (t) => {
+    const early = await checked(2, { deviceVotes: 1 });
+    early.inject({ kind: 'device', up: false });
+    t.equal(early.reset(2, 'vm:1'), undefined);
+    t.ok(early.checker.verdict.excuses.has('device-loss-unseen'));
+
+    const late = await checked(2, { deviceVotes: 1 });
+    late.inject({ kind: 'device', up: false });
+    await late.run(45);
+    t.equal(late.reset(2, 'vm:1'), 'harmful-rescue');
+
+    const alone = await checked(2);
+    t.equal(alone.reset(2, 'vm:1'), 'harmful-rescue');
+  },
+);
 
 t.test('the time that a start waits for one of the workers that max_workers allows does not count', async (t) => {
   const { world, ask, inject, run } = await checked(3);

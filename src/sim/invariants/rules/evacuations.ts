@@ -172,7 +172,10 @@ export class EvacuationChecker {
     const ids = others.map((each) => each.nodeId);
     const hasVote = this.#world.quorumDevice.mayVoteFor(others.map(({ corosync }) => corosync));
     if (first !== undefined && areQuorate(first.corosync.conf, ids, hasVote)) return;
-    this.#violate(`${node} is reset (${why}), and the others have no quorum without it`);
+    const isCounted = others.every(({ corosync }) => corosync.ring?.countsDevice(corosync));
+    this.#violate(`${node} is reset (${why}), and the others have no quorum without it`, {
+      'device-loss-unseen': first !== undefined && isCounted && areQuorate(first.corosync.conf, ids, true),
+    });
   }
 
   /** Returns how long the node has been without each storage or network that it lacks, milliseconds. */
