@@ -61,7 +61,7 @@ export const excuses = {
   'operator-confirms-off': 'a replaced host had no armed watchdog, or ran an unmanaged resource',
   'operator-forces-quorum': 'a store was lost that may have been the only one with the newest log',
   'operator-resets-hung-node': 'an operation has left a process that is stuck in the kernel',
-  'operator-powers-on': 'the node is in maintenance, removed or replaced, or no running node has kept its store',
+  'operator-powers-on': 'the node is in maintenance, removed or replaced, or the log with its power cycle was lost',
 } as const;
 
 export type Excuse = keyof typeof excuses;

@@ -173,6 +173,20 @@ t.test('a node that a BMC has powered off must not stay off, unless it is in mai
   }
 });
 
+t.test('an operator powers a node on if no store has its power cycle any more, and not before', async (t) => {
+  const { world, checker, inject } = await checked(3, withBmcs);
+  const older = world.nodes.map(({ disk }) => disk.record);
+  inject({ kind: 'power-off', nodes: [3] });
+  t.ok(await world.runUntil(() => world.state.nodes[3]?.power !== undefined, world.nowMs + 30_000));
+  world.node(3).holdOff();
+  const needsOperator = [1, 2].map((nodeId) => {
+    world.node(nodeId).disk.record = older[nodeId - 1] ?? null;
+    checker.check();
+    return checker.power.needsOperator(world.node(3));
+  });
+  t.same(needsOperator, [false, true]);
+});
+
 t.test('a node in maintenance must not be powered on', async (t) => {
   const { checker, ask, run } = await checked(3, withBmcs);
   const powerOn = (): void => checker.power.notePowerOn({ by: 'node1', target: 'node2' });

@@ -44,6 +44,11 @@ interface Loss {
   readonly votedIds: readonly number[];
 }
 
+function hasStored({ disk: { record } }: SimNode, { index, epoch }: Entry): boolean {
+  if (record === null) return false;
+  return record.snapshot.index >= index || record.entries.some((each) => each.index === index && each.epoch === epoch);
+}
+
 export class PowerChecker {
   readonly #world: World;
   readonly #conditions: Conditions;
@@ -58,6 +63,8 @@ export class PowerChecker {
   readonly #reconnectedMs = new Map<number, number>();
   /** By node: the entry that began its last power cycle, and the one that last began or ended its maintenance. */
   readonly #cycles = new Map<number, Entry>();
+  /** Those of these entries that were lost with all stores that had them. A slow BMC may still carry out the power-off. */
+  readonly #lostCycles = new Set<Entry | undefined>();
   readonly #maintenance = new Map<
     number,
     { readonly index: number; readonly atMs: number; readonly enabled: boolean }
@@ -127,6 +134,8 @@ export class PowerChecker {
       this.#leftOff.note(nodeId, node.isHeldOff);
       if (node.isHeldOff) this.#checkLeftOff(node);
     }
+    for (const cycle of this.#cycles.values())
+      if (!world.nodes.some((node) => hasStored(node, cycle))) this.#lostCycles.add(cycle);
     const [calm = []] = this.#conditions.healthyQuorums(calmMs);
     const areInRing = calm.every((nodeId) => !this.#conditions.aside.heldWithin(nodeId, calmMs));
     this.#wasCalm = areInRing && calm.length === world.nodes.filter(({ up }) => up).length ? calm : [];
@@ -283,9 +292,9 @@ export class PowerChecker {
 
   /** True if a fence device has powered the node off, and only an operator can power it on. */
   needsOperator({ nodeId, isHeldOff }: SimNode): boolean {
-    const isForgotten = !this.#world.nodes.some(
-      ({ up, disk, hasLostStore }) => up && disk.record?.valid && !hasLostStore,
-    );
+    const isForgotten =
+      this.#lostCycles.has(this.#cycles.get(nodeId)) ||
+      !this.#world.nodes.some(({ up, disk, hasLostStore }) => up && disk.record?.valid && !hasLostStore);
     return (
       isHeldOff && this.#verdict.isExcused({ 'operator-powers-on': isForgotten || this.#isLeftToOperator(nodeId) })
     );
