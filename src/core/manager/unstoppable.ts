@@ -47,11 +47,15 @@ export function endsByItself(service: ServiceRecord, loads: Presence['loads']): 
   return service.rescue === 'kill' && !lacksStorage(loads, service);
 }
 
+/** An older leader ignores the report that a resource has ended, and waits for the reset instead of retrying the stop. */
+const endReportSince = 3;
+
 /** True if its node has found it stopped since the stop failed. Another stop is then likely to succeed. */
 export function hasEnded({ sid, uid, nodeId, bootId }: ServiceRecord, members: Presence['members']): boolean {
   const host = members.get(nodeId ?? 0);
   const answer = host?.bootId === bootId ? host.lrm.results.find((result) => result.sid === sid) : undefined;
-  return answer?.uid === uid && answer.outcome === 'stopped';
+  if (answer?.uid !== uid || answer.outcome !== 'stopped') return false;
+  return [...members.values()].every(({ protocol = 1 }) => protocol >= endReportSince);
 }
 
 /** True if the resource should run, a stop of it has failed, and its node may be reset because of that. */
