@@ -121,7 +121,7 @@ export function act(turn: Turn): void {
     shutdownDeadlineMs: shutdownDeadlineMs(node, cluster),
     isAwaited: (service) => isAwaited(cluster, service, nowMs),
     isInView: (nodeId) => isInView(cluster, nodeId),
-    isHandingOver: (nodeId) => isHandingOver(cluster, nodeId),
+    isHandingOver: (nodeId) => isHandingOver(cluster, nodeId, nowMs),
     isOrderManaged:
       caughtUp &&
       acting.standing !== 'isolated' &&

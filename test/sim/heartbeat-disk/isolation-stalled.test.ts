@@ -91,6 +91,23 @@ t.test('a node that has handed over does not claim to restart its resources', as
   t.equal(detail, 'stopped, because this node is isolated');
 });
 
+t.test('an old hand-over in the slot of its target does not cancel a migration', async (t) => {
+  const world = await clusterAtHome(1, 5);
+  world.setBehaviour('vm:3', { stopMs: [6_000, 6_000] });
+  world.networkOff(3);
+  const slotOf3 = () => world.node(2).agent?.node.cluster?.disk.slots.get(3);
+  await until(world, 'node3 hands over', () => slotOf3()?.pulse.isHandingOver === true);
+  world.setHeartbeatDisk([3], { fails: true });
+  world.networkOn(3);
+  await world.runFor(200_000);
+  world.setBehaviour('vm:2', { migrateMs: [60_000, 60_000] });
+  world.request('node1', { type: 'resource-move', sid: 'vm:2', kind: 'migrate', nodeId: 3 }).catch(() => undefined);
+  await world.runFor(8_000);
+  world.node(3).endAgent(2_000);
+  await world.runFor(60_000);
+  t.ok(world.node(3).running.has('vm:2'));
+});
+
 /** Isolates node3 during a long migration to it. */
 async function isolateTarget(world: World): Promise<void> {
   world.setBehaviour('vm:2', { migrateMs: [120_000, 120_000] });

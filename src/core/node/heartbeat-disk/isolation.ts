@@ -170,9 +170,14 @@ export function isIsolated({ isolation }: ClusterPart): boolean {
   return isolation.phase !== 'none';
 }
 
-/** True if that node is outside this node's view, and says in its slot that it is stopping its resources. */
-export function isHandingOver(cluster: ClusterPart, nodeId: number | null): boolean {
-  return cluster.disk.slots.get(nodeId ?? 0)?.pulse.isHandingOver === true && !isInView(cluster, nodeId);
+/**
+ * True if that node is outside this node's view, and says in its slot that it is stopping its resources. A slot keeps its
+ * content when its node loses the disk, but no hand-over outlasts a lease.
+ */
+export function isHandingOver(cluster: ClusterPart, nodeId: number | null, nowMs: number): boolean {
+  const slot = cluster.disk.slots.get(nodeId ?? 0);
+  if (slot?.pulse.isHandingOver !== true || slot.atMs === null) return false;
+  return nowMs - slot.atMs < cluster.lease.leaseMs && !isInView(cluster, nodeId);
 }
 
 /** Returns when the resources of an isolated node have to be force-stopped; null if there is no need. */
