@@ -28,7 +28,7 @@ import { rightsOf } from './standing.js';
 const offIntervalMs = 60_000;
 const offGapMs = 1_000;
 
-/** An operation that waits for another resource checks this often whether it may begin, and a migration its target. */
+/** How often a waiting operation checks whether it may begin, and a migration whether it has to be cancelled. */
 const heldGapMs = 250;
 
 /** The target of a move has this long to arm its watchdog and report that it is ready. */

@@ -25,14 +25,16 @@ export function awaitsEcho(cluster: ClusterPart, nowMs: number): boolean {
  */
 export function reliesOnDisk(node: LocalNode, cluster: ClusterPart, nowMs: number): boolean {
   if (!hasHeartbeatDisk(node)) return false;
-  return (isLeaseShort(cluster, nowMs) && !hearsQuorum(cluster, nowMs, overdueMs)) || isPeerHurried(cluster, nowMs);
+  return (
+    (isLeaseShort(cluster, nowMs) && !hearsQuorum(cluster, nowMs, overdueMs)) || doesPeerAwaitAnswer(cluster, nowMs)
+  );
 }
 
 /**
- * True if another node hands over at the end of its lease, and needs an answer in time: the cancellation of a
- * migration, or the grants that follow the withdrawal of a restarted agent.
+ * True if an isolated node may need an answer before a short lease ends: the cancellation of a migration while it hands
+ * over, or grants for as long as its watchdog stays armed after that.
  */
-function isPeerHurried({ disk }: ClusterPart, nowMs: number): boolean {
+function doesPeerAwaitAnswer({ disk }: ClusterPart, nowMs: number): boolean {
   for (const { atMs, pulse } of disk.slots.values()) {
     const isWaiting = pulse.isHandingOver === true || pulse.withdrawn?.isArmed === true;
     if (isWaiting && atMs !== null && nowMs - atMs < shortMs) return true;

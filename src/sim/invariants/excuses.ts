@@ -43,7 +43,7 @@ export const excuses = {
   'mute-switch': 'it takes two nodes that hear each other to prove that a switch port forwards nothing',
   'storage-not-mounted':
     'the storage of a VM cannot be checked on a node before the resource that provides it runs there',
-  'device-loss-unseen': 'the quorum device has only just failed, and corosync still counts its vote on the other nodes',
+  'device-loss-unseen': 'the other nodes have lost the quorum device, but their corosync still counts its vote',
   'must-leave': 'an operator, a strict rule, a failed start or a shutdown makes the resource leave its node',
 
   // Settling after the repair.

@@ -63,7 +63,7 @@ export class PowerChecker {
   readonly #reconnectedMs = new Map<number, number>();
   /** By node: the entry that began its last power cycle, and the one that last began or ended its maintenance. */
   readonly #cycles = new Map<number, Entry>();
-  /** Those of these entries that were lost with all stores that had them. A slow BMC may still carry out the power-off. */
+  /** The power cycles that no store has any more. A slow BMC may still carry out the power-off. */
   readonly #lostCycles = new Set<Entry | undefined>();
   readonly #maintenance = new Map<
     number,
