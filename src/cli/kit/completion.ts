@@ -41,6 +41,8 @@ ${commands.map(([path, command]) => `    '${path}') words="${wordsOf(command)}" 
   mapfile -t COMPREPLY < <(compgen -W "$words" -- "$word")
   case $word in *:*) COMPREPLY=("\${COMPREPLY[@]#"\${word%:*}:"}") ;; esac
 }
-complete -F _holdfast holdfast ha-manager
+complete -F _holdfast holdfast
+# On Proxmox VE, ha-manager is another program.
+[ -e /usr/sbin/pve-ha-crm ] || complete -F _holdfast ha-manager
 `;
 }
