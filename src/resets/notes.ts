@@ -4,12 +4,14 @@
  */
 
 import { z } from 'zod';
-import { isQuorate } from '../core/log/membership.js';
+import { isQuorate, silentAfterMs } from '../core/log/membership.js';
 import { sidPattern } from '../core/names.js';
 import type { ClusterPart, LocalNode, SelfReset } from '../core/node/local-node.js';
 import { recentResets } from '../core/node/shutdown/earlier-resets.js';
 import { configuredBoundMs } from '../core/node/times.js';
 import { limits } from '../core/state/cluster-state.js';
+import { isQuorum, nodeName } from '../core/state/electorate.js';
+import { list, plural } from '../core/text.js';
 import type { KeeperState } from '../ports/watchdog.js';
 import { instantSchema, oneLine } from './report.js';
 
@@ -100,6 +102,8 @@ export class NotesWriter {
   #unsaved: BootNotes | null = null;
   #writing: Promise<void> | null = null;
   #problem: string | null = null;
+  /** The nodes whose silent agents have kept the lease with this deadline from being renewed. */
+  #silence: { readonly deadlineMs: number; readonly names: readonly string[] } | null = null;
 
   constructor(options: NotesOptions) {
     this.#options = options;
@@ -193,6 +197,13 @@ export class NotesWriter {
     if (agent.failed !== null) return oneLine(`the agent had failed: ${agent.failed.message}`);
     if (cluster.aside.state !== 'in')
       return 'its links were bad, and it had left the ring so that the other nodes could continue';
+    // Those nodes may be reset a moment before this one. What that does to corosync's ring is not the cause.
+    const { deadlineMs } = cluster.lease;
+    if (this.#silence?.deadlineMs !== deadlineMs || this.#silence.names.length === 0)
+      this.#silence = { deadlineMs, names: silentAgents(agent.node, cluster) };
+    const { names } = this.#silence;
+    if (names.length > 0)
+      return oneLine(`the ${plural(names.length, 'agent', 'agents')} of ${list(names)} had stopped answering`);
     if (!agent.connected) return 'corosync was not running';
     const { membership } = agent.node;
     if (!isQuorate(membership))
@@ -239,6 +250,19 @@ export class NotesWriter {
     }
     this.#problem = text;
   }
+}
+
+/** Names the nodes of a working, quorate ring whose agents are silent; none if the rest is a quorum without them. */
+function silentAgents(
+  { membership }: LocalNode,
+  { heartbeats: { heardMs }, selfId, electorate }: ClusterPart,
+): string[] {
+  if (!isQuorate(membership)) return [];
+  const ring = membership.quorum?.members ?? [];
+  // Measured against this node's own heartbeats, so that a ring that delivers nothing blames no agent.
+  const isHeard = (nodeId: number): boolean => (heardMs.get(selfId) ?? 0) - (heardMs.get(nodeId) ?? 0) < silentAfterMs;
+  if (isQuorum(electorate, ring.filter(isHeard))) return [];
+  return ring.filter((nodeId) => !isHeard(nodeId)).map((nodeId) => nodeName(electorate, nodeId));
 }
 
 function isUnattended({ watchdog }: ClusterPart): boolean {

@@ -4,6 +4,7 @@ import { isQuorate } from '../core/log/membership.js';
 import type { ClusterPart, LocalNode } from '../core/node/local-node.js';
 import { isShutDown } from '../core/state/cluster-shutdown.js';
 import type { ClusterState, ServiceRecord } from '../core/state/cluster-state.js';
+import { isSameHost } from '../core/state/cluster-state.js';
 import { isHeardOnDiskOnly } from './isolation.js';
 
 export interface ResourceFaults {
@@ -28,13 +29,21 @@ function downIn(state: ClusterState, cluster: ClusterPart, nowMs: number): strin
     const { down = [], unseen = [] } = cluster.peers.get(nodeId)?.heartbeat?.lrm ?? {};
     if (nodeState === 'online' || isKept) exceptions.set(nodeId, new Set([...down, ...unseen].map(({ sid }) => sid)));
   }
-  const isDown = ({ sid, state: now, requested, removing, running, nodeId }: ServiceRecord): boolean => {
+  const isDown = (service: ServiceRecord): boolean => {
+    const { sid, state: now, requested, removing, running, nodeId } = service;
     if (requested !== 'started' || removing) return false;
     if (state.disarm !== null && (now === 'freeze' || now === 'ignored')) return false;
-    const runs = now === 'migrate' || (now === 'started' && running);
+    const runs = now === 'migrate' || (now === 'started' && running && !hasRebooted(cluster, service));
     return !runs || (exceptions.get(nodeId)?.has(sid) ?? true);
   };
   return Object.values(state.services)
     .filter(isDown)
     .map(({ sid }) => sid);
+}
+
+/** True if the boot that ran the resource has ended. The log does not say so until the cluster can decide again. */
+export function hasRebooted(cluster: ClusterPart | null, { nodeId, bootId }: ServiceRecord): boolean {
+  if (cluster === null || nodeId === null || bootId === null) return false;
+  const current = nodeId === cluster.selfId ? cluster.lrm.bootId : cluster.peers.get(nodeId)?.heartbeat?.bootId;
+  return current !== undefined && current !== bootId && isSameHost(current, bootId);
 }

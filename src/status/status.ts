@@ -44,6 +44,7 @@ import type {
   TimingReport,
   WatchdogStatus,
 } from './report.js';
+import { hasRebooted } from './resource-faults.js';
 import { versionStatus } from './upgrade.js';
 import { badLinkStatus, presentProtection, type ReportInput, warnings } from './warnings.js';
 
@@ -242,7 +243,11 @@ function serviceStatus(cluster: ClusterPart | null, service: ServiceRecord, deta
     group: service.group,
     ...(service.stack !== '' && { stack: { name: service.stack, level: levelInStack(cluster?.lrm.state, service) } }),
     node: name(service.nodeId),
-    running: service.running && !isUnknown && reported(cluster, service, 'down') === undefined,
+    running:
+      service.running &&
+      !isUnknown &&
+      !hasRebooted(cluster, service) &&
+      reported(cluster, service, 'down') === undefined,
     ...(isUnknown && { isUnknown }),
     target: name(service.targetId),
     order: order && { kind: order.kind, node: name(order.nodeId) ?? '' },
@@ -302,6 +307,7 @@ function serviceDetail(
     case 'request_stop':
       return 'stopping';
     case 'started': {
+      if (hasRebooted(cluster, service)) return 'not running, because its node has rebooted';
       const local = localServiceOf(cluster, service);
       if (local?.condition === 'broken' && local.detail !== '') return `starting: ${local.detail}`;
       if (local?.startFailure && local.condition !== 'running') return `starting: ${local.startFailure}`;

@@ -271,3 +271,21 @@ t.test('the last notes say why the agent exited', async (t) => {
   await prepared.notes.end(null);
   t.match(prepared.saved.at(-1), { armed: false, ended: 'reboot' });
 });
+
+t.test('silent agents remain the reason when their nodes go down first', async (t) => {
+  const all = await running();
+  const others = all.world.nodes.filter((node) => node !== all.node);
+  const trouble = { reason: 'the agents of node2 and node3 had stopped answering' };
+  for (const node of others) node.stallAgent(600_000);
+  await pass(all, 15_000);
+  t.match(all.saved.at(-1), { trouble });
+  for (const node of others) node.powerOff();
+  await pass(all, 10_000);
+  t.match(all.saved.at(-1), { trouble });
+  for (const node of others) node.powerOn();
+  await pass(all, 12_000);
+  t.equal(all.saved.at(-1)?.trouble, null);
+  loseQuorum(all);
+  await pass(all, 10_000);
+  t.match(all.saved.at(-1)?.trouble, { reason: 'it had no quorum' }, 'the next fault has its own reason');
+});

@@ -3,7 +3,8 @@
 import t from 'tap';
 import { resourceFaults } from '../../src/status/resource-faults.js';
 import { add } from '../fixtures/core/add-resource.js';
-import { newWorld } from '../fixtures/sim/simulated-cluster.js';
+import { clusterWithService, newWorld } from '../fixtures/sim/simulated-cluster.js';
+import { statusOf } from '../fixtures/sim/simulated-status.js';
 
 t.test('a resource is down while it should run and does not', async (t) => {
   const world = newWorld({ seed: 1, nodes: 3 });
@@ -31,4 +32,17 @@ t.test('a resource is down while it should run and does not', async (t) => {
   world.node(2).powerOff();
   await world.runFor(10_000);
   t.equal(down(), null, 'without quorum, nothing is known');
+});
+
+t.test('a resource of an earlier boot is not running, although the log cannot say so yet', async (t) => {
+  const { world, host, others } = await clusterWithService({ seed: 1, nodes: 3 });
+  // The next entry stores that the start is committed.
+  await Promise.all([world.request('node1', { type: 'options-set', changes: {} }), world.runFor(5_000)]);
+  for (const node of others) node.killAgent(null);
+  host.powerOff();
+  host.powerOn();
+  await world.runFor(10_000);
+  t.match(host.agent?.node.log.committed.services['vm:1'], { running: true });
+  t.match(statusOf(host).services, [{ running: false, detail: 'not running, because its node has rebooted' }]);
+  t.same(host.agent && resourceFaults(host.agent.node, host.clock.bootMs()).down, ['vm:1']);
 });
