@@ -33,6 +33,7 @@ import { followSharedStorage } from '../host/heartbeat-disk/shared-storage.js';
 import { HostLoadMeter } from '../host/load-meter.js';
 import { HostNotifier } from '../host/notifier.js';
 import { AdminGroup } from '../host/os/admin-group.js';
+import { pinBootId } from '../host/os/boot-id.js';
 import { publish, writeDurably } from '../host/os/files.js';
 import { isOutputJournal, journalSocket } from '../host/os/journal.js';
 import { createLogger } from '../host/os/logger.js';
@@ -115,7 +116,10 @@ async function main(argv: readonly string[]): Promise<void> {
   const clock = createHostClock(native);
   const resetFiles = new ResetFiles(config.stateDir);
   const lastNotes = await resetFiles.loadNotes();
-  const notesOfThisBoot = lastNotes?.bootId === readBootId() ? lastNotes : null;
+  const bootId = await pinBootId(readBootId(), lastNotes?.bootId ?? null, runtimeDirectoryOf(config));
+  if (bootId !== readBootId())
+    log.warn({ bootId }, 'the machine id has changed: this node counts as a new host from its next boot on');
+  const notesOfThisBoot = lastNotes?.bootId === bootId ? lastNotes : null;
   const store = new FileStore(config.stateDir);
   const corosync = new HostCorosyncService(config.corosync, config.stateDir);
   const record = await loadRecord(store, config.stateDir, log);
@@ -138,7 +142,7 @@ async function main(argv: readonly string[]): Promise<void> {
   const foundStorage = followSharedStorage();
 
   // The agent, and the notes from which the next boot learns why this one ended.
-  const memory = { aside: await corosync.recall(), lastView: await loadLastView(config.stateDir), lastNotes };
+  const memory = { bootId, aside: await corosync.recall(), lastView: await loadLastView(config.stateDir), lastNotes };
   const own = nodeOptions(config, watchdog, drivers, clock, memory);
   const options = isObserving ? asObserver(own) : own;
   const history = await ResetHistory.open(resetFiles);
@@ -306,11 +310,15 @@ async function usableConfig(file: string | undefined): Promise<UsableConfig> {
   }
 }
 
+function runtimeDirectoryOf({ socket }: Config): string {
+  return process.env.RUNTIME_DIRECTORY ?? dirname(socket);
+}
+
 /** The guard's script cannot read the configuration, and uses the directories of the unit. */
-function createStartGuard({ socket, stateDir }: Config, log: Logger): HostStartGuard {
+function createStartGuard(config: Config, log: Logger): HostStartGuard {
   return new HostStartGuard({
-    runtimeDirectory: process.env.RUNTIME_DIRECTORY ?? dirname(socket),
-    stateDirectory: process.env.STATE_DIRECTORY ?? stateDir,
+    runtimeDirectory: runtimeDirectoryOf(config),
+    stateDirectory: process.env.STATE_DIRECTORY ?? config.stateDir,
     onProblem: (problem) => log.warn({}, problem),
   });
 }
@@ -373,6 +381,7 @@ async function loadRecord(store: Store, stateDir: string, log: Logger): Promise<
 
 /** What the previous agent of this node left for this one. */
 interface Memory {
+  readonly bootId: string;
   readonly aside: AsideMemory | null;
   readonly lastView: LastView | null;
   readonly lastNotes: BootNotes | null;
@@ -383,11 +392,10 @@ function nodeOptions(
   { info, protection, problem }: LocalWatchdog,
   drivers: ReadonlyMap<string, ResourceDriver>,
   clock: Clock,
-  { aside, lastView, lastNotes }: Memory,
+  { bootId, aside, lastView, lastNotes }: Memory,
 ): NodeOptions {
   const startedMs = clock.bootMs();
   const agoMs = (wallMs: number): number => Math.max(0, clock.wallMs() - wallMs);
-  const bootId = readBootId();
   const due = lastNotes === null || lastNotes.bootId === bootId ? null : lastNotes.dueReset;
   const earlierResets = resetsToRemember(lastNotes?.selfResets ?? [], due);
   return {
@@ -526,11 +534,16 @@ async function stopInOrder(
   watchdog: LocalWatchdog,
   log: Logger,
 ): Promise<void> {
-  const ending = await endingUnderWay((why) => log.error({}, `${why}: the resources here are left as they are`));
+  const ending = await endingUnderWay((why) =>
+    log.warn({}, `${why}: it keeps running until 'systemctl list-jobs' answers`),
+  );
   if (ending === 'stop') await leaveServices(agent);
   else if (ending !== null) {
     await agent.prepareShutdown(ending).catch((error: Error) => log.error({ err: error }, error.message));
   }
+  // No agent follows that could take over a watchdog that is slow to stop, so `stopMs` must not cut this short.
+  while (ending !== null && agent.failed === null && agent.node.cluster?.watchdog.state === 'releasing')
+    await sleep(50);
   const close = async (): Promise<void> => {
     await Promise.all([agent.stop(), server.close()]);
     if (ending === 'stop') await warnOfParked(watchdog, log);

@@ -6,12 +6,12 @@ import { z } from 'zod';
 import { proofWords } from '../core/fencing/proofs.js';
 import type { LocalNode } from '../core/node/local-node.js';
 import type { FencingProof } from '../core/state/cluster-state.js';
+import { isSameBoot, kernelPartOf } from '../host/os/boot-id.js';
 import { readPart } from '../host/os/files.js';
 import { localTime } from '../host/os/local-time.js';
 import type { ProcessEnd, ProcessOutput, ProcessRequest } from '../host/os/process.js';
 import type { Validation } from '../host/watchdog/validation-record.js';
 import type { WatchdogInfo } from '../ports/watchdog.js';
-import { isSameBoot, kernelPartOf } from './boot-id.js';
 import type { BootNotes } from './notes.js';
 import { type Evidence, type LogLine, oneLine, type ResetReport, resetLimits } from './report.js';
 

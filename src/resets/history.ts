@@ -5,10 +5,10 @@ import { join } from 'node:path';
 import { z } from 'zod';
 import { HoldfastError } from '../core/errors.js';
 import type { LocalNode } from '../core/node/local-node.js';
+import { isSameBoot } from '../host/os/boot-id.js';
 import { makeDirectory, storeError, writeDurably } from '../host/os/files.js';
 import { NewerFormat, nullUnlessNewer, parseStored, withFormat } from '../host/store/stored-format.js';
 import { type Validation, ValidationFiles } from '../host/watchdog/validation-record.js';
-import { isSameBoot } from './boot-id.js';
 import { causeOf, sentencesOf } from './cause.js';
 import { findPanic, type Machine, peersEvidence, powerFencingIn, readLog, type WatchdogWord } from './evidence.js';
 import { type BootNotes, notesSchema } from './notes.js';
@@ -106,7 +106,7 @@ export async function examineLastReset(
   machine: Machine,
 ): Promise<ResetReport | null> {
   const { bootId, bootedMs, watchdogs } = boot;
-  if (latest?.bootId === bootId || known.some((reset) => reset.bootId === bootId)) return null;
+  if (isSameBoot(latest?.bootId, bootId) || known.some((reset) => isSameBoot(reset.bootId, bootId))) return null;
   if (latest === null && known.length === 0) return null;
   // If the history has the end of the boot that the notes are about, the last boot has left no notes of its own.
   const notes = known.some(({ endedBootId }) => isSameBoot(endedBootId, latest?.bootId)) ? null : latest;

@@ -6,6 +6,7 @@ import { HoldfastError } from '../../core/errors.js';
 import type { Problem } from '../../core/problem.js';
 import { prefixed } from '../../core/problem.js';
 import { type Config, loadConfig, type WatchdogConfig } from '../../host/config.js';
+import { isSameBoot } from '../../host/os/boot-id.js';
 import { localTime } from '../../host/os/local-time.js';
 import { readBootId } from '../../host/os/machine.js';
 import { chooseWatchdog, type KnownWatchdog, knownWatchdogs, trustIn, watchdogAt } from '../../host/watchdog/choice.js';
@@ -70,7 +71,7 @@ async function describeRun([begin]: readonly Step[], path: string): Promise<stri
   if (await isUnderWay(begin, readBootId(), '/'))
     return `${begin.device} is being validated (pid ${begin.pid}) and will reset this node`;
   const remedy = "start the agent, or run 'holdfast watchdog validate --result'";
-  if (begin.bootId === readBootId())
+  if (isSameBoot(begin.bootId, readBootId()))
     return `a validation of ${begin.device} ended without a reset and has no verdict yet: ${remedy}`;
   return `a validation of ${begin.device} ended with a reset or a crash and has no verdict yet: ${remedy}`;
 }
@@ -168,7 +169,7 @@ function leftByRun(
   runPath: string,
 ): Leftover | null {
   const [begin] = steps;
-  if (begin?.step !== 'begin' || begin.device !== device || begin.bootId !== bootId) return null;
+  if (begin?.step !== 'begin' || begin.device !== device || !isSameBoot(begin.bootId, bootId)) return null;
   const measured = steps.find((step) => step.step === 'measured');
   // From this step on, the file is written until the validation ends. Before it, the time of the last pet is unknown.
   const isAfterPets = steps.some(({ step }) => step === 'last-pet-due');
@@ -182,7 +183,7 @@ function leftByVerdict(
 ): Leftover | null {
   const last = validation ?? foreign?.validation;
   if (last === undefined || last.verdict === 'resets') return null;
-  if (last.bootBefore !== bootId || last.bootAfter !== null) return null;
+  if (!isSameBoot(last.bootBefore, bootId) || last.bootAfter !== null) return null;
   const writtenAtEnd = join(stateDir, 'watchdog', `${basename(device)}.json`);
   return { timeoutS: last.timeoutS ?? last.timeoutAskedS, writtenAtEnd };
 }

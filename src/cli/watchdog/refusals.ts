@@ -5,6 +5,7 @@ import { HoldfastError } from '../../core/errors.js';
 import { lastIndex, openLog } from '../../core/log/log.js';
 import type { ClusterState } from '../../core/state/cluster-state.js';
 import { counted, plural } from '../../core/text.js';
+import { isSameBoot } from '../../host/os/boot-id.js';
 import { isVolatile } from '../../host/os/machine.js';
 import { runChild } from '../../host/os/process.js';
 import { FileStore } from '../../host/store/file-store.js';
@@ -80,7 +81,7 @@ const withoutAgent = `start holdfastd and wait for quorum, then ${howToEmpty('NO
 export function refusalOfStore(states: readonly ClusterState[], bootId: string): string | null {
   const here = states
     .flatMap(({ services }) => Object.values(services))
-    .filter((service) => service.bootId === bootId || service.targetBootId === bootId);
+    .filter((service) => isSameBoot(service.bootId, bootId) || isSameBoot(service.targetBootId, bootId));
   return here.length === 0 ? null : runsHere(here, withoutAgent);
 }
 

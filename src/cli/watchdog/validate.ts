@@ -12,6 +12,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { HoldfastError } from '../../core/errors.js';
 import type { Config } from '../../host/config.js';
 import { loadConfig } from '../../host/config.js';
+import { isSameBoot } from '../../host/os/boot-id.js';
 import { createHostClock, readBootId } from '../../host/os/machine.js';
 import { loadNative } from '../../host/os/native.js';
 import {
@@ -116,7 +117,7 @@ async function refuseUnusable(known: KnownWatchdog, stateDir: string): Promise<v
 
 /** Returns the verdict of the validation that caused this boot, if the agent has already derived it. */
 export function verdictOfBoot({ validation }: KnownWatchdog, bootId: string): Validation | null {
-  if (validation?.bootAfter !== bootId) return null;
+  if (validation === null || !isSameBoot(validation.bootAfter, bootId)) return null;
   warn('this boot followed this validation: add --again to repeat it');
   return validation;
 }

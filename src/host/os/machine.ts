@@ -8,6 +8,7 @@ import { createHash } from 'node:crypto';
 import { existsSync, readFileSync } from 'node:fs';
 import { statfs } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { Problem } from '../../core/problem.js';
 import { problem } from '../../core/problem.js';
 import type { Clock } from '../../ports/clock.js';
@@ -16,6 +17,7 @@ import type { WatchdogNative } from './native.js';
 /**
  * Returns the id of this boot, `MACHINE.BOOT`. The second part is the kernel's and changes with every boot. The first part
  * stays the same as long as both the installation and the hardware do. If neither can be identified, it changes too.
+ * An operator may replace the machine id at any time, so compare the result with `isSameBoot`.
  * @param root prefix of /proc, /sys and /etc, for tests
  */
 export function readBootId(root = '/'): string {
@@ -96,8 +98,11 @@ export async function volatileWarning(stateDir: string): Promise<Problem | null>
   );
 }
 
-/** systemctl normally answers at once. After this time it is killed. */
-const answerMs = 2_000;
+/** systemctl normally answers at once. It is killed after this time, which doubles with each attempt. */
+const firstAnswerMs = 5_000;
+const longestAnswerMs = 120_000;
+/** The pause between two attempts. */
+const retryMs = 1_000;
 /** Additional time for the killed process to disappear. */
 const killMs = 1_000;
 
@@ -117,29 +122,38 @@ const systemd: Systemd = { mark: '/run/systemd/system', systemctl: 'systemctl' }
 export type Ending = 'reboot' | 'poweroff' | 'stop';
 
 /**
- * Asks systemd why this agent is being stopped. Resolves within three seconds, with null if the next agent starts at
- * once, if systemd does not run here, or if systemd cannot be queried; `onProblem` then receives the reason.
+ * Asks systemd why this agent is being stopped. Resolves with null if the next agent starts at once, or if systemd does
+ * not run here.
+ *
+ * It asks until systemd answers, because no guess is harmless: a stop that is taken for a restart leaves the watchdog
+ * armed, and a reboot that is taken for either skips the shutdown policy.
+ * @param onProblem called after the first failure, and then ever more rarely
  */
-export function endingUnderWay(
+export async function endingUnderWay(
   onProblem: (why: string) => void,
   { mark, systemctl }: Systemd = systemd,
 ): Promise<Ending | null> {
-  if (!existsSync(mark)) return Promise.resolve(null);
-  return new Promise((resolve) => {
-    let hasFailed = false;
-    const fail = (why: string): void => {
-      if (hasFailed) return;
-      hasFailed = true;
-      onProblem(`cannot ask systemd why this agent is being stopped (${why})`);
-      resolve(null);
-    };
+  if (!existsSync(mark)) return null;
+  for (let failures = 0; ; await sleep(retryMs)) {
+    try {
+      return endingIn(await listJobs(systemctl, Math.min(longestAnswerMs, firstAnswerMs * 2 ** failures)));
+    } catch (error) {
+      if (Number.isInteger(Math.log2(++failures)))
+        onProblem(`cannot ask systemd why this agent is being stopped (${(error as Error).message.trim()})`);
+    }
+  }
+}
+
+function listJobs(systemctl: string, limitMs: number): Promise<string> {
+  return new Promise((resolve, reject) => {
+    const timedOut = new Error(`no answer in ${limitMs / 1_000} s`);
     // A process that hangs in the kernel survives even SIGKILL, so do not wait for it.
-    const late = setTimeout(() => fail(`no answer in ${answerMs + killMs} ms`), answerMs + killMs);
-    const options = { timeout: answerMs, killSignal: 'SIGKILL', encoding: 'utf8' } as const;
+    const late = setTimeout(() => reject(timedOut), limitMs + killMs);
+    const options = { timeout: limitMs, killSignal: 'SIGKILL', encoding: 'utf8' } as const;
     execFile(systemctl, ['list-jobs', '--no-legend', '--plain'], options, (error, output) => {
       clearTimeout(late);
-      if (error === null) resolve(endingIn(output));
-      else fail(error.message.trim());
+      if (error === null) resolve(output);
+      else reject(error.killed ? timedOut : error);
     });
   });
 }

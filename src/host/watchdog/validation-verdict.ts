@@ -10,6 +10,7 @@
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { HoldfastError } from '../../core/errors.js';
+import { isSameBoot } from '../os/boot-id.js';
 import { localTime } from '../os/local-time.js';
 import { readBootId } from '../os/machine.js';
 import { readLiving } from '../os/process.js';
@@ -133,7 +134,7 @@ async function bootStatusOf(device: string, root: string): Promise<number | null
  * @param root prefix of /proc
  */
 export async function isUnderWay({ bootId, pid, pidStarted }: Begin, now: string, root: string): Promise<boolean> {
-  return bootId === now && (await processStart(pid, root)) === pidStarted;
+  return isSameBoot(bootId, now) && (await processStart(pid, root)) === pidStarted;
 }
 
 /** Returns the start time of a process, which together with its pid identifies it; null if it does not exist. */
@@ -168,7 +169,7 @@ export function checkRun(steps: readonly Step[], facts: BootFacts): DriverOutcom
   if (begin === undefined) return { outcome: 'damaged' };
   const measured = stepOf(steps, 'measured');
   const finding = find(steps, begin, measured, facts);
-  const bootAfter = begin.bootId === facts.bootId ? null : facts.bootId;
+  const bootAfter = isSameBoot(begin.bootId, facts.bootId) ? null : facts.bootId;
   return { outcome: 'verdict', validation: { ...subjectOf(begin, measured), bootAfter, ...finding } };
 }
 
@@ -184,7 +185,7 @@ function untried(begin: Begin | undefined, steps: readonly Step[], facts: BootFa
   const { device, bootId } = begin;
   const aborted = stepOf(steps, 'aborted');
   if (aborted !== undefined) return `the validation of ${device} ended before the last pet: ${aborted.reason}`;
-  const what = bootId === facts.bootId ? 'its command died' : 'the node went down';
+  const what = isSameBoot(bootId, facts.bootId) ? 'its command died' : 'the node went down';
   return `the validation of ${device} was not finished, because ${what} while the watchdog was still being petted: validate it again`;
 }
 
@@ -217,7 +218,7 @@ function find(steps: readonly Step[], begin: Begin, measured: Measured | undefin
   if (end?.step === 'interrupted') return unfinished(end.reason);
   if (measured === undefined || pet === undefined) return unfinished('the node went down at the last pet');
   if (end?.step === 'outlived') return didNotReset((end.bootMs - pet.endMs) / 1_000, measured);
-  if (begin.bootId === facts.bootId) return unfinished('its command died, and this node was not reset');
+  if (isSameBoot(begin.bootId, facts.bootId)) return unfinished('its command died, and this node was not reset');
   const down = whenDown(steps, pet);
   if (down === null) return unfinished('the node went down at the last pet');
   return checkReset(down, measured, facts, facts.bootWallMs - pet.wallMs);

@@ -25,7 +25,7 @@ t.test('a stop is distinguished from a restart and from a shutdown', (t) => {
   t.end();
 });
 
-t.test('endingUnderWay answers in time whatever systemctl does, and reports failures', async (t) => {
+t.test('endingUnderWay asks until systemd answers, and reports failures', async (t) => {
   const folder = t.testdir({});
   const ask = async (body: string, mark = folder) => {
     const systemctl = join(folder, 'systemctl');
@@ -37,11 +37,11 @@ t.test('endingUnderWay answers in time whatever systemctl does, and reports fail
   };
   t.match(await ask('echo "80 reboot.target start waiting"'), { answer: 'reboot', problems: { length: 0 } });
   t.match(await ask('exit 1', join(folder, 'none')), { answer: null, problems: { length: 0 } }, 'no systemd');
-  t.match(await ask('echo "no bus" >&2; exit 1'), { answer: null, problems: [/cannot ask systemd .*no bus/s] });
-  const startMs = performance.now();
-  const hanging = await ask("trap '' TERM; sleep 8");
-  t.match(hanging, { answer: null, problems: [/cannot ask systemd/] }, 'systemctl hangs');
-  t.ok(performance.now() - startMs < 6_000);
+  const firstTime = (name: string, fault: string) =>
+    `if mkdir '${folder}/${name}' 2>/dev/null; then ${fault}; fi; echo '77 holdfast.service stop running'`;
+  const failing = await ask(firstTime('fails', 'echo "no bus" >&2; exit 1'));
+  t.match(failing, { answer: 'stop', problems: [/cannot ask systemd .*no bus/s] });
+  t.match(await ask(firstTime('hangs', 'exec sleep 600')), { answer: 'stop', problems: { length: 1 } });
 });
 
 t.test('a VM is recognised', (t) => {
