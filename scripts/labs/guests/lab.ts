@@ -367,6 +367,7 @@ export class GuestLab extends Agents {
       write(`/etc/libvirt/hooks/${kind}.d/holdfast`, packaged('start-guard-hook'), 0o755);
     }
     write(`${units}/systemd-nspawn@.service.d/holdfast.conf`, packaged('start-guard.conf'));
+    write(`${units}/corosync.service.d/holdfast.conf`, packaged('corosync-restart.conf'));
     write(`${units}/holdfast-deps.target`, packaged('holdfast-deps.target'));
     const wanted = ['holdfast.service', 'holdfast-disk.socket', ...helpers.map((name) => `${name}.socket`)];
     write(`${units}/multi-user.target.d/lab.conf`, `[Unit]\nWants=${wanted.join(' ')}\n`);

@@ -11,6 +11,7 @@ import { fault, faults, obstacles } from './faults.js';
 import { hungRestart } from './hung-restart.js';
 import type { GuestLab } from './lab.js';
 import { many } from './many.js';
+import { noReset } from './no-reset.js';
 import { operations, shutdown } from './operations.js';
 import { randomAdmin } from './random-admin/scenario.js';
 import { removedPrograms } from './removed-programs.js';
@@ -47,6 +48,7 @@ export const scenarios: readonly Scenario[] = [
   { name: 'degraded-nodes', run: degradedNodes },
   { name: 'false-alarms', run: (lab, step, { minutes }) => falseAlarms(lab, step, minutes) },
   { name: 'hung-restart', run: hungRestart },
+  { name: 'no-reset', run: noReset },
   { name: 'removed-programs', run: removedPrograms },
   { name: 'many', run: many },
   { name: 'stack', run: stack },
