@@ -221,7 +221,6 @@ init {
       loseStore(2);
       n[2].view = NONE;
       n[2].enteredFor = NOBODY;
-      n[2].grantees = 0;
       for (a : 0 .. 1) { n[a].grantees = OLD_NODES; n[a].storingIds = OLD_NODES }
       n[0].members = OLD_NODES;
 #endif

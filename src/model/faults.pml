@@ -44,6 +44,7 @@ inline loseStore(i) {
   n[i].commit = 0;
   n[i].entered = 0;
   n[i].viewEpoch = 0;
+  n[i].grantees = 0;
 #ifdef FORCE
   n[i].generation = 0;
   n[i].voters = ALL;
@@ -56,12 +57,9 @@ inline loseStore(i) {
   storing = storing | bit(i)
 }
 
-/* The watchdog keeps counting, and the resource keeps running. The last view is stored only with a heartbeat disk. */
+/* The watchdog keeps counting, and the resource keeps running. The members of the last view are stored with the log. */
 inline restartAgent(i) {
   forgetMemory(i);
-#ifndef DISK
-  n[i].grantees = 0;
-#endif
   printf("EVENT: the agent of node%d restarts\n", i + 1)
 }
 

@@ -47,7 +47,6 @@ inline endBoot(i) {
   running = without(running, set);
   armed = without(armed, set);
   vote = without(vote, set);
-  n[i].grantees = 0;
   n[i].grants = 0;
   n[i].slot = 0;
 #ifdef NEW_NODES

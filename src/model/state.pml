@@ -102,6 +102,7 @@ typedef Node {
   byte entered;
   byte enteredFor;  /* NOBODY once this agent can no longer join that view */
   byte viewEpoch;
+  byte grantees;    /* the members of that view that are still in the same boot */
 #ifdef FORCE
   byte generation;
   byte voters = ALL;
@@ -115,7 +116,6 @@ typedef Node {
   byte view;
   byte leadership;
   byte members;     /* of the view that it leads */
-  byte grantees;
   byte isolation;
   byte others;      /* the epoch of the view that it has heard of and is not in */
   byte ownCycles;   /* power cycles that this leadership began */
