@@ -6,6 +6,12 @@
 bool isQuiet;
 
 #include "log.pml"
+#ifdef SLOW_STORE
+#include "slow-store.pml"
+#endif
+#ifdef HALT
+#include "halt.pml"
+#endif
 #include "lease.pml"
 #include "isolation.pml"
 #include "manager.pml"
@@ -13,6 +19,9 @@ bool isQuiet;
 #include "faults.pml"
 #ifdef FORCE
 #include "force.pml"
+#endif
+#ifdef TWO_LOGS
+#include "lineage.pml"
 #endif
 #ifdef NEW_NODES
 #include "votes.pml"
@@ -33,7 +42,7 @@ inline renumber() {
   set = 255;
   b = 255;
   for (a : 0 .. RECORDS - 1) {
-    set = (n[a].viewEpoch != 0 && n[a].commit < set -> n[a].commit : set);
+    set = (n[a].viewEpoch != 0 && appliedIndex(a) < set -> appliedIndex(a) : set);
     b = (n[a].viewEpoch != 0 && n[a].viewEpoch <= b -> n[a].viewEpoch - 1 : b);
     /* A node with an empty store may have entered an earlier epoch than the others. */
     b = (n[a].entered != 0 && n[a].entered <= b -> n[a].entered - 1 : b)
@@ -46,7 +55,12 @@ inline renumber() {
   :: set != 0 && set != 255 ->
     for (a : 0 .. RECORDS - 1) {
       if
-      :: n[a].viewEpoch != 0 -> dropEntry(n[a].log, n[a].last); n[a].commit--
+      :: n[a].viewEpoch != 0 ->
+        dropEntry(n[a].log, n[a].last);
+#ifdef HALT
+        n[a].applied--;
+#endif
+        n[a].commit--
       :: else
       fi
     }
@@ -81,6 +95,9 @@ inline settle() {
 #endif
 #ifdef FORCE
   settleForce();
+#endif
+#ifdef TWO_LOGS
+  settleLineage();
 #endif
 #ifdef NEW_NODES
   settleVotes();
@@ -139,6 +156,13 @@ end:
       step(canLoseVote(me), loseVote(me))
       step(canNoticeGap(me), noticeGap(me))
 #endif
+#ifdef SLOW_STORE
+      step(canSave(me), save(me))
+#endif
+#ifdef HALT
+      step(canRetry(me), retry(me))
+      stepForEach(canResync, resync)
+#endif
 #ifdef HELD_BACK
       step(heldFor == me, joinLate(me))
 #endif
@@ -169,7 +193,13 @@ end:
 #ifdef FORCE
       step(canForce(me), force(me))
       step(canProbe(me), probe(me))
+#ifdef TWO_LOGS
+      step(canHearForce(me), hearForce(me))
+      step(canHearOverruled(me), hearOverruled(me))
+      step(canDiscard(me), discard(me))
+#else
       step(canHearNews(me), hearNews(me))
+#endif
       step(canReturn(me), comeBack(me))
       :: outage(me)
 #ifdef WIPE
@@ -203,6 +233,13 @@ init {
 #ifdef FLAP
     firstOwner = ownerOf(chosen[0]);
 #endif
+#ifdef SLOW_STORE
+    if
+    :: slow = 0
+    :: slow = 1
+    :: slow = 2
+    fi;
+#endif
 #ifdef DISK
     onDisk = ALL;
 #endif
@@ -216,6 +253,9 @@ init {
       }
       n[0].leadership = ACTIVE;
       n[0].members = ALL;
+#ifdef SLOW_STORE
+      copyRecord(STORE, slow);
+#endif
 #ifdef NEW_NODES
       /* Node3 is new. */
       loseStore(2);

@@ -12,9 +12,22 @@
 #if defined(NEW_NODES) && (defined(FORCE) || !defined(DEVICE))
 #error "NEW_NODES needs DEVICE, and cannot be combined with FORCE"
 #endif
+#if (defined(SLOW_STORE) || defined(HALT)) && \
+  (defined(FORCE) || defined(NEW_NODES) || defined(FENCE) || defined(HELD_BACK) || defined(LOST_STORE))
+#error "SLOW_STORE and HALT cannot be combined with FORCE, NEW_NODES, FENCE, HELD_BACK or LOST_STORE"
+#endif
+#if defined(SLOW_STORE) && (defined(DEVICE) || defined(HALT))
+#error "SLOW_STORE cannot be combined with DEVICE or HALT"
+#endif
+#if defined(TWO_LOGS) && (!defined(FORCE) || FORCES != 1 || defined(DEVICE))
+#error "TWO_LOGS needs FORCE with one force, and cannot be combined with DEVICE"
+#endif
 
 /* With AFTER_FORCE, the budget is kept for the time after the first force. */
-#ifdef AFTER_FORCE
+#if defined(FORCED_DIES)
+/* The first event comes when the forced node runs the resource, and is still alone. */
+#define mayStrike (events > 0 && generation > 0 && (events < EVENTS || up == running))
+#elif defined(AFTER_FORCE)
 #define mayStrike (events > 0 && generation > 0)
 #else
 #define mayStrike (events > 0)
@@ -60,6 +73,9 @@ inline loseStore(i) {
 /* The watchdog keeps counting, and the resource keeps running. The members of the last view are stored with the log. */
 inline restartAgent(i) {
   forgetMemory(i);
+#ifdef BUG_FORGETS_MEMBERS
+  n[i].grantees = 0;
+#endif
   printf("EVENT: the agent of node%d restarts\n", i + 1)
 }
 
@@ -87,6 +103,9 @@ inline strike(i) {
   :: d_step { mayStrike && has(up, i) -> endBoot(i); printf("EVENT: node%d loses power\n", i + 1) }
   :: d_step { mayStrike && has(up, i) -> endBoot(i); beginBoot(i); printf("EVENT: node%d crashes\n", i + 1) }
   :: d_step { mayStrike && !has(up | booting | shot, i) -> beginBoot(i); printf("EVENT: node%d has power again\n", i + 1) }
+#endif
+#ifdef TWO_LOGS
+  :: d_step { mayStrike && i == 0 && up != 0 -> blackOut() }
 #endif
 #ifdef RESTART
   :: d_step { mayStrike && has(up, i) -> restartAgent(i) }

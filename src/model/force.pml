@@ -30,6 +30,7 @@ inline force(i) {
   propose(i, withStatus(newest(i), FORCED_STATUS));
   generation++;
   n[i].generation = generation;
+  n[i].news = generation;
   n[i].voters = n[i].ring;
   n[i].commit = n[i].last;
   for (k : 0 .. ENTRIES - 1) { chosen[k] = n[i].log[k] }
@@ -37,6 +38,9 @@ inline force(i) {
   n[i].leadership = STARTING;
   n[i].members = n[i].ring;
   away = without(ALL, up);
+#ifdef TWO_LOGS
+  asked = n[i].ring;
+#endif
   printf("node%d FORCES QUORUM with the log of node%d, and begins generation %d\n", i + 1, b + 1, generation);
   install(i, i)
 }
@@ -98,6 +102,8 @@ inline outage(i) {
   if
 #if defined(DEVICE) && defined(OUTAGE_POWER)
   :: d_step { !hadOutage -> powerOff(next(i)); endBoot(i); beginBoot(i); printf("EVENT: node%d boots\n", i + 1) }
+#elif defined(OUTAGE_POWER) && defined(SURVIVOR)
+  :: d_step { !hadOutage && i == SURVIVOR && has(running, next(i)) -> powerOff(next(i)); powerOff(previous(i)) }
 #elif defined(OUTAGE_POWER)
   :: d_step { !hadOutage && has(up, i) -> powerOff(next(i)); powerOff(previous(i)) }
 #endif
@@ -117,7 +123,9 @@ inline outage(i) {
 inline settleForce() {
   away = without(away, up | booting);
   each(a) {
+#ifndef TWO_LOGS
     n[a].news = (has(up, a) -> n[a].news : generation);
+#endif
     n[a].news = (n[a].generation > n[a].news -> n[a].generation : n[a].news);
     /* The device does not vote in a forced generation. */
     set = (n[a].generation != 0) << a;

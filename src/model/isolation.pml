@@ -32,11 +32,11 @@ inline withdraw(i) {
 #elif defined(BUG_ANY_VIEW)
 #define endsIsolation(i) (n[i].view == CAUGHT_UP)
 #else
-#define endsIsolation(i) (n[i].view == CAUGHT_UP && n[i].viewEpoch > n[i].others)
+#define endsIsolation(i) (hasCaughtUp(i) && n[i].viewEpoch > n[i].others)
 #endif
 
 inline settleIsolation(i) {
-  hasKnownAll = hasKnownAll | ((n[i].view == CAUGHT_UP) << i);
+  hasKnownAll = hasKnownAll | (hasCaughtUp(i) << i);
   if
   :: endsIsolation(i) -> n[i].isolation = NONE; n[i].others = 0
   :: else

@@ -14,6 +14,9 @@
 #define BY_VOTE NODES
 
 inline forgetMemory(i) {
+#ifdef SLOW_STORE
+  loseUnsaved(i);
+#endif
   n[i].view = NONE;
   n[i].enteredFor = NOBODY;
   /*
@@ -28,7 +31,7 @@ inline forgetMemory(i) {
 #ifdef DEVICE
   n[i].confirmed = 0;
 #endif
-#ifdef FORCE
+#if defined(FORCE) && !defined(TWO_LOGS)
   /* The assumption: an agent that starts hears the pulses of the newest generation before it takes part in a view. */
   n[i].news = generation;
 #endif
@@ -49,6 +52,9 @@ inline endBoot(i) {
   vote = without(vote, set);
   n[i].grants = 0;
   n[i].slot = 0;
+#ifdef TWO_LOGS
+  listening = listening | set;
+#endif
 #ifdef NEW_NODES
   conf = (i == 0 && conf == RELOADED -> NEW_CONF : conf);
 #endif
@@ -117,8 +123,12 @@ inline expire(i, from) {
 #define isReleasedArmed(from, to) (n[to].isolation == WITHDRAWN && has(armed, to) && ownerOf(committed(from)) != to)
 #define isKept(from, to) \
   (sharesDisk(from, to) && \
-    (isReleasedArmed(from, to) || (has(n[to].grants, from) && (n[from].view != CAUGHT_UP || isKeptByOption(from, to)))))
+    (isReleasedArmed(from, to) || (has(n[to].grants, from) && (!hasCaughtUp(from) || isKeptByOption(from, to)))))
+#ifdef BUG_HALTED_NO_GRANTS
+#define isBarred(from, to) (isHalted(from) || has(fencedIn(newest(from)), to))
+#else
 #define isBarred(from, to) has(fencedIn(newest(from)), to)
+#endif
 #define grantsNow(from, to) \
   (from != to && (has(n[to].ring, from) || sharesDisk(from, to)) && \
     (has(n[from].grantees, to) || isKept(from, to)) && !isBarred(from, to))
@@ -164,8 +174,11 @@ inline settleLease(i) {
   n[i].granting = n[i].granting | (n[i].voters == bit(i) -> up & bit(i) : 0);
 #endif
 #endif
+#ifdef TWO_LOGS
+  n[i].granting = (isSuperseded(i) || has(sidelined, i) -> 0 : n[i].granting);
+#endif
   /* An old grant matters only to a node that may run the resource. Forgetting the others saves most of the states. */
-  n[i].grants = n[i].granting | (isMine(i) || has(armed, i) -> n[i].grants : 0);
+  n[i].grants = n[i].granting | (mayActAlone(i) || has(armed, i) -> n[i].grants : 0);
   leased = (n[i].granting != 0 -> leased | bit(i) : (n[i].grants == 0 -> without(leased, bit(i)) : leased))
 }
 
@@ -174,7 +187,7 @@ inline act(i) {
   if
   :: isMine(i) && has(leased, i) && n[i].isolation != WITHDRAWN ->
     armed = armed | bit(i);
-    b = n[i].isolation == NONE && (n[i].view == CAUGHT_UP || (isKeptAlone(i) && has(hasRun, i)));
+    b = n[i].isolation == NONE && !isHalted(i) && (n[i].view == CAUGHT_UP || (isKeptAlone(i) && has(hasRun, i)));
 #ifndef BUG_HAND_OVER
     /* declaresReleased */
     for (k : n[i].commit .. n[i].last) { b = b && !names(n[i].log[k], i, BY_RELEASE) }
@@ -184,7 +197,7 @@ inline act(i) {
     :: b && !has(running, i) -> running = running | bit(i); printf("node%d STARTS THE RESOURCE\n", i + 1)
     :: else
     fi
-  :: !isMine(i) && n[i].view == CAUGHT_UP && !has(running, i) -> armed = without(armed, bit(i))
+  :: !isMine(i) && hasCaughtUp(i) && !has(running, i) -> armed = without(armed, bit(i))
   :: else
   fi;
 #ifdef DISK

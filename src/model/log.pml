@@ -7,10 +7,37 @@
 
 #define leaderOf(i) n[n[i].candidate]
 #define isSettled(i) \
-  (n[i].leadership == ACTIVE && n[i].commit == n[i].last && has(quorate & storing & n[i].heard, i))
+  (n[i].leadership == ACTIVE && appliedIndex(i) == n[i].last && has(quorate & storing & n[i].heard, i))
 
 /* The agents that a view has to include. */
 #define participants(i) (n[i].ring & storing)
+
+/* The nodes whose disk is not behind the epoch, the view or the log of leader i. */
+#ifdef SLOW_STORE
+#define slowOnlyIf(condition) ((condition) -> ALL : without(ALL, bit(slow)))
+#else
+#define slowOnlyIf(condition) ALL
+#endif
+#define savedEpoch(i) slowOnlyIf(n[STORE].entered == n[i].entered)
+#define savedView(i) slowOnlyIf(n[STORE].viewEpoch == n[i].entered)
+#ifdef BUG_EARLY_ACK
+#define savedLog(i) ALL
+#else
+#define savedLog(i) slowOnlyIf(n[STORE].viewEpoch == n[i].entered && n[STORE].last == n[i].last)
+#endif
+
+/*
+ * A forced node that has missed the overruling may have started the resource since. The old log does not know that copy,
+ * so it gets no new view until each forced node that is up runs nothing and can start nothing.
+ */
+#if !defined(TWO_LOGS)
+#define mayTakePart(i) true
+#elif defined(BUG_OVERRULES_RUNNING)
+#define mayTakePart(i) (!has(listening, i))
+#else
+#define activeForced (up & forcedNodes & (armed | ~(listening | overruled)))
+#define mayTakePart(i) (!has(listening, i) && !(has(overruled, i) && activeForced != 0))
+#endif
 
 #ifdef NEW_NODES
 /* deviceCounts, isQuorum, isDeviceQuorum. Each side has one or two nodes, and the device has one vote. */
@@ -38,6 +65,9 @@
 #endif
 
 inline copyLog(to, from) {
+#ifdef CHECK_logKept
+  check(logKept, n[to].generation == n[from].generation || (!isForced(to) && (newest(to) & PROGRESS) == 0));
+#endif
 #ifdef FORCE
   /* The log of another generation replaces even what was committed. */
   n[to].commit = (n[to].generation == n[from].generation -> n[to].commit : 0);
@@ -73,11 +103,13 @@ inline enterEpoch(i, epoch, candidateId) {
 /* considerView, needsNewView, startViewChange */
 #ifdef BUG_ENDLESS_VIEWS
 #define isOutdated(i) (n[i].leadership == ACTIVE)
+#elif defined(BUG_SLOW_LEFT_OUT)
+#define isOutdated(i) (without(n[i].members, participants(i)) != 0 || n[i].followers != participants(i))
 #else
 #define isOutdated(i) (n[i].members != participants(i) || n[i].followers != n[i].members)
 #endif
 #define needsNewView(i) (n[i].leadership == NONE || (n[i].leadership == CHANGING -> n[i].ahead != 0 : isOutdated(i)))
-#define canAsk(i) (n[i].candidate == i && has(quorate, i) && needsNewView(i))
+#define canAsk(i) (n[i].candidate == i && has(quorate, i) && needsNewView(i) && mayTakePart(i))
 inline ask(i) {
   b = 0;
   each(a) { b = (has(n[i].ring, a) && n[a].entered > b -> n[a].entered : b) }
@@ -102,7 +134,8 @@ inline ask(i) {
 
 /* onStartViewChange */
 #define canEnter(i) \
-  (has(storing & up, i) && leaderOf(i).leadership == CHANGING && leaderOf(i).entered > n[i].entered && mayFollow(i))
+  (has(storing & up, i) && leaderOf(i).leadership == CHANGING && leaderOf(i).entered > n[i].entered && mayFollow(i) && \
+    mayTakePart(i))
 inline enter(i) {
   endLeadership(i);
   enterEpoch(i, leaderOf(i).entered, n[i].candidate);
@@ -176,7 +209,7 @@ inline install(i, leader) {
 #ifdef BUG_COUNTS_LOST_STORE
 #define counting(i) n[i].followers
 #else
-#define counting(i) (n[i].followers & valid)
+#define counting(i) (n[i].followers & valid & savedEpoch(i))
 #endif
 
 /* newest. It leaves the node with the newest log among the answers in `b`. */
@@ -199,7 +232,7 @@ inline findSource(i) {
 #endif
 #define canStartView(i) \
   (n[i].leadership == CHANGING && n[i].candidate == i && has(quorate, i) && n[i].followers == participants(i) && \
-    areEnough(i))
+    has(savedEpoch(i), i) && areEnough(i))
 inline startView(i) {
   findSource(i);
 #if defined(FORCE) && defined(CHECK_logStable)
@@ -207,7 +240,11 @@ inline startView(i) {
 #endif
   copyLog(i, b);
   n[i].leadership = STARTING;
+#ifdef BUG_SLOW_LEFT_OUT
+  n[i].members = n[i].followers & savedEpoch(i);
+#else
   n[i].members = n[i].followers;
+#endif
   printf("node%d starts view %d with the log of node%d: last entry %d, known commit %d\n",
     i + 1, epochNumber(n[i].entered), b + 1, entryNumber(n[i].last), entryNumber(n[i].commit));
   checkLog(i);
@@ -241,7 +278,7 @@ inline append(i) {
 #elif defined(DEVICE)
 #define isStoredByVotes(i) (has(quorate, i) && n[i].stored == n[i].members && (n[i].stored & valid) != 0)
 #else
-#define isStoredByVotes(i) hasTwo(n[i].stored & valid)
+#define isStoredByVotes(i) hasTwo(n[i].stored & valid & savedLog(i))
 #endif
 #ifdef FORCE
 #define isStored(i) (n[i].generation == 0 -> isStoredByVotes(i) : isMajority(n[i].stored & valid, n[i].voters))
@@ -272,6 +309,9 @@ inline learn(i) {
 /* propose. The manager waits until its last command is committed, so a view has at most one uncommitted entry. */
 inline propose(i, next) {
   entry = next;
+#ifdef TWO_LOGS
+  entry = entry | (isCurrent(i) -> 0 : PROGRESS);
+#endif
   check(fits, n[i].last + 1 < ENTRIES);
   n[i].last++;
   newest(i) = entry
@@ -370,6 +410,12 @@ inline settleViews() {
     set = (conf == NEW_CONF -> NEW_NODES : OLD_NODES);
     n[a].ring = n[a].ring & (has(set, a) -> set : bit(a));
 #endif
+#ifdef TWO_LOGS
+    /* Only the nodes that side with the same log are participants. */
+    set = nodesWith(heedsForce);
+    set = without((has(set, a) -> set : ALL ^ set), sidelined);
+    n[a].ring = n[a].ring & (has(set, a) -> set : bit(a));
+#endif
     set = n[a].ring & storing;
 #ifdef FORCE
     /* An agent of a newer generation precedes the others. */
@@ -385,11 +431,14 @@ inline settleViews() {
 #ifdef FORCE
     b = (n[a].generation == 0 -> b : isMajority(n[a].ring, n[a].voters));
 #endif
+#ifdef TWO_LOGS
+    b = b && !has(sidelined, a);
+#endif
     quorate = quorate | (b << a);
 #ifndef DEVICE
     /* A stale view gives a node without the resource no step that it could not have taken before the partition. */
     if
-    :: canLeave(a) && !isMine(a) -> leave(a)
+    :: canLeave(a) && !mayActAlone(a) -> leave(a)
     :: else
     fi;
 #endif

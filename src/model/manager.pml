@@ -8,7 +8,7 @@
 #define isHolderLost(i) (isSettled(i) && isOwned(i) && !has(n[i].members, holder(i)))
 
 /* mayDeclareFenced, neededSilenceMs. Only reports from this view count. */
-#define silent(i) without(n[i].heard, n[holder(i)].grants)
+#define silent(i) without(n[i].heard & savedView(i), n[holder(i)].grants)
 #if defined(BUG_ONE_REPORT)
 #define haveWaited(i) (silent(i) != 0)
 #elif !defined(DEVICE)

@@ -13,7 +13,16 @@ inline checkStep() {
    * If no message is in flight, only a timer can still help, and the lease may expire first. A fenced boot has no
    * claim.
    */
+#ifdef DEVICE
   set = without(vote & storing & valid, fencedIn(newest(0)) | fencedIn(newest(1)));
+#else
+  set = without(quorate & armed, fencedIn(newest(0) | newest(1) | newest(2)));
+#endif
+#ifdef SLOW_STORE
+  /* A node that was left out needs a new view. That waits for the slow store if its node leads, or completes the quorum. */
+  returning = cut | without(returning, n[0].grantees & n[1].grantees & n[2].grantees & n[STORE].grantees);
+  set = without(set, (isUnsaved(entered) && (n[slow].candidate == slow || n[slow].ring != ALL) -> returning : 0));
+#endif
 #ifdef NEW_NODES
   /* Only node1 votes on both sides. It needs a lease only while its watchdog is armed. */
   set = set & armed & 1;

@@ -27,6 +27,7 @@
 #define hasTwo(set) (((set) & ((set) - 1)) != 0)
 #define isMajority(ids, voters) (hasTwo(voters) -> hasTwo((ids) & (voters)) : ((ids) & (voters)) != 0)
 #define lowest(set) (has(set, 0) -> 0 : (has(set, 1) -> 1 : (has(set, 2) -> 2 : NOBODY)))
+#define nodesWith(test) (test(0) | test(1) << 1 | test(NODES - 1) << (NODES - 1))
 #define each(i) for (i : 0 .. NODES - 1)
 
 /*
@@ -36,11 +37,12 @@
  *   bit  2     LIVE: the assignment names that node's present boot
  *   bits 3-5   OWNED, or the proof that the resource no longer runs there
  *   bits 6-8   the nodes whose present boot is declared fenced
- *   bits 9-14  the phase of each node's power cycle, or with NEW_NODES the votes that count
+ *   bits 9-14  the phase of each node's power cycle, with NEW_NODES the votes that count, or with TWO_LOGS the mark PROGRESS
  *
  * Boot ids are only ever compared for equality. So instead of numbering boots, `endBoot` clears the bits that name one.
  */
 #define LIVE 4
+#define PROGRESS 512
 #define OWNED 1
 #define BY_TAKEOVER 2
 #define BY_REBOOT 3
@@ -99,6 +101,9 @@ typedef Node {
   short log[ENTRIES];
   byte last;
   byte commit;      /* what this node knows to be committed */
+#ifdef HALT
+  byte applied;
+#endif
   byte entered;
   byte enteredFor;  /* NOBODY once this agent can no longer join that view */
   byte viewEpoch;
@@ -106,7 +111,7 @@ typedef Node {
 #ifdef FORCE
   byte generation;
   byte voters = ALL;
-  byte news;        /* in memory: the newest generation that this agent has heard of */
+  byte news;        /* the newest generation that this node has heard of */
 #endif
 #ifdef NEW_NODES
   byte storingIds;  /* the members of the last view that it has stored */
@@ -134,7 +139,7 @@ typedef Node {
   byte candidate;   /* the node that has to lead its ring */
   byte followers;   /* nodes in its ring that have entered its epoch for it, itself included */
   byte heard;       /* followers that are in the view of that epoch */
-  byte stored;      /* those of them that have stored all of its log */
+  byte stored;      /* those of them that have all of its log; a slow one may have it only in memory */
   byte ahead;       /* nodes in its ring that have entered its epoch, or a later one, for another candidate */
   byte granting     /* who renews its lease now */
 }
@@ -143,6 +148,11 @@ typedef Node {
 /* The extra record is a start-view message that a stalled corosync holds back for the node `heldFor`. */
 #define RECORDS (NODES + 1)
 byte heldFor = NOBODY;
+#elif defined(SLOW_STORE)
+/* The extra record is what the node `slow` has on disk. */
+#define RECORDS (NODES + 1)
+#define STORE NODES
+byte slow;
 #else
 #define RECORDS NODES
 #endif
@@ -178,6 +188,11 @@ byte generation;    /* the number of forces so far */
 byte away;          /* off since the last force */
 bool hadOutage;
 #endif
+#ifdef TWO_LOGS
+byte asked;         /* was asked to take part in the force */
+byte overruled;     /* has stored that the force is overruled */
+byte listening;     /* has booted, and takes part in no view yet */
+#endif
 #ifdef NEW_NODES
 byte conf;
 byte holding;       /* derived: has quorum by the votes in its log, which is what a hold and a silence count */
@@ -191,6 +206,9 @@ byte chosenLast;
 byte shot;          /* powered off by a fence device, and still off */
 byte cycles = CYCLES; /* power cycles that may still begin */
 byte firstOwner;    /* only with FLAP */
+#ifdef SLOW_STORE
+byte returning;     /* was isolated, and is not in the last view of all others again */
+#endif
 
 /* Scratch values, which never outlive a step and are not part of the state. */
 hidden byte a, b, k, set, mayStart;
@@ -201,11 +219,49 @@ hidden byte droppedEpochs, droppedEntries;
 #define epochNumber(epoch) ((epoch) + droppedEpochs)
 #define entryNumber(index) ((index) + droppedEntries)
 
-#define committed(i) n[i].log[n[i].commit]
+#ifdef HALT
+#define appliedIndex(i) n[i].applied
+#else
+#define appliedIndex(i) n[i].commit
+#endif
+#ifdef BUG_HALTED_STARTS
+#define knownIndex(i) n[i].commit
+#else
+#define knownIndex(i) appliedIndex(i)
+#endif
+#define isHalted(i) (knownIndex(i) < n[i].commit)
+#define hasCaughtUp(i) (n[i].view == CAUGHT_UP && !isHalted(i))
+
+#define committed(i) n[i].log[appliedIndex(i)]
 #define newest(i) n[i].log[n[i].last]
 #define isMine(i) names(committed(i), i, OWNED)
 
+/* Only for these nodes can an old grant or a stale view matter. */
+#if defined(HALT)
+#define mayActAlone(i) (isMine(i) || names(n[i].log[n[i].commit], i, OWNED))
+#elif defined(TWO_LOGS)
+#define mayActAlone(i) (isMine(i) || (hasProgressed(i) && n[i].news == 0 && !has(overruled, i)))
+#else
+#define mayActAlone(i) isMine(i)
+#endif
+
+#ifdef TWO_LOGS
+/* The old log has an entry from after the force. It may be committed without this node knowing. */
+#ifdef BUG_FORCE_ALWAYS_WINS
+#define hasProgressed(i) false
+#else
+#define hasProgressed(i) ((newest(i) & PROGRESS) != 0)
+#endif
+#define isForced(i) (n[i].generation != 0)
+#define heedsForce(i) (n[i].news != 0)
+#define isSuperseded(i) (n[i].news > n[i].generation)
+#define contests(i) (isSuperseded(i) && hasProgressed(i))
+#define forcedNodes (isForced(0) | isForced(1) << 1 | isForced(2) << 2)
+#define contesting nodesWith(contests)
+#define sidelined (contesting | (forcedNodes & overruled))
+#endif
+
 /* Each property is asserted through a variable, so that Spin's message names it. */
 hidden byte oneCopy, ownerStarts, logStable, leaseKept, poweredBackOn, quorumRuns, survivorRuns, forcedRuns, changeEnds,
-  noFailover, fits;
+  logKept, noFailover, fits;
 #define check(property, condition) property = (condition); assert(property)

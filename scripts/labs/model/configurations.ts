@@ -5,6 +5,7 @@ export type Property =
   | 'oneCopy'
   | 'ownerStarts'
   | 'logStable'
+  | 'logKept'
   | 'leaseKept'
   | 'poweredBackOn'
   | 'quorumRuns'
@@ -49,6 +50,10 @@ const lostStores = 'FORCE OUTAGE_STORE AFTER_FORCE NETWORK';
 const splitForce = 'FORCE OUTAGE_MIXED AFTER_FORCE NETWORK';
 const replacing = `${twoNodes} NEW_NODES=5`;
 const shrinking = 'DEVICE NEW_NODES=1 NETWORK POWER RESTART';
+const leased: readonly Property[] = [...safety, 'leaseKept'];
+const slow = 'SLOW_STORE NETWORK POWER RESTART';
+const halting = 'HALT DISK NETWORK RESTART';
+const twoLogs = 'FORCE TWO_LOGS OUTAGE_POWER FORCED_DIES SURVIVOR=2';
 
 export const configurations: readonly Configuration[] = [
   // The protocol as the core implements it.
@@ -78,6 +83,14 @@ export const configurations: readonly Configuration[] = [
   holds('force-twice', 1, `${forcing} FORCES=2`, forced),
   holds('votes-replace', 1, replacing, [...safety, 'leaseKept', 'changeEnds']),
   holds('votes-shrink', 1, shrinking, changed),
+  holds('slow', 2, slow, [...leased, 'quorumRuns']),
+  holds('slow-long', 3, 'SLOW_STORE NETWORK RESTART', leased),
+  holds('slow-disk', 2, 'SLOW_STORE DISK NETWORK RESTART', safety),
+  holds('halt', 2, 'HALT NETWORK POWER RESTART', [...leased, 'quorumRuns']),
+  holds('halt-disk', 2, halting, leased),
+  holds('halt-device', 2, `HALT ${twoNodes}`, leased),
+  holds('two-logs', 2, `${twoLogs} NETWORK RESTART`, [...safety, 'logKept']),
+  holds('two-logs-asked', 1, 'FORCE TWO_LOGS OUTAGE_MIXED AFTER_FORCE', [...safety, 'logKept']),
 
   // Planted bugs, each within the bounds of a configuration that holds without it, except `bug-votes` with two events.
   fails('bug-hand-over', 3, `${flapping} BUG_HAND_OVER`, 'oneCopy'),
@@ -114,6 +127,14 @@ export const configurations: readonly Configuration[] = [
   fails('bug-votes-not-cast', 2, `${replacing} BUG_NO_CAST_VOTE`, 'oneCopy'),
   fails('bug-votes-one-proof', 1, `${shrinking} BUG_PROOF_OF_ONE_SIDE`, 'logStable'),
   fails('bug-votes-no-device', 0, `${replacing} BUG_NO_DEVICE_IN_CHANGE`, 'changeEnds'),
+  fails('bug-forgets-members', 2, `${slow} BUG_FORGETS_MEMBERS`, 'leaseKept'),
+  fails('bug-slow-early-ack', 3, 'SLOW_STORE NETWORK RESTART BUG_EARLY_ACK', 'logStable'),
+  fails('bug-slow-left-out', 2, `${slow} BUG_SLOW_LEFT_OUT`, 'leaseKept'),
+  fails('bug-halted-starts', 2, `${halting} BUG_HALTED_STARTS`, 'oneCopy'),
+  fails('bug-halted-no-grants', 2, `${halting} BUG_HALTED_NO_GRANTS`, 'leaseKept'),
+  fails('bug-force-always-wins', 1, `${twoLogs} BUG_FORCE_ALWAYS_WINS`, 'logKept'),
+  fails('bug-overrules-running', 2, `${twoLogs} BUG_OVERRULES_RUNNING`, 'oneCopy'),
+  fails('bug-discards-running', 2, `${twoLogs} BUG_DISCARDS_RUNNING`, 'oneCopy'),
 
   // Each proof leads to a failover, so the properties do not hold merely because nothing moves.
   fails('reach-takeover', 1, 'NETWORK PROOF=BY_TAKEOVER', 'noFailover'),
