@@ -1,12 +1,53 @@
 /** Checks a change of the cluster options. */
 
+import { HoldfastError } from '../../core/errors.js';
+import { silentAfterMs } from '../../core/log/membership.js';
+import { livesOutside } from '../../core/node/heartbeat-disk/exchange.js';
+import { isReleasedArmed } from '../../core/node/heartbeat-disk/grants.js';
+import type { ClusterPart, LocalNode } from '../../core/node/local-node.js';
+import { isHolder, isInView } from '../../core/node/members.js';
 import { textsOf } from '../../core/problem.js';
+import { type NodeRecord, provedDead } from '../../core/state/cluster-state.js';
 import type { ClusterOptions } from '../../core/state/settings.js';
+import { list, plural } from '../../core/text.js';
 import { boundRisks } from '../../status/fence-bound.js';
 import { type PlannedChange, planned, type RowContext } from './planned-change.js';
 
 export function planOptions(context: RowContext, changes: Partial<ClusterOptions>): PlannedChange {
+  refuseHarmfulOptions(context, changes);
   return planned('', { type: 'options-set', changes }, optionWarnings(context, changes));
+}
+
+/**
+ * An isolated node cannot learn of another heartbeat disk. It would stay on the old one alone, and lose its lease.
+ * @throws HF_CONFLICT
+ */
+export function refuseHarmfulOptions({ agent, state }: RowContext, { heartbeatDisk }: Partial<ClusterOptions>): void {
+  const { options } = state;
+  if (heartbeatDisk === undefined || heartbeatDisk === options.heartbeatDisk || options.heartbeatDisk === '') return;
+  const { node } = agent;
+  const { cluster } = node;
+  // Without a view, every change is refused, with the better reason.
+  if (!cluster?.replica.view) return;
+  const needy = Object.values(state.nodes).filter((record) => mayDependOnDisk(node, cluster, record));
+  if (needy.length === 0) return;
+  const who = `${list(needy.map(({ name }) => name))} ${plural(needy.length, 'is', 'are')}`;
+  const why = `the heartbeat disk cannot be changed now, because ${who} unreachable over the network, and may be reset without the present disk`;
+  const handOver = options.isolated === 'keep' ? "run 'holdfast options isolated=stop' and " : '';
+  const otherwise = needy.some(({ nodeId }) => isHolder(node, cluster, nodeId))
+    ? `${handOver}wait until the resources have failed over`
+    : `power ${plural(needy.length, 'it', 'them')} off`;
+  throw new HoldfastError('HF_CONFLICT', `${why}: repair the network, or ${otherwise}`);
+}
+
+/** A node with resources counts even if this one does not hear it on the disk, because others may. */
+function mayDependOnDisk(node: LocalNode, cluster: ClusterPart, { nodeId, bootId, unprotected }: NodeRecord): boolean {
+  const { links, heartbeats, selfId } = cluster;
+  // The view lists a lost node until the next ring forms.
+  const heardMs = Math.max(heartbeats.heardMs.get(nodeId) ?? 0, links.heard.get(nodeId)?.atMs ?? 0);
+  if (nodeId === selfId || (isInView(cluster, nodeId) && links.sentMs - heardMs <= silentAfterMs)) return false;
+  if (isReleasedArmed(node, cluster, nodeId)) return livesOutside(cluster, nodeId, links.sentMs);
+  return isHolder(node, cluster, nodeId) && !unprotected && !provedDead(node.log.committed, nodeId, bootId);
 }
 
 export function optionWarnings({ agent: { node }, state }: RowContext, changes: Partial<ClusterOptions>): string[] {

@@ -20,7 +20,7 @@ import { list } from '../../core/text.js';
 import type { Finding } from '../../ports/resource-driver.js';
 import type { FenceAdd } from '../changes/bodies.js';
 import { deviceWarnings, fencedNode } from '../changes/fence-devices.js';
-import { optionWarnings } from '../changes/options.js';
+import { optionWarnings, refuseHarmfulOptions } from '../changes/options.js';
 import type { RowContext } from '../changes/planned-change.js';
 import { newGroup, newRule, unknownNodes } from '../changes/policies.js';
 import { driverOf } from '../changes/resources.js';
@@ -102,6 +102,7 @@ export class Plan {
     const { prune } = this.#options;
     const all = Object.entries({ ...(prune && defaultOptions), ...wanted.options });
     const changes = Object.fromEntries(all.filter(([name, value]) => value !== Reflect.get(options, name)));
+    this.#errors.attempt(['options'], () => refuseHarmfulOptions(this.#context, changes));
     if (Object.keys(changes).length > 0) this.#add(['options'], { type: 'options-set', changes });
     this.warnings.push(...optionWarnings(this.#context, changes));
     const channels = { ...(prune ? noChannels : present), ...wanted.channels };
