@@ -5,6 +5,7 @@ import type { BlockedResource } from '../core/explain/blocked.js';
 import { type Explanation, explain } from '../core/explain/explanation.js';
 import { planSpread, type Spread } from '../core/explain/spreading.js';
 import { compareText, typeOf } from '../core/names.js';
+import { attendanceOf } from '../core/node/attendance.js';
 import { stallOf } from '../core/node/progress.js';
 import { compileRules } from '../core/placement/compiled-rules.js';
 import type { CompiledRules } from '../core/placement/rules.js';
@@ -170,7 +171,10 @@ export class LocalControl implements AgentControl {
   }
 
   loss(node: string): LossReport {
-    return lossReport(managerInputOf(this.#agent), knownNode(this.#state, node).nodeId);
+    const input = managerInputOf(this.#agent);
+    const { cluster } = this.#agent.node;
+    const attendance = cluster?.replica.view ? attendanceOf(this.#agent.node, cluster) : input;
+    return lossReport(input, knownNode(this.#state, node).nodeId, attendance);
   }
 
   spread(interrupts: boolean): Spread {

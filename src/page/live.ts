@@ -222,7 +222,8 @@ function stateOf(node: NodeStatus, status: StatusReport): string {
   if (node.isWitness) words.push('witness');
   if (node.power !== null) words.push(`being powered ${node.power}`);
   if (staying.length > 0) words.push('cannot be evacuated');
-  else if (maintenance && empty && quorumLeft !== 'none' && status.disarm === null) words.push('safe to power off');
+  else if (maintenance && empty && (quorumLeft ?? 'none') !== 'none' && status.disarm === null)
+    words.push('safe to power off');
   if (isHere(node) && name === status.leader) words.push('leader');
   if (isHere(node) && isExposed(node)) words.push('UNPROTECTED');
   return words.join(', ');

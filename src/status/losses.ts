@@ -4,8 +4,8 @@
  */
 
 import { type DisplacedService, Foresight, lossOf, stranded } from '../core/explain/loss.js';
+import { type Attendance, mayGoDown } from '../core/log/usable-votes.js';
 import type { ManagerInput } from '../core/manager/round.js';
-import { isQuorateWithout } from '../core/manager/unstoppable.js';
 import { compareText } from '../core/names.js';
 import type { LocalNode } from '../core/node/local-node.js';
 import { managerInput } from '../core/node/manager-turn.js';
@@ -119,9 +119,9 @@ export function lossStatus({ cluster }: LocalNode, losses: Losses): NodeLoss[] {
  * Simulates the loss of one node now. Unlike the forecast, this considers the quorum, for which the status has its own
  * warning.
  */
-export function lossReport(input: ManagerInput, nodeId: number): LossReport {
+export function lossReport(input: ManagerInput, nodeId: number, attendance: Attendance = input): LossReport {
   const name = (id: number): string => nodeName(input.electorate, id);
-  const isQuorate = isQuorateWithout(input, nodeId);
+  const { isSafe: isQuorate, keepsLeases } = mayGoDown(attendance, [nodeId]);
   const displaced = lossOf(input, nodeId).map((each) =>
     isQuorate ? each : stranded(each.sid, 'the other nodes would have no quorum'),
   );
@@ -129,6 +129,7 @@ export function lossReport(input: ManagerInput, nodeId: number): LossReport {
     node: name(nodeId),
     ...(!input.members.has(nodeId) && { isOutOfReach: true }),
     ...(!isQuorate && { endsQuorum: true }),
+    ...(!isQuorate && keepsLeases && { othersKeepLeases: true }),
     resources: displaced.map(({ sid, nodeId: targetId, lacksMemory, reason }) => ({
       sid,
       node: targetId === null ? null : name(targetId),

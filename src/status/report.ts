@@ -4,7 +4,7 @@
  */
 
 import type { BlockedResource } from '../core/explain/blocked.js';
-import type { QuorumLeft } from '../core/node/risks.js';
+import type { QuorumLeft } from '../core/log/usable-votes.js';
 import type { RuleNote } from '../core/placement/rules.js';
 import type { Problem } from '../core/problem.js';
 import type { HostFinding, HostReport, LrmMode } from '../core/protocol/messages.js';
@@ -63,6 +63,10 @@ export interface NodeStatus {
   readonly otherGuests: number | null;
   /** The quorum that remains while this node is off; null if this agent cannot determine it. */
   readonly quorumLeft: QuorumLeft | null;
+  /** Although no quorum remains, the other nodes are not reset. They only cannot commit. Absent if not, or unknown. */
+  readonly othersKeepLeases?: true;
+  /** Why its vote is of no use, although corosync counts it. Absent if nothing is known against it. */
+  readonly voteProblem?: Problem;
   /** Null if it is not measured. */
   readonly load: NodeLoad | null;
   /** Null if it has none. Absent if it is unknown, as are the next fields. */
@@ -180,6 +184,8 @@ export interface LossReport {
   readonly isOutOfReach?: true;
   /** The other nodes would have no quorum, so their resources would stop, too. Absent if not. */
   readonly endsQuorum?: true;
+  /** See `NodeStatus`. */
+  readonly othersKeepLeases?: true;
   /** In the order in which they would be placed. */
   readonly resources: readonly {
     readonly sid: string;
@@ -254,6 +260,8 @@ export interface StatusReport {
     readonly votes: number;
     readonly expectedVotes: number;
     readonly quorumVotes: number;
+    /** Those of `votes` whose node has a `voteProblem`. Absent if there are none. */
+    readonly unusableVotes?: number;
   };
   readonly local: { readonly nodeId: number | null; readonly name: string | null; readonly bootId: string };
   /** Null if this node is in no view. */

@@ -16,7 +16,7 @@ import type { ClusterPart, LocalNode } from '../core/node/local-node.js';
 import { managerInput } from '../core/node/manager-turn.js';
 import { isWitness } from '../core/node/members.js';
 import { linkReports } from '../core/node/pulses.js';
-import { quorumWithout, risksOf } from '../core/node/risks.js';
+import { risksOf } from '../core/node/risks.js';
 import { effectiveMsOf } from '../core/node/times.js';
 import { textsOf } from '../core/problem.js';
 import type { ClusterState, Disarm, NodeRecord, ServiceRecord } from '../core/state/cluster-state.js';
@@ -46,6 +46,7 @@ import type {
 } from './report.js';
 import { hasRebooted } from './resource-faults.js';
 import { versionStatus } from './upgrade.js';
+import { unusableVotes, voteStatus } from './votes.js';
 import { badLinkStatus, presentProtection, type ReportInput, warnings } from './warnings.js';
 
 export function statusReport(input: ReportInput): StatusReport {
@@ -80,6 +81,7 @@ export function statusSummary(input: ReportInput, staying = blockedIn(input)): S
       connected: input.connected,
       quorate: isQuorate(node.membership),
       votes: votesOf(electorate, node.membership.quorum?.members ?? []) + deviceVotesNow(cluster),
+      ...unusableVotes(node),
       expectedVotes: electorate.expectedVotes,
       quorumVotes: quorumVotes(electorate),
     },
@@ -201,7 +203,7 @@ function nodeStatus(input: ReportInput, cluster: ClusterPart, nodeId: number, st
     staying: staying.get(nodeId) ?? [],
     empty: heartbeat?.lrm.empty ?? null,
     otherGuests: measured?.otherGuests ?? null,
-    quorumLeft: quorumWithout(node, cluster, nodeId),
+    ...voteStatus(node, cluster, nodeId),
     load: measured?.node ?? null,
     ...(isHeard && reportedDetails(loadsOf(new Map([[nodeId, peer]]), nowMs).get(nodeId))),
     ...(failover && { failover }),

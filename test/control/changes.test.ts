@@ -102,7 +102,7 @@ class Cluster {
       livesOutside: (nodeId) => this.living.has(nodeId),
       isWitness: () => false,
       fenceDevices: noFenceDevices,
-      quorumWithout: () => 'spare',
+      mayGoDown: () => ({ isSafe: true, keepsLeases: true }),
       selfId: 1,
       checks: new Checks(drivers),
       isReal: true,

@@ -60,7 +60,7 @@ class Cluster {
         return this.problem === null ? { power: 'on' } : { problem: this.problem };
       },
     };
-    const asked = { quorumWithout: () => 'spare', isWitness: () => false };
+    const asked = { mayGoDown: () => ({ isSafe: true, keepsLeases: true }), isWitness: () => false };
     return { state: this.state, fenceDevices, ...asked, isReal: true } as unknown as ChangeContext;
   }
 

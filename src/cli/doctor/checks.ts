@@ -155,7 +155,8 @@ export const checks: Readonly<Record<string, readonly Check[]>> = {
     {
       name: 'quorum',
       isClusterWide: true,
-      good: ({ status }) => `${counted(status?.cluster.votes ?? 0, 'vote')}, ${status?.cluster.quorumVotes} needed`,
+      good: ({ status }) =>
+        `${counted((status?.cluster.votes ?? 0) - (status?.cluster.unusableVotes ?? 0), 'vote')}, ${status?.cluster.quorumVotes} needed`,
       unknown: withoutCorosync,
     },
     {

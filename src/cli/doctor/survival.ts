@@ -1,5 +1,6 @@
 /** Says what the cluster would survive in its present state, and how long each recovery would take. */
 
+import { consequenceOf } from '../../core/log/usable-votes.js';
 import { lastingS } from '../../core/manager/health/faults.js';
 import { patience } from '../../core/node/heartbeat-disk/isolation.js';
 import { durationText, list, plural } from '../../core/text.js';
@@ -50,8 +51,10 @@ function nodeFailure({ nodes, losses }: StatusReport): Verdict {
   const present = nodes.filter(isPresent);
   const needed = present.filter(({ quorumLeft }) => quorumLeft === 'none');
   if (needed.length > 0) {
-    const who = needed.length === present.length ? 'any node' : needed.map(({ name }) => name).join(' or ');
-    return ['no', `if ${who} fails, the others lose quorum and all resources stop`];
+    const keepsLeases = needed.every(({ othersKeepLeases }) => othersKeepLeases);
+    const worst = needed.filter(({ othersKeepLeases = false }) => othersKeepLeases === keepsLeases);
+    const who = worst.length === present.length ? 'any node' : worst.map(({ name }) => name).join(' or ');
+    return ['no', `if ${who} fails, ${consequenceOf({ keepsLeases })}`];
   }
   const hosts = present.filter(({ isWitness }) => !isWitness);
   if (hosts.filter(({ state }) => state === 'online').length < 2)

@@ -1,6 +1,7 @@
 /** Decides from the cluster status whether a node is safe to power off now. */
 
 import { type BlockedResource, sentenceOn } from '../../core/explain/blocked.js';
+import { type Problem, problem } from '../../core/problem.js';
 import { mayRun, serviceStates } from '../../core/state/service-states.js';
 import { list, plural } from '../../core/text.js';
 import type { NodeStatus, ServiceStatus, StatusReport } from '../../status/report.js';
@@ -44,8 +45,9 @@ function isInformed({ cluster, leader }: StatusReport): boolean {
   return cluster.connected && cluster.quorate && leader !== null;
 }
 
+const isUp = ({ state }: NodeStatus): boolean => state === 'online' || state === 'maintenance';
+
 function unheardIn({ nodes, wallMs }: StatusReport, askedWallMs: number): string[] {
-  const isUp = ({ state }: NodeStatus): boolean => state === 'online' || state === 'maintenance';
   const isHeard = ({ lastHeardAgoMs }: NodeStatus): boolean =>
     lastHeardAgoMs !== null && wallMs - lastHeardAgoMs > askedWallMs;
   return nodes.flatMap((node) => (isUp(node) && !isHeard(node) ? node.name : []));
@@ -134,25 +136,38 @@ function checkPresent(report: StatusReport, node: NodeStatus, remaining: readonl
 }
 
 /** The node itself is empty. Without its vote, the others could lose their quorum and self-fence. */
-function checkQuorum({ nodes, disarm }: StatusReport, { name, quorumLeft }: NodeStatus, fact: string): Verdict {
+function checkQuorum(report: StatusReport, { name, quorumLeft }: NodeStatus, fact: string): Verdict {
   const yes = { maySwitchOff: true, answer: `${fact}: you can power it off now` };
-  const others = nodes.filter((node) => node.name !== name && node.state !== 'gone');
+  const others = report.nodes.filter((node) => node.name !== name && node.state !== 'gone');
   if (quorumLeft === null) return waits(`it is unknown whether the other nodes have a quorum without ${name}`);
   if (quorumLeft === 'spare' || others.length === 0) return yes;
   if (quorumLeft === 'bare') {
     const text = `until ${name} is back, the loss of one more node ends the quorum and stops all resources`;
     return { ...yes, warnings: [text] };
   }
-  const inNeed = others.filter(
-    ({ services, state }) => services > 0 && (state === 'online' || state === 'maintenance'),
-  );
-  if (inNeed.length === 0 || disarm?.phase === 'disarmed') {
-    return { ...yes, warnings: [`until ${name} is back, the other nodes have no quorum, and start no resources`] };
-  }
-  const absent = others.filter(({ state }) => state !== 'online' && state !== 'maintenance');
-  const back = absent.length === 0 ? '' : `bring back ${list(absent.map((node) => node.name))}, or `;
-  const names = list(inNeed.map((node) => node.name));
-  return refuses(
-    `do not power off ${name}, because ${names} would lose quorum and self-fence: ${back}run 'holdfast disarm' first`,
-  );
+  const harm = harmWithout(report, name);
+  if (harm !== null) return refuses(`do not power off ${name}, because ${harm.text}`);
+  // A watchdog stays armed for some seconds after the last resource, and is not released without a quorum.
+  const armed = others.flatMap((node) => (node.lrm === 'active' && node.services === 0 ? node.name : []));
+  if (armed.length > 0) return waits(`the watchdog of ${list(armed)} is still armed`);
+  return { ...yes, warnings: [`until ${name} is back, the other nodes have no quorum, and start no resources`] };
+}
+
+/** Returns what the nodes that run resources would suffer without the vote of this one; null if nothing. */
+export function harmWithout({ nodes, disarm }: StatusReport, name: string): Problem | null {
+  const lost = nodes.find((node) => node.name === name);
+  if (lost?.quorumLeft !== 'none' || disarm?.phase === 'disarmed') return null;
+  const others = nodes.filter((node) => node !== lost && node.state !== 'gone');
+  const inNeed = others.filter((node) => node.services > 0 && (isUp(node) || node.heardOnDiskOnly));
+  if (inNeed.length === 0) return null;
+  const absent = others.filter((node) => !isUp(node) && node.voteProblem === undefined);
+  const remedies = [
+    ...(absent.length === 0 ? [] : [`bring back ${list(absent.map((node) => node.name))}`]),
+    ...others.flatMap(({ voteProblem }) => voteProblem?.text ?? []),
+    "run 'holdfast disarm' first",
+  ];
+  const fate = lost.othersKeepLeases
+    ? 'could not commit, so nothing would fail over'
+    : 'would lose quorum and self-fence';
+  return problem(`${list(inNeed.map((node) => node.name))} ${fate}`, remedies.join(', or '));
 }

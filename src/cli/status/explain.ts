@@ -64,6 +64,8 @@ export function renderLoss(report: LossReport, paint: Paint): readonly string[] 
   const { node, isOutOfReach, endsQuorum, resources } = report;
   if (isOutOfReach && resources.length === 0)
     return [`${printable(node)} is already unreachable, and has nothing left to fail over`];
+  if (report.othersKeepLeases)
+    return [paint('bad', `if ${printable(node)} failed now, the cluster could not commit, so nothing would fail over`)];
   if (endsQuorum)
     return [
       paint('bad', `if ${printable(node)} failed now, the cluster would have no quorum, and all resources would stop`),

@@ -117,7 +117,8 @@ function verdictOnDisk({ nodes, isReachedByMajority }: HeartbeatDiskStatus): key
 }
 
 function quorumLine({ cluster }: StatusReport, paint: Paint): string {
-  const votes = `${cluster.votes} of ${counted(cluster.expectedVotes, 'vote')}, ${cluster.quorumVotes} needed`;
+  const usable = cluster.unusableVotes === undefined ? '' : `, only ${cluster.votes - cluster.unusableVotes} usable`;
+  const votes = `${cluster.votes} of ${counted(cluster.expectedVotes, 'vote')}${usable}, ${cluster.quorumVotes} needed`;
   if (!cluster.connected) return `quorum ${paint('bad', 'UNKNOWN')} (the agent is not connected to corosync)`;
   return cluster.quorate ? `quorum ${paint('good', 'OK')} (${votes})` : `quorum ${paint('bad', 'NONE')} (${votes})`;
 }

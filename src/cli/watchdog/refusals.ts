@@ -15,6 +15,7 @@ import { HostGuestProcesses } from '../../proxmox/drivers/processes.js';
 import { isProxmoxHost } from '../../proxmox/host.js';
 import type { StatusReport } from '../../status/report.js';
 import { AgentClient } from '../kit/agent-client.js';
+import { harmWithout } from '../nodes/power-off.js';
 
 function howToEmpty(node: string): string {
   return `'holdfast maintenance enable ${node}' moves resources to other nodes, and 'holdfast disable SID' stops those that cannot move`;
@@ -68,6 +69,12 @@ export function refusalOfCluster({
   return `the cluster may start resources on this node before the reset: run 'holdfast maintenance enable ${own.name}' first`;
 }
 
+/** Returns why the other nodes cannot do without this one while it is reset, or null if they can. */
+export function refusalOfVotes(report: StatusReport, name: string): string | null {
+  const harm = harmWithout(report, name);
+  return harm && `without ${name}, ${harm.text}`;
+}
+
 function runsHere(services: readonly { readonly sid: string }[], remedy: string): string {
   const sids = [...new Set(services.map(({ sid }) => sid))];
   const what = sids.length > 0 ? sids.slice(0, 5).join(', ') : 'resources';
@@ -98,7 +105,8 @@ export async function refuseIfInUse(socket: string, stateDir: string, bootId: st
   const report = await agentReport(socket);
   const stored = report === null || report.local.name === null;
   const refusal = stored ? refusalOfStore(await storedStates(stateDir), bootId) : refusalOfAgent(report);
-  const later = refusal ?? (report && refusalOfCluster(report)) ?? (isProxmoxHost() ? await refusalOfGuests() : null);
+  const byCluster = report && (refusalOfCluster(report) ?? refusalOfVotes(report, report.local.name ?? ''));
+  const later = refusal ?? byCluster ?? (isProxmoxHost() ? await refusalOfGuests() : null);
   if (later !== null) throw new HoldfastError('HF_CONFLICT', later);
 }
 

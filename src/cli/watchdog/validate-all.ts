@@ -9,6 +9,7 @@ import { printLines } from '../kit/answers.js';
 import { type ExitCode, exitCodes } from '../kit/output.js';
 import { canAsk, isConfirmed } from '../kit/question.js';
 import { polled } from '../nodes/waiting.js';
+import { refusalOfVotes } from './refusals.js';
 
 export interface ValidateAllOptions {
   readonly socket: string;
@@ -58,10 +59,8 @@ function refuseAbsent({ nodes }: StatusReport): void {
 /** The node itself refuses while resources may run on it. Those on the others need its vote. */
 function refuseUnsafe(report: StatusReport, name: string): void {
   refuseAbsent(report);
-  const isNeeded = report.nodes.some((node) => node.name === name && node.quorumLeft === 'none');
-  if (!isNeeded || report.nodes.every(({ services }) => services === 0)) return;
-  const what = `without ${name}, the other nodes would lose quorum and self-fence`;
-  throw new HoldfastError('HF_CONFLICT', `${what}: stop their resources, or add a third vote`);
+  const refusal = refusalOfVotes(report, name);
+  if (refusal !== null) throw new HoldfastError('HF_CONFLICT', refusal);
 }
 
 async function confirm(names: readonly string[]): Promise<void> {

@@ -3,9 +3,10 @@
 import { setImmediate } from 'node:timers/promises';
 import { type ErrorCode, HoldfastError } from '../../core/errors.js';
 import { type Preview, previewSteps } from '../../core/explain/preview.js';
+import { mayGoDown } from '../../core/log/usable-votes.js';
 import { placementOf, servicesOf } from '../../core/manager/round.js';
+import { attendanceOf } from '../../core/node/attendance.js';
 import { livesOutside } from '../../core/node/heartbeat-disk/exchange.js';
-import { quorumWithout } from '../../core/node/risks.js';
 import { whyTooSmall } from '../../core/placement/reasons.js';
 import type { Problem } from '../../core/problem.js';
 import { tryOut } from '../../core/state/apply/apply.js';
@@ -185,7 +186,8 @@ export class ClusterChanges {
       },
       livesOutside: (nodeId) => cluster !== null && livesOutside(cluster, nodeId, managerInputOf(this.#agent).nowMs),
       fenceDevices: this.#agent.fenceDevices,
-      quorumWithout: (nodeId) => cluster && quorumWithout(this.#agent.node, cluster, nodeId),
+      mayGoDown: (nodeIds) =>
+        cluster?.replica.view ? mayGoDown(attendanceOf(this.#agent.node, cluster), nodeIds) : null,
       selfId: cluster?.selfId ?? null,
       isWitness: (nodeId) => isWitnessNode(this.#agent, nodeId),
       checks: this.#agent.checks,

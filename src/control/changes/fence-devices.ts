@@ -136,7 +136,7 @@ export function planFenceRemove({ state }: ChangeContext, id: string): PlannedCh
 
 /** Without a level, the first unvalidated one is validated, or else the first one. */
 export function planFenceValidate(
-  { state, quorumWithout }: ChangeContext,
+  { state, mayGoDown }: ChangeContext,
   node: string,
   level?: number,
   endsMaintenance = false,
@@ -147,10 +147,10 @@ export function planFenceValidate(
   const testedLevel = level ?? next?.[0]?.level ?? 1;
   const refusal = now === 'online' ? whyNotTested(state, nodeId, testedLevel) : `${name} is not online: bring it back`;
   if (refusal !== null) throw new HoldfastError('HF_CONFLICT', refusal);
-  // The quorum device may be unreachable, which the log does not know.
-  if (quorumWithout(nodeId) === 'none') {
+  // The quorum device may be unreachable, or a disk full, which the log does not know.
+  if (mayGoDown([nodeId])?.isSafe === false) {
     const why = `without ${name}, the other nodes would have no quorum`;
-    throw new HoldfastError('HF_CONFLICT', `${why}: bring back the missing nodes or the quorum device first`);
+    throw new HoldfastError('HF_CONFLICT', `${why}: bring back the missing votes first, which 'holdfast status' names`);
   }
   return planned(name, {
     type: 'node-power',

@@ -4,7 +4,7 @@
  */
 
 import type { Checks } from '../../agent/checks.js';
-import type { QuorumLeft } from '../../core/node/risks.js';
+import type { Prospect } from '../../core/log/usable-votes.js';
 import { problemsOfChange } from '../../core/placement/compiled-rules.js';
 import type { RuleInput } from '../../core/placement/rules.js';
 import type { LrmReport, Obstacle } from '../../core/protocol/messages.js';
@@ -27,8 +27,8 @@ export interface ChangeContext {
   /** True if the agent of an unreachable node is known to be alive. */
   readonly livesOutside: (nodeId: number) => boolean;
   readonly fenceDevices: FenceDevices;
-  /** Returns the quorum of the other nodes if one is powered off; null if this node cannot determine it. */
-  readonly quorumWithout: (nodeId: number) => QuorumLeft | null;
+  /** Returns what becomes of the other nodes if these are powered off; null if this node cannot determine it. */
+  readonly mayGoDown: (nodeIds: readonly number[]) => Prospect | null;
   /** Returns how the memory limit keeps a resource off a node, as a clause; null if it does not. */
   readonly whyTooSmall: (nodeId: number, sid: string) => string | null;
   readonly selfId: number | null;

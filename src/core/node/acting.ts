@@ -100,7 +100,7 @@ export function act(turn: Turn): void {
   const hasStoppedAll = cluster.shutdownWatch.stopsAll && runsNothing(node);
   // Without its watchdog this node may be declared fenced, so what it has seen running gives it no right to restart that.
   if (hasStoppedAll && isEnforced(watchdog)) forgetRuns(lrm);
-  if (!isEnding(node) && node.end?.isPrepared !== true) {
+  if (!isEnding(node) && node.end?.hasLeftWatchdog !== true) {
     const need: WatchdogNeed = {
       effectiveMs: effectiveMsOf(cluster.times),
       leaseDeadlineMs: cluster.lease.deadlineMs,

@@ -13,10 +13,12 @@ import { newLinks } from '../links/links.js';
 import { isSettledLeader, type Leadership, newReplica } from '../log/replica.js';
 import { propose, storedIndex } from '../log/replication.js';
 import { dropSolitaryLog } from '../log/solitary.js';
+import { canStore, mayGoDown } from '../log/usable-votes.js';
 import { newLrm, setWitness } from '../lrm/lrm.js';
 import { type Effect, notice } from '../protocol/effects.js';
 import { holdersOf, provedDead } from '../state/cluster-state.js';
-import { deviceTimeoutMs, type Electorate, fingerprint, hasDevice, sameVotes } from '../state/electorate.js';
+import { deviceTimeoutMs, type Electorate, fingerprint, hasDevice, sameVotes, votesOf } from '../state/electorate.js';
+import { attendanceOf } from './attendance.js';
 import { newDeviceChecks, newHearing, newPowerMemory } from './fence-devices/memory.js';
 import { type ClusterPart, type Configuration, hasHeartbeatDisk, type LocalNode, type Turn } from './local-node.js';
 import { isWitness } from './members.js';
@@ -110,6 +112,7 @@ function newClusterPart(node: LocalNode, derived: Derived): ClusterPart {
     selfId,
     ...derived,
     electorateChange: null,
+    steadySinceMs: new Map(),
     connected: node.options.aside === null,
     connectedMs: 0,
     busyMs: 0,
@@ -181,6 +184,7 @@ export function refusalOf({ quorumOptions, deviceVotes }: Configuration): string
 export function reconfigure(turn: Turn): void {
   const { node, cluster, effects } = turn;
   watchChange(turn);
+  watchReturns(turn);
   if (!isSettledLeader(cluster.replica)) return;
   const present = node.log.committed.electorate;
   const { leadership } = cluster.replica;
@@ -205,6 +209,32 @@ function watchChange({ node: { log }, cluster, nowMs }: Turn): void {
 }
 
 /**
+ * How long a node has to be back before a forced quorum ends with its vote. A broken server may boot and die again, and
+ * would then take the quorum of the survivors with it.
+ */
+export const probationMs = 180_000;
+
+/** All nodes keep the times, so that a change of leader does not restart the wait. */
+function watchReturns({ node, cluster, nowMs }: Turn): void {
+  const { steadySinceMs, electorate } = cluster;
+  if (!electorate.isForced) {
+    if (steadySinceMs.size > 0) steadySinceMs.clear();
+    return;
+  }
+  const steadyIds = [...attendanceOf(node, cluster).members].flatMap(([id, report]) => (canStore(report) ? id : []));
+  for (const nodeId of steadySinceMs.keys()) if (!steadyIds.includes(nodeId)) steadySinceMs.delete(nodeId);
+  for (const nodeId of steadyIds) if (!steadySinceMs.has(nodeId)) steadySinceMs.set(nodeId, nowMs);
+}
+
+/** True if the next votes have a quorum without the nodes that have only just returned. */
+function mayEndForce({ node, cluster, nowMs }: Turn, forced: Electorate, next: Electorate): boolean {
+  const attendance = { ...attendanceOf(node, cluster), electorate: next };
+  const isOnProbation = (nodeId: number): boolean =>
+    votesOf(forced, [nodeId]) === 0 && nowMs - (cluster.steadySinceMs.get(nodeId) ?? nowMs) < probationMs;
+  return mayGoDown(attendance, [...attendance.members.keys()].filter(isOnProbation)).isSafe;
+}
+
+/**
  * Returns the electorate for the first step. Null if there is nothing to change, if the members of the view have
  * different configurations, or if no quorum of the new votes has stored the log yet: the change could then not be
  * committed.
@@ -219,6 +249,7 @@ function change(turn: Turn, present: Electorate, leadership: Leadership): Electo
   );
   const { former: _, version: __, isForced: ___, ...former } = present;
   const next: Electorate = { ...configured, former };
+  if (present.isForced && !mayEndForce(turn, present, next)) return null;
   const stored = storedIndex(next, leadership, turn);
   return agreed && stored !== undefined && stored >= node.log.record.commitIndex ? next : null;
 }

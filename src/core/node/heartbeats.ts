@@ -269,6 +269,7 @@ function saysTheSame(a: Heartbeat, b: Heartbeat): boolean {
     a.deviceIsVoting === b.deviceIsVoting &&
     a.resetFor?.length === b.resetFor?.length &&
     a.lrm.leaving === b.lrm.leaving &&
+    a.lrm.isEnded === b.lrm.isEnded &&
     // Followers act on these too. They are equal only if both are absent, as they nearly always are.
     a.lrm.copies === b.lrm.copies &&
     a.lrm.confirmed === b.lrm.confirmed
@@ -288,7 +289,6 @@ function reportsTheSame(a: LrmReport, b: LrmReport): boolean {
     a.canRun === b.canRun &&
     a.active === b.active &&
     a.exposed === b.exposed &&
-    a.isEnded === b.isEnded &&
     a.mode === b.mode &&
     a.empty === b.empty &&
     a.released === b.released

@@ -8,6 +8,7 @@ import { type Membership, newMembership, type Peers, type RingId } from '../log/
 import type { LastView, Replica, ViewContext } from '../log/replica.js';
 import type { Lrm } from '../lrm/lrm.js';
 import type { OperationOutcome } from '../lrm/outcome.js';
+import type { Problem } from '../problem.js';
 import type { DurableRecord } from '../protocol/durable-record.js';
 import type { Effect } from '../protocol/effects.js';
 import type { Message, NodeReport } from '../protocol/messages.js';
@@ -140,6 +141,8 @@ export interface ClusterPart {
   electorate: Electorate;
   /** The change of the electorate that is committed but not yet complete, and when this agent learned of it. */
   electorateChange: { readonly version: string; readonly sinceMs: number } | null;
+  /** While quorum is forced: since when each agent has been in the view and able to store the log. */
+  readonly steadySinceMs: Map<number, number>;
 
   // Written by step.ts.
   /** The agent is connected to corosync, and since when it is or was. */
@@ -220,7 +223,15 @@ export interface AgentEnd {
   /** The log was searched for the confirmation up to this index. */
   searchedIndex: number;
   isConfirmed: boolean;
-  /** The agent can exit: the watchdog was released, or has to stay armed. */
+  /** The watchdog was released or is not counting down, and this agent does not arm it again. */
+  hasLeftWatchdog: boolean;
+  /** The agents that had not announced a stop when corosync delivered this one's announcement; null until it has. */
+  laterIncarnations: readonly string[] | null;
+  /** This agent has begun to wait, because other nodes need its vote. */
+  isNeeded: boolean;
+  /** Why the agent does not exit; null unless that is for the operator to solve. */
+  delay: Problem | null;
+  /** The agent can exit, and no node is reset because of that. */
   isPrepared: boolean;
 }
 

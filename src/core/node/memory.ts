@@ -186,10 +186,11 @@ export interface RiskWatch {
   sinceMs: number;
   /** The value of `text` that was logged last. */
   logged: string;
+  checkedMs: number;
 }
 
 export function newRiskWatch(startedMs: number): RiskWatch {
-  return { text: '', sinceMs: startedMs, logged: '' };
+  return { text: '', sinceMs: startedMs, logged: '', checkedMs: startedMs };
 }
 
 /** Owned by shutdown/cluster-shutdown.ts. */

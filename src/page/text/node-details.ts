@@ -1,5 +1,6 @@
 /** Describes what protects a node of a live cluster, and what it depends on, also when all is well. */
 
+import { consequenceOf } from '../../core/log/usable-votes.js';
 import { durationText, list } from '../../core/text.js';
 import type { FenceDeviceStatus, MonitoredPart, NodeStatus, StatusReport } from '../../status/report.js';
 import { isShutDownOnPurpose } from '../../status/running.js';
@@ -98,12 +99,14 @@ function failoverDetail(node: NodeStatus, status: StatusReport): NodeDetail[] {
   return failover === null ? [] : [{ title: 'If it fails now', lines: [failover] }];
 }
 
-function failoverLine({ name, failover, quorumLeft, services }: NodeStatus, status: StatusReport): Line | null {
+function failoverLine(node: NodeStatus, status: StatusReport): Line | null {
+  const { name, failover, quorumLeft, othersKeepLeases, services } = node;
   if (failover === undefined || quorumLeft === null) return null;
   if (status.proxmox !== undefined && status.proxmox !== 'holdfast')
     return line('plain', 'Unknown: Holdfast is not in charge');
   if (isShutDownOnPurpose(status)) return line('plain', 'Nothing fails over, because the cluster is shut down');
   if (status.disarm !== null) return line('notable', 'Nothing fails over, because the cluster is disarmed');
+  if (othersKeepLeases) return line('bad', consequenceOf({ keepsLeases: true }, 'The other nodes'));
   if (quorumLeft === 'none') return line('bad', 'The other nodes lose quorum, and all resources stop');
   if (services === 0) return line('plain', 'It has no resources that would fail over');
   const ms = failover.fenceDeviceMs ?? failover.watchdogMs;

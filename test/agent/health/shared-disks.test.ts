@@ -58,7 +58,7 @@ class Cluster {
       livesOutside: () => false,
       isWitness: () => false,
       fenceDevices: noFenceDevices,
-      quorumWithout: () => null,
+      mayGoDown: () => null,
       selfId: 1,
       checks: new Checks(drivers),
       isReal: true,

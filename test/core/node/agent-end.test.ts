@@ -4,7 +4,10 @@ import t from 'tap';
 import type { Command } from '../../../src/core/state/cluster-state.js';
 import type { SimNode } from '../../../src/sim/world/node.js';
 import type { World } from '../../../src/sim/world/world.js';
+import { add } from '../../fixtures/core/add-resource.js';
+import { ask } from '../../fixtures/sim/cluster-with-devices.js';
 import { clusterWithService } from '../../fixtures/sim/simulated-cluster.js';
+import { statusOf } from '../../fixtures/sim/simulated-status.js';
 
 /** Stops the agent as holdfastd does. Returns how long that took. */
 async function stop(world: World, node: SimNode, limitMs = 40_000): Promise<number> {
@@ -16,6 +19,33 @@ async function stop(world: World, node: SimNode, limitMs = 40_000): Promise<numb
   node.endAgent();
   await world.runFor(1_000);
   return tookMs;
+}
+
+/** Like `stop`, but returns at once. The agent exits whenever it is ready. */
+function beginStop(world: World, nodeId: number): void {
+  const node = world.node(nodeId);
+  const { agent } = node;
+  agent?.dispatch({ type: 'end' });
+  const poll = (): void => {
+    if (agent?.node.end?.isPrepared) node.endAgent();
+    else if (node.agent === agent) world.after(50, poll);
+  };
+  poll();
+}
+
+const agentIds = ({ nodes }: World): number[] => nodes.flatMap(({ nodeId, agent }) => (agent === null ? [] : nodeId));
+const warningsOf = (node: SimNode): string =>
+  statusOf(node)
+    .warnings.map(({ text }) => text)
+    .join('\n');
+
+/** Two servers with a resource each, and node3 as their witness. */
+async function office(seed = 1): Promise<World> {
+  const nodes = [1, 2, 3].map((nodeId) => ({ nodeId, name: `node${nodeId}`, isWitness: nodeId === 3 }));
+  const { world } = await clusterWithService({ seed, nodes: 3, options: { nodes, fenceBoundMs: 60_000 } }, 1);
+  await ask(world, { ...add('vm:2'), nodeId: 2 });
+  await world.runFor(5_000);
+  return world;
 }
 
 function recordOf(world: World, { nodeId }: SimNode) {
@@ -60,17 +90,16 @@ t.test('if a node is lost without its agent, only a proof lets others start its 
   }
 });
 
-t.test('a node that cannot inform the others keeps its watchdog armed', async (t) => {
+t.test('an agent that cannot inform the others keeps petting its watchdog until it can', async (t) => {
   const { world, host, others } = await clusterWithService({ seed: 5, nodes: 3 });
   // The others hold leases and grant them, but can store nothing.
   for (const { disk } of others) disk.hangsUntilMs = world.nowMs + 100_000;
-  t.ok((await stop(world, host)) >= 30_000);
+  beginStop(world, host.nodeId);
+  await world.runFor(90_000);
   t.equal(host.isWatchdogArmed, true);
+  t.match(warningsOf(host), 'delaying its exit, because the watchdog would reset this node');
   await world.runFor(100_000);
-  t.same(
-    world.resets.map(({ node }) => node),
-    [host.name],
-  );
+  t.same([host.agent === null, host.isWatchdogArmed, world.resets], [true, false, []]);
   t.equal(world.where('vm:1').length, 1);
   t.same(world.violations, []);
 });
@@ -106,4 +135,71 @@ t.test('after a soft reboot, which keeps the boot id, resources start again on t
   await world.runFor(20_000);
   t.same(world.where('vm:1'), [host]);
   t.same([host.isWatchdogArmed, world.resets, world.violations], [true, [], []]);
+});
+
+for (const [title, remedy] of Object.entries<(world: World) => unknown>({
+  'the witness is back': (world) => world.node(3).startAgent(),
+  'the cluster is disarmed': (world) => ask(world, { type: 'disarm', mode: 'freeze' }, 'node2'),
+  'the other agent is stopped too': (world) => beginStop(world, 1),
+  'the other server runs nothing': (world) => world.node(1).shutDown('poweroff'),
+}))
+  t.test(`an agent whose vote is needed exits only when ${title}`, async (t) => {
+    const world = await office();
+    t.ok((await stop(world, world.node(3))) < 1_000);
+    beginStop(world, 2);
+    await world.runFor(700_000);
+    world.node(1).endAgent(3_000);
+    await world.runFor(30_000);
+    t.same(agentIds(world), [1, 2], 'neither time nor a restart of the other agent ends the wait');
+    t.notOk(world.node(2).isWatchdogArmed);
+    t.match(warningsOf(world.node(2)), /delaying its exit, because node1 would lose quorum .*'holdfast disarm'/);
+    await remedy(world);
+    await world.runFor(20_000);
+    t.notOk(agentIds(world).includes(2));
+    await world.runFor(100_000);
+    t.same([world.resets, world.violations], [[], []]);
+  });
+
+t.test('of agents that are stopped together, as many exit as can', async (t) => {
+  for (let seed = 1; seed <= 6; seed++)
+    for (const nodeIds of [
+      [2, 3],
+      [3, 1, 2],
+    ]) {
+      const world = await office(seed);
+      for (const nodeId of nodeIds) {
+        beginStop(world, nodeId);
+        await world.runFor((seed - 1) ** 3);
+      }
+      await world.runFor(100_000);
+      t.same([agentIds(world).length, world.resets, world.violations], [nodeIds.length === 2 ? 2 : 0, [], []]);
+    }
+});
+
+t.test('a stop does not count on a node that has just died, or is shutting down', async (t) => {
+  for (const lose of [(node: SimNode) => node.powerOff(), (node: SimNode) => node.shutDown('poweroff')]) {
+    const world = await office();
+    lose(world.node(2));
+    beginStop(world, 3);
+    await world.runFor(200_000);
+    t.same([world.resets, world.violations], [[], []]);
+  }
+});
+
+t.test('an agent that is cut off helps nobody, and does not wait', async (t) => {
+  const world = await office();
+  world.networkOff(3);
+  await world.runFor(15_000);
+  t.ok((await stop(world, world.node(3))) < 2_000);
+});
+
+t.test('a node whose agent is waiting can still be shut down', async (t) => {
+  const world = await office();
+  await stop(world, world.node(3));
+  beginStop(world, 2);
+  await world.runFor(20_000);
+  world.node(2).shutDown('poweroff');
+  await world.runFor(30_000);
+  t.ok(world.node(1).running.has('vm:2'));
+  t.same([world.resets, world.violations], [[], []]);
 });

@@ -1,10 +1,15 @@
 import t from 'tap';
-import { quorumWithout, riskOfMaintenance, risksOf } from '../../../src/core/node/risks.js';
+import { refuseIfInUse } from '../../../src/cli/watchdog/refusals.js';
+import type { Mutation } from '../../../src/control/changes/table.js';
+import { risksOf } from '../../../src/core/node/risks.js';
 import { textsOf } from '../../../src/core/problem.js';
 import type { WorldOptions } from '../../../src/sim/world/options.js';
 import type { World } from '../../../src/sim/world/world.js';
 import { add } from '../../fixtures/core/add-resource.js';
+import { ask } from '../../fixtures/sim/cluster-with-devices.js';
+import { ServedCluster } from '../../fixtures/sim/served-cluster.js';
 import { newWorld } from '../../fixtures/sim/simulated-cluster.js';
+import { controlOf, statusOf } from '../../fixtures/sim/simulated-status.js';
 
 const lines: string[] = [];
 
@@ -46,10 +51,7 @@ t.test('a cluster that cannot lose a node gets a warning with a remedy', async (
 });
 
 t.test('before a node is powered off, the quorum of the others is known', async (t) => {
-  const left = (world: World): (string | null)[] => {
-    const { node, part } = partOf(world);
-    return world.nodes.map(({ nodeId }) => quorumWithout(node, part, nodeId));
-  };
+  const left = (world: World) => statusOf(world.node(1)).nodes.map(({ quorumLeft }) => quorumLeft);
   const five = await cluster(5);
   t.same(left(five), ['spare', 'spare', 'spare', 'spare', 'spare']);
   five.node(5).powerOff();
@@ -67,8 +69,8 @@ t.test('before a node is powered off, the quorum of the others is known', async 
 t.test('a quorum device that does not vote is reported', async (t) => {
   const world = await cluster(2, { deviceVotes: 1 });
   t.same(risks(world), []);
-  const { part } = partOf(world);
-  part.configuration = { ...part.configuration, deviceIsVoting: false };
+  world.quorumDevice.setUp(false);
+  await world.runFor(60_000);
   t.match(risks(world), [/^if any node fails now, .*: the quorum device is not voting: check corosync-qdevice/]);
 });
 
@@ -85,7 +87,9 @@ t.test('while the votes change, the former ones count as well', async (t) => {
   const { part } = partOf(world);
   const former = { nodes: part.electorate.nodes.slice(0, 2), expectedVotes: 2 };
   part.electorate = { ...part.electorate, former };
-  t.match(risks(world), [/^the votes are changing, .* without node1 and node2: wait about a minute$/]);
+  t.match(risks(world), [
+    /^if node1 or node2 fails now, .*: wait about a minute, until the change of the votes is complete$/,
+  ]);
   world.node(2).powerOff();
   await world.runUntil(() => partOf(world).node.membership.quorum?.members.length === 2, world.nowMs + 10_000);
   part.electorate = { ...part.electorate, former };
@@ -172,14 +176,78 @@ t.test('a node does not wait for others that are disarmed, and never waits forev
 });
 
 t.test('maintenance warns of nodes that cannot be powered off together', async (t) => {
-  const world = await cluster(3);
-  t.equal(riskOfMaintenance(world.state, 3), null);
-  world.request('node1', { type: 'node-maintenance', nodeId: 3, enabled: true }).catch(() => undefined);
-  await world.runFor(5_000);
-  t.match(
-    riskOfMaintenance(world.state, 2),
-    /^if node2 and node3 are powered off together, the other nodes lose quorum/,
+  const served = await ServedCluster.start(t, []);
+  t.equal((await served.holdfast('maintenance', 'enable', 'node3')).stderr, '');
+  const { stderr } = await served.holdfast('maintenance', 'enable', 'node2');
+  t.match(stderr, /if node2 and node3 are powered off together, the other nodes lose quorum/);
+});
+
+t.test('a host without an agent has no usable vote', async (t) => {
+  const served = await ServedCluster.start(t, []);
+  served.world.node(3).killAgent();
+  await served.world.runFor(10_000);
+  t.match((await served.holdfast('status')).stdout, '3 of 3 votes, only 2 usable, 2 needed');
+  t.match(risks(served.world), [
+    /^if node1 or node2 fails now, the others lose quorum .*: no agent is running on node3/,
+  ]);
+});
+
+t.test('every command knows that a full disk leaves no failover', async (t) => {
+  const served = await ServedCluster.start(t, []);
+  const { world } = served;
+  world.node(3).disk.full = true;
+  await ask(world, { ...add('vm:1'), nodeId: 2 });
+  await world.runFor(10_000);
+  t.same(risks(world), [
+    "if node1 or node2 fails now, the others cannot commit, so nothing fails over: node3 cannot store the log: see 'holdfast status' there",
+  ]);
+  t.match((await served.holdfast('explain', '--without', 'node2')).stdout, 'the cluster could not commit');
+  t.match((await served.holdfast('maintenance', 'enable', 'node1')).stderr, 'the other nodes cannot commit');
+  await t.rejects(
+    refuseIfInUse(served.path('socket'), served.directory, 'now'),
+    { code: 'HF_CONFLICT', message: /^without node1, node2 could not commit/ },
+    'the validation of a watchdog',
   );
+  world.node(1).shutDown('poweroff');
+  await world.runFor(60_000);
+  t.ok(world.node(1).up, 'a shutdown waits');
+  world.node(3).disk.full = false;
+  await world.runFor(20_000);
+  t.notOk(world.node(1).up);
+});
+
+t.test('a full disk is reported on the other nodes, although they have votes to spare', async (t) => {
+  const world = await cluster(5);
+  world.node(5).disk.full = true;
+  await ask(world, add('vm:1'));
+  t.match(risks(world), [/^a vote is missing, because node5 cannot store the log/]);
+});
+
+t.test('a node that is ready to power off is not counted on', async (t) => {
+  const world = await lastOneRuns();
+  await Promise.all([world.node(3).agent?.prepareShutdown('poweroff'), world.runFor(10_000)]);
+  t.equal(statusOf(world.node(1)).nodes[1]?.quorumLeft, 'none');
+});
+
+t.test('a forced quorum outlasts a node that keeps dying, and ends once it stays up', async (t) => {
+  const world = await lastOneRuns();
+  for (const node of world.nodes) node.powerOff();
+  world.node(1).powerOn();
+  await world.runFor(30_000);
+  const force = { path: '/v1/force-quorum', name: '', body: { off: ['node2', 'node3'] } } satisfies Mutation;
+  await Promise.all([controlOf(world.node(1)).changes.mutate(force, 'root'), world.runFor(30_000)]);
+  for (const upMs of [20_000, 150_000, 150_000]) {
+    world.node(2).powerOn();
+    await world.runFor(upMs);
+    t.match(risks(world), [/^quorum was forced without node3,/, /^quorum is still forced, so node2 has no vote/]);
+    world.node(2).powerOff();
+    await world.runFor(60_000);
+  }
+  t.same([world.resets, world.where('vm:1').length], [[], 1]);
+  world.node(2).powerOn();
+  t.ok(await world.runUntil(() => Boolean(world.state.electorate?.former), world.nowMs + 200_000));
+  await world.runFor(2_000);
+  t.match(risks(world), [/^if any node fails now, .*: bring back node3/], 'the new votes need node2');
 });
 
 t.test('a node that shuts down waits for the one that is about to take its resources', async (t) => {

@@ -1,6 +1,7 @@
 /** Where no node can know that it has the newest log, an operator can force quorum, and returning nodes start nothing twice. */
 
 import t from 'tap';
+import { probationMs } from '../../../src/core/node/configuration.js';
 import type { WorldOptions } from '../../../src/sim/world/options.js';
 import type { World } from '../../../src/sim/world/world.js';
 import { add } from '../../fixtures/core/add-resource.js';
@@ -62,7 +63,7 @@ for (const [title, count, options, survivorId] of [
       await world.runFor(20_000);
       t.equal(await ask(world, { type: 'options-set', changes: {} }, node.name), 'done', `${node.name} has rejoined`);
     }
-    await world.runFor(120_000);
+    await world.runFor(probationMs + 120_000);
     assertWhole(t, world);
   });
 
@@ -94,7 +95,7 @@ t.test('a returning majority with a newer log starts nothing, although its ring 
   t.strictSame([runningOn(world, 1), runningOn(world, 2)], [[], []]);
   t.match(world.node(1).agent?.node.cluster?.replica.waitingFor, /^quorum was forced while this node was away/);
   world.node(3).corosync.advance();
-  await world.runFor(150_000);
+  await world.runFor(probationMs + 150_000);
   t.strictSame(Object.keys(world.state.services).sort(), ['vm:1', 'vm:2', 'vm:3'], 'the forced log has won');
   assertWhole(t, world);
 });
@@ -107,7 +108,7 @@ t.test('with blocked pulses, a returning majority gives corosync the time to fin
   for (const nodeId of [1, 2]) world.node(nodeId).powerOn();
   await world.runFor(7_000);
   world.node(3).corosync.advance();
-  await world.runFor(150_000);
+  await world.runFor(probationMs + 150_000);
   assertWhole(t, world);
   await powerOutage(world, 1, 2);
   t.equal(await ask(world, { type: 'options-set', changes: {} }), 'done', 'it does not wait for a node that stays off');
@@ -121,7 +122,7 @@ t.test('of two nodes that were forced without knowing of each other, the later o
   await powerOutage(world, 2);
   await force(world, 2);
   for (const node of world.nodes) node.powerOn();
-  await world.runFor(150_000);
+  await world.runFor(probationMs + 150_000);
   t.strictSame(runningOn(world, 2), ['vm:1', 'vm:2', 'vm:3']);
   assertWhole(t, world);
 });
@@ -140,7 +141,7 @@ t.test('the later of two wins also soon after an earlier forced quorum, whose lo
     await force(world, nodeId);
   }
   for (const node of world.nodes) node.powerOn();
-  await world.runFor(150_000);
+  await world.runFor(probationMs + 150_000);
   t.strictSame(runningOn(world, 2), ['vm:1', 'vm:2', 'vm:3']);
   assertWhole(t, world);
 });

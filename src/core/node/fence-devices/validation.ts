@@ -3,10 +3,12 @@
  * node vanishes, and comes back in a new boot after power-on.ts has powered it on.
  */
 
+import { mayGoDown } from '../../log/usable-votes.js';
 import { powerLimitMs } from '../../manager/fence-devices.js';
 import { notice } from '../../protocol/effects.js';
 import { type Command, isSameHost, type NodeRecord } from '../../state/cluster-state.js';
 import { devicesOf, type FenceDevice, machineOf, type PowerStep } from '../../state/fence-devices.js';
+import { attendanceOf } from '../attendance.js';
 import type { Turn } from '../local-node.js';
 import { isInView, memberIds } from '../members.js';
 import { describe, failuresOf, send, statusLimitMs } from './calls.js';
@@ -62,7 +64,7 @@ class Validation {
     }
     // A new leader may find the node off already.
     if (presentId === null) return this.#powerOff();
-    if (this.#absentOther() !== undefined) return this.#cancel();
+    if (!this.#mayPowerOff()) return this.#cancel();
     this.#job.precheck = send(this.#turn, 'status', this.#devices, statusLimitMs);
     return [];
   }
@@ -71,9 +73,15 @@ class Validation {
   #awaitPrecheck(precheck: Round): Command[] {
     const failures = failuresOf(precheck, 'on', this.#turn.nowMs);
     if (failures === null) return [];
-    if (failures.length === 0) return this.#absentOther() === undefined ? this.#powerOff() : this.#cancel();
+    if (failures.length === 0) return this.#mayPowerOff() ? this.#powerOff() : this.#cancel();
     const problem = failures.map((failure) => describe(failure, 'on')).join('; ');
     return this.#reject(problem, this.#job.isInherited ? 'undo' : 'done');
+  }
+
+  /** A vote may have been lost since the operator asked. */
+  #mayPowerOff(): boolean {
+    const { node, cluster } = this.#turn;
+    return this.#absentOther() === undefined && mayGoDown(attendanceOf(node, cluster), [this.#record.nodeId]).isSafe;
   }
 
   #powerOff(): Command[] {
@@ -84,7 +92,8 @@ class Validation {
   /** With another node missing, there may be none left to power this one on. That says nothing about the devices. */
   #cancel(): Command[] {
     const { nodeId, name } = this.#record;
-    const text = `the test power-off of ${name} is cancelled, because another node is unreachable`;
+    const why = this.#absentOther() === undefined ? 'the other nodes need its vote' : 'another node is unreachable';
+    const text = `the test power-off of ${name} is cancelled, because ${why}`;
     notice(this.#turn.effects, 'node', 'warn', text, { nodeId });
     return [this.#enter(this.#job.isInherited ? 'undo' : 'done')];
   }

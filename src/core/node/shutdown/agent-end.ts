@@ -11,24 +11,28 @@
  *    the node protected again if it was unprotected a moment ago.
  * 3. When that entry is committed and the node still counts as unprotected, the watchdog is released. The log must also
  *    record everything that runs here as running, or another node could start it.
+ * 4. The agent stays for as long as other nodes need its vote (staying.ts). This comes last, so that agents which are
+ *    stopped together do not wait for each other's watchdogs.
  *
- * If this takes too long, the watchdog stays armed.
+ * No step has a time limit, because an earlier exit would reset this node or another one.
  */
 
 import { isCounting, leaveUnguarded } from '../../fencing/watchdog-control.js';
 import { committedAfter } from '../../log/log.js';
 import { needsProtection, strays } from '../../lrm/report.js';
+import { problem } from '../../problem.js';
 import { notice } from '../../protocol/effects.js';
 import { isFenced } from '../../state/cluster-state.js';
 import type { AgentEnd, ClusterPart, LocalNode, Turn } from '../local-node.js';
 import { stallOf } from '../progress.js';
 import { hasProbed, runsNothing } from './shutdown.js';
+import { whyStopWaits } from './staying.js';
 
 /**
  * A commit takes milliseconds, or a few seconds during a change of leader. This node keeps its lease meanwhile, so only
- * the operator has to wait.
+ * the operator has to wait, and is told why after this time.
  */
-const longestMs = 30_000;
+const usualMs = 30_000;
 /** A request that was lost is repeated after this time. */
 const repeatMs = 1_000;
 
@@ -40,6 +44,10 @@ export function onEnd({ node, cluster: { lease, watchdog }, nowMs }: Turn): void
     requestedMs: null,
     searchedIndex: node.log.record.commitIndex,
     isConfirmed: false,
+    hasLeftWatchdog: false,
+    laterIncarnations: null,
+    isNeeded: false,
+    delay: null,
     isPrepared: false,
   };
   watchdog.isGivenUp = true;
@@ -47,31 +55,47 @@ export function onEnd({ node, cluster: { lease, watchdog }, nowMs }: Turn): void
 
 /** Continues the preparation. It is called after every event. */
 export function prepareEnd(turn: Turn): void {
-  const { node, cluster, nowMs, effects } = turn;
+  const { node, cluster, nowMs } = turn;
   const { end } = node;
-  const { watchdog, lrm } = cluster;
   if (end === null || end.isPrepared) return;
-  if (watchdog.state === 'idle' || (runsNothing(node) && !needsProtection(lrm))) {
-    end.isPrepared = true;
-    leaveUnguarded(watchdog, effects);
+  // Corosync delivers heartbeats to all agents in the same order, so they agree on who was stopped first.
+  if (cluster.lease.deliveredSeq >= end.firstSeq) {
+    end.laterIncarnations ??= [...cluster.peers.values()].flatMap(({ heartbeat }) =>
+      heartbeat === null || heartbeat.lrm.isEnded ? [] : heartbeat.incarnation,
+    );
+  }
+  const isLate = nowMs - end.sinceMs >= usualMs;
+  end.hasLeftWatchdog ||= leaveWatchdog(turn, end) || (isLate && !isCounting(cluster.watchdog));
+  if (!end.hasLeftWatchdog) {
+    if (isLate) end.delay = stillArmed;
     return;
   }
-  confirm(turn, end);
-  const isRecorded = hasProbed(node, cluster) && strays(lrm).length === 0;
-  if (end.isConfirmed && isRecorded && isKnownUnprotected(node, cluster)) {
-    end.isPrepared = true;
-    leaveUnguarded(watchdog, effects);
+  // Only that delivery shows that no node has just been lost.
+  if (end.laterIncarnations === null && cluster.connected && !isLate) return;
+  end.delay = whyStopWaits(node, cluster);
+  end.isNeeded = end.delay !== null;
+  end.isPrepared = !end.isNeeded;
+}
+
+const stillArmed = problem(
+  'this agent is delaying its exit, because the watchdog would reset this node until the cluster has recorded that it is unprotected, and what it runs',
+  "see 'holdfast status' for what keeps the cluster from committing, or this node from probing its resources",
+);
+
+/** Releases the watchdog if that is safe by now. Returns true if it is. */
+function leaveWatchdog(turn: Turn, end: AgentEnd): boolean {
+  const { node, cluster, effects } = turn;
+  const { watchdog, lrm } = cluster;
+  if (watchdog.state !== 'idle' && (!runsNothing(node) || needsProtection(lrm))) {
+    confirm(turn, end);
+    const isRecorded = hasProbed(node, cluster) && strays(lrm).length === 0;
+    if (!end.isConfirmed || !isRecorded || !isKnownUnprotected(node, cluster)) return false;
     const text =
       'the agent was stopped: the resources on this node keep running, and will not fail over until the agent is back';
     notice(effects, 'watchdog', 'warn', text);
-  } else if (nowMs - end.sinceMs >= longestMs) {
-    end.isPrepared = true;
-    // The watchdog will reset this node after all, so the others may rely on it again.
-    watchdog.isGivenUp = false;
-    if (!isCounting(watchdog)) return;
-    const text = `the watchdog cannot be released, because the cluster did not commit within ${longestMs / 1_000} s that this node is unprotected, and what it runs`;
-    notice(effects, 'watchdog', 'error', text);
   }
+  leaveUnguarded(watchdog, effects);
+  return true;
 }
 
 /** Requests the no-op entry, and checks whether it is committed. */

@@ -22,7 +22,7 @@ import type { ServiceRecord } from '../../state/cluster-state.js';
 import type { ClusterOptions } from '../../state/settings.js';
 import type { ClusterPart, LocalNode, Shutdown, ShutdownKind, Turn } from '../local-node.js';
 import { memberIds } from '../members.js';
-import { whyShutdownWaits } from '../risks.js';
+import { whyShutdownWaits } from './staying.js';
 
 /** A node that has been in no view for this long cannot hand its resources over. It stops them and goes down. */
 const aloneMs = 5_000;

@@ -1,0 +1,102 @@
+/**
+ * An agent that is ready to exit, because it was stopped or its node is going down, stays while nodes that run
+ * resources need its vote.
+ *
+ * When several agents exit, each relies only on those that come after it in an order on which they agree. So no two of
+ * them rely on each other and both go. A shutdown and a stop have no common order, and neither relies on the other.
+ */
+
+import { type Attendance, mayGoDown, type Prospect } from '../../log/usable-votes.js';
+import { type Problem, problem } from '../../problem.js';
+import type { Heartbeat } from '../../protocol/messages.js';
+import { type NodeRecord, provedDead } from '../../state/cluster-state.js';
+import { nodeName } from '../../state/electorate.js';
+import { list } from '../../text.js';
+import { attendanceOf, voteRemedies } from '../attendance.js';
+import type { ClusterPart, LocalNode } from '../local-node.js';
+import { isHolder, isInView } from '../members.js';
+
+/** A resource that no node has taken by then will not find one. A failover waits up to 15 s for probes. */
+const failoverMs = 20_000;
+
+const disarm = "run 'holdfast disarm' to let their resources keep running unprotected";
+
+/** Returns why this node has to stay up, although it is empty and about to go down; null if it need not. */
+export function whyShutdownWaits(node: LocalNode, cluster: ClusterPart): Problem | null {
+  const { log, shutdown } = node;
+  const { committed } = log;
+  if (shutdown?.doneSinceMs == null || shutdown.prepared || committed.disarm?.phase === 'disarmed') return null;
+  const { selfId } = cluster;
+  const attendance = attendanceOf(node, cluster);
+  const releases = log.record.entries.flatMap(({ command }) =>
+    command.type === 'node-released' ? command.nodeId : [],
+  );
+  const isLater = (nodeId: number, { bootId, lrm }: Heartbeat): boolean =>
+    lrm.leaving &&
+    (committed.nodes[nodeId]?.releasedBootId !== bootId || releases.lastIndexOf(nodeId) > releases.lastIndexOf(selfId));
+  const prospect = mayGoDown(attendance, [selfId], isLater);
+  if (prospect.isSafe) return null;
+  // What this node has just released may start on any of them in a moment.
+  const isFailingOver =
+    cluster.heartbeats.last.atMs - shutdown.doneSinceMs < failoverMs &&
+    Object.values(committed.services).some((each) => each.state === 'recovery' && each.nodeId === selfId);
+  const inNeed = othersOf(node, cluster).filter(
+    (other) =>
+      (isThere(cluster, attendance, other) && needsLease(node, cluster, other)) ||
+      (isFailingOver && attendance.members.get(other.nodeId)?.lrm.canRun === true),
+  );
+  if (inNeed.length === 0) return null;
+  return problem(
+    `this node is delaying its shutdown, because ${harmTo(inNeed, cluster, prospect)}`,
+    [...voteRemedies(node, cluster, attendance, selfId), 'shut down the others too', `or ${disarm}`].join(', '),
+  );
+}
+
+/** Returns why this agent has to keep running, although an operator has stopped it; null if it need not. */
+export function whyStopWaits(node: LocalNode, cluster: ClusterPart): Problem | null {
+  const { end, log } = node;
+  if (end === null || log.committed.disarm?.phase === 'disarmed') return null;
+  const { selfId, heartbeats, links } = cluster;
+  const attendance = attendanceOf(node, cluster);
+  const isLater = (_: number, { incarnation, lrm }: Heartbeat): boolean =>
+    lrm.isEnded === true && !lrm.leaving && end.laterIncarnations?.includes(incarnation) === true;
+  const prospect = mayGoDown(attendance, [selfId], isLater);
+  if (prospect.isSafe) return null;
+  // A minority is no better off with this agent. But a wait that has begun outlasts a restart of the other agent, or of corosync.
+  const present = mayGoDown(attendance, [], () => true);
+  if (!end.isNeeded && !present.isSafe && present.keepsLeases === prospect.keepsLeases) return null;
+  const mayReturn = ({ nodeId, fenceBoundMs }: NodeRecord): boolean =>
+    links.sentMs - (heartbeats.heardMs.get(nodeId) ?? Number.NEGATIVE_INFINITY) < fenceBoundMs;
+  const inNeed = othersOf(node, cluster).filter(
+    (other) => (isThere(cluster, attendance, other) || mayReturn(other)) && needsLease(node, cluster, other),
+  );
+  if (inNeed.length === 0) return null;
+  return problem(
+    `this agent is delaying its exit, because ${harmTo(inNeed, cluster, prospect)}`,
+    [...voteRemedies(node, cluster, attendance, selfId), 'stop the other agents too', `or ${disarm}`].join(', '),
+  );
+}
+
+function othersOf({ log }: LocalNode, { selfId }: ClusterPart): NodeRecord[] {
+  return Object.values(log.committed.nodes).filter(({ nodeId }) => nodeId !== selfId);
+}
+
+function isThere(cluster: ClusterPart, { members, isolated }: Attendance, { nodeId }: NodeRecord): boolean {
+  const isRestarting = isInView(cluster, nodeId) && cluster.peers.has(nodeId);
+  return members.has(nodeId) || isRestarting || isolated?.has(nodeId) === true;
+}
+
+/** True if its watchdog is armed, or is about to be. It stays armed for some seconds after the last resource. */
+function needsLease(node: LocalNode, cluster: ClusterPart, { nodeId, bootId, unprotected }: NodeRecord): boolean {
+  if (provedDead(node.log.committed, nodeId, bootId)) return false;
+  const lrm = cluster.peers.get(nodeId)?.heartbeat?.lrm;
+  const staysUnprotected = unprotected && (lrm === undefined || lrm.isEnded === true);
+  return lrm?.active === true || (isHolder(node, cluster, nodeId) && !staysUnprotected);
+}
+
+function harmTo(inNeed: readonly NodeRecord[], { electorate }: ClusterPart, { keepsLeases }: Prospect): string {
+  const names = list(inNeed.map(({ nodeId }) => nodeName(electorate, nodeId)));
+  return keepsLeases
+    ? `${names} could not commit without it, so nothing would fail over`
+    : `${names} would lose quorum without it and be reset`;
+}

@@ -1,0 +1,33 @@
+/** What the status says about the votes that agents can use, and about the loss of each node. */
+
+import { isQuorate } from '../core/log/membership.js';
+import { mayGoDown, quorumLeftBy } from '../core/log/usable-votes.js';
+import { attendanceOf, whyVoteIsUnusable } from '../core/node/attendance.js';
+import type { ClusterPart, LocalNode } from '../core/node/local-node.js';
+import { votesOf } from '../core/state/electorate.js';
+import type { NodeStatus, StatusReport } from './report.js';
+
+export function voteStatus(
+  node: LocalNode,
+  cluster: ClusterPart,
+  nodeId: number,
+): Pick<NodeStatus, 'quorumLeft' | 'othersKeepLeases' | 'voteProblem'> {
+  if (!isQuorate(node.membership)) return { quorumLeft: null };
+  const attendance = attendanceOf(node, cluster);
+  const { isSafe, keepsLeases } = mayGoDown(attendance, [nodeId]);
+  const voteProblem = attendance.members.size === 0 ? null : whyVoteIsUnusable(node, cluster, attendance, nodeId);
+  return {
+    quorumLeft: quorumLeftBy(attendance, nodeId),
+    ...(!isSafe && keepsLeases && { othersKeepLeases: true }),
+    ...(voteProblem !== null && { voteProblem }),
+  };
+}
+
+export function unusableVotes(node: LocalNode): Pick<StatusReport['cluster'], 'unusableVotes'> {
+  const { cluster, membership } = node;
+  if (cluster === null || !isQuorate(membership)) return {};
+  const attendance = attendanceOf(node, cluster);
+  const isUnusable = (nodeId: number): boolean => whyVoteIsUnusable(node, cluster, attendance, nodeId) !== null;
+  const votes = votesOf(cluster.electorate, membership.quorum?.members.filter(isUnusable) ?? []);
+  return votes === 0 || attendance.members.size === 0 ? {} : { unusableVotes: votes };
+}
