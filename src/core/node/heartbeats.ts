@@ -15,10 +15,10 @@ import { isWaitedFor, limits, provedDead } from '../state/cluster-state.js';
 import { fingerprint, hasDevice, votersOf } from '../state/electorate.js';
 import { provingLevels } from '../state/fence-devices.js';
 import { requiredSilenceMs, unheardMs } from './fence-devices/hearing.js';
+import { grantFor } from './grants.js';
 import type { ClusterPart, LocalNode, NodeEvent, Turn } from './local-node.js';
 import { isHolder, isIdleWitness, isInView, isMissing, isWitness } from './members.js';
 import type { Heartbeats, SentHeartbeat } from './memory.js';
-import { mayGrant } from './pulses.js';
 import { confirmAfterGap } from './quorum-device/confirmation.js';
 import { noteWaiver, waiveEchoes } from './quorum-device/lease.js';
 import { lacksDeviceVote } from './quorum-device/vote.js';
@@ -305,7 +305,7 @@ export function onHeartbeat(turn: Turn, fromId: number, heartbeat: Heartbeat): v
   replica.protocols.set(fromId, protocolOf(heartbeat));
   noteLoads(node, heartbeats, heartbeat);
   if (heard(cluster.peers, fromId, heartbeat, nowMs)) heartbeats.isDue = true;
-  if (mayGrant(node, cluster, fromId, heartbeat, nowMs)) {
+  if (grantFor(node, cluster, { fromId, sender: heartbeat, path: 'network', nowMs }) !== null) {
     if (grants.echoes.get(fromId)?.incarnation !== heartbeat.incarnation) heartbeats.isDue = true;
     grant(grants, fromId, heartbeat.incarnation, heartbeat.seq, nowMs);
   }

@@ -3,7 +3,7 @@
  * `links/aside.ts` decide whether this node has to leave the ring.
  */
 
-import { grant, isGranting, isHeld, noteEcho, stamp } from '../fencing/lease.js';
+import { grant, isHeld, noteEcho, stamp } from '../fencing/lease.js';
 import {
   type AsideCommand,
   considerRing,
@@ -26,14 +26,13 @@ import {
   reportsToSend,
 } from '../links/links.js';
 import { lostHere } from '../links/paths.js';
-import { isTooOld } from '../log/compatibility.js';
 import { noteForcedIndex } from '../log/forced-quorum.js';
-import { declaresFenced, forcedIndexField, forcedIndexOf } from '../log/log.js';
+import { forcedIndexField, forcedIndexOf } from '../log/log.js';
 import { textsOf } from '../problem.js';
 import { type Effect, notice } from '../protocol/effects.js';
-import { isHeldByOther } from '../state/cluster-state.js';
 import { nodeName, quorumValue, votesOf } from '../state/electorate.js';
 import { list } from '../text.js';
+import { grantFor, stuckMsOf } from './grants.js';
 import { type ClusterPart, hasHeartbeatDisk, type LocalNode } from './local-node.js';
 import type { BadLinkWatch } from './memory.js';
 
@@ -194,55 +193,9 @@ export function onPulse(node: LocalNode, cluster: ClusterPart, fromId: number, p
     otherIds.includes(id) || (id !== selfId && electorate.nodes.some(({ nodeId }) => nodeId === id));
   hear(links, fromId, pulse, isKnown, nowMs);
   noteForcedIndex(cluster.replica, fromId, pulse.forcedIndex);
-  if (mayGrant(node, cluster, fromId, pulse, nowMs)) grant(grants, fromId, pulse.incarnation, pulse.seq, nowMs);
+  if (grantFor(node, cluster, { fromId, sender: pulse, path: 'network', nowMs }) !== null)
+    grant(grants, fromId, pulse.incarnation, pulse.seq, nowMs);
   if (pulse.echo !== null) noteEcho(lease, fromId, pulse.echo.incarnation, pulse.echo.seq, pulse.electorate);
-}
-
-/**
- * May this node grant a lease to the sender of a heartbeat or pulse? The sender must be a member of the last view that
- * this node was in, and the log must not declare its boot fenced. So a view can only declare nodes fenced to which its
- * members grant nothing (§2.4). It does not matter whether this node is still in that view: until another view begins,
- * no member's resources fail over.
- *
- * While the ring is unstable, it may leave out healthy nodes for a while, and so may the views. They keep their
- * leases until they are back, or until they stop their corosync (§2.5).
- */
-export function mayGrant(
-  node: LocalNode,
-  cluster: ClusterPart,
-  fromId: number,
-  sender: { readonly incarnation: string; readonly bootId: string; readonly reports?: Pulse['reports'] },
-  nowMs: number,
-): boolean {
-  const { replica, selfId, grants } = cluster;
-  if (fromId === selfId || isBarred(node, fromId, sender.bootId)) return false;
-  const { incarnation } = sender;
-  const member = replica.grantees.find(({ nodeId }) => nodeId === fromId);
-  // An agent that was restarted in the same boot needs a lease at once, or the watchdog of its predecessor resets the node.
-  const isSameBoot = node.log.committed.nodes[fromId]?.bootId === sender.bootId;
-  if (member !== undefined && (member.incarnation === incarnation || isSameBoot)) return true;
-  const runsCorosync = sender.reports?.[0]?.inRing === true;
-  return runsCorosync && isRingUnstable(cluster, nowMs) && isGranting(grants, fromId, incarnation, nowMs);
-}
-
-/**
- * Pulses show a bad link only if agents have been running at both ends for a few seconds. A node that has just booted
- * disrupts the ring before that, so a ring that delivers nothing counts too.
- */
-export function isRingUnstable(cluster: ClusterPart, nowMs: number): boolean {
-  return cluster.badLinks.present || stuckMsOf(cluster, nowMs) > lateMs;
-}
-
-/** Corosync delivers heartbeats to their sender too. With a quorum device, this may be the only node left. */
-function stuckMsOf({ connected, connectedMs, heartbeats, selfId }: ClusterPart, nowMs: number): number {
-  return connected ? nowMs - Math.max(heartbeats.heardMs.get(selfId) ?? 0, connectedMs) : 0;
-}
-
-/** True if this boot must not be granted anything, whatever else would allow it. */
-export function isBarred({ log, cluster }: LocalNode, nodeId: number, bootId: string): boolean {
-  if (cluster !== null && isTooOld(cluster.replica, cluster.peers, nodeId)) return true;
-  // The silence towards a node id has to count for the host that had it before.
-  return declaresFenced(log, nodeId, bootId) || isHeldByOther(log.committed, nodeId, bootId);
 }
 
 /** A node that has died briefly resembles one with bad links. So only persistent faults are logged. */

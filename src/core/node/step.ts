@@ -1,4 +1,4 @@
-import { echoOnlyTo, isHeld, lastingMs, stamp } from '../fencing/lease.js';
+import { isHeld, stamp } from '../fencing/lease.js';
 import { onWatchdog } from '../fencing/watchdog-control.js';
 import { pulseMs } from '../links/links.js';
 import { participants } from '../log/compatibility.js';
@@ -25,14 +25,14 @@ import { afterDiskPulse, beforeHearing } from './fence-devices/hearing.js';
 import { nodesToPing, onPing, sendPings } from './fence-devices/pings.js';
 import { continuePowerCycles } from './fence-devices/power-cycles.js';
 import { untilReadingMs } from './fence-devices/power-off.js';
+import { limitEchoes } from './grants.js';
 import { onDiskPulse, writeDiskPulse } from './heartbeat-disk/exchange.js';
-import { isReleasedArmed, keptBreakMs } from './heartbeat-disk/grants.js';
 import { considerIsolation } from './heartbeat-disk/isolation.js';
 import { hastenHeartbeat, heartbeatMs, isRepetition, onHeartbeat, onReport, sendHeartbeat } from './heartbeats.js';
 import type { ClusterPart, LocalNode, NodeEvent, Now, Turn } from './local-node.js';
 import { manage } from './manager-turn.js';
 import { noteProgress, stallOf } from './progress.js';
-import { attendLinks, isRingUnstable, onPulse } from './pulses.js';
+import { attendLinks, onPulse } from './pulses.js';
 import { echoersOf } from './quorum-device/lease.js';
 import { followsDeviceVote } from './quorum-device/vote.js';
 import { logRisks } from './risks.js';
@@ -391,7 +391,7 @@ function afterEvent(turn: Turn): void {
   // First: all other calls read the view or the electorate.
   updateView(turn);
   // Before `sendHeartbeat`, which sends the echoes. It reads the progress that the previous step has noted.
-  limitEchoes(turn);
+  limitEchoes(turn.node, turn.cluster, turn.nowMs);
   // Before `continuePowerCycles` and `act`, which read how long the cluster has been stalled.
   noteProgress(turn);
   // Before `manage`, which reads the age of the shutdown, and `act`. It reads the progress.
@@ -432,12 +432,4 @@ function updateView(turn: Turn): void {
   // It reads the electorate, and the view that is left after the checks above.
   cluster.lease.echoerIds = echoersOf(turn);
   considerView(cluster.replica, turn, effects);
-}
-
-/** Stops echoing the heartbeats of nodes that this node no longer grants a lease. */
-function limitEchoes({ node, cluster, nowMs }: Turn): void {
-  const grantees = new Set(cluster.replica.grantees.map(({ nodeId }) => nodeId));
-  for (const nodeId of cluster.disk.slots.keys()) if (isReleasedArmed(node, cluster, nodeId)) grantees.add(nodeId);
-  const sparedMs = Math.max(isRingUnstable(cluster, nowMs) ? lastingMs : 0, keptBreakMs(node, cluster));
-  echoOnlyTo(cluster.grants, grantees, sparedMs, nowMs);
 }

@@ -3,8 +3,8 @@
 import { HoldfastError } from '../../core/errors.js';
 import { lastingMs } from '../../core/fencing/lease.js';
 import { pulseMs } from '../../core/links/links.js';
-import { mayGrantOnDisk } from '../../core/node/heartbeat-disk/grants.js';
-import { linkReports, mayGrant } from '../../core/node/pulses.js';
+import { grantFor } from '../../core/node/grants.js';
+import { linkReports } from '../../core/node/pulses.js';
 import type { Entry } from '../../core/protocol/messages.js';
 import type { ClusterState, Command } from '../../core/state/cluster-state.js';
 import { quorumVotes, votesOf } from '../../core/state/electorate.js';
@@ -443,12 +443,15 @@ export class World {
     if (!agent?.cluster || !receiver?.cluster) return false;
     const nowMs = giver.clock.bootMs();
     const haveDisk = this.pulseDisk?.connects(giver.nodeId, node.nodeId) === true;
-    if (haveDisk && mayGrantOnDisk(agent, agent.cluster, node.nodeId, receiver.options, nowMs)) return true;
+    const request = { fromId: node.nodeId, sender: receiver.options, nowMs };
+    if (haveDisk && grantFor(agent, agent.cluster, { ...request, path: 'disk' }) !== null) return true;
     // The answer to a pulse over the network may come over the disk.
     const isAnswered = haveDisk || this.network.isLinked(giver.nodeId, node.nodeId);
     if (!isAnswered || !this.network.isLinked(node.nodeId, giver.nodeId)) return false;
     const reports = linkReports(receiver.cluster, node.clock.bootMs());
-    return mayGrant(agent, agent.cluster, node.nodeId, { ...receiver.options, reports }, nowMs);
+    return (
+      grantFor(agent, agent.cluster, { ...request, sender: { ...receiver.options, reports }, path: 'network' }) !== null
+    );
   }
 
   #reachable(node: SimNode): SimCorosync[] {
@@ -475,7 +478,7 @@ export class World {
 
   /**
    * Grants resume if a bad link is detected soon after they have stopped. Those on the heartbeat disk may resume until
-   * the bound is over, see `mayGrantOnDisk`. No event of the world marks that moment.
+   * the bound is over, see `grantFor`. No event of the world marks that moment.
    */
   #watchResumption(node: SimNode, notedMs: number, sinceMs: number): void {
     const spanMs = this.pulseDisk === null ? lastingMs : node.longestBoundMs;

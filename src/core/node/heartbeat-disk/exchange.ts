@@ -11,9 +11,10 @@ import { isLive } from '../../log/membership.js';
 import { leads } from '../../log/replica.js';
 import type { Effect } from '../../protocol/effects.js';
 import { provedDead } from '../../state/cluster-state.js';
+import { grantFor } from '../grants.js';
 import { type ClusterPart, hasHeartbeatDisk, type LocalNode } from '../local-node.js';
 import { isHolder, isInView, memberIds } from '../members.js';
-import { cannotRestart, mayGrantOnDisk } from './grants.js';
+import { cannotRestart } from './grants.js';
 import { hearOfView, withdrawal } from './isolation.js';
 
 /** Writes a pulse with the number `seq`, which was stamped just now. */
@@ -117,7 +118,8 @@ export function onDiskPulse(
   disk.slots.set(fromId, { numbers, atMs: known === undefined ? null : nowMs, pulse });
   noteForcedIndex(cluster.replica, fromId, pulse.forcedIndex);
   if (known === undefined) return;
-  if (mayGrantOnDisk(node, cluster, fromId, pulse, nowMs)) grant(grants, fromId, incarnation, pulse.seq, nowMs);
+  if (grantFor(node, cluster, { fromId, sender: pulse, path: 'disk', nowMs }) !== null)
+    grant(grants, fromId, incarnation, pulse.seq, nowMs);
   const echo = pulse.echoes.find(({ nodeId }) => nodeId === selfId);
   if (echo !== undefined) noteEcho(lease, fromId, echo.incarnation, echo.seq, pulse.electorate);
   hearOfView(node, cluster, fromId, pulse, nowMs);

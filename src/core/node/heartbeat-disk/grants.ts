@@ -1,35 +1,10 @@
-/** Which nodes get leases over the heartbeat disk (§2.6). Besides the members of the last view, some nodes outside it are kept. */
+/** The conditions under which a node outside the view gets leases over the heartbeat disk (§2.6). ../grants.ts has the table. */
 
-import { silenceMs, slowRenewalMs } from '../../fencing/lease.js';
+import { slowRenewalMs } from '../../fencing/lease.js';
 import { hasCaughtUp } from '../../log/replica.js';
 import { provedDead, type ServiceRecord } from '../../state/cluster-state.js';
 import { type ClusterPart, hasHeartbeatDisk, type LocalNode } from '../local-node.js';
 import { isHolder } from '../members.js';
-import { isBarred, mayGrant } from '../pulses.js';
-
-/**
- * May this node grant a lease to the sender of a pulse on the disk? It may if `mayGrant` allows it, or if it keeps the
- * sender. That is safe for the same reason as `isGranting`: the break is shorter than the silence after which the
- * sender is declared fenced.
- *
- * A restarted agent counts the break from its start. Its predecessor may have reported a longer silence, so it first
- * has to catch up in a view, which settles any declaration that rests on that report.
- */
-export function mayGrantOnDisk(
-  node: LocalNode,
-  cluster: ClusterPart,
-  fromId: number,
-  sender: { readonly incarnation: string; readonly bootId: string },
-  nowMs: number,
-): boolean {
-  if (mayGrant(node, cluster, fromId, sender, nowMs)) return true;
-  const known = node.log.committed.nodes[fromId];
-  if (known?.bootId !== sender.bootId || isBarred(node, fromId, sender.bootId)) return false;
-  if (!cluster.grants.lastGrantMs.has(fromId) && !hasCaughtUp(cluster.replica)) return false;
-  if (isReleasedArmed(node, cluster, fromId)) return true;
-  const isKept = isStalled(cluster) || isKeptByOption(node, cluster, fromId);
-  return isKept && silenceMs(cluster.grants, fromId, nowMs) < Math.min(keptBreakMs(node, cluster), known.fenceBoundMs);
-}
 
 /**
  * True if the node has handed over with its watchdog still armed, and holds nothing. No break in its grants is too long
@@ -40,7 +15,7 @@ export function isReleasedArmed(node: LocalNode, cluster: ClusterPart, nodeId: n
 }
 
 /** While this node sees no view that can commit, a node outside cannot hand over, so its lease must not expire. */
-function isStalled({ replica, progress, lease }: ClusterPart): boolean {
+export function isStalled({ replica, progress, lease }: ClusterPart): boolean {
   const isChanging = replica.view?.epoch !== replica.log.record.enteredEpoch;
   return isChanging || !hasCaughtUp(replica) || progress.stalledMs > slowRenewalMs(lease);
 }
@@ -68,13 +43,6 @@ export function isKeptByOption(node: LocalNode, cluster: ClusterPart, nodeId: nu
   return !Object.values(log.committed.services).some(
     (service) => service.requested === 'started' && waitsForNode(service),
   );
-}
-
-/** Returns the longest allowed break between two grants to a node outside the view. 0: no node is kept. */
-export function keptBreakMs(node: LocalNode, cluster: ClusterPart): number {
-  if (!hasHeartbeatDisk(node)) return 0;
-  if (isStalled(cluster)) return cluster.lease.leaseMs;
-  return node.log.committed.options.isolated === 'keep' ? cluster.lease.leaseMs / 2 : 0;
 }
 
 /**

@@ -1,0 +1,126 @@
+/**
+ * Every reason for which this node grants another one a lease (§2.4). None depends on the manager, on a commit or on a
+ * write to the store.
+ *
+ * Invariant: no grant follows a report of silence on which the leader could declare its receiver fenced. So a node
+ * outside the last view gets a grant only if it holds nothing, or after a break that is shorter than its fence bound.
+ */
+
+import { echoOnlyTo, isGranting, lastingMs, silenceMs } from '../fencing/lease.js';
+import { lateMs } from '../links/aside.js';
+import type { Pulse } from '../links/links.js';
+import { isTooOld } from '../log/compatibility.js';
+import { declaresFenced } from '../log/log.js';
+import { hasCaughtUp } from '../log/replica.js';
+import { isHeldByOther, limits } from '../state/cluster-state.js';
+import { isKeptByOption, isReleasedArmed, isStalled } from './heartbeat-disk/grants.js';
+import { type ClusterPart, hasHeartbeatDisk, type LocalNode } from './local-node.js';
+
+/** A heartbeat or a pulse, as a request for a lease. */
+export interface LeaseRequest {
+  readonly fromId: number;
+  readonly sender: { readonly incarnation: string; readonly bootId: string; readonly reports?: Pulse['reports'] };
+  readonly path: 'network' | 'disk';
+  readonly nowMs: number;
+}
+
+interface GrantRule {
+  readonly reason: 'member' | 'unstable-ring' | 'handed-over' | 'stalled' | 'kept';
+  readonly applies: (node: LocalNode, cluster: ClusterPart, request: LeaseRequest) => boolean;
+  /** The longest break since the last grant; 0 while the rule is not in force. Absent if no failover rests on the break. */
+  readonly longestBreakMs?: (node: LocalNode, cluster: ClusterPart, nowMs: number) => number;
+}
+
+const rules: readonly GrantRule[] = [
+  {
+    // Until another view begins, no member's resources fail over. So this node need not be in that view any more. An
+    // agent that was restarted in the same boot counts too, or the watchdog of its predecessor would reset the node.
+    reason: 'member',
+    applies: (node, { replica }, request) => {
+      const member = replica.grantees.find(({ nodeId }) => nodeId === request.fromId);
+      return member !== undefined && (member.incarnation === request.sender.incarnation || isKnownBoot(node, request));
+    },
+  },
+  {
+    // The ring may leave out healthy nodes for a while, and so may the views (§2.5).
+    reason: 'unstable-ring',
+    applies: (_node, { grants }, { fromId, sender, nowMs }) =>
+      sender.reports?.[0]?.inRing === true && isGranting(grants, fromId, sender.incarnation, nowMs),
+    longestBreakMs: (_node, cluster, nowMs) => (isRingUnstable(cluster, nowMs) ? lastingMs : 0),
+  },
+  {
+    // It holds nothing, but cannot release its watchdog (§2.6).
+    reason: 'handed-over',
+    applies: (node, cluster, request) =>
+      isKnownOnDisk(node, cluster, request) && isReleasedArmed(node, cluster, request.fromId),
+  },
+  {
+    // It cannot hand over while no view can commit.
+    reason: 'stalled',
+    applies: isKnownOnDisk,
+    longestBreakMs: (node, cluster) => (hasHeartbeatDisk(node) && isStalled(cluster) ? cluster.lease.leaseMs : 0),
+  },
+  {
+    reason: 'kept',
+    applies: (node, cluster, request) =>
+      isKnownOnDisk(node, cluster, request) && isKeptByOption(node, cluster, request.fromId),
+    longestBreakMs: (node, { lease }) =>
+      hasHeartbeatDisk(node) && node.log.committed.options.isolated === 'keep' ? lease.leaseMs / 2 : 0,
+  },
+];
+
+/** Returns why the sender gets a lease; null if it gets none. */
+export function grantFor(node: LocalNode, cluster: ClusterPart, request: LeaseRequest): GrantRule['reason'] | null {
+  const { fromId, sender, nowMs } = request;
+  if (fromId === cluster.selfId || isBarred(node, cluster, fromId, sender.bootId)) return null;
+  for (const { reason, applies, longestBreakMs } of rules) {
+    if (!applies(node, cluster, request)) continue;
+    if (longestBreakMs === undefined) return reason;
+    const boundMs = node.log.committed.nodes[fromId]?.fenceBoundMs ?? limits.shortestFenceBoundMs;
+    if (silenceMs(cluster.grants, fromId, nowMs) < Math.min(longestBreakMs(node, cluster, nowMs), boundMs))
+      return reason;
+  }
+  return null;
+}
+
+/** Stops echoing the heartbeats of nodes to which no rule can apply any more. */
+export function limitEchoes(node: LocalNode, cluster: ClusterPart, nowMs: number): void {
+  const grantees = new Set(cluster.replica.grantees.map(({ nodeId }) => nodeId));
+  for (const nodeId of cluster.disk.slots.keys()) if (isReleasedArmed(node, cluster, nodeId)) grantees.add(nodeId);
+  let sparedMs = 0;
+  for (const { longestBreakMs } of rules) sparedMs = Math.max(sparedMs, longestBreakMs?.(node, cluster, nowMs) ?? 0);
+  echoOnlyTo(cluster.grants, grantees, sparedMs, nowMs);
+}
+
+/** True if this boot must not be granted anything, whatever rule applies. */
+function isBarred({ log }: LocalNode, { replica, peers }: ClusterPart, nodeId: number, bootId: string): boolean {
+  if (isTooOld(replica, peers, nodeId)) return true;
+  // The silence towards a node id has to count for the host that had it before.
+  return declaresFenced(log, nodeId, bootId) || isHeldByOther(log.committed, nodeId, bootId);
+}
+
+function isKnownBoot({ log }: LocalNode, { fromId, sender }: LeaseRequest): boolean {
+  return log.committed.nodes[fromId]?.bootId === sender.bootId;
+}
+
+/**
+ * A restarted agent counts the break from its start. Its predecessor may have reported a longer silence, so it first
+ * has to catch up in a view, which settles any declaration that rests on that report.
+ */
+function isKnownOnDisk(node: LocalNode, { grants, replica }: ClusterPart, request: LeaseRequest): boolean {
+  if (request.path !== 'disk' || !isKnownBoot(node, request)) return false;
+  return grants.lastGrantMs.has(request.fromId) || hasCaughtUp(replica);
+}
+
+/**
+ * Pulses show a bad link only if agents have been running at both ends for a few seconds. A node that has just booted
+ * disrupts the ring before that, so a ring that delivers nothing counts too.
+ */
+function isRingUnstable(cluster: ClusterPart, nowMs: number): boolean {
+  return cluster.badLinks.present || stuckMsOf(cluster, nowMs) > lateMs;
+}
+
+/** Corosync delivers heartbeats to their sender too. With a quorum device, this may be the only node left. */
+export function stuckMsOf({ connected, connectedMs, heartbeats, selfId }: ClusterPart, nowMs: number): number {
+  return connected ? nowMs - Math.max(heartbeats.heardMs.get(selfId) ?? 0, connectedMs) : 0;
+}
