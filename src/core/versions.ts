@@ -1,7 +1,7 @@
 /** The versions of the protocol between agents, which covers their messages, the log and its stored form (§7). */
 
 /** The newest version that this agent speaks. It reads all earlier ones. */
-export const protocolVersion = 3;
+export const protocolVersion = 4;
 
 /**
  * Agents of earlier versions cannot read the command that records the cluster version. Below this one, the version of a
@@ -14,6 +14,7 @@ const releases: Readonly<Record<number, string>> = {
   1: '0.1.0 (commit 380e5c8)',
   2: '0.1.0 (commit 69f8d10b)',
   3: '0.2.0',
+  4: '0.3.0',
 };
 
 /** Names the oldest Holdfast that speaks this version. */

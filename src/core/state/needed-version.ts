@@ -71,6 +71,16 @@ export function managesWorkloads({ clusterVersion = 0 }: ClusterState): boolean 
   return clusterVersion >= commandsSince['node-stable'];
 }
 
+/**
+ * The version that introduced the cluster id, the comparison of replicas, and the stored facts that go with them
+ * (log/lineage.ts, log/resync.ts).
+ */
+export const lineageSince = 4;
+
+export function storesLineage({ clusterVersion = 0 }: ClusterState): boolean {
+  return clusterVersion >= lineageSince;
+}
+
 /** The version that introduced `isToResume` in a `ServiceRecord`. */
 export const resumeSince = 3;
 
