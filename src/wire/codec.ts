@@ -226,6 +226,7 @@ const message: z.ZodType<Message> = z.discriminatedUnion('type', [
     enteredEpoch: count,
     commitIndex: count,
     storing: z.boolean(),
+    slowSaveMs: z.exactOptional(count),
     leadsLast: flag,
     forcedIndex,
     electorate: shortText,

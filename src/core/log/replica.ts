@@ -34,7 +34,9 @@ export interface Replica {
   commitSavedMs: number;
   /** Since when a write has been outstanding; 0 if none is. */
   unsavedSinceMs: number;
-  /** When a failed save is retried; 0 if none has failed. */
+  /** How long the last write took if that was slow; otherwise 0. */
+  slowSaveMs: number;
+  /** When a failed or slow save is repeated; 0 if the last one was neither. */
   retrySaveMs: number;
   /** The view that this node is in; null if it is in none. It manages its resources only in a view. */
   view: AdoptedView | null;
@@ -181,7 +183,7 @@ export interface ViewContext {
   readonly wallMs: number;
 }
 
-/** @param lastView this node's last view, if the previous agent has stored it */
+/** @param lastView this node's last view, if the previous agent has stored it outside the log */
 export function newReplica(
   selfId: number,
   incarnation: string,
@@ -200,10 +202,11 @@ export function newReplica(
     lastSave: log.record,
     commitSavedMs: 0,
     unsavedSinceMs: 0,
+    slowSaveMs: 0,
     retrySaveMs: 0,
     view: null,
     // An older view may have members that the others have long declared fenced.
-    grantees: lastView?.epoch === log.record.viewEpoch ? lastView.members : [],
+    grantees: [log.record.lastView, lastView].find((view) => view?.epoch === log.record.viewEpoch)?.members ?? [],
     stored: null,
     answer: null,
     entering: 0,

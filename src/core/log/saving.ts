@@ -7,6 +7,7 @@
 import type { DurableRecord } from '../protocol/durable-record.js';
 import { type Effect, notice } from '../protocol/effects.js';
 import type { DoViewChange } from '../protocol/messages.js';
+import { storesLineage } from '../state/needed-version.js';
 import { forcedIndexField, isBlank, lastIndex } from './log.js';
 import { confirmedIn, giveUpHold } from './quorum-hold.js';
 import type { Replica, ViewContext } from './replica.js';
@@ -15,7 +16,15 @@ const saveRetryMs = 5_000;
 /** A disk that has not answered for this long counts as failed until it answers. */
 export const saveLimitMs = 5_000;
 
+/** A healthy disk needs milliseconds. */
+const slowSaveMs = 1_000;
+/** A slow disk is measured again after this time, because an idle cluster writes nothing. */
+const remeasureMs = 30_000;
+
 export function save(replica: Replica, effects: Effect[]): void {
+  const { log, view } = replica;
+  if (view !== null && log.record.lastView?.epoch !== view.epoch && storesLineage(log.committed))
+    log.record = { ...log.record, lastView: { epoch: view.epoch, members: view.members } };
   replica.lastSave = replica.log.record;
   effects.push({ type: 'save', record: replica.lastSave });
 }
@@ -52,6 +61,14 @@ function isOverdue({ unsavedSinceMs }: Replica, nowMs: number): boolean {
   return unsavedSinceMs !== 0 && nowMs - unsavedSinceMs > saveLimitMs;
 }
 
+/** Well within the time for which a candidate waits for answers. */
+const lateAnswerMs = 300;
+
+/** Returns the epoch whose candidate is kept waiting by this node's disk, and has to learn that from a heartbeat; otherwise 0. */
+export function delayedEpoch({ entering, enteredMs }: Replica, nowMs: number): number {
+  return nowMs - enteredMs >= lateAnswerMs ? entering : 0;
+}
+
 export function retrySave(replica: Replica, context: ViewContext, effects: Effect[]): void {
   if (replica.retrySaveMs === 0 || context.nowMs < replica.retrySaveMs) return;
   replica.retrySaveMs = 0;
@@ -60,6 +77,9 @@ export function retrySave(replica: Replica, context: ViewContext, effects: Effec
 
 /** The record is on disk, so its content may now be acknowledged. */
 export function onSaved(replica: Replica, record: DurableRecord, nowMs: number, effects: Effect[]): void {
+  const tookMs = replica.unsavedSinceMs === 0 ? 0 : nowMs - replica.unsavedSinceMs;
+  replica.slowSaveMs = tookMs < slowSaveMs ? 0 : tookMs;
+  if (replica.slowSaveMs > 0) replica.retrySaveMs = nowMs + remeasureMs;
   // Only a write that completes in time shows that the disk works again. Otherwise a slow disk would keep changing the
   // node's role.
   if (!replica.storing && isOverdue(replica, nowMs)) replica.retrySaveMs = nowMs;
@@ -93,6 +113,7 @@ export function onSaveFailed(replica: Replica, detail: string, nowMs: number, ef
   }
   replica.storing = false;
   replica.unsavedSinceMs = 0;
+  replica.slowSaveMs = 0;
   replica.retrySaveMs = nowMs + saveRetryMs;
   if (replica.entering !== 0) {
     const { record } = replica.log;

@@ -15,7 +15,15 @@
 
 import { assert } from '../errors.js';
 import type { Effect } from '../protocol/effects.js';
-import type { DoViewChange, Entry, Fetch, LogPart, StartView, StartViewChange } from '../protocol/messages.js';
+import type {
+  DoViewChange,
+  Entry,
+  Fetch,
+  Heartbeat,
+  LogPart,
+  StartView,
+  StartViewChange,
+} from '../protocol/messages.js';
 import { type Electorate, hasDevice, isDeviceQuorum, isQuorum, namesOf } from '../state/electorate.js';
 import { isCandidate, whyNotFollow } from './candidates.js';
 import { takesPart } from './compatibility.js';
@@ -46,9 +54,9 @@ import {
 } from './replica.js';
 import { doViewChange, retrySave, save, saveCommitIndex, saveLimitMs, watchSaves } from './saving.js';
 
-/** An answer takes a few milliseconds and one disk write. The view starts without agents that take longer. */
+/** An answer takes a few milliseconds and one disk write. The view starts without the answers that take longer. */
 const answerWaitMs = 1_000;
-/** The same, for a while after an answer has come too late. A slow disk is worth waiting for. */
+/** The same, for a while after an answer has come too late. A slow agent is worth waiting for. */
 const slowAnswerWaitMs = 2_500;
 /** A leadership that stays longer in any phase but `active` has lost a message, and starts over. */
 const phaseLimitMs = 3_000;
@@ -249,7 +257,8 @@ export function onDoViewChange(
     return;
   }
   if (leadership.phase !== 'changing') {
-    if (message.entered && !leadership.answers.has(fromId)) onLateAnswer(replica, leadership, context.nowMs);
+    const isMember = leadership.answers.has(fromId) || leadership.members.some(({ nodeId }) => nodeId === fromId);
+    if (message.entered && !isMember) onLateAnswer(replica, leadership, context.nowMs);
     return;
   }
   if (!message.entered && message.storing && message.enteredEpoch >= leadership.epoch) {
@@ -263,7 +272,7 @@ export function onDoViewChange(
 }
 
 /**
- * An agent has entered the epoch, but the view has begun without it. A new view includes it at once. If its disk is
+ * An agent has entered the epoch, but the view has begun without it. A new view includes it at once. If the agent is
  * always slow, that happens only once per `askAgainMs`, to avoid endless view changes.
  */
 function onLateAnswer(replica: Replica, leadership: Leadership, nowMs: number): void {
@@ -416,14 +425,17 @@ export function onLogPart(
   startView(replica, leadership, context, effects);
 }
 
-/** Begins the view. Its members are all agents that have answered, also those that do not count towards the quorum. */
+/** Begins the view. Its members include agents that do not count towards the quorum. */
 function startView(replica: Replica, leadership: Leadership, context: ViewContext, effects: Effect[]): void {
   const { force } = replica;
   const replies = [...leadership.answers];
   const entered = replies.filter(([, reply]) => reply.entered);
-  const log = force === null ? viewLog(replica, leadership, context) : forcedLog(replica, force, leadership, context);
+  const admitted = [...replies, ...stillWriting(leadership, context)];
+  const oldest = Math.min(...admitted.map(([, { commitIndex }]) => commitIndex));
+  const log =
+    force === null ? viewLog(replica, leadership, oldest, context) : forcedLog(replica, force, leadership, context);
   enterPhase(leadership, 'starting', context.nowMs);
-  leadership.members = replies
+  leadership.members = admitted
     .map(([nodeId, { incarnation }]) => ({ nodeId, incarnation }))
     .sort((a, b) => a.nodeId - b.nodeId);
   leadership.baseIndex = log.afterIndex + log.entries.length;
@@ -439,10 +451,19 @@ function startView(replica: Replica, leadership: Leadership, context: ViewContex
   effects.push({ type: 'send', message: view });
 }
 
-/** Returns what the member with the oldest log lacks. */
-function viewLog(replica: Replica, { answers, epoch }: Leadership, context: ViewContext): ViewLog {
+/**
+ * Returns the agents that have entered the epoch, and whose disk has not confirmed that yet. They become members, so a
+ * slow disk costs no lease. Their acknowledgements and their silence count only once they have stored the view.
+ */
+function stillWriting({ epoch, answers }: Leadership, { participants }: ViewContext): (readonly [number, Heartbeat])[] {
+  return [...participants.values()].flatMap(({ nodeId, heartbeat }) =>
+    heartbeat?.enteredEpoch === epoch && !answers.has(nodeId) ? [[nodeId, heartbeat] as const] : [],
+  );
+}
+
+/** Returns what the member with the oldest commit index lacks. */
+function viewLog(replica: Replica, { epoch }: Leadership, oldest: number, context: ViewContext): ViewLog {
   const { record } = replica.log;
-  const oldest = Math.min(...[...answers.values()].map((reply) => reply.commitIndex));
   const needsSnapshot = oldest < record.snapshot.index;
   const afterIndex = needsSnapshot ? record.snapshot.index : oldest;
   return {

@@ -7,7 +7,7 @@ import { type ClusterShutdown, shutDownReason, tookPart } from '../state/cluster
 import type { Command, ServiceRecord } from '../state/cluster-state.js';
 import { levelsBelow } from '../state/dependencies.js';
 import { needsFencing } from '../state/service-states.js';
-import { ageMs, answerOfHost, hostOf, type ManagerInput, nodeOf, type Round, transition } from './round.js';
+import { ageInViewMs, answerOfHost, hostOf, type ManagerInput, nodeOf, type Round, transition } from './round.js';
 import { decideInFull } from './services/services.js';
 
 /** A forced stop, and the commit of its result, take less than this. */
@@ -53,7 +53,7 @@ export function isPending(service: ServiceRecord, round: Round): boolean {
     return service.state !== 'request_stop' || answerOfHost(round, service)?.outcome !== 'error';
   // Its node may come back for as long as its lease lasts.
   const node = nodeOf(round, service.nodeId);
-  return service.state !== 'fence' && node !== undefined && ageMs(memory, service, nowMs) < leaseMsOf(node);
+  return service.state !== 'fence' && node !== undefined && ageInViewMs(memory, service, nowMs) < leaseMsOf(node);
 }
 
 /** Returns those that have not used up their share of the deadline. A stop that hangs cannot be forced. */

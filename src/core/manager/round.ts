@@ -69,12 +69,16 @@ export interface ManagerInput {
  * them may happen later after a change of leader, but never earlier.
  */
 export interface ManagerMemory {
-  /** Epoch of the view to which these times belong. */
+  /** The leader to which these times belong; 0 without a view. */
+  leaderId: number;
+  /** Epoch of its current view. */
   epoch: number;
   /** The last index of the log with which that view began. */
   baseIndex: number;
   /** When each resource was first seen in its current state, which `uid` identifies. */
   readonly since: Sightings;
+  /** The same within the current view, for waits that give its members time to report. */
+  readonly sinceInView: Sightings;
   /** Since when the load has been out of balance; null while it is balanced. */
   imbalancedSinceMs: number | null;
   /** Since when the cluster's shutdown has had nothing left to stop; null while it has. */
@@ -107,9 +111,11 @@ type Sightings = Map<string, { readonly uid: number; readonly atMs: number }>;
 
 export function newManagerMemory(): ManagerMemory {
   return {
+    leaderId: 0,
     epoch: 0,
     baseIndex: 0,
     since: new Map(),
+    sinceInView: new Map(),
     imbalancedSinceMs: null,
     settledSinceMs: null,
     goneSinceMs: new Map(),
@@ -123,16 +129,22 @@ export function newManagerMemory(): ManagerMemory {
   };
 }
 
-export function forgetAll(memory: ManagerMemory, epoch: number, baseIndex = 0): void {
+export function beginView(memory: ManagerMemory, epoch: number, baseIndex = 0): void {
   memory.epoch = epoch;
   memory.baseIndex = baseIndex;
+  memory.sinceInView.clear();
+  memory.settledSinceMs = null;
+  memory.unmeasuredSinceMs.clear();
+}
+
+/** These timers outlast a view change as long as the leader stays. Otherwise one flapping node could postpone them for ever. */
+export function changeLeader(memory: ManagerMemory, leaderId: number): void {
+  memory.leaderId = leaderId;
   memory.since.clear();
   memory.imbalancedSinceMs = null;
-  memory.settledSinceMs = null;
   memory.goneSinceMs.clear();
   memory.lacksSinceMs.clear();
   memory.recentFaults.clear();
-  memory.unmeasuredSinceMs.clear();
 }
 
 /** Returns for how many milliseconds this leader has seen the resource in its current state. */
@@ -145,6 +157,11 @@ export function ageMs(
   if (seen?.uid === service.uid) return nowMs - seen.atMs;
   memory.since.set(service.sid, { uid: service.uid, atMs: nowMs });
   return 0;
+}
+
+/** The same within the current view. */
+export function ageInViewMs(memory: ManagerMemory, service: ServiceRecord, nowMs: number): number {
+  return ageMs({ since: memory.sinceInView }, service, nowMs);
 }
 
 export interface Round {

@@ -9,6 +9,7 @@ import { forcedIndexField } from '../log/log.js';
 import { heard } from '../log/membership.js';
 import { proveHold } from '../log/quorum-hold.js';
 import { onRepeated } from '../log/replication.js';
+import { delayedEpoch } from '../log/saving.js';
 import { duplicatesOf, newsOf, probedThroughOf, probingOf, reprobedThroughOf, revisionOf } from '../lrm/report.js';
 import type { Heartbeat, LrmReport, NodeReport } from '../protocol/messages.js';
 import { isWaitedFor, limits, provedDead } from '../state/cluster-state.js';
@@ -68,6 +69,7 @@ function urgentFacts(node: LocalNode, cluster: ClusterPart, epoch: number, nowMs
     revisionOf(lrm),
     epoch,
     replica.storing,
+    delayedEpoch(replica, nowMs),
     electorate.version,
     leadsLast(node, cluster),
     cluster.configuration.deviceIsVoting,
@@ -157,6 +159,7 @@ function heartbeat(node: LocalNode, cluster: ClusterPart, load: NodeReport | nul
     enteredEpoch: node.log.record.enteredEpoch,
     commitIndex: node.log.record.commitIndex,
     storing: replica.storing,
+    ...(replica.slowSaveMs > 0 && { slowSaveMs: replica.slowSaveMs }),
     ...(leadsLast(node, cluster) && { leadsLast: true }),
     ...forcedIndexField(node.log),
     electorate: cluster.electorate.version ?? '',

@@ -7,7 +7,7 @@ import { isSettledLeader } from '../log/replica.js';
 import { propose } from '../log/replication.js';
 import { decide } from '../manager/manager.js';
 import { decideNodes } from '../manager/nodes.js';
-import { forgetAll, inOrder, type ManagerInput } from '../manager/round.js';
+import { beginView, changeLeader, inOrder, type ManagerInput } from '../manager/round.js';
 import { compileRules } from '../placement/compiled-rules.js';
 import type { Heartbeat } from '../protocol/messages.js';
 import { requiredSilenceMs } from './fence-devices/hearing.js';
@@ -35,8 +35,10 @@ const idleGapMs = 5_000;
  */
 export function manage(turn: Turn): void {
   const { node, cluster, nowMs, effects } = turn;
-  if (!isSettledLeader(cluster.replica)) return;
   const manager: Managing = cluster.manager;
+  const leaderId = cluster.replica.view?.leaderId ?? 0;
+  if (manager.memory.leaderId !== leaderId) changeLeader(manager.memory, leaderId);
+  if (!isSettledLeader(cluster.replica)) return;
   const { lastRound } = manager;
   const { commitIndex } = node.log.record;
   const sinceMs = nowMs - lastRound.atMs;
@@ -109,7 +111,7 @@ export function managerInput(node: LocalNode, cluster: ClusterPart, nowMs: numbe
     }
   }
   const { memory } = cluster.manager;
-  if (memory.epoch !== (view?.epoch ?? 0)) forgetAll(memory, view?.epoch ?? 0, view?.baseIndex);
+  if (memory.epoch !== (view?.epoch ?? 0)) beginView(memory, view?.epoch ?? 0, view?.baseIndex);
   return {
     state: node.log.committed,
     electorate: cluster.electorate,

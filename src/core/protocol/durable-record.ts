@@ -1,4 +1,4 @@
-import type { Entry, Snapshot } from './messages.js';
+import type { Entry, Snapshot, ViewMember } from './messages.js';
 
 /** The part of the log that is kept on disk. It is immutable, so it can be written while the log keeps growing. */
 export interface DurableRecord {
@@ -15,6 +15,8 @@ export interface DurableRecord {
    * together they know the newest log, however long they were down (device-views.ts).
    */
   readonly storingIds?: readonly number[];
+  /** The members of the last view, to which a restarted agent keeps granting leases. Absent before cluster version 4. */
+  readonly lastView?: { readonly epoch: number; readonly members: readonly ViewMember[] };
   /**
    * A forced quorum that this node heard of while its log lacked it, and the node that reported it (forced-quorum.ts).
    */

@@ -189,6 +189,8 @@ export interface Heartbeat extends Versioned, Forced {
   readonly commitIndex: number;
   /** The sender can store the log. */
   readonly storing: boolean;
+  /** How long its last write took. Absent unless that was slow. */
+  readonly slowSaveMs?: number;
   /** The sender leads only if no other node can, see log/candidates.ts. Absent while older agents may take part. */
   readonly leadsLast?: true;
   /** Version of the electorate in the sender's log; empty if its log has none. */

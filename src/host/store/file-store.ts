@@ -27,6 +27,7 @@ import type { LoadResult, Store } from '../../ports/store.js';
 import { entryForOlderAgents, snapshotForOlderAgents } from '../../wire/older-agents.js';
 import { entriesSchema, snapshotSchema } from '../../wire/schema.js';
 import { makeDirectory, markOf, storeError, writeDurably } from '../os/files.js';
+import { lastViewSchema } from './last-view.js';
 import { NewerFormat, nullUnlessNewer } from './stored-format.js';
 
 /** Agents of versions 1 and 2 read only format 1. From then on, the format is the protocol version that the content needs. */
@@ -42,6 +43,7 @@ const logSchema = z.strictObject({
   valid: z.boolean(),
   lost: z.boolean(),
   storingIds: z.array(z.int().nonnegative()).exactOptional(),
+  lastView: lastViewSchema.exactOptional(),
   lastForced: z.strictObject({ index: z.int().nonnegative(), nodeId: z.int().nonnegative() }).exactOptional(),
   bound: z.strictObject({ bootId: z.string(), boundMs: z.int().positive() }).exactOptional(),
   commitIndex: z.int().nonnegative(),

@@ -13,7 +13,7 @@ import { nullUnlessNewer, parseStored, withFormat } from './stored-format.js';
 
 const maxNodes = 384;
 
-const schema: z.ZodType<LastView> = z.object({
+export const lastViewSchema: z.ZodType<LastView> = z.object({
   epoch: count,
   members: z.array(z.object({ nodeId: count, incarnation: shortText })).max(maxNodes),
 });
@@ -24,7 +24,7 @@ const fileIn = (stateDir: string): string => join(stateDir, 'last-view.json');
 export async function loadLastView(stateDir: string): Promise<LastView | null> {
   const file = fileIn(stateDir);
   try {
-    return schema.parse(parseStored(file, await readFile(file, 'utf8')));
+    return lastViewSchema.parse(parseStored(file, await readFile(file, 'utf8')));
   } catch (error) {
     return nullUnlessNewer(error);
   }

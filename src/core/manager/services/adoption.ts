@@ -9,7 +9,7 @@
 import { type Command, provedDead, type ServiceMemo, type ServiceRecord } from '../../state/cluster-state.js';
 import { tracksOwnership } from '../../state/needed-version.js';
 import { list } from '../../text.js';
-import { ageMs, answerOfHost, hostOf, isProtected, isWanted, nameOf, type Round, transition } from '../round.js';
+import { ageInViewMs, answerOfHost, hostOf, isProtected, isWanted, nameOf, type Round, transition } from '../round.js';
 
 /** The target of a migration reports the arrival within this time. Older agents never do. */
 const arrivalMs = 10_000;
@@ -30,7 +30,7 @@ export function afterVanishing(service: ServiceRecord, round: Round): Command | 
 
 /** Decides about a migrating resource that has vanished from its node, and that the target has not reported. */
 export function awaitArrival(service: ServiceRecord, round: Round): Command | null {
-  return ageMs(round.input.memory, service, round.input.nowMs) < arrivalMs ? null : search(service, round);
+  return ageInViewMs(round.input.memory, service, round.input.nowMs) < arrivalMs ? null : search(service, round);
 }
 
 export function vanishedFrom({ nodeId }: ServiceRecord, round: Round): string {

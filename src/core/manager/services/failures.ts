@@ -11,6 +11,7 @@ import { selectNode } from '../../placement/placement.js';
 import type { LrmResult } from '../../protocol/messages.js';
 import { type Command, limits, provedDead, type ServiceRecord } from '../../state/cluster-state.js';
 import {
+  ageInViewMs,
   ageMs,
   asRequested,
   evacuationOf,
@@ -127,7 +128,7 @@ function isDueAgain(service: ServiceRecord, failedMs: number, round: Round): boo
   const grownMs = service.uid > memory.baseIndex ? failedStarts * pausePerStartMs : 0;
   const startPauseMs = Math.min(longestPauseMs, Math.max(shortestPauseMs, grownMs));
   const isPausing =
-    ageMs(memory, service, nowMs) < (stopFailed ? stopPauseMs : startPauseMs) && failedMs < longestPauseMs;
+    ageInViewMs(memory, service, nowMs) < (stopFailed ? stopPauseMs : startPauseMs) && failedMs < longestPauseMs;
   if (isPausing || state.disarm !== null) return false;
   if (stopFailed || !isWanted(service)) return true;
   return selectNode(round.placement, { sid, preference: 'best-score', failedNodeIds: [] }).nodeId !== null;

@@ -12,6 +12,7 @@ import { waitsFor } from '../../state/dependencies.js';
 import { type ServiceState, seeksNode } from '../../state/service-states.js';
 import { lacksStorage } from '../health/faults.js';
 import {
+  ageInViewMs,
   ageMs,
   bundleOf,
   hostOf,
@@ -265,7 +266,7 @@ function returnsLater(service: ServiceRecord, round: Round, targetId: number): b
   };
   if (service.maintenanceNodeId !== null || !placement.nodes.some(isMissing)) return false;
   // The timer restarts with each node that comes back.
-  return ageMs(input.memory, service, input.nowMs) < othersReturnMs;
+  return ageInViewMs(input.memory, service, input.nowMs) < othersReturnMs;
 }
 
 /** The waiting resources that rules keep apart from others, and what has to move so that they find a node. */

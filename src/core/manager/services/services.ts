@@ -13,6 +13,7 @@ import { forcedStopSince, managesWorkloads } from '../../state/needed-version.js
 import { type ServiceState, seeksNode } from '../../state/service-states.js';
 import { isEvicted } from '../memory/reboot.js';
 import {
+  ageInViewMs,
   ageMs,
   answerOfHost,
   answerOfTarget,
@@ -490,7 +491,7 @@ const probeWaitMs = 10_000;
  */
 function awaitsProbe(service: ServiceRecord, { reports, input }: Round): boolean {
   if (reports.every((report) => hasProbedFor(report, service))) return false;
-  return ageMs(input.memory, service, input.nowMs) < probeWaitMs;
+  return ageInViewMs(input.memory, service, input.nowMs) < probeWaitMs;
 }
 
 // ---- left alone ----
