@@ -7,7 +7,8 @@ import { managerInput } from '../core/node/manager-turn.js';
 import { isIdleWitness, isInView, isWitness } from '../core/node/members.js';
 import { stallOf } from '../core/node/progress.js';
 import { nextTickMs, step } from '../core/node/step.js';
-import type { DurableRecord } from '../core/protocol/durable-record.js';
+import { type BugPart, noteBug } from '../core/protocol/bugs.js';
+import type { DurableRecord, ReplacedLog } from '../core/protocol/durable-record.js';
 import type { Effect, Notice } from '../core/protocol/effects.js';
 import type { Entry, Message, NodeReport, ProxmoxReport, SharedStorage } from '../core/protocol/messages.js';
 import { newRequestId, userOf } from '../core/protocol/origin.js';
@@ -33,7 +34,7 @@ import type { AgentEvent } from '../status/report.js';
 import { type MessageCodec, type MessageDecoder, wireCodec } from '../wire/codec.js';
 import { Checks } from './checks.js';
 import { Definitions, resourceOf } from './definitions.js';
-import { operate, ShutdownPreparation, WatchdogCommands } from './effects.js';
+import { afterDriverBug, operate, ShutdownPreparation, WatchdogCommands } from './effects.js';
 import { HealthWatch } from './health/watch.js';
 import type { Decision } from './history.js';
 import { EventHistory } from './history.js';
@@ -77,6 +78,8 @@ export interface AgentPorts {
   readonly lastWords: () => Promise<void>;
   /** Has the operating system power off this node. If absent, the node stays on after a shutdown of the cluster. */
   readonly powerOff?: () => Promise<void>;
+  /** Stops this agent, hands over the watchdog and has the next one started. */
+  readonly restart: (reason: string, isBug: boolean) => void;
   /** Encodes messages; as bytes if absent. The simulator saves time with another codec. */
   readonly codec?: MessageCodec;
 }
@@ -122,8 +125,8 @@ export class Agent {
   #connected = false;
   #waitingFor: string | null = null;
   /**
-   * Set when an assertion has failed. The agent then stops working, and the watchdog resets the node if it runs
-   * resources.
+   * Set after an exception that no part could contain. The state of the core may be inconsistent, so it gets no more
+   * events, and a new agent has to take over.
    */
   #failed: Error | null = null;
   #stopped = false;
@@ -139,7 +142,10 @@ export class Agent {
     this.#ports = ports;
     const listener = { event: (event: NodeEvent) => this.dispatch(event), failed: (error: Error) => this.#fail(error) };
     this.#requests = new PendingRequests(ports.clock);
-    this.#saver = new RecordSaver(ports.store, listener);
+    this.#saver = new RecordSaver(ports.store, {
+      ...listener,
+      archived: (replaced, name) => this.#report('archives', () => this.#archived(replaced, name)),
+    });
     this.#codec = ports.codec ?? wireCodec;
     this.#decoder = this.#codec.newDecoder();
     this.node = newNode(options, record);
@@ -156,9 +162,11 @@ export class Agent {
     });
     this.supplies = new HealthWatch(ports);
     this.#reporter = new NodeReporter(this.node, ports, this.checks, this.supplies);
-    replay(record, (entry, result, state) => {
-      if (result.ok) this.#followIncidents(entry, this.#history.add(this.#eventOf(entry)).text, state);
-    });
+    this.#report('history', () =>
+      replay(this.node.log.record, (entry, result, state) => {
+        if (result.ok) this.#followIncidents(entry, this.#history.add(this.#eventOf(entry)).text, state);
+      }),
+    );
     const { watchdog } = ports;
     this.#watchdogCommands = watchdog && new WatchdogCommands(watchdog, this.node, listener);
   }
@@ -228,12 +236,31 @@ export class Agent {
       const now = { bootMs: Math.floor(clock.bootMs()), wallMs: clock.wallMs() };
       const effects = step(this.node, event, now);
       this.#ports.pulseDisk?.follow(this.node.log.committed.options.heartbeatDisk);
-      this.#startRulings?.follow(this.node, effects, now.bootMs);
-      for (const effect of effects) this.#carryOut(effect);
+      if (this.#startRulings)
+        this.#report('start guard', () => this.#startRulings?.follow(this.node, effects, now.bootMs));
+      for (const effect of effects) if (!this.#stopped) this.#carryOut(effect);
       const tickAtMs = now.bootMs + nextTickMs(this.node, now.bootMs);
       if (event.type === 'tick' || tickAtMs < this.#tickAtMs) this.#planTick(tickAtMs, now.bootMs);
     } catch (error) {
       this.#fail(error instanceof Error ? error : new AssertionError(String(error)));
+    }
+  }
+
+  /** Reports an exception from outside the core. The agent keeps working. */
+  noteBug(part: BugPart, subject: string, error: unknown): void {
+    const effects: Effect[] = [];
+    noteBug({ bugs: this.node.bugs, nowMs: this.#ports.clock.bootMs(), effects }, part, subject, error);
+    this.#revision += 1;
+    for (const effect of effects) this.#carryOut(effect);
+  }
+
+  /** Runs work on which neither a lease nor a decision depends. */
+  #report(subject: string, run: () => void): void {
+    try {
+      this.node.bugs.failpoint?.('reporting', subject);
+      run();
+    } catch (error) {
+      this.noteBug('reporting', subject, error);
     }
   }
 
@@ -324,25 +351,27 @@ export class Agent {
   }
 
   #tick(): void {
-    this.#publish(this.#reporter.periodic());
-    this.#watchdogCommands?.look();
+    this.#publish(() => this.#reporter.periodic());
+    this.#report('watchdog', () => this.#watchdogCommands?.look());
     const { cluster, log } = this.node;
     // A witness has neither the storage nor the networks of the resources.
     if (this.#connected && cluster !== null && !isIdleWitness(cluster)) {
-      this.checks.advance(log.committed, cluster.selfId, this.#ports.clock.bootMs());
-      this.#definitions.tick();
-      this.supplies.advance(log.committed, cluster.configuration, this.#ports.clock.bootMs(), () => ({
-        nodeName: nodeName(cluster.electorate, cluster.selfId),
-        rules: managerInput(this.node, cluster, this.#ports.clock.bootMs()).rules,
-        peers: cluster.peers,
-        isBehind: !cluster.acting.hasKnownAll,
-      }));
-      this.#publish(this.#reporter.afterHealthChange());
+      this.#report('checks', () => this.checks.advance(log.committed, cluster.selfId, this.#ports.clock.bootMs()));
+      this.#report('definitions', () => this.#definitions.tick());
+      this.#report('health', () =>
+        this.supplies.advance(log.committed, cluster.configuration, this.#ports.clock.bootMs(), () => ({
+          nodeName: nodeName(cluster.electorate, cluster.selfId),
+          rules: managerInput(this.node, cluster, this.#ports.clock.bootMs()).rules,
+          peers: cluster.peers,
+          isBehind: !cluster.acting.hasKnownAll,
+        })),
+      );
+      this.#publish(() => this.#reporter.afterHealthChange());
     }
-    this.#publish(this.#reporter.afterProxmoxChange());
+    this.#publish(() => this.#reporter.afterProxmoxChange());
     this.dispatch({ type: 'tick' });
-    this.forecast.advance(this.node, this.#ports.clock.bootMs());
-    this.#logWaiting();
+    this.#report('forecast', () => this.forecast.advance(this.node, this.#ports.clock.bootMs()));
+    this.#report('events', () => this.#logWaiting());
   }
 
   #planTick(atMs: number, nowMs: number): void {
@@ -351,8 +380,11 @@ export class Agent {
     this.#cancelTick = this.#ports.clock.after(atMs - nowMs, () => this.#tick());
   }
 
-  #publish(report: NodeReport | null): void {
-    if (report !== null) this.dispatch({ type: 'report', report });
+  #publish(build: () => NodeReport | null): void {
+    this.#report('node report', () => {
+      const report = build();
+      if (report !== null) this.dispatch({ type: 'report', report });
+    });
   }
 
   /** Logs why no view can start, once per reason. */
@@ -366,13 +398,29 @@ export class Agent {
   }
 
   #fail(error: Error): void {
+    if (this.#failed !== null) return;
     this.#failed = error;
     this.#definitions.stop();
-    const next = 'it stops working, and if this node runs resources, the watchdog resets it when the lease expires';
+    const next = 'it hands over the watchdog and restarts';
     this.#ports.log.fatal({ err: error }, `this agent has failed (${error.message}): ${next}`);
     this.#requests.leaveAllOpen('the agent has failed');
     this.#shutdown.abandon(`this agent has failed (${error.message}), and can no longer stop resources: restart it`);
     this.#onFailure(error);
+  }
+
+  #restart({ reason, record }: Effect & { type: 'restart' }): void {
+    this.#stopped = true;
+    if (record === null) {
+      this.#ports.restart(reason, true);
+      return;
+    }
+    this.#saver.save(record);
+    this.#saver.done.then(() => this.#ports.restart(reason, false));
+  }
+
+  #archived({ reason }: ReplacedLog, name: string): void {
+    const text = `the log of this node is being replaced (${reason}), and was archived as ${name}`;
+    this.#notice({ kind: 'store', level: 'warn', text, detail: { archive: name } });
   }
 
   async #stepAside(returns: number): Promise<void> {
@@ -399,7 +447,7 @@ export class Agent {
     if (event.type === 'disconnected') this.#onDisconnected(event.reason);
     this.dispatch(event);
     // The first heartbeat in a view should carry the load, because the manager may place resources right after it.
-    if (event.type === 'configuration') this.#publish(this.#reporter.periodic());
+    if (event.type === 'configuration') this.#publish(() => this.#reporter.periodic());
   }
 
   #onDisconnected(reason: string): void {
@@ -413,8 +461,10 @@ export class Agent {
     const decoded = this.#decoder.decode(`${nodeId}/${pid}`, data);
     if (decoded.type === 'message') {
       const { message } = decoded;
-      if (message.type === 'heartbeat' && message.load?.incidents) this.#ports.incidents?.hear(message.load.incidents);
       this.dispatch({ type: 'message', fromId: nodeId, message });
+      const gossip = message.type === 'heartbeat' && message.load?.incidents;
+      if (gossip && this.node.cluster?.replica.conflicts.get(nodeId)?.kind !== 'foreign')
+        this.#report('incidents', () => this.#ports.incidents?.hear(gossip));
     } else if (decoded.type === 'refused') this.dispatch({ type: 'malformed', fromId: nodeId, detail: decoded.detail });
   }
 
@@ -443,6 +493,12 @@ export class Agent {
       case 'save':
         this.#saver.save(effect.record);
         break;
+      case 'archive':
+        this.#saver.archive(effect.replaced);
+        break;
+      case 'restart':
+        this.#restart(effect);
+        break;
       case 'applied':
         this.#applied(effect.entry, effect.result);
         break;
@@ -469,7 +525,7 @@ export class Agent {
           );
         return;
       case 'notice':
-        this.#notice(effect.notice);
+        this.#report('events', () => this.#notice(effect.notice));
         break;
       case 'prepared':
         this.#shutdown.end(effect.clean);
@@ -503,7 +559,7 @@ export class Agent {
   }
 
   #applied(entry: Entry, result: ApplyResult): void {
-    this.#logCommand(entry, result);
+    this.#report('history', () => this.#logCommand(entry, result));
     if (entry.origin?.nodeId !== this.node.cluster?.selfId || entry.origin === null) return;
     const { requestId } = entry.origin;
     if (result.ok) this.#requests.resolve(requestId, entry.index);
@@ -564,20 +620,29 @@ export class Agent {
     operate(this.#ports.drivers, effect, resource, this.#nodeName(effect.targetId), watch)
       .finally(() => this.#moves.delete(operationId))
       .then(({ definition, summary = '', paused, ...outcome }) => {
-        this.supplies.noteResult(service.sid, { outcome: outcome.outcome, ...(paused && { paused }) });
-        this.counts.onOperated(operation, outcome.outcome, resource.isHere === true);
+        this.#report('operations', () => {
+          this.supplies.noteResult(service.sid, { outcome: outcome.outcome, ...(paused && { paused }) });
+          this.counts.onOperated(operation, outcome.outcome, resource.isHere === true);
+        });
         // This comes first: as soon as the manager knows the outcome, another node may start the resource.
-        if (definition !== undefined) this.#definitions.store(service, { definition, summary });
+        if (definition !== undefined)
+          this.#report('definitions', () => this.#definitions.store(service, { definition, summary }));
         this.dispatch({ type: 'outcome', outcome });
       })
-      .catch((error: Error) => this.#fail(error));
+      .catch((error: unknown) => {
+        this.noteBug('driver', service.sid, error);
+        this.dispatch({ type: 'outcome', outcome: afterDriverBug(effect) });
+      });
   }
 
   #power({ callId, device, action, limitMs }: Effect & { type: 'power' }): void {
     this.#ports.fenceDevices
       .run(device, action, limitMs)
       .then((answer) => this.dispatch({ type: 'powered', callId, answer }))
-      .catch((error: Error) => this.#fail(error));
+      .catch((error: unknown) => {
+        this.noteBug('fence-devices', device.agent, error);
+        this.dispatch({ type: 'powered', callId, answer: { problem: 'Holdfast has hit a bug' } });
+      });
   }
 
   #watchMove(operationId: number): MoveWatch {

@@ -54,6 +54,18 @@ export async function operate(
   return { operationId, ...result, ...changed, isHalted: result.paused === 'storage', monitorIntervalMs };
 }
 
+/** Returns the outcome of an operation whose driver has thrown. A start or a migration may have begun. */
+export function afterDriverBug({ operationId, operation }: Effect & { type: 'operate' }): OperationOutcome {
+  const outcome = operation === 'start' || operation === 'migrate' ? 'error' : 'unclear';
+  return {
+    operationId,
+    outcome,
+    isBug: true,
+    detail: 'its driver has hit a bug',
+    monitorIntervalMs: defaultIntervalMs,
+  };
+}
+
 function drive(
   driver: ResourceDriver,
   { operation, timeoutMs }: Effect & { type: 'operate' },
@@ -107,7 +119,9 @@ export class WatchdogCommands {
     const { cluster } = this.#node;
     if (cluster === null || this.#watchdog.stats().state !== 'armed') return;
     const { times, lease } = cluster;
-    const timeoutS = handOverS(times.budgetInput, { effectiveMs: effectiveMsOf(times) }, lease.deadlineMs - nowMs);
+    // An agent that has failed may not have passed its last renewal on.
+    const deadlineMs = Math.min(lease.deadlineMs, this.#watchdog.stats().leaseDeadlineMs);
+    const timeoutS = handOverS(times.budgetInput, { effectiveMs: effectiveMsOf(times) }, deadlineMs - nowMs);
     const attempt = async (seconds: number): Promise<void> => {
       if (seconds > times.timeoutS) await this.#watchdog.handOver(seconds);
     };

@@ -1,10 +1,11 @@
 import { HoldfastError } from '../core/errors.js';
 import type { NodeEvent } from '../core/node/local-node.js';
-import type { DurableRecord } from '../core/protocol/durable-record.js';
+import type { DurableRecord, ReplacedLog } from '../core/protocol/durable-record.js';
 import type { Store } from '../ports/store.js';
 
 interface Listener {
   readonly event: (event: NodeEvent) => void;
+  readonly archived: (replaced: ReplacedLog, name: string) => void;
   /** The store has failed in a way that its contract does not allow. */
   readonly failed: (error: Error) => void;
 }
@@ -16,6 +17,9 @@ export class RecordSaver {
   readonly #store: Store;
   readonly #listener: Listener;
   #isSaving = false;
+  #done: Promise<void> = Promise.resolve();
+  /** Invariant: nothing is saved while one of these is not on disk. */
+  readonly #unarchived: ReplacedLog[] = [];
   #next: DurableRecord | null = null;
 
   constructor(store: Store, listener: Listener) {
@@ -23,17 +27,32 @@ export class RecordSaver {
     this.#listener = listener;
   }
 
+  /** Resolves when all saves so far have succeeded or failed. */
+  get done(): Promise<void> {
+    return this.#done;
+  }
+
+  /** It is written before the next save. */
+  archive(replaced: ReplacedLog): void {
+    this.#unarchived.push(replaced);
+  }
+
   save(record: DurableRecord): void {
     this.#next = record;
     if (this.#isSaving) return;
     this.#isSaving = true;
-    this.#saveAll().catch(this.#listener.failed);
+    this.#done = this.#saveAll().catch(this.#listener.failed);
   }
 
   async #saveAll(): Promise<void> {
     for (let record = this.#next; record !== null; record = this.#next) {
       this.#next = null;
       try {
+        for (const replaced of [...this.#unarchived]) {
+          const name = await this.#store.archive(replaced);
+          this.#unarchived.shift();
+          this.#listener.archived(replaced, name);
+        }
         await this.#store.save(record);
         this.problem = null;
         this.#listener.event({ type: 'saved', record });

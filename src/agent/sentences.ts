@@ -60,7 +60,7 @@ export function describe(command: Command, name: Name): string {
     case 'cluster-started':
       return 'the cluster has started';
     case 'cluster-version':
-      return `the cluster version is now ${command.version}: older agents are excluded`;
+      return `the cluster version is now ${command.version}${command.clusterId === undefined ? '' : `, and the cluster id is ${command.clusterId}`}: older agents are excluded`;
     case 'quorum-forced': {
       const off = list(command.offIds.map(name));
       return `quorum was forced${off === '' ? '' : ` without ${off}`}: the cluster continues with the newest remaining log`;

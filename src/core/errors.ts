@@ -45,8 +45,8 @@ export const errorCodes = {
 export type ErrorCode = keyof typeof errorCodes;
 
 /**
- * An invariant of the core does not hold. The agent stops its heartbeat when it sees this error, so the node loses its
- * lease and the watchdog resets it. Assertions stay on in production.
+ * An invariant of the core does not hold. Like any exception, it stops the part concerned (protocol/bugs.ts), or
+ * else restarts the agent. Assertions stay on in production.
  */
 export class AssertionError extends Error {
   constructor(message: string) {

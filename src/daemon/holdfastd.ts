@@ -61,6 +61,7 @@ import { exit } from './exit.js';
 import { createHostChecks } from './host-checks.js';
 import { asObserver, createProxmox, startProxmox, withoutPowerOff } from './proxmox.js';
 import { createReports } from './reports.js';
+import { handOverAfterFailure, noteFailure, reportBugs } from './restart.js';
 import { findWatchdog, followKeeper, isIdle, type LocalWatchdog } from './watchdog.js';
 
 /**
@@ -159,6 +160,15 @@ async function main(argv: readonly string[]): Promise<void> {
     watchdog.info,
     clock,
   );
+  const restart = (reason: string, isBug: boolean): void => {
+    log.error({}, `holdfastd is stopping, so that its supervisor restarts it (${reason})`);
+    if (isBug) noteFailure(runtimeDirectoryOf(config), reason);
+    // The core may be in the middle of an event.
+    setImmediate(() => {
+      handOverAfterFailure(agent).then(() => exit(exitFailed));
+      notes.look();
+    });
+  };
   const agent = new Agent(
     options,
     record,
@@ -186,10 +196,11 @@ async function main(argv: readonly string[]): Promise<void> {
       hostChecks,
       startGuard,
       powerOff: powerOffHost,
+      restart,
       log,
       lastWords: async (): Promise<void> => notes.look(),
     },
-    () => onAgentFailure(watchdog, notes),
+    (error) => restart(error.message, true),
   );
   const notes: NotesWriter = new NotesWriter({
     agent,
@@ -269,6 +280,7 @@ async function main(argv: readonly string[]): Promise<void> {
   );
   for (const warning of watchdogWarnings(watchdog, hypervisor)) log.warn({}, warning);
   agent.start();
+  reportBugs(agent, runtimeDirectoryOf(config));
   if (proxmox !== null) startProxmox(proxmox, { agent, drivers, incidents, restart: (why) => stop(0, why) });
   reportToSystemd(native, (why) => log.error({}, `cannot notify systemd that holdfastd is ready: ${why}`));
   if (config.metricsFile !== null) writeMetrics(config.metricsFile, control, log);
@@ -297,8 +309,8 @@ async function usableConfig(file: string | undefined): Promise<UsableConfig> {
   try {
     const config = loadConfig(file);
     const text = await readFile(file ?? defaultConfigFile, 'utf8').catch(() => '');
-    // A full disk only means that there is no copy.
-    await writeDurably(copy, () => text).catch(() => undefined);
+    // A full disk only means that there is no copy, and a slow one must not delay the lease.
+    writeDurably(copy, () => text).catch(() => undefined);
     return { config, problem: null };
   } catch (error) {
     if (!(error instanceof HoldfastError) || !existsSync(copy)) throw error;
@@ -493,15 +505,6 @@ async function logLastReset(
 }
 
 // ---- shutdown ----
-
-/**
- * An armed watchdog resets this node after the agent has failed. If none is armed, the process can exit immediately.
- */
-function onAgentFailure(watchdog: LocalWatchdog, notes: NotesWriter): void {
-  if (isIdle(watchdog)) process.exit(exitFailed);
-  // The core has failed in the middle of an event, and must not be read before that is over.
-  setImmediate(() => notes.look());
-}
 
 /** Returns the function that stops the daemon. Only its first call counts. */
 function stopper(

@@ -19,6 +19,7 @@ import type { AgentEvent } from '../status/report.js';
 import { type Account, type Alert, alertFor, type Knowledge, localAlerts } from './alerts.js';
 import { duplicateAlert } from './duplicates.js';
 import { proxmoxAlert } from './proxmox.js';
+import { replicaAlerts } from './replicas.js';
 import { StallDetector } from './stall-detector.js';
 
 export interface NotificationOptions extends Pick<Knowledge, 'status'> {
@@ -61,6 +62,8 @@ const unlogged: readonly NotificationEvent[] = [
   'no-decisions',
   'mtu-mismatch',
   'store-failed',
+  'internal-error',
+  'log-conflict',
   'pulse-disk-failed',
   'fence-device-failed',
   'supply-lost',
@@ -148,7 +151,11 @@ export class Notifications {
 
   #checkThisNode(): void {
     const name = this.#name;
-    for (const alert of [...localAlerts(this.#known, name), ...(this.#proxmoxAlert ? [this.#proxmoxAlert] : [])]) {
+    for (const alert of [
+      ...localAlerts(this.#known, name),
+      ...replicaAlerts(this.#known.node, name),
+      ...(this.#proxmoxAlert ? [this.#proxmoxAlert] : []),
+    ]) {
       const isKnown = this.#followed.some((other) => other.alert.event === alert.event);
       if (isKnown || alert.isOver() || this.#known.node.shutdown !== null) continue;
       this.#follow(`${name}-${this.#options.clock.wallMs()}`, alert, this.#self);

@@ -48,6 +48,10 @@ export type NotificationEvent =
   | 'resource-unknown'
   /** A node cannot write to the disk with the log. */
   | 'store-failed'
+  /** An agent has hit a bug, and skips the work concerned or has restarted itself. */
+  | 'internal-error'
+  /** Nodes have foreign, forked or diverged logs. */
+  | 'log-conflict'
   /** Nodes cannot reach the heartbeat disk. */
   | 'pulse-disk-failed'
   /** Fence devices do not respond, or are no longer trusted. */

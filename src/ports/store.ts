@@ -1,6 +1,6 @@
 /** The disk on which a node keeps its copy of the replicated log. */
 
-import type { DurableRecord } from '../core/protocol/durable-record.js';
+import type { DurableRecord, ReplacedLog } from '../core/protocol/durable-record.js';
 
 export type LoadResult =
   /** The record that was saved last. */
@@ -17,4 +17,6 @@ export interface Store {
    * call has settled. Rejects with a HoldfastError.
    */
   save(record: DurableRecord): Promise<void>;
+  /** Keeps a copy of a log that the next `save` overwrites. The same rules hold. Resolves with the name of the archive. */
+  archive(replaced: ReplacedLog): Promise<string>;
 }

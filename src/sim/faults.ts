@@ -3,11 +3,15 @@
  * and replayed. `FaultInjection` injects them into a world, and repairs them all afterwards.
  */
 
-import type { Command } from '../core/state/cluster-state.js';
+import { openLog } from '../core/log/log.js';
+import { type Command, copyState } from '../core/state/cluster-state.js';
 import { isDeviceQuorum, isQuorum } from '../core/state/electorate.js';
 import { protocolVersion } from '../core/versions.js';
+import { divergedGroup } from './invariants/invariants.js';
 import { forceQuorumCommand } from './operator.js';
+import { type PlantedBug, plantedError } from './world/bugs.js';
 import type { BmcBehaviour } from './world/fence-devices/bmcs.js';
+import { type ForeignStore, foreignRecord } from './world/foreign-store.js';
 import { type StorageName, type StorageState, storages, type UplinkState } from './world/health.js';
 import type { DiskBehaviour } from './world/heartbeat-disk.js';
 import { areQuorate } from './world/network/corosync.js';
@@ -80,6 +84,14 @@ export type Fault =
   | { readonly kind: 'disk-torn'; readonly node: number; readonly rate: number }
   /** The store is damaged, and the agent restarts. */
   | { readonly kind: 'disk-lost'; readonly node: number; readonly restartMs: number }
+  /** The node reboots with the store of another cluster; null: with none. */
+  | { readonly kind: 'swap-store'; readonly node: number; readonly foreign: ForeignStore | null }
+  /** The state of its agent changes without a command. */
+  | { readonly kind: 'diverge'; readonly node: number }
+  /** A part of these agents throws. Null: all their bugs are gone. */
+  | { readonly kind: 'bug'; readonly nodes: readonly number[]; readonly bug: PlantedBug | null }
+  /** The node on which quorum was forced loses power, and the operator lets the others continue their own log. */
+  | { readonly kind: 'abandon-force'; readonly node: number }
   /** The nodes get a heartbeat disk, or lose it. */
   | { readonly kind: 'share-disk'; readonly shared: boolean }
   /** How the heartbeat disk behaves on one node. */
@@ -260,6 +272,9 @@ export class FaultInjection {
       case 'power-on':
         for (const node of fault.nodes) world.node(node).powerOn();
         break;
+      case 'bug':
+        for (const node of fault.nodes) plant(world.node(node), fault.bug);
+        break;
       case 'corosync-conf':
         this.#configure(fault);
         break;
@@ -392,6 +407,16 @@ export class FaultInjection {
       case 'pulse-disk':
         world.setHeartbeatDisk([node.name], diskBehaviours[fault.how]);
         break;
+      case 'swap-store':
+        this.#swapStore(node, fault.foreign);
+        break;
+      case 'diverge':
+        this.#diverge(node);
+        break;
+      case 'abandon-force':
+        node.powerOff();
+        world.invariants.allowFork();
+        break;
       case 'disk-lost':
         if (!this.#mayLoseStore(node)) break;
         node.killAgent(fault.restartMs);
@@ -401,6 +426,32 @@ export class FaultInjection {
   }
 
   // ---- nodes ----
+
+  /** Only agents of this version tell logs apart, and only once their own has a node. */
+  #swapStore(node: SimNode, foreign: ForeignStore | null): void {
+    const { nodes, state } = this.#world;
+    const canTell = ({ protocol, stored }: SimNode): boolean =>
+      protocol === protocolVersion && (stored === null || Object.keys(openLog(stored).committed.nodes).length > 0);
+    if (state.electorate === undefined || !this.#mayLoseStore(node) || (foreign !== null && !nodes.every(canTell)))
+      return;
+    const wasUp = node.up;
+    node.powerOff();
+    node.disk.swap(foreign && foreignRecord(foreign, state.electorate));
+    if (wasUp) node.powerOn();
+  }
+
+  #diverge({ agent, name }: SimNode): void {
+    if (agent === null) return;
+    const { log } = agent.node;
+    log.committed = copyState(log.committed);
+    log.committed.groups[divergedGroup] = {
+      name: divergedGroup,
+      nodes: [],
+      restricted: false,
+      nofailback: false,
+      comment: name,
+    };
+  }
 
   #restartCorosync(node: SimNode, downMs: number): void {
     const { boots } = node;
@@ -421,7 +472,7 @@ export class FaultInjection {
     const count = (nodes: readonly SimNode[]): number =>
       nodes.reduce((sum, { nodeId }) => sum + (votes[nodeId] ?? 0), 0);
     const half = (count(listed) + deviceVotes) / 2;
-    const blank = count(listed.filter(({ disk }) => disk.record?.valid !== true));
+    const blank = count(listed.filter(({ disk }) => !disk.isIntact));
     if (count(listed) <= half || blank + deviceVotes > half) return;
     this.#votes = votes;
     // These stores may be indispensable in the new electorate.
@@ -439,7 +490,7 @@ export class FaultInjection {
    */
   #mayLoseStore(node: SimNode): boolean {
     const { nodes, state } = this.#world;
-    const others = nodes.filter((other) => other !== node && other.disk.record?.valid).map(({ nodeId }) => nodeId);
+    const others = nodes.filter((other) => other !== node && other.disk.isIntact).map(({ nodeId }) => nodeId);
     const changes = nodes.some(({ disk }) =>
       disk.record?.entries.some(
         ({ index, command }) => index > (disk.record?.commitIndex ?? 0) && command.type === 'electorate',
@@ -606,6 +657,7 @@ export class FaultInjection {
     if (node.watchdog !== null) node.watchdog.trouble = null;
     if (this.#hasToGoDown(node)) node.powerOff();
     node.resetWorks = true;
+    node.bugs.clear();
     node.continueAgent();
     node.corosync.advance();
     upgrade(node);
@@ -627,6 +679,13 @@ export class FaultInjection {
   needsReset(node: SimNode): boolean {
     return node.up && [...this.#hung.values()].some((bootIds) => bootIds.has(node.bootId));
   }
+}
+
+function plant(node: SimNode, bug: PlantedBug | null): void {
+  if (bug === null) node.bugs.clear();
+  // The simulator has no background tasks. holdfastd reports their exceptions in this way.
+  else if (bug.part === 'background') node.agent?.noteBug('background', '', plantedError);
+  else node.bugs.plant(bug);
 }
 
 function upgrade(node: SimNode): void {

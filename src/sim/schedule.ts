@@ -28,6 +28,8 @@ function describeFault(fault: Fault): string {
       return 'heal all links';
     case 'network':
       return `network ${JSON.stringify(fault.options)}`;
+    case 'bug':
+      return `${fault.bug === null ? 'no more bugs' : `bug ${JSON.stringify(fault.bug)}`} on ${names(fault.nodes)}`;
     case 'power-off':
       return `power off ${names(fault.nodes)}`;
     case 'power-on':

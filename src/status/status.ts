@@ -18,7 +18,7 @@ import { isWitness } from '../core/node/members.js';
 import { linkReports } from '../core/node/pulses.js';
 import { risksOf } from '../core/node/risks.js';
 import { effectiveMsOf } from '../core/node/times.js';
-import { textsOf } from '../core/problem.js';
+import { problem, textsOf } from '../core/problem.js';
 import type { ClusterState, Disarm, NodeRecord, ServiceRecord } from '../core/state/cluster-state.js';
 import { levelInStack } from '../core/state/dependencies.js';
 import { nodeName, quorumVotes, type Votes, votesOf } from '../core/state/electorate.js';
@@ -35,6 +35,7 @@ import { isHeardOnDiskOnly, isolationOf } from './isolation.js';
 import { lossStatus } from './losses.js';
 import { failoverTimes, reportedDetails } from './node-details.js';
 import { withDeviceTimes } from './quorum-device.js';
+import { bugWarnings, reportBug } from './replicas.js';
 import type {
   LeaseStatus,
   NodeStatus,
@@ -42,6 +43,7 @@ import type {
   StatusReport,
   StatusSummary,
   TimingReport,
+  Warning,
   WatchdogStatus,
 } from './report.js';
 import { hasRebooted } from './resource-faults.js';
@@ -52,22 +54,46 @@ import { badLinkStatus, presentProtection, type ReportInput, warnings } from './
 export function statusReport(input: ReportInput): StatusReport {
   const { node, nowMs } = input;
   const { cluster } = node;
-  const round = cluster === null ? undefined : newRound(managerInput(node, cluster, nowMs));
-  const staying = blockedIn(input, round);
-  const details = { whyWaits: waitsOf(round), staying: reasonsToStay(staying) };
+  const gaps: Warning[] = [];
+  const round = orElse(undefined, gaps, () =>
+    cluster === null ? undefined : newRound(managerInput(node, cluster, nowMs)),
+  );
+  const staying = orElse<BlockedByNode>(new Map(), gaps, () => blockedIn(input, round));
+  const whyWaits = orElse(waitsOf(undefined), gaps, () => waitsOf(round));
+  const details = {
+    whyWaits: (service: ServiceRecord) => orElse(null, gaps, () => whyWaits(service)),
+    staying: reasonsToStay(staying),
+  };
+  const services = Object.values(node.log.committed.services)
+    .sort((a, b) => (a.sid < b.sid ? -1 : 1))
+    .map((service) => serviceStatus(cluster, service, details));
   const nodes = cluster?.electorate.nodes ?? [];
   return {
-    ...statusSummary(input, staying),
+    ...statusSummary(input, staying, gaps),
     nodes: cluster === null ? [] : nodes.map(({ nodeId }) => nodeStatus(input, cluster, nodeId, staying)),
     badLinks: cluster === null ? [] : badLinkStatus(cluster, nowMs),
-    services: Object.values(node.log.committed.services)
-      .sort((a, b) => (a.sid < b.sid ? -1 : 1))
-      .map((service) => serviceStatus(cluster, service, details)),
-    rulesDropped: cluster === null ? [] : managerInput(node, cluster, nowMs).rules.dropped,
+    services,
+    rulesDropped: round?.input.rules.dropped ?? [],
   };
 }
 
-export function statusSummary(input: ReportInput, staying = blockedIn(input)): StatusSummary {
+/** The status runs much of the manager's code, and is needed most when that has a bug. `gaps` says what is missing. */
+function orElse<Value>(fallback: Value, gaps: Warning[], compute: () => Value): Value {
+  try {
+    return compute();
+  } catch (error) {
+    gaps[0] ??= {
+      about: 'agent',
+      level: 'problem',
+      ...problem(`this status is incomplete because of a bug (${error})`, reportBug),
+    };
+    return fallback;
+  }
+}
+
+export function statusSummary(input: ReportInput, blocked?: BlockedByNode, gaps: Warning[] = []): StatusSummary {
+  const staying = blocked ?? orElse<BlockedByNode>(new Map(), gaps, () => blockedIn(input));
+  const bugs = bugWarnings(input.node).map((found): Warning => ({ about: 'agent', level: 'problem', ...found }));
   const { node } = input;
   const { cluster } = node;
   const electorate = cluster?.electorate ?? { nodes: [], expectedVotes: 0 };
@@ -103,7 +129,7 @@ export function statusSummary(input: ReportInput, staying = blockedIn(input)): S
     losses: lossStatus(node, input.losses ?? new Map()),
     lostSupplies: cluster === null ? [] : lostSupplies(node.log.committed, cluster, input.nowMs),
     incidents: unseenIncidents(input),
-    warnings: warnings(input, staying),
+    warnings: [...bugs, ...orElse([], gaps, () => warnings(input, staying)), ...gaps],
     disarm: node.log.committed.disarm && disarmStatus(node.log.committed.disarm),
     ...(node.log.committed.shutdown && { shutdown: node.log.committed.shutdown.phase }),
     ...(cluster && shorterBound(node, cluster)),

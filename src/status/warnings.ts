@@ -31,6 +31,7 @@ import { heartbeatDiskStatus } from './heartbeat-disk/verdict.js';
 import { isolationOf, isolationWarning, othersIsolated } from './isolation.js';
 import { type Losses, lossWarnings } from './losses.js';
 import { withMarkedRemedy } from './remedies.js';
+import { logConflicts, slowDiskWarnings } from './replicas.js';
 import type { StatusReport, Warning } from './report.js';
 import { versionWarnings } from './upgrade.js';
 
@@ -121,6 +122,8 @@ function clusterWarnings(input: ReportInput, cluster: ClusterPart): Line[] {
         local(prefixed('nothing can start on this node: ', withMarkedRemedy(refusal))),
     ],
     ...each('services', 'warning', shutdownWarnings(node, cluster, nowMs)),
+    ...each('store', 'problem', logConflicts(cluster, nowMs)),
+    ...each('store', 'warning', slowDiskWarnings(cluster)),
     ...each('versions', 'problem', versionWarnings(cluster)),
     ...each('links', 'warning', linkWarnings(cluster, nowMs)),
     ...each('links', 'warning', largePacketProblems(linkReports(cluster, nowMs), electorate)),

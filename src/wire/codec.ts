@@ -10,6 +10,7 @@
 
 import * as z from 'zod';
 import { type ErrorCode, errorCodes } from '../core/errors.js';
+import { bugLimits } from '../core/protocol/bugs.js';
 import { findingLevels, type Message, proxmoxStages } from '../core/protocol/messages.js';
 import { limits } from '../core/state/cluster-state.js';
 import { diskHearing } from './disk-hearing.js';
@@ -20,7 +21,7 @@ import {
   electorateSchema,
   entriesSchema,
   fenceBound,
-  forcedIndex,
+  lineage,
   longText,
   shortText,
   sid,
@@ -226,9 +227,15 @@ const message: z.ZodType<Message> = z.discriminatedUnion('type', [
     enteredEpoch: count,
     commitIndex: count,
     storing: z.boolean(),
+    digest: z.exactOptional(count),
+    resyncFrom: z.exactOptional(count),
+    isLogHalted: flag,
+    bugs: z.exactOptional(
+      z.array(z.object({ part: shortText, subject: longText, message: longText })).max(bugLimits.reports),
+    ),
     slowSaveMs: z.exactOptional(count),
     leadsLast: flag,
-    forcedIndex,
+    ...lineage,
     electorate: shortText,
     configured: longText,
     deviceIsVoting: z.exactOptional(z.boolean()),
@@ -243,7 +250,7 @@ const message: z.ZodType<Message> = z.discriminatedUnion('type', [
     resetFor: z.exactOptional(z.array(sid).max(limits.selfResetsKept)),
     load: nodeReport.nullable(),
   }),
-  z.object({ type: z.literal('start-view-change'), epoch: count, protocol, forcedIndex }),
+  z.object({ type: z.literal('start-view-change'), epoch: count, protocol, ...lineage }),
   z.object({
     type: z.literal('do-view-change'),
     protocol,
@@ -261,7 +268,7 @@ const message: z.ZodType<Message> = z.discriminatedUnion('type', [
     electorate: electorateSchema.nullable(),
     unbrokenEpoch: count,
     confirmedIds: z.array(count).max(maxGroupMembers).exactOptional(),
-    forcedIndex,
+    ...lineage,
     storingIds: z.array(count).max(maxGroupMembers).exactOptional(),
   }),
   z.object({ type: z.literal('fetch'), epoch: count, from: count, afterIndex: count }),
@@ -286,6 +293,7 @@ const message: z.ZodType<Message> = z.discriminatedUnion('type', [
   z.object({ type: z.literal('append'), epoch: count, entries: entriesSchema, commitIndex: count }),
   ack,
   z.object({ type: z.literal('commit'), epoch: count, commitIndex: count }),
+  z.object({ type: z.literal('state-transfer'), epoch: count, snapshot: snapshotSchema }),
   z.object({ type: z.literal('request'), requestId: shortText, command: commandSchema }),
   z.object({
     type: z.literal('refusal'),

@@ -23,6 +23,8 @@ export function forOlderAgents(message: Message): Message {
         snapshot: message.snapshot && snapshotForOlderAgents(message.snapshot),
         entries: message.entries.map(entryForOlderAgents),
       };
+    case 'state-transfer':
+      return { ...message, snapshot: snapshotForOlderAgents(message.snapshot) };
     case 'request':
       return { ...message, command: ofCommand(message.command) };
     default:

@@ -7,7 +7,7 @@
 import { createHmac, timingSafeEqual } from 'node:crypto';
 import * as z from 'zod';
 import type { Pulse } from '../core/links/links.js';
-import { count, forcedIndex, shortText } from './schema.js';
+import { count, lineage, shortText } from './schema.js';
 
 /** The first bytes of each datagram. The digit is the version of the format. */
 const magic = Buffer.from('HFP1');
@@ -35,7 +35,7 @@ const pulseSchema: z.ZodType<Pulse> = z.object({
   echo: z.object({ incarnation: shortText, seq: count }).nullable(),
   isOdd: z.exactOptional(z.boolean()),
   ping: z.exactOptional(z.enum(['request', 'reply'])),
-  forcedIndex,
+  ...lineage,
   reports: z
     .array(
       z.object({

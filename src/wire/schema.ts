@@ -11,6 +11,7 @@ import { longestShutdownWaitS, shutdownPhases } from '../core/state/cluster-shut
 import { type Command, fencingProofs, limits, rescues } from '../core/state/cluster-state.js';
 import { storageKinds } from '../core/state/disk-locations.js';
 import type { Electorate, Votes } from '../core/state/electorate.js';
+import { maxHosts } from '../core/state/lineage.js';
 import { serviceStates } from '../core/state/service-states.js';
 import {
   clusterOptions,
@@ -158,7 +159,19 @@ export const electorateSchema: z.ZodType<Electorate> = z
   .refine(expectsAll, tooFew);
 
 /** It leaves room for all entries that can follow it. */
-export const forcedIndex = z.exactOptional(count.max(2 ** 48));
+const forceIndex = count.max(2 ** 48);
+const forcedIndex = z.exactOptional(forceIndex);
+const clusterId = z.exactOptional(z.string().regex(/^[0-9a-f]{16}$/));
+
+/** The fields of a `Lineage`. */
+export const lineage = {
+  clusterId,
+  hosts: z.exactOptional(z.array(count).min(1).max(maxHosts)),
+  forcedIndex,
+  overruled: z.exactOptional(z.object({ afterIndex: forceIndex, throughIndex: forceIndex })),
+  isIdle: z.exactOptional(z.literal(true)),
+  contests: z.exactOptional(z.literal(true)),
+};
 
 /** The same range as the command line and holdfast.conf(5) accept. */
 export const fenceBound = z.int().min(limits.shortestFenceBoundMs).max(limits.longestFenceBoundMs);
@@ -239,7 +252,7 @@ export const commandSchema: z.ZodType<Command> = z.discriminatedUnion('type', [
   z.strictObject({ type: z.literal('cluster-stopped'), expectIndex: count }),
   z.strictObject({ type: z.literal('cluster-start'), nodeWaitS: shutdownWait }),
   z.strictObject({ type: z.literal('cluster-started'), expectIndex: count }),
-  z.strictObject({ type: z.literal('cluster-version'), version: clusterVersion }),
+  z.strictObject({ type: z.literal('cluster-version'), version: clusterVersion, clusterId }),
   z.strictObject({ type: z.literal('quorum-forced'), offIds: z.array(count).max(maxNodes) }),
   z.strictObject({ type: z.literal('electorate'), electorate: electorateSchema }),
   z.strictObject({ type: z.literal('disarmed'), expectIndex: count }),
@@ -377,11 +390,13 @@ function recordOf<Schema extends z.ZodType>(
 
 export const snapshotSchema: z.ZodType<Snapshot> = z.strictObject({
   index: count,
+  changedMs: z.exactOptional(count.max(lastDateMs)),
   state: z.strictObject({
     nodes: recordOf(z.string(), nodeRecord, maxNodes, ({ nodeId }) => String(nodeId)),
     services: recordOf(sid, serviceRecord, limits.services, (service) => service.sid),
     electorate: z.exactOptional(electorateSchema),
     clusterVersion: z.exactOptional(clusterVersion),
+    clusterId,
     forcedIndex,
     groups: recordOf(identifier, group, limits.groups, ({ name }) => name),
     rules: recordOf(identifier, rule, limits.rules, ({ id }) => id),

@@ -33,6 +33,8 @@ const events: Readonly<Record<NotificationEvent, true>> = {
   'resource-duplicate': true,
   'resource-unknown': true,
   'store-failed': true,
+  'internal-error': true,
+  'log-conflict': true,
   'pulse-disk-failed': true,
   'fence-device-failed': true,
   'supply-lost': true,

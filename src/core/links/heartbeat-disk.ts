@@ -1,9 +1,11 @@
+import type { Lineage } from '../state/lineage.js';
+
 /**
  * The messages that agents exchange over the heartbeat disk, and each agent's state for it. The heartbeat disk is a
  * shared disk on which each node has a slot (§2.6). It keeps leases alive while the network between the nodes is down,
  * and lets an isolated node hand over its resources.
  */
-export interface DiskPulse {
+export interface DiskPulse extends Lineage {
   readonly incarnation: string;
   readonly bootId: string;
   /** Counts the pulses of this incarnation on the disk, from 1. */
@@ -28,8 +30,6 @@ export interface DiskPulse {
   readonly isHandingOver?: true;
   /** The sender has a resource that is down and that it will not start, so `isolated=keep` must not apply to it. */
   readonly cannotRestart?: true;
-  /** See log/forced-quorum.ts. */
-  readonly forcedIndex?: number;
   /** For the status only. Agents of protocol 2 do not send it, and it is dropped first if a slot is too small. */
   readonly hearing?: DiskHearing;
 }

@@ -6,10 +6,11 @@
  * between two other nodes.
  */
 
+import type { Lineage } from '../state/lineage.js';
 import { type LargePackets, noteArrival, type PacketGossip, type Paths } from './paths.js';
 
 /** What one agent sends to another directly. */
-export interface Pulse extends PacketGossip {
+export interface Pulse extends Lineage, PacketGossip {
   readonly incarnation: string;
   readonly bootId: string;
   /** Counts the pulses of this incarnation, from 1. Gaps show the receiver how many were lost. */
@@ -24,8 +25,6 @@ export interface Pulse extends PacketGossip {
   readonly isOdd?: boolean;
   /** It is sent between two pulses, only as a sign of life (node/fence-devices/pings.ts). Absent from a pulse. */
   readonly ping?: 'request' | 'reply';
-  /** The index at which quorum was last forced in the sender's log. Absent if it never was. */
-  readonly forcedIndex?: number;
   /** The sender's own report first. The others are relayed from nodes with bad links. */
   readonly reports: readonly LinkReport[];
 }

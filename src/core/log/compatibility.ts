@@ -20,9 +20,10 @@ export function protocolOf({ protocol, lrm }: Heartbeat): number {
 }
 
 /** Returns the version that the newest log among this node and its peers needs. This node may have been away. */
-export function requiredVersion({ log }: Replica, peers: Peers): number {
+export function requiredVersion({ log, conflicts }: Replica, peers: Peers): number {
   let version = log.version;
-  for (const { heartbeat } of peers.values()) version = Math.max(version, heartbeat?.logVersion ?? 1);
+  for (const { nodeId, heartbeat } of peers.values())
+    if (!conflicts.has(nodeId)) version = Math.max(version, heartbeat?.logVersion ?? 1);
   return version;
 }
 
@@ -33,11 +34,16 @@ export function isTooOld(replica: Replica, peers: Peers, nodeId: number): boolea
   return protocolOf(heartbeat) < requiredVersion(replica, peers);
 }
 
-/** Returns the peers that can read the log. For views and leases, the others are treated as if they were off. */
+/** True if the agent cannot read this log, or has another one (lineage.ts). */
+export function isExcluded(replica: Replica, peers: Peers, nodeId: number): boolean {
+  return replica.conflicts.has(nodeId) || isTooOld(replica, peers, nodeId);
+}
+
+/** Returns the peers that are not excluded. For views and leases, the others are treated as if they were off. */
 export function participants(replica: Replica, peers: Peers): Peers {
   let readers = peers;
   for (const nodeId of peers.keys()) {
-    if (!isTooOld(replica, peers, nodeId)) continue;
+    if (!isExcluded(replica, peers, nodeId)) continue;
     if (readers === peers) readers = new Map(peers);
     readers.delete(nodeId);
   }

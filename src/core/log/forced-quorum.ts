@@ -1,18 +1,21 @@
 /**
  * Forced quorum (§3): an operator confirms that all absent nodes are off, and the others continue with the newest log among them.
  *
- * That log may lack committed entries, so it must replace the log of every node that returns. It is therefore folded into a
- * snapshot at an index that no earlier log has reached, the `forcedIndex`, and such a node installs it like any other snapshot.
+ * That log may lack committed entries, so it must replace the log of every node that returns, unless that has progressed
+ * since (lineage.ts). It is therefore folded into a snapshot
+ * at an index that no earlier log has reached, the `forcedIndex`, and such a node installs it like any other snapshot.
  */
 
 import type { Effect } from '../protocol/effects.js';
 import type { DoViewChange, Entry, StartView } from '../protocol/messages.js';
-import { apply } from '../state/apply/apply.js';
-import { type ClusterState, type Command, copyState, isFenced, type ServiceRecord } from '../state/cluster-state.js';
+import { raiseVersion } from '../state/apply/policies.js';
+import { type ClusterState, type Command, isFenced, type ServiceRecord } from '../state/cluster-state.js';
 import { type Electorate, nodeName, votersOf } from '../state/electorate.js';
-import { forcedQuorumSince } from '../state/needed-version.js';
+import { isVoid } from '../state/lineage.js';
+import { forcedQuorumSince, storesLineage } from '../state/needed-version.js';
 import type { ServiceState } from '../state/service-states.js';
-import { entriesAfter, forcedIndexOf, type Log, lastIndex } from './log.js';
+import { describeConflict, isOverruled, lineageOf, overruledHere, plausibleWallMs } from './lineage.js';
+import { changedMsOf, forcedIndexOf, lastIndex, snapshotOf, withAllEntries } from './log.js';
 import type { Peer } from './membership.js';
 import {
   type Answers,
@@ -29,8 +32,6 @@ import { save } from './saving.js';
 const requestMs = 15_000;
 /** No log can grow by this many entries without one of the nodes that are asked to continue it. */
 const leap = 2 ** 24;
-/** A wall clock before the year 2004 or beyond 3000 is wrong. */
-const plausibleWallMs = { from: 2 ** 40, to: 2 ** 45 };
 /** Enough for two pulses of every node. */
 const listenMs = 3_000;
 
@@ -43,6 +44,7 @@ export function waitingFor(names: string): string {
 
 export function beginForce(replica: Replica, offIds: readonly number[], origin: Entry['origin'], nowMs: number): void {
   replica.force = { offIds, origin, untilMs: nowMs + requestMs };
+  replica.forceAskedMs = nowMs;
   replica.leadership = null;
 }
 
@@ -53,25 +55,29 @@ export function expireForce(replica: Replica, nowMs: number): void {
   if (replica.leadership?.phase !== 'active') replica.leadership = null;
 }
 
-/** True if this node has heard of a forced quorum that its log lacks. It has no view then, and renews no lease. */
-export function isSuperseded({ lastForced, log }: Replica): boolean {
-  return lastForced.index > forcedIndexOf(log);
+/** True if this node has heard of a forced quorum that its log lacks, or its own was overruled. It has no view then, and renews no lease. */
+export function isSuperseded(replica: Replica): boolean {
+  return replica.lastForced.index > forcedIndexOf(replica.log) || isOverruled(replica);
 }
 
 /** Must be called after every event. The node has to remember this after a reboot, when it may hear no other node. */
 export function yieldIfSuperseded(replica: Replica, effects: Effect[]): void {
+  const { log, lastForced, overruled } = replica;
+  if (overruled !== undefined && overruled !== log.record.overruled && storesLineage(log.committed)) {
+    log.record = { ...log.record, overruled, lastForced };
+    save(replica, effects);
+  }
   if (!isSuperseded(replica) || replica.force !== null) return;
   if (replica.view !== null) leaveView(replica);
-  const { log, lastForced } = replica;
   // Older agents could not read the store.
   if (log.committed.clusterVersion === undefined || log.record.lastForced?.index === lastForced.index) return;
   log.record = { ...log.record, lastForced };
   save(replica, effects);
 }
 
-/** Must be called for each heartbeat and pulse, over the network or the heartbeat disk. */
 export function noteForcedIndex(replica: Replica, nodeId: number, forcedIndex = 0): void {
-  if (forcedIndex > replica.lastForced.index) replica.lastForced = { index: forcedIndex, nodeId };
+  if (forcedIndex > replica.lastForced.index && !isVoid(replica.overruled, forcedIndex))
+    replica.lastForced = { index: forcedIndex, nodeId };
 }
 
 /**
@@ -109,7 +115,9 @@ export function sinceLastForce(answers: Answers): Answers {
  */
 export function whySuperseded(replica: Replica, context: ViewContext): string | null {
   if (!isSuperseded(replica)) return null;
+  if (isOverruled(replica)) return overruledHere.text;
   const name = nodeName(context.configured, replica.lastForced.nodeId);
+  if (lineageOf(replica).contests) return describeConflict(replica, { kind: 'contested', lineage: {} }, name).text;
   const remedy = `connect this node to ${name}, or wipe it if it was removed there; only if ${name} is lost for good, ${forceQuorum}`;
   return `quorum was forced while this node was away, and ${name} has the newer log: ${remedy}`;
 }
@@ -131,9 +139,10 @@ export function forcedLog(replica: Replica, force: Force, leadership: Leadership
   const { epoch } = leadership;
   const { wallMs, participants } = context;
   const index = nextForcedIndex(replica, context);
+  // The absent nodes may have committed any entry. One that has halted the log is dropped.
   const state = withAllEntries(replica.log);
   state.forcedIndex = index;
-  state.clusterVersion = Math.max(state.clusterVersion ?? 0, forcedQuorumSince);
+  raiseVersion(state, forcedQuorumSince);
   state.electorate = { ...forcedVotes(context.configured, leadership), version: `${epoch}.${index}` };
   const reports = [...participants.values()].map(({ heartbeat }) => heartbeat);
   const bootIds = new Set(reports.map((report) => report?.bootId));
@@ -150,7 +159,7 @@ export function forcedLog(replica: Replica, force: Force, leadership: Leadership
   const entries = commands.map((command, i) => {
     return { index: index + 1 + i, epoch, command, origin: i === 0 ? force.origin : null, wallMs };
   });
-  return { snapshot: { index, state }, afterIndex: index, entries, commitIndex: index };
+  return { snapshot: snapshotOf(replica.log.record, index, state), afterIndex: index, entries, commitIndex: index };
 }
 
 /**
@@ -158,17 +167,12 @@ export function forcedLog(replica: Replica, force: Force, leadership: Leadership
  * which that is. No log grows by an entry per millisecond. If the clock is wrong, each node leaps by a different
  * distance, so that one still wins.
  */
-function nextForcedIndex({ log, lastForced, selfId }: Replica, { wallMs, configured }: ViewContext): number {
-  const known = Math.max(lastIndex(log.record), lastForced.index, forcedIndexOf(log));
+function nextForcedIndex({ log, lastForced, overruled, selfId }: Replica, { wallMs, configured }: ViewContext): number {
+  // No change that this log contains may seem to be later than the force, see `hasChangedSince`.
+  const changedMs = Math.min(changedMsOf(log.record), plausibleWallMs.to);
+  const known = Math.max(lastIndex(log.record), lastForced.index, overruled?.throughIndex ?? 0, changedMs);
   if (wallMs > Math.max(known + 1, plausibleWallMs.from) && wallMs < plausibleWallMs.to) return Math.floor(wallMs);
   return known + leap * (1 + configured.nodes.filter(({ nodeId }) => nodeId < selfId).length);
-}
-
-/** The absent nodes may have committed any of them. */
-function withAllEntries({ committed, record }: Log): ClusterState {
-  const state = copyState(committed);
-  for (const { command, index } of entriesAfter(record, record.commitIndex)) apply(state, command, index);
-  return state;
 }
 
 /** Only the nodes that store the forced view vote, until corosync's votes have a quorum again (node/configuration.ts). */

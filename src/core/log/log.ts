@@ -1,9 +1,11 @@
 import { assert } from '../errors.js';
+import type { Failpoint } from '../protocol/bugs.js';
 import type { DurableRecord } from '../protocol/durable-record.js';
 import type { Entry, Snapshot } from '../protocol/messages.js';
 import { apply } from '../state/apply/apply.js';
 import {
   type ApplyResult,
+  batchPartTypes,
   type ClusterState,
   type Command,
   copyState,
@@ -11,7 +13,7 @@ import {
   isFenced,
 } from '../state/cluster-state.js';
 import type { Electorate } from '../state/electorate.js';
-import { versionNeededBy, versionOfState } from '../state/needed-version.js';
+import { storesLineage, versionNeededBy, versionOfState } from '../state/needed-version.js';
 import { withPossibleEpochs } from './epochs.js';
 
 /**
@@ -30,6 +32,12 @@ export interface Log {
   electorate: Electorate | null;
   /** See `versionOfRecord`. */
   version: number;
+  /**
+   * Not null while the entry after `record.commitIndex` is committed, and applying it throws. The node still stores
+   * entries and takes part in views and leases, none of which needs the state to be current.
+   */
+  halt: { readonly error: unknown; isRetryDue: boolean } | null;
+  readonly failpoint: Failpoint | undefined;
 }
 
 /** The log is allowed to grow to this many entries before the committed ones are folded into the snapshot. */
@@ -51,13 +59,15 @@ export function blankRecord(lost: boolean): DurableRecord {
   };
 }
 
-export function openLog(stored: DurableRecord): Log {
+export function openLog(stored: DurableRecord, failpoint?: Failpoint): Log {
   const record = withPossibleEpochs(stored);
   const log: Log = {
     record: { ...record, commitIndex: record.snapshot.index },
     committed: copyState(record.snapshot.state),
     electorate: null,
     version: versionOfRecord(record),
+    halt: null,
+    failpoint,
   };
   commitTo(log, record.commitIndex, () => undefined);
   noteElectorate(log);
@@ -87,11 +97,6 @@ function noteElectorate(log: Log): void {
 /** Returns the index at which quorum was last forced in this log; 0 if it never was. */
 export function forcedIndexOf({ committed }: Log): number {
   return committed.forcedIndex ?? 0;
-}
-
-/** Returns the same as a message field. */
-export function forcedIndexField({ committed: { forcedIndex } }: Log): { readonly forcedIndex?: number } {
-  return forcedIndex === undefined ? {} : { forcedIndex };
 }
 
 export function lastIndex(record: DurableRecord): number {
@@ -191,10 +196,8 @@ export function install(log: Log, transfer: LogTransfer): boolean {
   assert(flaw === null, `the log of view ${transfer.viewEpoch} ${flaw}`);
   const reached = Math.max(log.record.commitIndex, transfer.snapshot?.index ?? 0);
   if (reached < transfer.afterIndex) return false;
-  if (transfer.snapshot !== null && transfer.snapshot.index > log.record.commitIndex) {
-    log.committed = copyState(transfer.snapshot.state);
-    log.record = { ...log.record, snapshot: transfer.snapshot, entries: [], commitIndex: transfer.snapshot.index };
-  }
+  if (transfer.snapshot !== null && transfer.snapshot.index > log.record.commitIndex)
+    installSnapshot(log, transfer.snapshot);
   const { storingIds: _, ...base } = log.record;
   const { viewEpoch, storingIds } = transfer;
   const kept = base.entries.slice(0, base.commitIndex - base.snapshot.index);
@@ -209,16 +212,73 @@ export function install(log: Log, transfer: LogTransfer): boolean {
   return true;
 }
 
+/** Replaces the committed state, and keeps the entries after it. */
+export function installSnapshot(log: Log, snapshot: Snapshot): void {
+  log.committed = copyState(snapshot.state);
+  log.record = {
+    ...log.record,
+    snapshot,
+    entries: entriesAfter(log.record, snapshot.index),
+    commitIndex: snapshot.index,
+  };
+  log.halt = null;
+  log.version = versionOfRecord(log.record);
+  noteElectorate(log);
+}
+
 /** Replays the stored, committed commands, for instance to learn which were refused. */
 export function replay(
   { snapshot, entries, commitIndex }: DurableRecord,
   onApplied: (entry: Entry, result: ApplyResult, state: ClusterState) => void,
-): void {
+): ClusterState {
   const state = copyState(snapshot.state);
   for (const entry of entries) {
-    if (entry.index > commitIndex) return;
+    if (entry.index > commitIndex) break;
     onApplied(entry, apply(state, entry.command, entry.index), state);
   }
+  return state;
+}
+
+/** Returns the state after all entries, committed or not. One that throws is left out. */
+export function withAllEntries(log: Log, skipped: readonly Entry[] = []): ClusterState {
+  const state = copyState(log.committed);
+  for (const entry of entriesAfter(log.record, log.record.commitIndex)) {
+    try {
+      if (!skipped.includes(entry)) applyEntry(log, state, entry);
+    } catch {
+      return withAllEntries(log, [...skipped, entry]);
+    }
+  }
+  return state;
+}
+
+function applyEntry({ failpoint }: Log, state: ClusterState, { command, index }: Entry): ApplyResult {
+  const result = apply(state, command, index);
+  failpoint?.('entry', String(index));
+  return result;
+}
+
+/** Returns the latest time, by the leaders' wall clocks, at which a user has changed something; 0 if that is not known. */
+export function changedMsOf({ snapshot, entries }: DurableRecord, throughIndex = Number.POSITIVE_INFINITY): number {
+  let changedMs = snapshot.changedMs ?? 0;
+  for (const { index, origin, command, wallMs } of entries)
+    if (origin !== null && index <= throughIndex && isChange(command))
+      changedMs = Math.max(changedMs, Math.floor(wallMs));
+  return changedMs;
+}
+
+/** An agent that is stopped requests an empty change of the options. */
+function isChange(command: Command): boolean {
+  if (command.type === 'options-set') return Object.keys(command.changes).length > 0;
+  return (
+    command.type === 'batch' || command.type === 'resource-stop' || batchPartTypes.some((type) => type === command.type)
+  );
+}
+
+/** Returns the snapshot that stands for this log up to `index`. */
+export function snapshotOf(record: DurableRecord, index: number, state: ClusterState): Snapshot {
+  const changedMs = storesLineage(state) ? changedMsOf(record, index) : 0;
+  return { index, state, ...(changedMs > 0 && { changedMs }) };
 }
 
 const acceptedTails = new WeakMap<DurableRecord, readonly Entry[]>();
@@ -240,16 +300,31 @@ export type OnApplied = (entry: Entry, result: ApplyResult) => void;
  * Applies the commands up to `index`, which is committed, or up to the last entry if this node does not have them all.
  */
 export function commitTo(log: Log, index: number, onApplied: OnApplied): void {
+  if (log.halt?.isRetryDue === false) return;
   const target = Math.min(index, lastIndex(log.record));
   let isLarge = false;
   for (let next = log.record.commitIndex + 1; next <= target; next++) {
     const entry = log.record.entries[next - log.record.snapshot.index - 1];
     assert(entry !== undefined && entry.index === next, `entry ${next} is missing`);
+    const result = applyOrHalt(log, entry);
+    if (result === null) break;
     log.record = { ...log.record, commitIndex: next };
-    onApplied(entry, apply(log.committed, entry.command, next));
+    onApplied(entry, result);
     isLarge ||= entry.command.type === 'batch' && entry.command.parts.length > partsKept;
   }
   compact(log, isLarge);
+}
+
+function applyOrHalt(log: Log, entry: Entry): ApplyResult | null {
+  log.halt = null;
+  try {
+    return applyEntry(log, log.committed, entry);
+  } catch (error) {
+    // The command may have been applied in part.
+    log.committed = replay(log.record, () => undefined);
+    log.halt = { error, isRetryDue: false };
+    return null;
+  }
 }
 
 function compact(log: Log, isLarge: boolean): void {
@@ -258,7 +333,7 @@ function compact(log: Log, isLarge: boolean): void {
   if (!isLarge && (record.entries.length <= entriesKept || committedEntries <= entriesKept / 2)) return;
   log.record = {
     ...record,
-    snapshot: { index: record.commitIndex, state: copyState(log.committed) },
+    snapshot: snapshotOf(record, record.commitIndex, copyState(log.committed)),
     entries: record.entries.slice(committedEntries),
   };
   log.version = versionOfRecord(log.record);

@@ -1,7 +1,10 @@
 import { assert } from '../errors.js';
+import { type Bugs, newBugs } from '../protocol/bugs.js';
 import type { DurableRecord } from '../protocol/durable-record.js';
 import type { Ack, DoViewChange, Entry, ViewMember } from '../protocol/messages.js';
+import type { ClusterState } from '../state/cluster-state.js';
 import { type Electorate, hasDevice, sameVoters } from '../state/electorate.js';
+import type { Lineage, Overruled } from '../state/lineage.js';
 import { protocolVersion } from '../versions.js';
 import { believed } from './epochs.js';
 import type { Log } from './log.js';
@@ -82,6 +85,39 @@ export interface Replica {
   force: Force | null;
   /** The latest forced quorum that any node has reported, and that node. */
   lastForced: NonNullable<DurableRecord['lastForced']>;
+  /** When this agent was last asked to take part in a forced quorum; null if never. */
+  forceAskedMs: number | null;
+  overruled: Overruled | undefined;
+  /** See `Lineage`. */
+  isIdle: boolean;
+  /** The cache of `lineageOf`, and what it was derived from. */
+  announced: { readonly record: DurableRecord; readonly lastForced: object; readonly lineage: Lineage } | null;
+  /** The nodes whose last message showed another log than this one, see lineage.ts. */
+  readonly conflicts: Map<number, Conflict>;
+  readonly resync: Resync;
+  readonly bugs: Bugs;
+}
+
+export interface Conflict {
+  readonly nodeId: number;
+  readonly kind: 'foreign' | 'overruled' | 'contested';
+  readonly lineage: Lineage;
+  /** Only a heartbeat shows that it has none. */
+  readonly mayHaveView: boolean;
+  /** Until then it may be running resources by a forced log. */
+  readonly activeUntilMs: number;
+  readonly heardMs: number;
+}
+
+/** Owned by resync.ts. */
+export interface Resync {
+  /** The committed state at the last heartbeat, and since when it has been the same. */
+  own: { readonly state: ClusterState; readonly index: number; readonly sinceMs: number; digest: number | null } | null;
+  /** The member whose state this node has asked for. */
+  source: { readonly nodeId: number; readonly hasDiverged: boolean } | null;
+  /** When this node may next send its state, and retry a halted entry. */
+  sendAtMs: number;
+  retryAtMs: number;
 }
 
 export interface Force {
@@ -155,6 +191,8 @@ export interface Leadership {
   nextIndex: number;
   /** Since when this leader's commands have been in flight without being delivered back to it; 0 if none are. */
   undeliveredSinceMs: number;
+  /** The state before `nextIndex`, on which commands are tried, and the committed state that it was copied from. */
+  trial?: { readonly state: ClusterState; readonly base: ClusterState; nextIndex: number } | undefined;
 }
 
 /** Answers to a candidate, each with the id of its sender. */
@@ -190,6 +228,7 @@ export function newReplica(
   log: Log,
   lastView: LastView | null = null,
   protocol = protocolVersion,
+  bugs = newBugs(),
 ): Replica {
   return {
     selfId,
@@ -224,6 +263,13 @@ export function newReplica(
     quorateSinceMs: 0,
     force: null,
     lastForced: log.record.lastForced ?? { index: 0, nodeId: selfId },
+    forceAskedMs: null,
+    overruled: log.record.overruled,
+    isIdle: false,
+    announced: null,
+    conflicts: new Map(),
+    resync: { own: null, source: null, sendAtMs: 0, retryAtMs: 0 },
+    bugs,
   };
 }
 
@@ -233,8 +279,14 @@ export function noteEpoch(replica: Replica, epoch: number): void {
 }
 
 /** True if this node is in a view and knows every decision of the earlier views that will ever be committed. */
-export function hasCaughtUp({ view, log }: Replica): boolean {
-  return view?.isEstablished === true && log.record.commitIndex >= view.baseIndex;
+export function hasCaughtUp(replica: Replica): boolean {
+  const { view, log } = replica;
+  return view?.isEstablished === true && log.record.commitIndex >= view.baseIndex && isSound(replica);
+}
+
+/** False while this node's state is known to be stale or wrong. Nothing may be decided or started by it then. */
+export function isSound({ log, resync }: Replica): boolean {
+  return log.halt === null && resync.source === null;
 }
 
 export function leads(replica: Replica): boolean {
@@ -250,6 +302,7 @@ export function isSettledLeader(replica: Replica): boolean {
   return (
     leadership?.phase === 'active' &&
     view?.epoch === leadership.epoch &&
+    isSound(replica) &&
     leadership.nextIndex === replica.log.record.commitIndex + 1
   );
 }

@@ -7,6 +7,7 @@
  */
 
 import { assert, type ErrorCode } from '../errors.js';
+import { contain } from '../protocol/bugs.js';
 import { type Effect, notice } from '../protocol/effects.js';
 import type {
   Ack,
@@ -19,18 +20,21 @@ import type {
   Request,
   StartView,
 } from '../protocol/messages.js';
+import { apply } from '../state/apply/apply.js';
 import type { ApplyResult, Command } from '../state/cluster-state.js';
 import { deviceValue, type Electorate, isDeviceQuorum, isQuorum, nodeName, quorumValue } from '../state/electorate.js';
 import { mayPropose } from '../state/proposers.js';
+import { adopt, setAside } from './archiving.js';
 import { whyTooNew } from './compatibility.js';
 import { storingIds } from './device-views.js';
-import { isSuperseded, noteForcedIndex } from './forced-quorum.js';
-import { append, commitTo, flawOf, follows, install, lastIndex } from './log.js';
+import { isSuperseded } from './forced-quorum.js';
+import { append, commitTo, flawOf, follows, lastIndex, withAllEntries } from './log.js';
 import { refuseMessage } from './refusing.js';
 import {
   deviceCounts,
   electorateOf,
   enterPhase,
+  isSound,
   type Leadership,
   leads,
   noteEpoch,
@@ -62,12 +66,12 @@ export function onStartView(
   if (flaw !== null) {
     replica.view = null;
     replica.distrusted.add(fromId);
-    replica.refusedView = { epoch: message.epoch, flaw, storedBy: new Set() };
+    if (included) replica.refusedView = { epoch: message.epoch, flaw, storedBy: new Set() };
     refuseMessage(replica, fromId, `it wants to start a view, but its log ${flaw}`, context, effects);
     return;
   }
   if (!included) return;
-  if (!install(log, transfer)) {
+  if (!adopt(log, transfer, effects)) {
     replica.view = null;
     return;
   }
@@ -114,8 +118,9 @@ export function onRequest(
     return;
   }
   if (propose(replica, [{ command, origin: { nodeId: fromId, requestId } }], context, effects)) return;
-  const why = leads(replica) ? 'too many changes are in progress' : 'the leader is not ready';
-  answer(leads(replica) ? 'HF_BUSY' : 'HF_NO_QUORUM', `${why}, so nothing was changed: try again`);
+  const isReady = leads(replica) && isSound(replica);
+  const why = isReady ? 'too many changes are in progress' : 'the leader is not ready';
+  answer(isReady ? 'HF_BUSY' : 'HF_NO_QUORUM', `${why}, so nothing was changed: try again`);
 }
 
 /** The leader has refused a request of this node. */
@@ -128,27 +133,42 @@ export function refuse(requestId: string, code: ErrorCode, message: string, effe
   effects.push({ type: 'refused', requestId, code, message });
 }
 
+type Proposal = Pick<Entry, 'command' | 'origin'>;
+
 /**
  * Orders commands. Returns false and does nothing if this node does not lead or has too many commands in flight.
  *
- * A command that is too new for the cluster is dropped, so that it does not block the others, which may be a failover.
+ * A command that is too new for the cluster, or that throws, is dropped, so that it does not block the others, which may
+ * be a failover.
  */
 export function propose(
   replica: Replica,
-  proposals: readonly { readonly command: Command; readonly origin: Entry['origin'] }[],
+  proposals: readonly Proposal[],
   context: ViewContext,
   effects: Effect[],
 ): boolean {
   const { leadership } = replica;
-  if (leadership === null || leadership.phase !== 'active' || !context.quorate) return false;
-  const commands = proposals.filter(({ command }) => whyTooNew(replica, context.participants, command) === null);
-  if (commands.length === 0) return false;
+  if (leadership === null || leadership.phase !== 'active' || !context.quorate || !isSound(replica)) return false;
+  const readable = proposals.filter(({ command }) => whyTooNew(replica, context.participants, command) === null);
+  if (readable.length === 0) return false;
   const outstanding = leadership.nextIndex - 1 - replica.log.record.commitIndex;
-  if (outstanding + commands.length > outstandingLimit) return false;
-  for (const { command, origin } of commands) {
+  if (outstanding + readable.length > outstandingLimit) return false;
+  for (const { command, origin } of readable) {
     const proposer = origin === null ? 'leader' : 'user';
     assert(mayPropose(proposer, command), `${command.type} was proposed as a command of the ${proposer}`);
   }
+  const commands: Proposal[] = [];
+  for (const proposal of readable) {
+    const index = leadership.nextIndex + commands.length;
+    if (passesTrial(replica, leadership, proposal.command, index, context.nowMs, effects)) commands.push(proposal);
+    else if (proposal.origin !== null) {
+      const { nodeId: to, requestId } = proposal.origin;
+      const message = "nothing was changed, because this change triggers a bug in Holdfast: see 'holdfast status'";
+      effects.push({ type: 'send', message: { type: 'refusal', to, requestId, code: 'HF_INTERNAL', message } });
+    }
+  }
+  // A request that was refused here needs no other answer.
+  if (commands.length === 0) return readable.some(({ origin }) => origin !== null);
   const entries = commands.map(({ command, origin }, i) => ({
     index: leadership.nextIndex + i,
     epoch: leadership.epoch,
@@ -164,13 +184,34 @@ export function propose(
   return true;
 }
 
+/** Applies a command to the leader's copy of the state. Once it is in the log, an exception would halt every node. */
+function passesTrial(
+  { log, bugs }: Replica,
+  leadership: Leadership,
+  command: Command,
+  index: number,
+  nowMs: number,
+  effects: Effect[],
+): boolean {
+  // A new copy lacks the commands in flight, so it is replaced as soon as there are none.
+  const nextIndex = lastIndex(log.record) + 1;
+  if (leadership.trial?.base !== log.committed || (leadership.trial.nextIndex !== index && nextIndex === index))
+    leadership.trial = { state: withAllEntries(log), base: log.committed, nextIndex };
+  const { trial } = leadership;
+  trial.nextIndex++;
+  if (contain({ bugs, nowMs, effects }, 'command', command.type, () => apply(trial.state, command, index))) return true;
+  leadership.trial = undefined;
+  return false;
+}
+
 /** Every member, including the leader, appends the commands to its log and stores them. `onSaved` acknowledges them. */
 export function onAppend(replica: Replica, fromId: number, message: Append, effects: Effect[]): void {
   const { log, view, leadership } = replica;
   if (view === null || message.epoch !== view.epoch || fromId !== view.leaderId) return;
   if (message.epoch !== log.record.enteredEpoch) return;
-  if (!follows(log.record, message.entries)) {
-    // A message from the leader was lost. The next view will fill the gap.
+  const isFarBehind = log.halt !== null && lastIndex(log.record) - log.record.commitIndex > outstandingLimit;
+  if (isFarBehind || !follows(log.record, message.entries)) {
+    // A message from the leader was lost, or a halted log keeps growing. The next view brings what is missing.
     replica.view = null;
     return;
   }
@@ -191,7 +232,7 @@ export function onAppend(replica: Replica, fromId: number, message: Append, effe
  */
 export function onAck(replica: Replica, fromId: number, message: Ack, context: ViewContext, effects: Effect[]): void {
   const { leadership } = replica;
-  if (message.valid) noteRefusedView(replica, fromId, message.epoch, context);
+  if (message.valid) noteRefusedView(replica, fromId, message.epoch, context, effects);
   noteStoredView(replica, fromId, message, context);
   if (leadership === null || leadership.epoch !== message.epoch) return;
   if (leadership.phase !== 'starting' && leadership.phase !== 'active') return;
@@ -220,14 +261,24 @@ function noteStoredView(replica: Replica, fromId: number, ack: Ack, context: Vie
 }
 
 /**
- * This node has refused the log of a view. If a quorum has stored it, this node's own log is the wrong one. The node
- * must stop, because the others place resources by a different log.
+ * This node has refused the log of a view. If a quorum has stored it, this node's own log is the wrong one. It is set
+ * aside, because the others place resources by a different log.
  */
-function noteRefusedView({ refusedView, log }: Replica, fromId: number, epoch: number, context: ViewContext): void {
+function noteRefusedView(
+  replica: Replica,
+  fromId: number,
+  epoch: number,
+  context: ViewContext,
+  effects: Effect[],
+): void {
+  const { refusedView, log, storing } = replica;
   if (refusedView === null || refusedView.epoch !== epoch) return;
   refusedView.storedBy.add(fromId);
   const isStored = isQuorum(log.electorate ?? context.configured, refusedView.storedBy);
-  assert(!isStored, `a quorum has stored the log of view ${epoch}, which ${refusedView.flaw}`);
+  if (!isStored || !storing) return;
+  notice(effects, 'store', 'error', `a quorum has stored the log of view ${epoch}, which ${refusedView.flaw}`);
+  replica.refusedView = null;
+  setAside(replica, 'diverged', effects);
 }
 
 /**
@@ -258,7 +309,6 @@ export function onRepeated(
   effects: Effect[],
 ): void {
   noteEpoch(replica, heartbeat.enteredEpoch);
-  noteForcedIndex(replica, fromId, heartbeat.forcedIndex);
   // A view of the forced quorum may have the same epoch as one that was begun with the old log.
   if (heartbeat.stored !== null && !isSuperseded(replica)) onAck(replica, fromId, heartbeat.stored, context, effects);
   const { view, log } = replica;

@@ -8,7 +8,8 @@ import type { DurableRecord } from '../protocol/durable-record.js';
 import { type Effect, notice } from '../protocol/effects.js';
 import type { DoViewChange } from '../protocol/messages.js';
 import { storesLineage } from '../state/needed-version.js';
-import { forcedIndexField, isBlank, lastIndex } from './log.js';
+import { lineageOf } from './lineage.js';
+import { isBlank, lastIndex } from './log.js';
 import { confirmedIn, giveUpHold } from './quorum-hold.js';
 import type { Replica, ViewContext } from './replica.js';
 
@@ -145,7 +146,7 @@ export function doViewChange(
     enteredEpoch: record.enteredEpoch,
     viewEpoch: record.viewEpoch,
     ...(record.storingIds && { storingIds: record.storingIds }),
-    ...forcedIndexField(replica.log),
+    ...lineageOf(replica),
     lastIndex: lastIndex(record),
     commitIndex: record.commitIndex,
     valid: record.valid,

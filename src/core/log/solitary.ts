@@ -5,9 +5,11 @@
  */
 
 import { HoldfastError } from '../errors.js';
+import type { Effect } from '../protocol/effects.js';
 import { type ClusterState, isSameHost } from '../state/cluster-state.js';
 import type { Electorate } from '../state/electorate.js';
 import { defaultOptions } from '../state/settings.js';
+import { archive } from './archiving.js';
 import { blankRecord, type Log, openLog } from './log.js';
 
 /**
@@ -15,7 +17,13 @@ import { blankRecord, type Log, openLog } from './log.js';
  * growing.
  * @throws HF_STORE
  */
-export function dropSolitaryLog(log: Log, configured: Electorate, selfId: number, bootId: string): boolean {
+export function dropSolitaryLog(
+  log: Log,
+  configured: Electorate,
+  selfId: number,
+  bootId: string,
+  effects: Effect[] = [],
+): boolean {
   const { electorate, committed, record } = log;
   const [voter, ...others] = electorate?.nodes ?? [];
   if (voter === undefined || others.length > 0 || electorate?.former || electorate?.isForced) return false;
@@ -27,8 +35,9 @@ export function dropSolitaryLog(log: Log, configured: Electorate, selfId: number
     throw new HoldfastError('HF_STORE', `this host still has the resources of a cluster of its own: ${remedy}`);
   }
   if (voter.nodeId === selfId && hasSettings(committed)) return false;
+  if (hasSettings(committed)) archive(log, 'solitary', null, effects);
   const { enteredEpoch, enteredFor } = record;
-  Object.assign(log, openLog({ ...blankRecord(false), enteredEpoch, enteredFor }));
+  Object.assign(log, openLog({ ...blankRecord(false), enteredEpoch, enteredFor }, log.failpoint));
   return true;
 }
 

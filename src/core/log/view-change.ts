@@ -25,6 +25,8 @@ import type {
   StartViewChange,
 } from '../protocol/messages.js';
 import { type Electorate, hasDevice, isDeviceQuorum, isQuorum, namesOf } from '../state/electorate.js';
+import { areForeign } from '../state/lineage.js';
+import { adopt } from './archiving.js';
 import { isCandidate, whyNotFollow } from './candidates.js';
 import { takesPart } from './compatibility.js';
 import { deviceWait, hasChangedRole, viewRecordOf, whyNotWithDevice } from './device-views.js';
@@ -39,7 +41,8 @@ import {
   whyNotForce,
   whySuperseded,
 } from './forced-quorum.js';
-import { enterEpoch, entriesAfter, flawOf, forcedIndexField, install, type LogTransfer, lastIndex } from './log.js';
+import { lineageOf, whyInConflict } from './lineage.js';
+import { enterEpoch, entriesAfter, flawOf, type LogTransfer, lastIndex } from './log.js';
 import { livePeers, type Peer } from './membership.js';
 import { refuseMessage } from './refusing.js';
 import {
@@ -157,7 +160,9 @@ function startViewChange(replica: Replica, context: ViewContext, effects: Effect
   const live = peers.map((peer) => peer.nodeId);
   if (replica.force === null && isListening(replica, peers, context)) return;
   const obstacle =
-    replica.force === null ? (whySuperseded(replica, context) ?? whyNotAsk(replica, live, context)) : null;
+    replica.force === null
+      ? (whySuperseded(replica, context) ?? whyInConflict(replica, live, context) ?? whyNotAsk(replica, live, context))
+      : null;
   if (obstacle !== null) {
     replica.leadership = null;
     replica.waitingFor = obstacle;
@@ -183,8 +188,8 @@ function startViewChange(replica: Replica, context: ViewContext, effects: Effect
     nextIndex: 0,
     undeliveredSinceMs: 0,
   };
-  const { protocol, log } = replica;
-  effects.push({ type: 'send', message: { type: 'start-view-change', epoch, protocol, ...forcedIndexField(log) } });
+  const { protocol } = replica;
+  effects.push({ type: 'send', message: { type: 'start-view-change', epoch, protocol, ...lineageOf(replica) } });
 }
 
 /**
@@ -290,6 +295,9 @@ function finishViewChange(replica: Replica, leadership: Leadership, context: Vie
   const waitMs = someoneIsSlow ? slowAnswerWaitMs : answerWaitMs;
   if (!answered && context.nowMs - leadership.phaseSinceMs < waitMs) return;
   if (!leadership.answers.get(replica.selfId)?.entered) return;
+  // A candidate with an empty log may be answered from two clusters before their heartbeats show which one it joins.
+  const replies = [...leadership.answers.values()];
+  if (replies.some((a) => replies.some((b) => areForeign(a, b)))) return;
   const entered = sinceLastForce([...leadership.answers].filter(([, reply]) => reply.entered));
   const { force } = replica;
   const whyNot = (answers: Answers): string | null =>
@@ -340,8 +348,8 @@ function isBootstrap(replica: Replica, entered: Answers, context: ViewContext): 
  */
 function whyNotStart(replica: Replica, leadership: Leadership, counting: Answers, context: ViewContext): string | null {
   if (counting.length === 0) return explainNoQuorum(electorateOf(replica, context), leadership.answers);
-  const superseded = whySuperseded(replica, context);
-  if (superseded !== null) return superseded;
+  const conflict = whySuperseded(replica, context) ?? whyInConflict(replica, [...leadership.answers.keys()], context);
+  if (conflict !== null) return conflict;
   const electorate = newest(replica.selfId, counting)[1].electorate ?? context.configured;
   const nodeIds = counting.map(([nodeId]) => nodeId);
   if (isQuorum(electorate, nodeIds)) return null;
@@ -421,7 +429,7 @@ export function onLogPart(
   };
   const flaw = flawOf(log.record, transfer);
   if (flaw !== null) refuseMessage(replica, fromId, `its log ${flaw}`, context, effects);
-  if (flaw !== null || !install(log, transfer)) return;
+  if (flaw !== null || !adopt(log, transfer, effects)) return;
   startView(replica, leadership, context, effects);
 }
 

@@ -38,6 +38,8 @@ export type Outcome =
 export type OperationOutcome = Outcome & {
   readonly operationId: number;
   readonly detail: string;
+  /** The driver has thrown. That is no evidence against the resource or the node, however long it lasts. */
+  readonly isBug?: true;
   /** The resource is paused on an I/O error, or was when it left. */
   readonly isHalted?: boolean;
   /** Milliseconds until the next monitor operation. */

@@ -89,7 +89,7 @@ export function onOutcome(lrm: Lrm, reported: OperationOutcome, nowMs: number, e
   } else if (local.hasVanished && service?.state === 'started' && hasVanished) {
     afterVanishing(local, hadVanished, nowMs, effects);
   } else if (saysNothing(lrm, local, running.operation, outcome)) {
-    holdUp(lrm, local, service, running.operation, nowMs, isNewDetail, effects);
+    holdUp(lrm, local, outcome.isBug ? undefined : service, running.operation, nowMs, isNewDetail, effects);
   } else {
     local.heldUpSinceMs = null;
     local.isUnanswered = false;
@@ -167,7 +167,7 @@ function saysNothing(lrm: Lrm, local: LocalService, operation: Operation, { outc
   );
 }
 
-/** Nothing changes, and the operation is retried. A request from the manager fails if that takes too long. */
+/** Nothing changes, and the operation is retried. The manager's request for `service` fails if that takes too long. */
 function holdUp(
   lrm: Lrm,
   local: LocalService,

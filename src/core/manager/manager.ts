@@ -8,7 +8,7 @@
  * balances the load (services/moves.ts). While the whole cluster is shut down, cluster-shutdown.ts decides about resources.
  */
 
-import type { Command, ServiceRecord } from '../state/cluster-state.js';
+import type { Command, Disarm, ServiceRecord } from '../state/cluster-state.js';
 import { prioritiesOf, waitsFor } from '../state/dependencies.js';
 import { needsFencing, seeksNode } from '../state/service-states.js';
 import { decideShutdown } from './cluster-shutdown.js';
@@ -35,7 +35,7 @@ import { nextStep } from './services/services.js';
 import { selectStart } from './services/starts.js';
 
 /** The commands of a round must fit into one message. What is left over is decided in the next round. */
-const commandsPerRound = 128;
+export const commandsPerRound = 128;
 
 export function decide(input: ManagerInput): Command[] {
   const nodes = decideNodes(input);
@@ -47,13 +47,14 @@ export function decide(input: ManagerInput): Command[] {
     return decideShutdown(first, shutdown).slice(0, commandsPerRound);
   const round = decideServices(first);
   const disarming = decideDisarm(round);
-  if (disarming !== null) return disarming.slice(0, commandsPerRound);
-  evacuateDegradedNodes(round);
-  round.commands.push(...finishStart(round));
+  if (disarming !== null) return disarming;
+  const { attempt = run } = input;
+  attempt('evacuation', () => evacuateDegradedNodes(round));
+  attempt('cluster start', () => round.commands.push(...finishStart(round)));
   // The loads mean little while nodes are still booting.
-  if (round.commands.length === 0 && shutdown === undefined) shedLoad(round);
-  if (round.commands.length === 0 && shutdown === undefined) balance(round);
-  noteStableNodes(round);
+  if (round.commands.length === 0 && shutdown === undefined) attempt('memory limit', () => shedLoad(round));
+  if (round.commands.length === 0 && shutdown === undefined) attempt('balancing', () => balance(round));
+  attempt('crash counts', () => noteStableNodes(round));
   return round.commands.slice(0, commandsPerRound);
 }
 
@@ -117,10 +118,17 @@ function decideInOrder(round: Round, largestFirst: boolean): void {
 
 function decideOne(round: Round, service: ServiceRecord): void {
   if (round.decided.has(service.sid)) return;
-  const command = nextStep(service, round);
-  if (command === null) return;
-  round.decided.add(service.sid);
-  round.commands.push(command);
+  const { attempt = run } = round.input;
+  attempt(service.sid, () => {
+    const command = nextStep(service, round);
+    if (command === null) return;
+    round.decided.add(service.sid);
+    round.commands.push(command);
+  });
+}
+
+function run(_subject: string, decision: () => void): void {
+  decision();
 }
 
 // ---- disarming ----
@@ -134,9 +142,15 @@ function decideDisarm(round: Round): Command[] | null {
   const { disarm } = round.input.state;
   if (disarm === null || disarm.phase === 'disarmed') return null;
   if (round.services.some((service) => isUnderWay(service, round))) return null;
+  return letGo(round.services, disarm);
+}
+
+/** Returns the last two steps of disarming. */
+export function letGo(services: readonly ServiceRecord[], disarm: Disarm): Command[] {
   const state = disarm.mode === 'freeze' ? 'freeze' : 'ignored';
-  const commands = round.services
+  const commands = services
     .filter((service) => isToBeLetGo(service, disarm.mode))
+    .slice(0, commandsPerRound)
     .map((service) => transition(service, state, service.nodeId, 'the cluster is being disarmed'));
   return commands.length > 0 ? commands : [{ type: 'disarmed', expectIndex: disarm.index }];
 }

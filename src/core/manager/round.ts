@@ -62,6 +62,8 @@ export interface ManagerInput {
   readonly shutdownAgeMs?: number;
   readonly nowMs: number;
   readonly memory: ManagerMemory;
+  /** Makes the decision about one resource or topic, or skips it (containment.ts). If absent, an exception ends the round. */
+  readonly attempt?: (subject: string, decision: () => void) => void;
 }
 
 /**

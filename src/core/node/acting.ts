@@ -95,7 +95,10 @@ export function act(turn: Turn): void {
   follow(lrm, state, record.commitIndex, committedAfter(record, lrm.index));
   probeAfterAbsence(turn);
   const caughtUp = hasCaughtUp(replica) && !watchdog.declaredFenced;
-  if (caughtUp) acting.hasKnownAll = true;
+  if (caughtUp) {
+    acting.hasKnownAll = true;
+    acting.knownAllSinceMs ??= nowMs;
+  }
   const hasWithdrawn = cluster.isolation.phase === 'withdrawn';
   const hasStoppedAll = cluster.shutdownWatch.stopsAll && runsNothing(node);
   // Without its watchdog this node may be declared fenced, so what it has seen running gives it no right to restart that.

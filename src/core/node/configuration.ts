@@ -40,7 +40,7 @@ export function onConfiguration(node: LocalNode, configuration: Configuration, e
   const configured = configuredVotes(configuration);
   // The watchdog stays armed for a moment after the last resource, and its state must not be lost.
   const isIdle = node.cluster === null || !isCounting(node.cluster.watchdog);
-  if (dropSolitaryLog(node.log, configured, configuration.localNodeId, options.bootId)) {
+  if (dropSolitaryLog(node.log, configured, configuration.localNodeId, options.bootId, effects)) {
     assert(isIdle, 'this host has joined a cluster while its watchdog was armed');
     node.cluster = null;
     notice(
@@ -123,6 +123,7 @@ function newClusterPart(node: LocalNode, derived: Derived): ClusterPart {
       node.log,
       hasHeartbeatDisk(node) ? node.options.pulseDisk?.lastView : null,
       node.options.protocol,
+      node.bugs,
     ),
     lease: newLease(selfId, incarnation, times.budget.leaseMs),
     grants: newGrants(startedMs),

@@ -9,7 +9,7 @@
 import { echoOnlyTo, isGranting, lastingMs, silenceMs } from '../fencing/lease.js';
 import { lateMs } from '../links/aside.js';
 import type { Pulse } from '../links/links.js';
-import { isTooOld } from '../log/compatibility.js';
+import { isExcluded } from '../log/compatibility.js';
 import { declaresFenced } from '../log/log.js';
 import { hasCaughtUp } from '../log/replica.js';
 import { isHeldByOther, limits } from '../state/cluster-state.js';
@@ -94,7 +94,7 @@ export function limitEchoes(node: LocalNode, cluster: ClusterPart, nowMs: number
 
 /** True if this boot must not be granted anything, whatever rule applies. */
 function isBarred({ log }: LocalNode, { replica, peers }: ClusterPart, nodeId: number, bootId: string): boolean {
-  if (isTooOld(replica, peers, nodeId)) return true;
+  if (isExcluded(replica, peers, nodeId)) return true;
   // The silence towards a node id has to count for the host that had it before.
   return declaresFenced(log, nodeId, bootId) || isHeldByOther(log.committed, nodeId, bootId);
 }

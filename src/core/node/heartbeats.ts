@@ -5,19 +5,21 @@ import { neededSilenceMs } from '../fencing/takeover.js';
 import { isExposed, isUsable } from '../fencing/watchdog-control.js';
 import { protocolOf } from '../log/compatibility.js';
 import { holdsQuorum, wantsNewView } from '../log/device-views.js';
-import { forcedIndexField } from '../log/log.js';
+import { lineageOf } from '../log/lineage.js';
 import { heard } from '../log/membership.js';
 import { proveHold } from '../log/quorum-hold.js';
 import { onRepeated } from '../log/replication.js';
+import { resyncFieldsOf } from '../log/resync.js';
 import { delayedEpoch } from '../log/saving.js';
 import { duplicatesOf, newsOf, probedThroughOf, probingOf, reprobedThroughOf, revisionOf } from '../lrm/report.js';
+import { reportsOfBugs } from '../protocol/bugs.js';
 import type { Heartbeat, LrmReport, NodeReport } from '../protocol/messages.js';
 import { isWaitedFor, limits, provedDead } from '../state/cluster-state.js';
 import { fingerprint, hasDevice, votersOf } from '../state/electorate.js';
 import { provingLevels } from '../state/fence-devices.js';
 import { requiredSilenceMs, unheardMs } from './fence-devices/hearing.js';
 import { grantFor } from './grants.js';
-import type { ClusterPart, LocalNode, NodeEvent, Turn } from './local-node.js';
+import { type ClusterPart, isLrmBroken, type LocalNode, type NodeEvent, type Turn } from './local-node.js';
 import { isHolder, isIdleWitness, isInView, isMissing, isWitness } from './members.js';
 import type { Heartbeats, SentHeartbeat } from './memory.js';
 import { confirmAfterGap } from './quorum-device/confirmation.js';
@@ -66,8 +68,10 @@ export function onReport(heartbeats: Heartbeats, report: NodeReport): void {
 function urgentFacts(node: LocalNode, cluster: ClusterPart, epoch: number, nowMs: number): SentHeartbeat['facts'] {
   const { lrm, replica, watchdog, electorate } = cluster;
   return [
-    revisionOf(lrm),
+    isLrmBroken(node) || revisionOf(lrm),
     epoch,
+    replica.conflicts.size,
+    node.bugs.recent.size,
     replica.storing,
     delayedEpoch(replica, nowMs),
     electorate.version,
@@ -125,6 +129,7 @@ export function awaitedNodes(node: LocalNode, cluster: ClusterPart): number[] {
 function canRun(node: LocalNode, cluster: ClusterPart): boolean {
   const { refusal, watchdog, selfId } = cluster;
   if (isWitness(cluster, selfId) || lacksDeviceVote(node, cluster)) return false;
+  if (isLrmBroken(node) || node.log.halt !== null) return false;
   const disarmed = node.log.committed.disarm?.phase === 'disarmed';
   return refusal === null && node.shutdown === null && !disarmed && !watchdog.declaredFenced && isUsable(watchdog);
 }
@@ -161,7 +166,9 @@ function heartbeat(node: LocalNode, cluster: ClusterPart, load: NodeReport | nul
     storing: replica.storing,
     ...(replica.slowSaveMs > 0 && { slowSaveMs: replica.slowSaveMs }),
     ...(leadsLast(node, cluster) && { leadsLast: true }),
-    ...forcedIndexField(node.log),
+    ...lineageOf(replica),
+    ...resyncFieldsOf(replica, nowMs),
+    ...(node.bugs.recent.size > 0 && { bugs: reportsOfBugs(node.bugs) }),
     electorate: cluster.electorate.version ?? '',
     configured: fingerprint(cluster.configured),
     ...(cluster.configuration.deviceIsVoting ? { deviceIsVoting: true } : {}),
@@ -186,8 +193,14 @@ function apartOf({ electorate, replica }: ClusterPart, nowMs: number): Pick<Hear
   return { apart: [...apartSinceMs].map(([nodeId, sinceMs]) => ({ nodeId, ms: Math.floor(nowMs - sinceMs) })) };
 }
 
-function lrmReport(node: LocalNode, cluster: ClusterPart, nowMs: number): LrmReport {
-  const { lrm, watchdog } = cluster;
+/** What was last reported about probes is still true. Results are not repeated, since the manager would act on them. */
+function staleResourceReport({ peers, selfId }: ClusterPart) {
+  const { strays = [], remains = [], probedThrough = -1, lookedThrough = -1 } = peers.get(selfId)?.heartbeat?.lrm ?? {};
+  return { results: [], strays, remains, probedThrough, lookedThrough, revision: 0 };
+}
+
+function resourceReport(cluster: ClusterPart) {
+  const { lrm } = cluster;
   const { results, strays, remains, unseen, down, delays } = newsOf(lrm, cluster.acting.standing);
   const looking = probingOf(lrm);
   return {
@@ -202,6 +215,13 @@ function lrmReport(node: LocalNode, cluster: ClusterPart, nowMs: number): LrmRep
     probedThrough: probedThroughOf(lrm),
     lookedThrough: reprobedThroughOf(lrm),
     ...(looking === null ? {} : { looking }),
+    revision: revisionOf(lrm),
+  };
+}
+
+function lrmReport(node: LocalNode, cluster: ClusterPart, nowMs: number): LrmReport {
+  const { watchdog } = cluster;
+  return {
     canRun: canRun(node, cluster),
     active: watchdog.state === 'armed' && isHeld(cluster.lease, nowMs),
     exposed: isExposed(watchdog, effectiveMsOf(cluster.times), nowMs),
@@ -211,7 +231,7 @@ function lrmReport(node: LocalNode, cluster: ClusterPart, nowMs: number): LrmRep
     empty: runsNothing(node),
     released: isReleased(node, cluster),
     migratesLive: node.options.migratesLive,
-    revision: revisionOf(lrm),
+    ...(isLrmBroken(node) ? staleResourceReport(cluster) : resourceReport(cluster)),
   };
 }
 
@@ -303,11 +323,12 @@ export function onHeartbeat(turn: Turn, fromId: number, heartbeat: Heartbeat): v
   const { node, cluster, nowMs, effects } = turn;
   const { replica, grants, lease, selfId } = cluster;
   const heartbeats: Heartbeats = cluster.heartbeats;
-  onRepeated(replica, fromId, heartbeat, turn, effects);
   heartbeats.heardMs.set(fromId, nowMs);
   replica.protocols.set(fromId, protocolOf(heartbeat));
-  noteLoads(node, heartbeats, heartbeat);
   if (heard(cluster.peers, fromId, heartbeat, nowMs)) heartbeats.isDue = true;
+  if (replica.conflicts.has(fromId)) return;
+  onRepeated(replica, fromId, heartbeat, turn, effects);
+  noteLoads(node, heartbeats, heartbeat);
   if (grantFor(node, cluster, { fromId, sender: heartbeat, path: 'network', nowMs }) !== null) {
     if (grants.echoes.get(fromId)?.incarnation !== heartbeat.incarnation) heartbeats.isDue = true;
     grant(grants, fromId, heartbeat.incarnation, heartbeat.seq, nowMs);

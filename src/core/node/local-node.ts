@@ -9,6 +9,7 @@ import type { LastView, Replica, ViewContext } from '../log/replica.js';
 import type { Lrm } from '../lrm/lrm.js';
 import type { OperationOutcome } from '../lrm/outcome.js';
 import type { Problem } from '../problem.js';
+import { type BugContext, type Bugs, type Failpoint, newBugs } from '../protocol/bugs.js';
 import type { DurableRecord } from '../protocol/durable-record.js';
 import type { Effect } from '../protocol/effects.js';
 import type { Message, NodeReport } from '../protocol/messages.js';
@@ -35,6 +36,7 @@ import type {
 export interface LocalNode {
   readonly options: NodeOptions;
   readonly log: Log;
+  readonly bugs: Bugs;
   membership: Membership;
   /** Null until corosync has reported this node's id. Until then, nothing can be decided. */
   cluster: ClusterPart | null;
@@ -74,6 +76,8 @@ export interface NodeOptions {
   readonly pulseDisk: { readonly lastView: LastView | null; readonly followsOption?: true } | null;
   /** Earlier resets of this node for resources that it could not stop, oldest first. */
   readonly selfResets: readonly SelfReset[];
+  /** Only the simulator has one. */
+  readonly failpoint?: Failpoint;
 }
 
 /** This node has reset itself because it could not stop the resource. */
@@ -275,6 +279,8 @@ export type NodeEvent =
   | { readonly type: 'request'; readonly requestId: string; readonly command: Command }
   /** The agent has built a new report of this node. */
   | { readonly type: 'report'; readonly report: NodeReport }
+  /** An operator gives up this node's log, see lineage.ts. */
+  | { readonly type: 'set-aside' }
   /** An operator has stopped the agent. The resources here keep running without it. */
   | { readonly type: 'end' }
   /** The agent is about to exit. */
@@ -290,7 +296,7 @@ export interface Now {
  * What each part of the node gets during one step. The facts of the `ViewContext` are a snapshot, so step.ts begins a new turn
  * once the event has been applied.
  */
-export interface Turn extends ViewContext {
+export interface Turn extends ViewContext, BugContext {
   readonly node: LocalNode;
   readonly cluster: ClusterPart;
   /** The effects of this step so far. Parts only append to it. */
@@ -298,9 +304,22 @@ export interface Turn extends ViewContext {
 }
 
 export function newNode(options: NodeOptions, record: DurableRecord): LocalNode {
-  return { options, log: openLog(record), membership: newMembership(), cluster: null, shutdown: null, end: null };
+  return {
+    options,
+    log: openLog(record, options.failpoint),
+    bugs: newBugs(options.failpoint),
+    membership: newMembership(),
+    cluster: null,
+    shutdown: null,
+    end: null,
+  };
 }
 
 export function hasHeartbeatDisk({ options: { pulseDisk }, log }: LocalNode, options = log.committed.options): boolean {
   return pulseDisk !== null && (!pulseDisk.followsOption || options.heartbeatDisk !== '');
+}
+
+/** True after an exception in the LRM. Its state may be inconsistent, so it proves nothing any more (containment.ts). */
+export function isLrmBroken({ bugs }: LocalNode): boolean {
+  return bugs.broken.has('lrm');
 }

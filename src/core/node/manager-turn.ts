@@ -5,7 +5,7 @@ import { usableVersion } from '../log/compatibility.js';
 import { loadsOf } from '../log/membership.js';
 import { isSettledLeader } from '../log/replica.js';
 import { propose } from '../log/replication.js';
-import { decide } from '../manager/manager.js';
+import { decideContained } from '../manager/containment.js';
 import { decideNodes } from '../manager/nodes.js';
 import { beginView, changeLeader, inOrder, type ManagerInput } from '../manager/round.js';
 import { compileRules } from '../placement/compiled-rules.js';
@@ -47,9 +47,11 @@ export function manage(turn: Turn): void {
   const reports = reportsOf(cluster);
   const isSame = !hasCommit && reports !== null && reports === lastRound.reports;
   if (isSame && sinceMs < idleGapMs && !isFencingDue(turn)) return;
-  const commands = decide(managerInput(node, cluster, nowMs));
-  manager.lastRound = { atMs: nowMs, commitIndex, reports: commands.length === 0 ? reports : null };
+  // First, so that a round that throws is not repeated after every event.
+  manager.lastRound = { atMs: nowMs, commitIndex, reports };
+  const commands = decideContained(node.log.committed, () => managerInput(node, cluster, nowMs), turn);
   if (commands.length === 0) return;
+  manager.lastRound = { atMs: nowMs, commitIndex, reports: null };
   const proposals = commands.map((command) => ({ command, origin: null }));
   propose(cluster.replica, proposals, turn, effects);
 }

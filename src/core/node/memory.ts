@@ -133,12 +133,14 @@ export interface Acting {
    * agent was given.
    */
   hasKnownAll: boolean;
+  /** When that was first so; null if it has not been. */
+  knownAllSinceMs: number | null;
   /** When this node was last in a view; the start of the agent if it has not been. */
   inViewMs: number;
 }
 
 export function newActing(startedMs: number): Acting {
-  return { standing: 'detached', hasKnownAll: false, inViewMs: startedMs };
+  return { standing: 'detached', hasKnownAll: false, knownAllSinceMs: null, inViewMs: startedMs };
 }
 
 /** Owned by `watchLease` in acting.ts. */

@@ -59,6 +59,8 @@ export function stallOf(node: LocalNode, cluster: ClusterPart): Stall | null {
   if (!hasCurrentView(cluster))
     return { cause: 'no-view', text: replica.waitingFor ?? 'the cluster is still forming: try again' };
   if (progress.stalledMs < stalledAfterMs) return null;
+  if (node.log.halt !== null)
+    return { cause: 'no-commit', text: `the log is halted before entry ${node.log.record.commitIndex + 1}` };
   const text = `the cluster has committed nothing for ${Math.round(progress.stalledMs / 1_000)} s: check corosync and the nodes' disks`;
   return { cause: 'no-commit', text: replica.waitingFor ?? text };
 }

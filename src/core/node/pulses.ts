@@ -26,13 +26,14 @@ import {
   reportsToSend,
 } from '../links/links.js';
 import { lostHere } from '../links/paths.js';
-import { noteForcedIndex } from '../log/forced-quorum.js';
-import { forcedIndexField, forcedIndexOf } from '../log/log.js';
+import { lineageOf } from '../log/lineage.js';
+import { forcedIndexOf } from '../log/log.js';
 import { textsOf } from '../problem.js';
 import { type Effect, notice } from '../protocol/effects.js';
 import { nodeName, quorumValue, votesOf } from '../state/electorate.js';
 import { list } from '../text.js';
 import { grantFor, stuckMsOf } from './grants.js';
+import { hearLineage } from './lineage.js';
 import { type ClusterPart, hasHeartbeatDisk, type LocalNode } from './local-node.js';
 import type { BadLinkWatch } from './memory.js';
 
@@ -164,7 +165,7 @@ function sendPulses(
         electorate: version,
         echo,
         ...(isOdd && { isOdd }),
-        ...forcedIndexField(node.log),
+        ...lineageOf(cluster.replica),
         reports: outgoing,
       },
     });
@@ -181,7 +182,14 @@ function sendPulses(
  * know of the bad link, because it may be the one that should leave. But a node that was added while corosync is
  * stopped here is unknown: it misses this node's pulses although the link is good.
  */
-export function onPulse(node: LocalNode, cluster: ClusterPart, fromId: number, pulse: Pulse, nowMs: number): void {
+export function onPulse(
+  node: LocalNode,
+  cluster: ClusterPart,
+  fromId: number,
+  pulse: Pulse,
+  nowMs: number,
+  effects: Effect[],
+): void {
   const { links, selfId, otherIds, electorate, lease, grants } = cluster;
   if (!otherIds.includes(fromId)) {
     // Nodes that were removed after a forced quorum may be a quorum according to their own files. They have to hear of
@@ -192,7 +200,7 @@ export function onPulse(node: LocalNode, cluster: ClusterPart, fromId: number, p
   const isKnown = (id: number): boolean =>
     otherIds.includes(id) || (id !== selfId && electorate.nodes.some(({ nodeId }) => nodeId === id));
   hear(links, fromId, pulse, isKnown, nowMs);
-  noteForcedIndex(cluster.replica, fromId, pulse.forcedIndex);
+  hearLineage(cluster, { fromId, lineage: pulse, isCurrent: true }, nowMs, effects);
   if (grantFor(node, cluster, { fromId, sender: pulse, path: 'network', nowMs }) !== null)
     grant(grants, fromId, pulse.incarnation, pulse.seq, nowMs);
   if (pulse.echo !== null) noteEcho(lease, fromId, pulse.echo.incarnation, pulse.echo.seq, pulse.electorate);

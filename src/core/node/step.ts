@@ -4,21 +4,25 @@ import { pulseMs } from '../links/links.js';
 import { participants } from '../log/compatibility.js';
 import { excessMs } from '../log/device-views.js';
 import { beginForce, expireForce, yieldIfSuperseded } from '../log/forced-quorum.js';
+import { noteIdle } from '../log/lineage.js';
 import { lastIndex } from '../log/log.js';
 import { isInquorate, isQuorate, joined, newMembership, ringVoteOf, sameRing, settleReach } from '../log/membership.js';
 import { breakHold, expireHold, startRing, suspendHold } from '../log/quorum-hold.js';
 import { refuseMessage } from '../log/refusing.js';
 import { electorateOf, leaveView } from '../log/replica.js';
 import { onAck, onAppend, onCommit, onRefusal, onRequest, onStartView, refuse } from '../log/replication.js';
+import { considerResync, onStateTransfer } from '../log/resync.js';
 import { onSaved, onSaveFailed } from '../log/saving.js';
 import { considerView, onDoViewChange, onFetch, onLogPart, onStartViewChange } from '../log/view-change.js';
 import { onChanged, onOutcome, onProgress } from '../lrm/outcome.js';
+import { contain, expireBugs } from '../protocol/bugs.js';
 import { type Effect, notice } from '../protocol/effects.js';
 import type { Message } from '../protocol/messages.js';
 import { isQuorum } from '../state/electorate.js';
 import { act, resetIfFenced, watchLease } from './acting.js';
 import { raiseClusterVersion } from './cluster-version.js';
 import { onConfiguration, reconfigure } from './configuration.js';
+import { actWithoutLrm, restartIfBroken, withLrm } from './containment.js';
 import { onPowered } from './fence-devices/calls.js';
 import { checkDevices, onChecked } from './fence-devices/checks.js';
 import { afterDiskPulse, beforeHearing } from './fence-devices/hearing.js';
@@ -29,6 +33,7 @@ import { limitEchoes } from './grants.js';
 import { onDiskPulse, writeDiskPulse } from './heartbeat-disk/exchange.js';
 import { considerIsolation } from './heartbeat-disk/isolation.js';
 import { hastenHeartbeat, heartbeatMs, isRepetition, onHeartbeat, onReport, sendHeartbeat } from './heartbeats.js';
+import { hearLineage, onSetAside } from './lineage.js';
 import type { ClusterPart, LocalNode, NodeEvent, Now, Turn } from './local-node.js';
 import { manage } from './manager-turn.js';
 import { noteProgress, stallOf } from './progress.js';
@@ -54,6 +59,8 @@ export function step(node: LocalNode, event: NodeEvent, now: Now): Effect[] {
   const { cluster } = node;
   if (cluster === null) return beforeConfiguration(event, effects);
   const nowMs = now.bootMs;
+  node.bugs.failpoint?.('agent', '');
+  if (event.type === 'message' && !isOfThisLog(cluster, event, nowMs, effects)) return effects;
   if (event.type === 'pulse' || event.type === 'disk-pulse') {
     onAnyPulse(node, cluster, event, nowMs, effects);
     // Nothing else can have become due, and the next tick checks soon.
@@ -79,10 +86,33 @@ export function step(node: LocalNode, event: NodeEvent, now: Now): Effect[] {
   noteForce(node, cluster, nowMs);
   const turn = newTurn(node, cluster, now, effects);
   afterEvent(turn);
-  if (event.type === 'tick') logRisks(turn);
+  if (event.type === 'tick') afterTick(turn);
   const isQuiet = isRepeated || quietEvents.has(event.type);
   if (!isQuiet || cluster.heartbeats.isDue || !effects.every(isRoutine)) cluster.busyMs = nowMs;
   return effects;
+}
+
+/**
+ * Of a node with another log, only heartbeats are handled, as signs of life. Its other messages need not say which log
+ * they belong to, since each follows one that does.
+ */
+function isOfThisLog(
+  cluster: ClusterPart,
+  { fromId, message }: NodeEvent & { type: 'message' },
+  nowMs: number,
+  effects: Effect[],
+): boolean {
+  if (message.type === 'heartbeat' || message.type === 'start-view-change' || message.type === 'do-view-change')
+    hearLineage(cluster, { fromId, lineage: message, isCurrent: true }, nowMs, effects);
+  return message.type === 'heartbeat' || !cluster.replica.conflicts.has(fromId);
+}
+
+/** Does what is never urgent. */
+function afterTick(turn: Turn): void {
+  considerResync(turn.cluster.replica, turn, turn.effects);
+  contain(turn, 'reporting', 'risks', () => logRisks(turn));
+  expireBugs(turn.bugs, turn.nowMs);
+  restartIfBroken(turn);
 }
 
 const quietEvents: ReadonlySet<NodeEvent['type']> = new Set(['tick', 'outcome', 'pulse', 'disk-pulse'] as const);
@@ -95,12 +125,12 @@ function onAnyPulse(
   effects: Effect[],
 ): void {
   if (event.type === 'disk-pulse') {
-    onDiskPulse(node, cluster, event.fromId, event.pulse, nowMs);
+    onDiskPulse(node, cluster, event.fromId, event.pulse, nowMs, effects);
     afterDiskPulse(node, cluster, event.fromId, event.pulse, nowMs);
     return;
   }
   beforeHearing(node, cluster, nowMs);
-  if (event.pulse.ping === undefined) onPulse(node, cluster, event.fromId, event.pulse, nowMs);
+  if (event.pulse.ping === undefined) onPulse(node, cluster, event.fromId, event.pulse, nowMs, effects);
   else onPing(node, cluster, event, nowMs, effects);
 }
 
@@ -219,6 +249,7 @@ export function newTurn(node: LocalNode, cluster: ClusterPart, now: Now, effects
     node,
     cluster,
     effects,
+    bugs: node.bugs,
     configured: cluster.configured,
     rideThroughMs: cluster.times.budget.rideThroughMs,
     participants: participants(cluster.replica, cluster.peers),
@@ -267,13 +298,13 @@ function onEvent(turn: Turn, event: NodeEvent): void {
       onSaveFailed(cluster.replica, event.detail, nowMs, effects);
       break;
     case 'outcome':
-      onOutcome(cluster.lrm, event.outcome, nowMs, effects);
+      withLrm(turn, () => onOutcome(cluster.lrm, event.outcome, nowMs, effects));
       break;
     case 'changed':
-      onChanged(cluster.lrm, event.sid, nowMs);
+      withLrm(turn, () => onChanged(cluster.lrm, event.sid, nowMs));
       break;
     case 'progress':
-      onProgress(cluster.lrm, event.operationId, event.detail);
+      withLrm(turn, () => onProgress(cluster.lrm, event.operationId, event.detail));
       break;
     case 'watchdog':
       onWatchdog(cluster.watchdog, event.event, nowMs, effects);
@@ -283,13 +314,16 @@ function onEvent(turn: Turn, event: NodeEvent): void {
       break;
     case 'powered':
       onPowered(cluster.power, event.callId, event.answer);
-      onChecked(turn, event.callId, event.answer);
+      contain(turn, 'fence-devices', 'checks', () => onChecked(turn, event.callId, event.answer));
       break;
     case 'request':
       onLocalRequest(turn, event);
       break;
     case 'report':
       onReport(cluster.heartbeats, event.report);
+      break;
+    case 'set-aside':
+      onSetAside(turn);
       break;
     case 'end':
       onEnd(turn);
@@ -336,6 +370,9 @@ function onMessage(turn: Turn, fromId: number, message: Message): void {
       if (message.command.type !== 'quorum-forced') onRequest(replica, fromId, message, turn, effects);
       else if (stallOf(node, cluster) !== null)
         beginForce(replica, message.command.offIds, { nodeId: fromId, requestId: message.requestId }, nowMs);
+      break;
+    case 'state-transfer':
+      onStateTransfer(replica, fromId, message, turn, effects);
       break;
     case 'refusal':
       onRefusal(replica, fromId, message, effects);
@@ -395,15 +432,15 @@ function afterEvent(turn: Turn): void {
   // Before `continuePowerCycles` and `act`, which read how long the cluster has been stalled.
   noteProgress(turn);
   // Before `manage`, which reads the age of the shutdown, and `act`. It reads the progress.
-  followClusterShutdown(turn);
+  withLrm(turn, followClusterShutdown);
 
   // These five propose only while nothing awaits its commit (`isSettledLeader`), so their order is their priority. A new cluster
   // needs its version before the manager's first decision.
-  reconfigure(turn);
-  raiseClusterVersion(turn);
-  manage(turn);
-  continuePowerCycles(turn);
-  checkDevices(turn);
+  contain(turn, 'manager', 'votes', () => reconfigure(turn));
+  contain(turn, 'manager', 'cluster version', () => raiseClusterVersion(turn));
+  contain(turn, 'manager', 'proposals', () => manage(turn));
+  contain(turn, 'fence-devices', 'power cycles', () => continuePowerCycles(turn));
+  contain(turn, 'fence-devices', 'checks', () => checkDevices(turn));
 
   // Before `watchLease`: it sets the length of the lease, which must stay within the registered fence bound (§2.3).
   followTimes(turn);
@@ -411,6 +448,12 @@ function afterEvent(turn: Turn): void {
   watchLease(turn);
   // Before `act`, which starts nothing once `declaredFenced` is set.
   resetIfFenced(turn);
+  if (withLrm(turn, actAndReport)) return;
+  actWithoutLrm(turn);
+  sendHeartbeat(turn);
+}
+
+function actAndReport(turn: Turn): void {
   // No later call depends on it. It reads the LRM's resources as the previous `act` has left them.
   resetIfUnstoppable(turn);
   // Before `act`, which derives the standing and the need for the watchdog from the phase of the isolation.
@@ -427,6 +470,7 @@ function updateView(turn: Turn): void {
   const hasNoQuorum = node.membership.quorum !== null && isInquorate(node.membership);
   if (hasNoQuorum && !followsDeviceVote(node, cluster)) leaveView(cluster.replica);
   yieldIfSuperseded(cluster.replica, effects);
+  noteIdle(cluster.replica, cluster.replica.view === null && cluster.watchdog.state === 'idle');
   cluster.electorate = electorateOf(cluster.replica, turn);
   cluster.lease.excessMs = excessMs(cluster.replica, turn);
   // It reads the electorate, and the view that is left after the checks above.

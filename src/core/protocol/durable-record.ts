@@ -1,3 +1,5 @@
+import type { ClusterState } from '../state/cluster-state.js';
+import type { Overruled } from '../state/lineage.js';
 import type { Entry, Snapshot, ViewMember } from './messages.js';
 
 /** The part of the log that is kept on disk. It is immutable, so it can be written while the log keeps growing. */
@@ -21,6 +23,8 @@ export interface DurableRecord {
    * A forced quorum that this node heard of while its log lacked it, and the node that reported it (forced-quorum.ts).
    */
   readonly lastForced?: { readonly index: number; readonly nodeId: number };
+  /** The forced quorums that this node knows to be void (log/lineage.ts). */
+  readonly overruled?: Overruled;
   /** The fence bound that an agent of this boot may use before it has caught up in a view (node/times.ts). */
   readonly bound?: { readonly bootId: string; readonly boundMs: number };
   /** This node still has everything that it ever acknowledged. */
@@ -35,4 +39,20 @@ export interface DurableRecord {
   readonly entries: readonly Entry[];
   /** Everything up to this index is committed. More may be. It lies between the snapshot and the last entry. */
   readonly commitIndex: number;
+}
+
+/** A log that is about to be overwritten. It is archived first. */
+export interface ReplacedLog {
+  /**
+   * - `forced`: quorum was forced, and that log replaces this one.
+   * - `diverged`: its state or its entries differ from those of the other replicas.
+   * - `solitary`: the host was a cluster of its own, and has joined another.
+   * - `foreign`, `forked`: an operator has set it aside, as another cluster's log or as the losing side of a forced quorum.
+   */
+  readonly reason: 'forced' | 'diverged' | 'solitary' | 'foreign' | 'forked';
+  readonly record: DurableRecord;
+  /** What it adds up to, including entries that only other nodes may know to be committed. */
+  readonly state: ClusterState;
+  /** The state that replaces it; null if this node starts again with an empty log. */
+  readonly successor: ClusterState | null;
 }

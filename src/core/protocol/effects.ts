@@ -3,7 +3,7 @@ import type { DiskPulse } from '../links/heartbeat-disk.js';
 import type { Pulse } from '../links/links.js';
 import type { ApplyResult, ServiceRecord } from '../state/cluster-state.js';
 import type { FenceDevice, PowerAction } from '../state/fence-devices.js';
-import type { DurableRecord } from './durable-record.js';
+import type { DurableRecord, ReplacedLog } from './durable-record.js';
 import type { Entry, Message, ViewMember } from './messages.js';
 
 /**
@@ -24,6 +24,10 @@ export type Effect =
   | { readonly type: 'corosync-start' }
   /** Write the record to disk. Then report `saved` with the same record, or `save-failed`. */
   | { readonly type: 'save'; readonly record: DurableRecord }
+  /** Keep a copy of the log. No later `save` may succeed before that is on disk. */
+  | { readonly type: 'archive'; readonly replaced: ReplacedLog }
+  /** Pass no more events to the core. Store `record` unless it is null, hand over the watchdog, and have a new agent started. */
+  | { readonly type: 'restart'; readonly reason: string; readonly record: DurableRecord | null }
   /** A command was committed and applied on this node. */
   | { readonly type: 'applied'; readonly entry: Entry; readonly result: ApplyResult }
   /** A request from this node was refused, and will never be in the log. */

@@ -9,6 +9,7 @@ import type { DiskHearing } from '../links/heartbeat-disk.js';
 import type { Problem } from '../problem.js';
 import type { ClusterState, Command } from '../state/cluster-state.js';
 import type { Electorate } from '../state/electorate.js';
+import type { Lineage } from '../state/lineage.js';
 import type { NodeLoad, ServiceLoad } from '../state/load.js';
 
 /** One command in its place in the log. */
@@ -19,7 +20,7 @@ export interface Entry {
   readonly command: Command;
   /** The request that the command came from; null if the manager decided on it. */
   readonly origin: { readonly nodeId: number; readonly requestId: string } | null;
-  /** Wall clock of the leader. It is only ever printed. */
+  /** Wall clock of the leader. It is printed, and compared with the time of a forced quorum. */
   readonly wallMs: number;
 }
 
@@ -27,6 +28,8 @@ export interface Snapshot {
   /** `state` is the result of all commands up to and including this index. */
   readonly index: number;
   readonly state: ClusterState;
+  /** See `changedMsOf` in log/log.ts. Absent before cluster version 4, and if users have changed nothing. */
+  readonly changedMs?: number;
 }
 
 /** The result of a request to a node's LRM. The resource's `uid` identifies the request. */
@@ -167,7 +170,7 @@ export interface LrmReport {
 }
 
 /** Sent every second, and at once when the others should hear of a change. */
-export interface Heartbeat extends Versioned, Forced {
+export interface Heartbeat extends Versioned, Lineage {
   readonly type: 'heartbeat';
   /** Identifies this run of the agent: a random number, a slash and the agent's version. */
   readonly incarnation: string;
@@ -187,6 +190,14 @@ export interface Heartbeat extends Versioned, Forced {
   readonly epoch: number;
   readonly enteredEpoch: number;
   readonly commitIndex: number;
+  /** The digest of its state at `commitIndex` (log/resync.ts). Absent while commits keep coming, and before version 4. */
+  readonly digest?: number;
+  /** The member that it asks for a `state-transfer`, because its own state has diverged or its log is halted. */
+  readonly resyncFrom?: number;
+  /** It cannot apply the entry after `commitIndex`. Absent if it can. */
+  readonly isLogHalted?: true;
+  /** Absent if there are none. */
+  readonly bugs?: readonly BugReport[];
   /** The sender can store the log. */
   readonly storing: boolean;
   /** How long its last write took. Absent unless that was slow. */
@@ -223,6 +234,13 @@ export interface Heartbeat extends Versioned, Forced {
   readonly resetFor?: readonly string[];
   /** The sender's report, if it has a new one since its last heartbeat or if the view is new; otherwise null. */
   readonly load: NodeReport | null;
+}
+
+/** An exception that an agent has contained, see bugs.ts. */
+export interface BugReport {
+  readonly part: string;
+  readonly subject: string;
+  readonly message: string;
 }
 
 /** A node's load, and the health of what it depends on. It is not replicated. agent/node-report.ts builds it. */
@@ -400,19 +418,14 @@ export interface Versioned {
   readonly protocol?: number;
 }
 
-export interface Forced {
-  /** The index at which quorum was last forced in the sender's log (forced-quorum.ts). Absent if it never was. */
-  readonly forcedIndex?: number;
-}
-
 /** A candidate asks all agents to enter a new epoch with it as the leader. */
-export interface StartViewChange extends Versioned, Forced {
+export interface StartViewChange extends Versioned, Lineage {
   readonly type: 'start-view-change';
   readonly epoch: number;
 }
 
 /** The answer to `start-view-change`. If it says `entered`, the sender has stored that before it answers. */
-export interface DoViewChange extends Versioned, Forced {
+export interface DoViewChange extends Versioned, Lineage {
   readonly type: 'do-view-change';
   readonly epoch: number;
   /** The candidate that is answered. Two candidates may ask for the same epoch. */
@@ -508,6 +521,13 @@ export interface Commit {
   readonly commitIndex: number;
 }
 
+/** The answer to `resyncFrom` in a heartbeat: the sender's committed state. */
+export interface StateTransfer {
+  readonly type: 'state-transfer';
+  readonly epoch: number;
+  readonly snapshot: Snapshot;
+}
+
 /** A user's request for a change, on its way to the leader. */
 export interface Request {
   readonly type: 'request';
@@ -534,5 +554,6 @@ export type Message =
   | Append
   | Ack
   | Commit
+  | StateTransfer
   | Request
   | Refusal;

@@ -22,6 +22,8 @@ export interface ClusterState {
   electorate?: Electorate;
   /** The protocol version that every agent must speak (§7). Absent below `firstRecordedVersion`. */
   clusterVersion?: number;
+  /** Tells this log from those of other clusters, and never changes. Absent before cluster version 4. */
+  clusterId?: string;
   /** The log index at which quorum was last forced, see log/forced-quorum.ts. Absent if it never was. */
   forcedIndex?: number;
   readonly groups: Record<string, Group>;
@@ -321,8 +323,8 @@ export type SingleCommand =
   /** The shutdown or the start is complete. `expectIndex` is that of the command that began it. */
   | { readonly type: 'cluster-stopped'; readonly expectIndex: number }
   | { readonly type: 'cluster-started'; readonly expectIndex: number }
-  /** Finishes an upgrade: features of this version may be used, and older agents are excluded. */
-  | { readonly type: 'cluster-version'; readonly version: number }
+  /** Finishes an upgrade: features of this version may be used, and older agents are excluded. The first `clusterId` stays. */
+  | { readonly type: 'cluster-version'; readonly version: number; readonly clusterId?: string }
   /**
    * An operator has confirmed that these nodes are off. This is only a record: the snapshot before it has the
    * consequences.

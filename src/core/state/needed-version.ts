@@ -158,7 +158,10 @@ function needsOfFields(command: Command): Need[] {
     case 'quorum-forced':
       return [{ version: forcedQuorumSince, feature: 'forced quorum' }];
     case 'cluster-version':
-      return [{ version: command.version, feature: `cluster version ${command.version}` }];
+      return [
+        ...(command.clusterId === undefined ? [] : [{ version: lineageSince, feature: 'the cluster id' }]),
+        { version: command.version, feature: `cluster version ${command.version}` },
+      ];
     default:
       return [];
   }

@@ -71,6 +71,7 @@ export function mayPropose(proposer: Proposer, command: Command): boolean {
 
 function proposerOf(command: Command): Proposer | 'both' {
   if (command.type === 'node-fenced') return proofGivers[command.proof];
+  if (command.type === 'cluster-version' && command.clusterId !== undefined) return 'leader';
   // A user may only begin the validation of fence devices.
   if (command.type === 'node-power') return command.phase === 'off' && command.testedLevel !== null ? 'user' : 'leader';
   return proposers[command.type];

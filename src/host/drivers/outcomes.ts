@@ -3,6 +3,7 @@
  * runs keep running.
  */
 
+import { AssertionError } from '../../core/errors.js';
 import type { DriverOutcome, OperationResult, ResourceOperation } from '../../ports/resource-driver.js';
 
 export const running: DriverOutcome = { outcome: 'running', detail: 'it is running' };
@@ -33,12 +34,19 @@ export async function carryOut(
   failure: (error: unknown) => DriverOutcome,
 ): Promise<OperationResult> {
   const startMs = performance.now();
-  const result = await work().catch((error: unknown) => afterError(operation, failure(error)));
+  const result = await work().catch((error: unknown) =>
+    isBug(error) ? Promise.reject(error) : afterError(operation, failure(error)),
+  );
   return {
     ...result,
     detail: `${operation} of ${sid}: ${result.detail}`,
     durationMs: Math.round(performance.now() - startMs),
   };
+}
+
+/** The agent contains these. Classified as a failed stop, one would have the node reset. */
+function isBug(error: unknown): boolean {
+  return [TypeError, RangeError, ReferenceError, AssertionError].some((kind) => error instanceof kind);
 }
 
 /**

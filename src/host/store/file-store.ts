@@ -20,12 +20,12 @@ import { join } from 'node:path';
 import { z } from 'zod';
 import { HoldfastError } from '../../core/errors.js';
 import { versionOfRecord } from '../../core/log/log.js';
-import type { DurableRecord } from '../../core/protocol/durable-record.js';
+import type { DurableRecord, ReplacedLog } from '../../core/protocol/durable-record.js';
 import { versionOfState } from '../../core/state/needed-version.js';
 import { firstRecordedVersion, protocolVersion, releaseOf } from '../../core/versions.js';
 import type { LoadResult, Store } from '../../ports/store.js';
 import { entryForOlderAgents, snapshotForOlderAgents } from '../../wire/older-agents.js';
-import { entriesSchema, snapshotSchema } from '../../wire/schema.js';
+import { entriesSchema, lineage, snapshotSchema } from '../../wire/schema.js';
 import { makeDirectory, markOf, storeError, writeDurably } from '../os/files.js';
 import { lastViewSchema } from './last-view.js';
 import { NewerFormat, nullUnlessNewer } from './stored-format.js';
@@ -44,6 +44,7 @@ const logSchema = z.strictObject({
   lost: z.boolean(),
   storingIds: z.array(z.int().nonnegative()).exactOptional(),
   lastView: lastViewSchema.exactOptional(),
+  overruled: lineage.overruled,
   lastForced: z.strictObject({ index: z.int().nonnegative(), nodeId: z.int().nonnegative() }).exactOptional(),
   bound: z.strictObject({ bootId: z.string(), boundMs: z.int().positive() }).exactOptional(),
   commitIndex: z.int().nonnegative(),
@@ -98,6 +99,14 @@ export class FileStore implements Store {
     } catch (error) {
       throw storeError('write', this.#directory, error);
     }
+  }
+
+  async archive({ reason, record }: ReplacedLog): Promise<string> {
+    const name = `${new Date().toISOString()}-${reason}`;
+    const copy = new FileStore(join(this.#directory, 'archive', name));
+    await copy.load();
+    await copy.save(record);
+    return name;
   }
 
   /**

@@ -134,6 +134,10 @@ export class Settling {
     for (const { corosync, aside } of this.#world.nodes) {
       if (verdict.isExcused({ 'operator-starts-corosync': (aside?.returns ?? 0) >= patientReturns })) corosync.start();
     }
+    for (const node of this.#world.nodes) {
+      if (verdict.isExcused({ 'operator-sets-log-aside': node.hasOtherLog }))
+        node.agent?.dispatch({ type: 'set-aside' });
+    }
     for (const host of this.#world.replaced) {
       const { nodeId, cutSinceMs, longestBoundMs } = host;
       // Its watchdog should have reset it by now. If it has not, nothing that Holdfast manages runs there.
@@ -220,6 +224,8 @@ function ofNodes(world: World): string[] {
   const problems: string[] = [];
   const epochs = new Set(world.nodes.map(({ agent }) => agent?.node.cluster?.replica.view?.epoch ?? 0));
   if (epochs.size > 1 || epochs.has(0)) problems.push('not all nodes are in one view');
+  const [first, ...others] = world.nodes.map(({ agent }) => agent?.node.log.committed.groups);
+  if (others.some((groups) => !isDeepStrictEqual(groups, first))) problems.push('the replicas differ');
   const { electorate } = world.state;
   const configured = world.nodes[0]?.agent?.node.cluster?.configured;
   const isFollowed = electorate && configured && !electorate.former && sameVotes(electorate, configured);
@@ -239,7 +245,7 @@ function ofNodes(world: World): string[] {
 
 function differing(world: World): string[] {
   return world.nodes.flatMap(({ name, agent }) => {
-    const same = agent !== null && isDeepStrictEqual(agent.node.log.committed, world.state);
+    const same = agent !== null && world.invariants.followsFromLog(agent.node.log.committed);
     return same ? [] : [`${name} has a state that does not follow from the log`];
   });
 }

@@ -26,6 +26,8 @@ export type Group = readonly number[];
 
 export class Conditions {
   readonly healthy: Spans<number>;
+  /** It is healthy, except perhaps for a slow disk or an exception. Those may delay decisions, but must cost no lease. */
+  readonly sound: Spans<number>;
   /** Its agent and its corosync run, however badly. Others may form a view with it. */
   readonly present: Spans<number>;
   /** It is present, but its agent is frozen. */
@@ -62,6 +64,7 @@ export class Conditions {
     this.#world = world;
     this.#log.version = versionOfState(world.state);
     this.healthy = new Spans(world);
+    this.sound = new Spans(world);
     this.present = new Spans(world);
     this.frozen = new Spans(world);
     this.aside = new Spans(world);
@@ -83,6 +86,8 @@ export class Conditions {
       const { nodeId, agent, corosync } = node;
       this.healthy.note(nodeId, this.#isHealthy(node));
       this.healthy.restart(nodeId, node.agentSinceMs);
+      this.sound.note(nodeId, this.#isSound(node) || (node.isRestarting && this.sound.hasHeld(nodeId)));
+      this.sound.restart(nodeId, node.servedSinceMs);
       this.present.note(nodeId, agent !== null && corosync.state === 'running');
       this.frozen.note(nodeId, this.present.hasHeld(nodeId) && node.agentIsStuck);
       this.aside.note(nodeId, node.aside !== null);
@@ -129,13 +134,15 @@ export class Conditions {
     this.sample();
     const lastsMs = 'whileMs' in fault ? fault.whileMs : 'restartMs' in fault ? (fault.restartMs ?? 0) : 0;
     if (sparesNode.has(fault.kind)) return;
+    if (!sparesLease.has(fault.kind))
+      for (const nodeId of nodesHitBy(fault)) this.sound.restart(nodeId, this.#world.nowMs + lastsMs);
     for (const nodeId of nodesHitBy(fault)) this.healthy.restart(nodeId, this.#world.nowMs + lastsMs);
   }
 
   /** Returns the quorums whose nodes have been healthy and have reached each other for this long, the largest first. */
-  healthyQuorums(forMs: number): Group[] {
+  healthyQuorums(forMs: number, health = this.healthy): Group[] {
     return this.quorums(
-      (nodeId) => this.healthy.hasHeld(nodeId, forMs),
+      (nodeId) => health.hasHeld(nodeId, forMs),
       (link) => this.linked.hasHeld(link, forMs),
       (nodeId) => this.voted.hasHeld(nodeId, forMs),
     );
@@ -238,13 +245,17 @@ export class Conditions {
   }
 
   #isHealthy(node: SimNode): boolean {
+    return this.#isSound(node) && this.#writes(node) && !this.#world.nodes.some(({ hasBug }) => hasBug);
+  }
+
+  #isSound(node: SimNode): boolean {
     const { agent, agentIsStuck, corosync, watchdog, disk, hasLostStore, protocol } = node;
-    if (agent === null || agentIsStuck || agent.stopRequest !== null || hasLostStore) return false;
+    if (agent === null || agentIsStuck || agent.stopRequest !== null || hasLostStore || node.hasOtherLog) return false;
     const isInOrder = (corosync.state === 'running' || node.aside !== null) && corosync.conf.quorumOptions.length === 0;
     const isNewcomer = isHeldByOther(this.#world.state, node.nodeId, node.bootId);
     const votes = disk.record?.valid === true && protocol >= this.#log.version && !isNewcomer;
     const isProtected = node.options.isWitness === true || (watchdog !== null && watchdog.trouble === null);
-    return isInOrder && votes && this.#writes(node) && isProtected;
+    return isInOrder && votes && !disk.full && disk.hangsUntilMs <= this.#world.nowMs && isProtected;
   }
 
   /** A ring that has delivered nothing for longer than a new one needs to form proves no quorum. */
@@ -296,6 +307,8 @@ const sparesNode: ReadonlySet<Fault['kind']> = new Set<Fault['kind']>([
   'uplink',
   'wall-clock',
 ]);
+
+const sparesLease: ReadonlySet<Fault['kind']> = new Set<Fault['kind']>(['bug', 'disk-slow', 'diverge']);
 
 export function nodesHitBy(fault: Fault): readonly number[] {
   return 'nodes' in fault ? fault.nodes : 'node' in fault && fault.kind !== 'ask' ? [fault.node] : [];

@@ -108,6 +108,15 @@ const armingMs = 2_000;
 /** An agent's state is compared with the true one once in this many commits, and less often if it is large. */
 const compareEvery = 64;
 
+/** The fault `diverge` adds this unused group to the state of one agent. */
+export const divergedGroup = 'diverged';
+
+interface Branch {
+  readonly oracle: ClusterState;
+  readonly baseIndex: number;
+  readonly entries: readonly Entry[];
+}
+
 export class Invariants {
   readonly violations: Violation[] = [];
   /** The rules that have had something to check. */
@@ -123,6 +132,9 @@ export class Invariants {
   /** For the newest copy of each resource on each node, by `copyKey`: the boots on which it has run at the same time. */
   readonly #overlaps = new Map<string, Set<string>>();
   #observed = 0;
+  /** The log on the other side of the last forced quorum. */
+  #otherBranch: Branch | null = null;
+  #mayFork = false;
   #lastForceRequestMs = Number.NEGATIVE_INFINITY;
   /** The entries committed in the last `armingMs`. */
   #newest: { readonly index: number; readonly atMs: number }[] = [];
@@ -217,6 +229,8 @@ export class Invariants {
   /** An agent has committed entries. `from` and `to` are its records before and after. */
   committed(node: Machine, from: DurableRecord, to: DurableRecord, state: ClusterState): void {
     const { forcedIndex = 0 } = to.snapshot.state;
+    const other = this.#otherBranch;
+    if (this.#mayFork && other !== null && forcedIndex === (other.oracle.forcedIndex ?? 0)) this.#switchTo(other);
     if (forcedIndex > (this.oracle.forcedIndex ?? 0)) this.#forced(to.snapshot);
     for (let index = Math.max(from.commitIndex, forcedIndex) + 1; index <= to.commitIndex; index++) {
       this.#committed(node, index, entryAt(to, index) ?? entryAt(from, index), to.commitIndex);
@@ -225,6 +239,19 @@ export class Invariants {
     if (!jumped && ++this.#observed < compareEvery + this.#history.size) return;
     this.#observed = 0;
     this.#compare(node, to.commitIndex, state);
+  }
+
+  /** The operator no longer vouches for the last forced quorum. Whichever side commits has the true log. */
+  allowFork(): void {
+    this.#mayFork = true;
+  }
+
+  #switchTo({ oracle, baseIndex, entries }: Branch): void {
+    this.#otherBranch = { oracle: this.oracle, baseIndex: this.baseIndex, entries: this.trueLog.splice(0) };
+    this.trueLog.push(...entries);
+    this.oracle = oracle;
+    this.baseIndex = baseIndex;
+    this.#noteServices(this.committedIndex, [...new Set([...this.#history.keys(), ...Object.keys(oracle.services)])]);
   }
 
   forceRequested(): void {
@@ -236,9 +263,11 @@ export class Invariants {
     this.exercised.add('forced-unasked');
     if (this.#input.nowMs() - this.#lastForceRequestMs > limits.forceMs)
       this.violate('forced-unasked', `the log begins again at entry ${index}, although no operator has asked for it`);
-    this.oracle = structuredClone(state);
-    this.baseIndex = index - this.trueLog.length;
-    this.#noteServices(index, [...new Set([...this.#history.keys(), ...Object.keys(state.services)])]);
+    this.#switchTo({
+      oracle: structuredClone(state),
+      baseIndex: index - this.trueLog.length,
+      entries: [...this.trueLog],
+    });
   }
 
   #committed(node: Machine, index: number, entry: Entry | undefined, to: number): void {
@@ -320,8 +349,14 @@ export class Invariants {
     }
   }
 
+  /** A planted divergence is left out. Once the cluster has settled, all replicas have to agree on it too. */
+  followsFromLog(state: ClusterState): boolean {
+    const without = (each: ClusterState) => ({ ...each, groups: { ...each.groups, [divergedGroup]: null } });
+    return isDeepStrictEqual(without(state), without(this.oracle));
+  }
+
   #compare(node: Machine, index: number, state: ClusterState): void {
-    if (index !== this.committedIndex || isDeepStrictEqual(state, this.oracle)) return;
+    if (index !== this.committedIndex || this.followsFromLog(state)) return;
     this.violate('state-differs', `${node.name} has a state at entry ${index} that does not follow from the log`);
   }
 

@@ -10,6 +10,7 @@ import type { DurableRecord } from '../../core/protocol/durable-record.js';
 import { protocolVersion } from '../../core/versions.js';
 import type { Machine } from '../invariants/invariants.js';
 import { agentLog, HostedAgent, ProcessState } from './agent.js';
+import { PlantedBugs, plantedName } from './bugs.js';
 import { SimDiskPort, SimDiskProcess } from './heartbeat-disk.js';
 import { SimCluster } from './network/cluster.js';
 import { SimCorosync } from './network/corosync.js';
@@ -46,6 +47,7 @@ export class SimNode implements Machine {
   readonly corosync: SimCorosync;
   readonly disk: SimDisk;
   readonly loads: SimLoadMeter;
+  readonly bugs = new PlantedBugs();
   /** Null: the node has none. */
   readonly watchdog: SimWatchdogDevice | null;
   up = false;
@@ -66,6 +68,10 @@ export class SimNode implements Machine {
   cutIndex = 0;
   /** Time at which the current agent, or the last one, was started. */
   agentSinceMs = 0;
+  /** The same, but a restart after a bug does not count. */
+  servedSinceMs = 0;
+  /** The agent has hit a bug, and the next one has not started yet. */
+  isRestarting = false;
   #upSinceMs = 0;
   /** False: a reset that the keeper requests does not happen, so the watchdog has to do it. */
   resetWorks = true;
@@ -164,8 +170,19 @@ export class SimNode implements Machine {
     return (this.agent?.node.log.record ?? this.stored)?.commitIndex ?? 0;
   }
 
+  /** Its store has another cluster's log, or that of a forced quorum which the cluster has abandoned. */
+  get hasOtherLog(): boolean {
+    const forcedIndex = this.stored?.snapshot.state.forcedIndex ?? 0;
+    return this.disk.swapped === 'foreign' || forcedIndex > (this.#world.invariants.oracle.forcedIndex ?? 0);
+  }
+
+  /** An exception is planted here, or has broken the LRM of the running agent. */
+  get hasBug(): boolean {
+    return !this.bugs.isEmpty || this.agent?.node.bugs.broken.has('lrm') === true;
+  }
+
   get hasLostStore(): boolean {
-    return this.disk.damaged || this.disk.record?.lost === true;
+    return this.disk.damaged || this.disk.swapped !== null || this.disk.record?.lost === true;
   }
 
   /** The running resources that were started with `setRunning`, so not by Holdfast. */
@@ -257,6 +274,7 @@ export class SimNode implements Machine {
     if (!this.up) return;
     const { random, network } = this.#world;
     this.up = false;
+    this.isRestarting = false;
     this.#endProcess();
     this.disk.cutOff(random, true);
     this.watchdog?.stop();
@@ -292,6 +310,8 @@ export class SimNode implements Machine {
     if (!this.up || this.#process !== null) return;
     this.#agentStarts++;
     this.agentSinceMs = this.#world.timeline.nowMs;
+    if (!this.isRestarting) this.servedSinceMs = this.agentSinceMs;
+    this.isRestarting = false;
     this.longestBoundMs = Math.max(this.longestBoundMs, this.fenceBoundMs);
     this.#diskProcess = this.#presentDiskProcess();
     this.#process = this.#newProcess();
@@ -424,7 +444,7 @@ export class SimNode implements Machine {
       this.#nodeOptions(),
       this.#load(),
       this.#ports(cluster, pulses, keeper, state),
-      (error) => this.#onFailure(error, keeper, state),
+      (error) => this.#onFailure(error, state),
       {
         settle,
         onMember: () => this.#world.onView(),
@@ -451,6 +471,7 @@ export class SimNode implements Machine {
       refusal: this.watchdog === null ? 'there is no watchdog' : null,
       migratesLive: this.#world.resourceTypes.filter(migratesLive),
       aside: this.#aside,
+      failpoint: this.bugs.failpoint,
       pulseDisk: this.#diskProcess && {
         lastView: this.#lastView,
         ...(this.options.followsDiskOption && { followsOption: true }),
@@ -498,6 +519,7 @@ export class SimNode implements Machine {
       hasAgent: (node) => this.#world.nodeByName(node)?.agent != null,
       bootIdOf: (node) => this.#world.nodeByName(node)?.readyBootId ?? null,
       truth: () => (this.up && this.boots === boots ? this.#truth : null),
+      failpoint: this.bugs.failpoint,
       onOperation: (operation, sid) => this.#onOperation(operation, sid),
       isAlive,
       deliver: state.deliver,
@@ -534,6 +556,7 @@ export class SimNode implements Machine {
       loads: this.loads,
       ...(this.options.incidents === undefined ? {} : { incidents: this.options.incidents(inLoop) }),
       log: agentLog((level, detail, text) => this.#log(level, detail, text)),
+      restart: () => this.#restart(state),
       lastWords: async () => undefined,
       powerOff: async () => void timeline.after(systemdMs, () => this.boots === boots && this.shutDown('poweroff')),
       codec: codec.forVersion(this.protocol),
@@ -570,13 +593,21 @@ export class SimNode implements Machine {
     });
   }
 
-  /** As in holdfastd, a failed agent exits only if no watchdog is open. Otherwise the watchdog resets the node. */
-  #onFailure(error: Error, keeper: SimKeeper | null, state: ProcessState): void {
-    const { invariants, restartAgentMs, timeline, random } = this.#world;
-    invariants.violate('agent-failed', `the agent of ${this.name} has failed: ${error.stack ?? error.message}`);
-    if (keeper?.holdsDevice) return;
+  #onFailure(error: Error, state: ProcessState): void {
+    if (error.name !== plantedName)
+      this.#world.invariants.violate(
+        'agent-failed',
+        `the agent of ${this.name} has failed: ${error.stack ?? error.message}`,
+      );
+    this.#restart(state);
+  }
+
+  /** As in holdfastd, the agent hands over the watchdog and exits, and its supervisor starts the next one. */
+  #restart(state: ProcessState): void {
+    const { restartAgentMs, timeline, random } = this.#world;
+    this.isRestarting = true;
     timeline.after(0, () => {
-      if (state.alive) this.killAgent(restartAgentMs === null ? null : random.within(restartAgentMs));
+      if (state.alive) this.endAgent(restartAgentMs === null ? null : random.within(restartAgentMs));
     });
   }
 
@@ -620,6 +651,8 @@ export class SimNode implements Machine {
     const { timeline, onLog, invariants } = this.#world;
     // An older agent is right to refuse a log that it cannot read.
     const isRefusal = level === 'warn' && 'refusedFrom' in detail && this.protocol >= protocolVersion;
+    if ('exception' in detail && detail.exception !== plantedName)
+      invariants.violate('agent-failed', `${this.name}: ${text}: ${'stack' in detail ? detail.stack : ''}`);
     if (isRefusal) invariants.violate('message-refused', `${this.name}: ${text}`);
     onLog({ atMs: timeline.nowMs, nodeId: this.nodeId, node: this.name, level, text, detail });
   }

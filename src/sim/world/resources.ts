@@ -1,5 +1,6 @@
 /** The simulated resources: how long their operations take, what goes wrong with them, and how much load they cause. */
 
+import type { Failpoint } from '../../core/protocol/bugs.js';
 import type { NodeLoad, ServiceLoad } from '../../core/state/load.js';
 import type { LoadMeter } from '../../ports/load-meter.js';
 import type {
@@ -124,6 +125,7 @@ export interface DriverSurroundings {
   readonly bootIdOf: (node: string) => string | null;
   /** Null if the boot in which the operation began has ended. */
   readonly truth: () => Truth | null;
+  readonly failpoint: Failpoint;
   readonly onOperation: (operation: SimOperation, sid: string) => void;
   readonly isAlive: () => boolean;
   /** Runs a callback in the agent's event loop, if the agent is still alive. */
@@ -199,6 +201,7 @@ class SimDriver implements ResourceDriver {
     const { timeline, random, resources, busyUntilMs, unstopped, obstructed, bootIdOf, onOperation, isAlive, deliver } =
       this.#world;
     if (!isAlive()) return new Promise(() => undefined);
+    this.#world.failpoint('driver', sid);
     onOperation(operation, sid);
     const target = targetNode === null ? null : { node: targetNode, bootId: bootIdOf(targetNode) };
     const behaviour = resources.behaviour(sid);

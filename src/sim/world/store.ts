@@ -1,7 +1,7 @@
 /** The disk of a node, which survives its agents and its boots, and the store port that writes to it. */
 
 import { HoldfastError } from '../../core/errors.js';
-import type { DurableRecord } from '../../core/protocol/durable-record.js';
+import type { DurableRecord, ReplacedLog } from '../../core/protocol/durable-record.js';
 import type { LoadResult, Store } from '../../ports/store.js';
 import type { Random, Range, Timeline } from './time.js';
 
@@ -19,6 +19,9 @@ export class SimDisk {
   tornRate = 0;
   /** The record that is being written. If the writer is interrupted, it may or may not reach the disk. */
   unsynced: DurableRecord | null = null;
+  /** The store is not the one that this node had, and the cluster has not brought it up to date since. */
+  swapped: 'empty' | 'foreign' | null = null;
+  readonly archives: ReplacedLog[] = [];
 
   constructor(record: DurableRecord | null) {
     this.record = record;
@@ -38,7 +41,20 @@ export class SimDisk {
     else if (random.chance(0.5)) this.#write(unsynced);
   }
 
+  /** It has this cluster's log, with all that this node has acknowledged. */
+  get isIntact(): boolean {
+    return this.record?.valid === true && this.swapped === null;
+  }
+
+  /** The node is reinstalled, or gets the system disk of another cluster's host. */
+  swap(record: DurableRecord | null): void {
+    this.record = record;
+    this.damaged = false;
+    this.swapped = record === null ? 'empty' : 'foreign';
+  }
+
   lose(): void {
+    this.swapped = null;
     this.record = null;
     this.damaged = true;
   }
@@ -50,6 +66,7 @@ export class SimDisk {
 
   /** Records are immutable, so the disk needs no copy. */
   #write(record: DurableRecord): void {
+    if (record.valid === (this.swapped === 'empty')) this.swapped = null;
     this.record = record;
     this.damaged = false;
   }
@@ -89,15 +106,27 @@ export class SimStore implements Store {
     });
   }
 
+  archive(replaced: ReplacedLog): Promise<string> {
+    const { timeline, random, disk, saveMs, isAlive, deliver } = this.#world;
+    return new Promise((resolve, reject) => {
+      timeline.after(Math.max(0, disk.hangsUntilMs - timeline.nowMs) + disk.delayMs + random.within(saveMs), () => {
+        if (!isAlive()) return;
+        const number = disk.full ? null : disk.archives.push(replaced);
+        deliver(() => (number === null ? reject(noSpace()) : resolve(`archive-${number}`)));
+      });
+    });
+  }
+
   #saved(record: DurableRecord, resolve: () => void, reject: (error: Error) => void): void {
     const { disk, isAlive, deliver } = this.#world;
     if (!isAlive()) return;
     this.#saving = false;
     disk.finish(record);
     if (!disk.full) deliver(resolve);
-    else
-      deliver(() =>
-        reject(new HoldfastError('HF_STORE', 'cannot write the simulated store: no space is left (ENOSPC)')),
-      );
+    else deliver(() => reject(noSpace()));
   }
+}
+
+function noSpace(): HoldfastError {
+  return new HoldfastError('HF_STORE', 'cannot write the simulated store: no space is left (ENOSPC)');
 }

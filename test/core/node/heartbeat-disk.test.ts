@@ -30,11 +30,11 @@ async function scene(nodeOptions: Partial<SimNodeOptions> = {}) {
 t.test('a slot counts for nothing before it has changed', async (t) => {
   const { node, cluster, pulse, nowMs } = await scene();
   const grantedMs = cluster.grants.lastGrantMs.get(2);
-  onDiskPulse(node, cluster, 2, pulse, nowMs);
-  onDiskPulse(node, cluster, 2, pulse, nowMs);
+  onDiskPulse(node, cluster, 2, pulse, nowMs, []);
+  onDiskPulse(node, cluster, 2, pulse, nowMs, []);
   t.equal(cluster.isolation.withdrawn.size, 0);
   t.equal(cluster.grants.lastGrantMs.get(2), grantedMs);
-  onDiskPulse(node, cluster, 2, { ...pulse, number: 8 }, nowMs);
+  onDiskPulse(node, cluster, 2, { ...pulse, number: 8 }, nowMs, []);
   t.equal(cluster.isolation.withdrawn.size, 1);
   t.equal(cluster.grants.lastGrantMs.get(2), nowMs);
 });
@@ -44,7 +44,7 @@ t.test('nor does a slot of the next disk, after the cluster option has changed',
   const { committed } = node.log;
   for (const [number, heartbeatDisk] of ['/a', '/b', '', ''].entries()) {
     committed.options = { ...committed.options, heartbeatDisk };
-    onDiskPulse(node, cluster, 2, { ...pulse, number: 7 + number }, nowMs);
+    onDiskPulse(node, cluster, 2, { ...pulse, number: 7 + number }, nowMs, []);
     t.equal(cluster.isolation.withdrawn.size, 0, `on '${heartbeatDisk}'`);
   }
 });
@@ -58,13 +58,14 @@ t.test('a late write by a former agent does not hide the current one', async (t)
       2,
       { ...pulse, incarnation: 'the next one', number, seq: number, withdrawn: null },
       nowMs,
+      [],
     );
   for (const number of [7, 8]) present(number);
   // This agent was started after the former one had gone, and does not know it.
-  onDiskPulse(node, cluster, 2, { ...pulse, number: 900 }, nowMs);
+  onDiskPulse(node, cluster, 2, { ...pulse, number: 900 }, nowMs, []);
   present(9);
   t.strictSame(cluster.grants.echoes.get(2), { incarnation: 'the next one', seq: 9 });
-  onDiskPulse(node, cluster, 2, { ...pulse, number: 899 }, nowMs);
+  onDiskPulse(node, cluster, 2, { ...pulse, number: 899 }, nowMs, []);
   t.strictSame(
     cluster.grants.echoes.get(2),
     { incarnation: 'the next one', seq: 9 },

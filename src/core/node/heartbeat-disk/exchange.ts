@@ -5,13 +5,13 @@
 
 import { grant, noteEcho } from '../../fencing/lease.js';
 import type { DiskHearing, DiskPulse, DiskSlot, LedView } from '../../links/heartbeat-disk.js';
-import { noteForcedIndex } from '../../log/forced-quorum.js';
-import { forcedIndexField } from '../../log/log.js';
+import { lineageOf } from '../../log/lineage.js';
 import { isLive } from '../../log/membership.js';
 import { leads } from '../../log/replica.js';
 import type { Effect } from '../../protocol/effects.js';
 import { provedDead } from '../../state/cluster-state.js';
 import { grantFor } from '../grants.js';
+import { hearLineage } from '../lineage.js';
 import { type ClusterPart, hasHeartbeatDisk, type LocalNode } from '../local-node.js';
 import { isHolder, isInView, memberIds } from '../members.js';
 import { cannotRestart } from './grants.js';
@@ -41,7 +41,7 @@ export function writeDiskPulse(node: LocalNode, cluster: ClusterPart, seq: numbe
       withdrawn: withdrawal(node, cluster),
       ...(cluster.isolation.phase === 'stopping' && { isHandingOver: true }),
       ...(cannotRestart(cluster) && { cannotRestart: true }),
-      ...forcedIndexField(node.log),
+      ...lineageOf(replica),
       hearing: disk.hearing,
     },
   });
@@ -107,6 +107,7 @@ export function onDiskPulse(
   fromId: number,
   pulse: DiskPulse,
   nowMs: number,
+  effects: Effect[],
 ): void {
   const { disk, selfId, otherIds, grants, lease } = cluster;
   if (!followOption(node, cluster) || !otherIds.includes(fromId)) return;
@@ -116,8 +117,10 @@ export function onDiskPulse(
   if (number <= (numbers.get(incarnation) ?? 0)) return;
   numbers.set(incarnation, number);
   disk.slots.set(fromId, { numbers, atMs: known === undefined ? null : nowMs, pulse });
-  noteForcedIndex(cluster.replica, fromId, pulse.forcedIndex);
-  if (known === undefined) return;
+  // The disk lags behind the network.
+  const isCurrent = known !== undefined && !cluster.peers.has(fromId);
+  hearLineage(cluster, { fromId, lineage: pulse, isCurrent }, nowMs, effects);
+  if (known === undefined || cluster.replica.conflicts.has(fromId)) return;
   if (grantFor(node, cluster, { fromId, sender: pulse, path: 'disk', nowMs }) !== null)
     grant(grants, fromId, incarnation, pulse.seq, nowMs);
   const echo = pulse.echoes.find(({ nodeId }) => nodeId === selfId);

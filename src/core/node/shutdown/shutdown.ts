@@ -20,7 +20,14 @@ import type { LrmMode } from '../../protocol/messages.js';
 import { isShutDown } from '../../state/cluster-shutdown.js';
 import type { ServiceRecord } from '../../state/cluster-state.js';
 import type { ClusterOptions } from '../../state/settings.js';
-import type { ClusterPart, LocalNode, Shutdown, ShutdownKind, Turn } from '../local-node.js';
+import {
+  type ClusterPart,
+  isLrmBroken,
+  type LocalNode,
+  type Shutdown,
+  type ShutdownKind,
+  type Turn,
+} from '../local-node.js';
 import { memberIds } from '../members.js';
 import { whyShutdownWaits } from './staying.js';
 
@@ -225,5 +232,5 @@ export function runsNothing(node: LocalNode): boolean {
 /** Has this node probed every committed resource? */
 export function hasProbed(node: LocalNode, cluster: ClusterPart): boolean {
   const { lrm } = cluster;
-  return lrm.index >= node.log.record.commitIndex && lrm.unknown.size === 0;
+  return !isLrmBroken(node) && lrm.index >= node.log.record.commitIndex && lrm.unknown.size === 0;
 }

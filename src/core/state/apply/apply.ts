@@ -131,7 +131,7 @@ function dispatch(state: ClusterState, command: Command, index: number): ApplyRe
     case 'cluster-started':
       return finishStart(state, command.expectIndex);
     case 'cluster-version':
-      return raiseVersion(state, command.version);
+      return raiseVersion(state, command.version, command.clusterId);
     case 'quorum-forced':
       return done;
     case 'electorate':

@@ -113,10 +113,11 @@ export function arm(state: ClusterState, index: number): ApplyResult {
   return done;
 }
 
-export function raiseVersion(state: ClusterState, version: number): ApplyResult {
+export function raiseVersion(state: ClusterState, version: number, clusterId?: string): ApplyResult {
   // Its resources were placed without a memory limit, and the operator may rely on that.
   if (!managesWorkloads(state) && Object.keys(state.services).length > 0)
     state.options = { ...state.options, overcommit: true };
   state.clusterVersion = Math.max(state.clusterVersion ?? 0, version);
+  if (clusterId !== undefined) state.clusterId ??= clusterId;
   return done;
 }

@@ -45,12 +45,13 @@ export class ResetChecker {
     this.#checkNetwork(reset, pleas);
     this.#checkDisk(reset, pleas);
     this.#conditions.healthy.note(nodeId, false);
+    this.#conditions.sound.note(nodeId, false);
   }
 
   #checkNetwork({ nodeId, node, why }: Reset, pleas: Pleas): void {
     const conditions = this.#conditions;
     // The lease is shorter than the bound, so it could have been renewed all the time.
-    const groups = conditions.healthyQuorums(this.#world.node(nodeId).longestBoundMs);
+    const groups = conditions.healthyQuorums(this.#world.node(nodeId).longestBoundMs, conditions.sound);
     const own = groups.filter((group) => group.includes(nodeId));
     const [largest] = own;
     if (largest === undefined) return;

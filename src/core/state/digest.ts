@@ -1,0 +1,41 @@
+/** A checksum of the replicated state. It detects accidents, not attacks, and does not depend on the order of keys. */
+
+import type { ClusterState } from './cluster-state.js';
+
+/** Records never change, so each is hashed once. */
+const recordHashes = new WeakMap<object, number>();
+
+export function digestOf({ services, ...rest }: ClusterState): number {
+  let sum = hashOf(rest);
+  for (const service of Object.values(services)) {
+    let hash = recordHashes.get(service);
+    if (hash === undefined) {
+      hash = hashOf(service);
+      recordHashes.set(service, hash);
+    }
+    sum = (sum + hash) | 0;
+  }
+  return sum >>> 0;
+}
+
+/** Returns a signed 32-bit hash of plain data. Values that are equal after a JSON round trip have the same one. */
+export function hashOf(value: unknown, seed = 0): number {
+  if (typeof value !== 'object' || value === null) return hashText(String(value), seed);
+  let sum = 0;
+  for (const key in value) {
+    const part: unknown = Reflect.get(value, key);
+    if (part !== undefined) sum = (sum + hashOf(part, hashText(key, 0))) | 0;
+  }
+  return mix(mix(seed, sum), 1);
+}
+
+function hashText(text: string, seed: number): number {
+  let hash = seed;
+  for (let i = 0; i < text.length; i++) hash = mix(hash, text.charCodeAt(i));
+  return mix(hash, text.length + 1);
+}
+
+function mix(hash: number, value: number): number {
+  const product = Math.imul(hash ^ value, 0x9e3779b1);
+  return product ^ (product >>> 15);
+}

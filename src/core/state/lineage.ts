@@ -1,0 +1,51 @@
+/** Which log a node has. Heartbeats, pulses and view changes carry this, so that no two logs are mistaken for one. */
+
+import type { ClusterState } from './cluster-state.js';
+import { hashOf } from './digest.js';
+import { machineOf } from './fence-devices.js';
+
+/** Agents before version 4 send only `forcedIndex`. */
+export interface Lineage {
+  /** Absent until the sender has committed one. */
+  readonly clusterId?: string;
+  /** Hashes of some hosts in the log, with their node ids. They identify a log that has no id. Absent if it has none. */
+  readonly hosts?: readonly number[];
+  /** The index at which quorum was last forced in the log (log/forced-quorum.ts). Absent if it never was. */
+  readonly forcedIndex?: number;
+  /** With `forcedIndex`: the sender has no view and no armed watchdog, so it runs nothing by that log. Absent if not. */
+  readonly isIdle?: true;
+  /** Absent if the sender knows of none. */
+  readonly overruled?: Overruled;
+  /** The sender has missed a forced quorum, and keeps its log because that has later changes. Absent if not. */
+  readonly contests?: true;
+}
+
+/** The forced quorums in this range are void, because the cluster has continued the log that they were to replace. */
+export interface Overruled {
+  readonly afterIndex: number;
+  readonly throughIndex: number;
+}
+
+export const maxHosts = 8;
+
+export function identityOf({ clusterId, nodes }: ClusterState): Pick<Lineage, 'clusterId' | 'hosts'> {
+  const hosts = Object.values(nodes)
+    .slice(0, maxHosts)
+    .map(({ nodeId, bootId }) => hashOf(machineOf(bootId), nodeId) >>> 2);
+  return { ...(clusterId !== undefined && { clusterId }), ...(hosts.length > 0 && { hosts }) };
+}
+
+/** True if these are the logs of two clusters. An empty log belongs to any. */
+export function areForeign(a: Lineage, b: Lineage): boolean {
+  if (a.clusterId !== undefined && b.clusterId !== undefined) return a.clusterId !== b.clusterId;
+  return a.hosts !== undefined && b.hosts !== undefined && !a.hosts.some((host) => b.hosts?.includes(host));
+}
+
+export function isVoid(overruled: Overruled | undefined, forcedIndex = 0): boolean {
+  return overruled !== undefined && forcedIndex > overruled.afterIndex && forcedIndex <= overruled.throughIndex;
+}
+
+/** @param entropy the core has no randomness, so the caller passes what is unique to this moment of this agent */
+export function newClusterId(entropy: string): string {
+  return [1, 2].map((seed) => (hashOf(entropy, seed << 16) >>> 0).toString(16).padStart(8, '0')).join('');
+}

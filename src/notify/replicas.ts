@@ -1,0 +1,46 @@
+/** The alerts about bugs in this agent, and about logs that differ. */
+
+import type { LocalNode } from '../core/node/local-node.js';
+import { textsOf } from '../core/problem.js';
+import { containmentOf, reportsOfBugs } from '../core/protocol/bugs.js';
+import { list } from '../core/text.js';
+import { bugProblem, logConflicts } from '../status/replicas.js';
+import type { Alert } from './alerts.js';
+
+/** A diverged replica has been resynchronized by then. */
+const conflictMs = 15_000;
+
+export function replicaAlerts(node: LocalNode, name: string): Alert[] {
+  const conflicts = (): string[] =>
+    node.cluster === null ? [] : textsOf(logConflicts(node.cluster, node.cluster.links.sentMs));
+  return [
+    {
+      event: 'internal-error',
+      node: name,
+      isLocal: true,
+      begin: () => {
+        const bugs = reportsOfBugs(node.bugs);
+        const parts = list([...new Set(bugs.map(({ part }) => containmentOf(part).name))]);
+        return {
+          title: `${name} has hit a bug in ${parts}`,
+          more: bugs.map((bug) => `${bugProblem(name, bug).text}.`).join('\n'),
+        };
+      },
+      isOver: () => node.bugs.recent.size === 0,
+      end: () => ({ title: `The bug on ${name} has not recurred`, more: '' }),
+    },
+    {
+      event: 'log-conflict',
+      node: name,
+      isLocal: true,
+      begin: (ageMs) => {
+        // One node speaks for each view.
+        const isFollower = (node.cluster?.replica.view?.leaderId ?? node.cluster?.selfId) !== node.cluster?.selfId;
+        if (ageMs < conflictMs || isFollower) return null;
+        return { title: `${name} hears nodes with a different log`, more: `Reason: ${conflicts().join('; ')}.` };
+      },
+      isOver: () => conflicts().length === 0,
+      end: () => ({ title: `${name} no longer hears a node with a different log`, more: '' }),
+    },
+  ];
+}
