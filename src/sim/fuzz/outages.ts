@@ -5,6 +5,7 @@
 
 import type { Command } from '../../core/state/cluster-state.js';
 import { settingDefaults } from '../../core/state/settings.js';
+import { protocolVersion } from '../../core/versions.js';
 import { type Fault, type ProtocolStep, protocolSteps, type TimedFault } from '../faults.js';
 import { storages } from '../world/health.js';
 import type { Random } from '../world/time.js';
@@ -74,6 +75,7 @@ export const outages: readonly Outage[] = [
   { draw: frozenTarget, needs: {} },
   { draw: replacedHost, needs: {} },
   { draw: forcedQuorum, needs: { hasOlderAgents: false }, isAlone: true },
+  { draw: abandonedForce, needs: { hasOlderAgents: false }, isAlone: true },
   { draw: missedUpgrade, needs: { hasOlderAgents: true, hasFenceDevices: false, hasPulseDisk: false } },
 ];
 
@@ -287,6 +289,26 @@ function forcedQuorum({ random, plan, victim: node, leader }: Scene): TimedFault
   ];
 }
 
+/**
+ * The node on which quorum was forced dies. The others return and continue their own log, unless its slot on the heartbeat
+ * disk stops them. Much later it boots again.
+ */
+function abandonedForce({ random, plan, victim: node, leader }: Scene): TimedFault[] {
+  const others = plan.nodes.flatMap(({ nodeId }) => (nodeId === node ? [] : nodeId));
+  const bootMs = plan.times?.bootMs[1] ?? 2_000;
+  const diesMs = bootMs + 45_000;
+  const changeMs = diesMs + bootMs + 20_000;
+  return [
+    ...at(0, { kind: 'power-off', nodes: [node, ...others] }),
+    ...at(1_000, { kind: 'power-on', nodes: [node] }),
+    ...at(diesMs - 20_000, { kind: 'force-quorum', node }),
+    ...at(diesMs - 10_000, request(node, random.pick(plan.sids) ?? '', 'stopped')),
+    ...at(diesMs, { kind: 'abandon-force', node }, { kind: 'power-on', nodes: others }),
+    ...(random.chance(0.7) ? at(changeMs, request(leader, random.pick(plan.sids) ?? '', 'stopped')) : []),
+    ...at(changeMs + random.int(1_000, 3 * plan.fenceBoundMs), { kind: 'power-on', nodes: [node] }),
+  ];
+}
+
 function slowBmc({ random, victim }: Scene): TimedFault[] {
   const how = random.pick(['slow', 'very-slow'] as const) ?? 'slow';
   return [...at(0, { kind: 'bmc', node: victim, how }), ...at(20_000, cable(victim, false))];
@@ -362,7 +384,9 @@ function missedUpgrade({ random, plan }: Scene): TimedFault[] {
     ...at(1_000, { kind: 'power-off', nodes: [victim] }),
     ...others.flatMap(({ nodeId: node }, i) => at(10_000 * (i + 1), { kind: 'upgrade', node })),
     ...at(usedMs, ask(leader, { type: 'resource-set', sid, changes: { onStopFailure: 'error' }, unset: [] })),
-    ...(random.chance(0.8) ? at(usedMs + 1_000, ask(leader, { type: 'cluster-version', version: 3 })) : []),
+    ...(random.chance(0.8)
+      ? at(usedMs + 1_000, ask(leader, { type: 'cluster-version', version: protocolVersion }))
+      : []),
     ...at(usedMs + random.int(2_000, 10_000), { kind: 'power-on', nodes: [victim] }),
     // This only prolongs the fault.
     ...at(usedMs + 70_000, { kind: 'start-agent', node: victim }),

@@ -66,6 +66,8 @@ class FuzzRun {
       monitorsHealth: plan.hasSupplies ?? false,
       ...(plan.hasFenceDevices ? { initial: recordWithDevices() } : {}),
       resources: () => ({ migrateMs: plan.migrateMs, ...plan.behaviour }),
+      // The delay in the unit, and the start of Node.
+      restartAgentMs: [400, 1_200],
       offAfterResetMs: [2_000, 20_000],
       observer: {
         violation: (violation) => this.#checker.noteViolation(violation),

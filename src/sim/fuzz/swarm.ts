@@ -13,6 +13,7 @@ import { withHealthFaults } from './health-faults.js';
 import { withHeartbeatDisk } from './heartbeat-disk-faults.js';
 import { drawOutage, type Features, type Outage, outages, outagesFor } from './outages.js';
 import { bootstrapMs, type FuzzPlan, newPlan } from './plan.js';
+import { withReplicaFaults } from './replica-faults.js';
 import { type Workload, withWorkload } from './workloads.js';
 
 /** What every seed has, whatever it draws. */
@@ -59,6 +60,7 @@ export function swarmPlan(seed: number, mix: FuzzMix = {}): FuzzPlan {
   plan = withOptions(plan, drawn, random);
   plan = outage === undefined ? withStorm(plan, random) : withOutages(plan, outage, random);
   if (hasDefaultBound && !drawn.hasOlderAgents && random.chance(0.25)) plan = withBoundChanges(plan, random);
+  if (outage?.isAlone !== true) plan = withReplicaFaults(plan);
   return afterBoot(withWorkload(plan, mix.workload));
 }
 
