@@ -49,6 +49,10 @@ t.test('a store of 69f8d10b opens whole, with its new features in the snapshot a
   });
 });
 
+t.test('a store of ed1af5eb opens whole, in format 3', async (t) => {
+  t.has(await opened(t, 'ed1af5eb'), { clusterVersion: 3, services: { 'ocf:db': { requires: ['ocf:fs'] } } });
+});
+
 t.test('the first save drops the defaults of version 2 from a snapshot, so that 380e5c8 can read it', async (t) => {
   const directory = t.testdir();
   await new FileStore(directory).save(blankRecord(false));
