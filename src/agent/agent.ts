@@ -2,6 +2,7 @@ import { AssertionError, type ErrorCode, HoldfastError } from '../core/errors.js
 import { whyTooNew } from '../core/log/compatibility.js';
 import { replay } from '../core/log/log.js';
 import type { ManagerInput } from '../core/manager/round.js';
+import { whyNotSetAside } from '../core/node/lineage.js';
 import { type LocalNode, type NodeEvent, type NodeOptions, newNode } from '../core/node/local-node.js';
 import { managerInput } from '../core/node/manager-turn.js';
 import { isIdleWitness, isInView, isWitness } from '../core/node/members.js';
@@ -32,6 +33,7 @@ import { EventCounts } from '../status/event-counts.js';
 import { LossForecast } from '../status/losses.js';
 import type { AgentEvent } from '../status/report.js';
 import { type MessageCodec, type MessageDecoder, wireCodec } from '../wire/codec.js';
+import { type ArchivePorts, ArchiveReports } from './archive-reports.js';
 import { Checks } from './checks.js';
 import { Definitions, resourceOf } from './definitions.js';
 import { afterDriverBug, operate, ShutdownPreparation, WatchdogCommands } from './effects.js';
@@ -45,7 +47,7 @@ import { RecordSaver } from './record-saver.js';
 import { describe, flat } from './sentences.js';
 import { StartRulings } from './start-guard.js';
 
-export interface AgentPorts {
+export interface AgentPorts extends ArchivePorts {
   readonly clock: Clock;
   readonly cluster: Cluster;
   readonly pulses: Pulses;
@@ -106,6 +108,8 @@ export class Agent {
   readonly #ports: AgentPorts;
   readonly #requests: PendingRequests;
   readonly #saver: RecordSaver;
+  readonly #archiveReports: ArchiveReports;
+  #lastArchive: string | null = null;
   /** Cancels the migrations in progress, by operation. */
   readonly #moves = new Map<number, AbortController>();
   readonly #subscribers = new Set<(event: AgentEvent) => void>();
@@ -144,12 +148,16 @@ export class Agent {
     this.#requests = new PendingRequests(ports.clock);
     this.#saver = new RecordSaver(ports.store, {
       ...listener,
-      archived: (replaced, name) => this.#report('archives', () => this.#archived(replaced, name)),
+      archived: (replaced, name) => {
+        this.#lastArchive = name;
+        this.#report('archives', () => this.#archived(replaced, name));
+      },
     });
     this.#codec = ports.codec ?? wireCodec;
     this.#decoder = this.#codec.newDecoder();
     this.node = newNode(options, record);
     this.#onFailure = onFailure;
+    this.#archiveReports = new ArchiveReports(this.node, ports, (notice) => this.#notice(notice));
     this.#startRulings = ports.startGuard && new StartRulings(ports.startGuard);
     this.checks = new Checks(ports.drivers, (command) => this.request(command));
     this.#definitions = new Definitions({
@@ -320,6 +328,23 @@ export class Agent {
     return done;
   }
 
+  /** Resolves when the log is archived and an empty one is stored, with the name of the archive if there was a log. */
+  async setAside(): Promise<string | null> {
+    const { cluster } = this.node;
+    const busy =
+      "nothing was changed because this agent is starting or stopping: check 'holdfast status', and try again";
+    if (cluster === null || this.#failed !== null || this.#stopped) throw new HoldfastError('HF_BUSY', busy);
+    const refusal = whyNotSetAside(cluster, this.#ports.clock.bootMs());
+    if (refusal !== null) throw new HoldfastError('HF_CONFLICT', `nothing was changed because ${refusal.text}`);
+    this.#lastArchive = null;
+    this.dispatch({ type: 'set-aside' });
+    if (!this.#stopped) throw new HoldfastError('HF_BUSY', busy);
+    await this.#saver.done;
+    const failure = this.failed?.message ?? this.#saver.problem;
+    if (failure !== null) throw new HoldfastError('HF_STORE', `the log was not set aside: ${failure}`);
+    return this.#lastArchive;
+  }
+
   /** Returns the latest decisions in the log, newest first. */
   decisions(limit: number): readonly Decision[] {
     return this.#history.decisions(limit, (nodeId) => this.#nodeName(nodeId));
@@ -370,6 +395,7 @@ export class Agent {
     }
     this.#publish(() => this.#reporter.afterProxmoxChange());
     this.dispatch({ type: 'tick' });
+    this.#report('archives', () => this.#stopped || this.#archiveReports.advance());
     this.#report('forecast', () => this.forecast.advance(this.node, this.#ports.clock.bootMs()));
     this.#report('events', () => this.#logWaiting());
   }
@@ -463,7 +489,8 @@ export class Agent {
       const { message } = decoded;
       this.dispatch({ type: 'message', fromId: nodeId, message });
       const gossip = message.type === 'heartbeat' && message.load?.incidents;
-      if (gossip && this.node.cluster?.replica.conflicts.get(nodeId)?.kind !== 'foreign')
+      // A node without a log cannot tell yet which cluster is its own.
+      if (gossip && this.node.log.record.valid && this.node.cluster?.replica.conflicts.get(nodeId)?.kind !== 'foreign')
         this.#report('incidents', () => this.#ports.incidents?.hear(gossip));
     } else if (decoded.type === 'refused') this.dispatch({ type: 'malformed', fromId: nodeId, detail: decoded.detail });
   }

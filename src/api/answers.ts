@@ -77,6 +77,7 @@ export interface Acts {
   '/v1/incidents/acknowledge': { readonly acknowledged: number };
   '/v1/notifications/test': { readonly channels: Awaited<ReturnType<AgentControl['testNotifications']>> };
   '/v1/balance': Spread;
+  '/v1/store/set-aside': { readonly archive: string | null };
   '/v1/fence-check': { readonly devices: Awaited<ReturnType<AgentControl['checkFenceDevices']>> };
   '/v1/check': CheckReport;
   '/v1/node/shutdown': { readonly prepared: boolean };

@@ -244,6 +244,14 @@ export const routes: readonly Route[] = [
     'prepares the shutdown of this node: {kind: reboot or poweroff}; repeat it until it is prepared',
     (body, control) => prepareShutdown(control, body),
   ),
+  act(
+    '/v1/store/set-aside',
+    "archives this node's log, and restarts its agent with an empty one",
+    async (body, control) => {
+      parseNothing(body);
+      return { archive: await control.setAside() };
+    },
+  ),
   act('/v1/balance', 'plans the moves that would rebalance the nodes: {interrupt}', async (body, control) =>
     control.spread(parseBalance(body)),
   ),

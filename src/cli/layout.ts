@@ -16,12 +16,14 @@ import { addCrmCommands, addImport, addProxmoxCommands } from './proxmox/command
 import { addReport } from './report/commands.js';
 import { addSimulate } from './simulate/commands.js';
 import { addUi, addWhy } from './status/commands.js';
+import { addStoreCommands } from './store/commands.js';
 import { addWatchdogList, addWatchdogValidate } from './watchdog/commands.js';
 
 export function addLocalCommands(program: Command, finish: Finish): void {
   addDoctor(program, finish);
   addWhy(program, finish);
   if (!isHaManager(program)) addReport(program, finish);
+  if (!isHaManager(program)) addStoreCommands(program, finish);
   const watchdog = program.command('watchdog').description("list and validate this node's watchdogs");
   addWatchdogList(watchdog, finish);
   addWatchdogValidate(watchdog, finish);

@@ -104,6 +104,8 @@ export interface AgentControl {
   disks(): DiskReport;
   /** @throws HF_CONFLICT, HF_BUSY or HF_NO_QUORUM if quorum cannot be forced now */
   forcedQuorumPlan(): ForcedQuorumPlan;
+  /** See `Agent.setAside`. Rejects with HF_CONFLICT, HF_BUSY or HF_STORE. */
+  setAside(): Promise<string | null>;
   /** @throws HF_NO_QUORUM without corosync */
   clusterShutdown(): ShutdownStatus;
   /** Sorted by name. */

@@ -26,6 +26,7 @@ export interface ControlledAgent {
   subscribe(listener: (event: AgentEvent) => void): () => void;
   decisions(limit: number): readonly Decision[];
   eventsAfter(number: number): readonly AgentEvent[];
+  setAside(): Promise<string | null>;
   prepareShutdown(kind: 'reboot' | 'poweroff'): Promise<void>;
 }
 

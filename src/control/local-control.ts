@@ -104,6 +104,10 @@ export class LocalControl implements AgentControl {
     return forcedQuorumPlan(this.#agent.node, clusterOf(this.#agent), managerInputOf(this.#agent).nowMs);
   }
 
+  setAside(): Promise<string | null> {
+    return this.#agent.setAside();
+  }
+
   clusterShutdown(): ShutdownStatus {
     return shutdownStatus(this.#agent.node, clusterOf(this.#agent), managerInputOf(this.#agent).nowMs);
   }

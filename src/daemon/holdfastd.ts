@@ -45,6 +45,7 @@ import { reportToSystemd } from '../host/os/systemd-notify.js';
 import { UserNames } from '../host/os/user-names.js';
 import { HostStartGuard } from '../host/start-guard.js';
 import { FileStore } from '../host/store/file-store.js';
+import { ConfigurationHistory, historyIntervalMs } from '../host/store/history.js';
 import { IncidentFile } from '../host/store/incident-file.js';
 import { loadLastView } from '../host/store/last-view.js';
 import { IncidentBook } from '../incidents/book.js';
@@ -124,6 +125,7 @@ async function main(argv: readonly string[]): Promise<void> {
   const store = new FileStore(config.stateDir);
   const corosync = new HostCorosyncService(config.corosync, config.stateDir);
   const record = await loadRecord(store, config.stateDir, log);
+  await store.archives.open((error) => log.warn({ err: error }, error.message));
   const startGuard = createStartGuard(config, log);
   const host = connectHost(config);
   const { run } = host;
@@ -179,6 +181,8 @@ async function main(argv: readonly string[]): Promise<void> {
       pulseDisk: createHeartbeatDisk(config, clock, log),
       corosync,
       store,
+      archives: store.archives,
+      noteArchive: (incident) => incidents.noteArchive(incident),
       watchdog: watchdog.keeper,
       drivers,
       fenceDevices: isObserving ? withoutPowerOff(fenceDevices) : fenceDevices,
@@ -283,6 +287,7 @@ async function main(argv: readonly string[]): Promise<void> {
   reportBugs(agent, runtimeDirectoryOf(config));
   if (proxmox !== null) startProxmox(proxmox, { agent, drivers, incidents, restart: (why) => stop(0, why) });
   reportToSystemd(native, (why) => log.error({}, `cannot notify systemd that holdfastd is ready: ${why}`));
+  keepHistory(new ConfigurationHistory(config.stateDir), agent, log);
   if (config.metricsFile !== null) writeMetrics(config.metricsFile, control, log);
 
   const bootedMs = Math.max(0, Math.round(clock.wallMs() - clock.bootMs()));
@@ -473,6 +478,17 @@ async function writeMetrics(file: string, control: AgentControl, log: Logger): P
       problem = message;
     }
     await sleep(metricsIntervalMs, undefined, { ref: false });
+  }
+}
+
+async function keepHistory(history: ConfigurationHistory, agent: Agent, log: Logger): Promise<void> {
+  while (agent.failed === null) {
+    await history
+      .follow(agent.node.log)
+      .catch((error: Error) =>
+        log.warn({ err: error }, `the configuration is not in the history yet: ${error.message}`),
+      );
+    await sleep(historyIntervalMs, undefined, { ref: false });
   }
 }
 

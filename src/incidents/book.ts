@@ -6,6 +6,7 @@
 import { createHash } from 'node:crypto';
 import { HoldfastError } from '../core/errors.js';
 import type { IncidentGossip } from '../core/protocol/messages.js';
+import type { ArchiveIncident } from '../ports/archives.js';
 import type { IncidentStore } from '../ports/incident-store.js';
 import type { Notification } from '../ports/notifier.js';
 import type { Committed, Records } from './committed.js';
@@ -23,7 +24,7 @@ import {
   subjectOf,
   textOf,
 } from './record.js';
-import { recordsToDrop } from './retention.js';
+import { keptMs, recordsToDrop } from './retention.js';
 import { type Incident, incidentFrom } from './story.js';
 
 /** While nodes differ, one batch in this many has the records that changed last. The others cycle through all. */
@@ -172,6 +173,13 @@ export class IncidentBook {
     } else if (known !== undefined) {
       this.put({ ...known, endedMs: this.#options.clock.wallMs(), events: known.events + 1 });
     }
+  }
+
+  /** Each agent reports all archives of its node again. */
+  noteArchive({ id, atMs, node, title, archive: name, loss: { count, changes } }: ArchiveIncident): void {
+    if (this.#kept.has(id) || atMs < this.#options.clock.wallMs() - keptMs) return;
+    const archive = { name, count, changes: [...changes] };
+    this.put({ id, kind: 'archive', atMs, endedMs: atMs, events: 1, throughIndex: 0, node, text: title, archive });
   }
 
   observe(id: string, observation: Observation): void {

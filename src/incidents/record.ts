@@ -54,7 +54,7 @@ export const recordSchema = z.looseObject({
   /**
    * `node`: a node was lost. `services`: resources have failed. `trouble`: another fault. `change`: a user change.
    * `outage`: the whole cluster was down; it begins when a user shuts it down, or else when it is back, and ends when
-   * the resources are running again.
+   * the resources are running again. `archive`: the log of a node was replaced.
    */
   kind: z.string().max(64),
   atMs: instant,
@@ -99,6 +99,8 @@ export const recordSchema = z.looseObject({
   /** Those of them that were stopped on other nodes, because they require a lost one: when that began. */
   dependants: z.exactOptional(z.record(z.string().regex(sidPattern), instant)),
   observed: z.exactOptional(observationSchema),
+  /** The name of the archive on its node, the number of lost changes, and the first of them. */
+  archive: z.exactOptional(z.object({ name, count: z.int().min(0), changes: z.array(text) })),
   /** Resources beyond the limit. */
   uncounted: z.exactOptional(z.int().min(0)),
   /** The change or the fault, as a clause. */

@@ -5,7 +5,7 @@
 
 import { type IncidentRecord, isFailure, lastEventMs, subjectOf } from './record.js';
 
-const keptMs = 365 * 86_400_000;
+export const keptMs = 365 * 86_400_000;
 /** Failures have a limit of their own, because a script may make thousands of changes. */
 export const mostKept = { failures: 1_000, others: 3_000 } as const;
 /** This many losses of each node, and outages of the cluster, outlast all other failures. */

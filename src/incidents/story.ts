@@ -4,6 +4,7 @@ import { isProof, proofWords } from '../core/fencing/proofs.js';
 import { sortedUnique } from '../core/names.js';
 import { counted, durationText, list, plural } from '../core/text.js';
 import { endOf, type Folded, type FoldedOutage, idOf, isFailed, stoppedMs } from './fold.js';
+import { lossText } from './lost-changes.js';
 import { type Fate, type IncidentRecord, type Observation, recordLimits } from './record.js';
 
 /** An incident as users and their scripts get it. */
@@ -200,6 +201,7 @@ function consequences(record: IncidentRecord, beganMs: number): (string | null)[
     runs.length === 0 ? null : `${whoRuns(runs)} again${placesOf(runs)} after ${durationText(lastOf(runs) - beganMs)}`,
     down.length === 0 ? null : `${whoRuns(down, 'not')} yet`,
     dependantsOf(record),
+    record.archive === undefined ? null : lossText(record.node, record.archive.name, record.archive),
     record.kind === 'trouble' && record.endedMs !== null
       ? `resolved after ${durationText(record.endedMs - record.atMs)}`
       : null,
@@ -244,6 +246,7 @@ function lastOf(services: readonly [string, Fate][]): number {
 function stepsOf(record: IncidentRecord): Incident['steps'] {
   const { kind, node, atMs, endedMs, heardMs, powerOffAskedMs, proved, back, isPlanned, series, text } = record;
   if (kind === 'change') return [];
+  if (record.archive !== undefined) return record.archive.changes.map((change) => ({ atMs, text: change }));
   if (kind === 'trouble' && series !== undefined)
     return [{ atMs, text: text ?? '' }, ...(endedMs === null ? [] : [{ atMs: endedMs, text: 'resolved' }])];
   const steps = Object.entries(record.services ?? {}).flatMap(([sid, fate]) => [

@@ -19,7 +19,7 @@ import type { AgentEvent } from '../status/report.js';
 import { type Account, type Alert, alertFor, type Knowledge, localAlerts } from './alerts.js';
 import { duplicateAlert } from './duplicates.js';
 import { proxmoxAlert } from './proxmox.js';
-import { replicaAlerts } from './replicas.js';
+import { archiveAlert, replicaAlerts } from './replicas.js';
 import { StallDetector } from './stall-detector.js';
 
 export interface NotificationOptions extends Pick<Knowledge, 'status'> {
@@ -127,6 +127,13 @@ export class Notifications {
 
   #note({ detail }: AgentEvent): void {
     this.#followView();
+    if (detail.archive !== undefined && detail.incident !== undefined) {
+      // It is sent even while the cluster is disarmed: the lost change may be the one that armed it.
+      const alert = archiveAlert(this.#name, detail);
+      const sinceMs = this.#options.clock.bootMs();
+      this.#keepsRunning({ id: String(detail.incident), alert, sinceMs, sender: this.#self, isNotified: false });
+      return;
+    }
     // Entries from views without this node were reported by the members of those views. Other events have no epoch.
     const sender = this.#leaders.get(Number(detail.epoch));
     if (sender === undefined && detail.duplicate === undefined) return;

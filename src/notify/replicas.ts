@@ -3,12 +3,26 @@
 import type { LocalNode } from '../core/node/local-node.js';
 import { textsOf } from '../core/problem.js';
 import { containmentOf, reportsOfBugs } from '../core/protocol/bugs.js';
-import { list } from '../core/text.js';
+import { capitalized, list } from '../core/text.js';
 import { bugProblem, logConflicts } from '../status/replicas.js';
+import type { AgentEvent } from '../status/report.js';
 import type { Alert } from './alerts.js';
 
 /** A diverged replica has been resynchronized by then. */
 const conflictMs = 15_000;
+
+/** For an event of agent/archive-reports.ts. Nothing resolves it, so it is a single message. */
+export function archiveAlert(name: string, { title, lost }: AgentEvent['detail']): Alert {
+  const account = { title: capitalized(String(title)), more: `${capitalized(String(lost))}.`, isProblem: false };
+  return {
+    event: 'log-replaced',
+    node: name,
+    isLocal: true,
+    begin: () => account,
+    isOver: () => false,
+    end: () => account,
+  };
+}
 
 export function replicaAlerts(node: LocalNode, name: string): Alert[] {
   const conflicts = (): string[] =>

@@ -52,6 +52,8 @@ export type NotificationEvent =
   | 'internal-error'
   /** Nodes have foreign, forked or diverged logs. */
   | 'log-conflict'
+  /** The log of a node was archived and replaced. */
+  | 'log-replaced'
   /** Nodes cannot reach the heartbeat disk. */
   | 'pulse-disk-failed'
   /** Fence devices do not respond, or are no longer trusted. */

@@ -17,7 +17,7 @@ export function forceQuorumCommand({ nodes, replaced }: World, by: SimNode): Com
   try {
     const { off } = forcedQuorumPlan(node, node.cluster, nowMs);
     const isOn = nodes.some(({ name, up }) => up && off.includes(name)) || replaced.some(({ up }) => up);
-    return isOn ? null : planForcedQuorum(node, node.cluster, off, nowMs).command;
+    return isOn ? null : planForcedQuorum(node, node.cluster, off, nowMs, true).command;
   } catch (error) {
     if (error instanceof HoldfastError) return null;
     throw error;

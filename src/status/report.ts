@@ -273,7 +273,15 @@ export interface StatusReport {
   readonly lease: LeaseStatus;
   /** Null unless this node has lost the network, and survives on the heartbeat disk. */
   readonly cutOff: IsolationStatus | null;
-  readonly store: { readonly ok: boolean; readonly detail: string | null };
+  readonly store: {
+    /** It can be written. */
+    readonly ok: boolean;
+    readonly detail: string | null;
+    /** Null if the agent is too old to say. */
+    readonly state: StoreState | null;
+    /** Null until the log has one. */
+    readonly clusterId: string | null;
+  };
   /** Null if no node has one. */
   readonly pulseDisk: HeartbeatDiskStatus | null;
   /** Empty if there are none. */
@@ -425,3 +433,6 @@ export interface AgentEvent {
   readonly text: string;
   readonly detail: Readonly<Record<string, string | number | boolean | null>>;
 }
+
+/** See holdfast-store(7). */
+export type StoreState = 'ok' | 'failed' | 'halted' | 'lost' | 'empty' | 'conflict' | 'slow';

@@ -47,6 +47,7 @@ import type {
   WatchdogStatus,
 } from './report.js';
 import { hasRebooted } from './resource-faults.js';
+import { storeState } from './store.js';
 import { versionStatus } from './upgrade.js';
 import { unusableVotes, voteStatus } from './votes.js';
 import { badLinkStatus, presentProtection, type ReportInput, warnings } from './warnings.js';
@@ -123,7 +124,12 @@ export function statusSummary(input: ReportInput, blocked?: BlockedByNode, gaps:
     watchdog: watchdogStatus(input),
     lease: leaseStatus(cluster, input.nowMs),
     cutOff: cluster && isolationOf(node, cluster, input.nowMs),
-    store: { ok: cluster?.replica.storing ?? true, detail: input.storeProblem },
+    store: {
+      ok: cluster?.replica.storing ?? true,
+      detail: input.storeProblem,
+      state: storeState(node, input.nowMs),
+      clusterId: node.log.committed.clusterId ?? null,
+    },
     pulseDisk: cluster && heartbeatDiskStatus(cluster),
     fenceDevices: fenceDeviceStatus(node, cluster),
     losses: lossStatus(node, input.losses ?? new Map()),

@@ -81,7 +81,7 @@ t.test('status of a node with faults', async (t) => {
       lastPetAgoMs: null,
       detail: 'held by another process',
     },
-    store: { ok: false, detail: 'ENOSPC' },
+    store: { ok: false, detail: 'ENOSPC', state: 'failed', clusterId: null },
     warnings: [
       { about: 'quorum', level: 'problem', text: 'waiting for nodes' },
       { about: 'watchdog', level: 'problem', text: 'no watchdog' },
@@ -195,7 +195,7 @@ t.test('control characters in names and messages are escaped', async (t) => {
     leader: evil,
     warnings: [{ about: 'quorum', level: 'problem', text: evil }],
     watchdog: { ...healthyReport.watchdog, identity: evil, detail: evil, device: evil },
-    store: { ok: false, detail: evil },
+    store: { ok: false, detail: evil, state: 'failed', clusterId: evil },
     nodes: healthyReport.nodes.map((node) => ({ ...node, name: evil })),
     services: [
       {

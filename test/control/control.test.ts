@@ -528,6 +528,7 @@ t.test('no resource is reported as missing while this node knows nothing of the 
       eventsAfter: unasked,
       decisions: unasked,
       prepareShutdown: unasked,
+      setAside: unasked,
     },
     new Map(),
     unaskedReports,

@@ -35,6 +35,7 @@ const events: Readonly<Record<NotificationEvent, true>> = {
   'store-failed': true,
   'internal-error': true,
   'log-conflict': true,
+  'log-replaced': true,
   'pulse-disk-failed': true,
   'fence-device-failed': true,
   'supply-lost': true,

@@ -488,6 +488,18 @@ export const bugs: Readonly<Record<string, Bug>> = {
     replacement: 'if (true) {',
     needs: 'supplies',
   },
+  'replaced-without-archive': {
+    flaw: 'A forced log overwrites the log of a returning node, and no copy is kept.',
+    file: 'src/core/log/archiving.ts',
+    code: 'if (forcedIndexOf(log) !== forcedIndexOf(before))',
+    replacement: 'if (false)',
+  },
+  'replaced-without-incident': {
+    flaw: 'The changes that a forced quorum has lost are archived, but not reported.',
+    file: 'src/agent/archive-reports.ts',
+    code: "note.reason !== 'forced' || loss.count > 0",
+    replacement: "note.reason !== 'forced'",
+  },
   'view-without-quorum': {
     flaw: 'A view starts with any number of nodes.',
     file: 'src/core/log/view-change.ts',

@@ -30,9 +30,10 @@ export function addForceQuorum(program: Command, finish: Finish): void {
     'continue without the unreachable nodes, after you have checked that they are powered off',
   )
     .option('--yes', 'I have checked that they are powered off')
-    .action(async ({ yes }: { readonly yes?: boolean }, command: Command) => {
+    .option('--empty-store', 'continue without any configuration if no reachable node has an intact store')
+    .action(async ({ yes, emptyStore }, command: Command) => {
       const { forceQuorum } = await import('./force-quorum.js');
-      finish(await forceQuorum(changeOptions(command), yes === true));
+      finish(await forceQuorum(changeOptions(command), yes === true, emptyStore === true));
     });
 }
 
@@ -70,7 +71,12 @@ export function addSetupCommands(program: Command, finish: Finish): void {
     .description('create, shut down or start the cluster, and add or remove nodes');
   const setup = () => import('./setup.js');
   const bySsh = new Option('--ssh', "run 'holdfast cluster join' on the other nodes over ssh, as root");
-  const optionsOf = (command: Command) => ({ ...common(command), ssh: command.opts().ssh === true });
+  const keepStore = new Option('--keep-store', 'the store on this host belongs to this cluster');
+  const optionsOf = (command: Command) => ({
+    ...common(command),
+    ssh: command.opts().ssh === true,
+    keepsStore: command.opts().keepStore === true,
+  });
   cluster
     .command('create <name> <node=address...>')
     .description(
@@ -78,6 +84,7 @@ export function addSetupCommands(program: Command, finish: Finish): void {
     )
     .option('--witness <node=address>', 'also add a witness, which votes but runs no resources', collect)
     .addOption(bySsh)
+    .addOption(keepStore)
     .action(async (name: string, nodes: readonly string[], { witness = [] }, command: Command) =>
       finish(await (await setup()).createCluster(name, nodes, witness, optionsOf(command))),
     );
@@ -94,7 +101,8 @@ export function addSetupCommands(program: Command, finish: Finish): void {
     .description(
       "join a cluster, or install its new configuration; asks for the token printed by 'create', 'add' or 'remove'",
     )
-    .action(async (_options, command: Command) => finish(await (await setup()).joinCluster(common(command))));
+    .addOption(keepStore)
+    .action(async (_options, command: Command) => finish(await (await setup()).joinCluster(optionsOf(command))));
   cluster
     .command('remove <node>')
     .description('remove a node that is down from the cluster')

@@ -46,11 +46,14 @@ import {
   withProgress,
 } from '../kit/output.js';
 import { canAsk, readHidden } from '../kit/question.js';
+import { refuseOtherStore } from '../store/store.js';
 import { ssh } from './ssh.js';
 
 export interface SetupOptions extends CommonOptions {
   /** Runs `holdfast cluster join` on the other nodes over ssh, instead of printing a token. */
   readonly ssh: boolean;
+  /** The store of a host that joins belongs to this cluster, although its corosync.conf is gone. */
+  readonly keepsStore: boolean;
 }
 
 // ---- the commands ----
@@ -85,6 +88,7 @@ export async function createCluster(
       '/etc/corosync/authkey exists, and may belong to another cluster: remove it if it is no longer needed';
     throw new HoldfastError('HF_EXISTS', message);
   }
+  if (conf === null && !options.keepsStore) await refuseOtherStore(self.nodeId);
   const next = { conf: wanted, key: key ?? randomBytes(256), with: [self.nodeId] };
   await uninterrupted(async (ended) => {
     await withProgress('corosync', install(next, conf !== null, ended));
@@ -150,12 +154,12 @@ export async function removeNode(name: string, options: SetupOptions): Promise<E
   await change(conf, next, self, options);
   await report(next, self, options, `removed ${name} from the cluster ${conf.clusterName}`);
   note(
-    `Before you reuse ${name}, delete /etc/corosync/corosync.conf, /etc/corosync/authkey and /var/lib/holdfast on it.`,
+    `Before you reuse ${name}, delete /etc/corosync/corosync.conf and /etc/corosync/authkey on it, and run 'holdfast store set-aside --offline' there.`,
   );
   return exitCodes.done;
 }
 
-export async function joinCluster({ json }: CommonOptions): Promise<ExitCode> {
+export async function joinCluster({ json, keepsStore }: SetupOptions): Promise<ExitCode> {
   refuse('pvecm add');
   const token = decodeToken(await readToken());
   const next = { ...token, conf: await findIds(token.conf) };
@@ -164,7 +168,9 @@ export async function joinCluster({ json }: CommonOptions): Promise<ExitCode> {
     const message = `no node of the cluster ${next.conf.clusterName} has an address of this host: run 'holdfast cluster add' there first`;
     throw new HoldfastError('HF_CONFLICT', message);
   }
-  refuseOther(await readClusterFiles(), next);
+  const files = await readClusterFiles();
+  refuseOther(files, next);
+  if (files.conf === null && !keepsStore) await refuseOtherStore(null);
   const before = await readRing();
   const isMember = next.with.includes(self.nodeId) || (before !== null && isFormed(before, next));
   const ring = await uninterrupted(async (ended) => {

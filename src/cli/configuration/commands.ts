@@ -1,21 +1,31 @@
 /** Declares `holdfast export` and `holdfast apply`. */
 
 import { type Command, Option } from 'commander';
-import { common, type Finish, parseName } from '../kit/command-line.js';
+import { common, type Finish, parseName, withConfig } from '../kit/command-line.js';
 
 function secretsOption(description: string): Option {
   return new Option('--secrets <file>', description).argParser((text) => parseName('--secrets', text));
 }
 
 export function addConfigurationCommands(program: Command, finish: Finish): void {
-  program
-    .command('export')
+  withConfig(program.command('export'))
     .description('print the whole configuration as TOML, with references instead of secrets')
     .addOption(secretsOption('save the secrets in this file, which only you can read'))
     .addOption(new Option('--with-secrets', 'print the secrets instead of references').conflicts('secrets'))
-    .action(async ({ secrets, withSecrets }, command: Command) => {
+    .option('--store [directory]', "read this node's store, or the one in this directory; needs no agent")
+    .option('--from <name>', "read an archive or a history entry that 'store list' shows; needs no agent")
+    .action(async ({ secrets, withSecrets, store, from, config }, command: Command) => {
       const { exportConfiguration } = await import('./export.js');
-      finish(await exportConfiguration({ ...common(command), secrets, withSecrets: withSecrets === true }));
+      finish(
+        await exportConfiguration({
+          ...common(command),
+          secrets,
+          withSecrets: withSecrets === true,
+          store,
+          from,
+          config,
+        }),
+      );
     });
   program
     .command('apply <file>')

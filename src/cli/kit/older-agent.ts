@@ -69,6 +69,8 @@ const statusDefaults = {
   incidents: unreported,
 } satisfies Partial<StatusReport>;
 
+const storeDefaults = { state: null, clusterId: null } satisfies Partial<StatusReport['store']>;
+
 const nodeDefaults = {
   heardOnDiskOnly: false,
   power: null,
@@ -95,6 +97,7 @@ function completeStatus(report: StatusReport): StatusReport {
   return {
     ...statusDefaults,
     ...report,
+    store: { ...storeDefaults, ...report.store },
     nodes: report.nodes.map((node) => ({ ...nodeDefaults, ...node })),
     services: report.services.map(withDetailFields),
     warnings: [...report.warnings.map(withRemedy), restartWarning],

@@ -1,7 +1,7 @@
 /** The status as text. Its lines follow those of `ha-manager status`. */
 
 import { counted, list, plural } from '../../core/text.js';
-import type { HeartbeatDiskStatus, NodeStatus, ServiceStatus, StatusReport } from '../../status/report.js';
+import type { HeartbeatDiskStatus, NodeStatus, ServiceStatus, StatusReport, StoreState } from '../../status/report.js';
 import { isOutdated, isUnderWay, runningOf } from '../../status/running.js';
 import { renderOptions } from '../cluster/options.js';
 import { fenceLine, hasFenceDevice } from '../fence-devices/render.js';
@@ -286,7 +286,18 @@ function watchdogLine({ watchdog, protection }: StatusReport, paint: Paint): str
   return `watchdog ${printable(watchdog.device ?? 'none')} (${facts.join(', ')})`;
 }
 
-function storeLine({ store }: StatusReport, paint: Paint): string {
-  if (store.ok) return `store ${paint('good', 'OK')}`;
-  return `store ${paint('bad', 'FAILED')}${store.detail === null ? '' : ` (${printable(store.detail)})`}`;
+const storeWords: Readonly<Record<StoreState, readonly [Tone, string, string | null]>> = {
+  ok: ['good', 'OK', null],
+  failed: ['bad', 'FAILED', null],
+  halted: ['bad', 'HALTED', 'an entry of the log cannot be applied'],
+  lost: ['bad', 'LOST', 'it was damaged or set aside, and this node has not received the log again'],
+  empty: ['notable', 'EMPTY', 'this node has not received the log of the cluster yet'],
+  conflict: ['bad', 'IN CONFLICT', 'another node has a different log'],
+  slow: ['notable', 'SLOW', 'its last write took more than a second'],
+};
+
+function storeLine({ store: { ok, state, detail, clusterId } }: StatusReport, paint: Paint): string {
+  const [tone, word, meaning] = storeWords[ok ? (state ?? 'ok') : 'failed'] ?? ['notable', 'UNKNOWN', null];
+  const facts = [ok ? meaning : detail, clusterId && `cluster id ${clusterId}`].filter(Boolean).join('; ');
+  return `store ${paint(tone, word)}${facts === '' ? '' : ` (${printable(facts)})`}`;
 }

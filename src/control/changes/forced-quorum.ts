@@ -1,16 +1,17 @@
 /** Checks a request to force quorum, and lists the risks that the operator would accept (core/log/forced-quorum.ts). */
 
 import { HoldfastError } from '../../core/errors.js';
-import { participants } from '../../core/log/compatibility.js';
 import { isSuperseded } from '../../core/log/forced-quorum.js';
-import { livePeers } from '../../core/log/membership.js';
+import { changedMsOf, withAllEntries } from '../../core/log/log.js';
 import { sortedUnique } from '../../core/names.js';
 import { livesOutside } from '../../core/node/heartbeat-disk/exchange.js';
 import type { ClusterPart, LocalNode } from '../../core/node/local-node.js';
 import { stalledAfterMs, stallOf } from '../../core/node/progress.js';
 import { isMentioned } from '../../core/state/apply/nodes.js';
+import { configuredResources } from '../../core/state/configured.js';
 import { hasDevice, isDeviceQuorumWithout, nodeName, votersOf } from '../../core/state/electorate.js';
 import { list, plural } from '../../core/text.js';
+import { forceObstacle, noIntactStore, onlyWitnesses, presentPeers } from '../../status/store.js';
 import { type PlannedChange, planned } from './planned-change.js';
 
 /** What it would mean to force quorum now. */
@@ -21,13 +22,34 @@ export interface ForcedQuorumPlan {
   readonly off: readonly string[];
   /** Sentences. */
   readonly risks: readonly string[];
+  /** Null if no present node has an intact store. Older agents do not send it. */
+  readonly log?: {
+    /** In this node's log. */
+    readonly resources: number;
+    /** The time of its last entry; null if that is not known. */
+    readonly writtenMs: number | null;
+    /** The present nodes that have committed more. */
+    readonly newerOn: readonly string[];
+  } | null;
 }
 
 /** @throws HF_CONFLICT, HF_BUSY, HF_NO_QUORUM */
 export function forcedQuorumPlan(node: LocalNode, cluster: ClusterPart, nowMs: number): ForcedQuorumPlan {
   const { presentIds, offIds } = attendance(node, cluster, nowMs);
   const [present, off] = [namesOf(cluster, presentIds), namesOf(cluster, offIds)];
-  return { present, off, risks: risksOf(node, cluster, presentIds, off) };
+  const log = forceObstacle(cluster, nowMs) === noIntactStore ? null : logSummary(node, cluster, presentIds);
+  return { present, off, risks: risksOf(node, cluster, presentIds, off, log === null), log };
+}
+
+function logSummary({ log }: LocalNode, cluster: ClusterPart, presentIds: readonly number[]) {
+  const { record } = log;
+  const isAhead = (nodeId: number): boolean =>
+    (cluster.peers.get(nodeId)?.heartbeat?.commitIndex ?? 0) > record.commitIndex;
+  return {
+    resources: configuredResources(withAllEntries(log)).length,
+    writtenMs: record.entries.at(-1)?.wallMs ?? (changedMsOf(record) || null),
+    newerOn: namesOf(cluster, presentIds.filter(isAhead)),
+  };
 }
 
 /** @param off the nodes that the operator has confirmed. Another one may have been lost since. */
@@ -36,8 +58,14 @@ export function planForcedQuorum(
   cluster: ClusterPart,
   off: readonly string[],
   nowMs: number,
+  acceptsEmptyStore = false,
 ): PlannedChange {
   const { offIds } = attendance(node, cluster, nowMs);
+  if (!acceptsEmptyStore && forceObstacle(cluster, nowMs) === noIntactStore)
+    throw new HoldfastError(
+      'HF_CONFLICT',
+      `${noIntactStore.text}, or add --empty-store if the cluster is new or all stores are gone`,
+    );
   const names = namesOf(cluster, offIds);
   if (sortedUnique(off).join() !== names.join()) {
     const text = `the unreachable nodes are ${list(names) || 'none'}, but ${list(off) || 'none'} was confirmed to be off`;
@@ -48,9 +76,10 @@ export function planForcedQuorum(
 
 function attendance(node: LocalNode, cluster: ClusterPart, nowMs: number) {
   const { committed } = node.log;
-  const { replica, peers, selfId, configured, electorate } = cluster;
+  const { replica, configured, electorate } = cluster;
   refuseUnlessStuck(node, cluster);
-  const present = livePeers(participants(replica, peers), selfId, nowMs);
+  if (forceObstacle(cluster, nowMs) === onlyWitnesses) throw new HoldfastError('HF_CONFLICT', onlyWitnesses.text);
+  const present = presentPeers(cluster, nowMs);
   if (!present.some(({ heartbeat }) => heartbeat?.storing))
     throw new HoldfastError('HF_CONFLICT', "no reachable node can store the log: repair this node's disk first");
   const presentIds = present.map(({ nodeId }) => nodeId);
@@ -93,11 +122,24 @@ function namesOf({ configured, electorate }: ClusterPart, nodeIds: readonly numb
   return sortedUnique(nodeIds.map((nodeId) => nodeName({ nodes, expectedVotes: 0 }, nodeId)));
 }
 
-function risksOf({ log }: LocalNode, cluster: ClusterPart, presentIds: readonly number[], off: readonly string[]) {
+function risksOf(
+  { log }: LocalNode,
+  cluster: ClusterPart,
+  presentIds: readonly number[],
+  off: readonly string[],
+  isEmpty: boolean,
+) {
   const { electorate, configuration } = cluster;
   const present = list(namesOf(cluster, presentIds));
-  const lost = `the cluster continues with the newest log on ${present}, and later configuration changes are lost`;
-  if (off.length === 0) return [lost];
+  const losses = [
+    isEmpty
+      ? 'this begins a new cluster without any configuration, which nodes with the old store do not join'
+      : `the cluster continues with the newest log on ${present}, and later configuration changes are lost: a node that has them archives its log when it returns`,
+    ...(log.halt === null
+      ? []
+      : [`the log is halted, and this drops entry ${log.record.commitIndex + 1}, which cannot be applied`]),
+  ];
+  if (off.length === 0) return losses;
   const absent = list(off);
   const couldDecide = isDeviceQuorumWithout(electorate, presentIds);
   const risks = [
@@ -105,9 +147,12 @@ function risksOf({ log }: LocalNode, cluster: ClusterPart, presentIds: readonly 
     hasDevice(electorate) &&
       configuration.deviceIsVoting !== true &&
       `the quorum device does not vote for ${present}, and may be voting for ${absent}`,
-    lost,
+    ...losses,
     couldDecide &&
       `${absent} could form a quorum without ${present} and start everything again: before you power a node on, make sure that it can reach a running agent on ${present}`,
+    couldDecide &&
+      !isEmpty &&
+      `a majority that continues without hearing of the forced quorum overrules it, and ${present} then ${plural(presentIds.length, 'starts', 'start')} nothing`,
     log.committed.clusterVersion === undefined &&
       `this finishes the upgrade, and older agents ignore a forced quorum: upgrade ${absent} before holdfastd starts there`,
   ];

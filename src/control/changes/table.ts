@@ -227,11 +227,14 @@ const rows = {
     plan: (context, _name, { nodeWaitS }) => planClusterStart(context, nodeWaitS),
   }),
   '/v1/force-quorum': row({
-    description: 'continues without these nodes, which are confirmed to be off: {off}',
+    description: 'continues without these nodes, which are confirmed to be off: {off, emptyStore}',
     subject: null,
-    body: z.strictObject({ off: z.array(z.string().max(256)).max(1_024).readonly() }),
-    plan: ({ agent }, _name, { off }) =>
-      planForcedQuorum(agent.node, clusterOf(agent), off, managerInputOf(agent).nowMs),
+    body: z.strictObject({
+      off: z.array(z.string().max(256)).max(1_024).readonly(),
+      emptyStore: z.exactOptional(boolean),
+    }),
+    plan: ({ agent }, _name, { off, emptyStore }) =>
+      planForcedQuorum(agent.node, clusterOf(agent), off, managerInputOf(agent).nowMs, emptyStore),
   }),
   '/v1/upgrade/finish': row({
     description: 'raises the cluster version: {force}',

@@ -31,7 +31,10 @@ import { shownGroup, shownRule } from '../changes/policies.js';
 import { type ConfigurationDocument, documentFormat, type Table, type Value } from './document.js';
 import { type Hide, literal, SecretCollector, type Secrets } from './references.js';
 
-export type Drivers = ReadonlyMap<string, ResourceDriver>;
+/** What an export needs to know of a driver. It only asks whether there is a `locateDisks`. */
+type DriverTraits = Pick<ResourceDriver, 'definitionFormat'> & { readonly locateDisks?: unknown };
+
+export type Drivers = ReadonlyMap<string, DriverTraits>;
 
 export interface Exported {
   readonly configuration: ConfigurationDocument;
@@ -139,7 +142,7 @@ export function ruleTable(stored: Rule): Table {
 }
 
 /** Returns the settings that `holdfast add` gives a resource of this type. */
-export function defaultsFor(driver: ResourceDriver | undefined): CommonSettings {
+export function defaultsFor(driver: DriverTraits | undefined): CommonSettings {
   return driver?.locateDisks === undefined ? settingDefaults : { ...settingDefaults, unsharedDisks: 'refuse' };
 }
 

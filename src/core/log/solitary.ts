@@ -31,7 +31,7 @@ export function dropSolitaryLog(
   if (!configured.nodes.some(isOther) || Object.values(committed.nodes).some(isOther)) return false;
   if (Object.keys(committed.services).length > 0) {
     if (voter.nodeId === selfId || !isSameHost(committed.nodes[voter.nodeId]?.bootId ?? '', bootId)) return false;
-    const remedy = 'stop them and holdfast, and move the state directory aside';
+    const remedy = "stop them and holdfast, and run 'holdfast store set-aside --offline'";
     throw new HoldfastError('HF_STORE', `this host still has the resources of a cluster of its own: ${remedy}`);
   }
   if (voter.nodeId === selfId && hasSettings(committed)) return false;

@@ -5,6 +5,8 @@
  *   Replacing this file is the single step that makes a save take effect.
  * - `snapshot-INDEX-HASH` holds the cluster state up to that index.
  * - `unusable/` holds the last files that could not be used, for an operator who knows that they are right.
+ *   Earlier ones are in `unusable-NUMBER/`.
+ * - `archive/` holds the logs that were replaced (archives.ts), and `history/` the latest configurations (history.ts).
  *
  * Each file is one line with the format, the length and the SHA-256 of the rest, followed by JSON. It is written in the
  * oldest format that can hold its content, so that the node can be downgraded until the cluster version is raised.
@@ -15,11 +17,11 @@
  */
 
 import { createHash } from 'node:crypto';
-import { mkdir, readdir, readFile, rename, rm, stat } from 'node:fs/promises';
+import { readdir, readFile, rename, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { z } from 'zod';
 import { HoldfastError } from '../../core/errors.js';
-import { versionOfRecord } from '../../core/log/log.js';
+import { lastIndex, versionOfRecord } from '../../core/log/log.js';
 import type { DurableRecord, ReplacedLog } from '../../core/protocol/durable-record.js';
 import { versionOfState } from '../../core/state/needed-version.js';
 import { firstRecordedVersion, protocolVersion, releaseOf } from '../../core/versions.js';
@@ -27,7 +29,9 @@ import type { LoadResult, Store } from '../../ports/store.js';
 import { entryForOlderAgents, snapshotForOlderAgents } from '../../wire/older-agents.js';
 import { entriesSchema, lineage, snapshotSchema } from '../../wire/schema.js';
 import { makeDirectory, markOf, storeError, writeDurably } from '../os/files.js';
+import { FileArchives } from './archives.js';
 import { lastViewSchema } from './last-view.js';
+import { syncDirectory } from './shelf.js';
 import { NewerFormat, nullUnlessNewer } from './stored-format.js';
 
 /** Agents of versions 1 and 2 read only format 1. From then on, the format is the protocol version that the content needs. */
@@ -56,6 +60,7 @@ const logSchema = z.strictObject({
 class Damage extends Error {}
 
 export class FileStore implements Store {
+  readonly archives: FileArchives;
   readonly #directory: string;
   /** The snapshot of the last save. One that was only loaded is written again: its writer may have used a newer format. */
   #snapshot: { readonly value: DurableRecord['snapshot']; readonly name: string } | null = null;
@@ -63,6 +68,7 @@ export class FileStore implements Store {
 
   constructor(directory: string) {
     this.#directory = directory;
+    this.archives = new FileArchives(directory);
   }
 
   async load(): Promise<LoadResult> {
@@ -101,12 +107,8 @@ export class FileStore implements Store {
     }
   }
 
-  async archive({ reason, record }: ReplacedLog): Promise<string> {
-    const name = `${new Date().toISOString()}-${reason}`;
-    const copy = new FileStore(join(this.#directory, 'archive', name));
-    await copy.load();
-    await copy.save(record);
-    return name;
+  archive(replaced: ReplacedLog): Promise<string> {
+    return this.archives.add(replaced, (directory) => new FileStore(directory).save(replaced.record));
   }
 
   /**
@@ -126,6 +128,11 @@ export class FileStore implements Store {
       );
     });
     if (found === null) throw new HoldfastError('HF_STORE', `there is no store in ${from}: restore a copy there`);
+    if (present.outcome === 'loaded' && lastIndex(present.record) > 0) {
+      const kept = new FileStore(await this.#nextUnusable());
+      await kept.load();
+      await kept.save(present.record);
+    }
     // A copy cannot prove that its view was the last one, so a node with a quorum device must not rely on it to
     // continue alone.
     const { storingIds: _, ...record } = found;
@@ -134,11 +141,19 @@ export class FileStore implements Store {
 
   async #setAside(): Promise<void> {
     const aside = join(this.#directory, 'unusable');
-    const names = (await readdir(this.#directory)).filter((name) => name === 'log' || name.startsWith('snapshot-'));
+    const all = await readdir(this.#directory);
+    const names = all.filter((name) => name === 'log' || name.startsWith('snapshot-'));
     // If the last attempt was interrupted, the log is already there.
-    if (names.includes('log')) await rm(aside, { recursive: true, force: true });
-    await mkdir(aside, { recursive: true, mode: 0o700 });
+    if (names.includes('log') && all.includes('unusable') && (await readdir(aside)).length > 0)
+      await rename(aside, await this.#nextUnusable());
+    await makeDirectory(aside);
     for (const name of names.sort()) await rename(join(this.#directory, name), join(aside, name));
+    await syncDirectory(aside);
+  }
+
+  async #nextUnusable(): Promise<string> {
+    const numbers = (await readdir(this.#directory)).map((name) => Number(/^unusable-(\d{1,9})$/.exec(name)?.[1] ?? 0));
+    return join(this.#directory, `unusable-${Math.max(0, ...numbers) + 1}`);
   }
 
   /** Writes the snapshot unless it is already on disk, and returns the name of its file. */
@@ -154,6 +169,22 @@ export class FileStore implements Store {
     for (const name of await readdir(this.#directory)) {
       if (name.startsWith('snapshot-') && name !== current) await rm(join(this.#directory, name), { force: true });
     }
+  }
+}
+
+/** Reads a store or a copy of one, and changes nothing. Returns null if nothing was ever stored. @throws HF_STORE */
+export async function readStore(directory: string, retries = 5): Promise<DurableRecord | null> {
+  try {
+    return await read(directory, false);
+  } catch (error) {
+    if (error instanceof NewerFormat) throw error;
+    if (!(error instanceof Damage)) throw storeError('read', directory, error);
+    // A running agent may have replaced the snapshot after the log was read.
+    if (retries > 0) return readStore(directory, retries - 1);
+    throw new HoldfastError(
+      'HF_STORE',
+      `the store in ${directory} is damaged (${error.message}): use the history, or another node`,
+    );
   }
 }
 

@@ -164,6 +164,7 @@ export class Simulation {
       decisions: notHere,
       eventsAfter: notHere,
       prepareShutdown: notHere,
+      setAside: notHere,
     };
     return new LocalControl(controlled, drivers, noReports);
   }

@@ -32,6 +32,8 @@ export interface FuzzOutcome {
 
 /** The checker samples the world at this interval, and after each fault. */
 const sliceMs = 2_000;
+/** A node that has caught up reports its archives within this time. */
+const reportMs = 10_000;
 /** The longest time from the repair until every resource that some node could run is running. */
 const longestOffMs = 300_000;
 
@@ -136,6 +138,9 @@ class FuzzRun {
       settling.check();
     }
     if (verdict.violation === null) settling.conclude();
+    if (verdict.violation === null && checker.changes.unreported !== null) await world.runFor(reportMs);
+    const { unreported } = checker.changes;
+    if (unreported !== null) verdict.alarm('change-lost', unreported);
   }
 
   #inject(fault: Fault): void {
@@ -174,6 +179,7 @@ class FuzzRun {
     void checkDryRun(this.#world, verdict, node, command, answer);
     const index = await answer.catch(() => null);
     if (index === null) return;
+    this.#checker.changes.noteAcknowledged(command, index);
     verdict.exercised.add('answer-lost');
     const entry: Entry | undefined = invariants.trueLog[index - invariants.baseIndex - 1];
     if (isDeepStrictEqual(entry?.command, command)) return;

@@ -13,6 +13,7 @@ import { DecisionChecker } from './rules/decisions.js';
 import { EvacuationChecker } from './rules/evacuations.js';
 import { FailoverChecker } from './rules/failover.js';
 import { PowerChecker } from './rules/fence-devices.js';
+import { LostChangeChecker } from './rules/lost-changes.js';
 import { PlacementChecker } from './rules/placement.js';
 import { ResetChecker } from './rules/resets.js';
 import { WorkloadChecker } from './rules/workloads.js';
@@ -40,6 +41,7 @@ export class Checker {
   readonly verdict: Verdict;
   readonly power: PowerChecker;
   readonly workloads: WorkloadChecker;
+  readonly changes: LostChangeChecker;
   readonly #world: World;
   readonly #liars: ReadonlySet<string>;
   readonly #conditions: Conditions;
@@ -64,6 +66,7 @@ export class Checker {
     const verdict = new Verdict(() => world.nowMs);
     const conditions = new Conditions(world);
     this.verdict = verdict;
+    this.changes = new LostChangeChecker(world, verdict);
     this.power = new PowerChecker(world, conditions, verdict);
     this.workloads = new WorkloadChecker(world, conditions, verdict, (sid) => this.pleasOf(sid));
     this.#world = world;
@@ -95,6 +98,7 @@ export class Checker {
     this.#conditions.noteFault(fault);
     this.#failover.noteFault(fault);
     this.power.noteFault(fault);
+    this.changes.watchDisks();
   }
 
   noteRepair(): void {

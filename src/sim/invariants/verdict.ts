@@ -14,6 +14,8 @@ const fuzzRules = [
   'node-overfilled',
   /** A commit was acknowledged to a user, and is not in the log. */
   'answer-lost',
+  /** An acknowledged change has left a store without an archive that has it, or without an incident. */
+  'change-lost',
   /** A dry run accepts what the real request refuses. */
   'dry-run-differs',
   /** A healthy node was reset although it reached a quorum, over the network or the heartbeat disk. */
@@ -46,6 +48,7 @@ export type FuzzRule = Rule | (typeof fuzzRules)[number];
 
 /** The rules that only some runs put to the test. The others are checked at every event. */
 export const countedRules: readonly FuzzRule[] = [
+  'change-lost',
   'runs-twice',
   'outlives-bound',
   'fenced-alive',

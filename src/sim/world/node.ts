@@ -524,6 +524,17 @@ export class SimNode implements Machine {
       isAlive,
       deliver: state.deliver,
     });
+    const { wallMs } = inLoop;
+    const store = new SimStore({
+      timeline,
+      random,
+      disk: this.disk,
+      saveMs,
+      wallMs,
+      isAlive,
+      deliver: state.deliver,
+      misuse,
+    });
     const viewer = { nodeId: this.nodeId, clock, senders: this.#world.beaconSenders };
     return {
       clock: inLoop,
@@ -549,7 +560,9 @@ export class SimNode implements Machine {
         },
         deliver: state.deliver,
       }),
-      store: new SimStore({ timeline, random, disk: this.disk, saveMs, isAlive, deliver: state.deliver, misuse }),
+      store,
+      archives: store,
+      noteArchive: (incident) => this.disk.incidents.set(incident.archive, incident),
       watchdog: keeper,
       fenceDevices: this.#world.bmcs.portFor(this.name, state.deliver),
       drivers,

@@ -2,6 +2,9 @@
 
 import { HoldfastError } from '../../core/errors.js';
 import type { DurableRecord, ReplacedLog } from '../../core/protocol/durable-record.js';
+import { type ClusterState, emptyState } from '../../core/state/cluster-state.js';
+import { type Loss, lossOf } from '../../core/state/configured.js';
+import type { ArchiveIncident, ArchiveNote, Archives } from '../../ports/archives.js';
 import type { LoadResult, Store } from '../../ports/store.js';
 import type { Random, Range, Timeline } from './time.js';
 
@@ -22,6 +25,12 @@ export class SimDisk {
   /** The store is not the one that this node had, and the cluster has not brought it up to date since. */
   swapped: 'empty' | 'foreign' | null = null;
   readonly archives: ReplacedLog[] = [];
+  /** One for each archive. */
+  readonly notes: ArchiveNote[] = [];
+  /** By the name of the archive. */
+  readonly incidents = new Map<string, ArchiveIncident>();
+  /** Called when an agent's write replaces a record. */
+  onOverwrite: ((was: DurableRecord, is: DurableRecord) => void) | null = null;
 
   constructor(record: DurableRecord | null) {
     this.record = record;
@@ -66,6 +75,7 @@ export class SimDisk {
 
   /** Records are immutable, so the disk needs no copy. */
   #write(record: DurableRecord): void {
+    if (this.record !== null) this.onOverwrite?.(this.record, record);
     if (record.valid === (this.swapped === 'empty')) this.swapped = null;
     this.record = record;
     this.damaged = false;
@@ -77,12 +87,13 @@ export interface StoreSurroundings {
   readonly random: Random;
   readonly disk: SimDisk;
   readonly saveMs: Range;
+  readonly wallMs: () => number;
   readonly isAlive: () => boolean;
   readonly deliver: (run: () => void) => void;
   readonly misuse: (text: string) => void;
 }
 
-export class SimStore implements Store {
+export class SimStore implements Store, Archives {
   readonly #world: StoreSurroundings;
   #saving = false;
 
@@ -112,9 +123,31 @@ export class SimStore implements Store {
       timeline.after(Math.max(0, disk.hangsUntilMs - timeline.nowMs) + disk.delayMs + random.within(saveMs), () => {
         if (!isAlive()) return;
         const number = disk.full ? null : disk.archives.push(replaced);
+        const { reason, state, successor } = replaced;
+        const loss = successor && lossOf(state, successor, true);
+        const atMs = Math.floor(this.#world.wallMs());
+        if (number !== null) disk.notes.push({ name: `archive-${number}`, atMs, reason, loss, isSettled: false });
         deliver(() => (number === null ? reject(noSpace()) : resolve(`archive-${number}`)));
       });
     });
+  }
+
+  get notes(): readonly ArchiveNote[] {
+    return this.#world.disk.notes;
+  }
+
+  compare(name: string, successor: ClusterState, isRelated: boolean): Promise<Loss> {
+    const { disk, timeline, deliver } = this.#world;
+    const state = disk.archives[disk.notes.findIndex((note) => note.name === name)]?.state ?? emptyState();
+    return new Promise((resolve) =>
+      timeline.after(1, () => deliver(() => resolve(lossOf(state, successor, isRelated)))),
+    );
+  }
+
+  async settle(name: string, loss: Loss): Promise<void> {
+    const { notes, full } = this.#world.disk;
+    if (full) throw noSpace();
+    for (const [at, note] of notes.entries()) if (note.name === name) notes[at] = { ...note, loss, isSettled: true };
   }
 
   #saved(record: DurableRecord, resolve: () => void, reject: (error: Error) => void): void {
