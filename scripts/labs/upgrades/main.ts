@@ -7,7 +7,7 @@ import { chosenNames, columns, endOnSignals, messageOf, readOptions, root, whole
 import { addBmc, expectFeaturesKept, hasFeatures } from './features.js';
 import { buildOf, type ReleaseName, releases } from './releases.js';
 import { Rollout } from './rollout.js';
-import { type Scenario, type ScenarioName, scenarios } from './scenarios.js';
+import { expectOneClusterId, type Scenario, type ScenarioName, scenarios } from './scenarios.js';
 import { type Evidence, faultsIn, longestGapMs, type Side } from './verdict.js';
 
 const releaseNames = Object.keys(releases) as ReleaseName[];
@@ -18,7 +18,7 @@ const usage = `usage: npm run upgrades -- [--only NAME,...] [--from RELEASE,...]
 
 Upgrades clusters of three nodes from a release to this checkout, while resources run and changes are committed. Needs root.
 
-  --from RELEASE  ${releaseNames.join(' or ')}; default: both. Each is built from its commit the first time.
+  --from RELEASE  ${releaseNames.join(', ')}; default: all. Each is built from its commit the first time.
   --jobs NUMBER   clusters that run side by side; default: ${defaultJobs}
   --only NAME     default: all of these
 
@@ -80,6 +80,7 @@ async function perform(job: Job, nowMs: () => number): Promise<Result> {
     rollout = new Rollout(lab, release, { old: job.build, new: root }, nowMs);
     await rollout.begin(busy);
     await course(rollout);
+    await expectOneClusterId(rollout);
     if (isEquipped) await expectFeaturesKept(rollout);
   } catch (error) {
     faults.push(messageOf(error));

@@ -137,6 +137,18 @@ async function finish(rollout: Rollout, ...options: readonly string[]): Promise<
   await rollout.untilAllCommit();
 }
 
+/** A cluster gets its id when the upgrade is finished. */
+export async function expectOneClusterId(rollout: Rollout): Promise<void> {
+  if ((await rollout.status()).versions?.cluster !== protocolVersion) return;
+  const haveOne = async (): Promise<boolean> => {
+    const stores = await Promise.all(all.map(async (node) => (await rollout.lab.status(node))?.store));
+    return stores.every(
+      (store) => store?.clusterId && store.clusterId === stores[0]?.clusterId && store.state !== 'conflict',
+    );
+  };
+  await until('all nodes to have the same cluster id, and no conflict', haveOne, patienceMs);
+}
+
 async function expectFinishRefused(rollout: Rollout, asked: number): Promise<void> {
   const { code, out, err } = await rollout.cli(asked, '--json', 'upgrade', 'finish');
   if (code !== 3) throw new Error(`'holdfast upgrade finish' was not refused, but ended with ${code}: ${err || out}`);
