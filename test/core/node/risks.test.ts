@@ -259,3 +259,11 @@ t.test('a node that shuts down waits for the one that is about to take its resou
   t.ok(world.node(2).running.has('vm:1'));
   t.same(world.resets, []);
 });
+
+t.test('a frozen agent does not count while the view still lists it', async (t) => {
+  const world = await cluster(2, { deviceVotes: 1 });
+  world.node(2).stopAgent();
+  await world.runFor(6_000);
+  t.equal(partOf(world).part.replica.view?.members.length, 2);
+  t.match(statusOf(world.node(1)).nodes, [{ quorumLeft: 'none' }, { quorumLeft: 'bare' }]);
+});
