@@ -4,6 +4,7 @@ import { setImmediate as turn } from 'node:timers/promises';
 import t from 'tap';
 import { HoldfastError } from '../../src/core/errors.js';
 import { lastIndex } from '../../src/core/log/log.js';
+import { reportsOfBugs } from '../../src/core/protocol/bugs.js';
 import type { Command } from '../../src/core/state/cluster-state.js';
 import type { Finding } from '../../src/ports/resource-driver.js';
 import type { AgentEvent, StatusReport } from '../../src/status/report.js';
@@ -198,12 +199,13 @@ t.test('a failed assertion stops the agent, and all clients get an answer', asyn
   t.match(warnings(all), [/has failed and stopped working/]);
 });
 
-t.test('a driver that rejects, which none may do, stops the agent', async (t) => {
+t.test('a driver that rejects is reported, and the agent keeps working', async (t) => {
   const all = await leading();
   all.driver.defect = new TypeError('a defect');
   all.agent.request(add('ocf:web')).catch(() => undefined);
   await all.settle();
-  t.match(all.failures, [{ message: 'a defect' }]);
+  t.strictSame(reportsOfBugs(all.agent.node.bugs), [{ part: 'driver', subject: 'ocf:web', message: 'a defect' }]);
+  t.strictSame(all.failures, []);
 });
 
 t.test('a subscriber that throws is dropped, and harms no other', async (t) => {

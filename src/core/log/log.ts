@@ -11,6 +11,7 @@ import {
   copyState,
   emptyState,
   isFenced,
+  type NodeRecord,
 } from '../state/cluster-state.js';
 import type { Electorate } from '../state/electorate.js';
 import { storesLineage, versionNeededBy, versionOfState } from '../state/needed-version.js';
@@ -367,12 +368,28 @@ function declares(command: Command, nodeId: number, bootId: string): boolean {
 }
 
 /**
+ * Returns the boot that the log has for a node. A new release may halt the log at an entry that its predecessor applied
+ * long ago, and the leases of the boots that were registered after that entry have to continue.
+ */
+export function registrationOf(
+  { committed, record, halt }: Log,
+  nodeId: number,
+): Pick<NodeRecord, 'bootId' | 'fenceBoundMs'> | undefined {
+  if (halt === null) return committed.nodes[nodeId];
+  const later = entriesAfter(record, record.commitIndex).flatMap(({ command }) =>
+    command.type === 'node-up' ? command : [],
+  );
+  const [applied, last] = [committed.nodes[nodeId], later.findLast((command) => command.nodeId === nodeId)];
+  return last === undefined || last.bootId === applied?.bootId ? applied : last;
+}
+
+/**
  * Returns the fence bound that all others use if this boot of the node is lost, or null if they do not know the boot.
  * While the log has an uncommitted change of it, some may use the old bound and some the new one. The lower one is
  * safe.
  */
 export function registeredBoundMs(log: Log, nodeId: number, bootId: string): number | null {
-  const known = log.committed.nodes[nodeId];
+  const known = registrationOf(log, nodeId);
   if (known?.bootId !== bootId) return null;
   let boundMs = known.fenceBoundMs;
   if (lastIndex(log.record) === log.record.commitIndex) return boundMs;

@@ -28,9 +28,9 @@ export interface Prospect {
   readonly keepsLeases: boolean;
 }
 
-/** True if the agent's acknowledgements count for a commit. Those of a lost store do not until it has caught up. */
-export function canStore({ storing, stored }: Heartbeat): boolean {
-  return storing && stored?.valid === true;
+/** True if the agent can take part in a failover. A lost store counts again once it has caught up, and so does a halted log. */
+export function canStore({ storing, stored, isLogHalted }: Heartbeat): boolean {
+  return storing && stored?.valid === true && !isLogHalted;
 }
 
 /** True if the agent may be gone at any moment: it is being stopped, or its node is about to go down or to be reset. */

@@ -10,7 +10,7 @@ import { echoOnlyTo, isGranting, lastingMs, silenceMs } from '../fencing/lease.j
 import { lateMs } from '../links/aside.js';
 import type { Pulse } from '../links/links.js';
 import { isExcluded } from '../log/compatibility.js';
-import { declaresFenced } from '../log/log.js';
+import { declaresFenced, registrationOf } from '../log/log.js';
 import { hasCaughtUp } from '../log/replica.js';
 import { isHeldByOther, limits } from '../state/cluster-state.js';
 import { isKeptByOption, isReleasedArmed, isStalled } from './heartbeat-disk/grants.js';
@@ -100,7 +100,7 @@ function isBarred({ log }: LocalNode, { replica, peers }: ClusterPart, nodeId: n
 }
 
 function isKnownBoot({ log }: LocalNode, { fromId, sender }: LeaseRequest): boolean {
-  return log.committed.nodes[fromId]?.bootId === sender.bootId;
+  return registrationOf(log, fromId)?.bootId === sender.bootId;
 }
 
 /**

@@ -38,7 +38,9 @@ function isProtected(node: LocalNode, cluster: ClusterPart, nowMs: number): bool
  * longer one could outlast that wait.
  */
 export function isBoundKnown({ log, options }: LocalNode, { selfId, times }: ClusterPart): boolean {
-  return (registeredBoundMs(log, selfId, options.bootId) ?? 0) >= times.boundMs;
+  const registeredMs = registeredBoundMs(log, selfId, options.bootId);
+  // A halted log registers no longer bound, and the lease stays within the shorter one (times.ts).
+  return registeredMs !== null && (registeredMs >= times.boundMs || log.halt !== null);
 }
 
 /**

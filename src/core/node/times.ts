@@ -84,7 +84,7 @@ export function followTimes(turn: Turn): void {
   const { budget } = times;
   const registeredMs = registeredBoundMs(node.log, selfId, node.options.bootId);
   // Outside a view, the log may be a stale one from an earlier agent.
-  if (replica.view !== null && registeredMs === times.boundMs) {
+  if (replica.view !== null && node.log.halt === null && registeredMs === times.boundMs) {
     followTimeout(turn, times);
     const mayShorten = times.timeoutS <= budget.timeoutS && lease.deadlineMs - nowMs <= budget.leaseMs;
     const isStored = storeBound(turn, mayShorten ? Math.min(times.boundMs, budget.fenceBoundMs) : times.boundMs);

@@ -31,13 +31,16 @@ export function withReplicaFaults(plan: FuzzPlan): FuzzPlan {
   const [fault, repair] = (random.pick(patterns) ?? bug)({ random, plan, node: anyNode() });
   const changes = { comment: 'changed' };
   const command = { type: 'resource-set', sid: random.pick(plan.sids) ?? '', changes, unset: [] } as const;
-  // Most of these faults do harm only at a commit or a view change.
+  // Most of these faults do harm only at a commit, or when an agent restarts.
   const added: TimedFault[] = [
     { atMs, fault },
     { atMs: atMs + random.int(1, 10_000), fault: { kind: 'ask', node: anyNode(), command } },
   ];
   if (random.chance(0.6))
-    added.push({ atMs: atMs + random.int(1, 20_000), fault: { kind: 'end-agent', node: anyNode(), restartMs: 500 } });
+    added.push({
+      atMs: atMs + random.int(1, 20_000),
+      fault: { kind: 'bug', nodes: [anyNode()], bug: { part: 'agent', times: 1 } },
+    });
   if (repair !== undefined) added.push({ atMs: endMs, fault: repair });
   const faultsEndMs = Math.max(plan.faultsEndMs, ...added.map((each) => each.atMs + 1), endMs);
   return { ...plan, faults: [...plan.faults, ...added].sort((a, b) => a.atMs - b.atMs), faultsEndMs };

@@ -1,0 +1,116 @@
+/** An exception stops at most the work that it concerns. Running resources keep their leases. */
+
+import t from 'tap';
+import type { Command } from '../../src/core/state/cluster-state.js';
+import { forceQuorumCommand } from '../../src/sim/operator.js';
+import type { PlantedBug } from '../../src/sim/world/bugs.js';
+import type { World } from '../../src/sim/world/world.js';
+import { add } from '../fixtures/core/add-resource.js';
+import { clusterAtHome } from '../fixtures/corosync/cluster-at-home.js';
+import { statusOf } from '../fixtures/sim/simulated-status.js';
+
+const comment: Command = { type: 'resource-set', sid: 'vm:1', changes: { comment: 'changed' }, unset: [] };
+const atHome = ['vm:1', 'vm:2', 'vm:3'];
+const running = ({ nodes }: World): string[] => nodes.map((node) => [...node.running].sort().join());
+const aboutAgents = (world: World) => statusOf(world.node(3)).warnings.filter(({ about }) => about === 'agent');
+
+async function withBug(bug: PlantedBug, nodeIds = [1, 2, 3]): Promise<World> {
+  const world = await clusterAtHome(1, 3, { hasPulseDisk: false });
+  for (const nodeId of nodeIds) world.node(nodeId).bugs.plant(bug);
+  return world;
+}
+
+/** Resolves with `done`, or the code of the refusal. */
+async function request(world: World, command: Command): Promise<string> {
+  const answer = world.request(2, command).then(
+    () => 'done',
+    ({ code }: { code: string }) => code,
+  );
+  await world.runFor(25_000);
+  return answer;
+}
+
+for (const part of ['manager', 'command', 'entry', 'driver', 'lrm', 'fence-devices', 'reporting'] as const)
+  t.test(`a lasting bug on all nodes resets none, also across restarts of their agents: ${part}`, async (t) => {
+    const world = await withBug({ part });
+    await request(world, comment);
+    await world.runUntil(() => world.node(3).agent !== null && aboutAgents(world).length > 0, world.nowMs + 10_000);
+    t.match(aboutAgents(world), [{ level: 'problem', text: /has hit a bug in .*planted/ }]);
+    for (const node of world.nodes) node.endAgent(500);
+    await world.runFor(90_000);
+    t.strictSame([running(world), world.resets], [atHome, []]);
+    for (const { bugs } of world.nodes) bugs.clear();
+    await world.runFor(130_000);
+    t.equal(await request(world, add('vm:4')), 'done');
+    t.strictSame([world.where('vm:4').length, aboutAgents(world), world.violations], [1, [], []]);
+  });
+
+t.test('a bug in the decision about one resource does not keep the others from failing over', async (t) => {
+  const world = await withBug({ part: 'manager', subject: 'vm:1' });
+  world.node(3).powerOff();
+  await world.runFor(75_000);
+  t.equal(world.where('vm:3').length, 1);
+});
+
+for (const bug of [
+  { part: 'manager', subject: '' },
+  { part: 'manager', subject: 'vm:1' },
+] as const)
+  t.test(`the operator can make changes and disarm despite ${JSON.stringify(bug)}`, async (t) => {
+    const world = await withBug(bug);
+    t.equal(await request(world, comment), 'done');
+    await request(world, { type: 'disarm', mode: 'freeze' });
+    t.strictSame(world.nodes.filter(({ isWatchdogArmed }) => isWatchdogArmed).length, 0);
+    t.strictSame([running(world), world.violations], [atHome, []]);
+  });
+
+t.test('the leader refuses a command that throws, and accepts others', async (t) => {
+  const world = await withBug({ part: 'command', subject: 'resource-set' });
+  t.equal(await request(world, comment), 'HF_INTERNAL');
+  t.equal(await request(world, add('vm:4')), 'done');
+  t.equal(world.state.services['vm:1']?.comment, '');
+});
+
+for (const nodeId of [1, 3])
+  t.test(`node${nodeId} takes the state of a peer if it alone cannot apply an entry`, async (t) => {
+    const world = await withBug({ part: 'entry' }, [nodeId]);
+    t.equal(await request(world, comment), 'done');
+    t.strictSame(world.node(nodeId).agent?.node.log.committed, world.state);
+  });
+
+t.test('force-quorum drops an entry that halts every log, and the resources keep running', async (t) => {
+  const world = await clusterAtHome(1, 3, { hasPulseDisk: false });
+  for (const { bugs } of world.nodes)
+    bugs.plant({ part: 'entry', subject: String(world.invariants.committedIndex + 1) });
+  t.equal(await request(world, comment), 'HF_OUTCOME_UNKNOWN');
+  t.equal(world.node(1).agent?.node.log.committed.services['vm:1']?.comment, '', 'nothing is left half applied');
+  world.node(3).setRunning('vm:3', false);
+  await world.runFor(30_000);
+  t.strictSame(running(world), ['vm:1', 'vm:2', ''], 'a halted node starts nothing');
+  t.equal(await request(world, forceQuorumCommand(world, world.node(2)) ?? comment), 'done');
+  t.strictSame([running(world), world.state.services['vm:1']?.comment], [atHome, '']);
+  t.strictSame([world.resets, world.violations], [[], []]);
+});
+
+t.test('a driver that throws in a stop is no reason to reset its node', async (t) => {
+  const world = await withBug({ part: 'driver', subject: 'vm:3' }, [3]);
+  await request(world, { type: 'resource-stop', sid: 'vm:3', timeoutS: null });
+  await world.runFor(300_000);
+  t.match(world.state.services['vm:3'], { state: 'request_stop', stopFailed: false });
+});
+
+t.test('agents that cannot continue hand over their watchdogs, so their successors may be slow', async (t) => {
+  const world = await clusterAtHome(1, 3, { hasPulseDisk: false, restartAgentMs: [12_000, 12_000] });
+  const failed = world.nodes.map(({ agent }) => agent);
+  for (const { bugs } of world.nodes) bugs.plant({ part: 'agent', times: 1 });
+  await world.runFor(90_000);
+  t.ok(world.nodes.every(({ agent }) => agent !== null && !failed.includes(agent)));
+  t.strictSame([running(world), world.resets, world.violations], [atHome, [], []]);
+});
+
+t.test('the status answers although the placement code throws', async (t) => {
+  const world = await clusterAtHome(1, 3, { hasPulseDisk: false });
+  Object.defineProperty(world.node(3).agent?.node.cluster?.manager, 'compiled', { value: null });
+  t.equal(statusOf(world.node(3)).services.length, 3);
+  t.match(aboutAgents(world), [{ text: 'this status is incomplete because of a bug' }]);
+});
