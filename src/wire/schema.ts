@@ -169,7 +169,7 @@ export const lineage = {
   hosts: z.exactOptional(z.array(count).min(1).max(maxHosts)),
   forcedIndex,
   overruled: z.exactOptional(z.object({ afterIndex: forceIndex, throughIndex: forceIndex })),
-  isIdle: z.exactOptional(z.literal(true)),
+  provisional: z.exactOptional(z.object({ absentIds: z.array(count).max(maxVoters), isIdle: z.boolean() })),
   contests: z.exactOptional(z.literal(true)),
 };
 

@@ -5,7 +5,7 @@
  */
 
 import { type Problem, problem } from '../problem.js';
-import { isDeviceQuorum, isQuorum, nodeName } from '../state/electorate.js';
+import { isDeviceQuorum, isQuorum, nodeName, votesOf } from '../state/electorate.js';
 import { areForeign, identityOf, isVoid, type Lineage, type Overruled } from '../state/lineage.js';
 import { lineageSince, storesLineage } from '../state/needed-version.js';
 import { changedMsOf, forcedIndexOf, type Log } from './log.js';
@@ -26,7 +26,7 @@ export function lineageOf(replica: Replica): Lineage {
     ...(forcedIndex !== undefined && { forcedIndex }),
     ...(replica.protocol >= lineageSince && {
       ...identityOf(log.committed),
-      ...(forcedIndex !== undefined && replica.isIdle && { isIdle: true }),
+      ...(replica.provisional !== undefined && { provisional: replica.provisional }),
       ...(overruled !== undefined && { overruled }),
       ...(lastForced.index > forcedIndexOf(log) && hasChangedSince(log, lastForced.index) && { contests: true }),
     }),
@@ -35,9 +35,15 @@ export function lineageOf(replica: Replica): Lineage {
   return lineage;
 }
 
-export function noteIdle(replica: Replica, isIdle: boolean): void {
-  if (replica.isIdle !== isIdle) replica.announced = null;
-  replica.isIdle = isIdle;
+/** Must be called after every event. */
+export function noteProvisional(replica: Replica, listedIds: readonly number[], isIdle: boolean): void {
+  const { electorate } = replica.log.committed;
+  if (!electorate?.isForced && replica.provisional === undefined) return;
+  replica.provisional = electorate?.isForced && {
+    absentIds: listedIds.filter((id) => votesOf(electorate, [id]) === 0),
+    isIdle,
+  };
+  replica.announced = null;
 }
 
 /** True if a user has changed this log after quorum was forced elsewhere. A forced index is a time, unless a clock was wrong. */

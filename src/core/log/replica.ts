@@ -4,7 +4,7 @@ import type { DurableRecord } from '../protocol/durable-record.js';
 import type { Ack, DoViewChange, Entry, ViewMember } from '../protocol/messages.js';
 import type { ClusterState } from '../state/cluster-state.js';
 import { type Electorate, hasDevice, sameVoters } from '../state/electorate.js';
-import type { Lineage, Overruled } from '../state/lineage.js';
+import type { Lineage, Overruled, Provisional } from '../state/lineage.js';
 import { protocolVersion } from '../versions.js';
 import { believed } from './epochs.js';
 import type { Log } from './log.js';
@@ -89,7 +89,7 @@ export interface Replica {
   forceAskedMs: number | null;
   overruled: Overruled | undefined;
   /** See `Lineage`. */
-  isIdle: boolean;
+  provisional: Provisional | undefined;
   /** The cache of `lineageOf`, and what it was derived from. */
   announced: { readonly record: DurableRecord; readonly lastForced: object; readonly lineage: Lineage } | null;
   /** The nodes whose last message showed another log than this one, see lineage.ts. */
@@ -265,7 +265,7 @@ export function newReplica(
     lastForced: log.record.lastForced ?? { index: 0, nodeId: selfId },
     forceAskedMs: null,
     overruled: log.record.overruled,
-    isIdle: false,
+    provisional: undefined,
     announced: null,
     conflicts: new Map(),
     resync: { own: null, source: null, sendAtMs: 0, retryAtMs: 0 },

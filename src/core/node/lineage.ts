@@ -47,7 +47,7 @@ export function hearLineage(
     replica.conflicts.delete(fromId);
     return;
   }
-  const mayRun = kind === 'overruled' && !lineage.isIdle && !isOverruled(replica);
+  const mayRun = kind === 'overruled' && !lineage.provisional?.isIdle && !isOverruled(replica);
   const boundMs = peers.get(fromId)?.heartbeat?.fenceBoundMs ?? cluster.times.boundMs;
   const conflict = {
     activeUntilMs: mayRun ? nowMs + takeoverMs(boundMs) : 0,
@@ -68,14 +68,18 @@ export function hearLineage(
 function hearOfForce(
   cluster: ClusterPart,
   fromId: number,
-  { forcedIndex = 0, overruled, isIdle }: Lineage,
+  { forcedIndex = 0, overruled, provisional }: Lineage,
   nowMs: number,
 ): void {
   const { replica } = cluster;
   const afterIndex = forcedIndexOf(replica.log);
   if (overruled !== undefined) noteOverruled(replica, overruled);
   const isNews = forcedIndex > afterIndex && !isSuperseded(replica);
-  if (isNews && hasContinued(cluster, forcedIndex, isIdle === true, nowMs))
+  if (
+    isNews &&
+    provisional?.absentIds.includes(cluster.selfId) &&
+    hasContinued(cluster, forcedIndex, provisional.isIdle, nowMs)
+  )
     noteOverruled(replica, { afterIndex, throughIndex: forcedIndex });
   noteForcedIndex(replica, fromId, forcedIndex);
 }

@@ -4,7 +4,7 @@ import { pulseMs } from '../links/links.js';
 import { participants } from '../log/compatibility.js';
 import { excessMs } from '../log/device-views.js';
 import { beginForce, expireForce, yieldIfSuperseded } from '../log/forced-quorum.js';
-import { noteIdle } from '../log/lineage.js';
+import { noteProvisional } from '../log/lineage.js';
 import { lastIndex } from '../log/log.js';
 import { isInquorate, isQuorate, joined, newMembership, ringVoteOf, sameRing, settleReach } from '../log/membership.js';
 import { breakHold, expireHold, startRing, suspendHold } from '../log/quorum-hold.js';
@@ -470,7 +470,11 @@ function updateView(turn: Turn): void {
   const hasNoQuorum = node.membership.quorum !== null && isInquorate(node.membership);
   if (hasNoQuorum && !followsDeviceVote(node, cluster)) leaveView(cluster.replica);
   yieldIfSuperseded(cluster.replica, effects);
-  noteIdle(cluster.replica, cluster.replica.view === null && cluster.watchdog.state === 'idle');
+  noteProvisional(
+    cluster.replica,
+    cluster.otherIds,
+    cluster.replica.view === null && cluster.watchdog.state === 'idle',
+  );
   cluster.electorate = electorateOf(cluster.replica, turn);
   cluster.lease.excessMs = excessMs(cluster.replica, turn);
   // It reads the electorate, and the view that is left after the checks above.

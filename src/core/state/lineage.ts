@@ -12,12 +12,19 @@ export interface Lineage {
   readonly hosts?: readonly number[];
   /** The index at which quorum was last forced in the log (log/forced-quorum.ts). Absent if it never was. */
   readonly forcedIndex?: number;
-  /** With `forcedIndex`: the sender has no view and no armed watchdog, so it runs nothing by that log. Absent if not. */
-  readonly isIdle?: true;
+  /** Absent unless the votes are still those of that force. Only then can it be overruled. */
+  readonly provisional?: Provisional;
   /** Absent if the sender knows of none. */
   readonly overruled?: Overruled;
   /** The sender has missed a forced quorum, and keeps its log because that has later changes. Absent if not. */
   readonly contests?: true;
+}
+
+export interface Provisional {
+  /** The nodes without which quorum was forced, except those removed since: the sender no longer listens to them. */
+  readonly absentIds: readonly number[];
+  /** The sender has no view and no armed watchdog, so it runs nothing by the forced log. */
+  readonly isIdle: boolean;
 }
 
 /** The forced quorums in this range are void, because the cluster has continued the log that they were to replace. */

@@ -2,12 +2,13 @@
 
 import t from 'tap';
 import { probationMs } from '../../../src/core/node/configuration.js';
+import { protocolVersion } from '../../../src/core/versions.js';
 import type { WorldOptions } from '../../../src/sim/world/options.js';
 import type { World } from '../../../src/sim/world/world.js';
 import { add } from '../../fixtures/core/add-resource.js';
 import { clusterAtHome } from '../../fixtures/corosync/cluster-at-home.js';
 import { ask } from '../../fixtures/sim/cluster-with-devices.js';
-import { newWorld } from '../../fixtures/sim/simulated-cluster.js';
+import { clusterWithService, newWorld } from '../../fixtures/sim/simulated-cluster.js';
 import { controlOf, statusOf } from '../../fixtures/sim/simulated-status.js';
 
 const short = { tokenMs: 1_000, consensusMs: 1_200, hasPulseDisk: false } satisfies Partial<WorldOptions>;
@@ -200,6 +201,68 @@ t.test('a returning majority leaves its view when it hears of the forced quorum 
   await world.runFor(20_000);
   t.strictSame([runningOn(world, 1), runningOn(world, 2)], [[], []]);
   t.ok(namesCommand(world, 1));
+});
+
+/** Quorum is forced on node3, which dies. The others return, continue their own log, and add vm:new. */
+async function forked(): Promise<World> {
+  const world = await clusterAtHome(1, 3, short);
+  await powerOutage(world, 3);
+  await force(world, 3);
+  world.invariants.allowFork();
+  await powerOutage(world, 1, 2);
+  await ask(world, add('vm:new'), 'node1');
+  await world.runFor(30_000);
+  return world;
+}
+
+async function setAside(world: World, ...nodeIds: number[]): Promise<void> {
+  for (const nodeId of nodeIds) world.node(nodeId).agent?.dispatch({ type: 'set-aside' });
+  await world.runFor(90_000);
+}
+
+const namesSetAside = (world: World, nodeId: number): boolean =>
+  statusOf(world.node(nodeId)).warnings.some(({ remedy }) => remedy?.includes("'holdfast store set-aside'"));
+
+t.test('a majority that has continued overrules the forced log, which is kept until it is set aside', async (t) => {
+  const world = await forked();
+  world.node(3).powerOn();
+  await world.runFor(90_000);
+  t.strictSame([world.where('vm:new').length, runningOn(world, 3), world.node(3).hasOtherLog], [1, [], true]);
+  t.ok(namesSetAside(world, 1) && namesSetAside(world, 3));
+  await powerOutage(world, 3);
+  t.strictSame(runningOn(world, 3), [], 'node3 remembers that after a reboot');
+  await powerOutage(world, 1, 2, 3);
+  t.equal(world.where('vm:new').length, 1, 'and so do the others');
+  await setAside(world, 1, 3);
+  t.strictSame(
+    world.nodes.map(({ disk }) => disk.archives.at(-1)?.reason),
+    [undefined, undefined, 'forked'],
+  );
+  assertWhole(t, world);
+});
+
+for (const [side, nodeIds, copies] of [
+  ['the forced log', [3], 1],
+  ['the log of the majority', [1, 2], 0],
+] as const)
+  t.test(`forked logs that boot together start nothing until the operator gives up ${side}`, async (t) => {
+    const world = await forked();
+    await powerOutage(world, 1, 2, 3);
+    t.strictSame(
+      [1, 2, 3].map((nodeId) => [runningOn(world, nodeId), namesSetAside(world, nodeId)]),
+      Array(3).fill([[], true]),
+    );
+    await setAside(world, ...nodeIds);
+    t.strictSame([world.where('vm:1').length, world.where('vm:new').length], [1, copies]);
+    t.strictSame([world.violations, world.resets], [[], []]);
+  });
+
+t.test('a forced quorum that finishes an upgrade does not turn the memory limit on', async (t) => {
+  const { world } = await clusterWithService({ seed: 1, nodes: 3, nodeOptions: { protocol: 2 } });
+  world.node(1).protocol = protocolVersion;
+  await powerOutage(world, 1);
+  await force(world, 1);
+  t.equal(world.state.options.overcommit, true);
 });
 
 /** Only the dead node3 has stored that vm:1 has moved from node1 to node2, where it runs. */
