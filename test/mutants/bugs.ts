@@ -151,9 +151,39 @@ export const bugs: Readonly<Record<string, Bug>> = {
   },
   'restarted-agent-keeps': {
     flaw: 'A restarted agent grants leases over the disk to a node whose silence its predecessor has reported.',
-    file: 'src/core/node/heartbeat-disk/grants.ts',
-    code: 'if (!cluster.grants.lastGrantMs.has(fromId) && !hasCaughtUp(cluster.replica)) return false;',
-    replacement: '',
+    file: 'src/core/node/grants.ts',
+    code: 'return grants.lastGrantMs.has(request.fromId) || hasCaughtUp(replica);',
+    replacement: 'return true;',
+  },
+  'exception-escapes': {
+    flaw: 'An exception in any part of the core ends the agent.',
+    file: 'src/core/protocol/bugs.ts',
+    code: 'noteBug(context, part, subject, error);',
+    replacement: 'throw error;',
+  },
+  'halted-log-ends-lease': {
+    flaw: 'A node that cannot apply an entry renews no lease.',
+    file: 'src/core/node/acting.ts',
+    code: 'if (!fenced && ',
+    replacement: 'if (node.log.halt === null && !fenced && ',
+  },
+  'slow-node-left-out': {
+    flaw: 'A view begins without a node whose answer waits for its disk.',
+    file: 'src/core/log/view-change.ts',
+    code: '[...replies, ...stillWriting(leadership, context)]',
+    replacement: 'replies',
+  },
+  'foreign-store-joins': {
+    flaw: 'The log of another cluster passes for a replica.',
+    file: 'src/core/state/lineage.ts',
+    code: 'b: Lineage): boolean {',
+    replacement: 'b: Lineage): boolean { return false;',
+  },
+  'digests-agree': {
+    flaw: 'A replica that has diverged is never noticed.',
+    file: 'src/core/log/resync.ts',
+    code: 'digestOf(log.committed)',
+    replacement: '0',
   },
   'ack-before-fsync': {
     flaw: 'A node acknowledges entries before it has stored them.',

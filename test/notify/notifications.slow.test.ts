@@ -4,6 +4,7 @@ import t from 'tap';
 import { transition } from '../../src/core/manager/round.js';
 import { Notifications } from '../../src/notify/notifications.js';
 import type { Notification } from '../../src/ports/notifier.js';
+import { FaultInjection } from '../../src/sim/faults.js';
 import type { HostedAgent } from '../../src/sim/world/agent.js';
 import type { SimNode } from '../../src/sim/world/node.js';
 import type { World } from '../../src/sim/world/world.js';
@@ -425,4 +426,28 @@ t.test('a VM that may run on an unreachable node is an incident', async (t) => {
   await world.runFor(90_000);
   t.match(sent, [{ event: 'resource-unknown', resources: ['vm:1'], text: /migrated to node3/ }]);
   t.equal(sent.length, 1);
+});
+
+t.test('a bug is notified once, with what has failed, and again when it has stopped', async (t) => {
+  const { world, sent } = await cluster(3);
+  world.node(1).bugs.plant({ part: 'manager', subject: 'vm:2' });
+  await world.runFor(200_000);
+  world.node(1).bugs.clear();
+  await world.runFor(200_000);
+  t.strictSame(
+    sent.map(({ event, status }) => `${event} ${status}`),
+    ['internal-error problem', 'internal-error solved'],
+  );
+  t.match(sent[0]?.text, 'node1 has hit a bug in the manager (vm:2: planted)');
+});
+
+t.test('a foreign store is notified by one node of each side', async (t) => {
+  const { world, sent } = await cluster(1);
+  const foreign = { index: 9, hasId: true, wasForced: false };
+  new FaultInjection(world, () => undefined).inject({ kind: 'swap-store', node: 3, foreign });
+  await world.runFor(40_000);
+  t.strictSame(sent.flatMap(({ event, sender }) => (event === 'log-conflict' ? sender : [])).sort(), [
+    'node1',
+    'node3',
+  ]);
 });

@@ -1,8 +1,9 @@
-/** A disk that takes seconds for each write, but not long enough to count as failed. */
+/** A disk that takes seconds for each write. */
 
 import t from 'tap';
 import { until } from '../../fixtures/corosync/cluster-at-home.js';
 import { clusterWithService } from '../../fixtures/sim/simulated-cluster.js';
+import { statusOf } from '../../fixtures/sim/simulated-status.js';
 
 const probe = { type: 'group-remove', name: 'probe' } as const;
 
@@ -35,4 +36,57 @@ t.test('an agent that was restarted before its answer is asked again after 3 s',
   world.node(2).killAgent(0);
   await world.runFor(5_000);
   t.equal(replicaOf(2)?.view?.isEstablished, true);
+});
+
+for (const [slowId, delayMs] of [
+  [2, 3_200],
+  [2, 20_000],
+  [1, 6_000],
+] as const) {
+  t.test(
+    `node${slowId} keeps its lease through a view change while a write takes ${delayMs} ms, and is named`,
+    async (t) => {
+      const { world } = await clusterWithService({ seed: 1, nodes: 3 }, slowId);
+      world.node(slowId).disk.delayMs = delayMs;
+      world.node(3).endAgent(500);
+      await world.runFor(60_000);
+      const { epoch, warnings } = statusOf(world.node(3));
+      t.match(
+        warnings.filter(({ about }) => about === 'store'),
+        [{ text: `node${slowId} has a slow disk` }],
+      );
+      await world.runFor(60_000);
+      t.equal(statusOf(world.node(3)).epoch, epoch, 'the view lasts');
+      world.node(slowId).disk.delayMs = 0;
+      await world.runFor(60_000);
+      t.strictSame(
+        statusOf(world.node(3)).warnings.filter(({ about }) => about === 'store'),
+        [],
+      );
+      t.strictSame([world.resets, world.violations], [[], []]);
+    },
+  );
+}
+
+t.test('restarted agents grant each other leases while their disks allow no view', async (t) => {
+  const { world } = await clusterWithService({ seed: 1, nodes: 3 }, 1);
+  for (const node of world.nodes) {
+    node.disk.delayMs = 30_000;
+    node.endAgent(500);
+  }
+  await world.runFor(60_000);
+  t.strictSame([world.leader(), world.resets, world.violations], [null, [], []]);
+});
+
+t.test('freeze-limit expires although another agent keeps causing view changes', async (t) => {
+  const { world } = await clusterWithService({ seed: 1, nodes: 5 }, 2);
+  await Promise.all([world.request(1, { type: 'options-set', changes: { freezeLimitS: 60 } }), world.runFor(1_000)]);
+  world.node(2).shutDown('reboot', 1_000_000);
+  await world.runFor(20_000);
+  t.equal(world.state.services['vm:1']?.state, 'freeze');
+  for (let i = 0; i < 8; i++) {
+    world.node(5).endAgent(500);
+    await world.runFor(10_000);
+  }
+  t.equal(world.where('vm:1').length, 1);
 });
