@@ -1,8 +1,10 @@
 /** Builds the `NodeReport` that this node sends with its heartbeats, and decides when the next one is due. */
 
+import { asksForReset } from '../core/manager/unstoppable.js';
 import { deviceProblems } from '../core/node/fence-devices/checks.js';
 import type { ClusterPart, LocalNode } from '../core/node/local-node.js';
 import type { NodeReport, ProxmoxReport, SharedStorage } from '../core/protocol/messages.js';
+import type { ServiceRecord } from '../core/state/cluster-state.js';
 import type { IncidentBook } from '../incidents/book.js';
 import type { Clock } from '../ports/clock.js';
 import type { HeartbeatDisk } from '../ports/heartbeat-disk.js';
@@ -28,6 +30,8 @@ export interface ReportPorts {
 type Measurement = Pick<NodeReport, 'sinceIndex' | 'node' | 'otherGuests' | 'services'>;
 
 const intervalMs = 10_000;
+/** While this node may reset itself, a guest that has just been started must be noticed in time. */
+const recountMs = 500;
 
 /** The wire format requires figures. Placement reads a capacity of 0 as unknown. */
 const unknownLoad: Measurement = {
@@ -54,6 +58,7 @@ export class NodeReporter {
   #measuredIndex: number;
   #measurement: Measurement | null = null;
   #failures = 0;
+  #recountedMs = Number.NEGATIVE_INFINITY;
 
   constructor(node: LocalNode, ports: ReportPorts, checks: Checks, supplies: HealthWatch) {
     this.#node = node;
@@ -67,7 +72,7 @@ export class NodeReporter {
   periodic(): NodeReport | null {
     const { cluster } = this.#node;
     const host = cluster && this.#ports.hostChecks?.advance(cluster);
-    const due = this.#due();
+    const due = this.#due() ?? this.#recounted();
     const last = cluster?.heartbeats.report;
     if (!host) return due;
     if (due !== null) return { ...due, host };
@@ -94,6 +99,23 @@ export class NodeReporter {
     };
   }
 
+  /** Returns the last report with the number of unmanaged guests if that has changed, and a reset depends on it. */
+  #recounted(): NodeReport | null {
+    const { loads, clock } = this.#ports;
+    const { cluster } = this.#node;
+    const last = cluster?.heartbeats.report;
+    if (loads === null || !cluster || !last || clock.bootMs() - this.#recountedMs < recountMs) return null;
+    this.#recountedMs = clock.bootMs();
+    if (!cluster.lrm.mine.some(asksForReset)) return null;
+    try {
+      const otherGuests = loads.otherGuests(guestsOf(cluster.lrm));
+      return otherGuests === last.otherGuests ? null : { ...last, otherGuests };
+    } catch {
+      // The periodic measurement logs the failure.
+      return null;
+    }
+  }
+
   /** Returns the last report with that of the back end for Proxmox VE if that has changed; otherwise null. */
   afterProxmoxChange(): NodeReport | null {
     const last = this.#node.cluster?.heartbeats.report;
@@ -118,7 +140,12 @@ export class NodeReporter {
       // The meter has no figures yet, so the next tick retries.
       if (node === null) return null;
       const services = meter.services(lrm.mine);
-      this.#measurement = { sinceIndex: this.#measuredIndex, node, otherGuests: meter.otherGuests(), services };
+      this.#measurement = {
+        sinceIndex: this.#measuredIndex,
+        node,
+        otherGuests: meter.otherGuests(guestsOf(lrm)),
+        services,
+      };
       this.#attemptedMs = nowMs;
       this.#measuredIndex = this.#node.log.record.commitIndex;
       return this.#measurement;
@@ -129,4 +156,9 @@ export class NodeReporter {
       return this.#measurement ?? (++this.#failures > toleratedFailures ? unknownLoad : null);
     }
   }
+}
+
+/** A VM that is migrating here already has a process. */
+function guestsOf({ mine, incoming }: ClusterPart['lrm']): readonly ServiceRecord[] {
+  return [...mine, ...incoming];
 }

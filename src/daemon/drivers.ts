@@ -17,6 +17,7 @@ import { type CommandRunner, runChild } from '../host/os/process.js';
 import { isService } from '../host/os/systemd-notify.js';
 import type { HostStartGuard } from '../host/start-guard.js';
 import type { ResourceDriver } from '../ports/resource-driver.js';
+import { proxmoxDefaults } from '../proxmox/defaults.js';
 
 export interface HostServices {
   readonly bus: Bus;
@@ -68,6 +69,6 @@ export function createDrivers(
     new OcfDriver({ ocfRoot, ...(services && { operations: services }), onLeftover: warn }),
     new UnitDriver(systemd),
     ...guestDrivers,
-  ];
+  ].map((driver): ResourceDriver => (proxmox === null ? driver : Object.assign(driver, { defaults: proxmoxDefaults })));
   return new Map(drivers.map((driver) => [driver.type, withProbes(driver, run, undefined, warn)]));
 }

@@ -31,8 +31,6 @@ export class HostLoadMeter implements LoadMeter {
   #earlier = cpuTimes();
   /** By sid. */
   readonly #runs = new Map<string, Run>();
-  /** The number of unmanaged guests, by type. */
-  readonly #others = new Map<string, number>();
   /** The types that are being measured. A type whose driver is waiting for systemd does not block the others. */
   readonly #busy = new Set<string>();
 
@@ -57,8 +55,9 @@ export class HostLoadMeter implements LoadMeter {
     };
   }
 
-  otherGuests(): number {
-    return [...this.#others.values()].reduce((sum, count) => sum + count, 0);
+  otherGuests(managed: readonly ResourceDefinition[]): number {
+    const counts = [...this.#drivers.values()].map((driver) => driver.countOtherGuests?.(ofType(driver, managed)) ?? 0);
+    return counts.reduce((sum, count) => sum + count, 0);
   }
 
   /** `cpus` is the average between the last two measurements. */
@@ -66,12 +65,11 @@ export class HostLoadMeter implements LoadMeter {
     const here = new Set(resources.map(({ sid }) => sid));
     for (const sid of this.#runs.keys()) if (!here.has(sid)) this.#runs.delete(sid);
     for (const driver of this.#drivers.values()) {
-      const ofType = resources.filter(({ sid }) => sid.startsWith(`${driver.type}:`));
       if (this.#busy.has(driver.type)) continue;
       this.#busy.add(driver.type);
       // A type that cannot be measured has no figures; there is no other effect.
       const end = () => this.#busy.delete(driver.type);
-      this.#measure(driver, ofType).then(end, end);
+      this.#measure(driver, ofType(driver, resources)).then(end, end);
     }
     const oldestMs = this.#nowMs() - staleMs;
     return resources.flatMap(({ sid }) => {
@@ -89,8 +87,6 @@ export class HostLoadMeter implements LoadMeter {
       await turn();
       if (!this.#readAgain(resource.sid)) await this.#find(driver, resource).catch(() => undefined);
     }
-    const guests = (await driver.countGuests?.()) ?? 0;
-    this.#others.set(driver.type, Math.max(0, guests - resources.length));
   }
 
   /** Returns false if the resource has to be found first, or again. */
@@ -115,6 +111,10 @@ export class HostLoadMeter implements LoadMeter {
       this.#runs.set(resource.sid, { read, usage, readAtMs: this.#nowMs(), load: null });
     }
   }
+}
+
+function ofType({ type }: ResourceDriver, resources: readonly ResourceDefinition[]): ResourceDefinition[] {
+  return resources.filter(({ sid }) => sid.startsWith(`${type}:`));
 }
 
 /**

@@ -6,8 +6,8 @@ import type { ResourceDefinition } from './resource-driver.js';
 export interface LoadMeter {
   /** Returns the latest figures without blocking; null until there are any. */
   node(): NodeLoad | null;
-  /** Counts the guests on this node that Holdfast does not manage. */
-  otherGuests(): number;
+  /** Counts the guests that are running on this node right now, and are not among these resources. */
+  otherGuests(managed: readonly ResourceDefinition[]): number;
   /**
    * Takes the resources that may be running on this node, and returns the latest figures of those whose load is known.
    * Each call also starts the next measurement, which runs in the background.

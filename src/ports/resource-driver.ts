@@ -279,6 +279,11 @@ export interface ResourceDriver {
   findUsage?(definition: ResourceDefinition): Promise<UsageReader | null>;
   /** Reads the definition, and touches nothing that it names. Absent if the type has no such definition. */
   healthNeedsOf?(definition: ResourceDefinition): Promise<HealthNeeds>;
-  /** Counts the VMs or containers of this type on this node, managed or not. Absent if it has neither. */
-  countGuests?(): Promise<number>;
+  /**
+   * Counts the running VMs or containers of this type that are not among `managed`. Absent if it has neither. It reads
+   * only files in memory, so that it answers while storage or a daemon hangs, which is when a reset depends on it.
+   */
+  countOtherGuests?(managed: readonly ResourceDefinition[]): number;
+  /** The defaults that differ from the usual ones on this host. */
+  readonly defaults?: Partial<CommonSettings>;
 }

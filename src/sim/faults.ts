@@ -107,6 +107,12 @@ export type Fault =
   /** The uplink of the bridge to which this node's VMs are connected. */
   | { readonly kind: 'uplink'; readonly node: number; readonly how: UplinkState }
   | { readonly kind: 'resource-dies'; readonly sid: string }
+  /** The resource fails if it runs on this node, and cannot be stopped there until a reset or a clean-up. */
+  | { readonly kind: 'resource-sticks'; readonly node: number; readonly sid: string }
+  /** An operator kills what is left of such a resource. */
+  | { readonly kind: 'clean-up'; readonly node: number; readonly sid: string }
+  /** The node runs this many guests that Holdfast does not manage, also after a reboot. */
+  | { readonly kind: 'unmanaged-guests'; readonly node: number; readonly count: number }
   /**
    * A user starts the resource there manually, or moves it there. Happens only while it is ignored, or should not run.
    */
@@ -226,6 +232,8 @@ export class FaultInjection {
   readonly #hung = new Map<string, ReadonlySet<string>>();
   /** `bootId/sid` of resources that cannot be stopped in that boot. */
   readonly #unstoppable = new Set<string>();
+  /** The repairs of `resource-sticks`. The rules may forbid a reset, so the operator has to clean up in the end. */
+  readonly #cleanUps: Fault[] = [];
   #votes: Readonly<Record<number, number>> = {};
 
   /** @param ask sends a command to a node, and need not wait for the answer */
@@ -319,6 +327,17 @@ export class FaultInjection {
         if (command !== null) this.#ask(node, command);
         break;
       }
+      case 'resource-sticks':
+        this.#stick(node, fault.sid);
+        this.#cleanUps.push({ ...fault, kind: 'clean-up' });
+        break;
+      case 'clean-up':
+        if (this.#unstoppable.delete(`${node.bootId}/${fault.sid}`)) node.cleanUp(fault.sid);
+        break;
+      case 'unmanaged-guests':
+        node.loads.unmanagedGuests = fault.count;
+        node.loads.guestsSinceMs = world.nowMs;
+        break;
       case 'bmc':
         world.bmcs.behave(node.name, bmcBehaviours[fault.how]);
         break;
@@ -577,6 +596,19 @@ export class FaultInjection {
     });
   }
 
+  #stick({ running, bootId }: SimNode, sid: string): void {
+    if (!running.has(sid)) return;
+    this.#unstoppable.add(`${bootId}/${sid}`);
+    this.#world.setBehaviour(sid, {
+      fault: (call) => {
+        // Every operation fails where a stop would.
+        const fault = this.#refuseStop({ ...call, operation: 'stop' });
+        if (fault !== null) this.failedMs.set(sid, call.atMs);
+        return fault;
+      },
+    });
+  }
+
   /** The fault for a stop that has already failed in this boot of the node. */
   #refuseStop({ operation, nodeId, sid, runs }: OperationCall): ResourceFault | null {
     const isStuck = operation === 'stop' && runs && this.#unstoppable.has(`${this.#world.node(nodeId).bootId}/${sid}`);
@@ -628,6 +660,7 @@ export class FaultInjection {
   putRight(sids: Iterable<string>, deviceVotes: number): void {
     const world = this.#world;
     world.setNetworkOptions({ lossRate: 0, skewMs: [0, 0], orderMs: [0.2, 3] });
+    for (const fault of this.#cleanUps.splice(0)) this.inject(fault);
     // What hangs in the kernel stays hung until its node is reset.
     for (const sid of sids) {
       const isStuck = [...this.#unstoppable].some((one) => one.endsWith(`/${sid}`));
@@ -658,6 +691,7 @@ export class FaultInjection {
     if (this.#hasToGoDown(node)) node.powerOff();
     node.resetWorks = true;
     node.bugs.clear();
+    node.loads.unmanagedGuests = 0;
     node.continueAgent();
     node.corosync.advance();
     upgrade(node);

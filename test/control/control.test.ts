@@ -587,3 +587,15 @@ t.test('reports and events are passed on', async (t) => {
   all.cluster.emit({ type: 'disconnected', reason: 'gone' });
   t.equal(heard, before);
 });
+
+t.test('the defaults of the host apply to a new resource, and to a setting that is unset', async (t) => {
+  const { agent, driver, change } = await controlled();
+  Object.assign(driver, { defaults: { onStopFailure: 'error' } });
+  const setting = () => agent.node.log.committed.services['ocf:a']?.onStopFailure;
+  await change(add('ocf:a'));
+  t.equal(setting(), 'error');
+  await change(set('ocf:a', { onStopFailure: 'reset' }));
+  t.equal(setting(), 'reset');
+  await change(set('ocf:a', {}, ['onStopFailure']));
+  t.equal(setting(), 'error');
+});

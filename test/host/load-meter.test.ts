@@ -40,23 +40,23 @@ async function start(t: Test) {
 /** Returns a meter whose clock is frozen, except that each measurement comes ten seconds after the last. */
 function meterOf(drivers: readonly ResourceDriver[]) {
   let nowMs = 0;
-  /** Counting the guests is the last thing that the meter does with a type. */
-  const measured = new Map(drivers.map(({ type }) => [type, 0]));
+  const searches = new Set<{ readonly type: string }>();
   for (const driver of drivers) {
-    const count = driver.countGuests?.bind(driver) ?? (async () => 0);
-    driver.countGuests = async () => {
-      const guests = await count();
-      measured.set(driver.type, (measured.get(driver.type) ?? 0) + 1);
-      return guests;
+    const find = driver.findUsage?.bind(driver) ?? (async () => null);
+    driver.findUsage = (definition) => {
+      const search = { type: driver.type };
+      searches.add(search);
+      return find(definition).finally(() => searches.delete(search));
     };
   }
   const meter = new HostLoadMeter(new Map(drivers.map((driver) => [driver.type, driver])), () => nowMs);
-  const measure = async (resources: readonly ResourceDefinition[], types = [...measured.keys()]) => {
-    const before = new Map(measured);
+  const measure = async (resources: readonly ResourceDefinition[], types = drivers.map(({ type }) => type)) => {
     const told = meter.services(resources);
-    do await sleep(1);
-    while (types.some((type) => measured.get(type) === before.get(type)));
-    await turn(); // the meter notes the number
+    // Each resource takes the meter one turn, and perhaps a search.
+    for (let turns = 0; turns <= resources.length; turns++) {
+      await turn();
+      while ([...searches].some(({ type }) => types.includes(type))) await sleep(1);
+    }
     nowMs += 10_000;
     return told;
   };
@@ -101,7 +101,8 @@ t.test('the usage of units and containers comes from their cgroups', async (t) =
   const web = { sid: 'unit:site', cpus: 0.5, memoryBytes, maxCpus: 1.5, maxMemoryBytes: 512 * mebibyte };
   const box = { sid: 'ct:box', cpus: 0, memoryBytes, maxCpus: 0, maxMemoryBytes: 0 };
   t.same(await measure(here), [web, box]);
-  t.equal(meter.otherGuests(), 1, 'the stranger');
+  t.equal(meter.otherGuests(here), 1, 'the stranger');
+  t.equal(meter.otherGuests([...here, resource('ct:dead')]), 1, 'a managed guest that has died hides no other');
   t.equal(systemd.count('Get ControlGroup'), 2, 'systemd is not asked again');
 
   write(groups.web, cpuStat(2));
@@ -134,7 +135,8 @@ t.test('the usage of a VM comes from its process, and libvirt is not queried', a
   await measure(here);
   const load = { sid: 'vm:100', cpus: 2.5, memoryBytes: mebibyte, maxCpus: 4, maxMemoryBytes: 2048 * mebibyte };
   t.same(await measure(here), [load]);
-  t.equal(meter.otherGuests(), 1);
+  t.equal(meter.otherGuests(here), 1);
+  t.equal(meter.otherGuests([resource('vm:dead', { definition: definition.replace('my db', 'dead') })]), 2);
   rmSync(join(root, 'proc/145'), { recursive: true });
   await measure(here);
   t.same(await measure(here), []);

@@ -492,6 +492,23 @@ export const bugs: Readonly<Record<string, Bug>> = {
       "if (outcome.outcome === 'killed') afterStop(local, service, { ...outcome, outcome: 'stopped' }, nowMs, effects);",
     needs: 'supplies',
   },
+  'resets-unmanaged-guests': {
+    flaw: 'A node resets itself for a failed stop although it runs unmanaged guests.',
+    file: 'src/core/manager/unstoppable.ts',
+    code: 'if ((loads.get(nodeId)?.otherGuests ?? 0) > 0) continue;',
+    replacement: '',
+    also: {
+      file: 'src/core/node/shutdown/self-reset.ts',
+      code: ' || cluster.heartbeats.report?.otherGuests !== 0',
+      replacement: '',
+    },
+  },
+  'resets-after-clean-up': {
+    flaw: 'A node resets itself for a resource that an operator has cleaned up.',
+    file: 'src/core/lrm/outcome.ts',
+    code: "if (outcome === 'stopped') local.endedUid ??= uid;",
+    replacement: "if (outcome === 'stopped') local.endedUid = null;",
+  },
   'useless-ends-quorum': {
     flaw: 'A node that cannot kill a VM is reset although the others have no quorum without it.',
     file: 'src/core/manager/unstoppable.ts',

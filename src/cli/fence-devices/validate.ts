@@ -228,6 +228,12 @@ function refuseUnready({ nodes }: StatusReport, name: string): void {
   if (missing !== undefined) {
     throw new HoldfastError('HF_CONFLICT', `${missing.name} is unreachable: bring it back before you validate ${name}`);
   }
+  if (nodes.some((node) => node.name === name && (node.otherGuests ?? 0) > 0)) {
+    throw new HoldfastError(
+      'HF_CONFLICT',
+      `the validation would kill unmanaged guests on ${name}: stop or move them first`,
+    );
+  }
   const busy = nodes.find(({ power }) => power !== null);
   if (busy !== undefined) {
     throw new HoldfastError('HF_BUSY', `${busy.name} is being power-cycled: wait until it is back`);

@@ -1,10 +1,12 @@
 /** Checks whether a watchdog may be validated now. No resource may run here, and the record must survive the reset. */
 
 import { access } from 'node:fs/promises';
+import { join } from 'node:path';
 import { HoldfastError } from '../../core/errors.js';
 import { lastIndex, openLog } from '../../core/log/log.js';
 import type { ClusterState } from '../../core/state/cluster-state.js';
 import { counted, plural } from '../../core/text.js';
+import { runningContainers, runningVms } from '../../host/drivers/running-guests.js';
 import { isSameBoot } from '../../host/os/boot-id.js';
 import { isVolatile } from '../../host/os/machine.js';
 import { runChild } from '../../host/os/process.js';
@@ -92,10 +94,11 @@ export function refusalOfStore(states: readonly ClusterState[], bootId: string):
   return here.length === 0 ? null : runsHere(here, withoutAgent);
 }
 
-/** Returns why guests of Proxmox VE prevent the validation, whether Holdfast manages them or not; null if none runs. */
-export async function refusalOfGuests(root = '/'): Promise<string | null> {
+/** Returns why guests prevent the validation, whether Holdfast manages them or not; null if none runs. */
+export function refusalOfGuests(root = '/'): string | null {
   const processes = new HostGuestProcesses(runChild, root);
-  const count = (await processes.count('vm')) + (await processes.count('ct'));
+  const ofProxmox = isProxmoxHost() ? processes.count('vm') + processes.count('ct') : 0;
+  const count = ofProxmox + runningVms(root).length + runningContainers(join(root, 'sys/fs/cgroup')).length;
   if (count === 0) return null;
   return `${counted(count, 'guest is', 'guests are')} running on this node, which the validation would reset: migrate or stop ${plural(count, 'it', 'them')} first`;
 }
@@ -106,7 +109,7 @@ export async function refuseIfInUse(socket: string, stateDir: string, bootId: st
   const stored = report === null || report.local.name === null;
   const refusal = stored ? refusalOfStore(await storedStates(stateDir), bootId) : refusalOfAgent(report);
   const byCluster = report && (refusalOfCluster(report) ?? refusalOfVotes(report, report.local.name ?? ''));
-  const later = refusal ?? byCluster ?? (isProxmoxHost() ? await refusalOfGuests() : null);
+  const later = refusal ?? byCluster ?? refusalOfGuests();
   if (later !== null) throw new HoldfastError('HF_CONFLICT', later);
 }
 

@@ -43,7 +43,13 @@ export async function planAdd(
   await driver.validate(resource);
   const nodeId = place ?? firstOwner(context, { definition, requested });
   const given = { ...rest, ...dependenciesOf(context, options) };
-  const settings = { ...settingDefaults, ...found, ...given, ...stackedRequires(context.state, sid, given) };
+  const settings = {
+    ...settingDefaults,
+    ...driver.defaults,
+    ...found,
+    ...given,
+    ...stackedRequires(context.state, sid, given),
+  };
   const command = { type: 'resource-add', sid, nodeId, agent, parameters, definition, requested, ...settings } as const;
   const refusal = refuseAddition(context.state, command);
   // Nothing is fixed for a resource that is refused anyway.
@@ -153,7 +159,7 @@ export async function planSet(
   refuseChange(context, known, options.state);
   const agent = options.agent && (await agentNamed(driverOf(context, sid), options.agent));
   const merged = { ...known.parameters, ...options.parameters };
-  const { parametersToUnset, defaults } = split(unset, merged);
+  const { parametersToUnset, defaults } = split(unset, merged, context.drivers.get(typeOf(sid))?.defaults);
   const kept = Object.entries(merged).filter(([name]) => !parametersToUnset.includes(name));
   if (options.agent !== undefined || options.parameters !== undefined || parametersToUnset.length > 0) {
     await driverOf(context, sid).validate({
@@ -261,6 +267,7 @@ function dependenciesOf(
 function split(
   unset: readonly string[],
   parameters: Readonly<Record<string, string>>,
+  hostDefaults: Partial<ResourceSettings> = {},
 ): { parametersToUnset: string[]; defaults: Partial<ResourceSettings> } {
   const parametersToUnset: string[] = [];
   let defaults: Partial<ResourceSettings> = {};
@@ -274,7 +281,8 @@ function split(
         unknownName(name, [...Object.keys(parameters), ...Object.keys(unsettable)]),
       );
   }
-  return { parametersToUnset, defaults };
+  const differing = Object.entries(hostDefaults).filter(([setting]) => Object.hasOwn(defaults, setting));
+  return { parametersToUnset, defaults: { ...defaults, ...Object.fromEntries(differing) } };
 }
 
 export function unknownName(name: string, known: readonly string[]): string {

@@ -22,6 +22,7 @@ import { planOptions } from './options.js';
 import { type PlannedChange, planned, type RowContext } from './planned-change.js';
 import { planGroupAdd, planGroupRemove, planGroupSet, planRuleAdd, planRuleRemove, planRuleSet } from './policies.js';
 import { planAdd, planRemove, planSet, planStop } from './resources.js';
+import { refuseUnmanagedGuests } from './unmanaged-guests.js';
 import { planFinishUpgrade } from './upgrade.js';
 
 /** `name` is the part of the path in braces, or empty if there is none. */
@@ -195,7 +196,10 @@ const rows = {
     description: 'power-cycles an empty node to validate its fence devices: {level, endsMaintenance}',
     subject: 'node',
     body: z.strictObject({ level: z.exactOptional(level), endsMaintenance: z.exactOptional(boolean) }),
-    plan: (context, node, { level, endsMaintenance }) => planFenceValidate(context, node, level, endsMaintenance),
+    plan: (context, node, { level, endsMaintenance }) => {
+      refuseUnmanagedGuests(context, node);
+      return planFenceValidate(context, node, level, endsMaintenance);
+    },
   }),
   '/v1/disarm': row({
     description: 'suspends fencing and recovery: {mode: freeze or ignore}',

@@ -32,7 +32,7 @@ import { type ConfigurationDocument, documentFormat, type Table, type Value } fr
 import { type Hide, literal, SecretCollector, type Secrets } from './references.js';
 
 /** What an export needs to know of a driver. It only asks whether there is a `locateDisks`. */
-type DriverTraits = Pick<ResourceDriver, 'definitionFormat'> & { readonly locateDisks?: unknown };
+type DriverTraits = Pick<ResourceDriver, 'definitionFormat' | 'defaults'> & { readonly locateDisks?: unknown };
 
 export type Drivers = ReadonlyMap<string, DriverTraits>;
 
@@ -143,7 +143,8 @@ export function ruleTable(stored: Rule): Table {
 
 /** Returns the settings that `holdfast add` gives a resource of this type. */
 export function defaultsFor(driver: DriverTraits | undefined): CommonSettings {
-  return driver?.locateDisks === undefined ? settingDefaults : { ...settingDefaults, unsharedDisks: 'refuse' };
+  const defaults = { ...settingDefaults, ...driver?.defaults };
+  return driver?.locateDisks === undefined ? defaults : { ...defaults, unsharedDisks: 'refuse' };
 }
 
 export function resourceTable(state: ClusterState, service: ServiceRecord, drivers: Drivers, hide: Hide): Table {

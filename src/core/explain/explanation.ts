@@ -28,7 +28,7 @@ import { isShutDown, shutDownReason } from '../state/cluster-shutdown.js';
 import type { ServiceRecord } from '../state/cluster-state.js';
 import { lostRequirement } from '../state/dependencies.js';
 import { mayRun, type ServiceState, seeksNode } from '../state/service-states.js';
-import { list } from '../text.js';
+import { counted, list, plural } from '../text.js';
 import { sentenceOn, whyBlocked } from './blocked.js';
 
 export interface Explanation {
@@ -277,10 +277,16 @@ function whyNotFenced(service: ServiceRecord, round: Round): string {
     : `${name} has to be fenced first, which takes another ${Math.ceil(inMs / 1_000)} s`;
 }
 
-/** Says why nodes no longer self-fence for a resource that cannot be stopped. */
+/** Says why its node does not self-fence for a resource that cannot be stopped. */
 function whyNotReset(service: ServiceRecord, round: Round): string | null {
-  if (!asksForReset(service) || !hadItsResets(round.input.members, service.sid)) return null;
+  if (!asksForReset(service)) return null;
+  const { members, loads, state } = round.input;
   const host = nameOf(round, service.nodeId);
+  if (!hadItsResets(members, service.sid)) {
+    const guests = loads.get(service.nodeId ?? 0)?.otherGuests ?? 0;
+    if (guests === 0 || !state.options.retryErrors) return null;
+    return `a reset of ${host} would kill ${counted(guests, 'unmanaged guest')}: stop or move ${plural(guests, 'it', 'them')}, or end ${service.sid} manually`;
+  }
   return `it has caused two node resets within a day, and ${host} cannot stop it either: find the cause, then reboot ${host}`;
 }
 

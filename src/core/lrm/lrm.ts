@@ -117,6 +117,13 @@ export interface LocalService {
   hasFailedToRun: boolean;
   /** The last monitor found it stopped, and no other operation has begun since. */
   isSeenStopped: boolean;
+  /**
+   * The request in which it was first found stopped after a failed stop; null if it has been active, or a stop has
+   * succeeded, since. If the next stop fails too, its monitor evidently misses something.
+   */
+  endedUid: number | null;
+  /** When a monitor last had its say after the failed stop of this request; null if none has. */
+  recheckedMs: number | null;
   /** The start has failed, and would always fail on this node. */
   isUnable: boolean;
   /** The stop or the move of this request was carried out, whatever its result. */
@@ -305,6 +312,22 @@ export function isSettled(local: LocalService, service: ServiceRecord): boolean 
   return service.state === 'started' && service.running && local.condition === 'running';
 }
 
+/** True if a stop has failed. The resource is still monitored, because it may end, or an operator may clean up. */
+export function hasFailedToStop({ state, stopFailed }: ServiceRecord): boolean {
+  return state === 'error' && stopFailed;
+}
+
+/** True if it was found stopped since its stop failed, so that another stop is worth a try. */
+export function isFoundEnded(local: LocalService, service: ServiceRecord): boolean {
+  return hasFailedToStop(service) && local.isSeenStopped && local.endedUid === service.uid;
+}
+
+/** Makes the next monitor due now. */
+export function hastenMonitor(lrm: Lrm, local: LocalService): void {
+  local.nextMonitorMs = 0;
+  noteChange(lrm, false);
+}
+
 /** True if this node cannot determine whether or where the resource is running. */
 export function isInDoubt({ heldUpSinceMs, hasVanished }: LocalService): boolean {
   return heldUpSinceMs !== null || hasVanished;
@@ -466,6 +489,8 @@ function addLocalService(lrm: Lrm, service: ServiceRecord): void {
     failure: null,
     hasFailedToRun: false,
     isSeenStopped: false,
+    endedUid: null,
+    recheckedMs: null,
     isUnable: false,
     done: false,
     hasVanished: false,
@@ -522,6 +547,7 @@ function newRequest(local: LocalService, uid: number): void {
   if (local.condition !== 'running') local.runningSinceMs = 0;
   local.attempts = 0;
   local.failure = null;
+  local.recheckedMs = null;
   local.isUnable = false;
   local.done = false;
   local.startFailure = null;

@@ -12,6 +12,8 @@ import { monitorIntervalOf } from '../state/settings.js';
 import { afterDuplicateStop, afterProbe, answerRivals } from './duplicates.js';
 import type { OperationOutcome, Outcome } from './evidence.js';
 import {
+  hasFailedToStop,
+  isFoundEnded,
   isHere,
   isIncoming,
   isInDoubt,
@@ -83,11 +85,23 @@ export function onOutcome(lrm: Lrm, reported: OperationOutcome, nowMs: number, e
     local.isSeenStopped = outcome.outcome === 'stopped';
     answerRivals(lrm, local, outcome, nowMs, effects);
   }
+  const isRecheck =
+    running.operation === 'monitor' && service !== undefined && isMine(lrm, service) && hasFailedToStop(service);
+  if (isRecheck) noteRecheck(local, service, outcome, nowMs);
+  else if (outcome.outcome === 'running' || (running.operation === 'stop' && outcome.outcome === 'stopped'))
+    local.endedUid = null;
   if (probedUid !== undefined) {
     if (running.operation === 'stop') afterDuplicateStop(lrm, local, outcome, nowMs, effects);
     else afterProbe(lrm, local, probedUid, outcome, nowMs, effects);
   } else if (local.hasVanished && service?.state === 'started' && hasVanished) {
     afterVanishing(local, hadVanished, nowMs, effects);
+  } else if (
+    isRecheck &&
+    local.condition === 'broken' &&
+    outcome.outcome !== 'killed' &&
+    !isFoundEnded(local, service)
+  ) {
+    // It still has to be stopped, however healthy it looks.
   } else if (saysNothing(lrm, local, running.operation, outcome)) {
     holdUp(lrm, local, outcome.isBug ? undefined : service, running.operation, nowMs, isNewDetail, effects);
   } else {
@@ -113,6 +127,14 @@ export function onOutcome(lrm: Lrm, reported: OperationOutcome, nowMs: number, e
   const isAsBefore = !wasHeldUp && !hadVanished && wasAwaitingProbe === local.awaitsProbe;
   if (isRoutine && isAsBefore && !isInDoubt(local)) noteRoutine(lrm, local);
   else noteChange(lrm, wasHere || isHere(lrm, local));
+}
+
+/** Records what a monitor has found after a failed stop. The reset of this node waits for that. */
+function noteRecheck(local: LocalService, { uid }: ServiceRecord, { outcome }: Outcome, nowMs: number): void {
+  // What was killed counts as stopped after a delay, without a reset.
+  local.recheckedMs = outcome === 'killed' ? null : nowMs;
+  if (outcome === 'stopped') local.endedUid ??= uid;
+  else if (outcome === 'running' || outcome === 'failed') local.endedUid = null;
 }
 
 /** The driver has reported a change. The resource is monitored at once, but at most once a second. */

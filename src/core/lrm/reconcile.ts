@@ -7,6 +7,7 @@ import { isShutDown } from '../state/cluster-shutdown.js';
 import { type ClusterState, isCalledBack, isToBeKilled, type ServiceRecord } from '../state/cluster-state.js';
 import { levelsBelow } from '../state/dependencies.js';
 import {
+  hasFailedToStop,
   isDueToResume,
   isHere,
   isIncoming,
@@ -161,7 +162,8 @@ function nextCheckMs(local: LocalService, service: ServiceRecord, isIsolated: bo
   if (isIsolated) return Math.max(local.nextMonitorMs, nowMs + monitorGapMs);
   // The target of a move reports in its heartbeats when it is ready.
   if (service.state === 'migrate') return nowMs;
-  const isMonitored = service.state === 'started' && (local.condition === 'running' || local.hasVanished);
+  const isMonitored =
+    service.state === 'started' ? local.condition === 'running' || local.hasVanished : hasFailedToStop(service);
   return isMonitored ? Math.max(local.nextMonitorMs, nowMs + monitorGapMs) : Number.POSITIVE_INFINITY;
 }
 
@@ -202,6 +204,8 @@ function nextOperation(
       return local.condition === 'broken' && local.failure === null ? 'stop' : null;
     case 'started':
       return keepStarted(lrm, local, service, permission, nowMs);
+    case 'error':
+      return hasFailedToStop(service) && nowMs >= local.nextMonitorMs ? 'monitor' : null;
     default:
       return null;
   }

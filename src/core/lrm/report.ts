@@ -5,7 +5,16 @@
 
 import type { DownService, HeldService, Looking, LrmReport, LrmResult } from '../protocol/messages.js';
 import { isToBeKilled, limits, type ServiceRecord } from '../state/cluster-state.js';
-import { isIncoming, isInDoubt, isMine, isSettled, type LocalService, type Lrm, mayBeHere } from './lrm.js';
+import {
+  isFoundEnded,
+  isIncoming,
+  isInDoubt,
+  isMine,
+  isSettled,
+  type LocalService,
+  type Lrm,
+  mayBeHere,
+} from './lrm.js';
 import { rightsOf, type Standing } from './standing.js';
 
 /**
@@ -228,7 +237,7 @@ function answerAsHost(local: LocalService, service: ServiceRecord): LrmResult['o
       return whatIsSeen(local);
     case 'error':
       // It has ended since its stop failed, so this node need not be reset for it.
-      return service.stopFailed && local.isSeenStopped ? 'stopped' : null;
+      return isFoundEnded(local, service) ? 'stopped' : null;
     default:
       return null;
   }

@@ -54,7 +54,11 @@ const endReportSince = 3;
 export function hasEnded({ sid, uid, nodeId, bootId }: ServiceRecord, members: Presence['members']): boolean {
   const host = members.get(nodeId ?? 0);
   const answer = host?.bootId === bootId ? host.lrm.results.find((result) => result.sid === sid) : undefined;
-  if (answer?.uid !== uid || answer.outcome !== 'stopped') return false;
+  return answer?.uid === uid && answer.outcome === 'stopped' && isEndHeeded(members);
+}
+
+/** True if any leader would retry the stop of a resource that is reported to have ended. */
+export function isEndHeeded(members: Presence['members']): boolean {
   return [...members.values()].every(({ protocol = 1 }) => protocol >= endReportSince);
 }
 
@@ -72,8 +76,8 @@ export function asksForReset(service: ServiceRecord): boolean {
 /**
  * Returns the node that has to be reset next, with the resource that it cannot stop; null if there is none. A reset
  * must help and must do no harm: another node could run the resource, everything else on the node has a failover target
- * too, the others keep quorum, and no other node is lost now. If several nodes have such a resource, perhaps because of
- * hung storage, they are reset one at a time.
+ * too, it runs no unmanaged guests, the others keep quorum, and no other node is lost now. If several nodes have such a
+ * resource, perhaps because of hung storage, they are reset one at a time.
  */
 export function nodeToReset(
   { members, state, electorate, unheard, loads, usableVersion }: Presence,
@@ -101,6 +105,8 @@ export function nodeToReset(
   if (usableVersion < resourceSettings.onStopFailure.since) return null;
   const nodeIds = [...new Set(stuck.map(({ nodeId }) => nodeId ?? 0))].sort((a, b) => a - b);
   for (const nodeId of nodeIds) {
+    // No other node would restart those guests.
+    if ((loads.get(nodeId)?.otherGuests ?? 0) > 0) continue;
     if (!isQuorateWithout({ members, electorate }, nodeId)) continue;
     const hasOtherPlace = ({ sid }: ServiceRecord): boolean => {
       // The reset also kills those of its colocated resources that could not leave.

@@ -145,7 +145,7 @@ function newClusterPart(node: LocalNode, derived: Derived): ClusterPart {
     hearing: newHearing(startedMs),
     deviceChecks: newDeviceChecks(),
     shutdownWatch: newShutdownWatch(),
-    unstoppable: { checkedMs: 0, due: null, isResetting: false },
+    unstoppable: { checkedMs: 0, due: null, isResetting: false, firstMoves: new Map(), movedMs: 0 },
     upgrade: null,
     holders: { commitIndex: -1, nodeIds: new Set() },
   };

@@ -184,7 +184,15 @@ export interface ClusterPart {
   readonly deviceChecks: DeviceChecks;
 
   /** Written by shutdown/self-reset.ts. `due` is the reset that this node has to perform, as found at `checkedMs`. */
-  readonly unstoppable: { checkedMs: number; due: SelfReset | null; isResetting: boolean };
+  readonly unstoppable: {
+    checkedMs: number;
+    due: SelfReset | null;
+    isResetting: boolean;
+    /** For each resource, the request of its first move since the reset became due. */
+    readonly firstMoves: Map<string, number>;
+    /** When one of these moves was last seen in progress. */
+    movedMs: number;
+  };
   /** Written by cluster-version.ts. Null unless all voters run a newer version than the log has recorded. */
   upgrade: PendingUpgrade | null;
   /** Written by members.ts. The nodes that may be running resources, by the state at this commit index. */

@@ -19,6 +19,7 @@ import {
 } from '../../core/state/cluster-state.js';
 import { defaultOptions, type RequestedState, resourceSettings, settingDefaults } from '../../core/state/settings.js';
 import { type ClusterView, guestsIn, hostOf, isManaging } from '../cluster-view.js';
+import { proxmoxDefaults } from '../defaults.js';
 import type { Guest, Snapshot } from '../files/snapshot.js';
 import { isGuest } from '../formats/guests.js';
 import type { PveResource } from '../formats/ha-files.js';
@@ -114,7 +115,7 @@ function planGuest(view: ClusterView, files: Snapshot, resource: PveResource): C
   }
   if (service === undefined) {
     const nodeId = hostOf(view, guest.node)?.nodeId ?? null;
-    const blank = { ...settingDefaults, agent: '', parameters: {}, definition: '' };
+    const blank = { ...settingDefaults, ...proxmoxDefaults, agent: '', parameters: {}, definition: '' };
     return { type: 'resource-add', sid, nodeId, mayBeRunning: true, ...blank, ...settings };
   }
   const place = service.state === 'ignored' ? followFile(view, service, guest) : null;

@@ -323,8 +323,11 @@ export class GuestDriver implements ResourceDriver {
     };
   }
 
-  countGuests(): Promise<number> {
-    return this.ports.processes.count(this.type);
+  countOtherGuests(managed: readonly ResourceDefinition[]): number {
+    return this.ports.processes.count(
+      this.type,
+      managed.map(({ sid }) => sid),
+    );
   }
 }
 

@@ -4,7 +4,7 @@
  * sockets and their cgroups.
  */
 
-import { type FSWatcher, watch } from 'node:fs';
+import { type FSWatcher, readFileSync, watch } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { nameOf } from '../../host/drivers/outcomes.js';
@@ -29,7 +29,8 @@ export interface GuestProcesses {
   /** True if its cgroup has processes, such as those that prepare its start. */
   hasLeftovers(sid: string): Promise<boolean>;
   controlGroupOf(sid: string): string;
-  count(type: string): Promise<number>;
+  /** Counts the running guests of a type. */
+  count(type: string, exceptSids?: readonly string[]): number;
   /** Calls the listener when a VM's process may have ended. */
   onChange(listener: (sid: string) => void): void;
 }
@@ -92,8 +93,10 @@ export class HostGuestProcesses implements GuestProcesses {
     return join(this.#root, 'sys/fs/cgroup', isVm(sid) ? `qemu.slice/${nameOf(sid)}.scope` : `lxc/${nameOf(sid)}`);
   }
 
-  async count(type: string): Promise<number> {
-    return (await this.#listening(type === 'vm' ? 'vm' : 'ct')).size;
+  count(type: string, exceptSids: readonly string[] = []): number {
+    const ids = idsIn(readFileSync(join(this.#root, 'proc/net/unix'), 'latin1'), type === 'vm' ? 'vm' : 'ct');
+    for (const sid of exceptSids) ids.delete(nameOf(sid));
+    return ids.size;
   }
 
   onChange(listener: (sid: string) => void): void {
@@ -124,7 +127,7 @@ export class HostGuestProcesses implements GuestProcesses {
 
   async #listening(type: 'vm' | 'ct'): Promise<ReadonlySet<string>> {
     const sockets = await readFile(join(this.#root, 'proc/net/unix'), 'latin1');
-    return new Set([...sockets.matchAll(socketPatterns[type])].map(([, id = '']) => id));
+    return idsIn(sockets, type);
   }
 
   /** Its result does not matter: the caller looks at the container. */
@@ -142,6 +145,10 @@ export class HostGuestProcesses implements GuestProcesses {
   #runFile(sid: string, ending: 'qmp' | 'pid'): string {
     return join(this.#root, 'run/qemu-server', `${nameOf(sid)}.${ending}`);
   }
+}
+
+function idsIn(sockets: string, type: 'vm' | 'ct'): Set<string> {
+  return new Set([...sockets.matchAll(socketPatterns[type])].map(([, id = '']) => id));
 }
 
 /** Returns nothing if the file, or its cgroup, does not exist. */

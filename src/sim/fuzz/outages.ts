@@ -79,6 +79,9 @@ export const outages: readonly Outage[] = [
   { draw: missedUpgrade, needs: { hasOlderAgents: true, hasFenceDevices: false, hasPulseDisk: false } },
 ];
 
+/** Drawn apart from `outages`, whose length decides what the seeds in the regression tests mean. */
+export const failedStopOutage: Outage = { draw: failedStop, needs: {} };
+
 /** Returns the outages that make sense in this cluster. */
 export function outagesFor(plan: FuzzPlan): Outage[] {
   const hardware = ['hasPulseDisk', 'hasFenceDevices', 'hasSupplies'] as const;
@@ -390,5 +393,30 @@ function missedUpgrade({ random, plan }: Scene): TimedFault[] {
     ...at(usedMs + random.int(2_000, 10_000), { kind: 'power-on', nodes: [victim] }),
     // This only prolongs the fault.
     ...at(usedMs + 70_000, { kind: 'start-agent', node: victim }),
+  ];
+}
+
+/** A resource fails and cannot be stopped. While its node is slowly drained, an operator cleans up, or runs other guests. */
+function failedStop({ random, victim: node, leader }: Scene): TimedFault[] {
+  const [sid, neighbour] = ['ct:297', 'ct:298'];
+  const settings = { agent: 'sim', parameters: {}, definition: '', requested: 'started', ...settingDefaults } as const;
+  const behave = (how: 'slow' | 'well'): Fault => ({
+    kind: 'resource-behaves',
+    sid: neighbour,
+    how,
+    rate: 1,
+    seed: random.int(1, 1_000),
+  });
+  const guests = (count: number): Fault => ({ kind: 'unmanaged-guests', node, count });
+  return [
+    ...at(
+      0,
+      ...[sid, neighbour].map((each) => ask(leader, { type: 'resource-add', sid: each, nodeId: node, ...settings })),
+    ),
+    ...at(10_000, behave('slow'), { kind: 'resource-sticks', node, sid }),
+    ...(random.chance(0.4) ? at(random.int(0, 70_000), guests(random.int(1, 3))) : []),
+    ...(random.chance(0.6) ? at(random.int(45_000, 70_000), { kind: 'clean-up', node, sid }) : []),
+    ...(random.chance(0.2) ? at(random.int(45_000, 80_000), { kind: 'end-agent', node, restartMs: 500 }) : []),
+    ...at(100_000, behave('well'), ...(random.chance(0.5) ? [guests(0)] : [])),
   ];
 }

@@ -15,7 +15,7 @@ import { SimDiskPort, SimDiskProcess } from './heartbeat-disk.js';
 import { SimCluster } from './network/cluster.js';
 import { SimCorosync } from './network/corosync.js';
 import { SimPulses, simCorosyncService } from './network/pulses.js';
-import type { LogLine, NodeDefaults, SimNodeOptions, TruthChange } from './options.js';
+import type { LogLine, NodeDefaults, Reset, SimNodeOptions, TruthChange } from './options.js';
 import type { SimOperation } from './resource-faults.js';
 import { defaultCapacity, migratesLive, SimLoadMeter, simDrivers, type Truth } from './resources.js';
 import { SimDisk, SimStore } from './store.js';
@@ -83,6 +83,9 @@ export class SimNode implements Machine {
   #stops = { unstopped: new Set<string>(), obstructed: new Set<string>() };
   /** See `Reset.forSid`. */
   #resetForSid: string | null = null;
+  #voluntary: Reset['voluntary'];
+  /** When an operator has killed each resource that has not run here since. */
+  readonly #cleanedMs = new Map<string, number>();
   readonly writesUntilMs = new Map<string, number>();
   #process: Process | null = null;
   /** Null: no agent of this boot has had a heartbeat disk yet. */
@@ -245,6 +248,7 @@ export class SimNode implements Machine {
     this.boots++;
     this.isHeldOff = false;
     this.#resetForSid = null;
+    this.#voluntary = undefined;
     this.#stops = { unstopped: new Set(), obstructed: new Set() };
     this.#upSinceMs = this.#world.timeline.nowMs;
     const wallSkewMs = this.clock.wallSkewMs;
@@ -296,7 +300,16 @@ export class SimNode implements Machine {
     const [unstopped, obstructed] = [[...this.#stops.unstopped], [...this.#stops.obstructed]];
     const resources = { ran: [...this.#running], unstopped, obstructed, forSid: this.#resetForSid };
     this.powerOff();
-    onReset({ atMs: timeline.nowMs, node: name, nodeId, bootId, sincePetMs, why, ...resources });
+    onReset({
+      atMs: timeline.nowMs,
+      node: name,
+      nodeId,
+      bootId,
+      sincePetMs,
+      why,
+      ...resources,
+      ...(this.#voluntary && { voluntary: this.#voluntary }),
+    });
     const { boots } = this;
     if (offAfterResetMs === null) return;
     timeline.after(random.within(offAfterResetMs), () => {
@@ -596,6 +609,11 @@ export class SimNode implements Machine {
         const earlier = node === undefined ? [] : recentResets(node, this.clock.bootMs());
         const due = node?.cluster?.unstoppable.due ?? null;
         const resets = resetsToRemember(earlier, due);
+        if (due !== null && node?.cluster?.unstoppable.isResetting) {
+          const { nowMs } = timeline;
+          const guestsMs = this.loads.unmanagedGuests > 0 ? nowMs - this.loads.guestsSinceMs : 0;
+          this.#voluntary ??= { cleanMs: nowMs - (this.#cleanedMs.get(due.sid) ?? nowMs), guestsMs };
+        }
         this.#resetForSid ??= due?.sid ?? null;
         this.#selfResets = resets.map(({ sid, atMs }) => ({ sid, atMs: atMs + this.#clockLeadMs }));
         if (this.resetWorks) this.reset(reason);
@@ -682,6 +700,11 @@ export class SimNode implements Machine {
     this.#setRunning(sid, runs, 'set');
   }
 
+  cleanUp(sid: string): void {
+    this.setRunning(sid, false);
+    this.#cleanedMs.set(sid, this.#world.timeline.nowMs);
+  }
+
   #setRunning(sid: string, runs: boolean, why: TruthChange['why']): void {
     if (this.#running.has(sid) === runs) return;
     const { timeline, onTruth, invariants } = this.#world;
@@ -689,6 +712,7 @@ export class SimNode implements Machine {
     else this.#running.delete(sid);
     if (runs && why === 'set') this.#byHand.add(sid);
     else this.#byHand.delete(sid);
+    if (runs) this.#cleanedMs.delete(sid);
     if (runs) invariants.begins(sid, this);
     onTruth({ atMs: timeline.nowMs, sid, node: this.name, nodeId: this.nodeId, runs, why });
     // Containers are systemd units, and systemd reports their changes. For a VM, the driver reports only a start.

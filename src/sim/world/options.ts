@@ -167,6 +167,11 @@ export interface Reset {
   readonly obstructed: readonly string[];
   /** The resource that the node has recorded as the reason for resetting itself; null if it has recorded none. */
   readonly forSid: string | null;
+  /**
+   * Present if the node has asked for the reset because of that resource: for how long it had been cleaned up by then,
+   * and for how long unmanaged guests had been running. 0 if not at all.
+   */
+  readonly voluntary?: { readonly cleanMs: number; readonly guestsMs: number };
 }
 
 /** A `node-fenced` command was committed. */

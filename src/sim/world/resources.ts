@@ -378,6 +378,7 @@ export class SimLoadMeter implements LoadMeter {
   capacity: Capacity;
   /** Number of guests on this node that Holdfast does not manage. */
   unmanagedGuests = 0;
+  guestsSinceMs = 0;
 
   constructor(services: ServiceLoads, running: ReadonlySet<string>, capacity: Capacity) {
     this.#services = services;

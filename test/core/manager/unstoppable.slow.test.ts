@@ -12,6 +12,7 @@ import { World } from '../../../src/sim/world/world.js';
 import { add } from '../../fixtures/core/add-resource.js';
 import { lostIn } from '../../fixtures/corosync/cluster-at-home.js';
 import { clusterWithService, idsOf } from '../../fixtures/sim/simulated-cluster.js';
+import { statusOf } from '../../fixtures/sim/simulated-status.js';
 
 /** A resource runs again this soon after it has broken. */
 const limitMs = 300_000;
@@ -158,10 +159,11 @@ t.test('a resource does not return to the node that could not stop it', async (t
   }
 });
 
-t.test('a resource that cannot leave the node does not delay its reset', async (t) => {
+t.test('a resource that cannot leave the node delays its reset only until its migration times out', async (t) => {
   // With this seed, the stop would be retried just before the reset.
   const { world, host } = await unstoppable({}, 80, 3);
   world.setBehaviour('vm:2', { fault: ({ operation }) => (operation === 'monitor' ? null : { kind: 'hang' }) });
+  await ask(world, { type: 'resource-set', sid: 'vm:2', changes: { timeoutMigrateS: 120 }, unset: [] });
   t.ok(await world.runUntil(() => world.resets.length > 0, world.nowMs + 200_000));
   t.match(world.resets, [{ nodeId: host.nodeId }]);
   t.same(world.violations, []);
@@ -279,6 +281,66 @@ t.test('no node is reset when another one has just died, and is still in the vie
   );
   t.same(world.resets, []);
   others[0]?.powerOff();
+  await world.runFor(60_000);
+  t.same(world.resets, []);
+});
+
+/** As `unstoppable`, once the node is being drained. The migration of `vm:2` takes three minutes. */
+async function draining() {
+  const all = await unstoppable();
+  const { world } = all;
+  world.setBehaviour('vm:2', { migrateMs: [180_000, 180_000] });
+  world.setBehaviour('vm:1', { monitorIntervalMs: 3_600_000 });
+  await world.runUntil(() => world.state.services['vm:2']?.state === 'migrate', world.nowMs + limitMs);
+  return all;
+}
+
+t.test('the reset does not cut a long migration short', async (t) => {
+  const { world } = await draining();
+  await world.runFor(200_000);
+  t.same(
+    world.resets.map(({ ran }) => ran),
+    [['vm:1']],
+  );
+});
+
+t.test('the resource is monitored right before the reset, whatever its interval', async (t) => {
+  const { world, host } = await draining();
+  await world.runFor(177_000);
+  world.setBehaviour('vm:1', null);
+  host.cleanUp('vm:1');
+  await world.runFor(30_000);
+  t.equal(placesOf(world).length, 1);
+  t.same([...world.resets, ...world.violations], []);
+});
+
+t.test('a resource that was cleaned up starts after its next monitor', async (t) => {
+  const { world, host } = await unstoppable({ onStopFailure: 'error' });
+  await world.runUntil(() => world.state.services['vm:1']?.stopFailed === true, world.nowMs + limitMs);
+  world.setBehaviour('vm:1', null);
+  host.cleanUp('vm:1');
+  await world.runFor(30_000);
+  t.equal(placesOf(world).length, 1);
+});
+
+t.test('a node with unmanaged guests is neither drained nor reset, and the status says why', async (t) => {
+  const { world, host } = await unstoppable();
+  host.loads.unmanagedGuests = 2;
+  await world.runFor(limitMs);
+  host.endAgent(500);
+  await world.runFor(30_000);
+  t.same([world.resets, host.running.has('vm:2')], [[], true]);
+  for (const node of world.nodes)
+    t.match(statusOf(node).services[0]?.detail, /a reset of node1 would kill 2 unmanaged guests: stop or move them/);
+  host.loads.unmanagedGuests = 0;
+  await world.runFor(60_000);
+  t.same(lostIn(world), [host.nodeId]);
+});
+
+t.test('a guest that is started just before the reset prevents it', async (t) => {
+  const { world, host } = await draining();
+  await world.runFor(178_500);
+  host.loads.unmanagedGuests = 1;
   await world.runFor(60_000);
   t.same(world.resets, []);
 });

@@ -23,6 +23,7 @@ t.test('a guest is adopted where its file is, after its rules', async (t) => {
     mayBeRunning: true,
     requested: 'started',
     cpus: 4_096,
+    onStopFailure: 'error',
   };
   t.has(planConfiguration(view(), files).commands, [{ type: 'rule-set', mode: 'add' }, added]);
 });

@@ -37,7 +37,8 @@ t.test('a guest is absent only if nothing shows it', async (t) => {
   const vms = { 'vm:100': 'inmigrate', 'vm:101': 'silent', 'vm:102': 'absent', 'vm:200': 'absent' };
   for (const [sid, state] of Object.entries({ ...vms, 'ct:200': 'running', 'ct:201': 'orphaned', 'ct:202': 'absent' }))
     t.equal(await processes.stateOf(sid), state, sid);
-  t.strictSame([await processes.count('vm'), await processes.count('ct')], [1, 1]);
+  t.strictSame([processes.count('vm'), processes.count('ct')], [1, 1]);
+  t.strictSame([processes.count('ct', ['ct:200']), processes.count('ct', ['ct:201'])], [0, 1], 'unmanaged ones');
   rmSync(path('proc/net/unix'));
   for (const sid of ['vm:102', 'ct:202']) await t.rejects(processes.stateOf(sid), { code: 'ENOENT' });
 });

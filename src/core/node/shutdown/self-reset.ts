@@ -1,20 +1,25 @@
 /**
  * This node resets itself if it cannot stop a resource that another node could run (manager/unstoppable.ts). As far as
- * possible, it is drained first.
+ * possible, it is drained first, and the resource is monitored once more.
  */
 
 import { hasCaughtUp } from '../../log/replica.js';
+import { hastenMonitor, isFoundEnded } from '../../lrm/lrm.js';
 import { newRound } from '../../manager/round.js';
-import { asksForReset } from '../../manager/unstoppable.js';
+import { asksForReset, isEndHeeded } from '../../manager/unstoppable.js';
 import { notice } from '../../protocol/effects.js';
-import type { Turn } from '../local-node.js';
+import type { ClusterPart, Turn } from '../local-node.js';
 import { managerInput } from '../manager-turn.js';
 
 /**
- * A resource that has not left by then does not delay the reset. The fault that keeps one resource from stopping, such
- * as hung storage, often keeps the others from moving.
+ * Failed moves are retried for this long. The fault that keeps one resource from stopping, such as hung storage, often
+ * keeps the others from moving. A first attempt is never cut short: it has the timeouts of its resource.
  */
 const movingMs = 120_000;
+/** The next queued move begins within this time after the last. */
+const moveGapMs = 15_000;
+/** The last monitor before the reset is no older than this. Two checks may be two heartbeats apart. */
+const recheckMs = 2_500;
 const checkGapMs = 1_000;
 
 export function resetIfUnstoppable({ node, cluster, nowMs, effects }: Turn): void {
@@ -29,22 +34,46 @@ export function resetIfUnstoppable({ node, cluster, nowMs, effects }: Turn): voi
     return;
   }
   if (unstoppable.isResetting || !isCheckDue) return;
-  const next = newRound(managerInput(node, cluster, nowMs)).toReset;
-  if (next?.nodeId !== selfId) {
+  const input = managerInput(node, cluster, nowMs);
+  const next = newRound(input).toReset;
+  const [local, service] = [lrm.services.get(next?.sid ?? ''), input.state.services[next?.sid ?? '']];
+  // The round knows only what corosync has delivered, and this node may know better.
+  const isOver =
+    local === undefined || service === undefined || (isFoundEnded(local, service) && isEndHeeded(input.members));
+  if (next?.nodeId !== selfId || isOver || cluster.heartbeats.report?.otherGuests !== 0) {
     unstoppable.due = null;
     return;
   }
   if (unstoppable.due?.sid !== next.sid) {
     // The reset waits at least for the next check, so that its reason has time to reach the disk.
     unstoppable.due = { sid: next.sid, atMs: nowMs };
+    unstoppable.firstMoves.clear();
     effects.push({ type: 'last-words' });
+    hastenMonitor(lrm, local);
     return;
   }
-  const isPatient = nowMs - unstoppable.due.atMs < movingMs;
+  noteMoves(cluster, nowMs);
+  const isPatient = nowMs - unstoppable.due.atMs < movingMs || nowMs - unstoppable.movedMs < moveGapMs;
   // The others are about to leave.
   if (isPatient && lrm.mine.some(({ state }) => state !== 'error')) return;
+  if (local.recheckedMs === null || nowMs - local.recheckedMs > recheckMs) {
+    hastenMonitor(lrm, local);
+    return;
+  }
   const reason = `${next.sid} cannot be stopped here, and another node can run it`;
   notice(effects, 'watchdog', 'error', `${reason}: resetting this node`, { sid: next.sid });
   effects.push({ type: 'watchdog-reset', reason });
   unstoppable.isResetting = true;
+}
+
+function noteMoves({ lrm, unstoppable }: ClusterPart, nowMs: number): void {
+  const { firstMoves } = unstoppable;
+  for (const { sid, uid, state } of lrm.mine) {
+    const local = lrm.services.get(sid);
+    if (local === undefined || (state !== 'migrate' && state !== 'relocate')) continue;
+    if (!firstMoves.has(sid)) firstMoves.set(sid, uid);
+    const operation = lrm.operations.get(local.operationId ?? 0)?.operation;
+    const isUnderWay = operation === 'stop' || (operation === 'migrate' && !local.isOutOfTime);
+    if (isUnderWay && firstMoves.get(sid) === uid) unstoppable.movedMs = nowMs;
+  }
 }

@@ -6,14 +6,13 @@
  */
 
 import { existsSync, readFileSync } from 'node:fs';
-import { readdir, readFile } from 'node:fs/promises';
+import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { UsageReader } from '../../../ports/resource-driver.js';
 import { cpuMsIn } from '../../os/process.js';
+import { qemuStateDirectory } from '../running-guests.js';
 import { controlGroupUsage } from '../systemd/control-group.js';
 import type { Domain } from './domain.js';
-
-const stateDirectory = 'run/libvirt/qemu';
 
 /** Returns the cgroup of a process, as a path below the root cgroup; null if it cannot be found. */
 export type FindControlGroup = (pid: number) => Promise<string | null>;
@@ -27,7 +26,7 @@ export async function vmUsage(
   findControlGroup: FindControlGroup,
   root = '/',
 ): Promise<UsageReader | null> {
-  const pid = await readFile(join(root, stateDirectory, `${name}.pid`), 'latin1').catch(() => null);
+  const pid = await readFile(join(root, qemuStateDirectory, `${name}.pid`), 'latin1').catch(() => null);
   if (pid === null) return null;
   const most = { maxCpus: cpus, maxMemoryBytes: memoryMiB * 1024 ** 2 };
   const process = join(root, 'proc', pid.trim());
@@ -60,19 +59,13 @@ export async function vmUsage(
  * hang.
  */
 export async function hasBlockJob({ name }: Domain, root = '/'): Promise<boolean> {
-  const notes = await readFile(join(root, stateDirectory, `${name}.xml`), 'utf8').catch(() => '');
+  const notes = await readFile(join(root, qemuStateDirectory, `${name}.xml`), 'utf8').catch(() => '');
   return /<blockjobs active='yes'/.test(notes);
 }
 
 /** False if libvirt's status file shows that the running VM does not use this file or volume. */
 export async function mayUse({ name }: Domain, file: string, root = '/'): Promise<boolean> {
-  const notes = await readFile(join(root, stateDirectory, `${name}.xml`), 'utf8').catch(() => null);
+  const notes = await readFile(join(root, qemuStateDirectory, `${name}.xml`), 'utf8').catch(() => null);
   // The status file holds the live definition, and escapes some characters of a name as entities.
   return notes === null || /[&<>'"]/.test(file) || notes.includes(`'${file}'`);
-}
-
-/** Counts the running VMs. */
-export async function countVms(root = '/'): Promise<number> {
-  const files = await readdir(join(root, stateDirectory)).catch(() => []);
-  return files.filter((file) => file.endsWith('.xml')).length;
 }

@@ -31,6 +31,7 @@ import { busErrors, DBusError } from '../dbus/messages.js';
 import { DiskReads } from '../disks/disk-reads.js';
 import { LastWrites } from '../disks/last-writes.js';
 import { carryOut, forcedOff, nameOf, running, stopped, unable, unclear } from '../outcomes.js';
+import { runningVms } from '../running-guests.js';
 import { Preflight } from './checks/preflight.js';
 import { Requirements } from './checks/requirements.js';
 import { joinDefinition, splitDefinition } from './definitions/definition.js';
@@ -52,7 +53,7 @@ import {
   offBy,
   pausedBy,
 } from './libvirt.js';
-import { countVms, type FindControlGroup, vmUsage } from './qemu-process.js';
+import { type FindControlGroup, vmUsage } from './qemu-process.js';
 import { QueuedStarts } from './queued-starts.js';
 import { RunNotes } from './run-notes.js';
 
@@ -130,6 +131,8 @@ export class VmDriver implements ResourceDriver {
   readonly #migrateUri: () => string;
   readonly #times: VmTimes;
   readonly #root: string;
+  /** By definition, so that counting the guests parses each only once. */
+  #domainNames = new Map<string, string>();
   readonly #runVirsh: typeof runProcess;
   readonly #runs: RunNotes;
   readonly #queuedStarts: QueuedStarts;
@@ -353,8 +356,13 @@ export class VmDriver implements ResourceDriver {
     return healthNeedsOf(definition, this.#requirements, this.#root);
   }
 
-  async countGuests(): Promise<number> {
-    return countVms(this.#root);
+  countOtherGuests(managed: readonly ResourceDefinition[]): number {
+    const known = this.#domainNames;
+    this.#domainNames = new Map(
+      managed.map(({ definition }) => [definition, known.get(definition) ?? domainNameIn(definition)]),
+    );
+    const names = new Set(this.#domainNames.values());
+    return runningVms(this.#root).filter((name) => !names.has(name)).length;
   }
 
   // ---- the operations ----
@@ -675,4 +683,13 @@ function failure(error: unknown): DriverOutcome {
  */
 function unlessRefused(error: unknown): void {
   if (!isRefusal(error)) throw error;
+}
+
+/** Empty if the definition is unusable, which the operations on that VM report. */
+function domainNameIn(definition: string): string {
+  try {
+    return readDomain(definition).name;
+  } catch {
+    return '';
+  }
 }

@@ -1,12 +1,11 @@
 /** Runs systemd-nspawn containers, each through its unit `systemd-nspawn@NAME.service`. */
 
-import { readdir } from 'node:fs/promises';
-import { join } from 'node:path';
 import { HoldfastError } from '../../../core/errors.js';
 import type { ResourceDefinition } from '../../../ports/resource-driver.js';
 import type { Bus } from '../dbus/bus.js';
 import { DBusError } from '../dbus/messages.js';
 import { nameOf } from '../outcomes.js';
+import { runningContainers } from '../running-guests.js';
 import type { Systemd, UnitState } from './systemd.js';
 import { UnitDriver, type UnitDriverOptions } from './unit-driver.js';
 
@@ -32,9 +31,9 @@ export class ContainerDriver extends UnitDriver {
     this.#bus = bus;
   }
 
-  async countGuests(): Promise<number> {
-    const groups = await readdir(join(this.controlGroups, 'machine.slice')).catch(() => []);
-    return groups.filter((name) => name.startsWith('systemd-nspawn@')).length;
+  countOtherGuests(managed: readonly ResourceDefinition[]): number {
+    const names = new Set(managed.map(({ sid }) => nameOf(sid)));
+    return runningContainers(this.controlGroups).filter((name) => !names.has(name)).length;
   }
 
   override async validate(definition: ResourceDefinition): Promise<void> {

@@ -15,6 +15,9 @@ const returnMs = 25_000;
 /** The agents at both ends of a lossy link notice it after five missing pulses, which takes up to this time. */
 const seenLossMs = 20_000;
 
+/** A node that is about to reset itself notices a change on its host within this time. */
+const noticedMs = 4_000;
+
 export class ResetChecker {
   readonly #world: World;
   readonly #conditions: Conditions;
@@ -42,10 +45,21 @@ export class ResetChecker {
       unstoppable: reset.forSid !== null && reset.unstopped.includes(reset.forSid),
       'fenced-while-empty': isFenced && reset.ran.every((sid) => this.#world.state.services[sid]?.bootId !== bootId),
     };
+    this.#checkVoluntary(reset);
     this.#checkNetwork(reset, pleas);
     this.#checkDisk(reset, pleas);
     this.#conditions.healthy.note(nodeId, false);
     this.#conditions.sound.note(nodeId, false);
+  }
+
+  #checkVoluntary({ node, forSid, voluntary }: Reset): void {
+    if (voluntary === undefined) return;
+    const alarm = (harm: string) =>
+      this.#verdict.alarm('reset-avoidable', `${node} resets itself for ${forSid}, ${harm}`);
+    if (voluntary.guestsMs > noticedMs) alarm('and kills unmanaged guests');
+    // Before version 3, a leader waits for the reset whatever the node has found.
+    const isHeeded = this.#world.nodes.every(({ protocol }) => protocol >= 3);
+    if (voluntary.cleanMs > noticedMs && isHeeded) alarm('which an operator has cleaned up');
   }
 
   #checkNetwork({ nodeId, node, why }: Reset, pleas: Pleas): void {
