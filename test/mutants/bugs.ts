@@ -5,7 +5,7 @@ export interface Bug extends Change {
   /** Two parts of the source may prevent the same harm. Then a bug shows only if both are wrong. */
   readonly also?: Change;
   /** It shows so rarely that every seed of the hunt needs this feature, or a storm of faults in a plain cluster. */
-  readonly needs?: 'fence-devices' | 'supplies' | 'two-nodes' | 'storms' | 'stack' | 'busy' | 'large';
+  readonly needs?: 'fence-devices' | 'supplies' | 'two-nodes' | 'storms' | 'stack' | 'busy' | 'large' | 'forced-quorum';
 }
 
 export interface Change {
@@ -540,12 +540,14 @@ export const bugs: Readonly<Record<string, Bug>> = {
     file: 'src/core/log/archiving.ts',
     code: 'if (forcedIndexOf(log) !== forcedIndexOf(before))',
     replacement: 'if (false)',
+    needs: 'forced-quorum',
   },
   'replaced-without-incident': {
     flaw: 'The changes that a forced quorum has lost are archived, but not reported.',
     file: 'src/agent/archive-reports.ts',
     code: "note.reason !== 'forced' || loss.count > 0",
     replacement: "note.reason !== 'forced'",
+    needs: 'forced-quorum',
   },
   'view-without-quorum': {
     flaw: 'A view starts with any number of nodes.',

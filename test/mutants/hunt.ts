@@ -23,7 +23,9 @@ function cpuS(): number {
 }
 
 for (let seed = firstSeed; ; seed++) {
-  const { violation } = await runPlan(needs === 'storms' ? newPlan(seed) : swarmPlan(seed, mix));
+  const plan = needs === 'storms' ? newPlan(seed) : swarmPlan(seed, mix);
+  if (needs === 'forced-quorum' && !plan.faults.some(({ fault }) => fault.kind === 'force-quorum')) continue;
+  const { violation } = await runPlan(plan);
   if (violation === null && cpuS() < limitS) continue;
   process.stdout.write(`${JSON.stringify({ seed, cpuS: cpuS(), violation })}\n`);
   break;
