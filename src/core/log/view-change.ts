@@ -366,9 +366,9 @@ function explainNoQuorum(electorate: Electorate, answers: ReadonlyMap<number, Do
   const unknowing = [...answers.values()].every((reply) => !reply.valid);
   const absent = names((reply) => reply === undefined);
   if (unknowing && absent !== '')
-    return `a new cluster starts only when all its nodes are online: waiting for ${absent}`;
+    return `a new cluster starts only when all its nodes are online: ${waitingFor(absent)} with --empty-store if no node has a configuration`;
   const lost = names((reply) => reply !== undefined && !reply.valid);
-  const force = unknowing ? 'restore the configuration, see holdfast-store(7)' : forceQuorum;
+  const force = unknowing ? `${forceQuorum} with --empty-store, and see holdfast-store(7)` : forceQuorum;
   const remedy = absent === '' ? force : waitingFor(absent);
   if (lost !== '') return `the store of ${lost} was lost, and the others have too few votes: ${remedy}`;
   return absent === '' ? `quorum depends on a quorum device that is not voting: bring it back, or ${remedy}` : remedy;

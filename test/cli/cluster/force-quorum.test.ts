@@ -39,3 +39,17 @@ t.test('the request names the nodes that were confirmed', async (t) => {
   const mutation = { path: '/v1/force-quorum', name: '', body: { off: ['node2', 'node3'] } };
   t.strictSame(control.mutations, [mutation, mutation]);
 });
+
+t.test('the log is described, and only --empty-store accepts that there is none', async (t) => {
+  const plan = control.forcedQuorumPlan();
+  control.forcedQuorumPlan = () => ({
+    ...plan,
+    log: { resources: 7, writtenMs: Date.now() - 3 * 3_600_000, newerOn: [] },
+  });
+  t.match((await forceQuorum('n')).stderr, /7 resources, and its last entry is 3 h old.*Have you checked/s);
+  control.forcedQuorumPlan = () => ({ ...plan, log: null });
+  for (const flags of [[], ['--empty-store']]) {
+    await forceQuorum(null, '--yes', ...flags);
+    t.has(control.mutations.at(-1), { body: { emptyStore: flags.length > 0 } });
+  }
+});

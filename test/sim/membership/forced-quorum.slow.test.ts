@@ -14,11 +14,11 @@ import { controlOf, statusOf } from '../../fixtures/sim/simulated-status.js';
 const short = { tokenMs: 1_000, consensusMs: 1_200, hasPulseDisk: false } satisfies Partial<WorldOptions>;
 const device = { ...short, deviceVotes: 1 };
 
-async function force(world: World, nodeId: number): Promise<void> {
+async function force(world: World, nodeId: number, emptyStore = false): Promise<void> {
   const control = controlOf(world.node(nodeId));
   const { off } = control.forcedQuorumPlan();
   await Promise.all([
-    control.changes.mutate({ path: '/v1/force-quorum', name: '', body: { off } }, 'root'),
+    control.changes.mutate({ path: '/v1/force-quorum', name: '', body: { off, emptyStore } }, 'root'),
     world.runFor(25_000),
   ]);
 }
@@ -353,7 +353,7 @@ t.test('a new cluster can begin without a node that never came', async (t) => {
   world.node(3).powerOff();
   await world.run(30_000);
   t.ok(namesCommand(world, 1));
-  await force(world, 2);
+  await force(world, 2, true);
   t.equal(await ask(world, add('vm:1')), 'done');
 });
 
