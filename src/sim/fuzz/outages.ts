@@ -10,6 +10,7 @@ import { type Fault, type ProtocolStep, protocolSteps, type TimedFault } from '.
 import { storages } from '../world/health.js';
 import type { Random } from '../world/time.js';
 import type { FuzzPlan } from './plan.js';
+import { replicaFault } from './replica-faults.js';
 
 /** The roles in one outage. With fewer than three nodes, one node plays several. */
 interface Scene {
@@ -74,6 +75,12 @@ export const outages: readonly Outage[] = [
   { draw: lostInMigration, needs: {} },
   { draw: frozenTarget, needs: {} },
   { draw: replacedHost, needs: {} },
+  { draw: replicaFault('bug'), needs: {} },
+  { draw: replicaFault('bug'), needs: {} },
+  { draw: replicaFault('haltedLog'), needs: {} },
+  { draw: replicaFault('slowDisk'), needs: {} },
+  { draw: replicaFault('slowDisk'), needs: { hasPulseDisk: false } },
+  { draw: replicaFault('swappedStore'), needs: { hasOlderAgents: false } },
   { draw: forcedQuorum, needs: { hasOlderAgents: false }, isAlone: true },
   { draw: abandonedForce, needs: { hasOlderAgents: false }, isAlone: true },
   { draw: missedUpgrade, needs: { hasOlderAgents: true, hasFenceDevices: false, hasPulseDisk: false } },

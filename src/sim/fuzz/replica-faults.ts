@@ -1,6 +1,6 @@
 /**
- * Adds faults of the agents themselves and of their stores to a random run: exceptions, lasting slow disks, and foreign,
- * empty or diverged logs. The rest of the run is unchanged.
+ * Faults of the agents themselves and of their stores: exceptions, lasting slow disks, and foreign,
+ * empty or diverged logs.
  */
 
 import type { Fault, TimedFault } from '../faults.js';
@@ -14,40 +14,56 @@ const replicaSalt = 29 * 2 ** 32;
 interface Scene {
   readonly random: Random;
   readonly plan: FuzzPlan;
-  readonly node: number;
+  readonly victim: number;
 }
 
 /** A fault, and its repair. */
 type Pattern = (scene: Scene) => readonly [Fault, Fault?];
 
-const patterns: readonly Pattern[] = [bug, bug, bug, bug, slowDisk, slowDisk, swappedStore, swappedStore, diverged];
+const patterns = { bug, haltedLog, slowDisk, swappedStore, diverged } as const satisfies Record<string, Pattern>;
 
+/** Adds one amid the other faults of some runs. outages.ts also draws them in a cluster that is otherwise healthy. */
 export function withReplicaFaults(plan: FuzzPlan): FuzzPlan {
   const random = new Random(plan.seed + replicaSalt);
-  if (!random.chance(0.3)) return plan;
-  const anyNode = (): number => random.pick(plan.nodes)?.nodeId ?? 1;
-  const atMs = random.int(bootstrapMs + 6_000, Math.max(bootstrapMs + 20_000, plan.faultsEndMs));
-  const endMs = atMs + random.int(plan.fenceBoundMs, 3 * plan.fenceBoundMs);
-  const [fault, repair] = (random.pick(patterns) ?? bug)({ random, plan, node: anyNode() });
-  const changes = { comment: 'changed' };
-  const command = { type: 'resource-set', sid: random.pick(plan.sids) ?? '', changes, unset: [] } as const;
-  // Most of these faults do harm only at a commit, or when an agent restarts.
-  const added: TimedFault[] = [
-    { atMs, fault },
-    { atMs: atMs + random.int(1, 10_000), fault: { kind: 'ask', node: anyNode(), command } },
-  ];
-  if (random.chance(0.6))
-    added.push({
-      atMs: atMs + random.int(1, 20_000),
-      fault: { kind: 'bug', nodes: [anyNode()], bug: { part: 'agent', times: 1 } },
-    });
-  if (repair !== undefined) added.push({ atMs: endMs, fault: repair });
-  const faultsEndMs = Math.max(plan.faultsEndMs, ...added.map((each) => each.atMs + 1), endMs);
-  return { ...plan, faults: [...plan.faults, ...added].sort((a, b) => a.atMs - b.atMs), faultsEndMs };
+  if (!random.chance(0.2)) return plan;
+  const fromMs = random.int(bootstrapMs + 6_000, Math.max(bootstrapMs + 20_000, plan.faultsEndMs));
+  const name = random.pick([
+    'bug',
+    'bug',
+    'bug',
+    'haltedLog',
+    'slowDisk',
+    'swappedStore',
+    'swappedStore',
+    'diverged',
+  ] as const);
+  const added = replicaFault(name ?? 'bug')({ random, plan, victim: random.pick(plan.nodes)?.nodeId ?? 1 });
+  const faults = [...plan.faults, ...added.map((each) => ({ ...each, atMs: fromMs + each.atMs }))];
+  const faultsEndMs = Math.max(plan.faultsEndMs, ...added.map(({ atMs }) => fromMs + atMs + 1));
+  return { ...plan, faults: faults.sort((a, b) => a.atMs - b.atMs), faultsEndMs };
+}
+
+/** Most of these faults do harm only at a commit, or when an agent restarts. So both follow. */
+export function replicaFault(name: keyof typeof patterns): (scene: Scene) => TimedFault[] {
+  return (scene) => {
+    const { random, plan } = scene;
+    const anyNode = (): number => random.pick(plan.nodes)?.nodeId ?? 1;
+    const sid = random.pick(plan.sids) ?? '';
+    const command = { type: 'resource-set', sid, changes: { comment: 'changed' }, unset: [] } as const;
+    const change: Fault = { kind: 'ask', node: anyNode(), command };
+    const restart: Fault = { kind: 'bug', nodes: [anyNode()], bug: { part: 'agent', times: 1 } };
+    const [fault, repair = change] = patterns[name](scene);
+    return [
+      { atMs: 0, fault },
+      { atMs: random.int(1, 10_000), fault: change },
+      ...(random.chance(0.8) ? [{ atMs: random.int(1, 20_000), fault: restart }] : []),
+      { atMs: 10_000 + random.int(plan.fenceBoundMs, 2 * plan.fenceBoundMs), fault: repair },
+    ];
+  };
 }
 
 /** Most bugs depend on the state, and so hit every node. */
-function bug({ random, plan, node }: Scene): readonly [Fault, Fault] {
+function bug({ random, plan, victim: node }: Scene): readonly [Fault, Fault] {
   const subject = random.pick(plan.sids) ?? '';
   const bugs: readonly PlantedBug[] = [
     { part: 'manager' },
@@ -73,16 +89,21 @@ function bug({ random, plan, node }: Scene): readonly [Fault, Fault] {
   ];
 }
 
-function slowDisk({ random, node }: Scene): readonly [Fault, Fault] {
+function haltedLog({ plan }: Scene): readonly [Fault, Fault] {
+  const planted = { kind: 'bug', nodes: plan.nodes.map(({ nodeId }) => nodeId), bug: { part: 'entry' } } as const;
+  return [planted, { ...planted, bug: null }];
+}
+
+function slowDisk({ random, victim: node }: Scene): readonly [Fault, Fault] {
   const slow = { kind: 'disk-slow', node, delayMs: random.int(1_000, random.chance(0.7) ? 6_000 : 20_000) } as const;
   return [slow, { ...slow, delayMs: 0 }];
 }
 
-function swappedStore({ random, node }: Scene): readonly [Fault] {
+function swappedStore({ random, victim: node }: Scene): readonly [Fault] {
   const foreign = { index: random.pick([3, 12, 5_000]) ?? 3, hasId: random.chance(0.6), wasForced: random.chance(0.3) };
   return [{ kind: 'swap-store', node, foreign: random.chance(0.3) ? null : foreign }];
 }
 
-function diverged({ node }: Scene): readonly [Fault] {
+function diverged({ victim: node }: Scene): readonly [Fault] {
   return [{ kind: 'diverge', node }];
 }
