@@ -37,7 +37,14 @@ import { pinBootId } from '../host/os/boot-id.js';
 import { publish, writeDurably } from '../host/os/files.js';
 import { isOutputJournal, journalSocket } from '../host/os/journal.js';
 import { createLogger } from '../host/os/logger.js';
-import { createHostClock, endingUnderWay, hypervisorOf, readBootId, volatileWarning } from '../host/os/machine.js';
+import {
+  createHostClock,
+  type Ending,
+  endingUnderWay,
+  hypervisorOf,
+  readBootId,
+  volatileWarning,
+} from '../host/os/machine.js';
 import { loadNative, type Native } from '../host/os/native.js';
 import { powerOffHost } from '../host/os/power-off.js';
 import { runProcess } from '../host/os/process.js';
@@ -63,6 +70,7 @@ import { createHostChecks } from './host-checks.js';
 import { asObserver, createProxmox, startProxmox, withoutPowerOff } from './proxmox.js';
 import { createReports } from './reports.js';
 import { handOverAfterFailure, noteFailure, reportBugs } from './restart.js';
+import { leaveServices } from './stopping.js';
 import { findWatchdog, followKeeper, isIdle, type LocalWatchdog } from './watchdog.js';
 
 /**
@@ -553,11 +561,11 @@ async function stopInOrder(
   watchdog: LocalWatchdog,
   log: Logger,
 ): Promise<void> {
-  const ending = await endingUnderWay((why) =>
-    log.warn({}, `${why}: it keeps running until 'systemctl list-jobs' answers`),
-  );
-  if (ending === 'stop') await leaveServices(agent);
-  else if (ending !== null) {
+  const ask = (): Promise<Ending | null> =>
+    endingUnderWay((why) => log.warn({}, `${why}: it keeps running until 'systemctl list-jobs' answers`));
+  let ending = await ask();
+  if (ending === 'stop') ending = await leaveServices(agent, ask);
+  if (ending === 'reboot' || ending === 'poweroff') {
     await agent.prepareShutdown(ending).catch((error: Error) => log.error({ err: error }, error.message));
   }
   // No agent follows that could take over a watchdog that is slow to stop, so `stopMs` must not cut this short.
@@ -574,12 +582,6 @@ async function stopInOrder(
     // A node that is too slow to close in time is the one whose next agent needs the longer timeout.
     await Promise.race([agent.handOver(), sleep(handOverMs)]);
   }
-}
-
-/** Lets the resources here keep running without an agent. The core decides in time whether that is possible. */
-async function leaveServices(agent: Agent): Promise<void> {
-  agent.dispatch({ type: 'end' });
-  while (agent.failed === null && agent.node.end?.isPrepared === false) await sleep(50);
 }
 
 /** Some watchdogs cannot be stopped, and nothing pets them after this agent exits. */

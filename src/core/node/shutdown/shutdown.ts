@@ -34,8 +34,8 @@ import { whyShutdownWaits } from './staying.js';
 /** A node that has been in no view for this long cannot hand its resources over. It stops them and goes down. */
 const aloneMs = 5_000;
 /**
- * No node stays up for the others longer than this, because one hung resource must not keep all nodes running. It is
- * far longer than a resource takes to stop, and long enough for an operator to bring back a node whose vote is missing.
+ * One hung resource must not keep all nodes from shutting down. This is far longer than a resource takes to stop. A node
+ * whose vote is needed waits without a limit (staying.ts).
  */
 const longestStayMs = 600_000;
 /**
@@ -152,12 +152,10 @@ export function isReleased(node: LocalNode, cluster: ClusterPart): boolean {
 }
 
 /**
- * Does another node need this one to stay up? It does if the others would have no quorum without it, or if all nodes
- * are going down and another one still has resources to stop. Without this node's vote, it could lose its lease and be
- * reset before they have stopped.
+ * True if all nodes are going down, and another one still has resources to stop. A further loss could then cost it its
+ * lease before they have stopped.
  */
-function isNeeded(node: LocalNode, cluster: ClusterPart): boolean {
-  if (whyShutdownWaits(node, cluster) !== null) return true;
+function awaitsOthers(node: LocalNode, cluster: ClusterPart): boolean {
   const { peers, selfId } = cluster;
   const others = memberIds(cluster).filter((nodeId) => nodeId !== selfId);
   const heartbeats = others.map((nodeId) => peers.get(nodeId)?.heartbeat ?? null);
@@ -197,7 +195,7 @@ export function prepareShutdown({ node, cluster, nowMs, effects }: Turn): void {
   const isUnheard = !isKnown && nowMs - (shutdown.stoppedSinceMs ?? nowMs) >= unheardMs;
   if (stopped && isKnown) shutdown.doneSinceMs ??= nowMs;
   const stayedMs = shutdown.doneSinceMs === null ? 0 : nowMs - shutdown.doneSinceMs;
-  const stays = stayedMs < longestStayMs && isNeeded(node, cluster);
+  const stays = whyShutdownWaits(node, cluster) !== null || (stayedMs < longestStayMs && awaitsOthers(node, cluster));
   const gone = stopped && (alone || isUnheard || (isKnown && !stays));
   // A restarted agent that has handed over will never know more, see heartbeat-disk/isolation.ts.
   const isUnsure = alone && cluster.isolation.phase === 'withdrawn' && !cluster.acting.hasKnownAll;
