@@ -512,7 +512,7 @@ export const bugs: Readonly<Record<string, Bug>> = {
   'useless-ends-quorum': {
     flaw: 'A node that cannot kill a VM is reset although the others have no quorum without it.',
     file: 'src/core/manager/unstoppable.ts',
-    code: 'if (!isQuorateWithout({ members, electorate }, nodeId)) continue;',
+    code: 'if (!mayGoDown({ state, members, electorate }, [nodeId]).isSafe) continue;',
     replacement: '',
     also: {
       file: 'src/core/manager/unstoppable.ts',

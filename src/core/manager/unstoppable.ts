@@ -5,13 +5,14 @@
  * agree; if they briefly do not, the node only waits longer.
  */
 
+import { mayGoDown } from '../log/usable-votes.js';
 import type { PlacementContext } from '../placement/context.js';
 import { selectNode } from '../placement/placement.js';
 import type { Heartbeat, NodeReport } from '../protocol/messages.js';
 import { isShutDown } from '../state/cluster-shutdown.js';
 import { type ClusterState, isFenced, provedDead, type ServiceRecord } from '../state/cluster-state.js';
 import { lostRequirement } from '../state/dependencies.js';
-import { type Electorate, fingerprint, isDeviceQuorum, isQuorum } from '../state/electorate.js';
+import { type Electorate, fingerprint } from '../state/electorate.js';
 import { resourceSettings } from '../state/settings.js';
 import { lacksStorage } from './health/faults.js';
 
@@ -107,7 +108,7 @@ export function nodeToReset(
   for (const nodeId of nodeIds) {
     // No other node would restart those guests.
     if ((loads.get(nodeId)?.otherGuests ?? 0) > 0) continue;
-    if (!isQuorateWithout({ members, electorate }, nodeId)) continue;
+    if (!mayGoDown({ state, members, electorate }, [nodeId]).isSafe) continue;
     const hasOtherPlace = ({ sid }: ServiceRecord): boolean => {
       // The reset also kills those of its colocated resources that could not leave.
       const withBundle = placement.mates(sid, placement.bundle(sid)).has(nodeId);
@@ -122,14 +123,4 @@ export function nodeToReset(
     if (found !== undefined && !services.some(losesItsPlace)) return { nodeId, sid: found.sid };
   }
   return null;
-}
-
-/** True if the other members would keep quorum without this one. */
-export function isQuorateWithout(
-  { members, electorate }: Pick<Presence, 'members' | 'electorate'>,
-  nodeId: number,
-): boolean {
-  const others = [...members.keys()].filter((other) => other !== nodeId);
-  const haveDevice = others.every((other) => members.get(other)?.deviceIsVoting);
-  return isQuorum(electorate, others) || (haveDevice && isDeviceQuorum(electorate, others));
 }

@@ -2,8 +2,8 @@
 
 import t from 'tap';
 import { explain } from '../../../src/core/explain/explanation.js';
+import { mayGoDown } from '../../../src/core/log/usable-votes.js';
 import { newRound } from '../../../src/core/manager/round.js';
-import { isQuorateWithout } from '../../../src/core/manager/unstoppable.js';
 import { managerInput } from '../../../src/core/node/manager-turn.js';
 import { apply } from '../../../src/core/state/apply/apply.js';
 import type { Command } from '../../../src/core/state/cluster-state.js';
@@ -120,7 +120,7 @@ t.test('a node that is about to reset itself learns at once that its partner has
     const { world } = await clusterWithService({ seed, nodes: 2, options: { deviceVotes: 1 } });
     const isNeeded = (): boolean => {
       const input = world.node(2).agent?.managerInput();
-      return input !== null && input !== undefined && !isQuorateWithout(input, 2);
+      return input !== null && input !== undefined && !mayGoDown(input, [2]).isSafe;
     };
     t.notOk(isNeeded());
     world.quorumDevice.setUp(false);
