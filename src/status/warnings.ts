@@ -33,6 +33,7 @@ import { type Losses, lossWarnings } from './losses.js';
 import { withMarkedRemedy } from './remedies.js';
 import { logConflicts, slowDiskWarnings } from './replicas.js';
 import type { StatusReport, Warning } from './report.js';
+import { forceObstacle, onlyWitnesses } from './store.js';
 import { versionWarnings } from './upgrade.js';
 
 export interface ReportInput {
@@ -158,7 +159,7 @@ function clusterWarnings(input: ReportInput, cluster: ClusterPart): Line[] {
       cluster.watchdog.declaredFenced && problem('this node was declared fenced, and is about to be reset'),
     ],
     ['quorum', 'problem', cutOff !== null && isolationWarning(cutOff)],
-    ['quorum', 'problem', input.connected && cutOff === null && stallWarning(stallOf(node, cluster), cluster)],
+    ['quorum', 'problem', input.connected && cutOff === null && stallWarning(stallOf(node, cluster), cluster, nowMs)],
   ];
 }
 
@@ -342,17 +343,24 @@ function deliversNothing({ nowMs }: ReportInput, cluster: ClusterPart): Problem 
 /** A cluster that is merely forming has a view by then. */
 const unexplainedMs = 30_000;
 
-function stallWarning(stall: Stall | null, { progress, replica }: ClusterPart): Problem | null {
-  if (stall?.cause === 'no-quorum')
+function stallWarning(stall: Stall | null, cluster: ClusterPart, nowMs: number): Problem | null {
+  if (stall === null || stall.cause === 'no-device-vote') return null;
+  const { progress, replica } = cluster;
+  const obstacle = forceObstacle(cluster, nowMs);
+  if (stall.cause === 'no-quorum')
     return problem(
       'there is no quorum, so nothing can be committed and this status may be out of date',
-      `bring back the missing nodes, or ${forceQuorum} if they are off for good`,
+      obstacle === onlyWitnesses
+        ? obstacle.remedy
+        : `bring back the missing nodes${obstacle === null ? `, or ${forceQuorum} if they are off for good` : ''}`,
     );
-  if (stall === null || stall.cause === 'no-device-vote') return null;
+  if (stall.cause === 'no-view' && logConflicts(cluster, nowMs).length > 0)
+    return problem('this node cannot commit while the logs are in conflict');
   // Only the candidate knows why no view starts, and a view that cannot commit gives no cause.
   const isUnexplained = replica.waitingFor === null && progress.stalledMs > unexplainedMs;
   const hint = isUnexplained
-    ? `see 'holdfast status' on the other nodes, and if nodes or stores are lost for good, ${forceQuorum}`
+    ? (obstacle?.remedy ??
+      `see 'holdfast status' on the other nodes, and if nodes or stores are lost for good, ${forceQuorum}`)
     : undefined;
   if (stall.cause === 'no-view' && replica.waitingFor !== null)
     return problem('the cluster cannot commit yet', replica.waitingFor);

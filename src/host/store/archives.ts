@@ -8,8 +8,8 @@ import type { ReplacedLog } from '../../core/protocol/durable-record.js';
 import type { ClusterState } from '../../core/state/cluster-state.js';
 import { type Loss, lossSteps } from '../../core/state/configured.js';
 import type { ArchiveNote, Archives } from '../../ports/archives.js';
-import { storeError, writeDurably } from '../os/files.js';
-import { inSlices, isMissing, readShelved, Shelf, syncDirectory } from './shelf.js';
+import { storeError, syncDirectory, writeDurably } from '../os/files.js';
+import { inSlices, isMissing, readShelved, Shelf } from './shelf.js';
 
 /** Of the archives that have lost the same, or nothing, the first is kept and this many of the latest. */
 export const repeatsKept = 4;

@@ -28,10 +28,9 @@ import { firstRecordedVersion, protocolVersion, releaseOf } from '../../core/ver
 import type { LoadResult, Store } from '../../ports/store.js';
 import { entryForOlderAgents, snapshotForOlderAgents } from '../../wire/older-agents.js';
 import { entriesSchema, lineage, snapshotSchema } from '../../wire/schema.js';
-import { makeDirectory, markOf, storeError, writeDurably } from '../os/files.js';
+import { makeDirectory, markOf, storeError, syncDirectory, writeDurably } from '../os/files.js';
 import { FileArchives } from './archives.js';
 import { lastViewSchema } from './last-view.js';
-import { syncDirectory } from './shelf.js';
 import { NewerFormat, nullUnlessNewer } from './stored-format.js';
 
 /** Agents of versions 1 and 2 read only format 1. From then on, the format is the protocol version that the content needs. */

@@ -3,7 +3,7 @@
  * `state.json.gz` and `note.json`. It is built under another name and then renamed, so it is whole or absent.
  */
 
-import { open, readdir, readFile, rename, rm } from 'node:fs/promises';
+import { readdir, readFile, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { buffer } from 'node:stream/consumers';
 import { pipeline } from 'node:stream/promises';
@@ -17,7 +17,7 @@ import type { ClusterState } from '../../core/state/cluster-state.js';
 import { configuredResources } from '../../core/state/configured.js';
 import { protocolVersion, releaseOf } from '../../core/versions.js';
 import { snapshotSchema } from '../../wire/schema.js';
-import { makeDirectory, storeError, writeDurably } from '../os/files.js';
+import { makeDirectory, storeError, syncDirectory, writeDurably } from '../os/files.js';
 import { NewerFormat, parseStored, withFormat } from './stored-format.js';
 
 export const stateFile = 'state.json.gz';
@@ -147,11 +147,6 @@ export function summaryOf(state: ClusterState): Pick<Note, 'clusterId' | 'resour
 
 export function isMissing(error: unknown): boolean {
   return (error as NodeJS.ErrnoException).code === 'ENOENT';
-}
-
-export async function syncDirectory(path: string): Promise<void> {
-  const directory = await open(path, 'r');
-  await directory.sync().finally(() => directory.close());
 }
 
 function removeTree(path: string): Promise<void> {

@@ -115,3 +115,13 @@ t.test('the digest depends on every value, and not on the order of keys', async 
   t.ok(changed.length > 40);
   t.equal(new Set([digestOf(state), ...changed]).size, changed.length + 1);
 });
+
+t.test('the status of a lone node without a store does not suggest force-quorum', async (t) => {
+  const { world } = await clusterWithService({ seed: 1, nodes: 3 }, 2);
+  for (const node of world.nodes) node.powerOff();
+  world.node(1).disk.swap(null);
+  world.node(1).powerOn();
+  await world.runFor(40_000);
+  const remedies = statusOf(world.node(1)).warnings.flatMap(({ about, remedy }) => (about === 'quorum' ? remedy : []));
+  t.strictSame(remedies, ['bring back the missing nodes']);
+});
