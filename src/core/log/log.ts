@@ -268,12 +268,18 @@ export function changedMsOf({ snapshot, entries }: DurableRecord, throughIndex =
   return changedMs;
 }
 
+const changeTypes: ReadonlySet<Command['type']> = new Set([
+  ...batchPartTypes,
+  'batch',
+  'resource-stop',
+  'node-maintenance',
+  'disarm',
+  'arm',
+] as const);
+
 /** An agent that is stopped requests an empty change of the options. */
 function isChange(command: Command): boolean {
-  if (command.type === 'options-set') return Object.keys(command.changes).length > 0;
-  return (
-    command.type === 'batch' || command.type === 'resource-stop' || batchPartTypes.some((type) => type === command.type)
-  );
+  return command.type === 'options-set' ? Object.keys(command.changes).length > 0 : changeTypes.has(command.type);
 }
 
 /** Returns the snapshot that stands for this log up to `index`. */
