@@ -111,7 +111,7 @@ export interface Conflict {
 
 /** Owned by resync.ts. */
 export interface Resync {
-  /** The committed state at the last heartbeat, and since when it has been the same. */
+  /** The committed state at the last tick, and since when it has been the same. */
   own: { readonly state: ClusterState; readonly index: number; readonly sinceMs: number; digest: number | null } | null;
   /** The member whose state this node has asked for. */
   source: { readonly nodeId: number; readonly hasDiverged: boolean } | null;

@@ -3,7 +3,7 @@
  * halted. It keeps its entries and its vote, and only replaces its committed state with that of another member.
  */
 
-import { noteBug } from '../protocol/bugs.js';
+import { contain, noteBug } from '../protocol/bugs.js';
 import { type Effect, notice } from '../protocol/effects.js';
 import type { Heartbeat, StateTransfer } from '../protocol/messages.js';
 import { copyState } from '../state/cluster-state.js';
@@ -22,33 +22,42 @@ const quietMs = 900;
 const retryMs = 5_000;
 
 /** Returns this node's part of a heartbeat. */
-export function resyncFieldsOf(
-  replica: Replica,
-  nowMs: number,
-): Pick<Heartbeat, 'digest' | 'resyncFrom' | 'isLogHalted'> {
-  const { log, resync, protocol } = replica;
+export function resyncFieldsOf(replica: Replica): Pick<Heartbeat, 'digest' | 'resyncFrom' | 'isLogHalted'> {
+  const {
+    log,
+    resync: { source },
+    protocol,
+  } = replica;
   if (protocol < lineageSince) return {};
-  const { commitIndex } = log.record;
-  if (resync.own?.state !== log.committed || resync.own.index !== commitIndex)
-    resync.own = { state: log.committed, index: commitIndex, sinceMs: nowMs, digest: null };
-  const { own, source } = resync;
-  if (nowMs - own.sinceMs >= quietMs) own.digest ??= digestOf(log.committed);
+  const digest = currentDigest(replica);
   return {
-    ...(own.digest !== null && { digest: own.digest }),
+    ...(digest !== null && { digest }),
     ...(source !== null && { resyncFrom: source.nodeId }),
     ...(log.halt !== null && { isLogHalted: true }),
   };
 }
 
+function currentDigest({ log, resync: { own } }: Replica): number | null {
+  return own?.state === log.committed && own.index === log.record.commitIndex ? own.digest : null;
+}
+
+function updateDigest({ log, resync }: Replica, nowMs: number): void {
+  const { commitIndex } = log.record;
+  if (resync.own?.state !== log.committed || resync.own.index !== commitIndex)
+    resync.own = { state: log.committed, index: commitIndex, sinceMs: nowMs, digest: null };
+  if (nowMs - resync.own.sinceMs >= quietMs) resync.own.digest ??= digestOf(log.committed);
+}
+
 /** Returns the members of the view that can be compared with this node now, grouped by their state. */
-export function replicaGroups({ view, log, protocol, selfId, resync: { own } }: Replica, peers: Peers): number[][] {
-  if (view === null || own?.digest == null || own.state !== log.committed || own.index !== log.record.commitIndex)
-    return [];
-  const groups = new Map([[own.digest, [selfId]]]);
+export function replicaGroups(replica: Replica, peers: Peers): number[][] {
+  const { view, log, protocol, selfId } = replica;
+  const digest = currentDigest(replica);
+  if (view === null || digest === null) return [];
+  const groups = new Map([[digest, [selfId]]]);
   for (const { nodeId, heartbeat } of peers.values()) {
     if (nodeId === selfId || heartbeat?.digest === undefined || heartbeat.epoch !== view.epoch) continue;
     // Another version may have other settings.
-    if (heartbeat.commitIndex !== own.index || heartbeat.protocol !== protocol) continue;
+    if (heartbeat.commitIndex !== log.record.commitIndex || heartbeat.protocol !== protocol) continue;
     groups.set(heartbeat.digest, [...(groups.get(heartbeat.digest) ?? []), nodeId]);
   }
   return [...groups.values()];
@@ -63,6 +72,7 @@ export function considerResync(replica: Replica, context: ViewContext, effects: 
     log.halt.isRetryDue = true;
     resync.retryAtMs = nowMs + retryMs;
   }
+  contain({ bugs, nowMs, effects }, 'reporting', 'digest', () => updateDigest(replica, nowMs));
   const peers = [...participants.values()];
   // An older agent would refuse the transfer as malformed.
   if (view === null || peers.some(({ heartbeat }) => (heartbeat?.protocol ?? 0) < lineageSince)) {

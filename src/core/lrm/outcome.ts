@@ -130,9 +130,14 @@ export function onOutcome(lrm: Lrm, reported: OperationOutcome, nowMs: number, e
 }
 
 /** Records what a monitor has found after a failed stop. The reset of this node waits for that. */
-function noteRecheck(local: LocalService, { uid }: ServiceRecord, { outcome }: Outcome, nowMs: number): void {
+function noteRecheck(
+  local: LocalService,
+  { uid }: ServiceRecord,
+  { outcome, isBug }: OperationOutcome,
+  nowMs: number,
+): void {
   // What was killed counts as stopped after a delay, without a reset.
-  local.recheckedMs = outcome === 'killed' ? null : nowMs;
+  local.recheckedMs = outcome === 'killed' || isBug ? null : nowMs;
   if (outcome === 'stopped') local.endedUid ??= uid;
   else if (outcome === 'running' || outcome === 'failed') local.endedUid = null;
 }

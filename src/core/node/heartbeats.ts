@@ -167,7 +167,7 @@ function heartbeat(node: LocalNode, cluster: ClusterPart, load: NodeReport | nul
     ...(replica.slowSaveMs > 0 && { slowSaveMs: replica.slowSaveMs }),
     ...(leadsLast(node, cluster) && { leadsLast: true }),
     ...lineageOf(replica),
-    ...resyncFieldsOf(replica, nowMs),
+    ...resyncFieldsOf(replica),
     ...(node.bugs.recent.size > 0 && { bugs: reportsOfBugs(node.bugs) }),
     electorate: cluster.electorate.version ?? '',
     configured: fingerprint(cluster.configured),

@@ -29,6 +29,7 @@ import { lostHere } from '../links/paths.js';
 import { lineageOf } from '../log/lineage.js';
 import { forcedIndexOf } from '../log/log.js';
 import { textsOf } from '../problem.js';
+import { contain } from '../protocol/bugs.js';
 import { type Effect, notice } from '../protocol/effects.js';
 import { nodeName, quorumValue, votesOf } from '../state/electorate.js';
 import { list } from '../text.js';
@@ -46,7 +47,9 @@ export function attendLinks(node: LocalNode, cluster: ClusterPart, nowMs: number
   const reports = linkReports(cluster, nowMs);
   const seq = sendPulses(node, cluster, reports, nowMs, effects);
   logBadLinks(cluster, reports, nowMs, effects);
-  logLargePackets(cluster, reports, nowMs, effects);
+  contain({ bugs: node.bugs, nowMs, effects }, 'reporting', 'links', () =>
+    logLargePackets(cluster, reports, nowMs, effects),
+  );
   if (node.options.isObserving && aside.state === 'in') return seq;
   const command = considerRing(aside, situation(node, cluster, reports, nowMs));
   if (command === null) return seq;
