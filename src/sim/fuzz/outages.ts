@@ -414,6 +414,7 @@ function failedStop({ random, victim: node, leader }: Scene): TimedFault[] {
     rate: 1,
     seed: random.int(1, 1_000),
   });
+  const hasGuests = random.chance(0.5);
   const guests = (count: number): Fault => ({ kind: 'unmanaged-guests', node, count });
   return [
     ...at(
@@ -421,8 +422,8 @@ function failedStop({ random, victim: node, leader }: Scene): TimedFault[] {
       ...[sid, neighbour].map((each) => ask(leader, { type: 'resource-add', sid: each, nodeId: node, ...settings })),
     ),
     ...at(10_000, behave('slow'), { kind: 'resource-sticks', node, sid }),
-    ...(random.chance(0.4) ? at(random.int(0, 70_000), guests(random.int(1, 3))) : []),
-    ...(random.chance(0.6) ? at(random.int(45_000, 70_000), { kind: 'clean-up', node, sid }) : []),
+    ...(hasGuests ? at(random.int(0, 70_000), guests(random.int(1, 3))) : []),
+    ...(random.chance(hasGuests ? 0.2 : 0.8) ? at(random.int(45_000, 70_000), { kind: 'clean-up', node, sid }) : []),
     ...(random.chance(0.2) ? at(random.int(45_000, 80_000), { kind: 'end-agent', node, restartMs: 500 }) : []),
     ...at(100_000, behave('well'), ...(random.chance(0.5) ? [guests(0)] : [])),
   ];
