@@ -36,6 +36,8 @@ import type { StallDetector } from './stall-detector.js';
 
 export interface Alert {
   readonly event: NotificationEvent;
+  /** Tells apart local alerts of one event that can be open together. */
+  readonly key?: string;
   readonly node: string | null;
   /** It concerns the notifying node itself, so it continues without a view of the cluster. */
   readonly isLocal?: true;

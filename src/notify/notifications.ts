@@ -163,9 +163,11 @@ export class Notifications {
       ...replicaAlerts(this.#known.node, name),
       ...(this.#proxmoxAlert ? [this.#proxmoxAlert] : []),
     ]) {
-      const isKnown = this.#followed.some((other) => other.alert.event === alert.event);
+      const isKnown = this.#followed.some(
+        (other) => other.alert.event === alert.event && other.alert.key === alert.key,
+      );
       if (isKnown || alert.isOver() || this.#known.node.shutdown !== null) continue;
-      this.#follow(`${name}-${this.#options.clock.wallMs()}`, alert, this.#self);
+      this.#follow(`${name}-${this.#options.clock.wallMs()}${alert.key ?? ''}`, alert, this.#self);
     }
   }
 

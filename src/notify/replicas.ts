@@ -3,7 +3,7 @@
 import type { LocalNode } from '../core/node/local-node.js';
 import { textsOf } from '../core/problem.js';
 import { containmentOf, reportsOfBugs } from '../core/protocol/bugs.js';
-import { capitalized, list } from '../core/text.js';
+import { capitalized } from '../core/text.js';
 import { bugProblem, logConflicts } from '../status/replicas.js';
 import type { AgentEvent } from '../status/report.js';
 import type { Alert } from './alerts.js';
@@ -24,25 +24,30 @@ export function archiveAlert(name: string, { title, lost }: AgentEvent['detail']
   };
 }
 
+function bugAlert(node: LocalNode, name: string, part: string): Alert {
+  const bugs = () => reportsOfBugs(node.bugs).filter((bug) => bug.part === part);
+  const place = containmentOf(part).name;
+  return {
+    event: 'internal-error',
+    key: part,
+    node: name,
+    isLocal: true,
+    begin: () => ({
+      title: `${name} has hit a bug in ${place}`,
+      more: bugs()
+        .map((bug) => `${bugProblem(name, bug).text}.`)
+        .join('\n'),
+    }),
+    isOver: () => bugs().length === 0,
+    end: () => ({ title: `The bug in ${place} on ${name} has not recurred`, more: '' }),
+  };
+}
+
 export function replicaAlerts(node: LocalNode, name: string): Alert[] {
   const conflicts = (): string[] =>
     node.cluster === null ? [] : textsOf(logConflicts(node.cluster, node.cluster.links.sentMs));
   return [
-    {
-      event: 'internal-error',
-      node: name,
-      isLocal: true,
-      begin: () => {
-        const bugs = reportsOfBugs(node.bugs);
-        const parts = list([...new Set(bugs.map(({ part }) => containmentOf(part).name))]);
-        return {
-          title: `${name} has hit a bug in ${parts}`,
-          more: bugs.map((bug) => `${bugProblem(name, bug).text}.`).join('\n'),
-        };
-      },
-      isOver: () => node.bugs.recent.size === 0,
-      end: () => ({ title: `The bug on ${name} has not recurred`, more: '' }),
-    },
+    ...[...new Set(reportsOfBugs(node.bugs).map(({ part }) => part))].map((part) => bugAlert(node, name, part)),
     {
       event: 'log-conflict',
       node: name,

@@ -441,6 +441,15 @@ t.test('a bug is notified once, with what has failed, and again when it has stop
   t.match(sent[0]?.text, 'node1 has hit a bug in the manager (vm:2: planted)');
 });
 
+t.test('a lasting bug does not hide a later one in another part', async (t) => {
+  const { world, sent } = await cluster(3);
+  for (const part of ['manager', 'fence-devices'] as const) {
+    world.node(1).bugs.plant({ part });
+    await world.runFor(60_000);
+  }
+  t.match(sent, [{ text: 'a bug in the manager' }, { text: 'a bug in the use of fence devices' }]);
+});
+
 t.test('a foreign store is notified by one node of each side', async (t) => {
   const { world, sent } = await cluster(1);
   const foreign = { index: 9, hasId: true, wasForced: false };
