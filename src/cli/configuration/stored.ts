@@ -2,9 +2,12 @@
 
 import { type Drivers, type Exported, exportSteps } from '../../control/configuration/export.js';
 import { unhurried } from '../../control/unhurried.js';
+import { typeOf } from '../../core/names.js';
 import { loadConfig } from '../../host/config.js';
 import { definitionFormat } from '../../host/drivers/libvirt/definitions/file-format.js';
 import { pathOfStored, storedState } from '../../host/store/offline.js';
+import { proxmoxDefaults } from '../../proxmox/defaults.js';
+import { isProxmoxHost } from '../../proxmox/host.js';
 
 export interface StoredSource {
   /** A directory; otherwise this node's state directory is read. */
@@ -18,6 +21,11 @@ export async function exportStored({ store, from = 'store', config }: StoredSour
   const state = await storedState(pathOfStored(typeof store === 'string' ? store : loadConfig(config).stateDir, from));
   // The store may be a copy from another host. Only libvirt's VMs have definitions, and those of Proxmox VE have none.
   const isLibvirt = Object.values(state.services).some(({ definition }) => definition !== '');
-  const drivers: Drivers = new Map(isLibvirt ? [['vm', { definitionFormat, locateDisks: true }]] : []);
+  const common = !isLibvirt && isProxmoxHost() ? { defaults: proxmoxDefaults } : {};
+  const drivers: Drivers = new Map(
+    Object.keys(state.services)
+      .map(typeOf)
+      .map((type) => [type, isLibvirt && type === 'vm' ? { definitionFormat, locateDisks: true } : common]),
+  );
   return unhurried(exportSteps(state, drivers));
 }
