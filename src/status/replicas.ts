@@ -15,7 +15,7 @@ export const reportBug = "attach 'holdfast report' to a bug report";
 export function bugProblem(name: string, bug: BugReport): Problem {
   const remedies: Readonly<Record<string, string>> = {
     manager: `undo the change that triggers it or run 'holdfast disarm', and ${reportBug}`,
-    entry: `if the log stays halted, ${forceQuorum} to drop that entry, and ${reportBug}`,
+    entry: `if the log stays halted, undo a recent upgrade or ${forceQuorum} to drop that entry, and ${reportBug}`,
   };
   return problem(describeBug(name, bug), Object.hasOwn(remedies, bug.part) ? remedies[bug.part] : reportBug);
 }

@@ -2,13 +2,13 @@
 
 import { HoldfastError } from '../../core/errors.js';
 import { isSuperseded } from '../../core/log/forced-quorum.js';
-import { changedMsOf, withAllEntries } from '../../core/log/log.js';
+import { changedMsOf, entriesAfter, withAllEntries } from '../../core/log/log.js';
 import { sortedUnique } from '../../core/names.js';
 import { livesOutside } from '../../core/node/heartbeat-disk/exchange.js';
 import type { ClusterPart, LocalNode } from '../../core/node/local-node.js';
 import { stalledAfterMs, stallOf } from '../../core/node/progress.js';
 import { isMentioned } from '../../core/state/apply/nodes.js';
-import { configuredResources } from '../../core/state/configured.js';
+import { configuredResources, labelOf } from '../../core/state/configured.js';
 import { hasDevice, isDeviceQuorumWithout, nodeName, votersOf } from '../../core/state/electorate.js';
 import { list, plural } from '../../core/text.js';
 import { forceObstacle, noIntactStore, onlyWitnesses, presentPeers } from '../../status/store.js';
@@ -131,13 +131,16 @@ function risksOf(
 ) {
   const { electorate, configuration } = cluster;
   const present = list(namesOf(cluster, presentIds));
+  const [halting] = log.halt === null ? [] : entriesAfter(log.record, log.record.commitIndex);
   const losses = [
     isEmpty
       ? 'this begins a new cluster without any configuration, which nodes with the old store do not join'
       : `the cluster continues with the newest log on ${present}, and later configuration changes are lost: a node that has them archives its log when it returns`,
-    ...(log.halt === null
+    ...(halting === undefined
       ? []
-      : [`the log is halted, and this drops entry ${log.record.commitIndex + 1}, which cannot be applied`]),
+      : [
+          `the log is halted, and this drops entry ${halting.index}, which cannot be applied (${labelOf(halting.command)})`,
+        ]),
   ];
   if (off.length === 0) return losses;
   const absent = list(off);

@@ -2,6 +2,7 @@
 
 import type { ReplacedLog } from '../protocol/durable-record.js';
 import type { Effect } from '../protocol/effects.js';
+import type { Entry } from '../protocol/messages.js';
 import type { ClusterState } from '../state/cluster-state.js';
 import { blankRecord, forcedIndexOf, install, type Log, type LogTransfer, lastIndex, withAllEntries } from './log.js';
 import type { Replica } from './replica.js';
@@ -13,7 +14,10 @@ export function archive(
   effects: Effect[],
 ): void {
   if (lastIndex(log.record) === 0) return;
-  effects.push({ type: 'archive', replaced: { reason, record: log.record, state: withAllEntries(log), successor } });
+  const skipped: Entry[] = [];
+  const state = withAllEntries(log, skipped);
+  const unapplied = skipped.flatMap(({ origin, command }) => (origin === null ? [] : command));
+  effects.push({ type: 'archive', replaced: { reason, record: log.record, state, unapplied, successor } });
 }
 
 /** Installs the log of a view, see `install`. Only a forced log can lack what is committed here. */

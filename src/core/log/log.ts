@@ -240,14 +240,15 @@ export function replay(
   return state;
 }
 
-/** Returns the state after all entries, committed or not. One that throws is left out. */
-export function withAllEntries(log: Log, skipped: readonly Entry[] = []): ClusterState {
+/** Returns the state after all entries, committed or not. One that throws is left out, and added to `skipped`. */
+export function withAllEntries(log: Log, skipped: Entry[] = []): ClusterState {
   const state = copyState(log.committed);
   for (const entry of entriesAfter(log.record, log.record.commitIndex)) {
     try {
       if (!skipped.includes(entry)) applyEntry(log, state, entry);
     } catch {
-      return withAllEntries(log, [...skipped, entry]);
+      skipped.push(entry);
+      return withAllEntries(log, skipped);
     }
   }
   return state;

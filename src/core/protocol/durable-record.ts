@@ -1,4 +1,4 @@
-import type { ClusterState } from '../state/cluster-state.js';
+import type { ClusterState, Command } from '../state/cluster-state.js';
 import type { Overruled } from '../state/lineage.js';
 import type { Entry, Snapshot, ViewMember } from './messages.js';
 
@@ -53,6 +53,8 @@ export interface ReplacedLog {
   readonly record: DurableRecord;
   /** What it adds up to, including entries that only other nodes may know to be committed. */
   readonly state: ClusterState;
+  /** The users' commands that `state` lacks, because they throw. They may have been acknowledged. */
+  readonly unapplied?: readonly Command[];
   /** The state that replaces it; null if this node starts again with an empty log. */
   readonly successor: ClusterState | null;
 }

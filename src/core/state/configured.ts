@@ -1,6 +1,6 @@
 /** The part of a state that operators have set, as opposed to where resources run, and how two states differ in it. */
 
-import type { ClusterState, ServiceRecord } from './cluster-state.js';
+import type { ClusterState, Command, ServiceRecord } from './cluster-state.js';
 import { hashOf } from './digest.js';
 import { type ClusterOption, clusterOptions, type ResourceSetting, resourceSettings } from './settings.js';
 
@@ -60,6 +60,7 @@ export function* lossSteps(
   replaced: ClusterState,
   successor: ClusterState,
   isRelated: boolean,
+  unapplied: readonly Command[] = [],
 ): Generator<undefined, Loss> {
   const changes: string[] = [];
   let digest = 0;
@@ -78,6 +79,7 @@ export function* lossSteps(
     } else if (was !== undefined) note(`${name}: only in the archive`, was);
     else if (is !== undefined && isRelated) note(`${name}: not in the archive`, {});
   };
+  for (const command of unapplied) note(`${labelOf(command)}: could not be applied`, command);
   const [before, after] = [itemsOf(replaced), itemsOf(successor)];
   for (const name of new Set([...before.keys(), ...after.keys()])) compare(name, before.get(name), after.get(name));
   for (const sid of new Set([...Object.keys(replaced.services), ...Object.keys(successor.services)])) {
@@ -90,8 +92,13 @@ export function* lossSteps(
   return { count: changes.length, changes: changes.slice(0, maxListed), digest };
 }
 
-export function lossOf(replaced: ClusterState, successor: ClusterState, isRelated: boolean): Loss {
-  const steps = lossSteps(replaced, successor, isRelated);
+/** Names a command without its values. */
+export function labelOf(command: Command): string {
+  return 'sid' in command ? `${command.type} ${command.sid}` : command.type;
+}
+
+export function lossOf(...compared: Parameters<typeof lossSteps>): Loss {
+  const steps = lossSteps(...compared);
   for (let step = steps.next(); ; step = steps.next()) if (step.done) return step.value;
 }
 

@@ -58,10 +58,10 @@ export class FileArchives implements Archives {
   }
 
   async add(
-    { reason, record, state, successor }: ReplacedLog,
+    { reason, record, state, unapplied, successor }: ReplacedLog,
     saveIn: (path: string) => Promise<void>,
   ): Promise<string> {
-    const loss = successor && (await inSlices(lossSteps(state, successor, true)));
+    const loss = successor && (await inSlices(lossSteps(state, successor, true, unapplied)));
     const archived = { reason, loss, isSettled: false };
     const { name, note } = await this.#shelf.add({ index: lastIndex(record), state }, { archived }, async (path) => {
       await saveIn(path);

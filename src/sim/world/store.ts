@@ -124,7 +124,7 @@ export class SimStore implements Store, Archives {
         if (!isAlive()) return;
         const number = disk.full ? null : disk.archives.push(replaced);
         const { reason, state, successor } = replaced;
-        const loss = successor && lossOf(state, successor, true);
+        const loss = successor && lossOf(state, successor, true, replaced.unapplied);
         const atMs = Math.floor(this.#world.wallMs());
         if (number !== null) disk.notes.push({ name: `archive-${number}`, atMs, reason, loss, isSettled: false });
         deliver(() => (number === null ? reject(noSpace()) : resolve(`archive-${number}`)));
