@@ -26,7 +26,8 @@ function reinstalled(...later: readonly Command[]): ClusterState {
 }
 
 const back: Command = { type: 'node-up', nodeId: 4, name: 'node3', bootId: 'b4', fenceBoundMs: 60_000 };
-const contextOf = (state: ClusterState) => ({ state, livesOutside: () => false }) as unknown as ChangeContext;
+const contextOf = (state: ClusterState) =>
+  ({ state, livesOutside: () => false, mayGoDown: () => ({ isSafe: true }) }) as unknown as ChangeContext;
 
 t.test('a name means the node that has it now', async (t) => {
   const state = reinstalled(back);

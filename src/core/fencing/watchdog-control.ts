@@ -235,3 +235,8 @@ const sentences = {
 function enter(control: WatchdogControl, to: WatchdogState): void {
   if (transitions[control.state].includes(to)) control.state = to;
 }
+
+/** True if the watchdog is not counting, and is not about to. */
+export function isQuiet(control: WatchdogControl): boolean {
+  return !isCounting(control) && control.state !== 'arming';
+}

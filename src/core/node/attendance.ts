@@ -47,6 +47,7 @@ export function whyVoteIsUnusable(
   if (!peers.has(nodeId)) return problem(`no agent is running on ${name}`, "run 'systemctl start holdfast' there");
   if (heartbeat === undefined) return problem(`the agent of ${name} is not taking part`, look);
   if (isDeparting(state, nodeId, heartbeat)) return problem(`the agent of ${name} is about to exit`, 'bring it back');
+  if (heartbeat.isLogHalted) return problem(`the log of ${name} is halted`, look);
   return canStore(heartbeat) ? null : problem(`${name} cannot store the log`, look);
 }
 

@@ -230,6 +230,9 @@ function watchReturns({ node, cluster, nowMs }: Turn): void {
 /** True if the next votes have a quorum without the nodes that have only just returned. */
 function mayEndForce({ node, cluster, nowMs }: Turn, forced: Electorate, next: Electorate): boolean {
   const attendance = { ...attendanceOf(node, cluster), electorate: next };
+  // A forced voter that goes down would leave the others without any quorum.
+  const isVoterLeaving = [...attendance.members].some(([id, { lrm }]) => lrm.leaving && votesOf(forced, [id]) > 0);
+  if (isVoterLeaving) return mayGoDown({ ...attendance, electorate: cluster.configured }, []).isSafe;
   const isOnProbation = (nodeId: number): boolean =>
     votesOf(forced, [nodeId]) === 0 && nowMs - (cluster.steadySinceMs.get(nodeId) ?? nowMs) < probationMs;
   return mayGoDown(attendance, [...attendance.members.keys()].filter(isOnProbation)).isSafe;

@@ -1,7 +1,7 @@
 /** How a node keeps its lease and its watchdog after a bug that only a restart repairs (protocol/bugs.ts). */
 
 import { renewalLateMs } from '../fencing/lease.js';
-import { controlWatchdog, isCounting, noteGuard } from '../fencing/watchdog-control.js';
+import { controlWatchdog, isCounting, isQuiet, noteGuard } from '../fencing/watchdog-control.js';
 import { hasCaughtUp } from '../log/replica.js';
 import { contain, containmentOf } from '../protocol/bugs.js';
 import { isLrmBroken, type Turn } from './local-node.js';
@@ -9,6 +9,7 @@ import { isHolder } from './members.js';
 import type { Acting } from './memory.js';
 import { prepareEnd } from './shutdown/agent-end.js';
 import { isEnding } from './shutdown/shutdown.js';
+import { whyShutdownWaits } from './shutdown/staying.js';
 import { isBoundKnown } from './standing.js';
 import { effectiveMsOf } from './times.js';
 
@@ -44,9 +45,9 @@ export function restartIfBroken({ node, cluster, nowMs, effects }: Turn): void {
   if (node.bugs.broken.size === 0 || node.end !== null) return;
   const { watchdog, lease, progress } = cluster;
   const isWorking = nowMs - lease.echoedMs < renewalLateMs && progress.stalledMs < renewalLateMs;
-  const isSafe = watchdog.state === 'armed' ? isWorking : !isCounting(watchdog) && watchdog.state !== 'arming';
+  const isSafe = watchdog.state === 'armed' ? isWorking : isQuiet(watchdog);
   // No new agent follows in a shutdown, which can only finish with the LRM or without the agent.
-  if (node.shutdown === null ? !isSafe : !isLrmBroken(node)) return;
+  if (node.shutdown === null ? !isSafe : !isLrmBroken(node) || whyShutdownWaits(node, cluster, nowMs) !== null) return;
   for (const [part, { message }] of node.bugs.broken) {
     const { name, restartAfterMs = 0 } = containmentOf(part);
     if (nowMs - node.options.startedMs < restartAfterMs) continue;

@@ -29,7 +29,7 @@ export function risksOf(node: LocalNode, cluster: ClusterPart): Problem[] {
 }
 
 function whyExitWaits(node: LocalNode, cluster: ClusterPart): Problem | null {
-  return node.shutdown === null ? (node.end?.delay ?? null) : whyShutdownWaits(node, cluster);
+  return node.shutdown === null ? (node.end?.delay ?? null) : whyShutdownWaits(node, cluster, cluster.links.sentMs);
 }
 
 const deviceGone = problem(

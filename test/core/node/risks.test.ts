@@ -155,7 +155,7 @@ t.test('a shutdown of all nodes, one after another, ends without a reset', async
   t.same(world.resets, []);
 });
 
-t.test('a node does not wait for others that are disarmed, and never waits forever', async (t) => {
+t.test('a node does not wait for others that are disarmed, and otherwise waits without a limit', async (t) => {
   const world = await lastOneRuns();
   world.node(3).powerOff();
   await world.runFor(10_000);
@@ -169,10 +169,8 @@ t.test('a node does not wait for others that are disarmed, and never waits forev
   other.node(3).powerOff();
   await other.runFor(10_000);
   other.node(2).shutDown('poweroff');
-  await other.runFor(560_000);
-  t.equal(other.node(2).up, true);
-  await other.runFor(60_000);
-  t.equal(other.node(2).up, false, 'a shutdown by systemd cannot be refused');
+  await other.runFor(700_000);
+  t.strictSame([other.node(2).up, other.resets], [true, []]);
 });
 
 t.test('maintenance warns of nodes that cannot be powered off together', async (t) => {

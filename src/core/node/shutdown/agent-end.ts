@@ -79,7 +79,7 @@ export function prepareEnd(turn: Turn): void {
 
 const stillArmed = problem(
   'this agent is delaying its exit, because the watchdog would reset this node until the cluster has recorded that it is unprotected, and what it runs',
-  "see 'holdfast status' for what keeps the cluster from committing, or this node from probing its resources",
+  "see 'holdfast status' for what keeps the cluster from committing, or this node from probing its resources, or run 'systemctl start holdfast' to replace this agent",
 );
 
 /** Releases the watchdog if that is safe by now. Returns true if it is. */

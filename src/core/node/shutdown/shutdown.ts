@@ -29,15 +29,8 @@ import {
   type Turn,
 } from '../local-node.js';
 import { memberIds } from '../members.js';
-import { whyShutdownWaits } from './staying.js';
+import { isAlone, longestStayMs, whyShutdownWaits } from './staying.js';
 
-/** A node that has been in no view for this long cannot hand its resources over. It stops them and goes down. */
-const aloneMs = 5_000;
-/**
- * One hung resource must not keep all nodes from shutting down. This is far longer than a resource takes to stop. A node
- * whose vote is needed waits without a limit (staying.ts).
- */
-const longestStayMs = 600_000;
 /**
  * The limit for the log to record that nothing runs here any more. Beyond it, the other nodes evidently cannot commit,
  * perhaps because too many of them are down, and waiting longer does not help them.
@@ -136,10 +129,6 @@ export function stopsAll(node: LocalNode, cluster: ClusterPart, nowMs: number): 
   return mine.length > 0 && mine.every(isLeftHere);
 }
 
-function isAlone({ shutdown }: LocalNode, nowMs: number): boolean {
-  return shutdown?.aloneSinceMs != null && nowMs - shutdown.aloneSinceMs >= aloneMs;
-}
-
 /**
  * True once this boot runs nothing and will start nothing more. The leader learns it from the heartbeats and commits
  * it, and this boot's resources may then start on other nodes.
@@ -195,8 +184,9 @@ export function prepareShutdown({ node, cluster, nowMs, effects }: Turn): void {
   const isUnheard = !isKnown && nowMs - (shutdown.stoppedSinceMs ?? nowMs) >= unheardMs;
   if (stopped && isKnown) shutdown.doneSinceMs ??= nowMs;
   const stayedMs = shutdown.doneSinceMs === null ? 0 : nowMs - shutdown.doneSinceMs;
-  const stays = whyShutdownWaits(node, cluster) !== null || (stayedMs < longestStayMs && awaitsOthers(node, cluster));
-  const gone = stopped && (alone || isUnheard || (isKnown && !stays));
+  const stays = stayedMs < longestStayMs && awaitsOthers(node, cluster);
+  const gone =
+    stopped && (alone || isUnheard || (isKnown && !stays)) && whyShutdownWaits(node, cluster, nowMs) === null;
   // A restarted agent that has handed over will never know more, see heartbeat-disk/isolation.ts.
   const isUnsure = alone && cluster.isolation.phase === 'withdrawn' && !cluster.acting.hasKnownAll;
   if (!gone && !isUnsure && !isStuck(node, cluster, shutdown, nowMs)) return;

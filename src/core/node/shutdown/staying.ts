@@ -13,19 +13,37 @@ import { type NodeRecord, provedDead } from '../../state/cluster-state.js';
 import { nodeName } from '../../state/electorate.js';
 import { list } from '../../text.js';
 import { attendanceOf, voteRemedies } from '../attendance.js';
-import type { ClusterPart, LocalNode } from '../local-node.js';
+import { type ClusterPart, isLrmBroken, type LocalNode } from '../local-node.js';
 import { isHolder, isInView } from '../members.js';
 
 /** A resource that no node has taken by then will not find one. A failover waits up to 15 s for probes. */
 const failoverMs = 20_000;
+/**
+ * The limit for a wait that prevents no reset. One hung resource must not keep all nodes from shutting down. This is far
+ * longer than a resource takes to stop, or the votes to change.
+ */
+export const longestStayMs = 600_000;
+
+/** A node that has been in no view for this long cannot hand its resources over. It stops them and goes down. */
+const aloneMs = 5_000;
+
+export function isAlone({ shutdown }: LocalNode, nowMs: number): boolean {
+  return shutdown?.aloneSinceMs != null && nowMs - shutdown.aloneSinceMs >= aloneMs;
+}
 
 const disarm = "run 'holdfast disarm' to let their resources keep running unprotected";
 
 /** Returns why this node has to stay up, although it is empty and about to go down; null if it need not. */
-export function whyShutdownWaits(node: LocalNode, cluster: ClusterPart): Problem | null {
+export function whyShutdownWaits(node: LocalNode, cluster: ClusterPart, nowMs: number): Problem | null {
   const { log, shutdown } = node;
   const { committed } = log;
-  if (shutdown?.doneSinceMs == null || shutdown.prepared || committed.disarm?.phase === 'disarmed') return null;
+  if (shutdown === null || shutdown.prepared || committed.disarm?.phase === 'disarmed') return null;
+  const alone = isAlone(node, nowMs);
+  if (shutdown.doneSinceMs === null || alone) {
+    // The log usually records the release at once.
+    const isDue = shutdown.stoppedSinceMs !== null && (alone || nowMs - shutdown.stoppedSinceMs >= aloneMs);
+    return isDue || isLrmBroken(node) ? whyUnreleasedWaits(node, cluster) : null;
+  }
   const { selfId } = cluster;
   const attendance = attendanceOf(node, cluster);
   const releases = log.record.entries.flatMap(({ command }) =>
@@ -36,19 +54,58 @@ export function whyShutdownWaits(node: LocalNode, cluster: ClusterPart): Problem
     (committed.nodes[nodeId]?.releasedBootId !== bootId || releases.lastIndexOf(nodeId) > releases.lastIndexOf(selfId));
   const prospect = mayGoDown(attendance, [selfId], isLater);
   if (prospect.isSafe) return null;
+  const stayedMs = nowMs - shutdown.doneSinceMs;
+  const areVotesChanging = cluster.electorate.isForced || cluster.electorate.former;
+  if (
+    areVotesChanging &&
+    stayedMs < longestStayMs &&
+    mayGoDown({ ...attendance, electorate: cluster.configured }, [selfId]).isSafe
+  )
+    return problem(
+      'this node is delaying its shutdown, because the others need its vote until the vote change is complete',
+    );
   // What this node has just released may start on any of them in a moment.
   const isFailingOver =
-    cluster.heartbeats.last.atMs - shutdown.doneSinceMs < failoverMs &&
+    stayedMs < failoverMs &&
     Object.values(committed.services).some((each) => each.state === 'recovery' && each.nodeId === selfId);
   const inNeed = othersOf(node, cluster).filter(
     (other) =>
       (isThere(cluster, attendance, other) && needsLease(node, cluster, other)) ||
       (isFailingOver && attendance.members.get(other.nodeId)?.lrm.canRun === true),
   );
+  return delayFor(node, cluster, inNeed, prospect);
+}
+
+/** The log may never record the release, so only the leases of the others count, and node ids give the order. */
+function whyUnreleasedWaits(node: LocalNode, cluster: ClusterPart): Problem | null {
+  const { selfId, connected } = cluster;
+  const attendance = attendanceOf(node, cluster);
+  const isLater = (nodeId: number, { bootId, lrm }: Heartbeat): boolean =>
+    lrm.leaving && nodeId > selfId && node.log.committed.nodes[nodeId]?.releasedBootId !== bootId;
+  const prospect = mayGoDown(attendance, [selfId], isLater);
+  if (!connected || prospect.keepsLeases || !mayGoDown(attendance, [], () => true).keepsLeases) return null;
+  const inNeed = othersOf(node, cluster).filter(({ nodeId }) => {
+    const lrm = attendance.members.get(nodeId)?.lrm;
+    // Broken LRMs stop nothing, and would wait for each other for ever.
+    return lrm?.active === true && !(lrm.leaving && (lrm.released || lrm.empty || isLrmBroken(node)));
+  });
+  return delayFor(node, cluster, inNeed, prospect);
+}
+
+function delayFor(
+  node: LocalNode,
+  cluster: ClusterPart,
+  inNeed: readonly NodeRecord[],
+  prospect: Prospect,
+): Problem | null {
   if (inNeed.length === 0) return null;
   return problem(
     `this node is delaying its shutdown, because ${harmTo(inNeed, cluster, prospect)}`,
-    [...voteRemedies(node, cluster, attendance, selfId), 'shut down the others too', `or ${disarm}`].join(', '),
+    [
+      ...voteRemedies(node, cluster, attendanceOf(node, cluster), cluster.selfId),
+      'shut down the others too',
+      `or ${disarm}`,
+    ].join(', '),
   );
 }
 
