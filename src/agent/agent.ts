@@ -2,11 +2,11 @@ import { AssertionError, type ErrorCode, HoldfastError } from '../core/errors.js
 import { whyTooNew } from '../core/log/compatibility.js';
 import { replay } from '../core/log/log.js';
 import type { ManagerInput } from '../core/manager/round.js';
-import { whyNotSetAside } from '../core/node/lineage.js';
 import { type LocalNode, type NodeEvent, type NodeOptions, newNode } from '../core/node/local-node.js';
 import { managerInput } from '../core/node/manager-turn.js';
 import { isIdleWitness, isInView, isWitness } from '../core/node/members.js';
 import { stallOf } from '../core/node/progress.js';
+import { whyNotSetAside } from '../core/node/set-aside.js';
 import { nextTickMs, step } from '../core/node/step.js';
 import { type BugPart, noteBug } from '../core/protocol/bugs.js';
 import type { DurableRecord, ReplacedLog } from '../core/protocol/durable-record.js';

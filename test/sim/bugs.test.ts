@@ -114,3 +114,69 @@ t.test('the status answers although the placement code throws', async (t) => {
   t.equal(statusOf(world.node(3)).services.length, 3);
   t.match(aboutAgents(world), [{ text: 'this status is incomplete because of a bug' }]);
 });
+
+for (const bug of [{ part: 'lrm' }, { part: 'driver', subject: 'vm:3' }] as const)
+  t.test(`disarming does not wait for a stop that a bug prevents: ${bug.part}`, async (t) => {
+    const world = await withBug(bug, [3]);
+    await request(world, { type: 'resource-stop', sid: 'vm:3', timeoutS: null });
+    await request(world, { type: 'disarm', mode: 'freeze' });
+    t.strictSame([world.state.disarm?.phase, world.resets, world.violations], ['disarmed', [], []]);
+  });
+
+t.test('disarming does not wait for a command of the manager that throws', async (t) => {
+  const world = await withBug({ part: 'command', subject: 'node-up' });
+  world.node(3).shutDown('reboot');
+  await world.runFor(100_000);
+  await request(world, { type: 'disarm', mode: 'freeze' });
+  t.strictSame([world.state.disarm?.phase, world.resets], ['disarmed', []]);
+});
+
+for (const fault of ['entry', 'lrm', 'full disk'] as const)
+  t.test(`a shutdown waits while another node needs this one for its lease: ${fault}`, async (t) => {
+    const world = await clusterAtHome(1, 3, { hasPulseDisk: false });
+    world.node(3).powerOff();
+    await world.runFor(100_000);
+    if (fault === 'full disk') world.node(2).disk.full = true;
+    if (fault === 'entry') for (const { bugs } of world.nodes) bugs.plant({ part: fault });
+    await request(world, comment);
+    const { agent, bugs } = world.node(2);
+    world.node(2).shutDown('poweroff');
+    await world.runFor(20_000);
+    if (fault === 'lrm') bugs.plant({ part: fault, times: 1 });
+    await world.runFor(120_000);
+    t.strictSame([world.node(2).agent === agent, world.resets], [true, []]);
+    world.node(1).shutDown('poweroff');
+    await world.runFor(120_000);
+    t.strictSame([world.node(1).up, world.node(2).agent === agent], [false, false], 'they do not wait for each other');
+  });
+
+t.test('an acknowledged change that force-quorum drops is reported as lost', async (t) => {
+  const world = await clusterAtHome(1, 3, { hasPulseDisk: false });
+  const subject = String(world.invariants.committedIndex + 1);
+  t.equal(await request(world, comment), 'done');
+  for (const node of world.nodes) {
+    node.bugs.plant({ part: 'entry', subject });
+    node.endAgent(500);
+  }
+  await world.runFor(40_000);
+  await request(world, { type: 'quorum-forced', offIds: [] });
+  t.strictSame(world.node(1).disk.notes[0]?.loss?.changes, ['resource-set vm:1: could not be applied']);
+});
+
+t.test('a host that has replaced another keeps its lease when the log halts before that', async (t) => {
+  const world = await clusterAtHome(1, 3, { hasPulseDisk: false });
+  const subject = String(world.invariants.committedIndex + 1);
+  world.node(3).powerOff();
+  await world.runFor(80_000);
+  world.replace(3);
+  world.node(3).powerOn();
+  await world.runFor(30_000);
+  await request(world, add('vm:4'));
+  t.ok(world.node(3).isWatchdogArmed);
+  for (const node of world.nodes) {
+    node.bugs.plant({ part: 'entry', subject });
+    node.endAgent(500);
+  }
+  await world.runFor(90_000);
+  t.strictSame(world.resets, []);
+});

@@ -25,7 +25,7 @@ import { type NodeSelection, selectNode } from '../placement/placement.js';
 import type { ConsideredNode } from '../placement/reasons.js';
 import type { HeldService } from '../protocol/messages.js';
 import { isShutDown, shutDownReason } from '../state/cluster-shutdown.js';
-import type { ServiceRecord } from '../state/cluster-state.js';
+import { isFenced, type ServiceRecord } from '../state/cluster-state.js';
 import { lostRequirement } from '../state/dependencies.js';
 import { mayRun, type ServiceState, seeksNode } from '../state/service-states.js';
 import { counted, list, plural } from '../text.js';
@@ -268,6 +268,8 @@ function whyNotFenced(service: ServiceRecord, round: Round): string {
   if (record?.power?.phase === 'off') {
     return `${name} has to be fenced first, and its fence devices are powering it off`;
   }
+  if (record !== undefined && isFenced(state, lost, record.bootId))
+    return `${name} is fenced, and the manager has yet to recover it`;
   if (record?.unprotected) {
     return `${name} had no armed watchdog when it was lost, so it cannot self-fence: ${howToProve(name)}`;
   }

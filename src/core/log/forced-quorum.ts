@@ -11,9 +11,10 @@ import type { DoViewChange, Entry, StartView } from '../protocol/messages.js';
 import { raiseVersion } from '../state/apply/policies.js';
 import { type ClusterState, type Command, isFenced, type ServiceRecord } from '../state/cluster-state.js';
 import { type Electorate, nodeName, votersOf } from '../state/electorate.js';
-import { isVoid } from '../state/lineage.js';
-import { forcedQuorumSince, storesLineage } from '../state/needed-version.js';
+import { isVoid, newClusterId } from '../state/lineage.js';
+import { forcedQuorumSince, lineageSince, storesLineage } from '../state/needed-version.js';
 import type { ServiceState } from '../state/service-states.js';
+import { protocolOf } from './compatibility.js';
 import { describeConflict, isOverruled, lineageOf, overruledHere, plausibleWallMs } from './lineage.js';
 import { changedMsOf, forcedIndexOf, lastIndex, snapshotOf, withAllEntries } from './log.js';
 import type { Peer } from './membership.js';
@@ -145,6 +146,10 @@ export function forcedLog(replica: Replica, force: Force, leadership: Leadership
   raiseVersion(state, forcedQuorumSince);
   state.electorate = { ...forcedVotes(context.configured, leadership), version: `${epoch}.${index}` };
   const reports = [...participants.values()].map(({ heartbeat }) => heartbeat);
+  // Without an id, an empty log would pass for a newer copy of the one that these hosts had before.
+  const isBlank = state.clusterId === undefined && Object.keys(state.nodes).length === 0;
+  if (isBlank && reports.every((report) => report === null || protocolOf(report) >= lineageSince))
+    raiseVersion(state, lineageSince, newClusterId(`${replica.incarnation} ${index}`));
   const bootIds = new Set(reports.map((report) => report?.bootId));
   const mayRunUnseen = reports.length > 1 && reports.some((report) => report?.lrm.empty !== true || report.lrm.active);
   for (const service of Object.values(state.services)) {

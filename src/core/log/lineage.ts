@@ -89,6 +89,11 @@ export function currentConflicts({ conflicts }: Replica, nowMs: number): Conflic
   );
 }
 
+/** True until an overruled node has stopped or been reset. Its lease came from its own votes, so no silence here proves that. */
+export function awaitsOverruled({ conflicts }: Replica, nowMs: number): boolean {
+  return conflicts.size > 0 && [...conflicts.values()].some(({ activeUntilMs }) => nowMs < activeUntilMs);
+}
+
 /**
  * Returns why these nodes must not begin to work while they hear another log; null if they may. A cluster that is
  * working is never stopped by one.
@@ -105,7 +110,8 @@ export function whyInConflict(replica: Replica, liveIds: readonly number[], cont
     // An overruled node may have started resources before it heard of that.
     if (kind !== 'foreign') return (kind === 'contested' || nowMs < activeUntilMs) && !liveIds.some(isRegistered);
     // Quorum may have been forced on a reinstalled node, which now runs this cluster's resources.
-    if (isQuorum(configured, liveIds)) return mayHaveView && (lineage.forcedIndex ?? 0) > forcedIndexOf(replica.log);
+    if (isQuorum(configured, liveIds))
+      return mayHaveView && (lineage.forcedIndex ?? 0) > forcedIndexOf(replica.log) && !liveIds.some(isRegistered);
     // Corosync's quorum may rest on the votes of the other cluster's nodes.
     return (
       mayHaveView || !(isDeviceQuorum(configured, liveIds) || (electorate?.isForced && liveIds.some(isRegistered)))

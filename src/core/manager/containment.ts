@@ -36,7 +36,7 @@ export function decideContained(state: ClusterState, inputOf: () => ManagerInput
 }
 
 /** Disarms without waiting for the resources about which nothing can be decided. It needs no placement. */
-function disarmDespite(state: ClusterState, isSkipped: (sid: string) => boolean): Command[] {
+export function disarmDespite(state: ClusterState, isSkipped: (sid: string) => boolean): Command[] {
   if (state.disarm?.phase !== 'disarming') return [];
   const services = Object.values(state.services).filter(({ nodeId, bootId }) => !provedDead(state, nodeId, bootId));
   // As in an ordinary disarm, nothing could prove an unreachable node dead afterwards.

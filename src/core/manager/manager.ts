@@ -8,6 +8,7 @@
  * balances the load (services/moves.ts). While the whole cluster is shut down, cluster-shutdown.ts decides about resources.
  */
 
+import { bugLimits } from '../protocol/bugs.js';
 import type { Command, Disarm, ServiceRecord } from '../state/cluster-state.js';
 import { prioritiesOf, waitsFor } from '../state/dependencies.js';
 import { needsFencing, seeksNode } from '../state/service-states.js';
@@ -168,6 +169,7 @@ function isUnderWay(service: ServiceRecord, round: Round): boolean {
   // An unreachable node does not learn of the disarm, and nothing could prove it dead afterwards. So the disarm waits
   // until the node is back or fenced.
   if (needsFencing(service.state) && nodeOf(round, service.nodeId)?.state !== 'online') return true;
+  if (isHeldByBug(service, round)) return false;
   switch (service.state) {
     case 'fence':
     case 'migrate':
@@ -187,6 +189,13 @@ function isUnderWay(service: ServiceRecord, round: Round): boolean {
     default:
       return false;
   }
+}
+
+/** True if its host may never finish the operation. A driver's bug is reported for only a few of its resources. */
+function isHeldByBug({ sid, nodeId }: ServiceRecord, { input }: Round): boolean {
+  const bugs = input.members.get(nodeId ?? 0)?.bugs ?? [];
+  const sids = bugs.flatMap(({ part, subject }) => (part === 'driver' ? subject : []));
+  return sids.includes(sid) || sids.length >= bugLimits.perPart || bugs.some(({ part }) => part === 'lrm');
 }
 
 /** True if its stop waits for a dependant that cannot be stopped. */

@@ -94,9 +94,9 @@ export function limitEchoes(node: LocalNode, cluster: ClusterPart, nowMs: number
 
 /** True if this boot must not be granted anything, whatever rule applies. */
 function isBarred({ log }: LocalNode, { replica, peers }: ClusterPart, nodeId: number, bootId: string): boolean {
-  if (isExcluded(replica, peers, nodeId)) return true;
+  if (isExcluded(replica, peers, nodeId) || declaresFenced(log, nodeId, bootId)) return true;
   // The silence towards a node id has to count for the host that had it before.
-  return declaresFenced(log, nodeId, bootId) || isHeldByOther(log.committed, nodeId, bootId);
+  return registrationOf(log, nodeId)?.bootId !== bootId && isHeldByOther(log.committed, nodeId, bootId);
 }
 
 function isKnownBoot({ log }: LocalNode, { fromId, sender }: LeaseRequest): boolean {

@@ -1,26 +1,15 @@
-/** What this node concludes when it hears which log another one has (log/lineage.ts), and how an operator ends a conflict. */
+/** What this node concludes when it hears which log another one has (log/lineage.ts). */
 
 import { takeoverMs } from '../fencing/budget.js';
 import { isHeld, slowRenewalMs } from '../fencing/lease.js';
-import { isCounting } from '../fencing/watchdog-control.js';
-import { setAside } from '../log/archiving.js';
 import { isSuperseded, noteForcedIndex } from '../log/forced-quorum.js';
-import {
-  conflictWith,
-  currentConflicts,
-  describeConflict,
-  hasChangedSince,
-  isOverruled,
-  noteOverruled,
-} from '../log/lineage.js';
+import { conflictWith, describeConflict, hasChangedSince, isOverruled, noteOverruled } from '../log/lineage.js';
 import { forcedIndexOf } from '../log/log.js';
-import { type Problem, problem } from '../problem.js';
 import { type Effect, notice } from '../protocol/effects.js';
-import { isQuorum, nodeName } from '../state/electorate.js';
+import { nodeName } from '../state/electorate.js';
 import type { Lineage } from '../state/lineage.js';
 import { lineageSince, storesLineage } from '../state/needed-version.js';
-import type { ClusterPart, Turn } from './local-node.js';
-import { memberIds } from './members.js';
+import type { ClusterPart } from './local-node.js';
 
 /**
  * Must be called before a heartbeat, a pulse or a message of a view change is handled.
@@ -101,28 +90,4 @@ function hasContinued(
   const hasRunLong =
     progress.atMs - acting.knownAllSinceMs >= times.boundMs && nowMs - lease.echoedMs < slowRenewalMs(lease);
   return isForcedIdle || hasRunLong || hasChangedSince(replica.log, forcedIndex);
-}
-
-/** Returns why an operator may not set this node's log aside now; null if that is safe. */
-export function whyNotSetAside({ replica, watchdog, configured }: ClusterPart, nowMs: number): Problem | null {
-  if (currentConflicts(replica, nowMs).length === 0)
-    return problem('this node hears no node with another log', 'start the nodes whose log you want to keep first');
-  if (replica.view !== null && isQuorum(configured, memberIds({ replica })))
-    return problem(
-      'a working majority of the cluster has the log of this node',
-      "run this on the nodes that 'holdfast status' names",
-    );
-  if (isCounting(watchdog))
-    return problem('this node may be running resources of its log', 'stop them first, or reboot it');
-  return replica.storing ? null : problem('this node cannot write the archive', 'repair its disk first');
-}
-
-export function onSetAside({ cluster, nowMs, effects }: Turn): void {
-  const { replica } = cluster;
-  if (whyNotSetAside(cluster, nowMs) !== null) return;
-  const fork = currentConflicts(replica, nowMs).find(({ kind }) => kind !== 'foreign');
-  // The other side waits for this forced log until it hears that it is void.
-  if (fork?.lineage.contests)
-    noteOverruled(replica, { afterIndex: fork.lineage.forcedIndex ?? 0, throughIndex: forcedIndexOf(replica.log) });
-  setAside(replica, fork === undefined ? 'foreign' : 'forked', effects);
 }

@@ -2,14 +2,17 @@
 
 import type { SilenceReport } from '../fencing/takeover.js';
 import { usableVersion } from '../log/compatibility.js';
+import { awaitsOverruled } from '../log/lineage.js';
 import { loadsOf } from '../log/membership.js';
 import { isSettledLeader } from '../log/replica.js';
 import { propose } from '../log/replication.js';
-import { decideContained } from '../manager/containment.js';
+import { decideContained, disarmDespite } from '../manager/containment.js';
 import { decideNodes } from '../manager/nodes.js';
 import { beginView, changeLeader, inOrder, type ManagerInput } from '../manager/round.js';
 import { compileRules } from '../placement/compiled-rules.js';
+import { hasThrown } from '../protocol/bugs.js';
 import type { Heartbeat } from '../protocol/messages.js';
+import type { Command } from '../state/cluster-state.js';
 import { requiredSilenceMs } from './fence-devices/hearing.js';
 import { withdrawnFrom } from './heartbeat-disk/isolation.js';
 import { awaitedNodes } from './heartbeats.js';
@@ -38,7 +41,7 @@ export function manage(turn: Turn): void {
   const manager: Managing = cluster.manager;
   const leaderId = cluster.replica.view?.leaderId ?? 0;
   if (manager.memory.leaderId !== leaderId) changeLeader(manager.memory, leaderId);
-  if (!isSettledLeader(cluster.replica)) return;
+  if (!isSettledLeader(cluster.replica) || awaitsOverruled(cluster.replica, nowMs)) return;
   const { lastRound } = manager;
   const { commitIndex } = node.log.record;
   const sinceMs = nowMs - lastRound.atMs;
@@ -52,8 +55,16 @@ export function manage(turn: Turn): void {
   const commands = decideContained(node.log.committed, () => managerInput(node, cluster, nowMs), turn);
   if (commands.length === 0) return;
   manager.lastRound = { atMs: nowMs, commitIndex, reports: null };
-  const proposals = commands.map((command) => ({ command, origin: null }));
-  propose(cluster.replica, proposals, turn, effects);
+  const submit = (all: readonly Command[]): boolean =>
+    propose(
+      cluster.replica,
+      all.map((command) => ({ command, origin: null })),
+      turn,
+      effects,
+    );
+  // Every later round would stop at the same commands.
+  if (!submit(commands) && commands.every(({ type }) => hasThrown(node.bugs, 'command', type)))
+    submit(disarmDespite(node.log.committed, () => true));
 }
 
 /** A decision about a lost node becomes due by time alone, and must not be late. It needs no placement. */

@@ -1,6 +1,7 @@
 /** Computes this node's standing, which says whether it may start a resource (§2.8). lrm/standing.ts has the table. */
 
 import { isHeld } from '../fencing/lease.js';
+import { awaitsOverruled } from '../log/lineage.js';
 import { declaresReleased, registeredBoundMs } from '../log/log.js';
 import { hasCaughtUp } from '../log/replica.js';
 import type { Standing } from '../lrm/standing.js';
@@ -27,6 +28,7 @@ function isProtected(node: LocalNode, cluster: ClusterPart, nowMs: number): bool
     cluster.watchdog.state === 'armed' &&
     isHeld(cluster.lease, nowMs) &&
     isBoundKnown(node, cluster) &&
+    !awaitsOverruled(cluster.replica, nowMs) &&
     !declaresReleased(node.log, cluster.selfId, node.options.bootId) &&
     node.shutdown === null &&
     node.end === null

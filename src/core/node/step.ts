@@ -1,5 +1,5 @@
 import { isHeld, stamp } from '../fencing/lease.js';
-import { onWatchdog } from '../fencing/watchdog-control.js';
+import { isQuiet, onWatchdog } from '../fencing/watchdog-control.js';
 import { pulseMs } from '../links/links.js';
 import { participants } from '../log/compatibility.js';
 import { excessMs } from '../log/device-views.js';
@@ -33,7 +33,7 @@ import { limitEchoes } from './grants.js';
 import { onDiskPulse, writeDiskPulse } from './heartbeat-disk/exchange.js';
 import { considerIsolation } from './heartbeat-disk/isolation.js';
 import { hastenHeartbeat, heartbeatMs, isRepetition, onHeartbeat, onReport, sendHeartbeat } from './heartbeats.js';
-import { hearLineage, onSetAside } from './lineage.js';
+import { hearLineage } from './lineage.js';
 import type { ClusterPart, LocalNode, NodeEvent, Now, Turn } from './local-node.js';
 import { manage } from './manager-turn.js';
 import { noteProgress, stallOf } from './progress.js';
@@ -41,6 +41,7 @@ import { attendLinks, onPulse } from './pulses.js';
 import { echoersOf } from './quorum-device/lease.js';
 import { followsDeviceVote } from './quorum-device/vote.js';
 import { logRisks } from './risks.js';
+import { onSetAside } from './set-aside.js';
 import { awaitsEcho, reliesOnDisk } from './short-lease.js';
 import { onEnd } from './shutdown/agent-end.js';
 import { followClusterShutdown } from './shutdown/cluster-shutdown.js';
@@ -470,11 +471,7 @@ function updateView(turn: Turn): void {
   const hasNoQuorum = node.membership.quorum !== null && isInquorate(node.membership);
   if (hasNoQuorum && !followsDeviceVote(node, cluster)) leaveView(cluster.replica);
   yieldIfSuperseded(cluster.replica, effects);
-  noteProvisional(
-    cluster.replica,
-    cluster.otherIds,
-    cluster.replica.view === null && cluster.watchdog.state === 'idle',
-  );
+  noteProvisional(cluster.replica, cluster.otherIds, cluster.replica.view === null && isQuiet(cluster.watchdog));
   cluster.electorate = electorateOf(cluster.replica, turn);
   cluster.lease.excessMs = excessMs(cluster.replica, turn);
   // It reads the electorate, and the view that is left after the checks above.

@@ -97,6 +97,10 @@ export function noteBug({ bugs, nowMs, effects }: BugContext, part: BugPart, sub
   notice(effects, 'cluster', 'error', describeBug('this node', report), { bug: part, exception: error.name, stack });
 }
 
+export function hasThrown({ recent }: Bugs, part: BugPart, subject: string): boolean {
+  return recent.has(`${part} ${subject}`);
+}
+
 export function describeBug(nodeName: string, { part, subject, message }: BugReport): string {
   const { name, consequence } = containmentOf(part);
   return `${nodeName} has hit a bug in ${name} (${subject === '' ? '' : `${subject}: `}${message}), so ${consequence}`;

@@ -9,7 +9,13 @@ import { reconcile } from '../../core/lrm/reconcile.js';
 import { answersOf, newsInFull, newsOf } from '../../core/lrm/report.js';
 import { newRound } from '../../core/manager/round.js';
 import { decideInFull, keepsRunning } from '../../core/manager/services/services.js';
-import type { ClusterPart, NodeEvent, NodeOptions, ShutdownKind } from '../../core/node/local-node.js';
+import {
+  type ClusterPart,
+  isLrmBroken,
+  type NodeEvent,
+  type NodeOptions,
+  type ShutdownKind,
+} from '../../core/node/local-node.js';
 import { managerInput } from '../../core/node/manager-turn.js';
 import { isLeaving } from '../../core/node/shutdown/shutdown.js';
 import { newTurn } from '../../core/node/step.js';
@@ -81,7 +87,8 @@ export class HostedAgent extends Agent {
     if (cluster !== null && mayChange && cluster.lrm.services.size <= mostDerived) {
       this.#checkedIndex = log.record.commitIndex;
       if (++this.#events % deriveEvery === 0) {
-        this.#checkDerived(cluster.lrm);
+        // A broken LRM is given up, and no longer follows the log.
+        if (!isLrmBroken(this.node)) this.#checkDerived(cluster.lrm);
         if (isSettledLeader(cluster.replica)) this.#checkShortcuts(cluster);
       }
     }

@@ -400,3 +400,63 @@ t.test('a node that comes between the request and the view is not declared off',
   t.equal(world.state.forcedIndex, undefined);
   t.notOk(statusOf(world.node(1)).cluster.quorate, 'the request has lapsed');
 });
+
+t.test('a majority starts nothing until the node that it has overruled is reset', async (t) => {
+  const { world } = await clusterWithService({ seed: 1, nodes: 3, ...short }, 1);
+  for (const nodeId of [2, 3]) world.node(nodeId).powerOff();
+  await world.runFor(25_000);
+  await force(world, 1);
+  world.partition([[1], [2, 3]]);
+  for (const nodeId of [2, 3]) world.node(nodeId).powerOn();
+  await world.runFor(15_000);
+  t.equal(
+    await ask(world, { type: 'resource-set', sid: 'vm:1', changes: { comment: 'x' }, unset: [] }, 'node2'),
+    'done',
+  );
+  t.equal(world.where('vm:1').length, 1);
+  world.heal();
+  await world.runUntil(() => runningOn(world, 2).length + runningOn(world, 3).length > 0, world.nowMs + 200_000);
+  t.strictSame([world.where('vm:1').length, runningOn(world, 1)], [1, []]);
+});
+
+t.test('a forced empty store does not replace the logs of the hosts that return', async (t) => {
+  const world = await clusterAtHome(1, 3, short);
+  for (const node of world.nodes) node.powerOff();
+  world.node(3).disk.swap(null);
+  await powerOutage(world, 3);
+  await force(world, 3, true);
+  for (const nodeId of [1, 2]) world.node(nodeId).powerOn();
+  await world.runFor(60_000);
+  t.strictSame(
+    world.nodes.map((node) => statusOf(node).services.length),
+    [3, 3, 0],
+  );
+});
+
+t.test('a forced empty store does not keep a running majority from its next view', async (t) => {
+  const world = await clusterAtHome(1, 3, short);
+  world.node(3).powerOff();
+  await world.runFor(90_000);
+  world.replace(3);
+  world.partition([[3], [1, 2]]);
+  world.node(3).powerOn();
+  await world.runFor(40_000);
+  await force(world, 3, true);
+  world.heal();
+  await world.runFor(60_000);
+  for (const nodeId of [1, 2]) world.node(nodeId).endAgent(500);
+  await world.runFor(30_000);
+  t.equal(await ask(world, add('vm:4'), 'node1'), 'done');
+});
+
+t.test('the only forced voter hands the votes back before it shuts down', async (t) => {
+  const world = await clusterAtHome(1, 3, short);
+  await powerOutage(world, 1);
+  await force(world, 1);
+  for (const nodeId of [2, 3]) world.node(nodeId).powerOn();
+  await world.runFor(30_000);
+  world.node(1).shutDown('poweroff');
+  await world.runFor(120_000);
+  t.strictSame([world.node(1).up, runningOn(world, 2).length + runningOn(world, 3).length], [false, 3]);
+  t.strictSame([world.resets, world.violations], [[], []]);
+});
