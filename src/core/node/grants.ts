@@ -12,6 +12,7 @@ import type { Pulse } from '../links/links.js';
 import { isExcluded } from '../log/compatibility.js';
 import { declaresFenced, registrationOf } from '../log/log.js';
 import { hasCaughtUp } from '../log/replica.js';
+import type { Heartbeat } from '../protocol/messages.js';
 import { isHeldByOther, limits } from '../state/cluster-state.js';
 import { isKeptByOption, isReleasedArmed, isStalled } from './heartbeat-disk/grants.js';
 import { type ClusterPart, hasHeartbeatDisk, type LocalNode } from './local-node.js';
@@ -25,7 +26,7 @@ export interface LeaseRequest {
 }
 
 interface GrantRule {
-  readonly reason: 'member' | 'unstable-ring' | 'handed-over' | 'stalled' | 'kept';
+  readonly reason: 'member' | 'joining' | 'unstable-ring' | 'handed-over' | 'stalled' | 'kept';
   readonly applies: (node: LocalNode, cluster: ClusterPart, request: LeaseRequest) => boolean;
   /** The longest break since the last grant; 0 while the rule is not in force. Absent if no failover rests on the break. */
   readonly longestBreakMs?: (node: LocalNode, cluster: ClusterPart, nowMs: number) => number;
@@ -40,6 +41,15 @@ const rules: readonly GrantRule[] = [
       const member = replica.grantees.find(({ nodeId }) => nodeId === request.fromId);
       return member !== undefined && (member.incarnation === request.sender.incarnation || isKnownBoot(node, request));
     },
+  },
+  {
+    // It will be a member of the next view, which may have to wait for a slow disk.
+    reason: 'joining',
+    applies: (node, { peers, grants }, request) =>
+      peers.get(request.fromId)?.heartbeat?.enteredEpoch === node.log.record.enteredEpoch &&
+      grants.lastGrantMs.has(request.fromId) &&
+      isKnownBoot(node, request),
+    longestBreakMs: ({ log: { record } }, { times }) => (record.enteredEpoch > record.viewEpoch ? times.boundMs : 0),
   },
   {
     // The ring may leave out healthy nodes for a while, and so may the views (§2.5).
@@ -81,6 +91,19 @@ export function grantFor(node: LocalNode, cluster: ClusterPart, request: LeaseRe
       return reason;
   }
   return null;
+}
+
+/**
+ * Until an upgrade is finished, the store cannot have the last view, because older agents could not read it. A restarted
+ * agent then learns the members from their heartbeats.
+ */
+export function recallMember({ replica }: ClusterPart, nodeId: number, heartbeat: Heartbeat): void {
+  const { begunEpoch, log, grantees } = replica;
+  if (begunEpoch !== 0 || log.record.lastView !== undefined || heartbeat.forcedIndex !== log.committed.forcedIndex)
+    return;
+  const wasMember = (heartbeat.epoch || heartbeat.stored?.epoch) === log.record.viewEpoch;
+  if (wasMember && !grantees.some((member) => member.nodeId === nodeId))
+    replica.grantees = [...grantees, { nodeId, incarnation: heartbeat.incarnation }];
 }
 
 /** Stops echoing the heartbeats of nodes to which no rule can apply any more. */

@@ -18,7 +18,7 @@ import { isWaitedFor, limits, provedDead } from '../state/cluster-state.js';
 import { fingerprint, hasDevice, votersOf } from '../state/electorate.js';
 import { provingLevels } from '../state/fence-devices.js';
 import { requiredSilenceMs, unheardMs } from './fence-devices/hearing.js';
-import { grantFor } from './grants.js';
+import { grantFor, recallMember } from './grants.js';
 import { type ClusterPart, isLrmBroken, type LocalNode, type NodeEvent, type Turn } from './local-node.js';
 import { isHolder, isIdleWitness, isInView, isMissing, isWitness } from './members.js';
 import type { Heartbeats, SentHeartbeat } from './memory.js';
@@ -329,6 +329,7 @@ export function onHeartbeat(turn: Turn, fromId: number, heartbeat: Heartbeat): v
   if (replica.conflicts.has(fromId)) return;
   onRepeated(replica, fromId, heartbeat, turn, effects);
   noteLoads(node, heartbeats, heartbeat);
+  recallMember(cluster, fromId, heartbeat);
   if (grantFor(node, cluster, { fromId, sender: heartbeat, path: 'network', nowMs }) !== null) {
     if (grants.echoes.get(fromId)?.incarnation !== heartbeat.incarnation) heartbeats.isDue = true;
     grant(grants, fromId, heartbeat.incarnation, heartbeat.seq, nowMs);

@@ -1,6 +1,7 @@
 /** A disk that takes seconds for each write. */
 
 import t from 'tap';
+import { protocolVersion } from '../../../src/core/versions.js';
 import { until } from '../../fixtures/corosync/cluster-at-home.js';
 import { clusterWithService } from '../../fixtures/sim/simulated-cluster.js';
 import { statusOf } from '../../fixtures/sim/simulated-status.js';
@@ -89,4 +90,21 @@ t.test('freeze-limit expires although another agent keeps causing view changes',
     await world.runFor(10_000);
   }
   t.equal(world.where('vm:1').length, 1);
+});
+
+t.test('a restarted agent gets a lease while its slow disk delays the view that it wants to lead', async (t) => {
+  const { world } = await clusterWithService({ seed: 1, nodes: 3, nodeOptions: { fenceBoundMs: 15_000 } }, 1);
+  world.node(1).disk.delayMs = 9_000;
+  world.node(1).endAgent(1_000);
+  await world.runFor(30_000);
+  t.strictSame([world.resets, world.violations], [[], []]);
+});
+
+t.test('during an upgrade, a restarted agent with a slow disk still grants its partner a lease', async (t) => {
+  const { world } = await clusterWithService({ seed: 1, nodes: 2, nodeOptions: { protocol: 3 } }, 2);
+  world.node(1).protocol = protocolVersion;
+  world.node(1).disk.delayMs = 6_000;
+  world.node(1).endAgent(500);
+  await world.runFor(90_000);
+  t.strictSame([world.resets, world.violations], [[], []]);
 });
