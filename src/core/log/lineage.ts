@@ -8,7 +8,7 @@ import { type Problem, problem } from '../problem.js';
 import { isDeviceQuorum, isQuorum, nodeName, votesOf } from '../state/electorate.js';
 import { areForeign, identityOf, isVoid, type Lineage, type Overruled } from '../state/lineage.js';
 import { lineageSince, storesLineage } from '../state/needed-version.js';
-import { changedMsOf, forcedIndexOf, type Log } from './log.js';
+import { changedMsOf, entriesAfter, forcedIndexOf, type Log } from './log.js';
 import type { Peers } from './membership.js';
 import type { Conflict, Replica, ViewContext } from './replica.js';
 
@@ -22,10 +22,14 @@ export function lineageOf(replica: Replica): Lineage {
   const { log, lastForced, overruled, announced } = replica;
   if (announced?.record === log.record && announced.lastForced === lastForced) return announced.lineage;
   const { forcedIndex } = log.committed;
+  const unapplied = log.halt === null ? [] : entriesAfter(log.record, log.record.commitIndex);
   const lineage: Lineage = {
     ...(forcedIndex !== undefined && { forcedIndex }),
     ...(replica.protocol >= lineageSince && {
-      ...identityOf(log.committed),
+      ...identityOf(
+        log.committed,
+        unapplied.map(({ command }) => command),
+      ),
       ...(replica.provisional !== undefined && { provisional: replica.provisional }),
       ...(overruled !== undefined && { overruled }),
       ...(lastForced.index > forcedIndexOf(log) && hasChangedSince(log, lastForced.index) && { contests: true }),

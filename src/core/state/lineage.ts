@@ -1,6 +1,6 @@
 /** Which log a node has. Heartbeats, pulses and view changes carry this, so that no two logs are mistaken for one. */
 
-import type { ClusterState } from './cluster-state.js';
+import type { ClusterState, Command, NodeRecord } from './cluster-state.js';
 import { hashOf } from './digest.js';
 import { machineOf } from './fence-devices.js';
 
@@ -35,7 +35,14 @@ export interface Overruled {
 
 export const maxHosts = 8;
 
-export function identityOf({ clusterId, nodes }: ClusterState): Pick<Lineage, 'clusterId' | 'hosts'> {
+/** @param unapplied what a halted log has beyond its state. Without that, it could pass for an empty one. */
+export function identityOf(state: ClusterState, unapplied: readonly Command[]): Pick<Lineage, 'clusterId' | 'hosts'> {
+  let { clusterId } = state;
+  const nodes: Record<number, Pick<NodeRecord, 'nodeId' | 'bootId'>> = { ...state.nodes };
+  for (const command of unapplied) {
+    if (command.type === 'cluster-version') clusterId ??= command.clusterId;
+    else if (command.type === 'node-up') nodes[command.nodeId] = command;
+  }
   const hosts = Object.values(nodes)
     .slice(0, maxHosts)
     .map(({ nodeId, bootId }) => hashOf(machineOf(bootId), nodeId) >>> 2);

@@ -6,6 +6,7 @@ import { protocolVersion } from '../../../src/core/versions.js';
 import { type Fault, FaultInjection } from '../../../src/sim/faults.js';
 import type { World } from '../../../src/sim/world/world.js';
 import { add } from '../../fixtures/core/add-resource.js';
+import { clusterAtHome } from '../../fixtures/corosync/cluster-at-home.js';
 import { ask } from '../../fixtures/sim/cluster-with-devices.js';
 import { clusterWithService } from '../../fixtures/sim/simulated-cluster.js';
 import { statusOf } from '../../fixtures/sim/simulated-status.js';
@@ -124,4 +125,16 @@ t.test('the status of a lone node without a store does not suggest force-quorum'
   await world.runFor(40_000);
   const remedies = statusOf(world.node(1)).warnings.flatMap(({ about, remedy }) => (about === 'quorum' ? remedy : []));
   t.strictSame(remedies, ['bring back the missing nodes']);
+});
+
+t.test('a log that is halted at its first entry does not join another cluster', async (t) => {
+  const world = await clusterAtHome(1, 2, { deviceVotes: 1, hasPulseDisk: false });
+  inject(world, { kind: 'swap-store', node: 1, foreign: { index: 3, hasId: true, wasForced: false } });
+  await world.runFor(150_000);
+  world.node(2).bugs.plant({ part: 'entry' });
+  world.node(2).endAgent(500);
+  await world.runFor(20_000);
+  world.node(2).bugs.clear();
+  await world.runFor(150_000);
+  t.strictSame([statesOf(world)[1]?.clusterId, world.where('vm:foreign')], [world.state.clusterId, []]);
 });
