@@ -68,18 +68,14 @@ async function goingDown(stopTakesMs: number, afterMs: number) {
   return { othersOn, hostOn: host?.up, resets, violations: world.violations };
 }
 
-t.test(
-  'when all nodes shut down, each waits until the last one has stopped its resources, but not for ever',
-  async (t) => {
-    t.strictSame((await goingDown(300_000, 200_000)).othersOn, 2, 'they keep the quorum meanwhile');
-    const after = await goingDown(300_000, 320_000);
-    t.match(after, { othersOn: 0, hostOn: false, resets: { length: 0 } }, 'and no node is reset');
-    const hangs = await goingDown(86_400_000, 700_000);
-    t.match(hangs, { othersOn: 0, resets: [{ host: true }] }, 'only the node of a resource that never stops is reset');
-    t.ok((hangs.resets[0]?.afterMs ?? 0) > 600_000);
-    t.strictSame([after.violations, hangs.violations], [[], []]);
-  },
-);
+t.test('when all nodes shut down, each waits until the last one has stopped its resources', async (t) => {
+  t.strictSame((await goingDown(300_000, 200_000)).othersOn, 2, 'they keep the quorum meanwhile');
+  const after = await goingDown(300_000, 320_000);
+  t.match(after, { othersOn: 0, hostOn: false, resets: { length: 0 } }, 'and no node is reset');
+  const hangs = await goingDown(86_400_000, 700_000);
+  t.match(hangs, { othersOn: 1, resets: { length: 0 } }, 'only the node whose vote is needed waits without a limit');
+  t.strictSame([after.violations, hangs.violations], [[], []]);
+});
 
 t.test('a node with nothing to do is woken once a second, not four times', async (t) => {
   const world = await running(['vm:1']);
