@@ -245,6 +245,11 @@ export class PlacementContext {
     }
   }
 
+  /** The resource will not start for now, so it does not count towards the load of the node where it last ran. */
+  expectNowhere(sid: string): void {
+    this.change(sid, { expectedNodeId: null });
+  }
+
   /** The resource will run on this node, and no longer occupies another one. */
   assign(sid: string, nodeId: number): void {
     this.book(sid, null);

@@ -506,3 +506,18 @@ t.test('a resource that keeps crashing takes no running VM to a node where its s
   }
   t.same(idsOf(world.where('ocf:db')), [1]);
 });
+
+t.test('a resource whose requirement finds no node does not take the room for an evacuation', async (t) => {
+  const all = await cluster('move');
+  const { world } = all;
+  const memoryMiB = 80 * 1_024;
+  await ask(world, { type: 'resource-set', sid: 'vm:1', changes: { memoryMiB }, unset: [] });
+  await ask(world, { ...add('ct:1', { memoryMiB: 96 * 1_024 }), nodeId: 3 });
+  await ask(world, { ...add('ct:2', { memoryMiB, requires: ['ct:1'] }), nodeId: 2 });
+  await ask(world, { ...add('ct:3', { memoryMiB: 48 * 1_024 }), nodeId: 2 });
+  world.node(3).powerOff();
+  await world.runFor(90_000);
+  t.same([...world.node(2).running], ['ct:3']);
+  world.supplies.setStorage(1, '/srv/a', 'fails');
+  t.not(await leaves(all, 120), null);
+});

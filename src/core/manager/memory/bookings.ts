@@ -38,7 +38,9 @@ export function bookRoom(service: ServiceRecord, round: Round, isItsTurn: boolea
   const hasPlace = ({ sid: other }: ServiceRecord): boolean =>
     placement.service(other)?.occupies === true ||
     selectNode(placement, { sid: other, preference: 'none', failedNodeIds: [] }).nodeId !== null;
-  if (!allPredecessorsOf(input.state, service).filter(isWanted).every(hasPlace)) placement.book(sid, null);
+  if (allPredecessorsOf(input.state, service).filter(isWanted).every(hasPlace)) return;
+  placement.book(sid, null);
+  if (isItsTurn) placement.expectNowhere(sid);
 }
 
 /** A reservation on a node that its rules exclude would only keep other resources down. */
