@@ -167,11 +167,11 @@ export const bugs: Readonly<Record<string, Bug>> = {
     code: 'if (!fenced && ',
     replacement: 'if (node.log.halt === null && !fenced && ',
   },
-  'slow-node-left-out': {
-    flaw: 'A view begins without a node whose answer waits for its disk.',
-    file: 'src/core/log/view-change.ts',
-    code: '[...replies, ...stillWriting(leadership, context)]',
-    replacement: 'replies',
+  'slow-disk-ends-lease': {
+    flaw: 'A node with a slow disk is granted no lease.',
+    file: 'src/core/node/grants.ts',
+    code: 'isExcluded(replica, peers, nodeId) ||',
+    replacement: 'isExcluded(replica, peers, nodeId) || peers.get(nodeId)?.heartbeat?.slowSaveMs ||',
   },
   'foreign-store-joins': {
     flaw: 'The log of another cluster passes for a replica.',
