@@ -237,6 +237,6 @@ function enter(control: WatchdogControl, to: WatchdogState): void {
 }
 
 /** True if the watchdog is not counting, and is not about to. */
-export function isQuiet(control: WatchdogControl): boolean {
+export function isUnarmed(control: WatchdogControl): boolean {
   return !isCounting(control) && control.state !== 'arming';
 }

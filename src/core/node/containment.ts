@@ -1,7 +1,7 @@
 /** How a node keeps its lease and its watchdog after a bug that only a restart repairs (protocol/bugs.ts). */
 
 import { renewalLateMs } from '../fencing/lease.js';
-import { controlWatchdog, isCounting, isQuiet, noteGuard } from '../fencing/watchdog-control.js';
+import { controlWatchdog, isCounting, isUnarmed, noteGuard } from '../fencing/watchdog-control.js';
 import { hasCaughtUp } from '../log/replica.js';
 import { contain, containmentOf } from '../protocol/bugs.js';
 import { isLrmBroken, type Turn } from './local-node.js';
@@ -45,7 +45,7 @@ export function restartIfBroken({ node, cluster, nowMs, effects }: Turn): void {
   if (node.bugs.broken.size === 0 || node.end !== null) return;
   const { watchdog, lease, progress } = cluster;
   const isWorking = nowMs - lease.echoedMs < renewalLateMs && progress.stalledMs < renewalLateMs;
-  const isSafe = watchdog.state === 'armed' ? isWorking : isQuiet(watchdog);
+  const isSafe = watchdog.state === 'armed' ? isWorking : isUnarmed(watchdog);
   // No new agent follows in a shutdown, which can only finish with the LRM or without the agent.
   if (node.shutdown === null ? !isSafe : !isLrmBroken(node) || whyShutdownWaits(node, cluster, nowMs) !== null) return;
   for (const [part, { message }] of node.bugs.broken) {

@@ -49,12 +49,14 @@ function lossRisks(node: LocalNode, cluster: ClusterPart, attendance: Attendance
   const voters = votersOf(electorate).filter(({ votes }) => votes > 0 || electorate.former);
   if (voters.length < 2) return [];
   const present = voters.flatMap((voter) =>
-    members.has(voter.nodeId) ? { ...voter, ...mayGoDown(attendance, [voter.nodeId]) } : [],
+    members.has(voter.nodeId) ? { voter, prospect: mayGoDown(attendance, [voter.nodeId]) } : [],
   );
   // A host without an agent is up as well, and may fail without harm.
   const upCount = voters.filter(({ nodeId }) => node.membership.quorum?.members.includes(nodeId)).length;
   return [false, true].flatMap((keepsLeases) => {
-    const needed = present.filter((each) => !each.isSafe && each.keepsLeases === keepsLeases);
+    const needed = present.flatMap(({ voter, prospect }) =>
+      !prospect.isSafe && prospect.keepsLeases === keepsLeases ? voter : [],
+    );
     if (needed.length === 0) return [];
     const who = needed.length === upCount ? 'any node' : namesOf(needed).join(' or ');
     const remedy = remedyOf(node, cluster, attendance, voters.length);

@@ -1,5 +1,5 @@
 import { isHeld, stamp } from '../fencing/lease.js';
-import { isQuiet, onWatchdog } from '../fencing/watchdog-control.js';
+import { isUnarmed, onWatchdog } from '../fencing/watchdog-control.js';
 import { pulseMs } from '../links/links.js';
 import { participants } from '../log/compatibility.js';
 import { excessMs } from '../log/device-views.js';
@@ -471,7 +471,7 @@ function updateView(turn: Turn): void {
   const hasNoQuorum = node.membership.quorum !== null && isInquorate(node.membership);
   if (hasNoQuorum && !followsDeviceVote(node, cluster)) leaveView(cluster.replica);
   yieldIfSuperseded(cluster.replica, effects);
-  noteProvisional(cluster.replica, cluster.otherIds, cluster.replica.view === null && isQuiet(cluster.watchdog));
+  noteProvisional(cluster.replica, cluster.otherIds, cluster.replica.view === null && isUnarmed(cluster.watchdog));
   cluster.electorate = electorateOf(cluster.replica, turn);
   cluster.lease.excessMs = excessMs(cluster.replica, turn);
   // It reads the electorate, and the view that is left after the checks above.

@@ -245,7 +245,7 @@ export class PlacementContext {
     }
   }
 
-  /** The resource will not start for now, so it does not count towards the load of the node where it last ran. */
+  /** Takes a resource whose start is blocked out of the load of the node where it last ran. */
   expectNowhere(sid: string): void {
     this.change(sid, { expectedNodeId: null });
   }
