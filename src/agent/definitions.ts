@@ -44,10 +44,10 @@ export function resourceOf(node: LocalNode, service: ServiceRecord): ResourceDef
   const { bootId } = node.options;
   const isAssigned = mayRun(service.state) && service.bootId === bootId;
   return {
-    ...service,
     isAssigned,
     isHere: isAssigned && service.state === 'started' && service.running,
     isElsewhere: mayRun(service.state) && service.bootId !== bootId && service.targetBootId !== bootId,
+    ...service,
     ...(service.definition !== '' && { custody: custodyOf(node, service) }),
   };
 }

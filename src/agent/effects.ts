@@ -34,9 +34,9 @@ export async function operate(
 ): Promise<OperationOutcome & Pick<OperationResult, 'definition' | 'summary' | 'paused'>> {
   const { operationId } = effect;
   const service = {
-    ...resource,
     isCalledBack: isCalledBack(effect.service),
     isStoppedForStorage: isToBeKilled(effect.service),
+    ...resource,
     isToResume: effect.isToResume,
   };
   const type = typeOf(service.sid);

@@ -60,6 +60,7 @@ function pairsOf(reports: readonly LinkReport[]): (readonly [number, number])[] 
 
 /** Reports between which nodes large packets are lost, and the remedy: one sentence for each size. */
 export function largePacketProblems(reports: readonly LinkReport[], electorate: Electorate): Problem[] {
+  if (!reports.some(({ large }) => large?.lost.length)) return [];
   const lost = reports.flatMap(({ large }) => large?.lost ?? []);
   return [...new Set(lost.map(({ bytes }) => bytes))]
     .sort((a, b) => b - a)

@@ -99,6 +99,8 @@ export function considerResync(replica: Replica, context: ViewContext, effects: 
  * quorum agrees, the leader's is, because the resources were placed by it.
  */
 function betterReplica(replica: Replica, context: ViewContext): number | undefined {
+  const digest = currentDigest(replica);
+  if ([...context.participants.values()].every(({ heartbeat }) => heartbeat?.digest === digest)) return undefined;
   const groups = replicaGroups(replica, context.participants);
   if (groups.length < 2) return undefined;
   const electorate = electorateOf(replica, context);

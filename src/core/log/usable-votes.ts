@@ -56,7 +56,7 @@ export function mayGoDown(
   const haveDevice = left.every(([, { deviceIsVoting }]) => deviceIsVoting);
   const suffice = (ids: readonly number[]): boolean =>
     isQuorum(electorate, ids) || (haveDevice && ids.length > 0 && isDeviceQuorum(electorate, ids));
-  const storingIds = left.flatMap(([id, heartbeat]) => (canStore(heartbeat) ? id : []));
+  const storingIds = left.filter(([, heartbeat]) => canStore(heartbeat)).map(([id]) => id);
   if (suffice(storingIds)) return { isSafe: true, keepsLeases: true };
   const leftIds = left.map(([id]) => id);
   const diskIds = [...(isolated ?? [])].flatMap(([id, granteeIds]) =>

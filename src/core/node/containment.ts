@@ -15,7 +15,7 @@ import { effectiveMsOf } from './times.js';
 
 /** Runs work that reads or changes the state of the LRM. Returns false if the LRM is broken, now or since earlier. */
 export function withLrm(turn: Turn, run: (turn: Turn) => void): boolean {
-  return !isLrmBroken(turn.node) && contain(turn, 'lrm', '', () => run(turn));
+  return !isLrmBroken(turn.node) && contain(turn, 'lrm', '', run);
 }
 
 /** Stands in for `act`. Whatever may be running here stays protected, and nothing is started or stopped. */

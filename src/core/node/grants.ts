@@ -108,7 +108,12 @@ export function recallMember({ replica }: ClusterPart, nodeId: number, heartbeat
 
 /** Stops echoing the heartbeats of nodes to which no rule can apply any more. */
 export function limitEchoes(node: LocalNode, cluster: ClusterPart, nowMs: number): void {
-  const grantees = new Set(cluster.replica.grantees.map(({ nodeId }) => nodeId));
+  const {
+    grants: { echoes },
+    replica,
+  } = cluster;
+  if (replica.grantees.filter(({ nodeId }) => echoes.has(nodeId)).length === echoes.size) return;
+  const grantees = new Set(replica.grantees.map(({ nodeId }) => nodeId));
   for (const nodeId of cluster.disk.slots.keys()) if (isReleasedArmed(node, cluster, nodeId)) grantees.add(nodeId);
   let sparedMs = 0;
   for (const { longestBreakMs } of rules) sparedMs = Math.max(sparedMs, longestBreakMs?.(node, cluster, nowMs) ?? 0);

@@ -164,16 +164,8 @@ function heartbeat(node: LocalNode, cluster: ClusterPart, load: NodeReport | nul
     enteredEpoch: node.log.record.enteredEpoch,
     commitIndex: node.log.record.commitIndex,
     storing: replica.storing,
-    ...(replica.slowSaveMs > 0 && { slowSaveMs: replica.slowSaveMs }),
-    ...(leadsLast(node, cluster) && { leadsLast: true }),
-    ...lineageOf(replica),
-    ...resyncFieldsOf(replica),
-    ...(node.bugs.recent.size > 0 && { bugs: reportsOfBugs(node.bugs) }),
     electorate: cluster.electorate.version ?? '',
     configured: fingerprint(cluster.configured),
-    ...(cluster.configuration.deviceIsVoting ? { deviceIsVoting: true } : {}),
-    ...apartOf(cluster, nowMs),
-    ...(wantsNewView(replica, cluster.electorate) && { wantsNewView: true }),
     stored: replica.stored,
     echoes: [...grants.echoes].map(([nodeId, echo]) => ({ nodeId, ...echo })),
     silences: awaitedNodes(node, cluster).map((nodeId) => ({
@@ -182,8 +174,17 @@ function heartbeat(node: LocalNode, cluster: ClusterPart, load: NodeReport | nul
       unheardMs: unheardMs(node, cluster, nodeId, nowMs),
     })),
     lrm: lrmReport(node, cluster, nowMs),
-    ...(resets.length > 0 ? { resetFor: resets.map(({ sid }) => sid) } : {}),
     load,
+    // Spreads come last: V8 adds every field that follows one by a slow path.
+    ...(replica.slowSaveMs > 0 && { slowSaveMs: replica.slowSaveMs }),
+    ...(leadsLast(node, cluster) && { leadsLast: true }),
+    ...lineageOf(replica),
+    ...resyncFieldsOf(replica),
+    ...(node.bugs.recent.size > 0 && { bugs: reportsOfBugs(node.bugs) }),
+    ...(cluster.configuration.deviceIsVoting ? { deviceIsVoting: true } : {}),
+    ...apartOf(cluster, nowMs),
+    ...(wantsNewView(replica, cluster.electorate) && { wantsNewView: true }),
+    ...(resets.length > 0 ? { resetFor: resets.map(({ sid }) => sid) } : {}),
   };
 }
 
@@ -206,16 +207,16 @@ function resourceReport(cluster: ClusterPart) {
   return {
     results,
     strays,
+    probedThrough: probedThroughOf(lrm),
+    lookedThrough: reprobedThroughOf(lrm),
+    revision: revisionOf(lrm),
     ...(remains.length > 0 ? { remains } : {}),
     ...(unseen.length > 0 ? { unseen } : {}),
     ...(down.length > 0 ? { down } : {}),
     ...duplicatesOf(lrm),
     ...delays,
     ...(lrm.overdue > 0 && { overdue: lrm.overdue }),
-    probedThrough: probedThroughOf(lrm),
-    lookedThrough: reprobedThroughOf(lrm),
     ...(looking === null ? {} : { looking }),
-    revision: revisionOf(lrm),
   };
 }
 
@@ -225,12 +226,12 @@ function lrmReport(node: LocalNode, cluster: ClusterPart, nowMs: number): LrmRep
     canRun: canRun(node, cluster),
     active: watchdog.state === 'armed' && isHeld(cluster.lease, nowMs),
     exposed: isExposed(watchdog, effectiveMsOf(cluster.times), nowMs),
-    ...(node.end === null ? {} : { isEnded: true }),
     mode: lrmMode(node, cluster),
     leaving: isLeaving(node),
     empty: runsNothing(node),
     released: isReleased(node, cluster),
     migratesLive: node.options.migratesLive,
+    ...(node.end === null ? {} : { isEnded: true }),
     ...(isLrmBroken(node) ? staleResourceReport(cluster) : resourceReport(cluster)),
   };
 }
@@ -350,7 +351,9 @@ function onOwnHeartbeat(turn: Turn, heartbeat: Heartbeat): void {
   const present = node.membership.quorum?.members ?? [];
   if (sentMs === null || !holdsQuorum(electorate, present, turn)) return;
   const inView = replica.view?.isEstablished === true && replica.view.epoch === heartbeat.epoch;
-  const absentIds = votersOf(electorate).flatMap(({ nodeId }) => (present.includes(nodeId) ? [] : nodeId));
+  const absentIds = votersOf(electorate)
+    .map(({ nodeId }) => nodeId)
+    .filter((nodeId) => !present.includes(nodeId));
   proveHold(replica.hold, sentMs, inView ? heartbeat.epoch : 0, absentIds, nowMs);
   waiveEchoes(cluster, heartbeat, nowMs);
 }

@@ -123,8 +123,6 @@ export function linkReports(cluster: ClusterPart, nowMs: number): LinkReport[] {
     ageMs: 0,
     inRing: connected,
     hasLease: isHeld(lease, nowMs) && (connected || aside.state !== 'in'),
-    ...((isHung || !(replica.storing && replica.log.record.valid)) && { cannotVote: true }),
-    ...(newVotes !== votesOf(cluster.electorate, [selfId]) && { newVotes }),
     services: lrm.mine.length,
     missing: missingHere(links, otherIds, nowMs),
     large: {
@@ -133,6 +131,8 @@ export function linkReports(cluster: ClusterPart, nowMs: number): LinkReport[] {
       restarts: recentRestarts(aside, nowMs),
       mayRestart: lrm.mine.length === 0 || lease.leaseMs >= restartTakesMs(budget.rideThroughMs),
     },
+    ...((isHung || !(replica.storing && replica.log.record.valid)) && { cannotVote: true }),
+    ...(newVotes !== votesOf(cluster.electorate, [selfId]) && { newVotes }),
   };
   return presentReports(links, own, nowMs);
 }
@@ -167,9 +167,9 @@ function sendPulses(
         seq,
         electorate: version,
         echo,
+        reports: outgoing,
         ...(isOdd && { isOdd }),
         ...lineageOf(cluster.replica),
-        reports: outgoing,
       },
     });
   }

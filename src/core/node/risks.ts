@@ -48,9 +48,10 @@ function lossRisks(node: LocalNode, cluster: ClusterPart, attendance: Attendance
   const { electorate, members } = attendance;
   const voters = votersOf(electorate).filter(({ votes }) => votes > 0 || electorate.former);
   if (voters.length < 2) return [];
-  const present = voters.flatMap((voter) =>
-    members.has(voter.nodeId) ? { voter, prospect: mayGoDown(attendance, [voter.nodeId]) } : [],
-  );
+  const present = voters
+    .filter(({ nodeId }) => members.has(nodeId))
+    .map((voter) => ({ voter, prospect: mayGoDown(attendance, [voter.nodeId]) }));
+  if (present.every(({ prospect }) => prospect.isSafe)) return [];
   // A host without an agent is up as well, and may fail without harm.
   const upCount = voters.filter(({ nodeId }) => node.membership.quorum?.members.includes(nodeId)).length;
   return [false, true].flatMap((keepsLeases) => {

@@ -111,7 +111,7 @@ function isOfThisLog(
 /** Does what is never urgent. */
 function afterTick(turn: Turn): void {
   considerResync(turn.cluster.replica, turn, turn.effects);
-  contain(turn, 'reporting', 'risks', () => logRisks(turn));
+  contain(turn, 'reporting', 'risks', logRisks);
   expireBugs(turn.bugs, turn.nowMs);
   restartIfBroken(turn);
 }
@@ -437,11 +437,11 @@ function afterEvent(turn: Turn): void {
 
   // These five propose only while nothing awaits its commit (`isSettledLeader`), so their order is their priority. A new cluster
   // needs its version before the manager's first decision.
-  contain(turn, 'manager', 'votes', () => reconfigure(turn));
-  contain(turn, 'manager', 'cluster version', () => raiseClusterVersion(turn));
-  contain(turn, 'manager', 'proposals', () => manage(turn));
-  contain(turn, 'fence-devices', 'power cycles', () => continuePowerCycles(turn));
-  contain(turn, 'fence-devices', 'checks', () => checkDevices(turn));
+  contain(turn, 'manager', 'votes', reconfigure);
+  contain(turn, 'manager', 'cluster version', raiseClusterVersion);
+  contain(turn, 'manager', 'proposals', manage);
+  contain(turn, 'fence-devices', 'power cycles', continuePowerCycles);
+  contain(turn, 'fence-devices', 'checks', checkDevices);
 
   // Before `watchLease`: it sets the length of the lease, which must stay within the registered fence bound (§2.3).
   followTimes(turn);

@@ -67,10 +67,15 @@ export interface BugContext {
 }
 
 /** Returns false if `run` has thrown. The caller must not rely on anything that it may have left half done. */
-export function contain(context: BugContext, part: BugPart, subject: string, run: () => void): boolean {
+export function contain<C extends BugContext>(
+  context: C,
+  part: BugPart,
+  subject: string,
+  run: (context: C) => void,
+): boolean {
   try {
     context.bugs.failpoint?.(part, subject);
-    run();
+    run(context);
     return true;
   } catch (error) {
     noteBug(context, part, subject, error);

@@ -150,11 +150,19 @@ export function sameVotes(a: Votes, b: Votes): boolean {
   return sameVoters(a, b) && ((a.deviceVotes ?? 0) === 0 || (a.deviceTimeoutMs ?? 0) === (b.deviceTimeoutMs ?? 0));
 }
 
+/** Every heartbeat has one. */
+const fingerprints = new WeakMap<Votes, string>();
+
 /** Returns the votes as one line of text, which is equal if and only if `sameVotes` is true. */
-export function fingerprint({ nodes, expectedVotes, deviceVotes = 0, deviceTimeoutMs: timeoutMs = 0 }: Votes): string {
+export function fingerprint(votes: Votes): string {
+  const known = fingerprints.get(votes);
+  if (known !== undefined) return known;
+  const { nodes, expectedVotes, deviceVotes = 0, deviceTimeoutMs: timeoutMs = 0 } = votes;
   const voters = [...nodes].sort((a, b) => a.nodeId - b.nodeId).map((node) => `${node.nodeId}:${node.votes}`);
   const device = deviceVotes > 0 ? ` device ${deviceVotes}/${timeoutMs}` : '';
-  return `${voters.join(',')} of ${expectedVotes}${device}`;
+  const text = `${voters.join(',')} of ${expectedVotes}${device}`;
+  fingerprints.set(votes, text);
+  return text;
 }
 
 /** True if the node is in the electorate, or in the former one while it changes. */

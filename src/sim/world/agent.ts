@@ -107,7 +107,7 @@ export class HostedAgent extends Agent {
       this.#watch.onStale('its choice of the resources to report');
     const { mine, incoming, state } = lrm;
     if (state !== null && lrm.index >= 0) {
-      const copy = { ...structuredClone(lrm), state: null };
+      const copy = structuredClone({ ...lrm, state: null });
       follow(copy, state, lrm.index);
       if (!isDeepStrictEqual([mine, incoming], [copy.mine, copy.incoming]))
         this.#watch.onStale('its list of resources');

@@ -256,7 +256,7 @@ class SimDriver implements ResourceDriver {
     const runs = isRunning(sid);
     const call = { sid, operation, nodeId, node, atMs: timeline.nowMs, target: target?.node ?? null, runs };
     const fault =
-      resources.fault({ ...call, targetId: target === null ? null : nodeIdOf(target.node) }) ??
+      resources.fault({ targetId: target === null ? null : nodeIdOf(target.node), ...call }) ??
       this.#world.supplies.faultOf(call);
     if (fault !== null && (operation !== 'start' || fault.kind !== 'fail')) this.#world.obstructed.add(sid);
     if (fault === null) answer(this.#carryOut(host, operation, sid, target));
