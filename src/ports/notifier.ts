@@ -6,7 +6,7 @@ export interface Notifier {
   test(notification: Notification): Promise<readonly ChannelReport[]>;
 }
 
-/** A notification as receivers get it, in JSON: holdfast-api(7) documents it. Chat systems show the field `text`. */
+/** A notification as receivers get it, in JSON: holdfast-monitoring(7) documents it. Chat systems show the field `text`. */
 export interface Notification {
   /**
    * Identifies the incident. A problem and its resolution have the same id; two notifications with the same id and

@@ -149,7 +149,7 @@ t.test('a failed program is reported with the end of its output', async (t) => {
   t.equal(late?.problem, 'no answer within 0.1 s');
 });
 
-t.test('the command in holdfast-api(7) mails the whole message, whatever is in it', async (t) => {
+t.test('the command in holdfast-monitoring(7) mails the whole message, whatever is in it', async (t) => {
   const directory = directoryFor(t);
   const { PATH } = process.env;
   t.teardown(() => {
@@ -159,7 +159,7 @@ t.test('the command in holdfast-api(7) mails the whole message, whatever is in i
     mode: 0o755,
   });
   process.env.PATH = `${directory}:${PATH}`;
-  const page = readFileSync(new URL('../../../src/man/holdfast-api.7.md', import.meta.url), 'utf8');
+  const page = readFileSync(new URL('../../../src/man/holdfast-monitoring.7.md', import.meta.url), 'utf8');
   const [, script = ''] = /^holdfast notify set command -- \/bin\/sh -c '(.*)'$/m.exec(page) ?? [];
   const command = ['/bin/sh', '-c', script];
   const odd = { ...message('a'), title: '-n \\title', text: '-e \\\\files\\config %s: $HOME "denied"\n\\c more' };

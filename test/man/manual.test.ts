@@ -180,10 +180,10 @@ t.test('holdfast-troubleshooting(7) has each error code with its exit status', a
   );
 });
 
-t.test('holdfast-api(7) has the routes, metrics and notifications', async (t) => {
+t.test('the manual has the routes, metrics and notifications', async (t) => {
   compare(t, 'routes', api.routes, firstColumn(section('holdfast-api.7', 'ROUTES')));
-  compare(t, 'metrics', api.metrics, firstColumn(section('holdfast-api.7', 'METRICS')));
-  compare(t, 'events', Object.keys(events), firstColumn(section('holdfast-api.7', 'NOTIFICATIONS')));
+  compare(t, 'metrics', api.metrics, firstColumn(section('holdfast-monitoring.7', 'METRICS')));
+  compare(t, 'events', Object.keys(events), firstColumn(section('holdfast-monitoring.7', 'NOTIFICATIONS')));
 });
 
 t.test('holdfast.conf(5) has the keys of the configuration', async (t) => {
