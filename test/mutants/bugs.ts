@@ -5,7 +5,16 @@ export interface Bug extends Change {
   /** Two parts of the source may prevent the same harm. Then a bug shows only if both are wrong. */
   readonly also?: Change;
   /** It shows so rarely that every seed of the hunt needs this feature, or a storm of faults in a plain cluster. */
-  readonly needs?: 'fence-devices' | 'supplies' | 'two-nodes' | 'storms' | 'stack' | 'busy' | 'large' | 'forced-quorum';
+  readonly needs?:
+    | 'fence-devices'
+    | 'supplies'
+    | 'two-nodes'
+    | 'storms'
+    | 'stack'
+    | 'busy'
+    | 'large'
+    | 'forced-quorum'
+    | 'loose-cable';
 }
 
 export interface Change {
@@ -92,6 +101,7 @@ export const bugs: Readonly<Record<string, Bug>> = {
       code: '!declaresReleased(node.log, cluster.selfId, node.options.bootId) &&',
       replacement: '',
     },
+    needs: 'loose-cable',
   },
   'older-agent-returns': {
     flaw: 'An agent that cannot read the log takes part all the same.',

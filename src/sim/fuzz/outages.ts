@@ -87,7 +87,10 @@ export const outages: readonly Outage[] = [
 ];
 
 /** Drawn apart from `outages`, whose length decides what the seeds in the regression tests mean. */
-export const failedStopOutage: Outage = { draw: failedStop, needs: {} };
+export const rareOutages: readonly Outage[] = [
+  { draw: failedStop, needs: {} },
+  { draw: stalledMove, needs: {} },
+];
 
 /** Returns the outages that make sense in this cluster. */
 export function outagesFor(plan: FuzzPlan): Outage[] {
@@ -257,6 +260,18 @@ function lostInMigration({ random, plan, victim, leader }: Scene): TimedFault[] 
   const fault: Fault =
     node === victim && random.chance(0.7) ? { kind: 'kill-agent', node, restartMs: null } : cable(node, false);
   return [...at(0, ...moves), ...at(random.int(100, 1_500), fault)];
+}
+
+/** Nothing commits while resources are stopped for a move, so the manager learns of all the stops in one round. */
+function stalledMove({ random, plan, victim, leader }: Scene): TimedFault[] {
+  return [victim, leader].flatMap((nodeId, i) => {
+    const atMs = i * 40_000;
+    return [
+      ...at(atMs, ...plan.sids.map((sid) => ask(leader, { type: 'resource-move', sid, kind: 'relocate', nodeId }))),
+      ...at(atMs + random.int(100, 600), { kind: 'switch', works: false }),
+      ...at(atMs + random.int(4_000, 10_000), { kind: 'switch', works: true }),
+    ];
+  });
 }
 
 /** The agent of an idle node freezes as VMs are sent there. libvirt would accept them, and no watchdog is armed. */

@@ -11,7 +11,7 @@ import { Random } from '../world/time.js';
 import { withFenceDevices } from './fence-device-faults.js';
 import { withHealthFaults } from './health-faults.js';
 import { withHeartbeatDisk } from './heartbeat-disk-faults.js';
-import { drawOutage, type Features, failedStopOutage, type Outage, outages, outagesFor } from './outages.js';
+import { drawOutage, type Features, type Outage, outages, outagesFor, rareOutages } from './outages.js';
 import { bootstrapMs, type FuzzPlan, newPlan } from './plan.js';
 import { withReplicaFaults } from './replica-faults.js';
 import { type Workload, withWorkload } from './workloads.js';
@@ -30,14 +30,15 @@ export interface FuzzMix {
 
 /** Keeps these draws independent of those of the plan and of the world. */
 const swarmSalt = 19 * 2 ** 32;
-const failedStopSalt = 97 * 2 ** 32;
+const rareSalt = 97 * 2 ** 32;
 /** The resources are running by then. */
 const startedMs = bootstrapMs + 16_000;
 
 export function swarmPlan(seed: number, mix: FuzzMix = {}): FuzzPlan {
   const random = new Random(seed + swarmSalt);
   const listed = random.chance(0.5) ? random.pick(outages) : undefined;
-  const outage = new Random(seed + failedStopSalt).chance(0.04) ? failedStopOutage : listed;
+  const rare = new Random(seed + rareSalt);
+  const outage = rareOutages.find(() => rare.chance(0.04)) ?? listed;
   const drawn: Required<Features> = {
     hasPulseDisk: random.chance(0.4),
     hasFenceDevices: random.chance(0.35),
