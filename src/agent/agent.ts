@@ -1,19 +1,18 @@
 import { AssertionError, type ErrorCode, HoldfastError } from '../core/errors.js';
 import { whyTooNew } from '../core/log/compatibility.js';
-import { replay } from '../core/log/log.js';
 import type { ManagerInput } from '../core/manager/round.js';
 import { type LocalNode, type NodeEvent, type NodeOptions, newNode } from '../core/node/local-node.js';
 import { managerInput } from '../core/node/manager-turn.js';
-import { isIdleWitness, isInView, isWitness } from '../core/node/members.js';
+import { isIdleWitness } from '../core/node/members.js';
 import { stallOf } from '../core/node/progress.js';
 import { whyNotSetAside } from '../core/node/set-aside.js';
 import { nextTickMs, step } from '../core/node/step.js';
 import { type BugPart, noteBug } from '../core/protocol/bugs.js';
 import type { DurableRecord, ReplacedLog } from '../core/protocol/durable-record.js';
-import type { Effect, Notice } from '../core/protocol/effects.js';
+import type { Effect } from '../core/protocol/effects.js';
 import type { Entry, Message, NodeReport, ProxmoxReport, SharedStorage } from '../core/protocol/messages.js';
-import { newRequestId, userOf } from '../core/protocol/origin.js';
-import type { ApplyResult, ClusterState, Command } from '../core/state/cluster-state.js';
+import { newRequestId } from '../core/protocol/origin.js';
+import type { ApplyResult, Command } from '../core/state/cluster-state.js';
 import { nodeName } from '../core/state/electorate.js';
 import type { IncidentBook } from '../incidents/book.js';
 import type { Clock } from '../ports/clock.js';
@@ -37,14 +36,13 @@ import { type ArchivePorts, ArchiveReports } from './archive-reports.js';
 import { Checks } from './checks.js';
 import { Definitions, resourceOf } from './definitions.js';
 import { afterDriverBug, operate, ShutdownPreparation, WatchdogCommands } from './effects.js';
+import { type AgentLog, EventLog } from './event-log.js';
 import { HealthWatch } from './health/watch.js';
 import type { Decision } from './history.js';
-import { EventHistory } from './history.js';
 import type { HostChecks } from './host-checks.js';
 import { NodeReporter } from './node-report.js';
 import { PendingRequests } from './pending-requests.js';
 import { RecordSaver } from './record-saver.js';
-import { describe, flat } from './sentences.js';
 import { StartRulings } from './start-guard.js';
 
 export interface AgentPorts extends ArchivePorts {
@@ -86,19 +84,6 @@ export interface AgentPorts extends ArchivePorts {
   readonly codec?: MessageCodec;
 }
 
-/** The part of pino's logger that the agent uses. */
-export interface AgentLog {
-  info(detail: object, text: string): void;
-  warn(detail: object, text: string): void;
-  error(detail: object, text: string): void;
-  fatal(detail: object, text: string): void;
-}
-
-const maxSubscribers = 64;
-
-/** The log line of a command that is older than this states its age. */
-const staleAfterS = 5;
-
 /**
  * The agent of one node: the loop around the core. Every event, from corosync, a disk, a driver, the watchdog, a client
  * or the clock, goes to the core by `dispatch`, and the effects that the core returns go to the ports.
@@ -112,7 +97,6 @@ export class Agent {
   #lastArchive: string | null = null;
   /** Cancels the migrations in progress, by operation. */
   readonly #moves = new Map<number, AbortController>();
-  readonly #subscribers = new Set<(event: AgentEvent) => void>();
   readonly #codec: MessageCodec;
   #decoder: MessageDecoder;
   #messageNumber = 0;
@@ -122,7 +106,7 @@ export class Agent {
   /** Null if this node has no watchdog. */
   readonly #watchdogCommands: WatchdogCommands | null;
   readonly #startRulings: StartRulings | undefined;
-  readonly #history = new EventHistory();
+  readonly #events: EventLog;
   readonly #shutdown = new ShutdownPreparation(() => this.#watchdogCommands?.done ?? Promise.resolve());
   readonly #reporter: NodeReporter;
   #revision = 0;
@@ -157,7 +141,8 @@ export class Agent {
     this.#decoder = this.#codec.newDecoder();
     this.node = newNode(options, record);
     this.#onFailure = onFailure;
-    this.#archiveReports = new ArchiveReports(this.node, ports, (notice) => this.#notice(notice));
+    this.#events = new EventLog(this.node, ports, this.counts);
+    this.#archiveReports = new ArchiveReports(this.node, ports, (notice) => this.#events.notice(notice));
     this.#startRulings = ports.startGuard && new StartRulings(ports.startGuard);
     this.checks = new Checks(ports.drivers, (command) => this.request(command));
     this.#definitions = new Definitions({
@@ -170,11 +155,7 @@ export class Agent {
     });
     this.supplies = new HealthWatch(ports);
     this.#reporter = new NodeReporter(this.node, ports, this.checks, this.supplies);
-    this.#report('history', () =>
-      replay(this.node.log.record, (entry, result, state) => {
-        if (result.ok) this.#followIncidents(entry, this.#history.add(this.#eventOf(entry)).text, state);
-      }),
-    );
+    this.#report('history', () => this.#events.replay());
     const { watchdog } = ports;
     this.#watchdogCommands = watchdog && new WatchdogCommands(watchdog, this.node, listener);
   }
@@ -302,12 +283,7 @@ export class Agent {
   }
 
   subscribe(listener: (event: AgentEvent) => void): () => void {
-    if (this.#subscribers.size >= maxSubscribers) {
-      const text = `${maxSubscribers} clients are already watching the events: close one of them`;
-      throw new HoldfastError('HF_BUSY', text);
-    }
-    this.#subscribers.add(listener);
-    return () => this.#subscribers.delete(listener);
+    return this.#events.subscribe(listener);
   }
 
   /**
@@ -347,12 +323,12 @@ export class Agent {
 
   /** Returns the latest decisions in the log, newest first. */
   decisions(limit: number): readonly Decision[] {
-    return this.#history.decisions(limit, (nodeId) => this.#nodeName(nodeId));
+    return this.#events.history.decisions(limit, (nodeId) => this.#events.nodeName(nodeId));
   }
 
   /** Returns the latest events with higher numbers, oldest first. */
   eventsAfter(number: number): readonly AgentEvent[] {
-    return this.#history.after(number);
+    return this.#events.history.after(number);
   }
 
   /** Stops the agent. Resources keep running, with the watchdog armed; it is released only if nothing runs here. */
@@ -446,7 +422,7 @@ export class Agent {
 
   #archived({ reason }: ReplacedLog, name: string): void {
     const text = `the log of this node is being replaced (${reason}), and was archived as ${name}`;
-    this.#notice({ kind: 'store', level: 'warn', text, detail: { archive: name } });
+    this.#events.notice({ kind: 'store', level: 'warn', text, detail: { archive: name } });
   }
 
   async #stepAside(returns: number): Promise<void> {
@@ -552,7 +528,7 @@ export class Agent {
           );
         return;
       case 'notice':
-        this.#report('events', () => this.#notice(effect.notice));
+        this.#report('events', () => this.#events.notice(effect.notice));
         break;
       case 'prepared':
         this.#shutdown.end(effect.clean);
@@ -586,57 +562,11 @@ export class Agent {
   }
 
   #applied(entry: Entry, result: ApplyResult): void {
-    this.#report('history', () => this.#logCommand(entry, result));
+    this.#report('history', () => this.#events.logCommand(entry, result));
     if (entry.origin?.nodeId !== this.node.cluster?.selfId || entry.origin === null) return;
     const { requestId } = entry.origin;
     if (result.ok) this.#requests.resolve(requestId, entry.index);
     else this.#requests.reject(requestId, new HoldfastError(result.code, result.message));
-  }
-
-  #logCommand(entry: Entry, result: ApplyResult): void {
-    const { command } = entry;
-    if (!result.ok) {
-      const text = `the command ${command.type} was refused: ${result.message}`;
-      this.#notice({ kind: 'cluster', level: 'warn', text, detail: originOf(entry) });
-      return;
-    }
-    this.counts.onApplied(entry);
-    const event = this.#eventOf(entry);
-    this.#publishEvent(event);
-    this.#followIncidents(entry, event.text, this.node.log.committed);
-  }
-
-  #followIncidents(entry: Entry, text: string, state: ClusterState): void {
-    const nameOf = (nodeId: number | null): string => this.#nodeName(nodeId);
-    const { cluster } = this.node;
-    const silentMs = (nodeId: number): number | null => {
-      // A node that is catching up was not there to hear it.
-      if (cluster === null || cluster.replica.view?.epoch !== entry.epoch || isInView(cluster, nodeId)) return null;
-      const heardMs = cluster.heartbeats.heardMs.get(nodeId);
-      if (heardMs === undefined) return null;
-      return Math.floor(this.#ports.clock.bootMs()) - Math.max(heardMs, cluster.links.heard.get(nodeId)?.atMs ?? 0);
-    };
-    const witness = (nodeId: number): boolean => cluster !== null && isWitness(cluster, nodeId);
-    this.#ports.incidents?.follow({ entry, text, state, nameOf, silentMs, isWitness: witness });
-  }
-
-  #eventOf(entry: Entry): Omit<AgentEvent, 'number'> {
-    const { command, wallMs } = entry;
-    return {
-      type: command.type.startsWith('node-') ? 'node' : 'service',
-      bootMs: this.#ports.clock.bootMs(),
-      wallMs,
-      level: isFault(command) ? 'warn' : 'info',
-      text: describe(command, (nodeId) => this.#nodeName(nodeId)),
-      detail: { ...flat(command), ...originOf(entry) },
-    };
-  }
-
-  #nodeName(nodeId: number | null): string {
-    const voter = this.node.cluster?.configuration.nodes.find((each) => each.nodeId === nodeId);
-    // Before corosync has answered, the stored log has the names.
-    const known = voter ?? (nodeId === null ? undefined : this.node.log.committed.nodes[nodeId]);
-    return known?.name ?? `node ${nodeId}`;
   }
 
   #operate(effect: Effect & { type: 'operate' }): void {
@@ -644,7 +574,7 @@ export class Agent {
     const resource = resourceOf(this.node, service);
     const watch = operation === 'migrate' ? this.#watchMove(operationId) : undefined;
     // The promise settles after the other effects of this step have been executed, as the core requires.
-    operate(this.#ports.drivers, effect, resource, this.#nodeName(effect.targetId), watch)
+    operate(this.#ports.drivers, effect, resource, this.#events.nodeName(effect.targetId), watch)
       .finally(() => this.#moves.delete(operationId))
       .then(({ definition, summary = '', paused, ...outcome }) => {
         this.#report('operations', () => {
@@ -680,45 +610,6 @@ export class Agent {
       onProgress: (detail) => this.dispatch({ type: 'progress', operationId, detail }),
     };
   }
-
-  #notice({ kind: type, level, text, detail }: Notice): void {
-    const { clock } = this.#ports;
-    if (detail.duplicate === 'proved') this.counts.onDuplicate(String(detail.sid), clock.wallMs());
-    this.#publishEvent({ type, bootMs: clock.bootMs(), wallMs: clock.wallMs(), level, text, detail });
-  }
-
-  /** Logs an event and publishes it. */
-  #publishEvent(event: Omit<AgentEvent, 'number'>): void {
-    const { clock, log } = this.#ports;
-    const ageS = Math.round((clock.wallMs() - event.wallMs) / 1_000);
-    // A node that is catching up logs old commands.
-    const age = ageS < staleAfterS ? '' : ` (${ageS} s ago)`;
-    const { nodeId, targetId } = event.detail;
-    const names = {
-      ...(typeof nodeId === 'number' && { node: this.#nodeName(nodeId) }),
-      ...(typeof targetId === 'number' && { target: this.#nodeName(targetId) }),
-    };
-    log[event.level]({ kind: event.type, ...names, ...event.detail }, event.text + age);
-    const numbered = this.#history.add(event);
-    for (const subscriber of this.#subscribers) {
-      try {
-        subscriber(numbered);
-      } catch (error) {
-        this.#subscribers.delete(subscriber);
-        log.error({ err: error }, 'a subscriber failed and gets no more events');
-      }
-    }
-  }
-}
-
-function originOf({ index, epoch, command, origin }: Entry) {
-  const user = origin === null ? null : userOf(origin.requestId);
-  return { index, epoch, command: command.type, by: origin?.nodeId ?? null, ...(user === null ? {} : { user }) };
-}
-
-function isFault(command: Command): boolean {
-  if (command.type === 'service-state') return command.state === 'error' || command.state === 'fence';
-  return command.type === 'node-fenced' || command.type === 'node-state';
 }
 
 function rejection(code: ErrorCode, text: string): Promise<never> {

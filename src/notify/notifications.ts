@@ -7,7 +7,8 @@
  */
 
 import { hostname } from 'node:os';
-import type { Agent, AgentLog } from '../agent/agent.js';
+import type { Agent } from '../agent/agent.js';
+import type { AgentLog } from '../agent/event-log.js';
 import type { AdoptedView } from '../core/log/replica.js';
 import { isShutDown } from '../core/state/cluster-shutdown.js';
 import { nodeName } from '../core/state/electorate.js';

@@ -9,7 +9,8 @@ import { nodeNamePattern } from '../core/names.js';
 import type { Command } from '../core/state/cluster-state.js';
 import { settingDefaults } from '../core/state/settings.js';
 import { commandSchema, count, sid } from '../wire/schema.js';
-import { type Fault, FaultInjection, type TimedFault } from './faults.js';
+import { FaultInjection } from './fault-injection.js';
+import type { Fault, TimedFault } from './faults.js';
 import type { WorldOptions } from './world/options.js';
 import { World } from './world/world.js';
 

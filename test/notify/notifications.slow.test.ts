@@ -4,7 +4,7 @@ import t from 'tap';
 import { transition } from '../../src/core/manager/round.js';
 import { Notifications } from '../../src/notify/notifications.js';
 import type { Notification } from '../../src/ports/notifier.js';
-import { FaultInjection } from '../../src/sim/faults.js';
+import { FaultInjection } from '../../src/sim/fault-injection.js';
 import type { HostedAgent } from '../../src/sim/world/agent.js';
 import type { SimNode } from '../../src/sim/world/node.js';
 import type { World } from '../../src/sim/world/world.js';

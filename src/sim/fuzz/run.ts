@@ -3,7 +3,8 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { Entry } from '../../core/protocol/messages.js';
 import type { Command } from '../../core/state/cluster-state.js';
-import { type Fault, FaultInjection } from '../faults.js';
+import { FaultInjection } from '../fault-injection.js';
+import type { Fault } from '../faults.js';
 import { Checker } from '../invariants/checker.js';
 import type { Excuse } from '../invariants/excuses.js';
 import { deviceMs, takeoverMs } from '../invariants/promises.js';

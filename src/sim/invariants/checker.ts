@@ -2,7 +2,8 @@
 
 import type { Entry, Message } from '../../core/protocol/messages.js';
 import type { ApplyResult, ServiceRecord } from '../../core/state/cluster-state.js';
-import type { Fault, FaultInjection } from '../faults.js';
+import type { FaultInjection } from '../fault-injection.js';
+import type { Fault } from '../faults.js';
 import type { Reset, TruthChange } from '../world/options.js';
 import type { World } from '../world/world.js';
 import { Conditions } from './conditions.js';

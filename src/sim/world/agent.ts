@@ -1,7 +1,8 @@
 /** Runs the production agent in a world: what the world observes of it, and the process in which it runs. */
 
 import { isDeepStrictEqual } from 'node:util';
-import { Agent, type AgentLog, type AgentPorts } from '../../agent/agent.js';
+import { Agent, type AgentPorts } from '../../agent/agent.js';
+import type { AgentLog } from '../../agent/event-log.js';
 import { isSettledLeader } from '../../core/log/replica.js';
 import { propose } from '../../core/log/replication.js';
 import { follow, type Lrm, monitorGapMs } from '../../core/lrm/lrm.js';

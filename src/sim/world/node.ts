@@ -4,20 +4,21 @@ import type { AgentPorts } from '../../agent/agent.js';
 import { blankRecord } from '../../core/log/log.js';
 import type { LastView } from '../../core/log/replica.js';
 import { isIsolated } from '../../core/node/heartbeat-disk/isolation.js';
-import type { AsideMemory, NodeOptions, SelfReset } from '../../core/node/local-node.js';
-import { recentResets, resetsToRemember } from '../../core/node/shutdown/earlier-resets.js';
+import type { AsideMemory, NodeOptions } from '../../core/node/local-node.js';
 import type { DurableRecord } from '../../core/protocol/durable-record.js';
 import { protocolVersion } from '../../core/versions.js';
 import type { Machine } from '../invariants/invariants.js';
 import { agentLog, HostedAgent, ProcessState } from './agent.js';
-import { PlantedBugs, plantedName } from './bugs.js';
+import { PlantedBugs } from './bugs.js';
 import { SimDiskPort, SimDiskProcess } from './heartbeat-disk.js';
 import { SimCluster } from './network/cluster.js';
 import { SimCorosync } from './network/corosync.js';
 import { SimPulses, simCorosyncService } from './network/pulses.js';
-import type { LogLine, NodeDefaults, Reset, SimNodeOptions, TruthChange } from './options.js';
+import { checkArrival, checkFailure, checkFencedBoot, checkLogLine, checkStart } from './node-checks.js';
+import type { LogLine, NodeDefaults, SimNodeOptions, TruthChange } from './options.js';
 import type { SimOperation } from './resource-faults.js';
 import { defaultCapacity, migratesLive, SimLoadMeter, simDrivers, type Truth } from './resources.js';
+import { SelfResets } from './self-resets.js';
 import { SimDisk, SimStore } from './store.js';
 import type { Surroundings } from './surroundings.js';
 import { VirtualClock } from './time.js';
@@ -81,11 +82,6 @@ export class SimNode implements Machine {
   readonly #byHand = new Set<string>();
   readonly #busyUntilMs = new Map<string, number>();
   #stops = { unstopped: new Set<string>(), obstructed: new Set<string>() };
-  /** See `Reset.forSid`. */
-  #resetForSid: string | null = null;
-  #voluntary: Reset['voluntary'];
-  /** When an operator has killed each resource that has not run here since. */
-  readonly #cleanedMs = new Map<string, number>();
   readonly writesUntilMs = new Map<string, number>();
   #process: Process | null = null;
   /** Null: no agent of this boot has had a heartbeat disk yet. */
@@ -94,8 +90,7 @@ export class SimNode implements Machine {
   #lastView: LastView | null = null;
   /** What is stored while the agent keeps corosync stopped. */
   #aside: AsideMemory | null = null;
-  /** With the time of the world, since a boot begins with a new clock. */
-  #selfResets: readonly SelfReset[] = [];
+  readonly #selfResets = new SelfResets();
   #agentStarts = 0;
 
   constructor(world: Surroundings<SimNode>, options: SimNodeOptions, defaults: NodeDefaults) {
@@ -247,8 +242,7 @@ export class SimNode implements Machine {
     this.up = true;
     this.boots++;
     this.isHeldOff = false;
-    this.#resetForSid = null;
-    this.#voluntary = undefined;
+    this.#selfResets.cause = { forSid: null };
     this.#stops = { unstopped: new Set(), obstructed: new Set() };
     this.#upSinceMs = this.#world.timeline.nowMs;
     const wallSkewMs = this.clock.wallSkewMs;
@@ -298,18 +292,9 @@ export class SimNode implements Machine {
     const sincePetMs = this.watchdog === null ? 0 : timeline.nowMs - this.watchdog.petMs;
     const { nodeId, name, bootId } = this;
     const [unstopped, obstructed] = [[...this.#stops.unstopped], [...this.#stops.obstructed]];
-    const resources = { ran: [...this.#running], unstopped, obstructed, forSid: this.#resetForSid };
+    const resources = { ran: [...this.#running], unstopped, obstructed, ...this.#selfResets.cause };
     this.powerOff();
-    onReset({
-      atMs: timeline.nowMs,
-      node: name,
-      nodeId,
-      bootId,
-      sincePetMs,
-      why,
-      ...resources,
-      ...(this.#voluntary && { voluntary: this.#voluntary }),
-    });
+    onReset({ atMs: timeline.nowMs, node: name, nodeId, bootId, sincePetMs, why, ...resources });
     const { boots } = this;
     if (offAfterResetMs === null) return;
     timeline.after(random.within(offAfterResetMs), () => {
@@ -489,13 +474,8 @@ export class SimNode implements Machine {
         lastView: this.#lastView,
         ...(this.options.followsDiskOption && { followsOption: true }),
       },
-      selfResets: this.#selfResets.map(({ sid, atMs }) => ({ sid, atMs: atMs - this.#clockLeadMs })),
+      selfResets: this.#selfResets.remembered(this.clock.bootMs(), this.#world.timeline.nowMs),
     };
-  }
-
-  /** The lead of the world's time over the clock of this boot. */
-  get #clockLeadMs(): number {
-    return this.#world.timeline.nowMs - this.clock.bootMs();
   }
 
   #load(): DurableRecord {
@@ -605,17 +585,7 @@ export class SimNode implements Machine {
       mayRun: () => state.alive && !state.stopped,
       deliver: state.deliver,
       requestReset: (reason) => {
-        const node = this.agent?.node;
-        const earlier = node === undefined ? [] : recentResets(node, this.clock.bootMs());
-        const due = node?.cluster?.unstoppable.due ?? null;
-        const resets = resetsToRemember(earlier, due);
-        if (due !== null && node?.cluster?.unstoppable.isResetting) {
-          const { nowMs } = timeline;
-          const guestsMs = this.loads.unmanagedGuests > 0 ? nowMs - this.loads.guestsSinceMs : 0;
-          this.#voluntary ??= { cleanMs: nowMs - (this.#cleanedMs.get(due.sid) ?? nowMs), guestsMs };
-        }
-        this.#resetForSid ??= due?.sid ?? null;
-        this.#selfResets = resets.map(({ sid, atMs }) => ({ sid, atMs: atMs + this.#clockLeadMs }));
+        this.#selfResets.onRequest(this.agent?.node, this.loads, this.clock.bootMs(), timeline.nowMs);
         if (this.resetWorks) this.reset(reason);
         return this.resetWorks;
       },
@@ -625,11 +595,7 @@ export class SimNode implements Machine {
   }
 
   #onFailure(error: Error, state: ProcessState): void {
-    if (error.name !== plantedName)
-      this.#world.invariants.violate(
-        'agent-failed',
-        `the agent of ${this.name} has failed: ${error.stack ?? error.message}`,
-      );
+    checkFailure(this.#world.invariants, this, error);
     this.#restart(state);
   }
 
@@ -643,21 +609,13 @@ export class SimNode implements Machine {
   }
 
   #onLog(agent: HostedAgent, before: DurableRecord): void {
-    const { log, cluster, options } = agent.node;
+    const { log, cluster } = agent.node;
     const { invariants, timeline, onView } = this.#world;
     invariants.committed(this, before, log.record, log.committed);
     // The agent is in the middle of an event, and enters the view in it.
     if (before.viewEpoch !== log.record.viewEpoch) timeline.after(0, onView);
     this.longestBoundMs = Math.max(this.longestBoundMs, cluster?.times.boundMs ?? 0);
-    const doomed = cluster !== null && log.committed.nodes[this.nodeId]?.fencedBootIds.includes(options.bootId);
-    if (!doomed || options.bootId !== this.bootId) return;
-    invariants.exercised.add('fenced-goes-on');
-    timeline.after(0, () => {
-      const keepsRunning =
-        this.up && this.bootId === options.bootId && this.resetWorks && this.#process?.agent === agent;
-      if (keepsRunning)
-        invariants.violate('fenced-goes-on', `${this.name} knows that its boot was declared fenced, and keeps running`);
-    });
+    checkFencedBoot(this.#world, this, agent);
   }
 
   #onOperation(operation: SimOperation, sid: string): void {
@@ -666,25 +624,12 @@ export class SimNode implements Machine {
     if (operation === 'monitor') return;
     this.agent?.observe();
     invariants.operates(this, operation, sid, this.commitIndex);
-    if (operation === 'start') this.#checkLease(`start of ${sid}`);
-  }
-
-  #checkLease(what: string): void {
-    const { invariants } = this.#world;
-    invariants.exercised.add('unprotected');
-    const keeper = this.#process?.keeper?.stats();
-    const onLease = keeper?.state === 'armed' && keeper.leaseDeadlineMs > this.clock.exactMs();
-    if (this.isWatchdogArmed && onLease) return;
-    invariants.violate('unprotected', `${what} on ${this.name} without an armed watchdog and a lease`);
+    if (operation === 'start') checkStart(invariants, this, this.#process?.keeper ?? null, sid);
   }
 
   #log(level: LogLine['level'], detail: object, text: string): void {
     const { timeline, onLog, invariants } = this.#world;
-    // An older agent is right to refuse a log that it cannot read.
-    const isRefusal = level === 'warn' && 'refusedFrom' in detail && this.protocol >= protocolVersion;
-    if ('exception' in detail && detail.exception !== plantedName)
-      invariants.violate('agent-failed', `${this.name}: ${text}: ${'stack' in detail ? detail.stack : ''}`);
-    if (isRefusal) invariants.violate('message-refused', `${this.name}: ${text}`);
+    checkLogLine(invariants, this, { level, detail, text });
     onLog({ atMs: timeline.nowMs, nodeId: this.nodeId, node: this.name, level, text, detail });
   }
 
@@ -702,7 +647,7 @@ export class SimNode implements Machine {
 
   cleanUp(sid: string): void {
     this.setRunning(sid, false);
-    this.#cleanedMs.set(sid, this.#world.timeline.nowMs);
+    this.#selfResets.cleanedMs.set(sid, this.#world.timeline.nowMs);
   }
 
   #setRunning(sid: string, runs: boolean, why: TruthChange['why']): void {
@@ -712,7 +657,7 @@ export class SimNode implements Machine {
     else this.#running.delete(sid);
     if (runs && why === 'set') this.#byHand.add(sid);
     else this.#byHand.delete(sid);
-    if (runs) this.#cleanedMs.delete(sid);
+    if (runs) this.#selfResets.cleanedMs.delete(sid);
     if (runs) invariants.begins(sid, this);
     onTruth({ atMs: timeline.nowMs, sid, node: this.name, nodeId: this.nodeId, runs, why });
     // Containers are systemd units, and systemd reports their changes. For a VM, the driver reports only a start.
@@ -737,14 +682,8 @@ export class SimNode implements Machine {
     if (target.running.has(sid)) return `${sid} is already running on ${targetNode}`;
     this.#setRunning(sid, false, 'migrated');
     target.#setRunning(sid, true, 'migrated');
-    target.#checkArrival(sid);
+    checkArrival(this.#world.invariants, target, sid);
     return null;
-  }
-
-  /** The target's lease may have expired during the move. That is safe if its watchdog is still counting down. */
-  #checkArrival(sid: string): void {
-    if (this.isWatchdogArmed) return;
-    this.#world.invariants.violate('unprotected', `${sid} arrives on ${this.name}, whose watchdog is not armed`);
   }
 }
 

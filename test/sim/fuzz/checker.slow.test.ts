@@ -2,7 +2,8 @@
 
 import t from 'tap';
 import type { Command } from '../../../src/core/state/cluster-state.js';
-import { type Fault, FaultInjection } from '../../../src/sim/faults.js';
+import { FaultInjection } from '../../../src/sim/fault-injection.js';
+import type { Fault } from '../../../src/sim/faults.js';
 import { recordWithDevices } from '../../../src/sim/fuzz/fence-device-faults.js';
 import { Checker } from '../../../src/sim/invariants/checker.js';
 import type { WorldOptions } from '../../../src/sim/world/options.js';

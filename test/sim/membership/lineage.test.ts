@@ -3,7 +3,8 @@
 import t from 'tap';
 import { digestOf } from '../../../src/core/state/digest.js';
 import { protocolVersion } from '../../../src/core/versions.js';
-import { type Fault, FaultInjection } from '../../../src/sim/faults.js';
+import { FaultInjection } from '../../../src/sim/fault-injection.js';
+import type { Fault } from '../../../src/sim/faults.js';
 import type { World } from '../../../src/sim/world/world.js';
 import { add } from '../../fixtures/core/add-resource.js';
 import { clusterAtHome } from '../../fixtures/corosync/cluster-at-home.js';

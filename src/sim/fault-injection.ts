@@ -1,0 +1,539 @@
+/** Injects the faults of faults.ts into a world, and repairs them all afterwards. */
+
+import { openLog } from '../core/log/log.js';
+import { type Command, copyState } from '../core/state/cluster-state.js';
+import { isDeviceQuorum, isQuorum } from '../core/state/electorate.js';
+import { protocolVersion } from '../core/versions.js';
+import { bmcBehaviours, diskBehaviours, type Fault, type ResourceFaultKind } from './faults.js';
+import { divergedGroup } from './invariants/invariants.js';
+import { forceQuorumCommand } from './operator.js';
+import { type PlantedBug, plantedError } from './world/bugs.js';
+import { type ForeignStore, foreignRecord } from './world/foreign-store.js';
+import { storages } from './world/health.js';
+import { areQuorate } from './world/network/corosync.js';
+import type { SimNode } from './world/node.js';
+import type { OperationCall, ResourceFault } from './world/resource-faults.js';
+import { Random } from './world/time.js';
+import type { World } from './world/world.js';
+
+/** A node that shuts down is powered off after this time, milliseconds, whatever its agent says. */
+const shutdownLimitMs = 25_000;
+/** The operating system stops everything else after the agent, and then powers the node off, milliseconds. */
+const offAfterMs = [0, 8_000] as const;
+/** When a shutdown is cancelled, the supervisor restarts the agent after this time, milliseconds. */
+const agentRestartMs = 1_000;
+/** The last writes of a killed resource arrive within this time, milliseconds. */
+const lateWritesMs = 120_000;
+/** Additional duration of a `slow` operation, milliseconds. */
+const slowMs = [5_000, 40_000] as const;
+/** The timeout of an operation that hangs. Every real driver has one. */
+const hangMs = 240_000;
+
+export class FaultInjection {
+  /** Resources that have ever reported a wrong outcome. Holdfast promises nothing about them. */
+  readonly liars = new Set<string>();
+  /** When an operation on each resource last failed. */
+  readonly failedMs = new Map<string, number>();
+  /** Resources that no node can probe now, because the program for that is missing. */
+  readonly hidden = new Set<string>();
+  readonly #world: World;
+  readonly #ask: (node: SimNode, command: Command) => unknown;
+  /** For each resource, the boots in which an operation has left a process that cannot be killed. */
+  readonly #hung = new Map<string, ReadonlySet<string>>();
+  /** `bootId/sid` of resources that cannot be stopped in that boot. */
+  readonly #unstoppable = new Set<string>();
+  /** The repairs of `resource-sticks`. The rules may forbid a reset, so the operator has to clean up in the end. */
+  readonly #cleanUps: Fault[] = [];
+  #votes: Readonly<Record<number, number>> = {};
+
+  /** @param ask sends a command to a node, and need not wait for the answer */
+  constructor(world: World, ask: (node: SimNode, command: Command) => unknown) {
+    this.#world = world;
+    this.#ask = ask;
+  }
+
+  inject(fault: Fault): void {
+    const world = this.#world;
+    switch (fault.kind) {
+      case 'partition':
+        world.partition(fault.groups.map((group) => [...group]));
+        break;
+      case 'cut':
+        world.setLinks([[fault.from, fault.to]], false, fault.oneWay);
+        break;
+      case 'link':
+        world.setLinks([[fault.from, fault.to]], fault.works, true);
+        break;
+      case 'narrow':
+        world.network.setNarrow(fault.on, fault.narrow);
+        world.network.changed();
+        break;
+      case 'switch':
+        if (fault.works) world.heal();
+        else for (const { nodeId } of world.nodes) world.networkOff(nodeId);
+        break;
+      case 'share-disk':
+        world.shareHeartbeatDisk(fault.shared);
+        break;
+      case 'give-bmcs':
+        world.giveBmcs(fault.given);
+        break;
+      case 'heal':
+        world.heal();
+        break;
+      case 'network':
+        world.setNetworkOptions(fault.options);
+        break;
+      case 'power-off':
+        for (const node of fault.nodes) world.node(node).powerOff();
+        break;
+      case 'power-on':
+        for (const node of fault.nodes) world.node(node).powerOn();
+        break;
+      case 'bug':
+        for (const node of fault.nodes) plant(world.node(node), fault.bug);
+        break;
+      case 'corosync-conf':
+        this.#configure(fault);
+        break;
+      case 'resource-dies':
+        for (const node of world.where(fault.sid)) node.setRunning(fault.sid, false);
+        break;
+      case 'by-hand':
+        this.#startByHand(world.node(fault.node), fault.sid);
+        break;
+      case 'resource-behaves':
+        this.#behave(fault.sid, fault.how, fault.rate, new Random(fault.seed));
+        break;
+      case 'device':
+        world.quorumDevice.setUp(fault.up);
+        break;
+      case 'device-reach':
+        world.quorumDevice.setReach(fault.node, fault.works);
+        break;
+      case 'ask':
+        this.#ask(world.node(fault.node), fault.command);
+        break;
+      case 'confirm-off':
+        this.#confirmOff(world.node(fault.node), world.node(fault.by));
+        break;
+      case 'shutdown':
+        for (const node of fault.nodes) this.#shutDown(world.node(node), fault.how, fault.offMs);
+        break;
+      default:
+        this.#injectInto(world.node(fault.node), fault);
+        break;
+    }
+  }
+
+  #injectInto(node: SimNode, fault: Extract<Fault, { node: number }>): void {
+    const world = this.#world;
+    switch (fault.kind) {
+      case 'replace':
+        if (node.boots > 0 && this.#mayLoseStore(node)) world.replace(node.nodeId);
+        break;
+      case 'force-quorum': {
+        const command = forceQuorumCommand(world, node);
+        if (command !== null) this.#ask(node, command);
+        break;
+      }
+      case 'resource-sticks':
+        this.#stick(node, fault.sid);
+        this.#cleanUps.push({ ...fault, kind: 'clean-up' });
+        break;
+      case 'clean-up':
+        if (this.#unstoppable.delete(`${node.bootId}/${fault.sid}`)) node.cleanUp(fault.sid);
+        break;
+      case 'unmanaged-guests':
+        node.loads.unmanagedGuests = fault.count;
+        node.loads.guestsSinceMs = world.nowMs;
+        break;
+      case 'bmc':
+        world.bmcs.behave(node.name, bmcBehaviours[fault.how]);
+        break;
+      case 'test-bmc':
+        this.#ask(node, { type: 'node-power', nodeId: node.nodeId, bootId: node.bootId, phase: 'off', testedLevel: 2 });
+        break;
+      case 'cable':
+        if (fault.plugged) world.networkOn(node.nodeId);
+        else world.networkOff(node.nodeId);
+        break;
+      case 'corosync':
+        if (fault.runs) node.corosync.start();
+        else node.corosync.kill('stopped');
+        break;
+      case 'loss':
+        world.network.setLoss(node.nodeId, fault.rate);
+        world.network.changed();
+        break;
+      case 'reset-broken':
+        node.resetWorks = !fault.broken;
+        break;
+      case 'wall-clock':
+        node.clock.wallSkewMs += fault.byMs;
+        break;
+      case 'kill-agent':
+        node.killAgent(fault.restartMs);
+        break;
+      case 'end-agent':
+        node.endAgent(fault.restartMs);
+        break;
+      case 'start-agent':
+        node.startAgent();
+        break;
+      case 'upgrade':
+        upgrade(node);
+        break;
+      case 'stop-agent':
+        node.stopAgent();
+        break;
+      case 'continue-agent':
+        node.continueAgent();
+        break;
+      case 'stall-agent':
+        node.stallAgent(fault.whileMs);
+        break;
+      case 'stall-keeper':
+        node.stallKeeper(fault.whileMs);
+        break;
+      case 'watchdog-fails':
+        if (node.watchdog !== null) node.watchdog.trouble = fault.how;
+        break;
+      case 'bound':
+        node.fenceBoundMs = fault.fenceBoundMs;
+        node.killAgent(fault.restartMs);
+        break;
+      case 'stop-corosync':
+        node.corosync.stop();
+        break;
+      case 'continue-corosync':
+        node.corosync.advance();
+        break;
+      case 'restart-corosync':
+        this.#restartCorosync(node, fault.downMs);
+        break;
+      case 'quorum-options':
+        world.configure({ quorumOptions: fault.options }, [node.name]);
+        break;
+      case 'disk-hangs':
+        node.disk.hangsUntilMs = Math.max(node.disk.hangsUntilMs, world.nowMs + fault.whileMs);
+        break;
+      case 'disk-slow':
+        node.disk.delayMs = fault.delayMs;
+        break;
+      case 'disk-full':
+        node.disk.full = fault.full;
+        break;
+      case 'disk-torn':
+        if (this.#mayLoseStore(node)) node.disk.tornRate = fault.rate;
+        break;
+      case 'storage':
+        world.supplies.setStorage(node.nodeId, fault.name, fault.how);
+        break;
+      case 'uplink':
+        world.supplies.setUplink(node.nodeId, fault.how);
+        break;
+      case 'pulse-disk':
+        world.setHeartbeatDisk([node.name], diskBehaviours[fault.how]);
+        break;
+      case 'swap-store':
+        this.#swapStore(node, fault.foreign);
+        break;
+      case 'diverge':
+        this.#diverge(node);
+        break;
+      case 'abandon-force':
+        node.powerOff();
+        world.invariants.allowFork();
+        break;
+      case 'disk-lost':
+        if (!this.#mayLoseStore(node)) break;
+        node.killAgent(fault.restartMs);
+        node.disk.lose();
+        break;
+    }
+  }
+
+  // ---- nodes ----
+
+  /** Only agents of this version tell logs apart, and only once their own has a node. */
+  #swapStore(node: SimNode, foreign: ForeignStore | null): void {
+    const { nodes, state } = this.#world;
+    const canTell = ({ protocol, stored }: SimNode): boolean =>
+      protocol === protocolVersion && (stored === null || Object.keys(openLog(stored).committed.nodes).length > 0);
+    if (state.electorate === undefined || !this.#mayLoseStore(node) || (foreign !== null && !nodes.every(canTell)))
+      return;
+    const wasUp = node.up;
+    node.powerOff();
+    node.disk.swap(foreign && foreignRecord(foreign, state.electorate));
+    if (wasUp) node.powerOn();
+  }
+
+  #diverge({ agent, name }: SimNode): void {
+    if (agent === null) return;
+    const { log } = agent.node;
+    log.committed = copyState(log.committed);
+    log.committed.groups[divergedGroup] = {
+      name: divergedGroup,
+      nodes: [],
+      restricted: false,
+      nofailback: false,
+      comment: name,
+    };
+  }
+
+  #restartCorosync(node: SimNode, downMs: number): void {
+    const { boots } = node;
+    node.corosync.kill('killed');
+    this.#world.after(downMs, () => {
+      if (node.up && node.boots === boots) node.corosync.start();
+    });
+  }
+
+  /**
+   * Copies a new corosync.conf to the nodes, and powers new nodes on. Does nothing if the nodes have no quorum without
+   * the quorum device, because Holdfast never accepts such an electorate. It also does nothing if nodes without a valid
+   * store have a quorum together with the device, because they would form another cluster.
+   */
+  #configure({ votes, deviceVotes, except }: Fault & { kind: 'corosync-conf' }): void {
+    const world = this.#world;
+    const listed = world.nodes.filter(({ nodeId }) => votes[nodeId] !== undefined);
+    const count = (nodes: readonly SimNode[]): number =>
+      nodes.reduce((sum, { nodeId }) => sum + (votes[nodeId] ?? 0), 0);
+    const half = (count(listed) + deviceVotes) / 2;
+    const blank = count(listed.filter(({ disk }) => !disk.isIntact));
+    if (count(listed) <= half || blank + deviceVotes > half) return;
+    this.#votes = votes;
+    // These stores may be indispensable in the new electorate.
+    for (const { disk } of world.nodes) disk.tornRate = 0;
+    const nodes = listed.map(({ nodeId, name }) => ({ nodeId, name, votes: votes[nodeId] ?? 0 }));
+    const on = world.nodes.filter(({ nodeId }) => !except.includes(nodeId)).map(({ name }) => name);
+    world.configure({ nodes, deviceVotes }, on);
+    for (const node of listed) if (node.boots === 0) node.powerOn();
+  }
+
+  /**
+   * True if all other voters have a valid store, and are a quorum without this node. A cluster that has lost more than one
+   * store may have to wait for ever. False while the electorate changes, because it is not clear then which quorum
+   * counts.
+   */
+  #mayLoseStore(node: SimNode): boolean {
+    const { nodes, state } = this.#world;
+    const others = nodes.filter((other) => other !== node && other.disk.isIntact).map(({ nodeId }) => nodeId);
+    const changes = nodes.some(({ disk }) =>
+      disk.record?.entries.some(
+        ({ index, command }) => index > (disk.record?.commitIndex ?? 0) && command.type === 'electorate',
+      ),
+    );
+    const { electorate } = state;
+    if (electorate === undefined || electorate.former || changes) return false;
+    if (!isQuorum(electorate, others) && !isDeviceQuorum(electorate, others)) return false;
+    // If the others were not a quorum by corosync.conf, the node could form a new cluster once its store is lost.
+    if (!areQuorate(node.corosync.conf, others, true)) return false;
+    return electorate.nodes.every(({ nodeId }) => nodeId === node.nodeId || others.includes(nodeId));
+  }
+
+  // ---- users ----
+
+  #confirmOff(node: SimNode, by: SimNode): void {
+    const record = this.#world.state.nodes[node.nodeId];
+    const isThere = ({ nodeId, up }: SimNode): boolean => nodeId === node.nodeId && up;
+    if (record === undefined || [node, ...this.#world.replaced].some(isThere)) return;
+    this.#ask(by, { type: 'node-fenced', nodeId: node.nodeId, bootId: record.bootId, proof: 'operator' });
+  }
+
+  #shutDown(node: SimNode, how: 'reboot' | 'poweroff', offMs: number | null): void {
+    const world = this.#world;
+    const { boots, agent } = node;
+    if (!node.up || agent === null) return;
+    const off = (): void => {
+      if (!node.up || node.boots !== boots) return;
+      if (offMs === null) {
+        if (node.agent === agent) node.killAgent(agentRestartMs);
+        return;
+      }
+      node.powerOff();
+      world.after(offMs, () => {
+        if (node.boots === boots) node.powerOn();
+      });
+    };
+    const prepared = (): void => void world.after(world.random.within(offAfterMs), off);
+    agent.prepareShutdown(how).then(prepared, () => undefined);
+    world.after(shutdownLimitMs, off);
+  }
+
+  /**
+   * Starts a resource on that node, or moves it there. A careful user does that only if Holdfast ignores the resource
+   * or has stopped it, every agent knows that, and no operation on the resource is in progress.
+   */
+  #startByHand(node: SimNode, sid: string): void {
+    const { state, nodes, replaced, invariants } = this.#world;
+    const { state: now = 'ignored', requested = 'ignored' } = state.services[sid] ?? {};
+    const isLeftAlone = now === 'ignored' || (now === 'stopped' && requested !== 'started');
+    const allKnow = nodes.every(
+      ({ agent }) => agent === null || agent.node.log.record.commitIndex === invariants.committedIndex,
+    );
+    // It cannot be stopped on a host that was unplugged from the network.
+    const isOutOfReach = replaced.some((host) => host.running.has(sid));
+    if (node.options.isWitness) return;
+    if (!node.up || !isLeftAlone || !allKnow || isOutOfReach || nodes.some((each) => each.isBusyWith(sid))) return;
+    for (const other of nodes) if (other !== node) other.setRunning(sid, false);
+    node.setRunning(sid, true);
+  }
+
+  // ---- resources ----
+
+  #behave(sid: string, how: ResourceFaultKind, rate: number, random: Random): void {
+    if (how === 'cannot-ask') this.hidden.add(sid);
+    else this.hidden.delete(sid);
+    if (how === 'well' && !this.#hung.has(sid)) {
+      this.#world.setBehaviour(sid, null);
+      return;
+    }
+    const able = random.pick(this.#world.nodes.map(({ nodeId }) => nodeId)) ?? 1;
+    const drawn = (call: OperationCall): ResourceFault | null => {
+      if (this.#hung.get(sid)?.has(this.#world.node(call.nodeId).bootId)) return { kind: 'unbegun' };
+      if (how === 'well') return null;
+      return random.chance(rate) ? this.#resourceFault(call, how, random, able) : this.#refuseStop(call);
+    };
+    this.#world.setBehaviour(sid, {
+      fault: (call) => {
+        const fault = drawn(call);
+        if (fault !== null) this.failedMs.set(sid, call.atMs + (fault.kind === 'timeout' ? fault.byMs : 0));
+        if (fault?.kind === 'lie') this.liars.add(sid);
+        return fault;
+      },
+    });
+  }
+
+  #stick({ running, bootId }: SimNode, sid: string): void {
+    if (!running.has(sid)) return;
+    this.#unstoppable.add(`${bootId}/${sid}`);
+    this.#world.setBehaviour(sid, {
+      fault: (call) => {
+        // Every operation fails where a stop would.
+        const fault = this.#refuseStop({ ...call, operation: 'stop' });
+        if (fault !== null) this.failedMs.set(sid, call.atMs);
+        return fault;
+      },
+    });
+  }
+
+  /** The fault for a stop that has already failed in this boot of the node. */
+  #refuseStop({ operation, nodeId, sid, runs }: OperationCall): ResourceFault | null {
+    const isStuck = operation === 'stop' && runs && this.#unstoppable.has(`${this.#world.node(nodeId).bootId}/${sid}`);
+    return isStuck ? { kind: 'fail', detail: 'simulated: it hangs in the kernel' } : null;
+  }
+
+  #resourceFault(call: OperationCall, how: ResourceFaultKind, random: Random, able: number): ResourceFault | null {
+    const { operation, nodeId, sid, runs } = call;
+    switch (how) {
+      case 'well':
+        return null;
+      case 'no-storage':
+        return operation === 'start' ? { kind: 'fail', permanent: true, detail: 'its storage is missing' } : null;
+      case 'one-node':
+        return operation === 'start' && nodeId !== able
+          ? { kind: 'fail', permanent: true, detail: 'its device is missing' }
+          : null;
+      case 'cannot-ask':
+        return { kind: 'fail', permanent: true, detail: 'its program is missing' };
+      case 'cannot-begin':
+        return { kind: 'unbegun' };
+      case 'cannot-stop':
+        if (operation === 'stop' && runs) this.#unstoppable.add(`${this.#world.node(nodeId).bootId}/${sid}`);
+        return this.#refuseStop(call);
+      case 'killed':
+        return { kind: 'killed', waitMs: lateWritesMs };
+      case 'cannot-start':
+        return call.operation === 'start' ? { kind: 'fail', detail: 'you have broken it' } : null;
+      case 'fails':
+        return { kind: 'fail', permanent: call.operation === 'start' && random.chance(0.2) };
+      case 'half':
+        return { kind: 'fail', half: true };
+      case 'slow':
+        return { kind: 'slow', byMs: random.within(slowMs) };
+      case 'hangs':
+        this.#hung.set(sid, new Set(this.#hung.get(sid)).add(this.#world.node(nodeId).bootId));
+        return { kind: 'timeout', byMs: hangMs };
+      case 'lies':
+        return { kind: 'lie', outcome: random.pick(['running', 'stopped'] as const) ?? 'stopped' };
+    }
+  }
+
+  // ---- the end of all faults ----
+
+  /**
+   * Repairs everything, lists every node in corosync.conf, and finishes the upgrade. A node that a fence device has
+   * powered off is left to Holdfast, and one that `needsReset` to the caller.
+   */
+  putRight(sids: Iterable<string>, deviceVotes: number): void {
+    const world = this.#world;
+    world.setNetworkOptions({ lossRate: 0, skewMs: [0, 0], orderMs: [0.2, 3] });
+    for (const fault of this.#cleanUps.splice(0)) this.inject(fault);
+    // What hangs in the kernel stays hung until its node is reset.
+    for (const sid of sids) {
+      const isStuck = [...this.#unstoppable].some((one) => one.endsWith(`/${sid}`));
+      world.setBehaviour(sid, isStuck ? { fault: (call) => this.#refuseStop(call) } : null);
+    }
+    for (const node of world.nodes) this.#putRight(node);
+    for (const node of world.replaced) node.powerOff();
+    const votes = new Map(Object.entries(this.#votes).map(([nodeId, each]) => [Number(nodeId), each]));
+    const nodes = world.nodeList(
+      world.nodes.map(({ name }) => name),
+      votes,
+    );
+    // As in `#configure`, the nodes must have a quorum without the device.
+    const own = nodes.reduce((sum, each) => sum + each.votes, 0);
+    world.configure({ nodes, deviceVotes: own > deviceVotes ? deviceVotes : 0, quorumOptions: [] });
+    world.heal();
+    world.quorumDevice.putRight();
+  }
+
+  #putRight(node: SimNode): void {
+    this.#world.setHeartbeatDisk([node.name], null);
+    this.#world.bmcs.behave(node.name, null);
+    for (const name of storages) this.#world.supplies.setStorage(node.nodeId, name, 'works');
+    this.#world.supplies.setUplink(node.nodeId, 'works');
+    Object.assign(node.disk, { full: false, delayMs: 0, tornRate: 0 });
+    node.disk.hangsUntilMs = Math.min(node.disk.hangsUntilMs, this.#world.nowMs + 5_000);
+    if (node.watchdog !== null) node.watchdog.trouble = null;
+    if (this.#hasToGoDown(node)) node.powerOff();
+    node.resetWorks = true;
+    node.bugs.clear();
+    node.loads.unmanagedGuests = 0;
+    node.continueAgent();
+    node.corosync.advance();
+    upgrade(node);
+    if (!node.up) {
+      if (!node.isHeldOff) node.powerOn();
+      return;
+    }
+    node.corosync.start();
+    node.startAgent();
+  }
+
+  /** True if the node is shutting down, or should have reset itself and could not. */
+  #hasToGoDown(node: SimNode): boolean {
+    const fenced = this.#world.state.nodes[node.nodeId]?.fencedBootIds.includes(node.bootId) === true;
+    return (node.agent?.stopRequest ?? 'restart') !== 'restart' || (fenced && !node.resetWorks);
+  }
+
+  /** True if a process that an operation has left on the node hangs for ever. */
+  needsReset(node: SimNode): boolean {
+    return node.up && [...this.#hung.values()].some((bootIds) => bootIds.has(node.bootId));
+  }
+}
+
+function plant(node: SimNode, bug: PlantedBug | null): void {
+  if (bug === null) node.bugs.clear();
+  // The simulator has no background tasks. holdfastd reports their exceptions in this way.
+  else if (bug.part === 'background') node.agent?.noteBug('background', '', plantedError);
+  else node.bugs.plant(bug);
+}
+
+function upgrade(node: SimNode): void {
+  if (node.protocol === protocolVersion) return;
+  node.protocol = protocolVersion;
+  node.endAgent(500);
+}

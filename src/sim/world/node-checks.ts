@@ -1,0 +1,62 @@
+/** The invariants that concern a single node, checked at the moment when it acts. */
+
+import { protocolVersion } from '../../core/versions.js';
+import type { Invariants, Machine } from '../invariants/invariants.js';
+import type { HostedAgent } from './agent.js';
+import { plantedName } from './bugs.js';
+import type { LogLine } from './options.js';
+import type { Timeline, VirtualClock } from './time.js';
+import type { SimKeeper } from './watchdog.js';
+
+interface CheckedNode extends Machine {
+  readonly protocol: number;
+  readonly resetWorks: boolean;
+  readonly isWatchdogArmed: boolean;
+  readonly clock: VirtualClock;
+  readonly agent: HostedAgent | null;
+}
+
+export function checkStart(invariants: Invariants, node: CheckedNode, keeper: SimKeeper | null, sid: string): void {
+  invariants.exercised.add('unprotected');
+  const stats = keeper?.stats();
+  if (node.isWatchdogArmed && stats?.state === 'armed' && stats.leaseDeadlineMs > node.clock.exactMs()) return;
+  invariants.violate('unprotected', `start of ${sid} on ${node.name} without an armed watchdog and a lease`);
+}
+
+/** The target's lease may have expired during the move. That is safe if its watchdog is still counting down. */
+export function checkArrival(invariants: Invariants, target: CheckedNode, sid: string): void {
+  if (target.isWatchdogArmed) return;
+  invariants.violate('unprotected', `${sid} arrives on ${target.name}, whose watchdog is not armed`);
+}
+
+export function checkFencedBoot(
+  { invariants, timeline }: { readonly invariants: Invariants; readonly timeline: Timeline },
+  node: CheckedNode,
+  agent: HostedAgent,
+): void {
+  const { log, cluster, options } = agent.node;
+  const isFenced = cluster !== null && log.committed.nodes[node.nodeId]?.fencedBootIds.includes(options.bootId);
+  if (!isFenced || options.bootId !== node.bootId) return;
+  invariants.exercised.add('fenced-goes-on');
+  timeline.after(0, () => {
+    if (node.up && node.bootId === options.bootId && node.resetWorks && node.agent === agent)
+      invariants.violate('fenced-goes-on', `${node.name} knows that its boot was declared fenced, and keeps running`);
+  });
+}
+
+export function checkFailure(invariants: Invariants, { name }: CheckedNode, error: Error): void {
+  if (error.name !== plantedName)
+    invariants.violate('agent-failed', `the agent of ${name} has failed: ${error.stack ?? error.message}`);
+}
+
+export function checkLogLine(
+  invariants: Invariants,
+  { name, protocol }: CheckedNode,
+  { level, detail, text }: Pick<LogLine, 'level' | 'detail' | 'text'>,
+): void {
+  if ('exception' in detail && detail.exception !== plantedName)
+    invariants.violate('agent-failed', `${name}: ${text}: ${'stack' in detail ? detail.stack : ''}`);
+  // An older agent is right to refuse a log that it cannot read.
+  if (level === 'warn' && 'refusedFrom' in detail && protocol >= protocolVersion)
+    invariants.violate('message-refused', `${name}: ${text}`);
+}
