@@ -156,13 +156,15 @@ function compiled({ log }: LocalNode, manager: Managing): Pick<CompiledRulesOf, 
   const nodeNames = Object.values(committed.nodes).map((record) => record.name);
   const key = `${committed.configurationIndex} ${nodeNames.join(' ')}`;
   if (manager.compiled.state !== committed || manager.compiled.key !== key) {
+    // Listing thousands of keys takes most of this time, so it is done once.
+    const order = inOrder(committed);
     const rules = compileRules({
       rules: Object.values(committed.rules),
       groups: Object.values(committed.groups),
-      services: Object.values(committed.services),
+      services: order.map((sid) => committed.services[sid]).filter((service) => service !== undefined),
       nodeNames,
     });
-    manager.compiled = { state: committed, key, rules, order: inOrder(committed) };
+    manager.compiled = { state: committed, key, rules, order };
   }
   return { rules: manager.compiled.rules, order: manager.compiled.order };
 }
