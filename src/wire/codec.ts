@@ -234,6 +234,7 @@ const message: z.ZodType<Message> = z.discriminatedUnion('type', [
       z.array(z.object({ part: shortText, subject: longText, message: longText })).max(bugLimits.reports),
     ),
     slowSaveMs: z.exactOptional(count),
+    inheritedEpoch: z.exactOptional(count),
     leadsLast: flag,
     ...lineage,
     electorate: shortText,

@@ -180,3 +180,53 @@ t.test('a host that has replaced another keeps its lease when the log halts befo
   await world.runFor(90_000);
   t.strictSame(world.resets, []);
 });
+
+/** Restarts the agents with a bug in the last entry of this type, and forces quorum. */
+async function drop(world: World, type: Command['type']): Promise<void> {
+  const subject = String(world.trueLog.findLast(({ command }) => command.type === type)?.index);
+  for (const node of world.nodes) {
+    node.bugs.plant({ part: 'entry', subject });
+    node.endAgent(500);
+  }
+  await world.runFor(45_000);
+  await request(world, { type: 'quorum-forced', offIds: [] });
+}
+
+t.test('a dropped entry does not take later registrations with it, so a failover waits long enough', async (t) => {
+  const world = await clusterAtHome(1, 3, { hasPulseDisk: false });
+  world.node(3).powerOff();
+  await world.runFor(80_000);
+  world.replace(3);
+  world.node(3).powerOn();
+  await world.runFor(30_000);
+  await request(world, add('vm:4'));
+  await drop(world, 'node-fenced');
+  t.equal(world.state.nodes[3]?.bootId, world.node(3).bootId);
+  await world.runFor(80_000);
+  t.strictSame([world.resets, world.violations], [[], []]);
+});
+
+t.test('a cluster keeps its id when that entry is dropped, and the warning ends with the halt', async (t) => {
+  const world = await clusterAtHome(1, 3, { hasPulseDisk: false });
+  const { clusterId } = world.state;
+  await drop(world, 'cluster-version');
+  t.match(world.state, { clusterId: String(clusterId), forcedIndex: Number });
+  t.strictSame(aboutAgents(world), []);
+});
+
+t.test('changes that depend on a dropped one are reported as lost too', async (t) => {
+  const world = await clusterAtHome(1, 3, { hasPulseDisk: false });
+  await request(world, add('vm:4'));
+  await request(world, { ...comment, sid: 'vm:4' });
+  await drop(world, 'resource-add');
+  t.match(world.node(1).disk.notes[0]?.loss?.changes, [/^resource-add vm:4/, /^resource-set vm:4/]);
+});
+
+t.test('a slow disk does not keep a halted log from being repaired', async (t) => {
+  const world = await clusterAtHome(1, 3, { hasPulseDisk: false });
+  for (const { bugs } of world.nodes)
+    bugs.plant({ part: 'entry', subject: String(world.invariants.committedIndex + 1) });
+  await request(world, comment);
+  world.node(3).disk.delayMs = 7_000;
+  t.equal(await request(world, { type: 'quorum-forced', offIds: [] }), 'done');
+});

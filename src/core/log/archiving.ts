@@ -2,9 +2,8 @@
 
 import type { ReplacedLog } from '../protocol/durable-record.js';
 import type { Effect } from '../protocol/effects.js';
-import type { Entry } from '../protocol/messages.js';
-import type { ClusterState } from '../state/cluster-state.js';
-import { blankRecord, forcedIndexOf, install, type Log, type LogTransfer, lastIndex, withAllEntries } from './log.js';
+import type { ClusterState, Command } from '../state/cluster-state.js';
+import { blankRecord, forcedIndexOf, install, type Log, type LogTransfer, lastIndex, salvage } from './log.js';
 import type { Replica } from './replica.js';
 
 export function archive(
@@ -14,9 +13,10 @@ export function archive(
   effects: Effect[],
 ): void {
   if (lastIndex(log.record) === 0) return;
-  const skipped: Entry[] = [];
-  const state = withAllEntries(log, skipped);
-  const unapplied = skipped.flatMap(({ origin, command }) => (origin === null ? [] : command));
+  const { state, dropped } = salvage(log);
+  const unapplied = dropped
+    .filter(({ origin }) => origin !== null)
+    .flatMap(({ command }): readonly Command[] => (command.type === 'batch' ? command.parts : [command]));
   effects.push({ type: 'archive', replaced: { reason, record: log.record, state, unapplied, successor } });
 }
 

@@ -15,6 +15,7 @@ import {
 } from '../state/cluster-state.js';
 import type { Electorate } from '../state/electorate.js';
 import { storesLineage, versionNeededBy, versionOfState } from '../state/needed-version.js';
+import { keepFacts } from './dropped-entries.js';
 import { withPossibleEpochs } from './epochs.js';
 
 /**
@@ -240,18 +241,25 @@ export function replay(
   return state;
 }
 
-/** Returns the state after all entries, committed or not. One that throws is left out, and added to `skipped`. */
-export function withAllEntries(log: Log, skipped: Entry[] = []): ClusterState {
+/** Returns the state after all entries, committed or not. */
+export function withAllEntries(log: Log): ClusterState {
+  return salvage(log).state;
+}
+
+/** The same, with the entries that were left out: those that throw, and the later ones that are refused. */
+export function salvage(log: Log, throwing: readonly Entry[] = []): { state: ClusterState; dropped: Entry[] } {
   const state = copyState(log.committed);
+  const dropped: Entry[] = [];
   for (const entry of entriesAfter(log.record, log.record.commitIndex)) {
     try {
-      if (!skipped.includes(entry)) applyEntry(log, state, entry);
+      if (!throwing.includes(entry) && (applyEntry(log, state, entry).ok || dropped.length === 0)) continue;
     } catch {
-      skipped.push(entry);
-      return withAllEntries(log, skipped);
+      return salvage(log, [...throwing, entry]);
     }
+    dropped.push(entry);
+    keepFacts(state, entry.command);
   }
-  return state;
+  return { state, dropped };
 }
 
 function applyEntry({ failpoint }: Log, state: ClusterState, { command, index }: Entry): ApplyResult {

@@ -39,6 +39,8 @@ export interface Replica {
   unsavedSinceMs: number;
   /** How long the last write took if that was slow; otherwise 0. */
   slowSaveMs: number;
+  /** The view of which the previous agent was a member when it ended; 0 if a view change had begun. */
+  readonly inheritedEpoch: number;
   /** When a failed or slow save is repeated; 0 if the last one was neither. */
   retrySaveMs: number;
   /** The view that this node is in; null if it is in none. It manages its resources only in a view. */
@@ -242,6 +244,7 @@ export function newReplica(
     commitSavedMs: 0,
     unsavedSinceMs: 0,
     slowSaveMs: 0,
+    inheritedEpoch: log.record.enteredEpoch === log.record.viewEpoch ? log.record.viewEpoch : 0,
     retrySaveMs: 0,
     view: null,
     // An older view may have members that the others have long declared fenced.

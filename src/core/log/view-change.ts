@@ -238,8 +238,8 @@ export function onStartViewChange(
   enterEpoch(replica.log, message.epoch, fromId);
   replica.entering = message.epoch;
   replica.enteredMs = context.nowMs;
-  // A hung disk returns no error, and a view that depends on a quorum device needs an answer.
-  if (!replica.storing && hasDevice(electorateOf(replica, context)))
+  // A hung disk returns no error, and a view that is forced or depends on a quorum device needs an answer.
+  if (!replica.storing && (replica.force !== null || hasDevice(electorateOf(replica, context))))
     effects.push({ type: 'send', message: doViewChange(replica, message.epoch, fromId, replica.log.record, false) });
   save(replica, effects);
 }

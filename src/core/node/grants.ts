@@ -101,7 +101,7 @@ export function recallMember({ replica }: ClusterPart, nodeId: number, heartbeat
   const { begunEpoch, log, grantees } = replica;
   if (begunEpoch !== 0 || log.record.lastView !== undefined || heartbeat.forcedIndex !== log.committed.forcedIndex)
     return;
-  const wasMember = (heartbeat.epoch || heartbeat.stored?.epoch) === log.record.viewEpoch;
+  const wasMember = (heartbeat.epoch || heartbeat.stored?.epoch || heartbeat.inheritedEpoch) === log.record.viewEpoch;
   if (wasMember && !grantees.some((member) => member.nodeId === nodeId))
     replica.grantees = [...grantees, { nodeId, incarnation: heartbeat.incarnation }];
 }

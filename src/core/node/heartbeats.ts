@@ -176,6 +176,7 @@ function heartbeat(node: LocalNode, cluster: ClusterPart, load: NodeReport | nul
     lrm: lrmReport(node, cluster, nowMs),
     load,
     // Spreads come last: V8 adds every field that follows one by a slow path.
+    ...(replica.stored === null && replica.inheritedEpoch > 0 && { inheritedEpoch: replica.inheritedEpoch }),
     ...(replica.slowSaveMs > 0 && { slowSaveMs: replica.slowSaveMs }),
     ...(leadsLast(node, cluster) && { leadsLast: true }),
     ...lineageOf(replica),

@@ -112,7 +112,7 @@ function isOfThisLog(
 function afterTick(turn: Turn): void {
   considerResync(turn.cluster.replica, turn, turn.effects);
   contain(turn, 'reporting', 'risks', logRisks);
-  expireBugs(turn.bugs, turn.nowMs);
+  expireBugs(turn.bugs, turn.node.log.halt !== null, turn.nowMs);
   restartIfBroken(turn);
 }
 

@@ -111,9 +111,14 @@ export function describeBug(nodeName: string, { part, subject, message }: BugRep
   return `${nodeName} has hit a bug in ${name} (${subject === '' ? '' : `${subject}: `}${message}), so ${consequence}`;
 }
 
-export function expireBugs({ recent }: Bugs, nowMs: number): void {
+export function expireBugs({ recent }: Bugs, isLogHalted: boolean, nowMs: number): void {
   for (const [key, { report, atMs }] of recent)
-    if (nowMs - atMs > reportedMs && containmentOf(report.part).restartAfterMs === undefined) recent.delete(key);
+    if (
+      report.part === 'entry'
+        ? !isLogHalted
+        : nowMs - atMs > reportedMs && containmentOf(report.part).restartAfterMs === undefined
+    )
+      recent.delete(key);
 }
 
 export function reportsOfBugs({ recent }: Bugs): BugReport[] {

@@ -202,6 +202,8 @@ export interface Heartbeat extends Versioned, Lineage {
   readonly storing: boolean;
   /** How long its last write took. Absent unless that was slow. */
   readonly slowSaveMs?: number;
+  /** See `Replica`. Present until the sender has stored a view of its own. */
+  readonly inheritedEpoch?: number;
   /** The sender leads only if no other node can, see log/candidates.ts. Absent while older agents may take part. */
   readonly leadsLast?: true;
   /** Version of the electorate in the sender's log; empty if its log has none. */

@@ -2,6 +2,7 @@
 
 import t from 'tap';
 import { protocolVersion } from '../../../src/core/versions.js';
+import { add } from '../../fixtures/core/add-resource.js';
 import { until } from '../../fixtures/corosync/cluster-at-home.js';
 import { clusterWithService } from '../../fixtures/sim/simulated-cluster.js';
 import { statusOf } from '../../fixtures/sim/simulated-status.js';
@@ -105,6 +106,18 @@ t.test('during an upgrade, a restarted agent with a slow disk still grants its p
   world.node(1).protocol = protocolVersion;
   world.node(1).disk.delayMs = 6_000;
   world.node(1).endAgent(500);
+  await world.runFor(90_000);
+  t.strictSame([world.resets, world.violations], [[], []]);
+});
+
+t.test('during an upgrade, both agents may restart while one disk is slow', async (t) => {
+  const { world } = await clusterWithService({ seed: 1, nodes: 2, nodeOptions: { protocol: 3 } }, 2);
+  await Promise.all([world.request(1, add('vm:2')), world.runFor(10_000)]);
+  world.node(1).disk.delayMs = 6_000;
+  for (const node of world.nodes) {
+    node.protocol = protocolVersion;
+    node.endAgent(500);
+  }
   await world.runFor(90_000);
   t.strictSame([world.resets, world.violations], [[], []]);
 });
