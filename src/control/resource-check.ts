@@ -2,10 +2,12 @@
 
 import { sharingRemarks } from '../agent/health/shared-disks.js';
 import { HoldfastError } from '../core/errors.js';
+import { isUsable } from '../core/fencing/watchdog-control.js';
 import { compareText } from '../core/names.js';
 import type { ClusterState, ServiceRecord } from '../core/state/cluster-state.js';
 import { mayRun } from '../core/state/service-states.js';
 import type { Finding, ResourceDefinition, ResourceDriver } from '../ports/resource-driver.js';
+import type { Protection } from '../ports/watchdog.js';
 import { agentNamed, driverOf } from './changes/resources.js';
 import { type ControlledAgent, isWitnessNode, lacksOf, obstaclesOf, refuseIfClosed } from './controlled-agent.js';
 import { fixFindings, fixFlaw } from './fixes.js';
@@ -61,9 +63,14 @@ export async function checkResource(
   warnings.push(...((await driver.remarks?.(resource).catch(() => [])) ?? []));
   const self = { node: nodes[cluster?.selfId ?? 0]?.name ?? 'this node', isFresh: true };
   const lacks = lacksOf(agent, cluster?.selfId ?? 0, sid);
+  const refusals = ownRefusals(agent);
   const own = await agent.checks.of(resource).then(
-    (findings) => ({ ...self, ...verdictOn([...findings, ...lacks]) }),
-    (error: Error) => ({ ...self, canRun: null, findings: [error.message] }),
+    (findings) => ({ ...self, ...verdictOn([...refusals, ...findings, ...lacks]) }),
+    (error: Error) => ({
+      ...self,
+      canRun: refusals.length > 0 ? false : null,
+      findings: [...refusals.map(({ text }) => text), error.message],
+    }),
   );
   const others = Object.values(known === undefined ? {} : nodes).filter(
     ({ nodeId, state }) => nodeId !== cluster?.selfId && state !== 'gone' && !isWitnessNode(agent, nodeId),
@@ -71,9 +78,38 @@ export async function checkResource(
   const reports = others.map(({ nodeId, name: node }) => {
     const load = cluster?.peers.get(nodeId)?.load;
     if (load == null) return { node, isFresh: false, canRun: null, findings: ['it is unreachable'] };
-    return { node, isFresh: false, ...verdictOn(obstaclesOf(agent, nodeId, sid)) };
+    return {
+      node,
+      isFresh: false,
+      ...verdictOn([...reportedRefusals(agent, nodeId), ...obstaclesOf(agent, nodeId, sid)]),
+    };
   });
   return { sid, warnings, nodes: [own, ...reports].sort((a, b) => compareText(a.node, b.node)) };
+}
+
+type Objection = Pick<Finding, 'text' | 'prevents'>;
+
+/** Returns why this node runs no resources at all. It knows more about that than its heartbeat says. */
+function ownRefusals(agent: ControlledAgent): Objection[] {
+  const { cluster, options } = agent.node;
+  if (options.isObserving) return [];
+  const failure = cluster === null || isUsable(cluster.watchdog) ? null : cluster.watchdog.detail;
+  const cause = failure ?? cluster?.refusal ?? options.refusal;
+  if (cause === null) return reportedRefusals(agent, cluster?.selfId ?? 0);
+  return [{ text: `this node gets no new resources: ${cause}`, prevents: true }];
+}
+
+/** Returns why a node runs no resources at all, according to its heartbeat. */
+function reportedRefusals({ node }: ControlledAgent, nodeId: number): Objection[] {
+  const heartbeat = node.cluster?.peers.get(nodeId)?.heartbeat;
+  if (heartbeat == null || heartbeat.lrm.canRun) return [];
+  const is = (protection: Protection) => heartbeat.protection === protection;
+  const because = (cause: string) => [{ text: `${cause}: 'holdfast status' there says what to do`, prevents: true }];
+  if (is('UNPROTECTED (no watchdog)')) return because('the node has no usable watchdog');
+  // Before a take-over and in a disarmed cluster, no node accepts resources. The question is then which ones will.
+  if (is('not needed (observing)') || heartbeat.lrm.mode === 'disarm') return [];
+  const unvalidated = is('UNPROTECTED (unvalidated)') ? ', and its watchdog is not validated' : '';
+  return because(`the node gets no new resources${unvalidated}`);
 }
 
 /** Fixes a resource on this node if that is requested. Returns the warnings about it. */
@@ -112,6 +148,6 @@ function managed(state: ClusterState, sid: string): ServiceRecord | undefined {
   }
 }
 
-function verdictOn(findings: readonly Pick<Finding, 'text' | 'prevents'>[]) {
+function verdictOn(findings: readonly Objection[]) {
   return { canRun: !findings.some(({ prevents }) => prevents), findings: findings.map(({ text }) => text) };
 }
