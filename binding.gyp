@@ -2,7 +2,20 @@
 # watchdog in tests and labs. See native/README.md.
 {
   "target_defaults": {
-    "cflags": ["-O2", "-Wall", "-Wextra", "-Wno-missing-field-initializers", "-fvisibility=hidden"],
+    "cflags": [
+      "-O2", "-Wall", "-Wextra", "-Wno-missing-field-initializers", "-fvisibility=hidden",
+      # Debian's hardening flags. They are spelled out because npm also builds this where there is no dpkg-buildflags.
+      "-fstack-protector-strong", "-fstack-clash-protection", "-Wformat", "-Werror=format-security", "-fPIC",
+      # Some compilers predefine the macro, and warn of a second definition.
+      "-U_FORTIFY_SOURCE", "-D_FORTIFY_SOURCE=2"
+    ],
+    # The keeper also depends on `now`: it must never wait for the dynamic linker.
+    "ldflags": ["-Wl,-z,relro,-z,now"],
+    "conditions": [
+      ["target_arch=='x64'", {"cflags": ["-fcf-protection"]}],
+      ["target_arch=='arm64'", {"cflags": ["-mbranch-protection=standard"]}]
+    ],
+    "target_conditions": [["_type=='executable'", {"ldflags": ["-pie"]}]],
     "cflags_cc": ["-std=c++17"],
     "cflags_cc!": ["-std=gnu++17", "-std=gnu++20"]
   },
@@ -33,7 +46,7 @@
       ],
       "include_dirs": ["<!@(node -p \"require('node-addon-api').include\")"],
       "defines": ["NAPI_VERSION=9", "NAPI_DISABLE_CPP_EXCEPTIONS", "NODE_ADDON_API_DISABLE_DEPRECATED", "NODE_API_SWALLOW_UNTHROWABLE_EXCEPTIONS"],
-      "ldflags": ["-Wl,-z,now,-z,nodelete"],
+      "ldflags": ["-Wl,-z,nodelete"],
       "libraries": ["-lcpg", "-lquorum", "-lvotequorum", "-lcmap"]
     },
     {
