@@ -9,6 +9,7 @@ import { root, until } from '../../scripts/labs/command.js';
 import { isAlive } from '../fixtures/host/live-process.js';
 
 const guests = 'dist/scripts/labs/qemu/main.js';
+const sanitizers = 'dist/scripts/labs/sanitizers/main.js';
 const total = '# { total: 3, pass: 3 }';
 const counted = `echo 'ok 1 - a file'; echo '${total}'`;
 
@@ -24,6 +25,7 @@ function repository(t: { teardown(end: () => void): void }, programs: Readonly<R
   program('package.json', JSON.stringify({ scripts: { lint: './lint' } }));
   program('lint', '#!/bin/sh\n');
   program('node_modules/.bin/tap', `#!/bin/bash\n${counted}\n`);
+  program(sanitizers, '');
   program(guests, `console.log('ok     one');`);
   for (const [path, text] of Object.entries(programs)) program(path, text);
   cpSync(join(root, 'scripts', 'test'), join(dir, 'scripts', 'test'));
@@ -50,7 +52,10 @@ t.test('it counts what passed and failed, and says what was skipped', async (t) 
     return [code, said.trim().split('\n').slice(-2)];
   };
   t.same(await outcome({}, '--all'), [0, ['ok     one', '5 passed, 0 failed']]);
-  t.match(await outcome({}), [0, [/^left out: 0 slow suites and the QEMU guests/, '4 passed, 0 failed']]);
+  t.match(await outcome({}), [
+    0,
+    [/^left out: 0 slow suites, the sanitizers and the QEMU guests/, '4 passed, 0 failed'],
+  ]);
   t.match(await outcome({}, '--all', 'a'), [2, [/the only option is --all/]]);
   t.same(await outcome({}, 'a'), [0, [total, '4 passed, 0 failed']]);
   const skip = `console.log('watchdog-lab: no guests here'); process.exit(77);`;
@@ -59,6 +64,9 @@ t.test('it counts what passed and failed, and says what was skipped', async (t) 
     ['SKIPPED, no guests were tested: watchdog-lab: no guests here', '4 passed, 0 failed'],
   ]);
   t.same(await outcome({ [guests]: 'process.exit(1);' }, '--all'), [1, [total, '4 passed, 1 failed']]);
+  const reports = { [sanitizers]: `console.log('ok     a\\nFAILED b\\nFAILED c'); process.exit(1);` };
+  t.same(await outcome(reports, '--all'), [1, ['ok     one', '6 passed, 2 failed']]);
+  t.same(await outcome({ [sanitizers]: 'process.exit(1);' }, '--all'), [1, ['ok     one', '5 passed, 1 failed']]);
   const tap = { 'node_modules/.bin/tap': `#!/bin/bash\n${counted}\nexit 1\n` };
   t.same(await outcome(tap, 'a'), [1, [total, '4 passed, 1 failed']]);
 });
