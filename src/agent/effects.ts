@@ -105,9 +105,12 @@ export class WatchdogCommands {
     return this.#last;
   }
 
-  /** Notifies the core if this node has outlived its watchdog. */
+  /** Notifies the core if this node has outlived its watchdog, or if another one protects it. */
   look(): void {
-    const { cluster } = this.#node;
+    const { cluster, options } = this.#node;
+    const label = this.#watchdog.protection?.();
+    if (cluster !== null && label !== undefined && label !== (cluster.watchdog.label ?? options.protectionLabel))
+      this.#listener.event({ type: 'protection', label });
     if (cluster?.watchdog.state !== 'armed' || this.#watchdog.stats().state !== 'gone') return;
     const limitS = effectiveMsOf(cluster.times) / 1_000;
     const detail = `its watchdog cannot be petted, and has not reset it within ${limitS} s`;

@@ -299,7 +299,7 @@ async function main(argv: readonly string[]): Promise<void> {
   if (config.metricsFile !== null) writeMetrics(config.metricsFile, control, log);
 
   const bootedMs = Math.max(0, Math.round(clock.wallMs() - clock.bootMs()));
-  const boot = { bootId: options.bootId, bootedMs, watchdogs: watchdog.info === null ? [] : [watchdog.info] };
+  const boot = { bootId: options.bootId, bootedMs, watchdogs: watchdog.devices };
   logLastReset(history, lastNotes, boot, log)
     .catch((error: Error) => log.error({ err: error }, `the last reset cannot be examined: ${error.message}`))
     .finally(() => {
@@ -354,7 +354,7 @@ function createHeartbeatDisk(config: Config, clock: Clock, log: Logger): HostHea
 }
 
 function watchdogWarnings({ protection, info, problem, keeper }: LocalWatchdog, hypervisor: string | null): string[] {
-  const warning = protectionWarning(protection, info?.device ?? null, problem);
+  const warning = protectionWarning(protection, info?.device ?? null, problem ?? keeper?.status().caveat ?? null);
   return textsOf([
     ...(warning === null ? [] : [warning]),
     ...(keeper === null ? [] : keeperWeaknesses(keeper.stats())),

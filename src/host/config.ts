@@ -54,12 +54,14 @@ export type LogLevel = (typeof logLevels)[number];
 export type WatchdogConfig = {
   /** Actual reset time of the device divided by its timeout; null: use the value that a validation measured. */
   readonly kappa: 1 | 2 | null;
-  /** Run resources even if the device has never been seen to reset this node. */
+  /** Rely on hardware alone even if it has never been seen to reset this node. */
   readonly allowUnvalidated: boolean;
+  /** Do not even rely on softdog before it has been seen to reset this node. */
+  readonly requireValidation: boolean;
 } & (
   | {
       readonly kind: 'kernel';
-      /** Path of a device, or `auto` for the one that src/host/watchdog/choice.ts picks. */
+      /** Path of a device, `softdog`, or `auto` for the one that src/host/watchdog/choice.ts picks. */
       readonly device: string;
     }
   | {
@@ -92,15 +94,16 @@ const socketPathRule = `an absolute path of at most ${maxSocketPathBytes} bytes 
 const watchdogTable = z
   .strictObject({
     device: z
-      .union([z.literal('auto'), filePath])
+      .union([z.enum(['auto', 'softdog']), filePath])
       .optional()
-      .describe(`"auto" or ${filePathRule}`),
+      .describe(`"auto", "softdog" or ${filePathRule}`),
     emulator: socketPath.optional().describe(socketPathRule),
     kappa: z
       .union([z.literal(1), z.literal(2)])
       .optional()
       .describe('1 or 2'),
     allowUnvalidated: z.boolean().default(false).describe('true or false'),
+    requireValidation: z.boolean().default(false).describe('true or false'),
   })
   .describe('a table: [watchdog]');
 
@@ -291,7 +294,12 @@ function withCurrentKeys(raw: Readonly<Record<string, unknown>>, file: string): 
 }
 
 function watchdogConfig(table: z.infer<typeof watchdogTable>, file: string): WatchdogConfig {
-  const common = { kappa: table.kappa ?? null, allowUnvalidated: table.allowUnvalidated };
+  const { kappa = null, allowUnvalidated, requireValidation } = table;
+  if (allowUnvalidated && requireValidation) {
+    const cause = `${file}: watchdog.allowUnvalidated and watchdog.requireValidation contradict each other`;
+    throw new HoldfastError('HF_CONFIG', problem(cause, 'remove one of them'));
+  }
+  const common = { kappa, allowUnvalidated, requireValidation };
   if (table.emulator === undefined) return { kind: 'kernel', device: table.device ?? 'auto', ...common };
   if (table.device !== undefined) {
     throw new HoldfastError(

@@ -16,8 +16,8 @@ export interface WatchdogInfo {
   readonly nowayout: boolean;
   /** The result of WDIOC_GETBOOTSTATUS. Bit 0x20 (WDIOF_CARDRESET) means that this device caused the last reset. */
   readonly bootStatus: number;
-  /** The measured reset time divided by the timeout: 1, or 2 for chips that have to expire twice. */
-  readonly kappa: 1 | 2;
+  /** The measured reset time divided by the timeout: 1, or 2 for chips that have to expire twice, plus any delay. */
+  readonly kappa: number;
   /** This device has been seen to reset this host. */
   readonly validated: boolean;
 }
@@ -84,21 +84,32 @@ export interface Watchdog {
   /** Resets the node at once, by the method that belongs to the device, and never pets again. */
   reset(reason: string): void;
   stats(): KeeperStats;
+  /** Present if the protection can change, because another device may take over. */
+  protection?(): Protection;
+}
+
+/** Unvalidated hardware that is armed beside softdog. Nothing relies on it. */
+export interface SecondaryWatchdog {
+  readonly device: string;
+  readonly identity: string;
+  readonly isArmed: boolean;
 }
 
 /** The protection of a node, as `holdfast status` prints it. */
 export type Protection =
-  /** A validated device is armed, or can be armed. */
+  /** Validated hardware is armed, or can be armed. */
   | 'protected'
-  /** The same, but the device is a kernel timer (softdog). It does not reset the node if the kernel hangs. */
+  /** Only softdog is, a kernel timer. It does not reset the node if the kernel hangs. */
   | 'protected (not by hardware)'
+  /** Self-fencing relies on softdog, and hardware is armed beside it. */
+  | 'protected (hardware not validated)'
   /** The node is a witness, and runs nothing that a watchdog would have to stop. */
   | 'not needed (witness)'
   /** Proxmox VE's HA manager is in charge, and has the watchdog. */
   | 'not needed (observing)'
   /** The watchdog is emulated. It resets a lab process, not a host. */
   | 'UNPROTECTED (emulated)'
-  /** The device has never been seen to reset this host, but the configuration allows that. */
+  /** The device has never been seen to reset this host, and softdog does not stand in for it. */
   | 'UNPROTECTED (unvalidated)'
   /** There is no usable watchdog, so this node starts nothing. */
   | 'UNPROTECTED (no watchdog)';

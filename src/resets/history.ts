@@ -58,7 +58,9 @@ export class ResetFiles {
     const results = await this.#validations.results().catch(() => []);
     const its = results.filter(({ bootBefore }) => isSameBoot(bootBefore, bootId));
     return (
-      its.find(({ verdict }) => verdict === 'resets') ?? its.find(({ verdict }) => verdict === 'unfinished') ?? null
+      its.find(({ verdict }) => verdict === 'resets') ??
+      its.find(({ verdict }) => verdict === 'unfinished' || verdict === 'reset-under-load') ??
+      null
     );
   }
 

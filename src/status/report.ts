@@ -14,7 +14,7 @@ import type { NodeLoad } from '../core/state/load.js';
 import type { ServiceState } from '../core/state/service-states.js';
 import type { ClusterOptions, RequestedState } from '../core/state/settings.js';
 import type { Incident } from '../incidents/story.js';
-import type { KeeperState, Protection } from '../ports/watchdog.js';
+import type { KeeperState, Protection, SecondaryWatchdog } from '../ports/watchdog.js';
 import type { EventCounts } from './event-counts.js';
 
 export interface NodeStatus {
@@ -152,6 +152,8 @@ export interface WatchdogStatus {
   readonly wakeups: number;
   readonly realtime: boolean;
   readonly memoryLocked: boolean;
+  /** Absent in the answer of an older agent. */
+  readonly secondary?: SecondaryWatchdog | null;
   /** Why the watchdog was refused or has failed. */
   readonly detail: string | null;
 }

@@ -175,7 +175,14 @@ function disarmStatus({ mode, phase }: Disarm): Pick<Disarm, 'mode' | 'phase'> {
   return { mode, phase };
 }
 
-function watchdogStatus({ watchdog, keeper, node, watchdogProblem, nowMs }: ReportInput): WatchdogStatus {
+function watchdogStatus({
+  watchdog,
+  keeper,
+  node,
+  watchdogProblem,
+  secondaryWatchdog,
+  nowMs,
+}: ReportInput): WatchdogStatus {
   const state = node.cluster?.watchdog.state ?? 'idle';
   const refusal = node.cluster === null ? node.options.refusal : node.cluster.refusal;
   const keeperState = keeper?.state ?? 'idle';
@@ -192,6 +199,7 @@ function watchdogStatus({ watchdog, keeper, node, watchdogProblem, nowMs }: Repo
     wakeups: keeper?.wakeups ?? 0,
     realtime: keeper?.realtime ?? false,
     memoryLocked: keeper?.memoryLocked ?? false,
+    secondary: secondaryWatchdog ?? null,
     detail: node.cluster?.watchdog.detail ?? watchdogProblem?.text ?? refusal,
   };
 }

@@ -18,7 +18,7 @@ import { prefixed, problem } from '../core/problem.js';
 import { nodeName } from '../core/state/electorate.js';
 import { counted } from '../core/text.js';
 import type { IncidentBook } from '../incidents/book.js';
-import type { KeeperStats, Protection, WatchdogInfo } from '../ports/watchdog.js';
+import type { KeeperStats, Protection, SecondaryWatchdog, WatchdogInfo } from '../ports/watchdog.js';
 import { type BlockedByNode, blockedWarnings } from './blocked.js';
 import { shutdownWarnings } from './cluster-shutdown.js';
 import { duplicateWarnings } from './duplicates.js';
@@ -48,6 +48,9 @@ export interface ReportInput {
   readonly watchdog: WatchdogInfo | null;
   /** Why there is no usable watchdog, or why it is not trusted. */
   readonly watchdogProblem: Problem | null;
+  /** Why the node is protected less well than it could be. */
+  readonly watchdogCaveat?: Problem | null;
+  readonly secondaryWatchdog?: SecondaryWatchdog | null;
   readonly keeper: KeeperStats | null;
   readonly storeProblem: string | null;
   /** The hypervisor, if this node is a VM; otherwise null. */
@@ -73,7 +76,8 @@ export function warnings(input: ReportInput, staying: BlockedByNode): Warning[] 
   const { cluster } = node;
   const protection = presentProtection(input);
   const failure = cluster?.watchdog.detail ?? null;
-  const watchdogProblem = failure === null ? input.watchdogProblem : withMarkedRemedy(failure);
+  const fault = failure === null ? input.watchdogProblem : withMarkedRemedy(failure);
+  const watchdogProblem = protection.startsWith('protected') ? (input.watchdogCaveat ?? null) : fault;
   const needsWatchdog = !protection.startsWith('not needed');
   const lines: readonly Line[] = [
     [
@@ -289,7 +293,7 @@ function runsOut({ lease, watchdog }: ClusterPart, nowMs: number): Problem | fal
 }
 
 export function protectionLevel(protection: Protection): Warning['level'] {
-  return protection === 'protected (not by hardware)' ? 'warning' : 'problem';
+  return protection.startsWith('protected') ? 'warning' : 'problem';
 }
 
 /** Returns a warning about what this node's watchdog does not protect against; null if the protection is complete. */
@@ -300,13 +304,20 @@ export function protectionWarning(
 ): Problem | null {
   switch (protection) {
     case 'protected':
+      return cause;
     case 'not needed (witness)':
     case 'not needed (observing)':
       return null;
+    case 'protected (hardware not validated)':
+      return prefixed(
+        'protected by softdog, and by hardware that is not yet proved to reset a hung kernel; ',
+        cause ?? problem('it is not validated', "run 'holdfast watchdog validate'"),
+      );
     case 'protected (not by hardware)':
+      if (cause !== null) return prefixed('protected only by softdog, which cannot reset a hung kernel; ', cause);
       return problem(
         `protected, but ${device} is not hardware, and cannot reset a hung kernel`,
-        "load this board's watchdog driver",
+        "load this board's watchdog driver, see 'holdfast watchdog list'",
       );
     case 'UNPROTECTED (emulated)':
       return problem(
@@ -318,7 +329,7 @@ export function protectionWarning(
       if (cause !== null) return prefixed('UNPROTECTED, so this node gets no new resources: ', cause);
       return problem(
         `UNPROTECTED, because ${device} has never been seen to reset this node`,
-        "run 'holdfast watchdog validate'",
+        "run 'holdfast watchdog validate', or remove watchdog.allowUnvalidated from holdfast.conf",
       );
   }
 }

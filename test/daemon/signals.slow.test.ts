@@ -27,6 +27,8 @@ function start(t: Test, socketIn = '.') {
     'adminGroup = "no-such-group"',
     `metricsFile = "${directory}/${socketIn}/metrics.prom"`,
     '[watchdog]',
+    // It must not fall back to this host's softdog.
+    'requireValidation = true',
     `device = "${directory}/none"`,
   ];
   writeFileSync(config, lines.join('\n'));

@@ -22,7 +22,7 @@ const defaults: Config = {
   beacons: true,
   corosync: { stop: ['systemctl', 'stop', 'corosync'], start: null },
   notify: { command: null, webhook: null },
-  watchdog: { kind: 'kernel', device: 'auto', kappa: null, allowUnvalidated: false },
+  watchdog: { kind: 'kernel', device: 'auto', kappa: null, allowUnvalidated: false, requireValidation: false },
 };
 
 t.test('an empty file gives the defaults, and the result is frozen', async (t) => {
@@ -70,7 +70,7 @@ t.test('every key is read', async (t) => {
     corosync: { stop: ['/bin/stop'], start: ['/bin/start', 'now'] },
     notify: { command: ['/bin/tell', 'all'], webhook: 'https://chat.example.org/hooks/k3y' },
   };
-  const common = { kappa: 2, allowUnvalidated: true };
+  const common = { kappa: 2, allowUnvalidated: true, requireValidation: false };
   t.strictSame(parseConfig(`${plain} device = "/dev/watchdog1"`, 'F'), {
     ...expected,
     watchdog: { kind: 'kernel', device: '/dev/watchdog1', ...common },
@@ -107,7 +107,7 @@ t.test('each mistake has its own error message', async (t) => {
     ],
     [
       '[watchdog]\n"constructor" = 1',
-      "unknown key 'watchdog.constructor' in F: valid keys are device, emulator, kappa, allowUnvalidated",
+      "unknown key 'watchdog.constructor' in F: valid keys are device, emulator, kappa, allowUnvalidated, requireValidation",
     ],
     ['fenceBoundMs = 5', `F: fenceBoundMs is 5, but must be ${range}`],
     ['fenceBoundMs = 15000.5', `F: fenceBoundMs is 15000.5, but must be ${range}`],
@@ -141,7 +141,7 @@ t.test('each mistake has its own error message', async (t) => {
     ],
     ['watchdog = 3', 'F: watchdog is 3, but must be a table: [watchdog]'],
     ['[[watchdog]]', 'F: watchdog is an array, but must be a table: [watchdog]'],
-    ['[watchdog]\ndevice = "dog"', `F: watchdog.device is "dog", but must be "auto" or ${path}`],
+    ['[watchdog]\ndevice = "dog"', `F: watchdog.device is "dog", but must be "auto", "softdog" or ${path}`],
     [
       '[notify]\nwebhook = "chat.example.org/k3y"',
       'F: notify.webhook must be a URL that begins with https:// or http://',
@@ -149,6 +149,10 @@ t.test('each mistake has its own error message', async (t) => {
     [
       '[notify]\ncommand = "notify --key k3y"',
       'F: notify.command must be a program and its arguments, such as ["/usr/local/bin/notify"]',
+    ],
+    [
+      '[watchdog]\nallowUnvalidated = true\nrequireValidation = true',
+      'F: watchdog.allowUnvalidated and watchdog.requireValidation contradict each other: remove one of them',
     ],
     ['[watchdog]\nkappa = 3', 'F: watchdog.kappa is 3, but must be 1 or 2'],
     ['[watchdog]\nallowUnvalidated = 1', 'F: watchdog.allowUnvalidated is 1, but must be true or false'],

@@ -32,7 +32,8 @@ int PositionOf(const char* name, const char* list) {
 
 }  // namespace
 
-DescriptorStore::DescriptorStore(const char* name) : name_(name) {
+DescriptorStore::DescriptorStore(const char* name) {
+  std::snprintf(name_, sizeof name_, "%s", name);
   const char* path = std::getenv("NOTIFY_SOCKET");
   if (path == nullptr || !FillNotifyAddress(path, &address_, &addressBytes_)) return;
   socket_ = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);

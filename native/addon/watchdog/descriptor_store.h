@@ -26,7 +26,7 @@ class DescriptorStore {
  private:
   void Send(const char* message, int fd);
 
-  const char* const name_;
+  char name_[32];
   int socket_ = -1;
   int taken_ = -1;
   sockaddr_un address_{};

@@ -46,22 +46,22 @@ void Drain(int fd) {
 
 // -- Called by the JavaScript thread --
 
-Keeper* Keeper::Start(bool emulated, const char* path, int* error) {
+Keeper* Keeper::Start(bool emulated, const char* path, const char* storeName, int* error) {
   const KeeperMemory memory(sizeof(Keeper));
   if ((*error = memory.error()) != 0) return nullptr;
   PinCode();
-  auto* keeper = new (memory.bytes()) Keeper(emulated, path, memory);
+  auto* keeper = new (memory.bytes()) Keeper(emulated, path, storeName, memory);
   if ((*error = keeper->StartThread()) == 0) return keeper;
   keeper->~Keeper();
   memory.Unmap();
   return nullptr;
 }
 
-Keeper::Keeper(bool emulated, const char* path, const KeeperMemory& memory) : memory_(memory) {
+Keeper::Keeper(bool emulated, const char* path, const char* storeName, const KeeperMemory& memory) : memory_(memory) {
   if (emulated) {
     device_ = &storage_.emplace<EmulatedDevice>(path);
   } else {
-    device_ = &storage_.emplace<KernelDevice>(path);
+    device_ = &storage_.emplace<KernelDevice>(path, storeName);
   }
 }
 
@@ -390,8 +390,9 @@ Result Keeper::Release() {
   return Finish(0, Step::kNone);
 }
 
-// Pets a device that cannot be stopped, without a lease. Nothing runs on this node, so it must not be reset. The long
-// timeout gives a new agent time to start, and a clean shutdown time to finish.
+// Pets a device without a lease. Either it is a secondary watchdog, and another keeper enforces the lease. Or it cannot
+// be stopped although nothing runs here: a long timeout then gives a new agent time to start, and a clean shutdown time
+// to finish.
 Result Keeper::Park(const Command& command) {
   if (IsArmed()) {
     if (!LeaseRuns()) {
@@ -411,7 +412,9 @@ Result Keeper::Park(const Command& command) {
   if (set.error == 0) {
     petIntervalNs_ = command.petIntervalNs;
   } else if (State() != KeeperState::kParked) {
-    return set;
+    if (!device_->IsOpen()) return set;
+    // Its timeout is locked, and it is counting since it was opened.
+    petIntervalNs_ = kNsPerSecond / 2;
   }
   nextPetNs_ = BootNs() + petIntervalNs_;
   oldestDueNs_ = nextPetNs_;

@@ -27,7 +27,7 @@ enum class KeeperState : int {
   kArmed,    // the device is petted while the lease is valid
   kFailed,   // like kArmed, but the last pet failed; the keeper keeps trying
   kExpired,  // final: the device is never petted again, and a reset is requested every second
-  kParked,   // the device cannot be stopped: it has a long timeout, and is petted without a lease
+  kParked,   // the device is petted without a lease, see Park
   kGone,     // like kFailed, but the node has outlived the watchdog; only arming it again ends this
 };
 
@@ -81,7 +81,7 @@ class Keeper {
 
   // Starts the thread. Returns nullptr and sets *error to an errno if that fails. The object lives in its own locked
   // memory. Release it with Abandon, never with delete.
-  static Keeper* Start(bool emulated, const char* path, int* error);
+  static Keeper* Start(bool emulated, const char* path, const char* storeName, int* error);
 
   // The JavaScript thread calls the following functions. None of them blocks, except Abandon for an idle keeper.
 
@@ -110,7 +110,7 @@ class Keeper {
   // Value of leaseNs_ while the device is parked.
   static constexpr int64_t kNoLease = INT64_MAX;
 
-  Keeper(bool emulated, const char* path, const KeeperMemory& memory);
+  Keeper(bool emulated, const char* path, const char* storeName, const KeeperMemory& memory);
   ~Keeper();
 
   int StartThread();

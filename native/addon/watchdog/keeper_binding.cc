@@ -37,7 +37,7 @@ struct Bell {
   napi_async_cleanup_hook_handle hook = nullptr;
 };
 
-// new Keeper(emulated, path, bell). The event loop calls bell(notices, result | undefined).
+// new Keeper(emulated, path, bell, storeName?). The event loop calls bell(notices, result | undefined).
 class KeeperHandle : public Napi::ObjectWrap<KeeperHandle> {
  public:
   static Napi::Function Define(Napi::Env env) {
@@ -50,7 +50,8 @@ class KeeperHandle : public Napi::ObjectWrap<KeeperHandle> {
   explicit KeeperHandle(const Napi::CallbackInfo& info) : Napi::ObjectWrap<KeeperHandle>(info) {
     const Napi::Env env = info.Env();
     int error = 0;
-    keeper_ = Keeper::Start(info[0].ToBoolean(), info[1].ToString().Utf8Value().c_str(), &error);
+    const std::string storeName = info[3].IsString() ? info[3].ToString().Utf8Value() : "watchdog";
+    keeper_ = Keeper::Start(info[0].ToBoolean(), info[1].ToString().Utf8Value().c_str(), storeName.c_str(), &error);
     if (keeper_ == nullptr) {
       Napi::Error failure = Napi::Error::New(env, "the keeper's thread cannot be started");
       failure.Set("errno", Napi::Number::New(env, error));

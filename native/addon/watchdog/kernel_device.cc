@@ -45,7 +45,7 @@ int OpenSysrq() {
 }  // namespace
 
 // Checks the path now, so that a reset works even if the device is gone by then.
-KernelDevice::KernelDevice(const char* path) {
+KernelDevice::KernelDevice(const char* path, const char* storeName) : store_(storeName) {
   std::snprintf(path_, sizeof path_, "%s", path);
   Verify();
 }

@@ -10,7 +10,8 @@ namespace holdfast {
 
 class KernelDevice : public WatchdogDevice {
  public:
-  explicit KernelDevice(const char* path);
+  // `storeName` names its descriptor in systemd's store. No two devices of a process may share one.
+  explicit KernelDevice(const char* path, const char* storeName = "watchdog");
   ~KernelDevice() override;
   KernelDevice(const KernelDevice&) = delete;
   KernelDevice& operator=(const KernelDevice&) = delete;
@@ -30,7 +31,7 @@ class KernelDevice : public WatchdogDevice {
 
   // While the agent is restarted, systemd keeps the device open. So no other program can take it, and the exit of the
   // old agent does not close it, which would pet it.
-  DescriptorStore store_{"watchdog"};
+  DescriptorStore store_;
   char path_[kPathBytes];
   int fd_ = -1;
   int sysrq_ = -1;

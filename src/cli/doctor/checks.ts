@@ -8,6 +8,7 @@ import { prefixed, problem, withoutRemedy } from '../../core/problem.js';
 import type { HostFinding } from '../../core/protocol/messages.js';
 import { counted, list, plural } from '../../core/text.js';
 import { isDebianDefault } from '../../host/corosync/conf.js';
+import { systemdRemedy } from '../../host/watchdog/devices.js';
 import { aboutCorosyncConf } from '../../status/proxmox.js';
 import { withMarkedRemedy } from '../../status/remedies.js';
 import type { CheckedHost, StatusReport, Warning } from '../../status/report.js';
@@ -404,10 +405,14 @@ function checkEncryption({ status, corosyncConf }: Facts): Line[] {
 
 const rivalTexts = {
   corosync: problem('corosync will grab it at its next start', 'set watchdog_device to off in corosync.conf'),
-  systemd: problem('systemd will grab it at the next boot', 'set RuntimeWatchdogSec=0 in system.conf'),
+  systemd: problem('systemd will grab it at the next boot', systemdRemedy),
 } as const;
 
-function checkWatchdog({ status, watchdogs: { watchdogs, choice, notes: remarks }, rivals }: Facts): Line[] {
+function checkWatchdog({
+  status,
+  watchdogs: { watchdogs, choice, notes: remarks, unloadedDrivers = [] },
+  rivals,
+}: Facts): Line[] {
   const lines: Line[] = remarks.map((remark) => ['warning', withMarkedRemedy(remark)]);
   if (status?.disarm) {
     lines.push([
@@ -417,10 +422,12 @@ function checkWatchdog({ status, watchdogs: { watchdogs, choice, notes: remarks 
   }
   if (choice === null) return lines;
   const { device, protection, remedy, holder, holderRemedy } = choice;
-  const cause = choice.problem === null ? null : { text: choice.problem, ...(remedy && { remedy }) };
+  const cause = choice.problem === null ? (choice.caveat ?? null) : { text: choice.problem, ...(remedy && { remedy }) };
   // A running agent has its own warning about this.
   const warning = status === null ? protectionWarning(protection, device, cause) : null;
   if (warning !== null) lines.push([protectionLevel(protection), warning]);
+  if (protection === 'protected (not by hardware)')
+    lines.push(...unloadedDrivers.map(({ module: _, ...found }): Line => ['note', found]));
   if (holder !== null) lines.push(['problem', { text: holder, ...(holderRemedy && { remedy: holderRemedy }) }]);
   else lines.push(...rivals.map((rival): Line => ['warning', prefixed(`${device} is free, but `, rivalTexts[rival])]));
   if (watchdogs.some((each) => each.device === device && each.nowayout)) {

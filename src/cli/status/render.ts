@@ -272,6 +272,11 @@ function watchdogLine({ watchdog, protection }: StatusReport, paint: Paint): str
   const facts = [paint(watchdog.state === 'armed' ? 'good' : healthy ? 'faint' : 'bad', state)];
   if (protection !== 'protected') facts.push(paint('notable', protection));
   if (watchdog.identity !== null) facts.push(printable(watchdog.identity));
+  const { secondary } = watchdog;
+  if (secondary)
+    facts.push(
+      `secondary ${printable(secondary.identity === 'unknown' ? secondary.device : secondary.identity)} ${secondary.isArmed ? 'armed' : 'not armed'}`,
+    );
   if (watchdog.timeoutS !== null) facts.push(`timeout ${watchdog.timeoutS} s`);
   if (watchdog.effectiveMs !== null) facts.push(`resets ${seconds(watchdog.effectiveMs)} after the last pet`);
   if (watchdog.lastPetAgoMs !== null && watchdog.state !== 'idle')

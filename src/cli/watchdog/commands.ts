@@ -20,38 +20,67 @@ export function addWatchdogValidate(watchdog: Command, finish: Finish): void {
       'let a watchdog RESET THIS NODE, to prove that it works and to measure how long it takes; after the reset, "holdfast status" shows whether it is protected',
     )
     .addArgument(
-      new Argument('[device]', 'such as /dev/watchdog0 (default: the one that the agent uses)').argParser((text) =>
+      new Argument('[device]', 'such as /dev/watchdog0 (default: the best hardware watchdog)').argParser((text) =>
         parseName('the device', text),
       ),
     )
     .option('--yes', 'do not ask before this node is reset')
     .addOption(
-      new Option('--result', 'only show the result of the last validation').conflicts(['yes', 'again', 'timeout']),
+      new Option('--result', 'only show the result of the last validation').conflicts([
+        'yes',
+        'again',
+        'timeout',
+        'load',
+        'load',
+        'crash',
+      ]),
     )
     .addOption(
       new Option('--ssh', 'validate each node that needs it in turn, over ssh as root, and this one last').conflicts([
         'result',
         'again',
+        'crash',
       ]),
     )
     .option('--again', 'reset the node again, although it has just booted after a validation')
     .addOption(
       new Option(
         '--timeout <seconds>',
-        'the watchdog timeout to test, 5 to 60; some devices take twice as long to reset the node',
-      )
-        .default(10)
-        .argParser((text) => parseInteger('--timeout', text, 5, 60)),
+        'the watchdog timeout to test, 5 to 60 (default: the one that the agent will use)',
+      ).argParser((text) => parseInteger('--timeout', text, 5, 60)),
     )
-    .action(async (device: string | undefined, { config, yes, result, again, timeout, ssh }, command: Command) => {
-      const { validateWatchdog } = await import('./validate.js');
-      const how = { yes: yes === true, result: result === true, again: again === true, timeoutS: timeout };
-      const { json, socket } = common(command);
-      const options = { json, config, socket: namedSocket(command), ...how };
-      if (ssh !== true) return finish(await validateWatchdog(device, options));
-      if (device !== undefined || json)
-        throw new HoldfastError('HF_ARGUMENT', '--ssh takes neither a device nor --json');
-      const validateOwn = () => validateWatchdog(undefined, { ...options, yes: true, again: true });
-      finish(await (await import('./validate-all.js')).validateAllWatchdogs({ ...how, socket, validateOwn }));
-    });
+    .addOption(
+      new Option('--load <seconds>', 'first prove for this long that it does not fire early under full load').argParser(
+        (text) => parseInteger('--load', text, 1, 604_800),
+      ),
+    )
+    .addOption(
+      new Option('--crash', 'CRASH THE KERNEL, to prove that a validated watchdog resets that too').conflicts(
+        'timeout',
+      ),
+    )
+    .action(
+      async (
+        device: string | undefined,
+        { config, yes, result, again, timeout, ssh, load, crash },
+        command: Command,
+      ) => {
+        const { validateWatchdog } = await import('./validate.js');
+        const how = {
+          yes: yes === true,
+          result: result === true,
+          again: again === true,
+          timeoutS: timeout ?? null,
+          loadS: load,
+          crashes: crash === true,
+        };
+        const { json, socket } = common(command);
+        const options = { json, config, socket: namedSocket(command), ...how };
+        if (ssh !== true) return finish(await validateWatchdog(device, options));
+        if (device !== undefined || json)
+          throw new HoldfastError('HF_ARGUMENT', '--ssh takes neither a device nor --json');
+        const validateOwn = () => validateWatchdog(undefined, { ...options, yes: true, again: true });
+        finish(await (await import('./validate-all.js')).validateAllWatchdogs({ ...how, socket, validateOwn }));
+      },
+    );
 }

@@ -3,14 +3,21 @@
 import { stat } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { HoldfastError } from '../../core/errors.js';
-import type { Problem } from '../../core/problem.js';
-import { prefixed } from '../../core/problem.js';
 import { type Config, loadConfig, type WatchdogConfig } from '../../host/config.js';
 import { isSameBoot } from '../../host/os/boot-id.js';
 import { localTime } from '../../host/os/local-time.js';
 import { readBootId } from '../../host/os/machine.js';
-import { chooseWatchdog, type KnownWatchdog, knownWatchdogs, trustIn, watchdogAt } from '../../host/watchdog/choice.js';
-import { agentProgram, heldBy, readKernelWatchdog } from '../../host/watchdog/devices.js';
+import {
+  assess,
+  chooseWatchdog,
+  heldByAnother,
+  type KnownWatchdog,
+  knownWatchdogs,
+  ranked,
+  watchdogAt,
+} from '../../host/watchdog/choice.js';
+import { readKernelWatchdog } from '../../host/watchdog/devices.js';
+import { unloadedDrivers } from '../../host/watchdog/unloaded-drivers.js';
 import { damagedRun, type Step, ValidationFiles } from '../../host/watchdog/validation-record.js';
 import { isUnderWay } from '../../host/watchdog/validation-verdict.js';
 import type { CommonOptions } from '../kit/agent-client.js';
@@ -30,7 +37,8 @@ export async function readWatchdogs({ stateDir, watchdog }: Config): Promise<Wat
   const isRead = await canReadRecords(stateDir);
   const runs = isRead ? [...(await unfinishedRun(stateDir)), ...(await leftArmed(watchdogs, stateDir))] : [];
   const notes = [...found, ...(await misplacedFile(stateDir)), ...runs];
-  return { watchdogs, choice: isRead ? await choiceOf(watchdog, watchdogs) : null, ...board, notes };
+  const choice = isRead ? await choiceOf(watchdog, watchdogs) : null;
+  return { watchdogs, choice, ...board, notes, unloadedDrivers: await unloadedDrivers(watchdogs) };
 }
 
 /** Only root may read the records. `knownWatchdogs` notes the reason if they cannot be read. */
@@ -86,29 +94,41 @@ export async function choiceOf(
     const reason = `the emulator ${configured.emulator} is configured instead of a real device`;
     return { device: null, reason, protection: 'UNPROTECTED (emulated)', problem: null, holder: null };
   }
-  const { device, reason } =
-    configured.device === 'auto'
-      ? chooseWatchdog(watchdogs)
-      : { device: configured.device, reason: 'named in the configuration' };
   const none = { protection: 'UNPROTECTED (no watchdog)', holder: null } as const;
-  if (device === null) {
-    return { device, reason: `${reason}; the agent tries softdog when it starts`, problem: reason, ...none };
-  }
-  const known = await watchdogAt(watchdogs, device, root);
-  const named = known?.device ?? device;
+  const choice = await chooseWatchdog(configured.device, watchdogs, configured, root).catch((error: unknown) =>
+    error instanceof HoldfastError ? error : Promise.reject(error),
+  );
+  const loads = watchdogs.some(({ kind }) => kind === 'software') ? '' : '; the agent tries softdog when it starts';
+  if (choice instanceof HoldfastError)
+    return { device: null, reason: choice.message + loads, problem: choice.message, ...none };
+  const { device, known, secondary } = choice;
+  const { protection, problem, caveat } = assess(choice, configured);
+  const isNamed = known === null || known === (await watchdogAt(watchdogs, configured.device, root));
+  const reason =
+    (isNamed ? 'named in the configuration' : reasonFor(known, watchdogs)) + (problem === null ? '' : loads);
   const missing = await whyMissing(device, root);
-  if (missing !== null) return { device: named, reason, problem: missing, ...none };
-  const { protection, problem } = trustIn(named, known, configured);
+  if (missing !== null) return { device, reason, problem: missing, ...none };
   const held = known && heldByAnother(known);
   return {
-    device: named,
+    device,
     reason,
     protection,
     problem: problem?.text ?? null,
     remedy: problem?.remedy,
     holder: held?.text ?? null,
     holderRemedy: held?.remedy,
+    ...(secondary && { secondary: secondary.device }),
+    ...(caveat && { caveat }),
   };
+}
+
+function reasonFor(chosen: KnownWatchdog, all: readonly KnownWatchdog[]): string {
+  if (chosen.kind === 'software') return 'not hardware, so it cannot reset a hung kernel';
+  const others = ranked(all)
+    .filter((each) => each !== chosen)
+    .map(({ device }) => device);
+  const validated = chosen.validation?.verdict === 'resets' ? 'validated' : 'not validated yet';
+  return ['hardware', validated, ...(others.length === 0 ? [] : [`preferred to ${others.join(', ')}`])].join('; ');
 }
 
 /** Returns why there is no such watchdog, or null if there is one. */
@@ -120,11 +140,6 @@ async function whyMissing(device: string, root: string): Promise<string | null> 
     if (error instanceof HoldfastError) return error.message;
     throw error;
   }
-}
-
-function heldByAnother({ device, holder }: KnownWatchdog): Problem | null {
-  if (holder === null || holder.program === agentProgram) return null;
-  return prefixed(`${device} is `, heldBy(holder));
 }
 
 // ---- watchdogs that an interrupted validation has left armed ----

@@ -11,6 +11,7 @@ import { isSameBoot } from '../../host/os/boot-id.js';
 import { isVolatile } from '../../host/os/machine.js';
 import { runChild } from '../../host/os/process.js';
 import { FileStore } from '../../host/store/file-store.js';
+import { hasCrashKernel } from '../../host/watchdog/burn-in.js';
 import type { KnownWatchdog } from '../../host/watchdog/choice.js';
 import { heldBy, refusalToArm } from '../../host/watchdog/devices.js';
 import { HostGuestProcesses } from '../../proxmox/drivers/processes.js';
@@ -29,6 +30,15 @@ export function refusalOfDevice(watchdog: KnownWatchdog): string | null {
   if (problem !== null) return problem;
   if (holder !== null) return `cannot validate ${device}: ${heldBy(holder).text}`;
   return refusalToArm(device, watchdog);
+}
+
+/** Returns why a crash of the kernel would prove nothing, or leave the node hung; otherwise null. */
+export async function refusalOfCrash({ device, kind, validation }: KnownWatchdog, root = '/'): Promise<string | null> {
+  if (kind === 'software') return `${device} is softdog, which cannot reset a crashed kernel: validate without --crash`;
+  if (validation?.verdict !== 'resets' || validation.bootedMs === undefined)
+    return `a crash is timed against an ordinary reset by ${device}: validate without --crash first`;
+  if (!(await hasCrashKernel(root))) return null;
+  return "kdump would reboot this node without the watchdog: run 'kdump-config unload' first, which lasts until the next boot";
 }
 
 /** Returns why the record of the validation would not survive the reset, or null if it does. */
@@ -51,13 +61,15 @@ export function refusalOfAgent({ local, services, nodes, watchdog }: StatusRepor
 /**
  * Returns why the cluster may start a resource here before the reset, or null if it may not. A cluster without quorum
  * starts nothing, and could not enable maintenance mode. With quorum, only maintenance mode keeps resources away,
- * or an agent that has no trusted watchdog, which stays so until it restarts.
+ * or an agent that has no trusted watchdog, which stays so until it restarts. A resource that is added later does not start
+ * here either, because the agent arms no watchdog during a validation.
  */
 export function refusalOfCluster({
   cluster,
   local,
   nodes,
   proxmox,
+  services,
   watchdog,
   protection,
 }: StatusReport): string | null {
@@ -67,7 +79,7 @@ export function refusalOfCluster({
   const own = nodes.find(({ nodeId }) => nodeId === local.nodeId);
   if (own === undefined)
     return 'this node is about to join the cluster, which may then start resources on it: try again in a minute';
-  if (own.maintenance) return null;
+  if (own.maintenance || services.length === 0) return null;
   return `the cluster may start resources on this node before the reset: run 'holdfast maintenance enable ${own.name}' first`;
 }
 

@@ -1,7 +1,9 @@
 /** Watchdogs and the verdicts of their validations as text. */
 
+import type { Problem } from '../../core/problem.js';
 import { localTime } from '../../host/os/local-time.js';
 import type { KnownWatchdog } from '../../host/watchdog/choice.js';
+import type { UnloadedDriver } from '../../host/watchdog/unloaded-drivers.js';
 import { type Board, unknownBoard, type Validation } from '../../host/watchdog/validation-record.js';
 import type { StatusReport } from '../../status/report.js';
 import { seconds, section } from '../kit/format.js';
@@ -12,6 +14,7 @@ export interface WatchdogList extends Board {
   /** The watchdog that the agent uses; null if the validation records cannot be read. */
   readonly choice: AgentChoice | null;
   readonly notes: readonly string[];
+  readonly unloadedDrivers?: readonly UnloadedDriver[];
 }
 
 export interface AgentChoice {
@@ -27,6 +30,10 @@ export interface AgentChoice {
   readonly holder: string | null;
   /** The end of `holder` that says what to do. */
   readonly holderRemedy?: string | undefined;
+  /** The unvalidated hardware that is armed beside softdog. */
+  readonly secondary?: string;
+  /** Why the node is protected less well than it could be. */
+  readonly caveat?: Problem;
 }
 
 export function renderWatchdogs(list: WatchdogList, paint: Paint): readonly string[] {
@@ -34,7 +41,12 @@ export function renderWatchdogs(list: WatchdogList, paint: Paint): readonly stri
     `${boardOf(list.board)}${list.firmware === null ? '' : `, firmware ${printable(list.firmware)}`}`,
     ...list.watchdogs.flatMap((watchdog) => renderWatchdog(watchdog, list.choice !== null, paint)),
     ...list.notes.map((note) => paint('notable', printable(note))),
+    ...(list.unloadedDrivers ?? []).map(({ text }) => paint('notable', printable(text))),
     choiceLine(list.choice, paint),
+    ...(list.choice?.secondary
+      ? [`it also arms ${printable(list.choice.secondary)}, but does not rely on it yet`]
+      : []),
+    ...(list.choice?.caveat ? [paint('notable', printable(list.choice.caveat.text))] : []),
   ];
 }
 
@@ -87,11 +99,12 @@ function holderOf({ holder, active }: KnownWatchdog): string {
   return `open by pid ${holder.pid} (${printable(holder.program)}${printable(setting)})`;
 }
 
-function recordOf({ validation, foreign, damagedRecord, hasNewerRecord }: KnownWatchdog, paint: Paint): string {
+function recordOf({ kind, validation, foreign, damagedRecord, hasNewerRecord }: KnownWatchdog, paint: Paint): string {
   if (hasNewerRecord) return paint('bad', 'its record was written by a newer version of Holdfast');
   if (damagedRecord !== null)
     return `${paint('bad', 'its record is damaged')} (${printable(damagedRecord)}): validate it again`;
   if (validation !== null) return verdictLine(validation, paint);
+  if (foreign === null && kind === 'software') return 'never validated, which only watchdog.requireValidation asks for';
   if (foreign === null)
     return paint('notable', "never validated: 'holdfast watchdog validate' tests it by resetting this node");
   return invalidLine(foreign.validation, foreign.why, paint);
@@ -99,19 +112,49 @@ function recordOf({ validation, foreign, damagedRecord, hasNewerRecord }: KnownW
 
 /** Returns a verdict with all measurements. @param why why the verdict is no longer valid, or null */
 export function renderValidation(validation: Validation, why: string | null, paint: Paint): readonly string[] {
-  const { pets, rounding, timeLeftS } = validation;
+  const { pets, rounding, timeLeftS, kernel } = validation;
   const rounded = rounding.filter(({ askedS, setS }) => askedS !== setS);
   const roundings = rounded.map(({ askedS, setS }) => `${askedS} s ${setS === null ? 'refused' : `becomes ${setS} s`}`);
   return section(`${validation.device} (${printable(validation.identity)})`, [
     why === null ? verdictLine(validation, paint) : invalidLine(validation, why, paint),
     ...validation.evidence.map(printable),
-    `${boardOf(validation.board)}, firmware ${printable(validation.firmware ?? 'unknown')}, driver ${printable(validation.driver ?? 'unknown')}`,
+    `${boardOf(validation.board)}, firmware ${printable(validation.firmware ?? 'unknown')}, driver ${printable(validation.driver ?? 'unknown')}${kernel === undefined ? '' : `, kernel ${printable(kernel)}`}`,
     ...(rounding.length === 0 ? [] : [`timeouts: ${roundings.length === 0 ? 'all accepted' : roundings.join(', ')}`]),
     ...(timeLeftS === null ? [] : [`time left after a pet: ${timeLeftS} s`]),
     ...(pets === null
       ? []
       : [`a pet takes ${pets.medianMs.toFixed(3)} ms, at most ${pets.maxMs.toFixed(3)} ms of ${pets.count}`]),
+    ...(validation.verdict === 'resets' ? burnInLines(validation, paint) : []),
   ]);
+}
+
+function burnInLines({ load, crash, kind }: Validation, paint: Paint): string[] {
+  const loaded =
+    load &&
+    `it did not fire in ${load.seconds} s, with up to ${seconds(load.longestGapMs ?? 0)} between pets; the slowest pet took ${(load.slowestPetMs ?? 0).toFixed(3)} ms`;
+  const crashed = crash && paint(crash.result === 'resets' ? 'good' : 'bad', printable(crash.sentence));
+  return [
+    `under load: ${loaded ?? 'not tested (--load)'}`,
+    ...(kind === 'hardware' ? [`crashed kernel: ${crashed ?? 'not tested (--crash)'}`] : []),
+  ];
+}
+
+/** What a valid verdict means for the agent. */
+export interface Use {
+  readonly timeoutS: number;
+  /** The time from the last pet to the reset, as the budget counts it. */
+  readonly effectiveMs: number;
+  /** The timeout that another validation would test; null if that is the one that was tested. */
+  readonly untestedTimeoutS: number | null;
+}
+
+export function renderUse({ timeoutS, effectiveMs, untestedTimeoutS }: Use): string[] {
+  const gain =
+    untestedTimeoutS === timeoutS ? 'that timeout' : `${untestedTimeoutS} s, which suits the fence bound better`;
+  return [
+    `the agent uses a timeout of ${timeoutS} s, and allows ${seconds(effectiveMs)} from the last pet to the reset`,
+    ...(untestedTimeoutS === null ? [] : [`run 'holdfast watchdog validate --again' to test ${gain}`]),
+  ];
 }
 
 function invalidLine({ sentence }: Validation, why: string, paint: Paint): string {
@@ -122,6 +165,7 @@ const verdictWords: Readonly<Record<Validation['verdict'], string>> = {
   resets: 'resets this node',
   'did-not-reset': 'DID NOT RESET',
   unfinished: 'no verdict',
+  'reset-under-load': 'RESET UNDER LOAD',
 };
 
 function verdictLine(validation: Validation, paint: Paint): string {

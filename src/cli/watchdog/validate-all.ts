@@ -4,7 +4,7 @@ import { HoldfastError } from '../../core/errors.js';
 import { list } from '../../core/text.js';
 import type { NodeStatus, StatusReport } from '../../status/report.js';
 import { bySsh, type OnNode } from '../cluster/ssh.js';
-import { AgentClient } from '../kit/agent-client.js';
+import { AgentClient, segment } from '../kit/agent-client.js';
 import { printLines } from '../kit/answers.js';
 import { type ExitCode, exitCodes } from '../kit/output.js';
 import { canAsk, isConfirmed } from '../kit/question.js';
@@ -14,7 +14,7 @@ import { refusalOfVotes } from './refusals.js';
 export interface ValidateAllOptions {
   readonly socket: string;
   readonly yes: boolean;
-  readonly timeoutS: number;
+  readonly timeoutS: number | null;
   /** Validates the watchdog of this node, and returns only if that has failed. */
   readonly validateOwn: () => Promise<ExitCode>;
   readonly onNode?: OnNode;
@@ -23,6 +23,9 @@ export interface ValidateAllOptions {
 
 /** A server may test its memory for a quarter of an hour before it boots. */
 const returnMs = 1_200_000;
+/** Live-migrating the resources of a node takes minutes. */
+const emptyMs = 1_800_000;
+const changeMs = 30_000;
 const lostConnection = 255;
 
 export async function validateAllWatchdogs(options: ValidateAllOptions): Promise<ExitCode> {
@@ -30,22 +33,63 @@ export async function validateAllWatchdogs(options: ValidateAllOptions): Promise
   const report = await client.get('/v1/status');
   refuseAbsent(report);
   const own = report.local.name;
-  const names = report.nodes.filter(isUnprotected).map(({ name }) => name);
+  const names = report.nodes.filter(needsValidation).map(({ name }) => name);
   const others = names.filter((name) => name !== own);
   if (names.length === 0) {
     await printLines(["no node has a watchdog that needs validation: 'holdfast doctor' checks the rest"]);
     return exitCodes.done;
   }
   if (!options.yes) await confirm([...others, ...names.filter((name) => name === own)]);
-  for (const name of others) await validateOther(name, client, options);
+  for (const name of others) await whileEvacuated(name, client, options, () => validateOther(name, client, options));
   if (others.length === names.length) return exitCodes.done;
-  refuseUnsafe(await client.get('/v1/status'), own ?? '');
-  await printLines([`${own} is the last one: after its reset, 'holdfast status' shows whether it is protected`]);
-  return options.validateOwn();
+  return whileEvacuated(own ?? '', client, options, async (wasEvacuated) => {
+    const end = wasEvacuated ? `run 'holdfast maintenance disable ${own}', and ` : '';
+    await printLines([
+      `${own} is the last one: after its reset, ${end}'holdfast status' shows whether it is protected`,
+    ]);
+    return options.validateOwn();
+  });
 }
 
-function isUnprotected({ protection }: NodeStatus): boolean {
-  return protection === 'UNPROTECTED (unvalidated)' || protection === 'UNPROTECTED (no watchdog)';
+/** Keeps the node in maintenance meanwhile, if resources could run on it. */
+async function whileEvacuated<T>(
+  name: string,
+  client: AgentClient,
+  options: ValidateAllOptions,
+  validate: (wasEvacuated: boolean) => Promise<T>,
+): Promise<T> {
+  const read = () => client.get('/v1/status');
+  const nodeIn = ({ nodes }: StatusReport) => nodes.find((node) => node.name === name);
+  const before = await read();
+  refuseUnsafe(before, name);
+  const node = nodeIn(before);
+  if (before.services.length === 0 || node?.maintenance || !node?.protection?.startsWith('protected'))
+    return validate(false);
+  const maintain = (enabled: boolean) => client.change(`/v1/nodes/${segment(name)}/maintenance`, { enabled }, changeMs);
+  await maintain(true);
+  try {
+    await printLines([`${name} is being evacuated: its resources move to other nodes`]);
+    const isIdle = (report: StatusReport): boolean =>
+      nodeIn(report)?.services === 0 && nodeIn(report)?.lrm !== 'active';
+    const isOver = async (report: StatusReport) => isIdle(report) || (nodeIn(report)?.staying.length ?? 0) > 0;
+    const { last, isInterrupted } = await polled({ ...options, waitMs: emptyMs }, read, isOver);
+    if (isInterrupted || !isIdle(last))
+      throw new HoldfastError(
+        'HF_CONFLICT',
+        `${name} was not reset, because it is not empty: 'holdfast maintenance enable ${name} --dry-run' shows what stays there`,
+      );
+    return await validate(true);
+  } finally {
+    await maintain(false);
+  }
+}
+
+function needsValidation({ protection }: NodeStatus): boolean {
+  return (
+    protection === 'UNPROTECTED (unvalidated)' ||
+    protection === 'UNPROTECTED (no watchdog)' ||
+    protection === 'protected (hardware not validated)'
+  );
 }
 
 function refuseAbsent({ nodes }: StatusReport): void {
@@ -65,15 +109,20 @@ function refuseUnsafe(report: StatusReport, name: string): void {
 
 async function confirm(names: readonly string[]): Promise<void> {
   if (!canAsk()) throw new HoldfastError('HF_ARGUMENT', `the validation resets ${list(names)}: add --yes to confirm`);
-  if (!(await isConfirmed(`${list(names)} will be RESET, one at a time and without a shutdown. Continue?`)))
+  if (
+    !(await isConfirmed(
+      `${list(names)} will be RESET, one at a time, after its evacuation and without a shutdown. Continue?`,
+    ))
+  )
     throw new HoldfastError('HF_ARGUMENT', 'not confirmed: nothing was done');
 }
 
 async function validateOther(name: string, client: AgentClient, options: ValidateAllOptions): Promise<void> {
   const { onNode = bySsh, timeoutS } = options;
+  const more = timeoutS === null ? '' : ` --timeout ${timeoutS}`;
   refuseUnsafe(await client.get('/v1/status'), name);
   await printLines([`${name} is being reset by its watchdog`]);
-  const { status } = await onNode(name, `holdfast watchdog validate --yes --again --timeout ${timeoutS}`);
+  const { status } = await onNode(name, `holdfast watchdog validate --yes --again${more}`);
   const remedy = "fix that, then repeat this command; 'holdfast doctor' says more";
   // If it works, the connection ends with the node.
   if (typeof status === 'number' && status !== lostConnection)
@@ -90,10 +139,10 @@ async function validateOther(name: string, client: AgentClient, options: Validat
   const read = () => client.get('/v1/status');
   const { last } = await polled({ ...options, waitMs: returnMs }, read, async (report) => isBack(report));
   if (!isBack(last)) throw new HoldfastError('HF_WATCHDOG', `${name} is not back yet: repeat this command when it is`);
-  if (last.nodes.some((node) => node.name === name && isUnprotected(node)))
+  if (last.nodes.some((node) => node.name === name && needsValidation(node)))
     throw new HoldfastError(
       'HF_WATCHDOG',
       `the watchdog of ${name} is still not validated, or ssh has failed: ${remedy}`,
     );
-  await printLines([`${name} is back, and its watchdog is validated`]);
+  await printLines([`${name} is back, and ${last.nodes.find((node) => node.name === name)?.protection}`]);
 }

@@ -6,43 +6,34 @@
 import { spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
-import { constants, hostname, setPriority } from 'node:os';
+import { constants, hostname, release, setPriority } from 'node:os';
+import { dirname } from 'node:path';
 import { createInterface } from 'node:readline/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { HoldfastError } from '../../core/errors.js';
-import type { Config } from '../../host/config.js';
 import { loadConfig } from '../../host/config.js';
 import { isSameBoot } from '../../host/os/boot-id.js';
 import { createHostClock, readBootId } from '../../host/os/machine.js';
 import { loadNative } from '../../host/os/native.js';
-import {
-  damagedProblem,
-  findConfiguredWatchdog,
-  type KnownWatchdog,
-  knownWatchdogs,
-  watchdogAt,
-} from '../../host/watchdog/choice.js';
+import { crashKernel, startLoad } from '../../host/watchdog/burn-in.js';
+import { findConfiguredWatchdog, type KnownWatchdog, knownWatchdogs, watchdogAt } from '../../host/watchdog/choice.js';
+import { loadSoftdog } from '../../host/watchdog/softdog.js';
+import { minValidationTimeoutS, timeoutToTestS } from '../../host/watchdog/timing.js';
 import { createValidationDevice, ValidationOutput, ValidationWitness } from '../../host/watchdog/validation-ports.js';
 import {
   type Begin,
   type Board,
   boardClockErrorMs,
-  mismatch,
   type RunFile,
   type Validation,
   ValidationFiles,
 } from '../../host/watchdog/validation-record.js';
-import {
-  type Interruption,
-  minValidationTimeoutS,
-  type RunEnd,
-  runValidation,
-} from '../../host/watchdog/validation-run.js';
-import { type Completion, completeValidation, conclude, processStart } from '../../host/watchdog/validation-verdict.js';
-import { type ExitCode, exitCodes, paintFor, print, printable, printJson, warn } from '../kit/output.js';
+import { type Interruption, type RunEnd, runValidation } from '../../host/watchdog/validation-run.js';
+import { completeValidation, conclude, processStart } from '../../host/watchdog/validation-verdict.js';
+import { type ExitCode, printable, warn } from '../kit/output.js';
 import { leftArmed } from './list.js';
-import { refusalOfDevice, refusalOfDirectory, refuseIfInUse } from './refusals.js';
-import { renderValidation } from './render.js';
+import { refusalOfCrash, refusalOfDevice, refusalOfDirectory, refuseIfInUse } from './refusals.js';
+import { fenceBoundMs, type ReportOptions, showCompletion, showLast, showVerdict } from './report.js';
 
 export interface ValidateOptions {
   readonly json: boolean;
@@ -56,7 +47,12 @@ export interface ValidateOptions {
   readonly result: boolean;
   /** Resets the node even if this boot already follows a validation. */
   readonly again: boolean;
-  readonly timeoutS: number;
+  /** Null for the one that the agent will use. */
+  readonly timeoutS: number | null;
+  /** First pets the watchdog under load for this long. */
+  readonly loadS?: number;
+  /** Crashes the kernel at the last pet. */
+  readonly crashes?: boolean;
 }
 
 export async function validateWatchdog(device: string | undefined, options: ValidateOptions): Promise<ExitCode> {
@@ -67,40 +63,79 @@ export async function validateWatchdog(device: string | undefined, options: Vali
   const files = new ValidationFiles(stateDir);
   for (const warning of await leftArmed((await knownWatchdogs(stateDir)).watchdogs, stateDir)) warn(warning);
   const before = await completeValidation(files, Date.now());
-  const isOver = before.outcome === 'verdict' || before.outcome === 'untried';
-  if (isOver ? !options.again : before.outcome !== 'none') return showEarlier(before, stateDir, options);
-  if (options.result) return showLast(device, stateDir, options);
-  return begin(device, config, options);
+  const report = { json: options.json, config, socket: options.socket ?? config.socket };
+  if (before.outcome === 'under-way') return showCompletion(before, report);
+  if (before.outcome !== 'none' && !isNewRun(before.outcome === 'verdict' ? before.validation : null, options)) {
+    if (!options.result)
+      warn(
+        "no new validation was started, because this is the result of an earlier one: 'validate --again' starts another",
+      );
+    return showCompletion(before, report);
+  }
+  return options.result ? showLast(device, report) : begin(device, options, report);
 }
 
-async function begin(device: string | undefined, config: Config, options: ValidateOptions): Promise<ExitCode> {
-  const { stateDir, watchdog } = config;
+/** A command that runs at every boot must not reset the node for ever. So only a test that has no result yet is run. */
+function isNewRun(last: Validation | null, { again, loadS, crashes }: ValidateOptions): boolean {
+  const isUntested =
+    (loadS !== undefined && last?.load === undefined) || (crashes === true && last?.crash === undefined);
+  return again || (last?.verdict === 'resets' && isUntested);
+}
+
+async function begin(device: string | undefined, options: ValidateOptions, report: ReportOptions): Promise<ExitCode> {
+  const {
+    socket,
+    config: { stateDir, watchdog },
+  } = report;
   const bootId = readBootId();
-  const socket = options.socket ?? config.socket;
   const { known } = await find(device ?? (watchdog.kind === 'kernel' ? watchdog.device : 'auto'), stateDir);
-  const seen = options.again ? null : verdictOfBoot(known, bootId);
-  if (seen !== null) return showVerdict(seen, stateDir, options.json);
+  const seen = isNewRun(known.validation, options) ? null : verdictOfBoot(known, bootId);
+  if (seen !== null) return showVerdict(seen, report);
   // Resources are checked first. A user who only reads that the agent holds the device might stop the agent while they
   // run.
   await refuseIfInUse(socket, stateDir, bootId);
-  await refuseUnusable(known, stateDir);
-  const timeoutS = timeoutWithinLimits(options.timeoutS, known);
-  if (!options.yes) await confirm(known, timeoutS, { input: process.stdin, output: process.stderr });
+  await refuseUnusable(known, stateDir, options);
+  const plan = planOf(known, options, await fenceBoundMs(report));
+  if (!options.yes) await confirm(known, plan, { input: process.stdin, output: process.stderr });
   // The confirmation may have taken hours, so everything is checked again.
   const now = await find(known.device, stateDir);
   await refuseIfInUse(socket, stateDir, bootId);
-  await refuseUnusable(now.known, stateDir);
-  return run(await firstStep(now.known, now.board, bootId, timeoutS), now.known, stateDir, options);
+  await refuseUnusable(now.known, stateDir, options);
+  return run(await firstStep(now.known, now.board, bootId, plan.timeoutS), now.known, plan, report);
 }
 
-interface Found {
-  readonly known: KnownWatchdog;
-  readonly board: Board;
+export interface Plan {
+  readonly timeoutS: number;
+  readonly loadS?: number | undefined;
+  readonly crashes?: boolean | undefined;
 }
 
-/** @throws HF_NOT_FOUND */
-async function find(configured: string, stateDir: string): Promise<Found> {
-  const { known, board } = await findConfiguredWatchdog(configured, stateDir);
+export function planOf(
+  known: KnownWatchdog,
+  { timeoutS, loadS, crashes }: Pick<ValidateOptions, 'timeoutS' | 'loadS' | 'crashes'>,
+  boundMs: number,
+): Plan {
+  const { validation } = known;
+  // A crash is timed against the earlier run.
+  const wantedS = timeoutS ?? (crashes ? validation?.timeoutS : null) ?? timeoutToTestS(known, validation, boundMs);
+  // Only the test that it has failed can clear it.
+  const failedS = validation?.verdict === 'reset-under-load' ? validation.load?.seconds : undefined;
+  return { timeoutS: timeoutWithinLimits(wantedS, known), loadS: loadS ?? failedS, crashes };
+}
+
+/** For `auto`, that is the best hardware, even if the agent does not rely on it yet. @throws HF_NOT_FOUND */
+async function find(
+  configured: string,
+  stateDir: string,
+): Promise<{ readonly known: KnownWatchdog; readonly board: Board }> {
+  const isChosen = configured === 'auto' || configured === 'softdog';
+  const anyHardware = { kappa: null, allowUnvalidated: true, whyTaken: () => null };
+  const { known, board } = isChosen
+    ? await findConfiguredWatchdog(configured, stateDir, '/', loadSoftdog, anyHardware)
+    : await knownWatchdogs(stateDir).then(async (all) => ({
+        ...all,
+        known: await watchdogAt(all.watchdogs, configured),
+      }));
   if (known === null)
     throw new HoldfastError(
       'HF_NOT_FOUND',
@@ -110,8 +145,9 @@ async function find(configured: string, stateDir: string): Promise<Found> {
 }
 
 /** @throws HF_CONFLICT */
-async function refuseUnusable(known: KnownWatchdog, stateDir: string): Promise<void> {
-  const refusal = refusalOfDevice(known) ?? (await refusalOfDirectory(stateDir));
+async function refuseUnusable(known: KnownWatchdog, stateDir: string, { crashes }: ValidateOptions): Promise<void> {
+  const refusal =
+    refusalOfDevice(known) ?? (await refusalOfDirectory(stateDir)) ?? (crashes ? await refusalOfCrash(known) : null);
   if (refusal !== null) throw new HoldfastError('HF_CONFLICT', refusal);
 }
 
@@ -130,7 +166,7 @@ export interface Terminal {
 /** @throws HF_ARGUMENT unless the host name was typed */
 export async function confirm(
   { device, identity, nowayout }: KnownWatchdog,
-  timeoutS: number,
+  { timeoutS, loadS, crashes }: Plan,
   { input, output }: Terminal,
 ): Promise<void> {
   if (input.isTTY !== true)
@@ -138,7 +174,10 @@ export async function confirm(
   const terminal = createInterface({ input, output });
   const question = [
     `${device} (${printable(identity)}) will RESET THIS NODE (${hostname()}), without a shutdown,`,
-    `${timeoutS} s or ${2 * timeoutS} s after the last pet, which follows in a few seconds.`,
+    `${timeoutS} s or ${2 * timeoutS} s after the last pet, which follows ${loadS === undefined ? 'in a few seconds' : `after ${loadS} s of full load`}.`,
+    ...(crashes
+      ? ['The KERNEL IS CRASHED then. If the watchdog fails, the node hangs until you reset it by hand.']
+      : []),
     ...(nowayout ? ['Its driver has nowayout set: once it is open, nothing can prevent the reset.'] : []),
     'Type the name of this node to continue: ',
   ].join('\n');
@@ -150,10 +189,11 @@ export async function confirm(
 }
 
 async function firstStep(known: KnownWatchdog, board: Board, bootId: string, timeoutS: number): Promise<Begin> {
-  const { device, driver, kind, identity } = known;
+  const { device, driver, kind, identity, instance, validation: earlier } = known;
   const clock = createHostClock(loadNative());
   return {
     ...{ step: 'begin', run: randomBytes(8).toString('hex'), device, driver, kind, identity, ...board, bootId },
+    ...{ kernel: release(), ...(instance !== undefined && { instance }), ...(earlier && { earlier }) },
     ...{ pid: process.pid, pidStarted: (await processStart(process.pid)) ?? '' },
     ...{ bootMs: clock.bootMs(), wallMs: clock.wallMs(), timeoutAskedS: timeoutWithinLimits(timeoutS, known) },
   };
@@ -166,7 +206,7 @@ async function firstStep(known: KnownWatchdog, board: Board, bootId: string, tim
 export function timeoutWithinLimits(timeoutS: number, { device, minTimeoutS, maxTimeoutS }: KnownWatchdog): number {
   const wantedS = Math.max(timeoutS, minTimeoutS);
   const setS = maxTimeoutS > 0 ? Math.min(wantedS, maxTimeoutS) : wantedS;
-  if (setS >= minValidationTimeoutS) return setS;
+  if (setS >= Math.min(timeoutS, minValidationTimeoutS)) return setS;
   throw new HoldfastError(
     'HF_WATCHDOG',
     `${device} accepts no timeout of ${minValidationTimeoutS} s or more, and shorter ones cannot be measured: name another device`,
@@ -174,11 +214,11 @@ export function timeoutWithinLimits(timeoutS: number, { device, minTimeoutS, max
 }
 
 /** Runs the validation. Returns only if the node was not reset. */
-async function run(begin: Begin, known: KnownWatchdog, stateDir: string, options: ValidateOptions): Promise<ExitCode> {
-  const files = new ValidationFiles(stateDir);
+async function run(begin: Begin, known: KnownWatchdog, plan: Plan, report: ReportOptions): Promise<ExitCode> {
+  const files = new ValidationFiles(report.config.stateDir);
   const file = await files.begin(begin);
   const signals = new Signals();
-  const failure = await drive(begin, known, { file, signals, path: files.runPath }).then(
+  const failure = await drive(begin, known, { plan, file, signals, path: files.runPath }).then(
     () => null,
     (error: unknown) => ({ error }),
   );
@@ -186,12 +226,13 @@ async function run(begin: Begin, known: KnownWatchdog, stateDir: string, options
   file.close();
   const facts = { bootId: begin.bootId, bootWallMs: begin.wallMs - begin.bootMs, bootStatus: null };
   const concluded = files.run().then((steps) => conclude(files, steps ?? [], facts));
-  if (failure === null) return showCompletion(await concluded, stateDir, options);
+  if (failure === null) return showCompletion(await concluded, report);
   await concluded.catch(() => undefined);
   throw failure.error;
 }
 
 interface Drive {
+  readonly plan: Plan;
   readonly file: RunFile;
   readonly signals: Signals;
   readonly path: string;
@@ -200,7 +241,7 @@ interface Drive {
 /** The time for the last lines to reach a slow terminal. */
 const maxLastWordsMs = 1_000;
 
-async function drive(begin: Begin, known: KnownWatchdog, { file, signals, path }: Drive): Promise<RunEnd> {
+async function drive(begin: Begin, known: KnownWatchdog, { plan, file, signals, path }: Drive): Promise<RunEnd> {
   const native = loadNative();
   const output = new ValidationOutput();
   const say = (text: string) => output.say(printable(text));
@@ -208,7 +249,7 @@ async function drive(begin: Begin, known: KnownWatchdog, { file, signals, path }
   raisePriority();
   await flushDisks(() => signals.wanted !== null);
   return runValidation(
-    { ...known, timeoutS: begin.timeoutAskedS },
+    { ...known, timeoutS: begin.timeoutAskedS, isKappaKnown: begin.earlier?.verdict === 'resets' },
     {
       device: createValidationDevice({ device: begin.device }, native),
       clock: { bootMs: () => native.boottimeMs(), wallMs: () => Date.now() },
@@ -218,6 +259,8 @@ async function drive(begin: Begin, known: KnownWatchdog, { file, signals, path }
       say,
       wanted: () => signals.wanted,
       witness: new ValidationWitness(path),
+      ...(plan.loadS !== undefined && { load: { seconds: plan.loadS, start: () => startLoad(dirname(path)) } }),
+      ...(plan.crashes && { crash: () => crashKernel() }),
     },
   ).finally(() => Promise.race([output.flushed(), sleep(maxLastWordsMs)]));
 }
@@ -279,60 +322,4 @@ class Signals {
   #want(interruption: Interruption): void {
     if (this.wanted?.final !== true) this.wanted = interruption;
   }
-}
-
-async function showLast(device: string | undefined, stateDir: string, options: ValidateOptions): Promise<ExitCode> {
-  const known = device === undefined ? null : await watchdogAt((await knownWatchdogs(stateDir)).watchdogs, device);
-  const named = known?.device ?? device;
-  const isAsked = (each: string) => named === undefined || each === named;
-  const records = await new ValidationFiles(stateDir).records();
-  const [, newer] = [...records.newer].find(([each]) => isAsked(each)) ?? [];
-  if (newer !== undefined) throw newer;
-  const damaged = [...records.damaged].find(([each]) => isAsked(each));
-  // The damaged record may be the newest, and its verdict may be that the watchdog does not work.
-  if (damaged !== undefined) throw new HoldfastError('HF_STORE', damagedProblem(...damaged));
-  const results = records.results.filter((result) => isAsked(result.device));
-  const last = results.toSorted((a, b) => a.when.localeCompare(b.when)).at(-1);
-  if (last !== undefined) return showVerdict(last, stateDir, options.json);
-  const never =
-    device === undefined
-      ? "no watchdog of this node has been validated: run 'holdfast watchdog validate'"
-      : `${device} has never been validated: run 'holdfast watchdog validate ${device}'`;
-  throw new HoldfastError('HF_NOT_FOUND', never);
-}
-
-/** Shows the verdict of an earlier run that had none yet, instead of starting another run. */
-async function showEarlier(completion: Completion, stateDir: string, options: ValidateOptions): Promise<ExitCode> {
-  if (!options.result && completion.outcome !== 'under-way')
-    warn(
-      "no new validation was started, because this is the result of an earlier one: 'validate --again' starts another",
-    );
-  return showCompletion(completion, stateDir, options);
-}
-
-async function showCompletion(completion: Completion, stateDir: string, { json }: ValidateOptions): Promise<ExitCode> {
-  if (completion.outcome === 'verdict') return showVerdict(completion.validation, stateDir, json);
-  if (completion.outcome === 'under-way') {
-    throw new HoldfastError(
-      'HF_CONFLICT',
-      `${completion.device} is already being validated (pid ${completion.pid}): wait for it`,
-    );
-  }
-  const sentence = completion.outcome === 'untried' ? completion.sentence : 'the validation has left no record';
-  throw new HoldfastError('HF_WATCHDOG', sentence);
-}
-
-async function showVerdict(validation: Validation, stateDir: string, json: boolean): Promise<ExitCode> {
-  const mismatched = await mismatchNow(validation, stateDir);
-  if (json) await printJson({ ...validation, mismatch: mismatched });
-  else await print(renderValidation(validation, mismatched, paintFor()).join('\n'));
-  return mismatched === null && validation.verdict === 'resets' ? exitCodes.done : exitCodes.failed;
-}
-
-/** Returns why a verdict is no longer valid, or null if it is. */
-async function mismatchNow(validation: Validation, stateDir: string): Promise<string | null> {
-  const { watchdogs, board } = await knownWatchdogs(stateDir);
-  // If the driver is not loaded, only the host can be compared.
-  const now = watchdogs.find(({ device }) => device === validation.device) ?? validation;
-  return mismatch(validation, { ...now, ...board });
 }

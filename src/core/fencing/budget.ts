@@ -11,8 +11,8 @@ import { limits } from '../state/cluster-state.js';
 export interface BudgetInput {
   /** The configured bound. */
   readonly fenceBoundMs: number;
-  /** The device resets the node after this many timeouts without a pet. */
-  readonly kappa: 1 | 2;
+  /** The device resets the node after this many timeouts without a pet, at the latest. A late reset adds a fraction. */
+  readonly kappa: number;
   readonly minTimeoutS: number;
   /** The longest timeout that the device accepts; 0 if it states no limit. */
   readonly maxTimeoutS: number;
@@ -106,8 +106,10 @@ export function handOverS(
 
 /** Returns the least time that the next agent has until it must pet, after a clean exit and after a crash. */
 export function restartTimes(input: BudgetInput, budget: Budget): { cleanMs: number; crashMs: number } {
-  const cleanMs = handOverS(input, budget, budget.leaseMs - echoAgeMs) * input.kappa * 1_000;
-  return { cleanMs, crashMs: budget.effectiveMs - budget.petIntervalMs };
+  // A pet may no longer stop a reset that is merely late.
+  const expiries = input.kappa === 2 ? 2 : 1;
+  const cleanMs = handOverS(input, budget, budget.leaseMs - echoAgeMs) * expiries * 1_000;
+  return { cleanMs, crashMs: budget.timeoutS * expiries * 1_000 - budget.petIntervalMs };
 }
 
 /**
@@ -288,7 +290,7 @@ export function budgetLines(input: BudgetInput, budget: Budget, kappaSource: str
     {
       name: 'watchdog timeout',
       valueMs: budget.timeoutS * 1_000,
-      source: `min(6 s, fence bound / ${boundToEffective}) / kappa, within the limits of the device`,
+      source: `min(6 s, fence bound / ${boundToEffective}) / kappa, within the limits of the device and of its validation`,
     },
     {
       name: 'effective reset time (T_eff)',

@@ -57,6 +57,8 @@ export interface WatchdogControl {
   unguardedSinceMs: number | null;
   /** It is about to be released although resources run here. From now on, the others must not rely on it. */
   isGivenUp: boolean;
+  /** The protection for display; null until it changes. */
+  label: string | null;
 }
 
 /** The watchdog stays armed for this long after the last resource has gone, since another one may arrive soon. */
@@ -74,12 +76,15 @@ export function newWatchdogControl(running: boolean): WatchdogControl {
     detail: null,
     unguardedSinceMs: null,
     isGivenUp: false,
+    label: null,
   };
 }
 
 export interface WatchdogNeed {
   /** T_eff of the device. */
   readonly effectiveMs: number;
+  /** The length of a fresh lease. With a slow device and a short bound, it is less than T_eff. */
+  readonly leaseMs: number;
   readonly leaseDeadlineMs: number;
   /** A resource runs here, may be running here, or should run here. */
   readonly needed: boolean;
@@ -125,7 +130,7 @@ export function controlWatchdog(control: WatchdogControl, need: WatchdogNeed, ef
   // An unattended watchdog that cannot be released yet has to be petted: a resource probe may block on hung storage.
   const wanted = need.needed || isRetried || control.state === 'unattended';
   // A lease that is about to expire is not worth arming on. Either the next heartbeats renew it, or it expires.
-  const leaseLasts = leaseDeadlineMs - nowMs > need.effectiveMs;
+  const leaseLasts = leaseDeadlineMs - nowMs > Math.min(need.effectiveMs, need.leaseMs / 2);
   if (!wanted || !need.mayArm || !leaseLasts || nowMs < control.retryMs) return;
   if (control.state === 'gone') control.retryMs = Number.POSITIVE_INFINITY;
   else if (transitions[control.state].includes('arming')) enter(control, 'arming');

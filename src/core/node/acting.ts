@@ -106,6 +106,7 @@ export function act(turn: Turn): void {
   if (!isEnding(node) && node.end?.hasLeftWatchdog !== true) {
     const need: WatchdogNeed = {
       effectiveMs: effectiveMsOf(cluster.times),
+      leaseMs: cluster.lease.leaseMs,
       leaseDeadlineMs: cluster.lease.deadlineMs,
       needed: needsProtection(lrm) && !hasWithdrawn && !hasStoppedAll,
       mayArm: cluster.refusal === null && isBoundKnown(node, cluster) && !hasWithdrawn,

@@ -28,6 +28,7 @@ export function actWithoutLrm(turn: Turn): void {
   const disarmed = node.log.committed.disarm?.phase === 'disarmed';
   const need = {
     effectiveMs: effectiveMsOf(times),
+    leaseMs: lease.leaseMs,
     leaseDeadlineMs: lease.deadlineMs,
     needed: !disarmed && (isCounting(watchdog) || isHolder(node, cluster, selfId)),
     mayArm: cluster.refusal === null && isBoundKnown(node, cluster) && cluster.isolation.phase !== 'withdrawn',

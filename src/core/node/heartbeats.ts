@@ -144,7 +144,7 @@ function leadsLast(node: LocalNode, cluster: ClusterPart): boolean {
 export function protectionOf({ options }: LocalNode, cluster: ClusterPart): string {
   if (isIdleWitness(cluster)) return 'not needed (witness)';
   if (options.isObserving) return 'not needed (observing)';
-  return isUsable(cluster.watchdog) ? options.protectionLabel : 'UNPROTECTED (no watchdog)';
+  return isUsable(cluster.watchdog) ? (cluster.watchdog.label ?? options.protectionLabel) : 'UNPROTECTED (no watchdog)';
 }
 
 function heartbeat(node: LocalNode, cluster: ClusterPart, load: NodeReport | null, nowMs: number): Heartbeat {

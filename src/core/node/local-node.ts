@@ -97,7 +97,7 @@ export interface AsideMemory {
 
 /** See `BudgetInput` for the first three. */
 export interface WatchdogFacts {
-  readonly kappa: 1 | 2;
+  readonly kappa: number;
   readonly minTimeoutS: number;
   readonly maxTimeoutS: number;
   /** The device was counting down when this agent started, because an earlier agent had armed it. */
@@ -266,6 +266,8 @@ export type NodeEvent =
   | { readonly type: 'message'; readonly fromId: number; readonly message: Message }
   /** A message could not be decoded; `detail` says why. */
   | { readonly type: 'malformed'; readonly fromId: number; readonly detail: string }
+  /** Another device has taken over, so `NodeOptions.protectionLabel` no longer holds. */
+  | { readonly type: 'protection'; readonly label: string }
   /** The answer to `watchdog-retime`. `problem` is null if the device has the new timeout. */
   | { readonly type: 'retimed'; readonly problem: string | null }
   | { readonly type: 'pulse'; readonly fromId: number; readonly pulse: Pulse }

@@ -310,6 +310,9 @@ function onEvent(turn: Turn, event: NodeEvent): void {
     case 'watchdog':
       onWatchdog(cluster.watchdog, event.event, nowMs, effects);
       break;
+    case 'protection':
+      cluster.watchdog.label = event.label;
+      break;
     case 'retimed':
       onRetimed(cluster.times, event.problem, nowMs, effects);
       break;

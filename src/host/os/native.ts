@@ -61,6 +61,7 @@ export interface WatchdogNative {
     emulated: boolean,
     path: string,
     bell: (notices: number, result: NativeResult | undefined) => void,
+    storeName?: string,
   ) => NativeKeeper;
   readonly Device: new (emulated: boolean, path: string) => NativeDevice;
 }

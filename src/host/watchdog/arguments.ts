@@ -8,7 +8,7 @@ interface Common {
    * Actual reset time divided by the timeout. The default is 2 for a kernel device, which is the worst case, and the
    * emulator's own value for an emulator.
    */
-  readonly kappa?: 1 | 2;
+  readonly kappa?: number;
   /** True if this device has been seen to reset this node. Default false. */
   readonly validated?: boolean;
   /**
@@ -16,11 +16,17 @@ interface Common {
    * whether it is counting. Default false.
    */
   readonly wasArmed?: boolean;
+  /** The name under which systemd keeps the device open during a restart. Default `watchdog`. */
+  readonly storeName?: string;
 }
 
 /** Either the path of a kernel device, such as `/dev/watchdog0`, or the socket of an emulator. */
 export type WatchdogOptions = (Common & { readonly device: string }) | (Common & { readonly emulator: string });
 
+/** Released agents know no other. */
+export const defaultStoreName = 'watchdog';
+
+const maxKappa = 16;
 /** No Linux driver accepts a longer timeout. */
 const maxTimeoutS = 65_535;
 const minPetIntervalMs = 50;
@@ -60,7 +66,8 @@ function checkPath(name: string, value: unknown, maxBytes: number): string {
 export interface CheckedWatchdogOptions {
   readonly path: string;
   readonly emulated: boolean;
-  readonly kappa: 1 | 2 | undefined;
+  readonly kappa: number | undefined;
+  readonly storeName: string;
   readonly validated: boolean;
   readonly wasArmed: boolean;
 }
@@ -68,12 +75,14 @@ export interface CheckedWatchdogOptions {
 export function checkWatchdogOptions(options: WatchdogOptions): CheckedWatchdogOptions {
   if (typeof options !== 'object' || options === null) reject('the watchdog', 'an object', options);
   const given: Partial<Record<string, unknown>> = { ...options };
-  const { device, emulator, kappa, validated, wasArmed, ...rest } = given;
+  const { device, emulator, kappa, validated, wasArmed, storeName = defaultStoreName, ...rest } = given;
   for (const name of Object.keys(rest)) reject(name, 'omitted, because there is no such option', rest[name]);
   if ((device === undefined) === (emulator === undefined)) {
     throw new HoldfastError('HF_ARGUMENT', 'exactly one of device and emulator must be given');
   }
-  if (kappa !== undefined && kappa !== 1 && kappa !== 2) reject('kappa', '1 or 2', kappa);
+  if (kappa !== undefined && !(typeof kappa === 'number' && kappa >= 1 && kappa <= maxKappa))
+    reject('kappa', `a number from 1 to ${maxKappa}`, kappa);
+  if (typeof storeName !== 'string' || !/^[\w-]{1,31}$/.test(storeName)) reject('storeName', 'a short name', storeName);
   for (const [name, value] of Object.entries({ validated, wasArmed })) {
     if (value !== undefined && typeof value !== 'boolean') reject(name, 'true or false', value);
   }
@@ -81,7 +90,7 @@ export function checkWatchdogOptions(options: WatchdogOptions): CheckedWatchdogO
   const path = emulated
     ? checkPath('the emulator', emulator, maxSocketBytes)
     : checkPath('the device', device, maxDeviceBytes);
-  return { path, emulated, kappa, validated: validated === true, wasArmed: wasArmed === true };
+  return { path, emulated, kappa, storeName, validated: validated === true, wasArmed: wasArmed === true };
 }
 
 export function checkTimeout(timeoutS: number): number {

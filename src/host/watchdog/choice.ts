@@ -1,27 +1,24 @@
-/**
- * Decides which watchdog the agent uses, and how far it may rely on it. The order of preference is: hardware before
- * softdog, validated before unvalidated, free before held by systemd, then the lowest number.
- */
-
-import { execFile } from 'node:child_process';
-import { promisify } from 'node:util';
 import { HoldfastError } from '../../core/errors.js';
-import type { Problem } from '../../core/problem.js';
-import { problem } from '../../core/problem.js';
+import { type Problem, prefixed, problem } from '../../core/problem.js';
 import type { Protection } from '../../ports/watchdog.js';
 import { localTime } from '../os/local-time.js';
-import { deviceKey, type FoundWatchdog, findWatchdogs } from './devices.js';
+import { agentProgram, deviceKey, type FoundWatchdog, findWatchdogs, heldBy } from './devices.js';
+import { type Hardware, withInstances } from './identity.js';
+import { type LoadSoftdog, loadSoftdog } from './softdog.js';
+import { timingOf } from './timing.js';
 import {
   type Board,
+  hasFailed,
   mismatch,
   readBoard,
+  recordsOn,
   type Validation,
   ValidationFiles,
   type ValidationRecords,
 } from './validation-record.js';
 
 /** A watchdog with the result of its last validation. */
-export interface KnownWatchdog extends FoundWatchdog {
+export interface KnownWatchdog extends FoundWatchdog, Hardware {
   /** The last validation of this device with its current driver, host and firmware; null if there is none. */
   readonly validation: Validation | null;
   /** A validation with another driver, host or firmware, and a sentence that says why it does not count; or null. */
@@ -52,16 +49,14 @@ export async function knownWatchdogs(stateDir: string, root = '/'): Promise<Know
   }
 }
 
-async function withRecords({ results, damaged, newer }: ValidationRecords, root: string): Promise<KnownWatchdogs> {
+async function withRecords(records: ValidationRecords, root: string): Promise<KnownWatchdogs> {
   const { watchdogs: found, notes } = await findWatchdogs(root);
   const board = await readBoard(root);
-  const watchdogs = found.map((each): KnownWatchdog => {
+  const watchdogs = withInstances(found).map((each): KnownWatchdog => {
+    const { result: validation, damaged: damagedRecord, newer } = recordsOn(each, records);
     // A record that cannot be interpreted may say that the watchdog does not reset this node.
-    const problem = newer.get(each.device)?.message;
-    const watchdog = problem === undefined ? each : { ...each, problem, hasNewerRecord: true as const };
-    const validation = results.find((result) => result.device === watchdog.device) ?? null;
+    const watchdog = newer === null ? each : { ...each, problem: newer.message, hasNewerRecord: true as const };
     const why = validation && mismatch(validation, { ...watchdog, ...board });
-    const damagedRecord = damaged.get(watchdog.device) ?? null;
     if (validation === null || why === null) return { ...watchdog, validation, foreign: null, damagedRecord };
     return { ...watchdog, validation: null, foreign: { validation, why }, damagedRecord };
   });
@@ -72,8 +67,13 @@ async function withRecords({ results, damaged, newer }: ValidationRecords, root:
 export function knownProblem({ device, problem, validation, damagedRecord }: KnownWatchdog): string | null {
   if (problem !== null) return problem;
   if (damagedRecord !== null) return damagedProblem(device, damagedRecord);
-  if (validation?.verdict !== 'did-not-reset') return null;
-  return `${device} did not reset this node when it was validated (${localTime(Date.parse(validation.when))}): fix the cause and validate it again, or choose another device`;
+  if (validation === null) return null;
+  if (validation.rounding.length > 0 && validation.rounding.every(({ setS }) => setS === null))
+    return `the timeout of ${device} is locked: unlock it in the firmware settings and validate it again, or choose another device`;
+  if (!hasFailed(validation)) return null;
+  const failure =
+    validation.verdict === 'did-not-reset' ? 'did not reset this node' : 'may have fired early under load';
+  return `${device} ${failure} when it was validated (${localTime(Date.parse(validation.when))}): fix the cause and validate it again, or choose another device`;
 }
 
 /** @param path of the damaged record */
@@ -81,110 +81,123 @@ export function damagedProblem(device: string, path: string): string {
   return `the validation record of ${device} is damaged or cannot be read (${path}), and may have said that the watchdog does not reset this node: validate it again`;
 }
 
-export interface WatchdogChoice {
-  readonly device: string | null;
-  /** A sentence that says why this device was chosen, or why none can be. */
-  readonly reason: string;
-}
-
 /** The criteria in order of importance. */
 const merits: readonly ((watchdog: KnownWatchdog) => boolean)[] = [
   (watchdog) => watchdog.kind === 'hardware',
   (watchdog) => watchdog.validation?.verdict === 'resets',
-  // systemd never releases a watchdog that it pets. Any other holder may be the agent of this node.
-  (watchdog) => watchdog.holder === null || watchdog.holder.setting === null,
+  (watchdog) => heldByAnother(watchdog) === null,
 ];
 
-/** Returns the device that `auto` stands for. In a tie, the first in the list wins. */
-export function chooseWatchdog(watchdogs: readonly KnownWatchdog[]): WatchdogChoice {
-  const usable = watchdogs.filter((watchdog) => knownProblem(watchdog) === null);
-  const [best, ...others] = merits.reduceRight<readonly KnownWatchdog[]>(
+/** Returns the watchdogs without a known problem, the best one first. In a tie, the lowest number wins. */
+export function ranked(watchdogs: readonly KnownWatchdog[]): readonly KnownWatchdog[] {
+  return merits.reduceRight<readonly KnownWatchdog[]>(
     (order, merit) => [...order.filter(merit), ...order.filter((watchdog) => !merit(watchdog))],
-    usable,
+    watchdogs.filter((watchdog) => knownProblem(watchdog) === null),
   );
-  if (best === undefined) {
-    const refused = watchdogs.map(knownProblem).filter((problem) => problem !== null);
-    return { device: null, reason: refused.length > 0 ? refused.join('; ') : noWatchdog };
-  }
-  return { device: best.device, reason: reasonFor(best, others, watchdogs) };
+}
+
+export function heldByAnother({ device, holder }: KnownWatchdog): Problem | null {
+  return holder === null || holder.program === agentProgram ? null : prefixed(`${device} is `, heldBy(holder));
+}
+
+export interface Policy {
+  /** Kappa as configured; null to use the measured one. */
+  readonly kappa: 1 | 2 | null;
+  readonly allowUnvalidated: boolean;
+  readonly requireValidation?: boolean;
+  /** Says which watchdogs belong to another program. By default, those whose holder is visible. */
+  readonly whyTaken?: (watchdog: KnownWatchdog) => Problem | null;
+}
+
+export interface WatchdogChoice {
+  /** The primary watchdog. If none can be trusted, it is the best one, and `trustIn` says what is wrong with it. */
+  readonly device: string;
+  /** Null if the device is not in the list of watchdogs. */
+  readonly known: KnownWatchdog | null;
+  readonly secondary: KnownWatchdog | null;
+  /** If the primary watchdog is softdog although there is hardware, or another one is configured: why. Otherwise null. */
+  readonly insteadOf: Problem | null;
+}
+
+/** Unvalidated hardware gets more time than softdog, because its ticks and the latency of its pets are unknown. */
+export function secondaryTimeoutS({ minTimeoutS }: Pick<KnownWatchdog, 'minTimeoutS'>): number {
+  return Math.max(10, minTimeoutS);
 }
 
 const noWatchdog =
   "this node has no watchdog (/dev/watchdog0, /dev/watchdog): load its board's driver, or softdog if the board has none";
 
-function reasonFor(best: KnownWatchdog, others: readonly KnownWatchdog[], all: readonly KnownWatchdog[]): string {
-  const refused = refusedHardware(all);
-  const instead = refused === null ? 'there is no other' : `the hardware watchdog cannot be used (${refused})`;
-  const facts = [
-    best.kind === 'hardware' ? 'hardware' : `not hardware, but ${instead}; it cannot reset a hung kernel`,
-    best.validation?.verdict === 'resets' ? 'validated' : 'not validated yet',
-    ...(others.length === 0 ? [] : [`preferred to ${others.map(({ device }) => device).join(', ')}`]),
-  ];
-  return facts.join('; ');
+/**
+ * @param configured `auto`, `softdog`, or a path, which excludes all other hardware
+ * @param root prefix of /dev and /sys, for tests
+ * @throws HF_WATCHDOG if no path is configured, and every watchdog has a known problem
+ */
+export async function chooseWatchdog(
+  configured: string,
+  all: readonly KnownWatchdog[],
+  policy: Policy,
+  root = '/',
+): Promise<WatchdogChoice> {
+  const { whyTaken = heldByAnother } = policy;
+  const isPath = configured.startsWith('/');
+  const named = isPath ? await watchdogAt(all, configured, root) : null;
+  const allowed = all.filter((each) => configured === 'auto' || each === named || each.kind === 'software');
+  const objection = (each: KnownWatchdog) => whyTaken(each) ?? trustIn(each.device, each, policy).problem;
+  const order = ranked(allowed);
+  const known = order.find((each) => objection(each) === null) ?? (isPath ? named : order[0]);
+  if (known === undefined) throw new HoldfastError('HF_WATCHDOG', allowed.map(knownProblem).join('; ') || noWatchdog);
+  if (known?.kind !== 'software')
+    return { device: known?.device ?? configured, known, secondary: null, insteadOf: null };
+  const secondary =
+    order.find((each) => !policy.requireValidation && isFitAsSecondary(each) && whyTaken(each) === null) ?? null;
+  const passedOver = [...order, ...allowed].find(({ kind }) => kind === 'hardware');
+  const missing =
+    isPath && named === null
+      ? problem(
+          `the configured ${configured} is no watchdog of this node`,
+          'load its driver, or remove watchdog.device from holdfast.conf',
+        )
+      : null;
+  return {
+    device: known.device,
+    known,
+    secondary,
+    insteadOf: passedOver === undefined ? missing : objection(passedOver),
+  };
 }
 
-/** Returns why no hardware watchdog can be used, with the remedies; null if there is none, or one can be used. */
-function refusedHardware(all: readonly KnownWatchdog[]): string | null {
-  const problems = all.filter(({ kind }) => kind === 'hardware').map(knownProblem);
-  const refused = problems.filter((problem) => problem !== null);
-  return refused.length === 0 ? null : refused.join('; ');
+/** Arming a watchdog with nowayout cannot be undone, so that takes a validation. */
+function isFitAsSecondary(watchdog: KnownWatchdog): boolean {
+  const { kind, nowayout, maxTimeoutS } = watchdog;
+  return kind === 'hardware' && !nowayout && (maxTimeoutS === 0 || maxTimeoutS >= secondaryTimeoutS(watchdog));
 }
-
-export interface ConfiguredWatchdog {
-  readonly device: string;
-  /** Null if the device is not in the list of watchdogs. */
-  readonly known: KnownWatchdog | null;
-  readonly board: Board;
-  /**
-   * If `auto` had to fall back to softdog: why the hardware watchdogs cannot be used, with the remedies. Otherwise
-   * null.
-   */
-  readonly insteadOf: string | null;
-}
-
-/** Loads the softdog module. Tests replace it. */
-export type LoadSoftdog = () => Promise<void>;
-
-export const loadSoftdog: LoadSoftdog = async () => {
-  const run = promisify(execFile);
-  const limits = { timeout: 10_000 };
-  // In the sandbox of holdfast.service, only systemd can load modules.
-  await run('modprobe', ['softdog'], limits).catch(() => run('systemctl', ['start', 'modprobe@softdog'], limits));
-};
 
 /**
- * Finds the device that the configuration names. For `auto` this loads softdog if no other watchdog can be used: it
- * resets a node whose processes hang, though not one whose kernel hangs.
- * @throws HF_WATCHDOG if there is no usable watchdog, HF_STORE if the validation records cannot be read
+ * The same for this node's watchdogs. Unless hardware can be trusted, it loads softdog first.
+ * @throws HF_WATCHDOG, or HF_STORE if the validation records cannot be read
  */
 export async function findConfiguredWatchdog(
   configured: string,
   stateDir: string,
   root = '/',
   load: LoadSoftdog = loadSoftdog,
-): Promise<ConfiguredWatchdog> {
+  policy: Policy = { kappa: null, allowUnvalidated: false },
+): Promise<WatchdogChoice & KnownWatchdogs> {
   const records = await new ValidationFiles(stateDir).records();
-  let all = await withRecords(records, root);
-  let device: string | null = configured;
-  if (configured === 'auto') {
-    let choice = chooseWatchdog(all.watchdogs);
-    if (choice.device === null && (await isLoaded(load))) {
-      all = await withRecords(records, root);
-      choice = chooseWatchdog(all.watchdogs);
-    }
-    device = choice.device;
-    if (device === null) throw new HoldfastError('HF_WATCHDOG', choice.reason);
-  }
-  const known = await watchdogAt(all.watchdogs, device, root);
-  const isFallback = configured === 'auto' && known?.kind === 'software';
-  return { device, known, board: all.board, insteadOf: isFallback ? refusedHardware(all.watchdogs) : null };
+  const choose = async () => {
+    const all = await withRecords(records, root);
+    return { ...all, ...(await chooseWatchdog(configured, all.watchdogs, policy, root)) };
+  };
+  const first = await choose().catch(() => null);
+  if (first?.known && isSettled(first.known, policy)) return first;
+  await load().catch(() => undefined);
+  return choose();
 }
 
-async function isLoaded(load: LoadSoftdog): Promise<boolean> {
-  return load().then(
-    () => true,
-    () => false,
-  );
+/** Loading softdog also reveals its options. But one that is counting has no time to lose, and an earlier agent has checked it. */
+function isSettled(known: KnownWatchdog, policy: Policy): boolean {
+  if (known.kind === 'software') return known.active;
+  return (policy.whyTaken ?? heldByAnother)(known) === null && trustIn(known.device, known, policy).problem === null;
 }
 
 /**
@@ -206,30 +219,24 @@ export async function watchdogAt(
 
 /** The trust that the agent may place in a watchdog. */
 export interface WatchdogTrust {
-  /** Actual reset time divided by the timeout; null if it was neither configured nor measured. */
-  readonly kappa: 1 | 2 | null;
+  /** Actual reset time divided by the timeout; null if it is unknown. */
+  readonly kappa: number | null;
   readonly validated: boolean;
   /** Why no resource may run with this watchdog; null if resources may run. */
   readonly problem: Problem | null;
   readonly protection: Exclude<Protection, 'UNPROTECTED (emulated)'>;
 }
 
-export interface TrustConfig {
-  /** Kappa as configured; null to use the measured one. */
-  readonly kappa: 1 | 2 | null;
-  readonly allowUnvalidated: boolean;
-}
-
 /**
  * Combines the result of the last validation with the configuration.
  * @param known null if the device is not in the list of watchdogs
- * @param insteadOf as in ConfiguredWatchdog
+ * @param insteadOf as in WatchdogChoice
  */
 export function trustIn(
   device: string,
   known: KnownWatchdog | null,
-  config: TrustConfig,
-  insteadOf: string | null = null,
+  config: Policy,
+  insteadOf: Problem | null = null,
 ): WatchdogTrust {
   const refused = known && knownProblem(known);
   const validation = known?.validation ?? null;
@@ -241,7 +248,7 @@ export function trustIn(
       problem: problem(refused),
       protection: 'UNPROTECTED (no watchdog)',
     };
-  if (measured === null) return unvalidated(device, known, config, insteadOf);
+  if (known === null || measured === null) return unvalidated(device, known, config, insteadOf);
   if (config.kappa !== null && config.kappa < measured) {
     const tooLow = problem(
       `watchdog.kappa is ${config.kappa} in the configuration, but ${device} took ${measured} timeouts to reset this node`,
@@ -249,20 +256,28 @@ export function trustIn(
     );
     return { kappa: measured, validated: true, problem: tooLow, protection: 'UNPROTECTED (no watchdog)' };
   }
-  const protection = known?.kind === 'software' ? 'protected (not by hardware)' : 'protected';
-  return { kappa: config.kappa ?? measured, validated: true, problem: null, protection };
+  const protection = known.kind === 'software' ? 'protected (not by hardware)' : 'protected';
+  return {
+    kappa: Math.max(config.kappa ?? 1, timingOf(known, validation).kappa ?? measured),
+    validated: true,
+    problem: null,
+    protection,
+  };
 }
 
 function unvalidated(
   device: string,
   known: KnownWatchdog | null,
-  { kappa, allowUnvalidated }: TrustConfig,
-  insteadOf: string | null,
+  { kappa, allowUnvalidated, requireValidation = false }: Policy,
+  insteadOf: Problem | null,
 ): WatchdogTrust {
+  // softdog is a timer of the kernel, and works the same on every board.
+  if (known?.kind === 'software' && !requireValidation)
+    return { kappa: kappa ?? 1, validated: false, problem: null, protection: 'protected (not by hardware)' };
   const base = { kappa, validated: false, protection: 'UNPROTECTED (unvalidated)' } as const;
   if (allowUnvalidated) return { ...base, problem: null };
-  const remedy = `run 'holdfast watchdog validate ${device}', or set watchdog.allowUnvalidated = true to run resources without a validation`;
-  const instead = insteadOf === null ? '' : `${insteadOf}; until then the agent uses ${device}, but `;
+  const remedy = `run 'holdfast watchdog validate ${device}'${requireValidation ? ', or remove watchdog.requireValidation from holdfast.conf' : ''}`;
+  const instead = insteadOf === null ? '' : `${insteadOf.text}; until then the agent uses ${device}, but `;
   return { ...base, problem: problem(`${instead}${whyUnvalidated(device, known)}`, remedy) };
 }
 
@@ -270,4 +285,25 @@ function whyUnvalidated(device: string, known: KnownWatchdog | null): string {
   if (known?.foreign) return `the validation of ${device} does not apply, because ${known.foreign.why}`;
   if (known?.validation) return `the last validation of ${device} gave no verdict (${known.validation.sentence})`;
   return `${device} has never been seen to reset this node`;
+}
+
+export interface Assessment extends WatchdogTrust {
+  /** Why the node is protected less well than it could be; null if nothing is known. */
+  readonly caveat: Problem | null;
+}
+
+/** Returns the protection that the chosen watchdogs give together. */
+export function assess({ device, known, secondary, insteadOf }: WatchdogChoice, policy: Policy): Assessment {
+  const trust = trustIn(device, known, policy, insteadOf);
+  if (trust.problem !== null) {
+    const lacksSoftdog = known?.kind === 'hardware' && !policy.requireValidation;
+    const prefix = lacksSoftdog ? "softdog is missing or cannot be used (see 'holdfast watchdog list'), and " : '';
+    return { ...trust, problem: prefixed(prefix, trust.problem), caveat: null };
+  }
+  if (secondary !== null) return { ...trust, protection: 'protected (hardware not validated)', caveat: insteadOf };
+  const late = problem(
+    `${device} did not reset a crashed kernel in time when it was tested`,
+    "see 'holdfast watchdog validate --result'",
+  );
+  return { ...trust, caveat: known?.validation?.crash?.result === 'late' ? late : insteadOf };
 }

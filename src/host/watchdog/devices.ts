@@ -11,6 +11,7 @@ import type { Problem } from '../../core/problem.js';
 import { problem } from '../../core/problem.js';
 import { readAttribute, readLinkName, readNumberAttribute } from '../os/files.js';
 import {
+  alarmOnlyProblem,
   driversThatLog,
   driversWithoutDevice,
   findLegacyDriver,
@@ -116,6 +117,12 @@ async function problemOf(
   root: string,
   log: readonly string[],
 ): Promise<string | null> {
+  const folder = join(root, '/sys/class/watchdog', basename(device));
+  const alarmOnly = alarmOnlyProblem(device, {
+    ...state,
+    options: (await readNumberAttribute(folder, 'options')) ?? 0,
+  });
+  if (alarmOnly !== null) return alarmOnly;
   const logged = state.driver === null ? null : problemInLog(state.driver, log);
   const cause = logged ?? (state.inSysfs ? null : (await findLegacyDriver(root)).problem);
   return cause === null ? refusalToArm(device, state) : `${device} cannot reset this node: ${cause}`;
@@ -346,6 +353,10 @@ export async function busyCause(path: string, root: string): Promise<string> {
   return heldBy({ ...holder, setting: holderSetting(holder, timeoutS) }).text;
 }
 
+/** A drop-in overrides system.conf, and some distributions ship one. */
+export const systemdRemedy =
+  "set RuntimeWatchdogSec=0 under [Manager] in /etc/systemd/system.conf.d/zz-holdfast.conf, and run 'systemctl daemon-reexec'";
+
 /** Names the program that has a device open, with the remedy. */
 export function heldBy({ pid, program, setting }: Holder & { readonly setting: string | null }): Problem {
   if (program === agentProgram)
@@ -360,8 +371,5 @@ export function heldBy({ pid, program, setting }: Holder & { readonly setting: s
     );
   if (setting === null)
     return problem(`held by pid ${pid} (${program})`, 'stop that program, or choose another device');
-  return problem(
-    `held by pid ${pid} (${program}, ${setting})`,
-    'set RuntimeWatchdogSec=0 in system.conf, or choose another device',
-  );
+  return problem(`held by pid ${pid} (${program}, ${setting})`, `${systemdRemedy}, or choose another device`);
 }

@@ -3,7 +3,7 @@
  * drivers that report only in the kernel log that they cannot reset the node.
  */
 
-import { closeSync, constants, openSync, readSync } from 'node:fs';
+import { closeSync, constants, openSync, readFileSync, readSync } from 'node:fs';
 import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { readAttribute, readNumberAttribute } from '../os/files.js';
@@ -51,20 +51,16 @@ export async function findLegacyDriver(root: string): Promise<LegacyDriver> {
   };
 }
 
-/**
- * Returns the shortest timeout that a watchdog accepts, in seconds. Some drivers state no limit in sysfs, but still
- * refuse short timeouts. A validation queries the driver. Without one, iTCO is assumed to need four ticks of a second,
- * as on some boards; on others, a tick is 0.6 s.
- * @param rounding the driver's answers during a validation, by requested timeout; empty if there are none
- */
-export function shortestTimeoutS(
-  { identity, minTimeoutS }: { readonly identity: string; readonly minTimeoutS: number },
-  rounding: readonly { readonly askedS: number; readonly setS: number | null }[],
-): number {
-  if (rounding.length === 0) return Math.max(minTimeoutS, identity === 'iTCO_wdt' ? 4 : 0);
-  const firstAccepted = rounding.findIndex(({ setS }) => setS !== null);
-  const longestRefused = rounding[firstAccepted - 1];
-  return Math.max(minTimeoutS, longestRefused === undefined ? 0 : longestRefused.askedS + 1);
+/** WDIOF_ALARMONLY of linux/watchdog.h. */
+const alarmOnly = 0x0400;
+
+/** Linux 6.1 does not show the options in sysfs. Intel AMT's is common enough to be known by name, and others show it once they are open. */
+export function alarmOnlyProblem(
+  device: string,
+  { identity, options }: { readonly identity: string; readonly options: number },
+): string | null {
+  if (identity !== 'iamt_wdt' && (options & alarmOnly) === 0) return null;
+  return `${device} only raises an alarm, and cannot reset this node: use another watchdog`;
 }
 
 interface LogLineMeaning {
@@ -124,7 +120,8 @@ const maxLines = 50_000;
 const recordBytes = 8_192;
 
 /**
- * Returns the lines of the kernel log without time and level, oldest first. Returns none if the log cannot be read.
+ * Returns the lines of the kernel log without time and level, oldest first. In the agent's sandbox, they are those
+ * that holdfast-softdog.service has copied. Returns none if neither can be read.
  * @param root prefix of /dev, for tests
  */
 export function readKernelLog(root = '/'): readonly string[] {
@@ -132,7 +129,7 @@ export function readKernelLog(root = '/'): readonly string[] {
   try {
     fd = openSync(join(root, '/dev/kmsg'), constants.O_RDONLY | constants.O_NONBLOCK);
   } catch {
-    return [];
+    return copiedLog(root);
   }
   try {
     const lines: string[] = [];
@@ -143,6 +140,14 @@ export function readKernelLog(root = '/'): readonly string[] {
     return lines;
   } finally {
     closeSync(fd);
+  }
+}
+
+function copiedLog(root: string): readonly string[] {
+  try {
+    return readFileSync(join(root, '/run/holdfast/watchdog-drivers.log'), 'utf8').split('\n');
+  } catch {
+    return [];
   }
 }
 

@@ -30,7 +30,8 @@ import {
   checkWatchdogOptions,
   type WatchdogOptions,
 } from './arguments.js';
-import { openCause, readKernelWatchdog, refusalOnceOpen, refusalToArm } from './devices.js';
+import { type KernelWatchdogState, openCause, readKernelWatchdog, refusalOnceOpen, refusalToArm } from './devices.js';
+import { alarmOnlyProblem } from './drivers.js';
 
 export type { WatchdogOptions } from './arguments.js';
 
@@ -63,6 +64,11 @@ export interface KeeperWatchdog extends Watchdog {
    * so a node without a lease must not call this.
    */
   adopt(): Promise<void>;
+  /**
+   * Pets the device without a lease until it is released, so it fires only if this process or the kernel stops. It may
+   * keep a longer timeout. If this fails, the device may be counting, and has to be released.
+   */
+  armAsSecondary(timeoutS: number): Promise<void>;
   stats(): KeeperWatchdogStats;
   /** Returns how late pets began, and how late the device had accepted them. */
   lateness(): { readonly begun: Lateness; readonly done: Lateness };
@@ -93,6 +99,7 @@ const extensions = ['extended', 'ignored', 'too-far', 'not-armed', 'expired'] as
 const notices = { result: 1, expired: 2, petFailed: 4, petWorks: 8, resetFailed: 16 } as const;
 
 const parkedPetMs = 10_000;
+const secondaryPetMs = 1_000;
 
 /** The worst case. */
 const unmeasuredKappa = 2;
@@ -109,6 +116,8 @@ class NativeWatchdog implements KeeperWatchdog {
   readonly #listeners = new Set<(event: KeeperEvent) => void>();
   /** An earlier agent may have left the device counting. */
   #wasArmed: boolean;
+  /** As it was first seen in sysfs. */
+  #identity: string | undefined;
   /** Calls of `arm` and `release` that have not finished. */
   #unfinished = 0;
   #lastTurn: Promise<void> = Promise.resolve();
@@ -119,7 +128,12 @@ class NativeWatchdog implements KeeperWatchdog {
     this.#native = native;
     this.#refusal = refusal;
     try {
-      this.#keeper = new native.Keeper(options.emulated, options.path, (bits, result) => this.#ring(bits, result));
+      this.#keeper = new native.Keeper(
+        options.emulated,
+        options.path,
+        (bits, result) => this.#ring(bits, result),
+        options.storeName,
+      );
     } catch (error) {
       const errno = Number((error as { errno?: number }).errno ?? 0);
       throw new HoldfastError(
@@ -153,17 +167,35 @@ class NativeWatchdog implements KeeperWatchdog {
     if (why !== null) throw new HoldfastError('HF_WATCHDOG', `cannot arm ${path}: ${why}`);
     const checked = checkArmOptions(options, this.#native.boottimeMs());
     const state = emulated ? null : await readKernelWatchdog(path);
-    const refusal = state && refusalToArm(path, state);
+    const refusal = state && (this.#whyOther(state) ?? refusalToArm(path, state));
     if (refusal !== null) throw new HoldfastError('HF_WATCHDOG', refusal);
     const effectiveMs = checked.timeoutS * (await this.#kappa()) * 1_000;
     const { info } = await this.#run('arm', { ...checked, effectiveMs });
-    const lateRefusal = state && refusalOnceOpen(path, state, info.options);
+    const lateRefusal = state && (alarmOnlyProblem(path, info) ?? refusalOnceOpen(path, state, info.options));
     if (lateRefusal === null) return;
     await this.#run('release');
     throw new HoldfastError('HF_WATCHDOG', lateRefusal);
   }
 
-  async #kappa(): Promise<1 | 2> {
+  /** When a driver is unloaded, another one may get its number, and must not get its verdict. */
+  #whyOther({ identity }: KernelWatchdogState): string | null {
+    if (this.#identity === undefined || this.#identity === identity) return null;
+    return `cannot arm ${this.#options.path}, because it is now ${identity}, and no longer ${this.#identity}: restart the agent`;
+  }
+
+  armAsSecondary(timeoutS: number): Promise<void> {
+    const options = { ...noOptions, timeoutS: checkTimeout(timeoutS), petIntervalMs: secondaryPetMs };
+    return this.#inTurn(async () => {
+      const { path } = this.#options;
+      const { info } = await this.#run('arm secondary', options);
+      const tooShort = `cannot arm ${path}: the driver keeps a timeout of ${info.timeoutS} s instead of ${timeoutS} s`;
+      // Drivers round down to their ticks.
+      const refusal = alarmOnlyProblem(path, info) ?? (info.timeoutS < timeoutS - 1 ? tooShort : null);
+      if (refusal !== null) throw new HoldfastError('HF_WATCHDOG', refusal);
+    });
+  }
+
+  async #kappa(): Promise<number> {
     const { kappa, emulated } = this.#options;
     return kappa ?? (emulated ? (await this.inspect()).kappa : unmeasuredKappa);
   }
@@ -296,6 +328,7 @@ class NativeWatchdog implements KeeperWatchdog {
       stopsOnClose: ____,
       ...state
     } = await readKernelWatchdog(path);
+    this.#identity ??= state.identity;
     // A legacy driver has no entry in sysfs, so nothing there shows whether it is counting.
     const active = state.active || (!inSysfs && this.#wasArmed);
     const device = { ...state, active, device: path, kind: 'kernel', kappa, validated } as const;
@@ -320,7 +353,16 @@ class NativeWatchdog implements KeeperWatchdog {
 }
 
 /** `CommandType` of native/addon/watchdog/keeper.h. */
-const commandTypes = { adopt: 1, arm: 2, release: 3, describe: 4, park: 6, 'hand over': 7, retime: 8 } as const;
+const commandTypes = {
+  adopt: 1,
+  arm: 2,
+  release: 3,
+  describe: 4,
+  park: 6,
+  'arm secondary': 6,
+  'hand over': 7,
+  retime: 8,
+} as const;
 
 type CommandName = keyof typeof commandTypes;
 
@@ -400,6 +442,7 @@ interface Failure {
 const verbs = {
   adopt: 'open',
   arm: 'arm',
+  'arm secondary': 'arm',
   release: 'disarm',
   describe: 'read',
   park: 'give a long timeout to',

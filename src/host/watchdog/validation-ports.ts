@@ -10,6 +10,7 @@ import { HoldfastError } from '../../core/errors.js';
 import { errnoName, loadNative, type NativeDevice, type NativeDeviceInfo, type WatchdogNative } from '../os/native.js';
 import { checkTimeout, checkWatchdogOptions, type WatchdogOptions } from './arguments.js';
 import { openCause, readKernelWatchdog } from './devices.js';
+import { maxBootMs } from './reset-time.js';
 import type { Step } from './validation-record.js';
 
 /** CLOCK_BOOTTIME milliseconds before and after a pet. */
@@ -99,14 +100,14 @@ async function isKernelCounting(path: string): Promise<boolean | null> {
  *
  * First it moves to the root cgroup, if it may. Otherwise whatever kills the validation's cgroup (memory.oom.group,
  * cgroup.kill, systemd's KillMode) would kill the witness too. Then it waits for a word on its input. If the input ends
- * without one, the validation was killed, and the witness appends the line. It retries for ten minutes until the line
+ * without one, the validation was killed, and the witness appends the line. It retries for half an hour until the line
  * is on disk; after that, a reset is no longer attributed to the watchdog. The line starts with a line break, because
  * the last step in the record may be incomplete.
  */
 const script = `[ -e "$3" ] && echo $$ >"$3"
 read -r word && exit
 tries=0
-while [ -e "$1" ] && [ $tries -lt 610 ]; do
+while [ -e "$1" ] && [ $tries -lt ${maxBootMs / 1_000 + 10} ]; do
   printf '\\n%s\\n' "$2" >>"$1" && sync "$1" && exit
   tries=$((tries + 1))
   sleep 1

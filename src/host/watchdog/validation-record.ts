@@ -3,7 +3,9 @@
  *
  * - `run` belongs to the validation that has no verdict yet. It holds one line of JSON for each step. Each step is on
  *   disk before the validation continues, so that the next boot can see how far it got.
- * - `watchdog0.json` and so on hold the verdict of the last validation of each device.
+ * - Each `.json` file holds the last verdict on one watchdog, and its content says on which. It is named after the device
+ *   at that time, such as `watchdog0.json`, where older agents look for it. It is named after the hardware if another
+ *   watchdog has taken that name, or if an older agent would misread it.
  */
 
 import {
@@ -19,13 +21,14 @@ import {
   write,
   writeSync,
 } from 'node:fs';
-import { mkdir, readdir, rm, stat } from 'node:fs/promises';
+import { mkdir, readdir, rm } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { promisify } from 'node:util';
 import { z } from 'zod';
 import { HoldfastError } from '../../core/errors.js';
 import { readAttribute, readPart, storeError, writeDurably } from '../os/files.js';
 import { NewerFormat, nullUnlessNewer, parseStored, withFormat } from '../store/stored-format.js';
+import { type Hardware, hardwareName, isSameHardware } from './identity.js';
 
 export const unknownBoard = 'unknown board';
 
@@ -92,7 +95,51 @@ const subject = {
   board: text,
   machine: text.nullable(),
   firmware: text.nullable(),
+  instance: z.exactOptional(z.int().nonnegative()),
+  /** For the report only. */
+  kernel: z.exactOptional(text),
 };
+
+const loadSchema = z.object({
+  seconds: z.int().positive(),
+  pets: z.int(),
+  longestGapMs: instant,
+  slowestPetMs: instant,
+});
+
+const resultSchema = z.object({
+  run: z.string(),
+  ...subject,
+  /** Beginning of the validation, ISO 8601. */
+  when: text.refine((when) => instant.safeParse(Date.parse(when)).success),
+  /** Id of the boot in which the validation began. */
+  bootBefore: text,
+  /** Id of the boot after the reset, in which the verdict was given; null if the node was not reset. */
+  bootAfter: text.nullable(),
+  timeoutAskedS: z.int().positive(),
+  /** The timeout that the driver set; null if the validation ended before that was known. */
+  timeoutS: z.int().positive().nullable(),
+  verdict: z.enum(['resets', 'did-not-reset', 'unfinished', 'reset-under-load']),
+  /** For `resets`, the reset came this many timeouts after the last pet, plus `delayMs` or less than 2 s. Otherwise null. */
+  kappa: z.union([z.literal(1), z.literal(2)]).nullable(),
+  /** How much later than kappa timeouts the reset may have come; 0 if it was punctual. Absent in older records. */
+  delayMs: z.exactOptional(z.number().min(0).max(20_000)),
+  /** From the last pet to the start of the next kernel, by the wall clock. */
+  bootedMs: z.exactOptional(z.number()),
+  /** The last load test that it has passed; with `reset-under-load`, the one that it has failed. */
+  load: z.exactOptional(loadSchema.partial().required({ seconds: true })),
+  /** The last test with a crashed kernel. */
+  crash: z.exactOptional(z.object({ result: z.enum(['resets', 'late', 'unknown']), sentence: text })),
+  /** Time from the last pet to the reset, and its error in either direction; null if not measured. */
+  measuredMs: z.number().nullable(),
+  uncertaintyMs: z.number().nullable(),
+  /** The verdict as a sentence, and the sentences that explain it. */
+  sentence: z.string(),
+  evidence: z.array(z.string()),
+  rounding: z.array(z.object({ askedS: z.int(), setS: z.int().nullable() })),
+  timeLeftS: z.int().nullable(),
+  pets: z.object({ count: z.int(), medianMs: z.number(), maxMs: z.number() }).nullable(),
+});
 
 /** The steps of a validation. Instants are CLOCK_BOOTTIME milliseconds, except wallMs. */
 export const stepSchema = z.discriminatedUnion('step', [
@@ -108,6 +155,8 @@ export const stepSchema = z.discriminatedUnion('step', [
     bootMs: instant,
     wallMs: instant,
     timeoutAskedS: z.int().positive(),
+    /** The verdict that was valid for this watchdog until now. */
+    earlier: z.exactOptional(resultSchema),
   }),
   /** Measurements taken while the watchdog was still being petted. */
   z.object({
@@ -123,6 +172,11 @@ export const stepSchema = z.discriminatedUnion('step', [
     timeLeftS: z.int().nullable(),
     pets: z.object({ count: z.int().positive(), medianMs: instant, maxMs: instant }),
   }),
+  /** The watchdog is petted under load from now on, and must not fire. */
+  z.object({ step: z.literal('load'), seconds: z.int().positive() }),
+  z.object({ step: z.literal('loaded'), load: loadSchema }),
+  /** Written instead of `last-pet-due`: the kernel is about to be crashed. */
+  z.object({ step: z.literal('crash'), wallMs: instant }),
   /** Written before the last pet. From here on the watchdog may reset the node. */
   z.object({ step: z.literal('last-pet-due'), bootMs: instant }),
   z.object({ step: z.literal('last-pet'), startMs: instant, endMs: instant, wallMs: instant }),
@@ -145,58 +199,51 @@ export type Measured = Extract<Step, { step: 'measured' }>;
 /** The last step of a validation whose node was not reset. */
 export type Ending = Extract<Step, { step: 'aborted' | 'interrupted' | 'outlived' }>;
 
-const resultSchema = z.object({
-  run: z.string(),
-  ...subject,
-  /** Beginning of the validation, ISO 8601. */
-  when: text.refine((when) => instant.safeParse(Date.parse(when)).success),
-  /** Id of the boot in which the validation began. */
-  bootBefore: text,
-  /** Id of the boot after the reset, in which the verdict was given; null if the node was not reset. */
-  bootAfter: text.nullable(),
-  timeoutAskedS: z.int().positive(),
-  /** The timeout that the driver set; null if the validation ended before that was known. */
-  timeoutS: z.int().positive().nullable(),
-  verdict: z.enum(['resets', 'did-not-reset', 'unfinished']),
-  /** For `resets`, the reset came this many timeouts after the last pet, plus less than 2 s. Otherwise null. */
-  kappa: z.union([z.literal(1), z.literal(2)]).nullable(),
-  /** Time from the last pet to the reset, and its error in either direction; null if not measured. */
-  measuredMs: z.number().nullable(),
-  uncertaintyMs: z.number().nullable(),
-  /** The verdict as a sentence, and the sentences that explain it. */
-  sentence: z.string(),
-  evidence: z.array(z.string()),
-  rounding: z.array(z.object({ askedS: z.int(), setS: z.int().nullable() })),
-  timeLeftS: z.int().nullable(),
-  pets: z.object({ count: z.int(), medianMs: z.number(), maxMs: z.number() }).nullable(),
-});
-
 /** The result of a validation. */
 export type Validation = Readonly<z.infer<typeof resultSchema>>;
 
-/** A watchdog as it is now, to be compared with a validation. */
-export interface Subject extends Board {
-  readonly device: string;
-  readonly driver: string | null;
-  /** `unknown` for a legacy driver. */
-  readonly identity: string;
+/** Such a watchdog is never armed, until a validation succeeds. */
+export function hasFailed({ verdict }: Validation): boolean {
+  return verdict === 'did-not-reset' || verdict === 'reset-under-load';
 }
 
 /** Returns a clause that says why a validation does not count for a watchdog as it is now, or null if it counts. */
-export function mismatch(validation: Validation, now: Subject): string | null {
+export function mismatch(validation: Validation, now: Board & Hardware): string | null {
   const doneWith = (what: string, then: string | null) => `it was done with the ${what} ${then ?? 'unknown'}`;
-  const { device, driver, identity, board, machine, firmware } = validation;
-  if (device !== now.device) return doneWith('device', device);
-  if (driver !== now.driver) return doneWith('driver', driver);
-  if (now.identity !== 'unknown' && identity.trim() !== now.identity.trim()) return doneWith('identity', identity);
+  const { driver, identity, kind, board, machine, firmware } = validation;
+  if (!isSameHardware(validation, now)) return doneWith('identity', identity);
   if (board !== now.board) return doneWith('board', board);
   if (machine !== now.machine) return 'it was done on another host of the same model, with different serial numbers';
-  if (firmware === now.firmware) return null;
+  // An update may break a watchdog, but is no evidence of a repair.
+  if (hasFailed(validation)) return null;
+  if (driver !== null && now.driver !== null && driver !== now.driver) return doneWith('driver', driver);
+  if (firmware === now.firmware || kind === 'software') return null;
   return `${doneWith('firmware', firmware)}, but this node now has ${now.firmware ?? 'an unknown one'}`;
 }
 
-/** Names of the kernel's watchdogs. Other files, such as copies of a record, are ignored. */
-const recordName = /^watchdog\d{0,2}\.json$/;
+/** Other files, such as copies of a record, are ignored. */
+const recordName = /^(watchdog\d{0,2}|hardware-\w*-\d{1,2})\.json$/;
+
+/** Returns the names, without `.json`, under which a new verdict on this watchdog may be stored. */
+function recordNames(hardware: Hardware): readonly [byNumber: string, byHardware: string] {
+  return [basename(hardware.device), hardwareName(hardware)];
+}
+
+/** Returns what the records have on one watchdog. Those that cannot be read are attributed by their names. */
+export function recordsOn(hardware: Hardware, { results, damaged, newer }: ValidationRecords) {
+  const named = <T>(byName: ReadonlyMap<string, T>): T | null =>
+    recordNames(hardware)
+      .map((name) => byName.get(name))
+      .find(Boolean) ?? null;
+  // Older versions have kept one record for each number that it ever had.
+  const own = results.filter((result) => isSameHardware(result, hardware)).sort((a, b) => b.when.localeCompare(a.when));
+  const failure = own.find(({ verdict }) => verdict !== 'unfinished');
+  return {
+    result: failure && hasFailed(failure) ? failure : (own[0] ?? null),
+    damaged: named(damaged),
+    newer: named(newer),
+  };
+}
 
 /**
  * Enough for a validation with a timeout of one minute. `run` has this length from the beginning, because then each
@@ -208,9 +255,9 @@ const maxFileBytes = 2 * runFileBytes;
 
 export interface ValidationRecords {
   readonly results: readonly Validation[];
-  /** Devices whose record is damaged or cannot be read, with the path of the record. */
+  /** The paths of the records that are damaged or cannot be read, by name. */
   readonly damaged: ReadonlyMap<string, string>;
-  /** Devices whose record has a newer format, with the error that says so. */
+  /** The errors of the records that have a newer format, by name. */
   readonly newer: ReadonlyMap<string, NewerFormat>;
 }
 
@@ -226,14 +273,18 @@ export class ValidationFiles {
     return join(this.#directory, 'run');
   }
 
-  async records(): Promise<ValidationRecords> {
+  async #read(): Promise<ResultRecord[]> {
     const names = (await namesIn(this.#directory)).filter((name) => recordName.test(name));
-    const records = await Promise.all(names.map((name) => readRecord(join(this.#directory, name))));
+    return Promise.all(names.map((name) => readRecord(join(this.#directory, name))));
+  }
+
+  async records(): Promise<ValidationRecords> {
+    const records = await this.#read();
     const damaged = records.filter(({ result, newer }) => result === null && newer === undefined);
     return {
       results: records.flatMap(({ result }) => (result === null ? [] : [result])),
-      damaged: new Map(damaged.map(({ path }) => [deviceOf(path), path])),
-      newer: new Map(records.flatMap(({ path, newer }) => (newer === undefined ? [] : [[deviceOf(path), newer]]))),
+      damaged: new Map(damaged.map(({ path }) => [nameOf(path), path])),
+      newer: new Map(records.flatMap(({ path, newer }) => (newer === undefined ? [] : [[nameOf(path), newer]]))),
     };
   }
 
@@ -244,11 +295,25 @@ export class ValidationFiles {
   async writeResult(result: Validation): Promise<void> {
     await stored(this.#directory, async () => {
       await mkdir(this.#directory, { recursive: true, mode: 0o700 });
-      const path = join(this.#directory, `${basename(result.device)}.json`);
-      const { newer } = await readRecord(path);
-      if (newer !== undefined) throw newer;
-      await writeDurably(path, () => `${JSON.stringify(withFormat(result), null, 2)}\n`);
+      const names = recordNames(result);
+      const name = names[result.delayMs ? 1 : 0];
+      const records = await this.#read();
+      const replaced = records.filter(({ path, result: old }) =>
+        old === null ? names.includes(nameOf(path)) : isSameHardware(old, result),
+      );
+      for (const { newer } of replaced) if (newer !== undefined) throw newer;
+      const other = records.find((record) => nameOf(record.path) === name && !replaced.includes(record))?.result;
+      if (other) await this.#write(hardwareName(other), other);
+      await this.#write(name, result);
+      for (const { path } of replaced) if (nameOf(path) !== name) await rm(path, { force: true });
     });
+  }
+
+  #write(name: string, result: Validation): Promise<void> {
+    return writeDurably(
+      join(this.#directory, `${name}.json`),
+      () => `${JSON.stringify(withFormat(result), null, 2)}\n`,
+    );
   }
 
   /** Returns the steps of the validation that has no verdict yet, or null if there is none. */
@@ -385,15 +450,15 @@ async function readRecord(path: string): Promise<ResultRecord> {
   );
   try {
     const result = parsed(resultSchema, path, content);
-    return { path, result: result?.device === deviceOf(path) ? result : null };
+    return { path, result: result && recordNames(result).includes(nameOf(path)) ? result : null };
   } catch (error) {
     if (!(error instanceof NewerFormat)) throw error;
     return { path, result: null, newer: error };
   }
 }
 
-function deviceOf(path: string): string {
-  return `/dev/${basename(path, '.json')}`;
+function nameOf(path: string): string {
+  return basename(path, '.json');
 }
 
 /** Returns the error for a `run` that shows that a watchdog was tested, but no longer which one. */
@@ -421,59 +486,5 @@ async function stored<T>(directory: string, write: () => Promise<T>): Promise<T>
   } catch (error) {
     if (error instanceof HoldfastError) throw error;
     throw storeError('write', directory, error);
-  }
-}
-
-/** The polling interval for the records. The operator expects the agent to pick up the result of a validation soon. */
-const pollMs = 5_000;
-
-/**
- * Detects that a verdict was written or removed after the agent read the records. The agent chose its watchdog from
- * those records, so it must no longer arm it, and has to be restarted.
- */
-export class ValidationChanges {
-  readonly #directory: string;
-  readonly #atStart: string;
-
-  private constructor(directory: string, atStart: string) {
-    this.#directory = directory;
-    this.#atStart = atStart;
-  }
-
-  /** Must be called before the records are read, so that no change is missed. */
-  static async open(stateDir: string): Promise<ValidationChanges> {
-    const directory = join(stateDir, 'watchdog');
-    return new ValidationChanges(directory, await stampOf(directory));
-  }
-
-  /** Returns a sentence if the records have changed, else null. Never rejects. */
-  async problem(): Promise<string | null> {
-    if ((await stampOf(this.#directory)) === this.#atStart) return null;
-    return `the validation records in ${this.#directory} have changed since this agent started: restart the agent`;
-  }
-
-  /** Checks every few seconds while `mayNotify` returns true. Calls `notify` once, when the records have changed. */
-  watch(mayNotify: () => boolean, notify: (problem: string) => void, everyMs = pollMs): void {
-    const poll = async (): Promise<void> => {
-      const problem = mayNotify() ? await this.problem() : null;
-      if (problem !== null && mayNotify()) notify(problem);
-      else setTimeout(poll, everyMs).unref();
-    };
-    setTimeout(poll, everyMs).unref();
-  }
-}
-
-/** Returns a text that changes with each record, because records are replaced and never rewritten. Never rejects. */
-async function stampOf(directory: string): Promise<string> {
-  try {
-    const names = (await readdir(directory)).filter((name) => name.endsWith('.json')).sort();
-    const stamps = names.map(async (name) => {
-      const { ino, ctimeNs } = await stat(join(directory, name), { bigint: true });
-      return `${name} ${ino} ${ctimeNs}`;
-    });
-    return (await Promise.all(stamps)).join('\n');
-  } catch (error) {
-    const { code } = error as NodeJS.ErrnoException;
-    return code === 'ENOENT' ? '' : String(code);
   }
 }

@@ -13,9 +13,12 @@
  */
 
 import { HoldfastError } from '../../core/errors.js';
+import { petIntervalMs } from '../../core/fencing/budget.js';
+import { maxBootMs } from './reset-time.js';
+import { SignPace } from './sign-pace.js';
+import { minValidationTimeoutS, shortestTimeoutS, usualTimeoutS } from './timing.js';
 import type { PetTimes, ValidationDevice } from './validation-ports.js';
 import { type Ending, type Measured, maxTextCharacters, type Step } from './validation-record.js';
-import { maxBootMs } from './validation-verdict.js';
 
 export interface RunPorts {
   readonly device: ValidationDevice;
@@ -31,6 +34,10 @@ export interface RunPorts {
   wanted(): Interruption | null;
   /** From the end of `start` until `release`, the witness records it if this process dies. */
   readonly witness: { start(): Promise<void>; release(): void };
+  /** If present, the watchdog must not fire under this load first. `start` returns the function that ends it. */
+  readonly load?: { readonly seconds: number; start(): () => Promise<void> };
+  /** If present, it crashes the kernel right after the last pet. */
+  readonly crash?: () => never;
 }
 
 export interface Interruption {
@@ -45,15 +52,15 @@ export interface RunOptions {
   /** 0 if the driver states no limit. */
   readonly maxTimeoutS: number;
   readonly nowayout: boolean;
+  /** An earlier validation has measured kappa, so the timeout may be a short one. */
+  readonly isKappaKnown?: boolean;
 }
 
 /** The end of a validation whose node was not reset. */
 export type RunEnd = Ending['step'];
 
-/** With a shorter timeout, driver ticks and the duration of the reset make one expiry look like two. */
-export const minValidationTimeoutS = 5;
 /** Timeouts to try on the driver. They include all that the agent may use. */
-const askedS = [2, 3, 5, 6, 7, 8, 10, 15, 20, 30, 60];
+const askedS = [2, 3, 4, 5, 6, 7, 8, 10, 15, 20, 30, 60];
 const pets = 50;
 const petPauseMs = 20;
 const minSignPauseMs = 250;
@@ -71,6 +78,9 @@ const retryMs = 1_000;
 const tooLateToNotifyMs = maxBootMs + 10_000;
 /** Number of timeouts to wait for the reset. A usable watchdog needs at most two. */
 const waitedTimeouts = 4;
+/** With a short timeout, a late reset needs more than that. */
+const minWaitedMs = 20_000;
+const loadMarginMs = 2_000;
 const sayEveryMs = 1_000;
 
 /**
@@ -146,29 +156,72 @@ async function prepare(
   ports: RunPorts,
 ): Promise<{ readonly timeoutS: number } | { readonly reason: string }> {
   const measured = await measure(options, ports);
+  if ('reason' in measured) return measured;
   const { timeoutS } = measured;
-  if (timeoutS < minValidationTimeoutS)
+  if (timeoutS < (options.isKappaKnown ? Math.min(options.timeoutS, minValidationTimeoutS) : minValidationTimeoutS))
     return { reason: `the driver changes a timeout of ${options.timeoutS} s to ${timeoutS} s, which is too short` };
   await storePetting(measured, ports);
   await ports.witness.start();
+  if (ports.load && ports.wanted() === null) await petUnderLoad(ports.load, measured, ports);
+  if (ports.crash && ports.wanted() === null) {
+    ports.say('crashing the kernel: if this node is not back 10 minutes after its usual boot time, reset it by hand');
+    await storePetting({ step: 'crash', wallMs: ports.clock.wallMs() }, ports);
+    ports.device.pet();
+    if (ports.wanted() === null) ports.crash();
+  }
   if (ports.wanted() === null) await storePetting({ step: 'last-pet-due', bootMs: ports.clock.bootMs() }, ports);
   return ports.wanted() ?? { timeoutS };
 }
 
-async function measure(options: RunOptions, ports: RunPorts): Promise<Measured> {
+async function measure(options: RunOptions, ports: RunPorts): Promise<Measured | { readonly reason: string }> {
   const { device } = ports;
   device.start();
   const { identity, bootStatus } = device.describe();
   const rounding = roundings(options, device);
-  const timeoutS = device.setTimeout(options.timeoutS) ?? device.describe().timeoutS;
+  device.setTimeout(Math.max(options.timeoutS, usualTimeoutS));
+  const pets = summary(await petOften(ports));
+  const wantedS = Math.max(options.timeoutS, shortestTimeoutS({ ...options, identity }, rounding, pets.maxMs));
+  const timeoutS = device.setTimeout(wantedS);
+  if (timeoutS === null)
+    return {
+      reason: `the driver refuses a timeout of ${wantedS} s, so the agent could not arm it: unlock its timeout in the firmware settings, or use another watchdog`,
+    };
   device.pet();
   const timeLeftS = device.describe().timeLeftS || null;
-  const durations = await petOften(ports);
   return {
-    ...{ step: 'measured', identity, timeoutS, bootStatus, rounding, timeLeftS },
+    ...{ step: 'measured', identity, timeoutS, bootStatus, rounding, timeLeftS, pets },
     boardClockErrorMs: ports.boardClockErrorMs(),
-    pets: summary(durations),
   };
+}
+
+/**
+ * Pets far less often than the agent, so that a watchdog that fires early does so now, and not while an agent restarts.
+ * The rest of the timeout is for a tick of the driver and a late pet.
+ */
+async function petUnderLoad(
+  { seconds, start }: NonNullable<RunPorts['load']>,
+  { timeoutS, pets }: Measured,
+  ports: RunPorts,
+): Promise<void> {
+  const { device, clock, sleep, say, wanted } = ports;
+  const gapMs = Math.max(petIntervalMs, timeoutS * 1_000 - loadMarginMs - 2 * pets.maxMs);
+  await storePetting({ step: 'load', seconds }, ports);
+  const load = { seconds, pets: 0, longestGapMs: 0, slowestPetMs: 0 };
+  const stop = start();
+  try {
+    let lastMs = device.pet().endMs;
+    for (const untilMs = lastMs + seconds * 1_000; lastMs < untilMs && wanted() === null; load.pets++) {
+      say(`petting under load for another ${Math.ceil((untilMs - lastMs) / 1_000)} s`);
+      while (clock.bootMs() < lastMs + gapMs && wanted() === null) await sleep(petPauseMs);
+      const { startMs, endMs } = device.pet();
+      load.longestGapMs = Math.max(load.longestGapMs, startMs - lastMs);
+      load.slowestPetMs = Math.max(load.slowestPetMs, endMs - startMs);
+      lastMs = endMs;
+    }
+  } finally {
+    await whilePetting(stop(), ports);
+  }
+  if (wanted() === null) await storePetting({ step: 'loaded', load }, ports);
 }
 
 function roundings({ minTimeoutS, maxTimeoutS }: RunOptions, device: ValidationDevice) {
@@ -213,9 +266,13 @@ function follow(appended: Promise<void>): Write {
 }
 
 /** Stores a step from before the last pet, and pets meanwhile, so that a slow disk does not lead to an early reset. */
-async function storePetting(step: Step, { append, device, clock, sleep }: RunPorts): Promise<void> {
+function storePetting(step: Step, ports: RunPorts): Promise<void> {
+  return whilePetting(ports.append(step), ports);
+}
+
+async function whilePetting(written: Promise<void>, { device, clock, sleep }: RunPorts): Promise<void> {
   const startMs = clock.bootMs();
-  const write = follow(append(step));
+  const write = follow(written);
   while (write.outcome === 'under-way') {
     if (clock.bootMs() - startMs > maxStoreMs) throw diskSilent(`for ${maxStoreMs / 1_000} s`);
     device.pet();
@@ -247,8 +304,8 @@ async function leaveAlone(timeoutS: number, ports: RunPorts): Promise<Ending> {
 async function showLife(timeoutS: number, lastPet: PetTimes, first: Write, ports: RunPorts): Promise<Ending> {
   const { clock, sleep, append, wanted } = ports;
   const report = progress(ports);
-  const pace = new SignPace(lastPet.endMs);
-  const waitedMs = waitedTimeouts * timeoutS * 1_000;
+  const pace = new SignPace(lastPet.endMs, timeoutS);
+  const waitedMs = Math.max(minWaitedMs, waitedTimeouts * timeoutS * 1_000);
   const signPauseMs = Math.max(minSignPauseMs, waitedMs / maxSigns);
   let write = first;
   let late = 0;
@@ -335,7 +392,7 @@ async function storeEnd(
       if (write.outcome === 'failed') write = follow(append(ending));
     }
     if (isOpen) petIfPossible(device);
-    await sleep(petPauseMs);
+    await sleep(nowMs - startMs < maxStoreMs ? petPauseMs : minSignPauseMs);
   }
 }
 
@@ -353,52 +410,4 @@ function petIfPossible(device: ValidationDevice): void {
  */
 function messageOf(error: unknown): string {
   return (error instanceof Error ? error.message : String(error)).slice(0, maxTextCharacters);
-}
-
-type Sign = Extract<Step, { step: 'alive' }>;
-
-/** A sign of life is overdue after this many times the longest recent interval between two signs. */
-const patience = 3;
-/** Number of recent intervals. */
-const remembered = 16;
-/** Other programs may delay a write to a fast disk by this much. */
-const minOverdueMs = 750;
-/** With a longer time, a reset one timeout after the last pet would not stay within the margin of the verdict. */
-const maxOverdueMs = 1_800;
-
-/**
- * Decides when the next sign of life is overdue. Each sign records that time. A slow disk gets more time, but then the
- * time of the reset is known less exactly.
- */
-export class SignPace {
-  #intervalsMs: readonly number[] = [];
-  #lastMs: number;
-  #overdueMs: number;
-  #nextOverdueMs: number;
-
-  /** @param petMs end of the last pet. All instants here are CLOCK_BOOTTIME milliseconds. */
-  constructor(petMs: number) {
-    this.#lastMs = petMs;
-    this.#overdueMs = petMs + maxOverdueMs;
-    this.#nextOverdueMs = this.#overdueMs;
-  }
-
-  /** Time by which the step that is being written has to be on disk. */
-  get overdueMs(): number {
-    return this.#overdueMs;
-  }
-
-  /** Returns the next sign of life. Must be called only when the previous step is on disk. */
-  next(nowMs: number): Sign {
-    this.#intervalsMs = [...this.#intervalsMs, nowMs - this.#lastMs].slice(-remembered);
-    this.#lastMs = nowMs;
-    this.#overdueMs = this.#nextOverdueMs;
-    this.#nextOverdueMs = nowMs + this.#allowanceMs();
-    return { step: 'alive', bootMs: nowMs, untilMs: this.#nextOverdueMs };
-  }
-
-  #allowanceMs(): number {
-    if (this.#intervalsMs.length < remembered) return maxOverdueMs;
-    return Math.min(maxOverdueMs, Math.max(minOverdueMs, patience * Math.max(...this.#intervalsMs)));
-  }
 }

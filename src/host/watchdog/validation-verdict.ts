@@ -1,25 +1,32 @@
 /**
  * Derives the verdict of a validation from the steps in its record and the state of the node afterwards.
- *
- * The last sign of life shows when the node went down. If that was one or two timeouts after the last pet, the watchdog
- * reset the node. At any other time it may have been a power failure, and the verdict is `unfinished`. A verdict is
- * never better than the truth, whatever interrupts the validation, except when the power fails just as the reset is
- * due.
+ * reset-time.ts judges the time at which the node went down.
  */
 
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { HoldfastError } from '../../core/errors.js';
 import { isSameBoot } from '../os/boot-id.js';
 import { localTime } from '../os/local-time.js';
 import { readBootId } from '../os/machine.js';
 import { readLiving } from '../os/process.js';
-import { cardReset, readKernelWatchdog } from './devices.js';
+import { findWatchdogs } from './devices.js';
+import { type Hardware, isSameHardware, withInstances } from './identity.js';
+import {
+  type BootFacts,
+  bootStatusSentence,
+  checkCrash,
+  checkReset,
+  type Finding,
+  unfinished,
+  whenDown,
+} from './reset-time.js';
 import {
   type Begin,
   damagedRun,
+  hasFailed,
   type Measured,
   mismatch,
+  recordsOn,
   type Step,
   type Validation,
   type ValidationFiles,
@@ -46,7 +53,7 @@ export async function completeValidation(files: ValidationFiles, wallMs: number,
   if (steps === null) return { outcome: 'none' };
   const [begin] = steps;
   const first = begin?.step === 'begin' ? begin : null;
-  const facts = await bootFacts(first?.device ?? null, wallMs, root);
+  const facts = await bootFacts(first, wallMs, root);
   if (first !== null && (await isUnderWay(first, facts.bootId, root))) {
     return { outcome: 'under-way', pid: first.pid, device: first.device };
   }
@@ -84,48 +91,48 @@ export async function conclude(
 }
 
 /**
- * Ensures that an unfinished validation does not replace the verdict `did-not-reset`, nor a damaged record that may
- * have said so. The watchdog stays refused until a validation shows that it resets the node.
+ * Ensures that an unfinished validation does not replace a failure, nor a damaged record that may
+ * have been one. The watchdog stays refused until a validation shows that it resets the node.
  */
 async function keepingRefusal(files: ValidationFiles, validation: Validation): Promise<Validation> {
   if (validation.verdict !== 'unfinished') return validation;
-  const { device, when, sentence } = validation;
+  const { when, sentence } = validation;
   const since = `the validation of ${localTime(Date.parse(when))} is ${sentence}`;
-  const { results, damaged } = await files.records();
-  if (damaged.has(device)) {
+  const { result: before, damaged } = recordsOn(validation, await files.records());
+  if (damaged !== null) {
     const doubt = `the previous record was damaged, and may have said that the watchdog did not reset this node; ${since}`;
     return { ...validation, verdict: 'did-not-reset', sentence: doubt };
   }
-  const before = results.find((result) => result.device === device);
-  if (before?.verdict !== 'did-not-reset') return validation;
+  if (before === null || !hasFailed(before)) return validation;
   if (mismatch(before, validation) !== null) return validation;
-  const { run, bootBefore, bootAfter, evidence } = validation;
-  return { ...before, run, bootBefore, bootAfter, evidence: [`this verdict stands, because ${since}`, ...evidence] };
+  // The next run may confirm the time that this one has measured.
+  const { run, device, bootBefore, bootAfter, evidence, timeoutS, measuredMs, uncertaintyMs } = validation;
+  return {
+    ...before,
+    ...(measuredMs !== null && { timeoutS, measuredMs, uncertaintyMs }),
+    run,
+    device,
+    bootBefore,
+    bootAfter,
+    evidence: [`this verdict stands, because ${since}`, ...evidence],
+  };
 }
 
-/** The current boot, as far as it matters for a verdict. */
-export interface BootFacts {
-  readonly bootId: string;
-  /** Start of the kernel by the wall clock. */
-  readonly bootWallMs: number;
-  /** Result of WDIOC_GETBOOTSTATUS; null if the device does not exist or does not report it. */
-  readonly bootStatus: number | null;
-}
-
-async function bootFacts(device: string | null, wallMs: number, root: string): Promise<BootFacts> {
+async function bootFacts(tested: Hardware | null, wallMs: number, root: string): Promise<BootFacts> {
   const [uptimeS] = (await readFile(join(root, '/proc/uptime'), 'utf8')).split(' ');
-  const bootStatus = device === null ? null : await bootStatusOf(device, root);
+  const bootStatus = tested === null ? null : await bootStatusOf(tested, root);
   return { bootId: readBootId(root), bootWallMs: wallMs - Number(uptimeS) * 1_000, bootStatus };
 }
 
-async function bootStatusOf(device: string, root: string): Promise<number | null> {
-  try {
-    const { inSysfs, bootStatus } = await readKernelWatchdog(device, root);
-    return inSysfs ? bootStatus : null;
-  } catch (error) {
-    if (error instanceof HoldfastError) return null;
-    throw error;
-  }
+async function bootStatusOf(tested: Hardware, root: string): Promise<number | null> {
+  const found = withInstances((await findWatchdogs(root)).watchdogs).find((each) => isSameHardware(each, tested));
+  return found?.inSysfs ? found.bootStatus : null;
+}
+
+/** Returns the first step of the validation that is about to reset this node, or null. @throws HF_STORE */
+export async function runningValidation(files: ValidationFiles): Promise<Begin | null> {
+  const [begin] = (await files.run()) ?? [];
+  return begin?.step === 'begin' && (await isUnderWay(begin, readBootId(), '/')) ? begin : null;
 }
 
 /**
@@ -148,29 +155,51 @@ export type DriverOutcome =
   /** The last pet was due, but the beginning of the record is lost: it is unknown which watchdog was validated. */
   | { readonly outcome: 'damaged' };
 
-/** Longest time from the expiry of the watchdog to the reset: resetTimeMs in src/core/fencing/budget.ts. */
-const marginMs = 2_000;
-/** Drivers count in ticks of up to one second, so each expiry may come this much early. */
-const tickMs = 1_000;
-/** If the time of the reset is less certain than this, one expiry cannot be distinguished from two. */
-const maxUncertaintyMs = 1_500;
-/** The wall clock may be set back by this much during the reset. If it is more, the clock proves nothing. */
-const wallErrorMs = 3_000;
-/** Longest time for the firmware, a file system check and everything else before the kernel starts. */
-export const maxBootMs = 600_000;
-
 /** Each of these steps shows that the last pet was due, even if the others are lost. */
 const triedSteps: ReadonlySet<Step['step']> = new Set(['last-pet-due', 'last-pet', 'alive', 'outlived']);
 
 export function checkRun(steps: readonly Step[], facts: BootFacts): DriverOutcome {
   const begin = stepOf(steps, 'begin');
   const isTried = steps.some(({ step }) => triedSteps.has(step)) && stepOf(steps, 'aborted') === undefined;
+  const burnIn = begin && !isTried ? checkBurnIn(steps, begin, facts) : null;
+  if (burnIn !== null) return { outcome: 'verdict', validation: burnIn };
   if (!isTried) return { outcome: 'untried', sentence: untried(begin, steps, facts) };
   if (begin === undefined) return { outcome: 'damaged' };
   const measured = stepOf(steps, 'measured');
   const finding = find(steps, begin, measured, facts);
+  const load = stepOf(steps, 'loaded')?.load ?? begin.earlier?.load;
+  const crash = begin.earlier?.crash;
   const bootAfter = isSameBoot(begin.bootId, facts.bootId) ? null : facts.bootId;
-  return { outcome: 'verdict', validation: { ...subjectOf(begin, measured), bootAfter, ...finding } };
+  return {
+    outcome: 'verdict',
+    validation: {
+      ...subjectOf(begin, measured),
+      bootAfter,
+      ...(load && { load }),
+      ...(crash && { crash }),
+      ...finding,
+    },
+  };
+}
+
+/** Returns the verdict if the node went down in a load test or a crash test; otherwise null. */
+function checkBurnIn(steps: readonly Step[], begin: Begin, facts: BootFacts): Validation | null {
+  const [last, measured] = [steps.at(-1), stepOf(steps, 'measured')];
+  if (measured === undefined || isSameBoot(begin.bootId, facts.bootId)) return null;
+  const { earlier, run, device, bootId: bootBefore } = begin;
+  if (last?.step === 'crash' && earlier !== undefined) {
+    const crash = checkCrash({ measured, facts, bootedMs: facts.bootWallMs - last.wallMs, earlier });
+    const load = stepOf(steps, 'loaded')?.load;
+    return { ...earlier, ...(load && { load }), run, device, bootBefore, bootAfter: facts.bootId, crash };
+  }
+  if (last?.step !== 'load') return null;
+  return {
+    ...subjectOf(begin, measured),
+    ...{ verdict: 'reset-under-load', kappa: null, measuredMs: null, uncertaintyMs: null, bootAfter: facts.bootId },
+    load: { seconds: last.seconds },
+    sentence: `the node went down under load while the watchdog was being petted, with a timeout of ${measured.timeoutS} s: it fires early, or the host is unstable`,
+    evidence: [bootStatusSentence(measured.bootStatus, facts.bootStatus)],
+  };
 }
 
 function stepOf<Name extends Step['step']>(
@@ -193,22 +222,14 @@ function subjectOf(begin: Begin, measured: Measured | undefined) {
   const { run, device, driver, kind, board, machine, firmware, timeoutAskedS, bootId: bootBefore } = begin;
   return {
     ...{ run, device, driver, kind, board, machine, firmware, timeoutAskedS, bootBefore },
-    identity: measured?.identity ?? begin.identity,
+    ...(begin.instance !== undefined && { instance: begin.instance }),
+    ...(begin.kernel !== undefined && { kernel: begin.kernel }),
+    identity: begin.identity === 'unknown' ? (measured?.identity ?? begin.identity) : begin.identity,
     when: new Date(begin.wallMs).toISOString(),
     timeoutS: measured?.timeoutS ?? null,
     rounding: measured?.rounding ?? [],
     timeLeftS: measured?.timeLeftS ?? null,
     pets: measured?.pets ?? null,
-  };
-}
-
-type Finding = Pick<Validation, 'verdict' | 'kappa' | 'measuredMs' | 'uncertaintyMs' | 'sentence' | 'evidence'>;
-
-function unfinished(reason: string, evidence: readonly string[] = []): Finding {
-  return {
-    ...{ verdict: 'unfinished', kappa: null, measuredMs: null, uncertaintyMs: null },
-    sentence: `unfinished: ${reason}: validate again`,
-    evidence: [...evidence],
   };
 }
 
@@ -221,7 +242,7 @@ function find(steps: readonly Step[], begin: Begin, measured: Measured | undefin
   if (isSameBoot(begin.bootId, facts.bootId)) return unfinished('its command died, and this node was not reset');
   const down = whenDown(steps, pet);
   if (down === null) return unfinished('the node went down at the last pet');
-  return checkReset(down, measured, facts, facts.bootWallMs - pet.wallMs);
+  return checkReset(down, { measured, facts, bootedMs: facts.bootWallMs - pet.wallMs, earlier: begin.earlier });
 }
 
 function didNotReset(waitedS: number, { timeoutS }: Measured): Finding {
@@ -230,88 +251,4 @@ function didNotReset(waitedS: number, { timeoutS }: Measured): Finding {
     sentence: `it did not reset this node, which was still running ${waitedS.toFixed(1)} s after the last pet with a timeout of ${timeoutS} s`,
     evidence: [],
   };
-}
-
-/** When the node went down, in milliseconds after the last pet. */
-interface DownAt {
-  readonly earliestMs: number;
-  readonly latestMs: number;
-}
-
-/**
- * The node was alive at its last sign of life. It went down before the next sign was overdue, because otherwise the
- * validation would have disarmed the watchdog.
- */
-function whenDown(steps: readonly Step[], pet: Extract<Step, { step: 'last-pet' }>): DownAt | null {
-  const last = steps.findLast((step) => step.step === 'alive');
-  if (last?.step !== 'alive') return null;
-  return { earliestMs: last.bootMs - pet.endMs, latestMs: last.untilMs - pet.startMs };
-}
-
-/** @param bootedMs time from the last pet to the start of the current kernel, by the wall clock */
-function checkReset(down: DownAt, measured: Measured, facts: BootFacts, bootedMs: number): Finding {
-  const { earliestMs, latestMs } = down;
-  const evidence = [
-    `the last sign of life came ${inSeconds(earliestMs)} after the last pet; had the node kept running, it would have disarmed the watchdog ${inSeconds(latestMs)} after that pet`,
-    `the next kernel (boot id ${facts.bootId}) started ${inSeconds(bootedMs)} after the last pet, by the wall clock${clockSentence(measured)}`,
-    bootStatusSentence(measured.bootStatus, facts.bootStatus),
-  ];
-  if (latestMs - earliestMs > 2 * maxUncertaintyMs) {
-    return unfinished('the disk is too slow, or the node too busy, to determine when the node went down', evidence);
-  }
-  if (bootedMs < earliestMs - wallErrorMs - (measured.boardClockErrorMs ?? 0)) {
-    return unfinished(
-      'the wall clock went back during the reset, so the time of the next boot is unknown: set the clock',
-      evidence,
-    );
-  }
-  if (bootedMs - latestMs > maxBootMs) {
-    return unfinished('the node was down for much longer than a reset takes', evidence);
-  }
-  const kappa = kappaOf(latestMs, measured.timeoutS);
-  if (kappa === null) return unfinished(mistimed(down, measured.timeoutS), evidence);
-  const measuredMs = Math.round((earliestMs + latestMs) / 2);
-  const uncertaintyMs = Math.ceil((latestMs - earliestMs) / 2);
-  return {
-    ...{ verdict: 'resets', kappa, measuredMs, uncertaintyMs },
-    sentence: `it reset this node ${inSeconds(measuredMs)} ± ${inSeconds(uncertaintyMs)} after the last pet, with a timeout of ${measured.timeoutS} s: kappa ${kappa}`,
-    evidence,
-  };
-}
-
-/**
- * Returns how many timeouts after the last pet the node went down; null if it was neither one nor two. If both fit, as
- * they may with a short timeout, the result is 2, which is the safe assumption. The latest possible time counts,
- * because the budget relies on the reset coming within the margin.
- */
-function kappaOf(latestMs: number, timeoutS: number): 1 | 2 | null {
-  const fits = (kappa: 1 | 2) => {
-    const dueMs = kappa * timeoutS * 1_000;
-    return latestMs >= dueMs - kappa * tickMs && latestMs < dueMs + marginMs;
-  };
-  if (fits(2)) return 2;
-  return fits(1) ? 1 : null;
-}
-
-function mistimed({ earliestMs, latestMs }: DownAt, timeoutS: number): string {
-  const went = `the node went down ${inSeconds(earliestMs)} to ${inSeconds(latestMs)} after the last pet`;
-  if (latestMs < timeoutS * 1_000) return `${went}, before the watchdog was due (timeout ${timeoutS} s)`;
-  return `${went}, which is neither one timeout of ${timeoutS} s nor two`;
-}
-
-function clockSentence({ boardClockErrorMs }: Measured): string {
-  if (boardClockErrorMs === null || boardClockErrorMs < wallErrorMs) return '';
-  return `, from which the board's clock differed by ${inSeconds(boardClockErrorMs)}`;
-}
-
-function bootStatusSentence(before: number, after: number | null): string {
-  if (after === null) return 'the driver is not loaded, so it cannot report what caused the reset';
-  if ((after & cardReset) === 0)
-    return 'the driver does not report that it caused the reset, but many drivers never do';
-  const already = (before & cardReset) !== 0 ? ', but it did so before the validation as well' : '';
-  return `the driver reports that it caused the reset (WDIOF_CARDRESET)${already}`;
-}
-
-function inSeconds(ms: number): string {
-  return `${(ms / 1_000).toFixed(2)} s`;
 }

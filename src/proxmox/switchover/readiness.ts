@@ -6,6 +6,7 @@ import { list } from '../../core/text.js';
 import type { Config } from '../../host/config.js';
 import type { CommandRunner } from '../../host/os/process.js';
 import { findConfiguredWatchdog, knownWatchdogs, trustIn } from '../../host/watchdog/choice.js';
+import { loadSoftdog } from '../../host/watchdog/softdog.js';
 import type { ClusterView } from '../cluster-view.js';
 
 /** Returns the version of the package pve-ha-manager; null if it is not known. */
@@ -29,13 +30,18 @@ export async function watchdogObstacle(
 ): Promise<Problem | null> {
   if (watchdog.kind === 'emulated') return null;
   try {
-    const unstoppable = (await knownWatchdogs(stateDir, root)).watchdogs.find(({ nowayout }) => nowayout);
+    const { watchdogs } = await knownWatchdogs(stateDir, root);
+    const unstoppable = watchdogs.find(({ nowayout }) => nowayout);
     if (unstoppable !== undefined) {
       const cause = `${unstoppable.device} cannot be stopped, so the node would be reset when the watchdog changes hands`;
       return problem(cause, 'load its driver with nowayout=0');
     }
-    const { device, known, insteadOf } = await findConfiguredWatchdog(watchdog.device, stateDir, root, async () => {});
-    const trust = trustIn(device, known, watchdog, insteadOf);
+    // Proxmox VE releases its watchdog in the take-over.
+    const policy = { ...watchdog, whyTaken: () => null };
+    const hasSoftdog = watchdogs.some(({ kind }) => kind === 'software');
+    const load = hasSoftdog || root !== '/' ? async () => undefined : loadSoftdog;
+    const { device, known, insteadOf } = await findConfiguredWatchdog(watchdog.device, stateDir, root, load, policy);
+    const trust = trustIn(device, known, policy, insteadOf);
     if (trust.problem === null) return null;
     if (trust.protection !== 'UNPROTECTED (unvalidated)')
       return prefixed('its watchdog cannot be used: ', trust.problem);

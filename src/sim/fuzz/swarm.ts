@@ -30,6 +30,7 @@ export interface FuzzMix {
 
 /** Keeps these draws independent of those of the plan and of the world. */
 const swarmSalt = 19 * 2 ** 32;
+const lateSalt = 101 * 2 ** 32;
 const rareSalt = 97 * 2 ** 32;
 /** The resources are running by then. */
 const startedMs = bootstrapMs + 16_000;
@@ -58,6 +59,7 @@ export function swarmPlan(seed: number, mix: FuzzMix = {}): FuzzPlan {
   const nodes = mix.hasWitness ? 3 : mix.nodes;
   let plan: FuzzPlan = { ...newPlan(seed, nodes, hasDefaultBound ? 60_000 : undefined), ...hardware };
   if (plan.nodes.length === 3 && (random.chance(0.15) || mix.hasWitness)) plan = withWitness(plan, random);
+  if (hasDefaultBound) plan = withLateWatchdog(plan);
   if (drawn.hasOlderAgents) plan = withOlderAgents(plan, random);
   if (drawn.hasDefaultTimes) plan = { ...plan, times: realTimes(plan, random) };
   plan = withOptions(plan, drawn, random);
@@ -65,6 +67,17 @@ export function swarmPlan(seed: number, mix: FuzzMix = {}): FuzzPlan {
   if (hasDefaultBound && !drawn.hasOlderAgents && random.chance(0.25)) plan = withBoundChanges(plan, random);
   if (outage?.isAlone !== true) plan = withReplicaFaults(plan);
   return afterBoot(withWorkload(plan, mix.workload));
+}
+
+/** One node's watchdog resets it seconds after it has expired, as its validation has measured. */
+function withLateWatchdog(plan: FuzzPlan): FuzzPlan {
+  const random = new Random(plan.seed + lateSalt);
+  if (!random.chance(0.1)) return plan;
+  const [late, timing] = [
+    random.pick(plan.nodes),
+    { kappa: random.int(11, 22) / 8, minTimeoutS: random.pick([3, 6]) ?? 6 },
+  ];
+  return { ...plan, nodes: plan.nodes.map((node) => (node === late ? { ...node, ...timing } : node)) };
 }
 
 /** Corosync's defaults, and servers that may need a while to boot. */

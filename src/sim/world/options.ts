@@ -75,9 +75,9 @@ export interface SimNodeOptions {
   /** Default 1. */
   readonly votes?: number;
   /** The watchdog resets the node after this many timeouts without a pet. Default 1. */
-  readonly kappa?: 1 | 2;
+  readonly kappa?: number;
   /** The kappa that is reported to the agent. Default: the true one. */
-  readonly isKappaLogged?: 1 | 2;
+  readonly isKappaLogged?: number;
   /** Default 1. */
   readonly minTimeoutS?: number;
   /** Default 0: there is no limit. */

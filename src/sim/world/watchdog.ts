@@ -6,9 +6,9 @@ import type { Random, SimEvent, Timeline, VirtualClock } from './time.js';
 
 export interface DeviceFacts {
   /** The device resets the node after this many timeouts without a pet. */
-  readonly kappa: 1 | 2;
+  readonly kappa: number;
   /** The kappa that is reported to agents. */
-  readonly isKappaLogged: 1 | 2;
+  readonly isKappaLogged: number;
   readonly minTimeoutS: number;
   readonly maxTimeoutS: number;
   /** The device can never be stopped once it has been started. */

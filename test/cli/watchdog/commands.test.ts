@@ -28,9 +28,10 @@ import { renderValidation, renderWatchdogs } from '../../../src/cli/watchdog/ren
 import { confirm, flushDisks, timeoutWithinLimits, verdictOfBoot } from '../../../src/cli/watchdog/validate.js';
 import { blankRecord } from '../../../src/core/log/log.js';
 import { type ClusterState, emptyState } from '../../../src/core/state/cluster-state.js';
+import { parseConfig } from '../../../src/host/config.js';
 import { readBootId } from '../../../src/host/os/machine.js';
 import { FileStore } from '../../../src/host/store/file-store.js';
-import { chooseWatchdog, findConfiguredWatchdog, knownWatchdogs, trustIn } from '../../../src/host/watchdog/choice.js';
+import { findConfiguredWatchdog, knownWatchdogs, trustIn } from '../../../src/host/watchdog/choice.js';
 import { busyCause } from '../../../src/host/watchdog/devices.js';
 import {
   readBoard,
@@ -101,8 +102,13 @@ t.test('a node is not reset while resources may run there', (t) => {
 
 t.test('with quorum, only maintenance mode keeps resources off the node', (t) => {
   t.equal(refusalOfCluster(idle), null);
-  const open = { ...idle, nodes: idle.nodes.map((node) => ({ ...node, maintenance: node.nodeId !== 1 })) };
+  const open = {
+    ...idle,
+    services: healthyReport.services,
+    nodes: idle.nodes.map((node) => ({ ...node, maintenance: node.nodeId !== 1 })),
+  };
   t.match(refusalOfCluster(open), /may start resources on this node .*'holdfast maintenance enable node1'/);
+  t.equal(refusalOfCluster({ ...open, services: [] }), null, 'a cluster without resources starts none');
   const refused = { ...open, watchdog: { ...open.watchdog, state: 'refused' } } as const;
   t.equal(refusalOfCluster({ ...refused, protection: 'UNPROTECTED (unvalidated)' }), null, 'a new node starts nothing');
   t.not(refusalOfCluster({ ...refused, protection: 'protected' }), null, 'a refusal for corosync.conf may end');
@@ -218,22 +224,27 @@ t.test('a device in use, or one that cannot reset the node, is refused', async (
 t.test('the choice of softdog names the hardware that was refused', async (t) => {
   const root = fakeRoot(t);
   root.core(0, softdog, 'softdog');
-  const configured = { kind: 'kernel', device: 'auto', kappa: null, allowUnvalidated: false } as const;
+  const configured = {
+    kind: 'kernel',
+    device: 'auto',
+    kappa: null,
+    allowUnvalidated: false,
+    requireValidation: false,
+  } as const;
   const stateDir = join(root.root, 'state');
   const chosen = async () => choiceOf(configured, (await knownWatchdogs(stateDir, root.root)).watchdogs, root.root);
   t.match(await chosen(), {
     device: '/dev/watchdog0',
-    reason: /^not hardware, but there is no other; it cannot reset a hung kernel/,
+    reason: /^not hardware, so it cannot reset a hung kernel/,
   });
   root.core(1, itco, 'iTCO_wdt', 'platform');
-  t.match(await chosen(), { device: '/dev/watchdog1' });
+  t.match(await chosen(), { device: '/dev/watchdog0', secondary: '/dev/watchdog1' });
   root.write('state/watchdog/watchdog1.json', 'damaged');
-  const damaged =
-    /hardware watchdog cannot be used \(the validation record of \/dev\/watchdog1 .*damaged.*: validate it again\)/;
-  t.match(await chosen(), { device: '/dev/watchdog0', reason: damaged });
-  const found = async () => findConfiguredWatchdog('auto', stateDir, root.root);
+  const damaged = /the validation record of \/dev\/watchdog1 .*damaged.*: validate it again/;
+  t.match(await chosen(), { device: '/dev/watchdog0', caveat: { text: damaged } });
+  const found = async () => findConfiguredWatchdog('auto', stateDir, root.root, async () => undefined);
   const { device, known, insteadOf } = await found();
-  t.match(trustIn(device, known, configured, insteadOf), {
+  t.match(trustIn(device, known, { ...configured, requireValidation: true }, insteadOf), {
     problem: {
       text: /record of \/dev\/watchdog1 .*: validate it again; until then the agent uses \/dev\/watchdog0, but \/dev\/watchdog0 has never been seen/,
     },
@@ -242,8 +253,7 @@ t.test('the choice of softdog names the hardware that was refused', async (t) =>
   root.write('state/watchdog/watchdog1.json', JSON.stringify({ ...validation, ...failed }));
   t.match(await chosen(), {
     device: '/dev/watchdog0',
-    reason:
-      /hardware watchdog cannot be used \(\/dev\/watchdog1 did not reset this node .*: fix the cause and validate it again/,
+    caveat: { text: /\/dev\/watchdog1 did not reset this node .*: fix the cause and validate it again/ },
   });
   rmSync(join(root.root, 'dev/watchdog0'));
   rmSync(join(root.root, 'state/watchdog/watchdog1.json'));
@@ -255,13 +265,17 @@ t.test('the list shows why the agent would not use the chosen watchdog', async (
   root.core(1, i6300esb, 'i6300esb');
   const said = async (device: string, allowUnvalidated: boolean) => {
     const all = await knownWatchdogs(join(root.root, 'state'), root.root);
-    const choice = await choiceOf({ kind: 'kernel', device, kappa: null, allowUnvalidated }, all.watchdogs, root.root);
+    const choice = await choiceOf(
+      { kind: 'kernel', device, kappa: null, allowUnvalidated, requireValidation: false },
+      all.watchdogs,
+      root.root,
+    );
     return renderWatchdogs({ ...all, ...all.board, choice }, plain).at(-1);
   };
   for (const device of ['auto', '/dev/watchdog1']) {
     t.match(
       await said(device, false),
-      /^the agent would use \/dev\/watchdog1 \(.*\), but it starts no resources, because \/dev\/watchdog1 has never been seen to reset this node: run 'holdfast watchdog validate \/dev\/watchdog1'/,
+      /^the agent would use \/dev\/watchdog1 \(.*\), but it starts no resources, because softdog is missing .* \/dev\/watchdog1 has never been seen to reset this node: run 'holdfast watchdog validate \/dev\/watchdog1'/,
     );
     t.match(await said(device, true), /^the agent uses \/dev\/watchdog1: (hardware; not validated yet|named in the c)/);
   }
@@ -318,14 +332,17 @@ t.test('the printed list, and a printed verdict', async (t) => {
   root.core(1, softdog, 'softdog');
   root.write('state/watchdog/watchdog0.json', JSON.stringify(validation));
   root.write('state/watchdog/watchdog0.json', JSON.stringify({ ...validation, identity: 'evil\u001b[31m' }));
-  root.write('state/watchdog/watchdog1.json', JSON.stringify({ ...validation, device: '/dev/watchdog1' }));
+  root.write(
+    'state/watchdog/watchdog1.json',
+    JSON.stringify({ ...validation, device: '/dev/watchdog1', identity: softdog.identity }),
+  );
   root.opens(12, 'watchdogd', 'dev/watchdog1');
   const all = await knownWatchdogs(join(root.root, 'state'), root.root);
   const text = renderWatchdogs(
     {
       ...all,
       ...all.board,
-      choice: { ...chooseWatchdog(all.watchdogs), protection: 'protected', problem: null, holder: null },
+      choice: await choiceOf(parseConfig('', '').watchdog, all.watchdogs, root.root),
     },
     plain,
   ).join('\n');
@@ -345,7 +362,7 @@ t.test('the printed list, and a printed verdict', async (t) => {
   const told = renderValidation(validation, null, plain).join('\n');
   t.match(
     told,
-    /timeouts: 2 s refused, 5 s becomes 6 s\n\ttime left after a pet: 9 s\n\ta pet takes 0\.123 ms, at most 1\.500 ms of 50$/,
+    /timeouts: 2 s refused, 5 s becomes 6 s\n\ttime left after a pet: 9 s\n\ta pet takes 0\.123 ms, at most 1\.500 ms of 50\n\tunder load: not tested .*\n\tcrashed kernel: not tested/,
   );
   t.notOk(told.includes('\u001b'));
 });
@@ -363,7 +380,7 @@ t.test('list and validate', async (t) => {
   t.match(await holdfast('list'), {
     exitCode: 0,
     stdout:
-      /the agent would use \/dev\/watchdog-none \(named in the configuration\), but it starts no resources, because there is no \/dev\/watchdog-none \(ENOENT\): load /,
+      /the agent would use \/dev\/watchdog-none \(named in the configuration; the agent tries softdog when it starts\), but it starts no resources, because there is no \/dev\/watchdog-none \(ENOENT\): load /,
   });
   const list = JSON.parse((await holdfast('list', '--json')).stdout);
   const choice = { device: '/dev/watchdog-none', problem: /there is no/ };
@@ -585,7 +602,7 @@ t.test('only the name of this node confirms the reset', async (t) => {
   if (known === undefined) throw new Error('a watchdog is needed');
   const answer = (typed: string, isTTY = true) => {
     const output = new PassThrough();
-    const asked = confirm(known, 10, { input: Object.assign(Readable.from([typed]), { isTTY }), output });
+    const asked = confirm(known, { timeoutS: 10 }, { input: Object.assign(Readable.from([typed]), { isTTY }), output });
     return asked.then(
       () => 'confirmed',
       (error: Error) => error.message,
@@ -606,7 +623,7 @@ t.test('the prompt names the device, and warns of nowayout', async (t) => {
   const questions = watchdogs.map(async (known) => {
     const output = new PassThrough();
     const input = Object.assign(Readable.from([`${hostname()}\n`]), { isTTY: true });
-    await confirm(known, 60, { input, output });
+    await confirm(known, { timeoutS: 60 }, { input, output });
     return String(output.read());
   });
   const [harmless, final] = await Promise.all(questions);

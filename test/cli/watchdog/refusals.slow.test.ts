@@ -15,6 +15,7 @@ import { softdog } from '../../fixtures/watchdog/watchdog-trees.js';
 const question = /Type the name of this node to continue: /;
 const unmaintained = {
   ...idleReport,
+  services: healthyReport.services.map((service) => ({ ...service, node: 'node2', target: null })),
   nodes: idleReport.nodes.map((node) => ({ ...node, maintenance: false })),
 };
 

@@ -13,6 +13,7 @@ import type { Effect } from '../../../src/core/protocol/effects.js';
 /** Nothing needs protection, and everything committed is known. */
 const quiet: Omit<WatchdogNeed, 'nowMs' | 'leaseDeadlineMs'> = {
   effectiveMs: 3_000,
+  leaseMs: 40_000,
   needed: false,
   mayArm: true,
   certain: true,

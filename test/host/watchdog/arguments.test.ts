@@ -18,7 +18,7 @@ t.test('createWatchdog refuses malformed options', (t) => {
     { device: '/dev/watchdog', emulator: socket },
     ...['', 'watchdog0', 'relative/path', '/dev/\0', `/${'x'.repeat(255)}`, 7, null, {}].map((device) => ({ device })),
     ...['', 'socket', '/a\0', `/${'x'.repeat(107)}`, 7, null].map((emulator) => ({ emulator })),
-    ...[0, 3, 1.5, '2', null].map((kappa) => ({ emulator: socket, kappa })),
+    ...[0, 17, 0.5, '2', null].map((kappa) => ({ emulator: socket, kappa })),
     ...['yes', 1, null].map((validated) => ({ emulator: socket, validated })),
     { emulator: socket, timeout: 5 },
   ];

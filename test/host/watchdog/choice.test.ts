@@ -3,26 +3,39 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import t, { type Test } from 'tap';
+import { choiceOf } from '../../../src/cli/watchdog/list.js';
 import {
-  chooseWatchdog,
   findConfiguredWatchdog,
+  type KnownWatchdog,
   knownProblem,
   knownWatchdogs,
   trustIn,
   watchdogAt,
 } from '../../../src/host/watchdog/choice.js';
 import { findWatchdogs } from '../../../src/host/watchdog/devices.js';
+import { ValidationChanges } from '../../../src/host/watchdog/validation-changes.js';
 import {
   boardClockErrorMs,
   readBoard,
   type Validation,
-  ValidationChanges,
   ValidationFiles,
 } from '../../../src/host/watchdog/validation-record.js';
 import { protectionWarning } from '../../../src/status/warnings.js';
 import { type FakeRoot, fakeRoot, i6300esb, itco, softdog } from '../../fixtures/watchdog/watchdog-trees.js';
 
 const noLoading = () => Promise.reject(new Error('softdog must not be loaded'));
+
+/** The choice if unvalidated hardware may be relied on. fallback.test.ts has the default. */
+function choose({ root }: FakeRoot, watchdogs: readonly KnownWatchdog[]) {
+  const config = {
+    kind: 'kernel',
+    device: 'auto',
+    kappa: null,
+    allowUnvalidated: true,
+    requireValidation: false,
+  } as const;
+  return choiceOf(config, watchdogs, root);
+}
 
 const verdict: Validation = {
   run: '0123456789abcdef',
@@ -113,15 +126,15 @@ t.test('hardware is preferred to softdog, whatever the numbers', async (t) => {
     { device: '/dev/watchdog0', driver: 'softdog', kind: 'software' },
     { device: '/dev/watchdog1', driver: 'iTCO_wdt', kind: 'hardware' },
   ]);
-  t.match(chooseWatchdog(watchdogs), {
+  t.match(await choose(root, watchdogs), {
     device: '/dev/watchdog1',
     reason: /hardware; not validated yet; preferred to .*dog0/,
   });
   const validated = watchdogs.map((each) => (each.kind === 'software' ? { ...each, validation: verdict } : each));
-  t.match(chooseWatchdog(validated), { device: '/dev/watchdog1' }, 'even if only softdog is validated');
-  t.match(chooseWatchdog(watchdogs.slice(0, 1)), {
+  t.match(await choose(root, validated), { device: '/dev/watchdog1' }, 'even if only softdog is validated');
+  t.match(await choose(root, watchdogs.slice(0, 1)), {
     device: '/dev/watchdog0',
-    reason: /there is no other.*hung kernel/,
+    reason: /not hardware.*hung kernel/,
   });
 });
 
@@ -155,7 +168,7 @@ t.test('a legacy driver has only /dev/watchdog', async (t) => {
   t.match((await findWatchdogs(ipmi.root)).watchdogs, [
     { problem: /cannot reset this node: ipmi_watchdog is configured to do nothing/ },
   ]);
-  t.match(chooseWatchdog((await knownWatchdogs('/nowhere', ipmi.root)).watchdogs), {
+  t.match(await choose(ipmi, (await knownWatchdogs('/nowhere', ipmi.root)).watchdogs), {
     device: null,
     reason: /do nothing/,
   });
@@ -173,7 +186,7 @@ t.test('beside a legacy driver there is no watchdog0', async (t) => {
       ['/dev/watchdog', 'ib700wdt'],
     ],
   );
-  t.match(chooseWatchdog(watchdogs), { device: '/dev/watchdog' });
+  t.match(await choose(root, watchdogs), { device: '/dev/watchdog' });
 });
 
 const forbidden = 'iTCO_wdt iTCO_wdt.1.auto: unable to reset NO_REBOOT flag, device disabled by hardware/BIOS';
@@ -204,7 +217,7 @@ t.test('softdog with soft_noboot', async (t) => {
   t.match((await findWatchdogs(root.root)).watchdogs, [{ problem: null }]);
 });
 
-t.test('the holder is found, and a watchdog that systemd holds comes last among hardware', async (t) => {
+t.test('the holder is found, and a watchdog that systemd holds comes last', async (t) => {
   const root = fakeRoot(t);
   root.core(0, { ...i6300esb, state: 'active' }, 'i6300esb');
   root.core(1, itco, 'iTCO_wdt', 'platform');
@@ -212,9 +225,15 @@ t.test('the holder is found, and a watchdog that systemd holds comes last among 
   root.opens(1, 'systemd', 'dev/watchdog0');
   const { watchdogs } = await knownWatchdogs('/nowhere', root.root);
   t.match(watchdogs[0], { holder: { pid: 1, program: 'systemd', setting: 'RuntimeWatchdogSec=30' } });
-  t.match(chooseWatchdog(watchdogs), { device: '/dev/watchdog1' });
+  t.match(await choose(root, watchdogs), { device: '/dev/watchdog1' });
   const [held, , soft] = watchdogs;
-  t.match(chooseWatchdog([held, soft].filter((each) => each !== undefined)), { device: '/dev/watchdog0' });
+  t.match(
+    await choose(
+      root,
+      [held, soft].filter((each) => each !== undefined),
+    ),
+    { device: '/dev/watchdog2' },
+  );
 });
 
 t.test('a watchdog without a usable device file is reported but not used', async (t) => {
@@ -225,7 +244,7 @@ t.test('a watchdog without a usable device file is reported but not used', async
   t.match(await findWatchdogs(root.root), { watchdogs: [], notes: [/is not a watchdog/] });
 });
 
-t.test('softdog is loaded only if no other watchdog is usable', async (t) => {
+t.test('softdog is loaded if there is no other watchdog', async (t) => {
   const root = fakeRoot(t);
   const load = async () => root.core(0, softdog, 'softdog');
   t.match(await findConfiguredWatchdog('auto', '/nowhere', root.root, load), {
@@ -236,16 +255,17 @@ t.test('softdog is loaded only if no other watchdog is usable', async (t) => {
   const count = async () => {
     loads += 1;
   };
+  root.watchdog('watchdog0', { state: 'active' });
   t.match(await findConfiguredWatchdog('auto', '/nowhere', root.root, count), { device: '/dev/watchdog0' });
-  t.equal(loads, 0, 'an existing softdog is used');
+  t.equal(loads, 0, 'one that is counting is used at once');
   const none = fakeRoot(t);
   await t.rejects(findConfiguredWatchdog('auto', '/nowhere', none.root, noLoading), {
     code: 'HF_WATCHDOG',
     message: /no watchdog .*softdog/,
   });
   const named = await findConfiguredWatchdog('/dev/watchdog7', '/nowhere', none.root, count);
-  t.match(named, { device: '/dev/watchdog7', known: null }, 'a named device is used as it is');
-  t.equal(loads, 0);
+  t.match(named, { device: '/dev/watchdog7', known: null }, 'without softdog, the error is about the named device');
+  t.equal(loads, 1);
 });
 
 t.test('/dev/watchdog is another name for watchdog0', async (t) => {
@@ -285,8 +305,6 @@ t.test('a verdict counts only for the same device, driver, host and firmware', a
   });
   for (const [other, why] of [
     [{ driver: 'iTCO_wdt' }, /^it was done with the driver iTCO_wdt$/],
-    [{ driver: null }, /^it was done with the driver unknown$/],
-    [{ identity: 'another dog' }, /^it was done with the identity another dog$/],
     [{ board: 'Another board' }, /^it was done with the board Another board$/],
     [{ machine: '4c4c4544-0002, SN 2' }, /^it was done on another host of the same model/],
     [{ machine: null }, /^it was done on another host of the same model/],
@@ -300,6 +318,7 @@ t.test('a verdict counts only for the same device, driver, host and firmware', a
     });
     t.match((await knownWatchdogs(stateDir, root.root)).watchdogs, [{ validation: null, foreign: { why } }]);
   }
+  t.match(await trust(remember(root, { ...verdict, identity: 'another dog' })), { validated: false, kappa: null });
   t.match(await trust(remember(root, { ...verdict, verdict: 'unfinished' })), {
     validated: false,
     problem: { text: /gave no verdict/ },
@@ -333,7 +352,7 @@ t.test('a watchdog that did not reset the node is refused, whatever the configur
   } as const;
   const stateDir = remember(root, failed);
   const { watchdogs } = await knownWatchdogs(stateDir, root.root);
-  t.match(chooseWatchdog(watchdogs), { device: null, reason: /did not reset this node when it was validated/ });
+  t.match(await choose(root, watchdogs), { device: null, reason: /did not reset this node when it was validated/ });
   const known = await watchdogAt(watchdogs, '/dev/watchdog0', root.root);
   t.match(known && knownProblem(known), /did not reset/);
   t.match(trustIn('/dev/watchdog0', known, { kappa: null, allowUnvalidated: true }), {

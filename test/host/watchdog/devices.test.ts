@@ -14,8 +14,8 @@ import {
   refusalOnceOpen,
   refusalToArm,
 } from '../../../src/host/watchdog/devices.js';
-import { shortestTimeoutS } from '../../../src/host/watchdog/drivers.js';
 import { createWatchdog } from '../../../src/host/watchdog/keeper.js';
+import { shortestTimeoutS } from '../../../src/host/watchdog/timing.js';
 import { fakeRoot } from '../../fixtures/watchdog/watchdog-trees.js';
 
 const i6300esb = {
@@ -108,7 +108,7 @@ t.test("the shortest timeout is the driver's, even if it states none", (t) => {
   t.equal(shortestTimeoutS(itco, []), 4);
   t.equal(shortestTimeoutS(itco, answers(2)), 3);
   t.equal(shortestTimeoutS(itco, answers(2, 3)), 4);
-  t.equal(shortestTimeoutS({ identity: 'x', minTimeoutS: 1 }, answers(60)), 1, 'too long a timeout was refused');
+  t.equal(shortestTimeoutS({ identity: 'x', minTimeoutS: 1 }, answers(60)), 2, 'too long a timeout was refused');
   t.equal(shortestTimeoutS({ identity: 'x', minTimeoutS: 8 }, answers()), 8);
   t.end();
 });
@@ -161,7 +161,7 @@ t.test('the program that has a device open is named', async (t) => {
   rmSync(join(root, 'proc/812'), { recursive: true });
   t.equal(
     await busyCause('/dev/watchdog', root),
-    'held by pid 1 (systemd, RuntimeWatchdogSec=30): set RuntimeWatchdogSec=0 in system.conf, or choose another device',
+    "held by pid 1 (systemd, RuntimeWatchdogSec=30): set RuntimeWatchdogSec=0 under [Manager] in /etc/systemd/system.conf.d/zz-holdfast.conf, and run 'systemctl daemon-reexec', or choose another device",
   );
 });
 

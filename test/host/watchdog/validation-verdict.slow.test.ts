@@ -36,9 +36,10 @@ t.test('measurements from before the last pet', async (t) => {
   const rounds = (seconds: number) => (seconds < 5 ? null : seconds + (seconds % 2));
   const { validation } = await verdictIn({ rounds });
   t.match(validation, { timeLeftS: 10, pets: { count: 50, medianMs: 1, maxMs: 1 }, timeoutAskedS: 10 });
-  t.match(validation?.rounding.slice(0, 4), [
+  t.match(validation?.rounding.slice(0, 5), [
     { askedS: 2, setS: null },
     { askedS: 3, setS: null },
+    { askedS: 4, setS: null },
     { askedS: 5, setS: 6 },
     { askedS: 6, setS: 6 },
   ]);
@@ -90,7 +91,7 @@ t.test('the power fails at any moment', async (t) => {
       t.match(validation, { verdict: 'unfinished', kappa: null, sentence }, `${moment - petMs} ms after the last pet`);
     }
   }
-  for (const afterMs of [13_000, 15_000, 17_000]) {
+  for (const afterMs of [14_000, 15_000, 17_000]) {
     const { validation } = await verdictIn({ powerLossMs: petMs + afterMs, kappa: never });
     t.match(validation, { verdict: 'unfinished', sentence: /neither one timeout/ }, `${afterMs} ms`);
   }
@@ -102,7 +103,7 @@ t.test('the power fails at any moment', async (t) => {
   );
 });
 
-t.test('a late boot and a clock that went back prove nothing', async (t) => {
+t.test('a late boot and a clock that went back prove nothing in one run', async (t) => {
   const off = { powerLossMs: petMs + 9_950, kappa: never, offMs: 3_600_000 };
   t.match((await verdictIn(off)).validation, {
     verdict: 'unfinished',
@@ -207,7 +208,7 @@ t.test(
     for (const nowayout of [false, true]) {
       const broken = { failAt: 41, failingMs: never, nowayout, kappa: 2, offMs: 10 };
       const { validation, silentMs, said } = await verdictIn(broken);
-      t.ok(silentMs - petMs > 610_000);
+      t.ok(silentMs - petMs > 1_810_000);
       t.match(validation, { verdict: 'unfinished' });
       t.equal(said.filter((text) => /do not reset this node/.test(text)).length, 1);
     }
@@ -378,7 +379,9 @@ function isTrue(nature: Nature, course: Awaited<ReturnType<typeof verdictIn>>): 
   const { kappa, measuredMs, uncertaintyMs } = validation;
   if (kappa === null || measuredMs === null || uncertaintyMs === null || lastPetMs === null) return false;
   // The node must have gone down at the time that the verdict states, whatever the cause.
-  const inTime = Math.abs(sincePetMs - measuredMs) <= uncertaintyMs + 1 && sincePetMs < kappa * 10_000 + 2_000;
+  const inTime =
+    Math.abs(sincePetMs - measuredMs) <= uncertaintyMs + 1 &&
+    sincePetMs < kappa * 10_000 + (validation.delayMs || 2_000);
   const byWatchdog = resetMs !== null && resetMs === silentMs;
   return end === 'down' && inTime && (!byWatchdog || kappa === nature.kappa);
 }

@@ -8,7 +8,13 @@ import { fakeRoot } from '../../fixtures/watchdog/watchdog-trees.js';
 
 t.test('a watchdog that is missing, or cannot be stopped, is an obstacle', async (t) => {
   const { root, core } = fakeRoot(t);
-  const watchdog = { kind: 'kernel', device: 'auto', kappa: null, allowUnvalidated: true } as const;
+  const watchdog = {
+    kind: 'kernel',
+    device: 'auto',
+    kappa: null,
+    allowUnvalidated: true,
+    requireValidation: false,
+  } as const;
   t.not(await watchdogObstacle({ watchdog, stateDir: root }, root), null);
   core(0, { identity: 'iTCO_wdt', nowayout: '1' }, 'iTCO_wdt');
   t.match(await watchdogObstacle({ watchdog, stateDir: root }, root), { remedy: /nowayout=0/ });
