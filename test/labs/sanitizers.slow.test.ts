@@ -2,7 +2,14 @@
 
 import t from 'tap';
 import { run } from '../../scripts/labs/host.js';
-import { compilerFlags, failuresOf, linkerFlags, sanitizedNode } from '../../scripts/labs/sanitizers/runtime.js';
+import {
+  compilerFlags,
+  failuresOf,
+  linkerFlags,
+  reportByDefaultTo,
+  reportsIn,
+  sanitizedNode,
+} from '../../scripts/labs/sanitizers/runtime.js';
 
 const source = `
 int main(int count, char** words) {
@@ -21,6 +28,14 @@ t.test('a report is a failure, whatever becomes of the exit status and the outpu
   t.match(await ignoring('heap'), [/heap-buffer-overflow/]);
   t.match(await ignoring('sum'), [/signed integer overflow/]);
   t.match(await ignoring('cast'), [/outside the range/]);
+});
+
+t.test('a program with a clean environment reports to the folder that was built in', async (t) => {
+  const cwd = t.testdir({ 'bugs.cc': source });
+  const folder = `${cwd}/reports`;
+  await run('g++', [...compilerFlags, ...linkerFlags, ...reportByDefaultTo(folder), '-o', 'bugs', 'bugs.cc'], { cwd });
+  await run('env', ['-i', 'sh', '-c', './bugs heap; ./bugs sum'], { cwd });
+  t.match(reportsIn(folder).join(), /heap-buffer-overflow.*signed integer overflow/s);
 });
 
 t.test('a library in a child of Node is checked, but other programs are not', async (t) => {

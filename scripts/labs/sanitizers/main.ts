@@ -7,7 +7,7 @@ import { mkdirSync, rmSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { root } from '../command.js';
 import { run } from '../host.js';
-import { compilerFlags, failuresOf, linkerFlags, sanitizedNode } from './runtime.js';
+import { compilerFlags, failuresOf, linkerFlags, reportByDefaultTo, reportsIn, sanitizedNode } from './runtime.js';
 
 /**
  * The longest come first, so that none runs alone at the end. keeper-faults and keeper-lateness are left out: they measure
@@ -40,6 +40,7 @@ const jobs = 2;
  * that makes it load other code, and a sanitized binary is never packaged.
  */
 const copy = join(root, 'build', 'sanitized');
+const defaultReports = join(copy, 'reports');
 
 async function build(): Promise<void> {
   const copied = ['binding.gyp', 'package.json', 'native', 'scripts', 'dist'];
@@ -50,7 +51,8 @@ async function build(): Promise<void> {
   for (const name of linked) symlinkSync(join('..', '..', name), join(copy, name));
   // The sources may be as they were while the flags have changed. Only make notices that, so it must not be skipped.
   rmSync(join(copy, 'build', 'Release', 'holdfast.node'), { force: true });
-  const flags = [`CXXFLAGS=${compilerFlags.join(' ')}`, `LDFLAGS=${linkerFlags.join(' ')}`];
+  const linking = [...linkerFlags, ...reportByDefaultTo(defaultReports)];
+  const flags = [`CXXFLAGS=${compilerFlags.join(' ')}`, `LDFLAGS=${linking.join(' ')}`];
   const options = { cwd: copy, limitMs: 1_200_000, name: 'the sanitized build' };
   await run('env', [...flags, process.execPath, 'scripts/build-addon.mjs'], options);
 }
@@ -59,7 +61,11 @@ async function test(name: string): Promise<void> {
   const startedMs = performance.now();
   const failures = await failuresOf(['env', 'TAP_TIMEOUT=600', sanitizedNode, `dist/test/${name}.test.js`], copy);
   const seconds = Math.round((performance.now() - startedMs) / 1_000);
-  console.log(`${failures.length === 0 ? 'ok    ' : 'FAILED'} ${name} under ASan and UBSan (${seconds} s)`);
+  printVerdict(`${name} (${seconds} s)`, failures);
+}
+
+function printVerdict(subject: string, failures: readonly string[]): void {
+  console.log(`${failures.length === 0 ? 'ok    ' : 'FAILED'} under ASan and UBSan: ${subject}`);
   for (const failure of failures) console.log(failure.replace(/^/gm, '    '));
   if (failures.length > 0) process.exitCode = 1;
 }
@@ -71,3 +77,4 @@ await Promise.all(
     for (const name of queue) await test(name);
   }),
 );
+printVerdict('programs that were started with a clean environment', reportsIn(defaultReports));
