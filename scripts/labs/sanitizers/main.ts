@@ -25,6 +25,7 @@ const nativeTests = [
   'daemon/watchdog',
   'host/watchdog/keeper-lease',
   'host/watchdog/keeper-process',
+  'host/watchdog/set',
   'host/watchdog/emulator',
   'host/watchdog/devices',
   'host/watchdog/arguments',

@@ -180,7 +180,9 @@ async function measure(options: RunOptions, ports: RunPorts): Promise<Measured |
   const rounding = roundings(options, device);
   device.setTimeout(Math.max(options.timeoutS, usualTimeoutS));
   const pets = summary(await petOften(ports));
-  const wantedS = Math.max(options.timeoutS, shortestTimeoutS({ ...options, identity }, rounding, pets.maxMs));
+  // The driver does its own rounding.
+  const accepted = rounding.map(({ askedS, setS }) => ({ askedS, setS: setS && askedS }));
+  const wantedS = Math.max(options.timeoutS, shortestTimeoutS({ ...options, identity }, accepted, pets.maxMs));
   const timeoutS = device.setTimeout(wantedS);
   if (timeoutS === null)
     return {

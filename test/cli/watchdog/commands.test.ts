@@ -160,7 +160,8 @@ t.test('the agent decides, or its stored state while it is down', async (t) => {
   await server.listen();
   t.teardown(() => server.close());
   await refuseIfInUse(socket, stateDir, 'now');
-  control.report = { ...idle, nodes: idle.nodes.map((node) => ({ ...node, maintenance: false })) };
+  const services = healthyReport.services.map((service) => ({ ...service, node: 'node2', target: null }));
+  control.report = { ...idle, services, nodes: idle.nodes.map((node) => ({ ...node, maintenance: false })) };
   await t.rejects(refuseIfInUse(socket, stateDir, 'now'), { ...conflict, message: /maintenance enable node1/ });
   control.report = healthyReport;
   await t.rejects(refuseIfInUse(socket, stateDir, 'now'), {

@@ -63,6 +63,7 @@ t.test('an emulated watchdog', { jobs: 3 }, async (t) => {
       t.match(validation.rounding, [
         { askedS: 2, setS: 5 },
         { askedS: 3, setS: 5 },
+        { askedS: 4, setS: 5 },
         { askedS: 5, setS: 5 },
         { askedS: 6, setS: 10 },
       ]);
