@@ -7,6 +7,7 @@ import t from 'tap';
 import { createStatusServer } from '../../../src/api/status-server.js';
 import { output } from '../../../src/cli/kit/output.js';
 import { validateAllWatchdogs } from '../../../src/cli/watchdog/validate-all.js';
+import type { Mutation } from '../../../src/control/changes/table.js';
 import type { NodeStatus, StatusReport } from '../../../src/status/report.js';
 import { FakeAgentControl, healthyReport } from '../../fixtures/agent/fake-agent-control.js';
 
@@ -20,6 +21,14 @@ class Cluster extends FakeAgentControl {
 
   override status(): StatusReport {
     return { ...healthyReport, nodes: this.nodes, wallMs: Date.now() };
+  }
+
+  override mutate(mutation: Mutation, user?: string) {
+    if (mutation.path === '/v1/nodes/{node}/maintenance') {
+      steps.push(`${mutation.body.enabled ? 'evacuate' : 'return'} ${mutation.name}`);
+      setTimeout(() => this.change(mutation.name, { services: 0, lrm: 'idle' }), 30);
+    }
+    return super.mutate(mutation, user);
   }
 
   change(name: string, changes: Partial<NodeStatus>): void {
@@ -53,7 +62,8 @@ t.beforeEach(() => {
 
 function validate(verdict: NodeStatus['protection'], status = 255, yes = true) {
   const onNode = async (name: string) => {
-    steps.push(`reset ${name}`);
+    const isEmpty = control.nodes.some((node) => node.name === name && node.services === 0);
+    steps.push(`${isEmpty ? 'reset' : 'reset the busy'} ${name}`);
     control.change(name, { protection: null });
     setTimeout(
       () => {
@@ -91,4 +101,12 @@ t.test('nothing is reset without a confirmation, or if running resources need th
   control.change('node4', { services: 1 });
   await t.rejects(validate('protected'), { code: 'HF_CONFLICT', message: /would lose quorum/ });
   t.same(steps, []);
+});
+
+t.test('a node that runs resources is evacuated first, and returns to service whatever the verdict', async (t) => {
+  for (const name of ['node1', 'node3']) control.change(name, { protection: 'protected' });
+  const unvalidated = 'protected (hardware not validated)';
+  control.change('node2', { protection: unvalidated, services: 1, lrm: 'active' });
+  await t.rejects(validate(unvalidated), { code: 'HF_WATCHDOG' });
+  t.same(steps, ['evacuate node2', 'reset node2', 'back node2', 'return node2']);
 });
