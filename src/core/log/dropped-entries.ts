@@ -10,7 +10,8 @@ export function keepFacts(state: ClusterState, command: Command): void {
   if (command.type === 'node-up') keepRegistration(state, command);
   if (command.type === 'node-unprotected') {
     const node = state.nodes[command.nodeId];
-    if (node?.bootId === command.bootId) state.nodes[node.nodeId] = { ...node, unprotected: true };
+    if (node?.bootId === command.bootId)
+      state.nodes[node.nodeId] = { ...node, unprotected: true, ...(command.isEnded && { isEnded: true }) };
   }
   if (command.type === 'cluster-version') {
     state.clusterVersion = Math.max(state.clusterVersion ?? 0, command.version);
@@ -27,5 +28,6 @@ function keepRegistration(
   if (old?.fencedBootIds.includes(bootId)) return;
   const unprotected = old?.bootId === bootId && old.unprotected;
   const registration = { nodeId, name, bootId, fenceBoundMs, unprotected, releasedBootId: null };
-  nodes[nodeId] = { fencedBootIds: [], maintenance: false, ...old, ...registration, state: 'online' };
+  const { isEnded: _, ...kept } = old ?? { fencedBootIds: [], maintenance: false, isEnded: undefined };
+  nodes[nodeId] = { ...kept, ...registration, state: 'online' };
 }
