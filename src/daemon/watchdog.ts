@@ -4,7 +4,7 @@ import type { Logger } from 'pino';
 import type { Agent } from '../agent/agent.js';
 import { HoldfastError } from '../core/errors.js';
 import { armedTimeoutS, parkedTimeoutS } from '../core/fencing/budget.js';
-import type { Problem } from '../core/problem.js';
+import { problem as newProblem, type Problem } from '../core/problem.js';
 import { limits } from '../core/state/cluster-state.js';
 import type { Config, WatchdogConfig } from '../host/config.js';
 import type { Native } from '../host/os/native.js';
@@ -124,6 +124,11 @@ async function findEmulator(
   return { keeper: set, info, devices: [info], problem: null, protection };
 }
 
+const deferredRule = newProblem(
+  'watchdog.requireValidation is not in force yet, because softdog was armed when this agent started',
+  "evacuate this node, and run 'holdfast watchdog validate'",
+);
+
 async function findDevices(
   config: Extract<WatchdogConfig, { kind: 'kernel' }>,
   stateDir: string,
@@ -133,7 +138,16 @@ async function findDevices(
   const inheritance = await Inheritance.read(earlier !== null && (earlier.armed || earlier.parked));
   const policy = { ...config, whyTaken: inheritance.whyTaken };
   const choose = (device: string) => findConfiguredWatchdog(device, stateDir, '/', loadSoftdog, policy);
-  const choice = await choose(config.device);
+  let choice = await choose(config.device);
+  // Resources may be running with softdog, which resets the node unless this agent takes it over.
+  const isRuleDeferred =
+    policy.requireValidation &&
+    assess(choice, policy).problem !== null &&
+    choice.watchdogs.some((each) => each.kind === 'software' && inheritance.isLeftCounting(each));
+  if (isRuleDeferred) {
+    policy.requireValidation = false;
+    choice = await choose(config.device);
+  }
   const refusal = async () => (await changes.problem()) ?? validationRefusal(stateDir);
   const members = new Map<string, Member>();
   const memberOf = async (device: string, known: KnownWatchdog | null): Promise<Member> => {
@@ -167,7 +181,7 @@ async function findDevices(
   };
   const { protection, problem, caveat } = assess(choice, policy);
   const keeper = new WatchdogSet({
-    ...{ primary, protection, caveat, inherited, warn },
+    ...{ primary, protection, caveat: isRuleDeferred ? deferredRule : caveat, inherited, warn },
     ...(secondary && { secondary }),
     ...(choice.known?.kind === 'hardware' && { fallback: () => fallback().catch(() => null) }),
   });

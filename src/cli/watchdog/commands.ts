@@ -31,7 +31,6 @@ export function addWatchdogValidate(watchdog: Command, finish: Finish): void {
         'again',
         'timeout',
         'load',
-        'load',
         'crash',
       ]),
     )
@@ -39,6 +38,7 @@ export function addWatchdogValidate(watchdog: Command, finish: Finish): void {
       new Option('--ssh', 'validate each node that needs it in turn, over ssh as root, and this one last').conflicts([
         'result',
         'again',
+        'load',
         'crash',
       ]),
     )

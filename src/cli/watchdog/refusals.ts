@@ -13,7 +13,7 @@ import { runChild } from '../../host/os/process.js';
 import { FileStore } from '../../host/store/file-store.js';
 import { hasCrashKernel } from '../../host/watchdog/burn-in.js';
 import type { KnownWatchdog } from '../../host/watchdog/choice.js';
-import { heldBy, refusalToArm } from '../../host/watchdog/devices.js';
+import { findWatchdogs, heldBy, refusalToArm } from '../../host/watchdog/devices.js';
 import { HostGuestProcesses } from '../../proxmox/drivers/processes.js';
 import { isProxmoxHost } from '../../proxmox/host.js';
 import type { StatusReport } from '../../status/report.js';
@@ -36,7 +36,12 @@ export function refusalOfDevice(watchdog: KnownWatchdog): string | null {
 export async function refusalOfCrash({ device, kind, validation }: KnownWatchdog, root = '/'): Promise<string | null> {
   if (kind === 'software') return `${device} is softdog, which cannot reset a crashed kernel: validate without --crash`;
   if (validation?.verdict !== 'resets' || validation.bootedMs === undefined)
-    return `a crash is timed against an ordinary reset by ${device}: validate without --crash first`;
+    return `a crash is timed against an ordinary reset by ${device}, with the board's clock (RTC): set that clock, and validate without --crash first`;
+  const rival = (await findWatchdogs(root)).watchdogs.find(
+    (each) => each.kind === 'hardware' && each.device !== device && (each.active || each.holder !== null),
+  );
+  if (rival !== undefined)
+    return `${rival.device} is armed, and would reset this node in place of ${device}: 'holdfast watchdog list' shows by which program`;
   if (!(await hasCrashKernel(root))) return null;
   return "kdump would reboot this node without the watchdog: run 'kdump-config unload' first, which lasts until the next boot";
 }

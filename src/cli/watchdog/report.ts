@@ -81,7 +81,7 @@ export async function showCompletion(completion: Completion, options: ReportOpti
 
 export async function showVerdict(validation: Validation, options: ReportOptions): Promise<ExitCode> {
   const { watchdogs, board } = await knownWatchdogs(options.config.stateDir);
-  const known = watchdogs.find((each) => isSameHardware(each, validation));
+  const known = watchdogs.find((each) => isSameHardware(validation, each));
   // If the driver is not loaded, only the host can be compared.
   const mismatched = mismatch(validation, { ...(known ?? validation), ...board });
   const isValid = mismatched === null && validation.verdict === 'resets';

@@ -11,13 +11,18 @@ import { dirname } from 'node:path';
 import { createInterface } from 'node:readline/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { HoldfastError } from '../../core/errors.js';
-import { loadConfig } from '../../host/config.js';
+import { type Config, loadConfig } from '../../host/config.js';
 import { isSameBoot } from '../../host/os/boot-id.js';
 import { createHostClock, readBootId } from '../../host/os/machine.js';
 import { loadNative } from '../../host/os/native.js';
 import { crashKernel, startLoad } from '../../host/watchdog/burn-in.js';
-import { findConfiguredWatchdog, type KnownWatchdog, knownWatchdogs, watchdogAt } from '../../host/watchdog/choice.js';
-import { loadSoftdog } from '../../host/watchdog/softdog.js';
+import {
+  findConfiguredWatchdog,
+  type KnownWatchdog,
+  knownWatchdogs,
+  ranked,
+  watchdogAt,
+} from '../../host/watchdog/choice.js';
 import { minValidationTimeoutS, timeoutToTestS } from '../../host/watchdog/timing.js';
 import { createValidationDevice, ValidationOutput, ValidationWitness } from '../../host/watchdog/validation-ports.js';
 import {
@@ -88,7 +93,7 @@ async function begin(device: string | undefined, options: ValidateOptions, repor
     config: { stateDir, watchdog },
   } = report;
   const bootId = readBootId();
-  const { known } = await find(device ?? (watchdog.kind === 'kernel' ? watchdog.device : 'auto'), stateDir);
+  const { known } = await find(device ?? (watchdog.kind === 'kernel' ? watchdog.device : 'auto'), report.config);
   const seen = isNewRun(known.validation, options) ? null : verdictOfBoot(known, bootId);
   if (seen !== null) return showVerdict(seen, report);
   // Resources are checked first. A user who only reads that the agent holds the device might stop the agent while they
@@ -98,7 +103,7 @@ async function begin(device: string | undefined, options: ValidateOptions, repor
   const plan = planOf(known, options, await fenceBoundMs(report));
   if (!options.yes) await confirm(known, plan, { input: process.stdin, output: process.stderr });
   // The confirmation may have taken hours, so everything is checked again.
-  const now = await find(known.device, stateDir);
+  const now = await find(known.device, report.config);
   await refuseIfInUse(socket, stateDir, bootId);
   await refuseUnusable(now.known, stateDir, options);
   return run(await firstStep(now.known, now.board, bootId, plan.timeoutS), now.known, plan, report);
@@ -116,26 +121,36 @@ export function planOf(
   boundMs: number,
 ): Plan {
   const { validation } = known;
+  // Only the test that it has failed can clear it.
+  if (validation?.verdict === 'reset-under-load') {
+    const failedS = Math.max(validation.timeoutS ?? 0, minValidationTimeoutS);
+    return {
+      timeoutS: timeoutWithinLimits(failedS, known),
+      loadS: Math.max(loadS ?? 1, validation.load?.seconds ?? 1),
+    };
+  }
   // A crash is timed against the earlier run.
   const wantedS = timeoutS ?? (crashes ? validation?.timeoutS : null) ?? timeoutToTestS(known, validation, boundMs);
-  // Only the test that it has failed can clear it.
-  const failedS = validation?.verdict === 'reset-under-load' ? validation.load?.seconds : undefined;
-  return { timeoutS: timeoutWithinLimits(wantedS, known), loadS: loadS ?? failedS, crashes };
+  return { timeoutS: timeoutWithinLimits(wantedS, known), loadS, crashes };
 }
 
-/** For `auto`, that is the best hardware, even if the agent does not rely on it yet. @throws HF_NOT_FOUND */
+/** Returns the best hardware. If all has failed, that is tested again, unless softdog needs a validation too. */
+export function defaultSubject(watchdogs: readonly KnownWatchdog[], isStrict: boolean): string {
+  const hardware = watchdogs.filter(({ kind, problem }) => kind === 'hardware' && problem === null);
+  return (ranked(hardware)[0] ?? (isStrict ? undefined : hardware[0]))?.device ?? 'softdog';
+}
+
+/** @throws HF_NOT_FOUND */
 async function find(
   configured: string,
-  stateDir: string,
+  { stateDir, watchdog }: Config,
 ): Promise<{ readonly known: KnownWatchdog; readonly board: Board }> {
-  const isChosen = configured === 'auto' || configured === 'softdog';
-  const anyHardware = { kappa: null, allowUnvalidated: true, whyTaken: () => null };
-  const { known, board } = isChosen
-    ? await findConfiguredWatchdog(configured, stateDir, '/', loadSoftdog, anyHardware)
-    : await knownWatchdogs(stateDir).then(async (all) => ({
-        ...all,
-        known: await watchdogAt(all.watchdogs, configured),
-      }));
+  const { watchdogs, board } = await knownWatchdogs(stateDir);
+  const subject = configured === 'auto' ? defaultSubject(watchdogs, watchdog.requireValidation) : configured;
+  const known =
+    subject === 'softdog'
+      ? (await findConfiguredWatchdog(subject, stateDir)).known
+      : await watchdogAt(watchdogs, subject);
   if (known === null)
     throw new HoldfastError(
       'HF_NOT_FOUND',

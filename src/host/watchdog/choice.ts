@@ -5,7 +5,7 @@ import { localTime } from '../os/local-time.js';
 import { agentProgram, deviceKey, type FoundWatchdog, findWatchdogs, heldBy } from './devices.js';
 import { type Hardware, withInstances } from './identity.js';
 import { type LoadSoftdog, loadSoftdog } from './softdog.js';
-import { timingOf } from './timing.js';
+import { timeoutToTestS, timingOf } from './timing.js';
 import {
   type Board,
   hasFailed,
@@ -166,10 +166,16 @@ export async function chooseWatchdog(
   };
 }
 
-/** Arming a watchdog with nowayout cannot be undone, so that takes a validation. */
+/**
+ * It must be certain that arming it can be undone. Of the legacy drivers, only IPMI's is known to show its nowayout, and
+ * none shows whether it has stopped.
+ */
 function isFitAsSecondary(watchdog: KnownWatchdog): boolean {
-  const { kind, nowayout, maxTimeoutS } = watchdog;
-  return kind === 'hardware' && !nowayout && (maxTimeoutS === 0 || maxTimeoutS >= secondaryTimeoutS(watchdog));
+  const { kind, nowayout, inSysfs, driver, maxTimeoutS, validation, foreign } = watchdog;
+  const canBeStopped = !nowayout && (inSysfs || driver === 'ipmi_watchdog');
+  const mayFireEarly =
+    (validation ?? foreign?.validation)?.wasEarly || (maxTimeoutS > 0 && maxTimeoutS < secondaryTimeoutS(watchdog));
+  return kind === 'hardware' && canBeStopped && !mayFireEarly;
 }
 
 /**
@@ -190,6 +196,7 @@ export async function findConfiguredWatchdog(
   };
   const first = await choose().catch(() => null);
   if (first?.known && isSettled(first.known, policy)) return first;
+  if (first && policy.requireValidation && !records.results.some(({ kind }) => kind === 'software')) return first;
   await load().catch(() => undefined);
   return choose();
 }
@@ -301,9 +308,21 @@ export function assess({ device, known, secondary, insteadOf }: WatchdogChoice, 
     return { ...trust, problem: prefixed(prefix, trust.problem), caveat: null };
   }
   if (secondary !== null) return { ...trust, protection: 'protected (hardware not validated)', caveat: insteadOf };
-  const late = problem(
-    `${device} did not reset a crashed kernel in time when it was tested`,
-    "see 'holdfast watchdog validate --result'",
+  return { ...trust, caveat: insteadOf ?? (known && caveatOfVerdict(known)) };
+}
+
+function caveatOfVerdict(known: KnownWatchdog): Problem | null {
+  const { device, validation } = known;
+  if (validation?.verdict !== 'resets') return null;
+  if (validation.crash?.result === 'late')
+    return problem(
+      `${device} did not reset a crashed kernel in time when it was tested`,
+      "see 'holdfast watchdog validate --result'",
+    );
+  if (timeoutToTestS(known, validation, Number.POSITIVE_INFINITY) >= timingOf(known, validation).minTimeoutS)
+    return null;
+  return problem(
+    `${device} needs two timeouts, which shortens this node's lease until a shorter timeout is tested`,
+    "run 'holdfast watchdog validate --again'",
   );
-  return { ...trust, caveat: known?.validation?.crash?.result === 'late' ? late : insteadOf };
 }

@@ -14,11 +14,12 @@ function modelOf({ device, driver, identity }: Hardware): string {
   return device === '/dev/watchdog' || identity === 'unknown' ? (driver ?? device) : identity.trim();
 }
 
+/** If only one of two like watchdogs is left, it may be either. @param a as it was recorded @param b as it is now */
 export function isSameHardware(a: Hardware, b: Hardware): boolean {
   const isNameless = a.identity === 'unknown' || b.identity === 'unknown';
   if (isNameless ? (a.driver ?? a.device) !== (b.driver ?? b.device) : modelOf(a) !== modelOf(b)) return false;
-  const areComparable = (a.instance === undefined) === (b.instance === undefined);
-  return areComparable ? a.instance === b.instance : a.device === b.device;
+  if (b.instance === undefined) return true;
+  return a.instance === undefined ? a.device === b.device : a.instance === b.instance;
 }
 
 /** @param all sorted by number */

@@ -39,7 +39,7 @@ export interface BootFacts {
 
 export type Finding = Pick<
   Validation,
-  'verdict' | 'kappa' | 'delayMs' | 'bootedMs' | 'measuredMs' | 'uncertaintyMs' | 'sentence' | 'evidence'
+  'verdict' | 'kappa' | 'delayMs' | 'bootedMs' | 'wasEarly' | 'measuredMs' | 'uncertaintyMs' | 'sentence' | 'evidence'
 >;
 
 export function unfinished(reason: string, evidence: readonly string[] = []): Finding {
@@ -87,7 +87,7 @@ export function checkReset(down: DownAt, reboot: Reboot): Finding {
     return unfinished('the disk is too slow, or the node too busy, to determine when the node went down', evidence);
   }
   const kappa = kappaOf(latestMs, reboot);
-  if (kappa === null) return unfinished(mistimed(down, timeoutS), evidence);
+  if (kappa === null) return { ...unfinished(mistimed(down, timeoutS), evidence), wasEarly: true };
   // The latest possible time counts, because the budget relies on it.
   const lateMs = Math.ceil(latestMs - kappa * timeoutS * 1_000);
   if (kappa * Math.min(timeoutS, usualTimeoutS) * 1_000 + lateMs > longestResetMs)
@@ -105,7 +105,8 @@ export function checkReset(down: DownAt, reboot: Reboot): Finding {
   const delayMs = isLate ? Math.max(0, lateMs) : 0;
   const delay = delayMs === 0 ? '' : `, and up to ${inSeconds(delayMs)} late`;
   return {
-    ...{ verdict: 'resets', kappa, delayMs, bootedMs: Math.round(bootedMs), measuredMs, uncertaintyMs },
+    ...{ verdict: 'resets', kappa, delayMs, measuredMs, uncertaintyMs },
+    ...(hasGoodClock(measured) && { bootedMs: Math.round(bootedMs) }),
     sentence: `it reset this node ${inSeconds(measuredMs)} ± ${inSeconds(uncertaintyMs)} after the last pet, with a timeout of ${timeoutS} s: kappa ${kappa}${delay}`,
     evidence,
   };
@@ -138,11 +139,15 @@ function isConfirmed({ earliestMs, latestMs }: DownAt, { measured: { timeoutS },
   return latestMs >= Math.min(...predictedMs) - errorMs && earliestMs <= Math.max(...predictedMs) + errorMs;
 }
 
+function hasGoodClock({ boardClockErrorMs }: Measured): boolean {
+  return boardClockErrorMs !== null && boardClockErrorMs < bootSpreadMs / 2;
+}
+
 /** A crashed kernel writes no signs of life. So the time until the next boot is compared with that of the earlier run. */
 export function checkCrash({ measured, bootedMs, earlier }: Reboot): NonNullable<Validation['crash']> {
   const { boardClockErrorMs, timeoutS } = measured;
   const usualMs = earlier?.bootedMs;
-  if (usualMs === undefined || boardClockErrorMs === null || boardClockErrorMs > bootSpreadMs)
+  if (usualMs === undefined || !hasGoodClock(measured))
     return {
       result: 'unknown',
       sentence: "the board's clock is missing or wrong, so the time of the reset is unknown",
@@ -150,7 +155,7 @@ export function checkCrash({ measured, bootedMs, earlier }: Reboot): NonNullable
   const times = `the next kernel started ${inSeconds(bootedMs)} after the crash, and ${inSeconds(usualMs)} after the last pet without one`;
   if (bootedMs > usualMs + bootSpreadMs)
     return { result: 'late', sentence: `it resets a crashed kernel late or not at all: ${times}` };
-  if (bootedMs < timeoutS * 1_000 - tickMs - boardClockErrorMs)
+  if (bootedMs < timeoutS * 1_000 - tickMs - (boardClockErrorMs ?? 0))
     return { result: 'unknown', sentence: `the node was reset before the watchdog was due: ${times}` };
   return { result: 'resets', sentence: `it reset a crashed kernel: ${times}` };
 }

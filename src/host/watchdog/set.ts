@@ -100,7 +100,7 @@ export class WatchdogSet implements Watchdog {
     const { primary, secondary, fallback } = this.#options;
     try {
       await primary.keeper.arm(options);
-      if (this.#current !== primary) this.#failure = null;
+      if (!secondary) this.#failure = null;
       this.#current = primary;
     } catch (error) {
       const softdog = error instanceof HoldfastError && (await fallback?.());
@@ -154,7 +154,16 @@ export class WatchdogSet implements Watchdog {
     const { keeper: current } = this.#current;
     const spares = [...this.#keepers].filter((each) => each !== current && each !== this.#options.secondary?.keeper);
     const others = Promise.all([this.#releaseSecondary(), ...spares.map((keeper) => this.#releaseSpare(keeper))]);
-    await this.#release(current).finally(() => others);
+    try {
+      await this.#release(current);
+    } catch (error) {
+      // Hardware that cannot even be opened was not inherited after all.
+      if (current.stats().state !== 'idle' || !(await this.#options.fallback?.())) throw error;
+      this.#inherited.delete(current);
+      this.#noteFailure(error as Error);
+    } finally {
+      await others;
+    }
   }
 
   async #release(keeper: KeeperWatchdog): Promise<void> {
@@ -173,8 +182,8 @@ export class WatchdogSet implements Watchdog {
   #releaseSecondary(): Promise<void> {
     const { secondary } = this.#options;
     this.#secondaryWork = this.#secondaryWork.then(async () => {
-      this.#isSecondaryArmed = false;
       if (secondary) await this.#releaseSpare(secondary.keeper);
+      this.#isSecondaryArmed = false;
     });
     return this.#secondaryWork;
   }
@@ -200,7 +209,9 @@ export class WatchdogSet implements Watchdog {
   }
 
   stats(): KeeperWatchdogStats {
-    return this.#shown().stats();
+    const stats = this.#shown().stats();
+    // Unlike a parked device, the secondary watchdog leaves no time for an agent that will not pet it.
+    return stats.state === 'parked' && this.#isSecondaryArmed ? { ...stats, state: 'open' } : stats;
   }
 
   /** The set is idle only if all its devices are. */

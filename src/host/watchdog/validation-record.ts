@@ -124,8 +124,10 @@ const resultSchema = z.object({
   kappa: z.union([z.literal(1), z.literal(2)]).nullable(),
   /** How much later than kappa timeouts the reset may have come; 0 if it was punctual. Absent in older records. */
   delayMs: z.exactOptional(z.number().min(0).max(20_000)),
-  /** From the last pet to the start of the next kernel, by the wall clock. */
+  /** From the last pet to the start of the next kernel. Absent if the board's clock was missing or wrong. */
   bootedMs: z.exactOptional(z.number()),
+  /** The node went down before the watchdog was due. */
+  wasEarly: z.exactOptional(z.literal(true)),
   /** The last load test that it has passed; with `reset-under-load`, the one that it has failed. */
   load: z.exactOptional(loadSchema.partial().required({ seconds: true })),
   /** The last test with a crashed kernel. */
@@ -216,6 +218,9 @@ export function mismatch(validation: Validation, now: Board & Hardware): string 
   if (machine !== now.machine) return 'it was done on another host of the same model, with different serial numbers';
   // An update may break a watchdog, but is no evidence of a repair.
   if (hasFailed(validation)) return null;
+  // Older records have neither an instance nor a delay.
+  if (validation.instance !== now.instance && validation.delayMs !== undefined)
+    return 'a watchdog of the same model was added or removed since';
   if (driver !== null && now.driver !== null && driver !== now.driver) return doneWith('driver', driver);
   if (firmware === now.firmware || kind === 'software') return null;
   return `${doneWith('firmware', firmware)}, but this node now has ${now.firmware ?? 'an unknown one'}`;
@@ -229,6 +234,11 @@ function recordNames(hardware: Hardware): readonly [byNumber: string, byHardware
   return [basename(hardware.device), hardwareName(hardware)];
 }
 
+/** They ignore a delay, and with kappa 2 they use a timeout of 3 s, whether or not that is safe (timing.ts). */
+function misleadsOlderAgents({ delayMs, kappa, timeoutS }: Validation): boolean {
+  return Boolean(delayMs) || (kappa === 2 && timeoutS !== null && timeoutS > 3 && timeoutS < 10);
+}
+
 /** Returns what the records have on one watchdog. Those that cannot be read are attributed by their names. */
 export function recordsOn(hardware: Hardware, { results, damaged, newer }: ValidationRecords) {
   const named = <T>(byName: ReadonlyMap<string, T>): T | null =>
@@ -237,7 +247,9 @@ export function recordsOn(hardware: Hardware, { results, damaged, newer }: Valid
       .find(Boolean) ?? null;
   // Older versions have kept one record for each number that it ever had.
   const own = results.filter((result) => isSameHardware(result, hardware)).sort((a, b) => b.when.localeCompare(a.when));
-  const failure = own.find(({ verdict }) => verdict !== 'unfinished');
+  const failure =
+    own.find((each) => hasFailed(each) && each.instance !== undefined) ??
+    own.find(({ verdict }) => verdict !== 'unfinished');
   return {
     result: failure && hasFailed(failure) ? failure : (own[0] ?? null),
     damaged: named(damaged),
@@ -296,7 +308,7 @@ export class ValidationFiles {
     await stored(this.#directory, async () => {
       await mkdir(this.#directory, { recursive: true, mode: 0o700 });
       const names = recordNames(result);
-      const name = names[result.delayMs ? 1 : 0];
+      const name = names[misleadsOlderAgents(result) ? 1 : 0];
       const records = await this.#read();
       const replaced = records.filter(({ path, result: old }) =>
         old === null ? names.includes(nameOf(path)) : isSameHardware(old, result),

@@ -125,7 +125,7 @@ async function bootFacts(tested: Hardware | null, wallMs: number, root: string):
 }
 
 async function bootStatusOf(tested: Hardware, root: string): Promise<number | null> {
-  const found = withInstances((await findWatchdogs(root)).watchdogs).find((each) => isSameHardware(each, tested));
+  const found = withInstances((await findWatchdogs(root)).watchdogs).find((each) => isSameHardware(tested, each));
   return found?.inSysfs ? found.bootStatus : null;
 }
 
@@ -167,8 +167,11 @@ export function checkRun(steps: readonly Step[], facts: BootFacts): DriverOutcom
   if (begin === undefined) return { outcome: 'damaged' };
   const measured = stepOf(steps, 'measured');
   const finding = find(steps, begin, measured, facts);
-  const load = stepOf(steps, 'loaded')?.load ?? begin.earlier?.load;
-  const crash = begin.earlier?.crash;
+  const { earlier } = begin;
+  // A load test says nothing about a shorter timeout.
+  const load =
+    stepOf(steps, 'loaded')?.load ?? ((earlier?.timeoutS ?? 0) <= (measured?.timeoutS ?? 0) && earlier?.load);
+  const crash = earlier?.crash?.result !== 'unknown' && earlier?.crash;
   const bootAfter = isSameBoot(begin.bootId, facts.bootId) ? null : facts.bootId;
   return {
     outcome: 'verdict',

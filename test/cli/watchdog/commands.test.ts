@@ -370,7 +370,10 @@ t.test('the printed list, and a printed verdict', async (t) => {
 
 const stateDir = join(directory, 'cli');
 const config = join(directory, 'holdfast.conf');
-writeFileSync(config, `stateDir = "${stateDir}"\n[watchdog]\ndevice = "/dev/watchdog-none"\n`);
+writeFileSync(
+  config,
+  `stateDir = "${stateDir}"\n[watchdog]\ndevice = "/dev/watchdog-none"\nrequireValidation = true\n`,
+);
 
 function holdfast(...args: readonly string[]): Promise<Ended> {
   const socket = ['--socket', join(directory, 'no-agent')];
@@ -381,7 +384,7 @@ t.test('list and validate', async (t) => {
   t.match(await holdfast('list'), {
     exitCode: 0,
     stdout:
-      /the agent would use \/dev\/watchdog-none \(named in the configuration; the agent tries softdog when it starts\), but it starts no resources, because there is no \/dev\/watchdog-none \(ENOENT\): load /,
+      /the agent would use \/dev\/watchdog-none \(named in the configuration(; the agent tries softdog when it starts)?\), but it starts no resources, because there is no \/dev\/watchdog-none \(ENOENT\): load /,
   });
   const list = JSON.parse((await holdfast('list', '--json')).stdout);
   const choice = { device: '/dev/watchdog-none', problem: /there is no/ };

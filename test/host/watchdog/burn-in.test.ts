@@ -36,7 +36,7 @@ t.test('a watchdog that fires early under load is refused until it passes that t
   t.equal(failed.verdict, 'reset-under-load');
   const known = await knownWith(t, failed);
   t.not(knownProblem(known), null);
-  t.equal(planOf(known, { timeoutS: null }, 60_000).loadS, 60);
+  t.same(planOf(known, { timeoutS: 60, loadS: 1 }, 60_000), { timeoutS: 6, loadS: 60 });
 });
 
 t.test('a load test that is interrupted or killed says nothing about the watchdog', async (t) => {
@@ -59,6 +59,8 @@ t.test('the kernel is crashed only with validated hardware, and without kdump', 
   t.equal(await refusalOfCrash(known, root), null);
   t.match(await refusalOfCrash({ ...known, kind: 'software' }, root), /is softdog/);
   t.match(await refusalOfCrash({ ...known, validation: null }, root), /without --crash first/);
+  for (const boardClockErrorMs of [null, 900_000])
+    t.match(await refusalOfCrash({ ...known, validation: await verdictOf({ boardClockErrorMs }) }, root), /RTC/);
   write('sys/kernel/kexec_crash_loaded', '1\n');
   t.match(await refusalOfCrash(known, root), /kdump/);
 });

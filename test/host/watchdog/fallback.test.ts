@@ -3,6 +3,7 @@
 import { readdirSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import t, { type Test } from 'tap';
+import { defaultSubject } from '../../../src/cli/watchdog/validate.js';
 import { assess, findConfiguredWatchdog, knownWatchdogs, type Policy } from '../../../src/host/watchdog/choice.js';
 import { Inheritance } from '../../../src/host/watchdog/inheritance.js';
 import { ValidationFiles } from '../../../src/host/watchdog/validation-record.js';
@@ -99,12 +100,46 @@ t.test('two watchdogs of one model have a verdict each', async (t) => {
   );
 });
 
+t.test('the one that is left of two like watchdogs gets no success, and any failure', async (t) => {
+  const state = t.testdir({});
+  await boot(t, state, [itco, itco]).validate(0);
+  t.same(await boot(t, state, [itco]).choose(), both);
+  await boot(t, state, [itco, itco]).validate(1, dead);
+  t.same(await boot(t, state, [itco]).choose(), onlySoftdog);
+});
+
+t.test('hardware that has fired early, or may hide its nowayout, is no secondary watchdog', async (t) => {
+  const host = boot(t, t.testdir({}), [itco]);
+  await host.validate(0, { kappa: 0.5 });
+  t.same(await host.choose(), onlySoftdog);
+  for (const [driver, isArmed] of [
+    ['ib700wdt', false],
+    ['ipmi_watchdog', true],
+  ] as const) {
+    const tree = fakeRoot(t);
+    tree.legacy(driver);
+    const { secondary } = await findConfiguredWatchdog('auto', '/nowhere', tree.root, async () =>
+      tree.core(1, softdog, 'softdog'),
+    );
+    t.equal(secondary !== null, isArmed, driver);
+  }
+});
+
+t.test('after a failure, the next validation tests that hardware and not softdog', async (t) => {
+  const host = boot(t, t.testdir({}), [softdog, itco]);
+  await host.validate(1, dead);
+  const { watchdogs } = await host.known();
+  t.same([defaultSubject(watchdogs, false), defaultSubject(watchdogs, true)], ['/dev/watchdog1', 'softdog']);
+});
+
 t.test('older agents, which would ignore its delay, find no verdict on a late watchdog', async (t) => {
   const state = t.testdir({});
   const host = boot(t, state, [itco]);
   await host.validate(0);
-  await host.validate(0, { earlyMs: -3_000 });
-  t.same(readdirSync(join(state, 'watchdog')), ['hardware-iTCO_wdt-0.json']);
+  for (const earlyMs of [-3_000, -5_000]) {
+    await host.validate(0, { earlyMs });
+    t.same(readdirSync(join(state, 'watchdog')), ['hardware-iTCO_wdt-0.json']);
+  }
   t.same(await host.choose(), hardware);
 });
 

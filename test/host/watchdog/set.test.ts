@@ -73,7 +73,8 @@ t.test('while another program holds the hardware, softdog resets the node as soo
   await t.rejects(new WatchdogSet({ ...common, primary, fallback: async () => null }).arm(leaseOf(60_000)), {
     code: 'HF_WATCHDOG',
   });
-  const set = new WatchdogSet({ ...common, primary, fallback: async () => softdog });
+  const set = new WatchdogSet({ ...common, primary, inherited: [primary], fallback: async () => softdog });
+  await t.resolves(set.release(), 'it only seemed to be inherited');
   await set.arm(leaseOf(60_000));
   t.match([await set.inspect(), set.protection()], [{ device: softdog.info.device, timeoutS: 12 }, 'not by hardware']);
   await set.retime(3);
