@@ -87,8 +87,11 @@ async function completeLastValidation(stateDir: string, clock: Clock, log: Logge
   try {
     const completion = await completeValidation(new ValidationFiles(stateDir), clock.wallMs());
     if (completion.outcome === 'verdict') {
-      const { device, verdict, kappa, sentence } = completion.validation;
-      log[verdict === 'resets' ? 'info' : 'warn']({ device, verdict, kappa }, `${device}: ${sentence}`);
+      const { device, verdict, kappa, sentence, crash } = completion.validation;
+      log[verdict === 'resets' ? 'info' : 'warn'](
+        { device, verdict, kappa },
+        `${device}: ${sentence}${crash ? `; ${crash.sentence}` : ''}`,
+      );
     } else if (completion.outcome === 'untried') log.warn({}, completion.sentence);
     else if (completion.outcome === 'under-way') {
       const { device, pid } = completion;

@@ -213,10 +213,10 @@ async function petUnderLoad(
   try {
     let lastMs = device.pet().endMs;
     for (const untilMs = lastMs + seconds * 1_000; lastMs < untilMs && wanted() === null; load.pets++) {
-      say(`petting under load for another ${Math.ceil((untilMs - lastMs) / 1_000)} s`);
+      say(`petting under load for another ${Math.round((untilMs - lastMs) / 1_000)} s`);
       while (clock.bootMs() < lastMs + gapMs && wanted() === null) await sleep(petPauseMs);
       const { startMs, endMs } = device.pet();
-      load.longestGapMs = Math.max(load.longestGapMs, startMs - lastMs);
+      load.longestGapMs = Math.max(load.longestGapMs, Math.round(startMs - lastMs));
       load.slowestPetMs = Math.max(load.slowestPetMs, endMs - startMs);
       lastMs = endMs;
     }
