@@ -90,6 +90,7 @@ export const outages: readonly Outage[] = [
 export const rareOutages: readonly Outage[] = [
   { draw: failedStop, needs: {} },
   { draw: stalledMove, needs: {} },
+  { draw: cutWhileStalled, needs: { hasPulseDisk: false, hasFenceDevices: false } },
 ];
 
 /** Returns the outages that make sense in this cluster. */
@@ -272,6 +273,12 @@ function stalledMove({ random, plan, victim, leader }: Scene): TimedFault[] {
       ...at(atMs + random.int(4_000, 10_000), { kind: 'switch', works: true }),
     ];
   });
+}
+
+/** The last echoes wait in the queue of a stalled agent, and are old when it reads them. */
+function cutWhileStalled({ random, plan, victim: node }: Scene): TimedFault[] {
+  const whileMs = random.int(plan.fenceBoundMs / 4, plan.fenceBoundMs / 2);
+  return [...at(0, { kind: 'stall-agent', node, whileMs }), ...at(random.int(1_000, 3_000), cable(node, false))];
 }
 
 /** The agent of an idle node freezes as VMs are sent there. libvirt would accept them, and no watchdog is armed. */
