@@ -98,7 +98,7 @@ export class Guest extends EventEmitter<{ readonly seen: [Seen]; readonly over: 
     super();
     this.setMaxListeners(0);
     this.#directory = directory;
-    this.#log = createWriteStream(join(directory, 'guest.log'));
+    this.#log = createWriteStream(join(directory, 'guest.log'), { flags: 'a' });
   }
 
   /** Starts QEMU with the arguments for these sockets. Leaves nothing running if it rejects. */
@@ -117,7 +117,8 @@ export class Guest extends EventEmitter<{ readonly seen: [Seen]; readonly over: 
     // A guest that has to wait for a processor cannot restart its agent in time, so it goes before other programs. It
     // dies with this process.
     const command = ['--pdeathsig', 'KILL', 'nice', '-n', '-5', 'qemu-system-x86_64', ...argumentsFor(sockets)];
-    const child = spawn('setpriv', command, { stdio: ['ignore', 'ignore', 'pipe'] });
+    // With autogroups the kernel divides the processors among sessions, and all guests in one would get a single share.
+    const child = spawn('setpriv', command, { detached: true, stdio: ['ignore', 'ignore', 'pipe'] });
     this.#process = child;
     child.stderr.on('data', (text) => this.#note('qemu', String(text).trim()));
     this.#ended = new Promise((resolve) => child.once('exit', () => resolve()));
