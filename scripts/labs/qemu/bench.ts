@@ -5,7 +5,18 @@ import { messageOf } from '../command.js';
 import { monotonicMs } from '../host.js';
 import { checkReset, type SeenCase, seconds, untilMeasured, type Verdict } from './checker.js';
 import { type Case, cases, type Driver, drivers, type Prediction, predict, type Times, timesFor } from './drivers.js';
-import { agentIsThere, type Guest, isBoot, isClose, isPet, isReady, isReset, isRun, type Seen } from './guest.js';
+import {
+  agentIsThere,
+  type Guest,
+  isBoot,
+  isClose,
+  isPet,
+  isReady,
+  isReset,
+  isRun,
+  type Seen,
+  type Traced,
+} from './guest.js';
 import type { Workshop } from './workshop.js';
 
 /** The shortest bound that leaves iTCO, which expires twice, a timeout that it can have. */
@@ -18,7 +29,8 @@ export const patienceMs = 45_000;
 const ownResetFlag = '/var/lib/lab/own-reset';
 
 /** The reset that ended a boot, with what came before it. */
-export type EndOfBoot = Pick<SeenCase, 'firedMs' | 'announced' | 'pets' | 'closes'> & {
+export type EndOfBoot = Pick<SeenCase, 'firedMs' | 'announced' | 'closes'> & {
+  readonly pets: readonly Traced[];
   /** The time at which the guest stood still. If the hardware reports that it fires, that comes a moment earlier. */
   readonly resetMs: number;
 };

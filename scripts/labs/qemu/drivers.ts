@@ -23,7 +23,36 @@ export interface Driver {
   readonly resetMs: (timeoutS: number) => number;
 }
 
-const itco: Driver = {
+export const i6300esb: Driver = {
+  name: 'i6300esb',
+  machine: 'pc',
+  devices: ['-device', 'i6300esb'],
+  modules: ['i6300esb'],
+  pets: ['esb_timer_keepalive', 'esb_timer_start', 'esb_timer_set_heartbeat'],
+  close: 'watchdog_release',
+  sysfs: true,
+  announced: true,
+  tells: true,
+  kappa: 1,
+  // Two stages, each of 512 ticks per second of the timeout. A tick is 2^15 cycles of a PCI clock of 30 ns.
+  resetMs: (timeoutS) => (2 * timeoutS * 512 * 2 ** 15 * 30) / 1e6,
+};
+
+export const softdog: Driver = {
+  name: 'softdog',
+  machine: 'pc',
+  devices: [],
+  modules: ['softdog'],
+  pets: ['softdog_ping'],
+  close: 'watchdog_release',
+  sysfs: true,
+  announced: false,
+  tells: false,
+  kappa: 1,
+  resetMs: (timeoutS) => timeoutS * 1_000,
+};
+
+export const itco: Driver = {
   name: 'itco',
   machine: 'q35',
   devices: ['-global', 'ICH9-LPC.noreboot=false'],
@@ -39,33 +68,8 @@ const itco: Driver = {
 };
 
 export const drivers: readonly Driver[] = [
-  {
-    name: 'i6300esb',
-    machine: 'pc',
-    devices: ['-device', 'i6300esb'],
-    modules: ['i6300esb'],
-    pets: ['esb_timer_keepalive', 'esb_timer_start', 'esb_timer_set_heartbeat'],
-    close: 'watchdog_release',
-    sysfs: true,
-    announced: true,
-    tells: true,
-    kappa: 1,
-    // Two stages, each of 512 ticks per second of the timeout. A tick is 2^15 cycles of a PCI clock of 30 ns.
-    resetMs: (timeoutS) => (2 * timeoutS * 512 * 2 ** 15 * 30) / 1e6,
-  },
-  {
-    name: 'softdog',
-    machine: 'pc',
-    devices: [],
-    modules: ['softdog'],
-    pets: ['softdog_ping'],
-    close: 'watchdog_release',
-    sysfs: true,
-    announced: false,
-    tells: false,
-    kappa: 1,
-    resetMs: (timeoutS) => timeoutS * 1_000,
-  },
+  i6300esb,
+  softdog,
   itco,
   {
     name: 'ib700',

@@ -78,7 +78,7 @@ const rootPackages = [
   ...['base-files', 'busybox-static', 'dash', 'coreutils', 'kmod', 'iproute2'],
   ...['corosync', 'libcpg4', 'libcmap4', 'libquorum5', 'libvotequorum8', 'libstdc++6'],
 ];
-const rootModules = [
+export const rootModules = [
   ...['softdog', 'i6300esb', 'i2c-i801', 'lpc_ich', 'iTCO_wdt', 'ib700wdt', 'ipmi_si', 'ipmi_watchdog'],
   ...['virtio_net', 'ext4', 'ramoops'],
 ];

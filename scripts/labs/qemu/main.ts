@@ -11,35 +11,39 @@ import { rangeText, seconds } from './checker.js';
 import { type ClusterResult, runCluster } from './cluster-part.js';
 import { cases, drivers, neverResets } from './drivers.js';
 import { prepareImages } from './images.js';
+import { packageCases, runPackage } from './package/part.js';
 import { runValidation, type ValidationResult } from './validate-part.js';
 import { type Accelerator, chooseAccelerator, Workshop } from './workshop.js';
 
-const partNames = ['drivers', 'cluster', 'validate'] as const;
+const partNames = ['drivers', 'cluster', 'validate', 'package'] as const;
 const driverNames = [...drivers, neverResets].map(({ name }) => name);
 const caseNames = cases.map(({ name }) => name);
 
-const usage = `usage: npm run watchdog-lab -- [--short] [--part drivers,cluster,validate] [--only DRIVER[/CASE],...]
-                              [--times N] [--guests N] [--accel auto|kvm|tcg] [--json FILE] [--keep-logs]
+const usage = `usage: npm run watchdog-lab -- [--short] [--part drivers,cluster,validate,package] [--only DRIVER[/CASE],...]
+                              [--times N] [--guests N] [--accel auto|kvm|tcg] [--deb FILE] [--json FILE] [--keep-logs]
 
 Runs the real agent on real kernel watchdogs and real corosync in QEMU guests, and measures from outside when they are
 reset. Needs root and Debian 12 on x86-64. Installs QEMU and its tools if they are missing, and keeps the guests' kernel
 and root in /var/cache/holdfast-labs (or $HOLDFAST_LABS_CACHE); remove that directory to get what Debian has now.
-  --short       one driver, three cases and one cut, in about 10 minutes; everything takes 50 minutes
+  --short       one driver, three cases and one cut, in about 10 minutes; everything takes 75 minutes
   --part PART   drivers: every driver goes through every case; cluster: one of three guests is cut off, panics or hangs;
-                validate: the commands 'watchdog validate', interrupted too, and 'why'
-  --only NAME   only these drivers, in the parts drivers and validate; DRIVER/CASE: only this case, in the part drivers
+                validate: the commands 'watchdog validate', interrupted too, and 'why';
+                package: the Debian package under systemd, with its default configuration
+  --only NAME   only these drivers, in all parts but cluster; DRIVER/CASE: only this case
   --times N     how often a guest is cut off in the part cluster, 1 to 100 (10; 1 with --short)
-  --guests N    the number of guests at the same time, 1 to 8 (2)
+  --guests N    the number of guests at the same time, 1 to 8 (2); a cluster gets as many as it needs
   --accel NAME  auto: KVM if it boots the guests' kernel, else TCG, which emulates the processor (auto)
+  --deb FILE    the package for the part package (built from this checkout)
   --json FILE   writes every figure to FILE
   --keep-logs   keeps the guests' logs even if every expectation held
 Exits with 0 only if every expectation held, and with 77 if this host can run no guests, so that nothing was tested.
 
 Drivers: ${driverNames.join(', ')}
-Cases: ${caseNames.join(', ')}`;
+Cases of the part drivers: ${caseNames.join(', ')}
+Cases of the part package: DRIVER/fencing, i6300esb/validated, i6300esb/unvalidated, softdog/noboot`;
 
 /** The lab ends after this time, plus some for each cut. An emulated processor needs half of it at most. */
-const limitMinutes = 180;
+const limitMinutes = 240;
 const cutMinutes = 5;
 /** The exit code by which automake's and meson's tests say that they were skipped. */
 const skipped = 77;
@@ -50,7 +54,17 @@ const flag = { type: 'boolean' } as const;
 const options = readOptions(
   'watchdog-lab',
   usage,
-  { short: flag, part: list, only: list, times: text, guests: text, accel: text, json: text, 'keep-logs': flag },
+  {
+    short: flag,
+    part: list,
+    only: list,
+    times: text,
+    guests: text,
+    accel: text,
+    deb: text,
+    json: text,
+    'keep-logs': flag,
+  },
   (values) => {
     const short = values.short ?? false;
     const times = wholeNumber('--times', values.times ?? (short ? '1' : '10'), 1, 100);
@@ -65,6 +79,7 @@ const options = readOptions(
       limitMs: (limitMinutes + times * cutMinutes) * 60_000,
       guests: wholeNumber('--guests', values.guests ?? '2', 1, 8),
       accelerator: oneOf('--accel', values.accel ?? 'auto', ['auto', 'kvm', 'tcg'] as const),
+      deb: values.deb ?? null,
       json: values.json ?? null,
       keepLogs: values['keep-logs'] ?? false,
     };
@@ -75,13 +90,17 @@ function choice(name: string): Choice {
   const [driver = '', caseName, ...rest] = name.split('/');
   if (rest.length > 0) throw new Error(`--only is '${name}', but must be DRIVER or DRIVER/CASE`);
   oneOf('--only', driver, driverNames);
-  return { driver, case: caseName === undefined ? null : oneOf(`--only ${driver}/`, caseName, caseNames) };
+  return {
+    driver,
+    case: caseName === undefined ? null : oneOf(`--only ${driver}/`, caseName, [...caseNames, ...packageCases(driver)]),
+  };
 }
 
 /** The parts in which the chosen drivers and cases occur. */
 function partsWith(only: readonly Choice[], short: boolean): readonly (typeof partNames)[number][] {
-  if (only.length > 0) return only.every((each) => each.case !== null) ? ['drivers'] : ['drivers', 'validate'];
-  return short ? ['drivers', 'cluster'] : partNames;
+  if (only.length === 0) return short ? ['drivers', 'cluster'] : partNames;
+  if (only.some((each) => each.case === null)) return ['drivers', 'validate', 'package'];
+  return [...new Set(only.map((each) => (caseNames.includes(each.case ?? '') ? 'drivers' : 'package')))];
 }
 
 function oneOf<N extends string>(option: string, value: string, allowed: readonly N[]): N {
@@ -93,10 +112,16 @@ function oneOf<N extends string>(option: string, value: string, allowed: readonl
 // --- running
 
 const startedMs = performance.now();
-const results: { drivers: DriverResult[]; cluster: ClusterResult[]; validate: ValidationResult[] } = {
+const results: {
+  drivers: DriverResult[];
+  cluster: ClusterResult[];
+  validate: ValidationResult[];
+  package: ValidationResult[];
+} = {
   drivers: [],
   cluster: [],
   validate: [],
+  package: [],
 };
 let accelerator: Accelerator | null = null;
 let workshop: Workshop | null = null;
@@ -133,6 +158,7 @@ async function measure(): Promise<void> {
     validate: async () => {
       results.validate = await runValidation(options, guests, taking(results.validate, validationLine));
     },
+    package: () => runPackage(options, guests, say, taking(results.package, validationLine)),
   };
   // One part at a time: five emulated guests on two cores take seconds for each write, and their agents are starved.
   for (const part of options.parts) await run[part]();
@@ -143,8 +169,9 @@ function end(error: unknown): never {
   if (error instanceof UnfitMachine) fail(`this host can run no guests: ${error.message}`, skipped);
   if (results.drivers.length > 0) print(`\n${driverTable(results.drivers)}\n\n${accuracyText(results.drivers)}`);
   if (results.validate.length > 0) print(`\n${validationTable(results.validate)}`);
+  if (results.package.length > 0) print(`\n${validationTable(results.package)}`);
   if (results.cluster.length > 0) print(`\n${clusterTable(results.cluster)}`);
-  const all = [...results.drivers, ...results.cluster, ...results.validate];
+  const all = [...results.drivers, ...results.cluster, ...results.validate, ...results.package];
   const failed = all.filter(({ failures }) => failures.length > 0).length;
   const tookMs = Math.round(performance.now() - startedMs);
   const judged = failed > 0 ? `${failed} FAILED` : 'every expectation held';

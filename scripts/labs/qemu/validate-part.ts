@@ -9,7 +9,7 @@ import type { StatusReport } from '../../../src/status/report.js';
 import { messageOf } from '../command.js';
 import { monotonicMs } from '../host.js';
 import { Bench, boundMs, type Choice, type EndOfBoot, isChosen, patienceMs } from './bench.js';
-import { checkFiring, checkReport, seconds, type Verdict } from './checker.js';
+import { checkFiring, checkReport, type SeenReset, seconds, type Verdict } from './checker.js';
 import { type Driver, drivers, neverResets, timesFor } from './drivers.js';
 import { type Guest, isBoot, isPet, isRun } from './guest.js';
 import { rateError } from './ports.js';
@@ -107,7 +107,7 @@ async function runSteps(
 const runFile = '/var/lib/holdfast/watchdog/run';
 
 /** The record of a validation, as `--result --json` prints it. */
-interface Validation {
+export interface Validation {
   readonly run: string;
   readonly verdict: 'resets' | 'did-not-reset' | 'unfinished';
   readonly kappa: number | null;
@@ -116,6 +116,8 @@ interface Validation {
   readonly measuredMs: number | null;
   readonly uncertaintyMs: number | null;
   readonly sentence: string;
+  readonly load?: { readonly seconds: number; readonly pets: number; readonly longestGapMs: number } | null;
+  readonly crash?: { readonly result: string; readonly sentence: string } | null;
 }
 
 /** Starts the command in the background, because the reset ends it. Returns the time. */
@@ -139,7 +141,7 @@ async function begunRun({ guest }: Bench): Promise<{ readonly run: string; reado
 }
 
 /** Returns the record of the last validation with a verdict, or null. The verdict is given after the boot. */
-async function lastRecord(bench: Bench): Promise<Validation | null> {
+export async function lastRecord(bench: Bench): Promise<Validation | null> {
   await bench.answering();
   // The command exits with 1 if there is no record, or if the record is not a success.
   const text = await bench.untilDone('{ holdfast watchdog validate --result --json 2>/dev/null || [ $? = 1 ]; }');
@@ -166,7 +168,7 @@ async function validate(bench: Bench): Promise<Outcome> {
 }
 
 /** Compares the record with the reset that was seen from outside. */
-export function checkRecord(record: Validation, seen: EndOfBoot, driver: Driver): Outcome {
+export function checkRecord(record: Validation, seen: SeenReset & Pick<EndOfBoot, 'resetMs'>, driver: Driver): Outcome {
   const { verdict, kappa, sentence } = record;
   const fired = checkFiring(seen, driver, record.timeoutS ?? record.timeoutAskedS);
   if (verdict === 'unfinished') {

@@ -10,7 +10,14 @@ import { join } from 'node:path';
 import { ownTemporaryDirectory, run } from '../host.js';
 import type { GuestFile } from '../images.js';
 import type { Driver } from './drivers.js';
-import { commonFiles, type NodeSettings, nodeFiles, writeInitrd } from './files.js';
+import {
+  commonFiles,
+  type NodeSettings,
+  nodeFiles,
+  type PackagedSettings,
+  packagedFiles,
+  writeInitrd,
+} from './files.js';
 import { Guest, type Sockets } from './guest.js';
 import type { Images } from './images.js';
 
@@ -46,7 +53,9 @@ async function kvmBoots({ vmlinux, loader }: Images): Promise<boolean> {
 
 // --- QEMU's arguments
 
-const memoryMb = 384;
+const usualModel = { memoryMb: 384, emulatedCpu: 'max' };
+/** systemd starts many processes, and a processor with fewer features is emulated faster. */
+const packagedModel = { memoryMb: 768, emulatedCpu: 'Westmere' };
 /** ramoops keeps what a dying kernel says in this memory; see guest/init. */
 const dumps = 'memmap=0x100000$0x17000000';
 /** Makes the kernel print its messages and reset after a panic, and saves time at boot. */
@@ -56,6 +65,8 @@ interface Machine {
   readonly driver: Driver;
   readonly accelerator: Accelerator;
   readonly images: Images;
+  readonly memoryMb: number;
+  readonly emulatedCpu: string;
   readonly initrd: string;
   readonly disk: string;
   readonly hardware: Hardware;
@@ -72,7 +83,7 @@ export interface Hardware {
 }
 
 function qemuArguments(machine: Machine, sockets: Sockets): string[] {
-  const { driver, images, hardware } = machine;
+  const { driver, images, memoryMb, hardware } = machine;
   return [
     ...[
       '-nodefaults',
@@ -87,7 +98,7 @@ function qemuArguments(machine: Machine, sockets: Sockets): string[] {
       '1',
     ],
     ...['-uuid', hardwareId(machine.disk)],
-    ...processor(hardware.ownTime ? 'own time' : machine.accelerator),
+    ...processor(hardware.ownTime ? 'own time' : machine.accelerator, machine.emulatedCpu),
     // `Guest` changes the action at a reboot once the guest is up.
     ...['-action', 'reboot=reset,shutdown=pause,panic=none'],
     ...['-kernel', images.vmlinux, '-initrd', machine.initrd, '-append', kernelWords],
@@ -112,11 +123,11 @@ function hardwareId(disk: string): string {
   return digest.replace(/^(.{8})(.{4})(.{4})(.{4})(.{12}).*/, '$1-$2-$3-$4-$5');
 }
 
-function processor(kind: Accelerator | 'own time'): string[] {
+function processor(kind: Accelerator | 'own time', emulatedCpu: string): string[] {
   if (kind === 'kvm') return ['-accel', 'kvm', '-cpu', 'host'];
-  if (kind === 'tcg') return ['-accel', 'tcg,thread=multi', '-cpu', 'max'];
+  if (kind === 'tcg') return ['-accel', 'tcg,thread=multi', '-cpu', emulatedCpu];
   // 2^1 ns for each instruction, as in a slow real processor.
-  return ['-accel', 'tcg,thread=single', '-cpu', 'max', '-icount', 'shift=1,sleep=on'];
+  return ['-accel', 'tcg,thread=single', '-cpu', emulatedCpu, '-icount', 'shift=1,sleep=on'];
 }
 
 function drive(name: string, path: string, access: string): string[] {
@@ -222,18 +233,36 @@ export class Workshop {
   }
 
   /** Starts a guest with an empty disk. */
-  async start(name: string, node: NodeSettings, hardware: Hardware = {}): Promise<Guest> {
+  start(name: string, node: NodeSettings, hardware: Hardware = {}): Promise<Guest> {
+    const machine = { driver: node.driver, images: this.#images, ...usualModel, hardware };
+    return this.#start(name, [...this.#common, ...nodeFiles(node)], machine);
+  }
+
+  /** Starts a guest whose `root` has systemd and the package. It inherits the disk of an earlier guest of this name. */
+  startPackaged(name: string, node: PackagedSettings, root: string, hardware: Hardware): Promise<Guest> {
+    const machine = { driver: node.driver, images: { ...this.#images, root }, ...packagedModel, hardware };
+    return this.#start(name, packagedFiles(this.#images.programs, node), machine);
+  }
+
+  async #start(
+    name: string,
+    files: readonly GuestFile[],
+    machine: Omit<Machine, 'accelerator' | 'initrd' | 'disk'>,
+  ): Promise<Guest> {
     const directory = this.path(name);
     mkdirSync(directory, { recursive: true });
     const initrd = join(directory, 'initrd');
     const disk = join(directory, 'disk');
-    writeInitrd(initrd, this.#images.loader, [...this.#common, ...nodeFiles(node)]);
-    await run('truncate', ['-s', diskSize, disk]);
-    await run('mke2fs', ['-q', '-F', '-t', 'ext4', disk]);
+    writeInitrd(initrd, this.#images.loader, files);
+    if (!existsSync(disk)) {
+      await run('truncate', ['-s', diskSize, disk]);
+      await run('mke2fs', ['-q', '-F', '-t', 'ext4', disk]);
+    }
     const guest = new Guest(name, directory);
     this.#guests.add(guest);
-    const parts = { accelerator: this.#accelerator, images: this.#images, initrd, disk, hardware };
-    await guest.start((sockets) => qemuArguments({ driver: node.driver, ...parts }, sockets));
+    await guest.start((sockets) =>
+      qemuArguments({ ...machine, accelerator: this.#accelerator, initrd, disk }, sockets),
+    );
     return guest;
   }
 
