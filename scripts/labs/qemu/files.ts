@@ -62,6 +62,7 @@ export interface NodeSettings {
   readonly boundMs: number;
   /** The kappa in the agent's configuration; null to leave it out. By default that of the driver. */
   readonly kappa?: number | null;
+  /** If false, every watchdog needs a validation, softdog too. */
   readonly allowUnvalidated?: boolean;
   /** Whether the agent can reset the guest itself. */
   readonly ownReset?: boolean;
@@ -76,7 +77,7 @@ export function nodeFiles(settings: NodeSettings): GuestFile[] {
     text('etc/holdfast/holdfast.conf', [
       `fenceBoundMs = ${boundMs}`,
       '[watchdog]',
-      `allowUnvalidated = ${allowUnvalidated}`,
+      allowUnvalidated ? 'allowUnvalidated = true' : 'requireValidation = true',
       ...(kappa === null ? [] : [`kappa = ${kappa}`]),
     ]),
   ];

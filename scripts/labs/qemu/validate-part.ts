@@ -15,7 +15,7 @@ import { type Guest, isBoot, isPet, isRun } from './guest.js';
 import { rateError } from './ports.js';
 import type { Workshop } from './workshop.js';
 
-/** The validation first measures what it can without a reset, and then waits four timeouts of 10 s for one. */
+/** The validation first measures what it can without a reset, and then waits four timeouts for one. */
 const validationMs = 240_000;
 
 interface Outcome extends Pick<Verdict, 'failures' | 'again'> {
@@ -51,7 +51,7 @@ export async function runValidation(
     ...chosen
       .filter(({ name }) => interruptedDrivers.includes(name))
       .map((driver) => ({ driver, steps: interruptions(driver) })),
-    ...chosen.map((driver) => ({ driver, steps: driver === neverResets ? refusedSteps : trustedSteps })),
+    ...chosen.map((driver) => ({ driver, steps: driver === neverResets ? refusedSteps : trustedSteps(driver) })),
   ].map((job, i) => ({ ...job, guestName: `validate-${i + 1}-${job.driver.name}` }));
   const results: ValidationResult[] = [];
   const take = (result: ValidationResult) => {
@@ -116,17 +116,18 @@ export interface Validation {
   readonly measuredMs: number | null;
   readonly uncertaintyMs: number | null;
   readonly sentence: string;
+  readonly use?: { readonly timeoutS: number };
   readonly load?: { readonly seconds: number; readonly pets: number; readonly longestGapMs: number } | null;
   readonly crash?: { readonly result: string; readonly sentence: string } | null;
 }
 
 /** Starts the command in the background, because the reset ends it. Returns the time. */
-async function beginValidation(bench: Bench): Promise<number> {
+async function beginValidation(bench: Bench, options = ''): Promise<number> {
   await bench.answering();
   await bench.setMaintenance(true);
   const startMs = monotonicMs();
   const output = '>/var/lib/lab/validation.json 2>/var/lib/lab/validation.err';
-  await bench.guest.sh(`setsid holdfast watchdog validate --yes --again --json ${output} & sleep 1`);
+  await bench.guest.sh(`setsid holdfast watchdog validate --yes --again --json ${options} ${output} & sleep 1`);
   return startMs;
 }
 
@@ -159,12 +160,26 @@ function timeOf({ measuredMs, uncertaintyMs }: Validation) {
 
 // --- a validation that runs to its end
 
-async function validate(bench: Bench): Promise<Outcome> {
-  const startMs = await beginValidation(bench);
+/** The timeout that a first validation tests. */
+const firstTimeoutS = 6;
+
+/** @param expectedS the timeout that it has to test, and that the agent may use afterwards */
+async function validate(bench: Bench, expectedS: number, isRepeated: boolean): Promise<Outcome> {
+  const startMs = await beginValidation(bench, isRepeated ? `--timeout ${expectedS}` : '');
   const seen = await bench.awaitReset(startMs, validationMs);
   const record = await lastRecord(bench);
   if (record === null) throw new Error('the guest was reset, but there is no record of the validation');
-  return checkRecord(record, seen, bench.driver);
+  const outcome = checkRecord(record, seen, bench.driver);
+  if (record.verdict !== 'resets' || (record.timeoutS === expectedS && record.use?.timeoutS === expectedS))
+    return outcome;
+  const wrong = `it has tested ${record.timeoutS} s and allows ${record.use?.timeoutS} s, not ${expectedS} s`;
+  return { ...outcome, failures: [...outcome.failures, wrong] };
+}
+
+/** A repeated attempt names the timeout, because the verdict of the one before changes the default. */
+function validationStep(name: string, expectedS: number): Step {
+  let attempts = 0;
+  return { name, run: (bench) => validate(bench, expectedS, attempts++ > 0) };
 }
 
 /** Compares the record with the reset that was seen from outside. */
@@ -228,16 +243,18 @@ async function validateInVain(bench: Bench): Promise<Outcome> {
 
 /** An agent that was going to use the watchdog would have done so by then. */
 const watchedMs = 30_000;
+const restartAgent =
+  'agent=$(cat /run/lab/agent.pid); kill -TERM $agent; while kill -0 $agent 2>/dev/null; do sleep 0.2; done';
 
 /** The agent must not use this watchdog even where unvalidated devices are allowed. */
 async function refusesToArm(bench: Bench): Promise<Outcome> {
   const { guest } = bench;
   const config = '/etc/holdfast/holdfast.conf';
-  // Without a device in its configuration the agent would load softdog and take that.
   const device = `echo 'device = "/dev/watchdog0"' >>${config}`;
-  await guest.sh(`sed -i s/allowUnvalidated.*/allowUnvalidated=true/ ${config}; ${device}`);
-  const restart = 'agent=$(cat /run/lab/agent.pid); kill -TERM $agent';
-  await guest.sh(`${restart}; while kill -0 $agent 2>/dev/null; do sleep 0.2; done`);
+  await guest.sh(`sed -i s/requireValidation.*/allowUnvalidated=true/ ${config}; ${device}`);
+  // Otherwise the agent would fall back to softdog.
+  await guest.sh('mount -t tmpfs hidden /lib/modules && { [ ! -e /sys/module/softdog ] || rmmod softdog; }');
+  await guest.sh(restartAgent);
   await bench.setMaintenance(false);
   await bench.addWitness();
   const sinceMs = monotonicMs();
@@ -249,6 +266,18 @@ async function refusesToArm(bench: Bench): Promise<Outcome> {
   const { protection, watchdog } = await statusOf(bench);
   if (protection !== 'UNPROTECTED (no watchdog)') failures.push(`the agent says '${protection}'`);
   return { told: `${protection}: ${watchdog.detail}`, failures };
+}
+
+/** With softdog the node runs resources, and does not arm the failed hardware even as a second watchdog. */
+async function fallsBack(bench: Bench): Promise<Outcome> {
+  const { guest } = bench;
+  const sinceMs = monotonicMs();
+  await guest.sh(`umount /lib/modules; ${restartAgent}`);
+  await guest.until('running resource', sinceMs, isRun, validationMs);
+  const { protection, watchdog } = await statusOf(bench);
+  const failures = guest.find(sinceMs, isPet).length > 0 ? ['the agent pets the hardware'] : [];
+  if (protection !== 'protected (not by hardware)') failures.push(`the agent says '${protection}'`);
+  return { told: `${protection}, ${watchdog.identity}`, failures };
 }
 
 // --- the command `why`
@@ -295,8 +324,9 @@ async function why(bench: Bench, { act, byWatchdog, told, untold }: MachineEnd):
   return { told: cause, failures };
 }
 
-const trustedSteps: readonly Step[] = [
-  { name: 'validate', run: validate },
+const trustedSteps = (driver: Driver): Step[] => [
+  validationStep('validate', firstTimeoutS),
+  ...(driver.kappa === 2 ? [validationStep('validate again', timesFor(boundMs, driver).timeoutS)] : []),
   { name: 'arms after validate', run: armsByRecord },
   ...Object.entries(machineEnds).map(([name, end]) => ({
     name: `why: ${name}`,
@@ -306,13 +336,14 @@ const trustedSteps: readonly Step[] = [
 const refusedSteps: readonly Step[] = [
   { name: 'validate', run: validateInVain },
   { name: 'refused although allowed', run: refusesToArm },
+  { name: 'falls back to softdog', run: fallsBack },
 ];
 
 // --- interrupted validations
 
 /** One driver that expires once, and one that expires twice. */
 const interruptedDrivers: readonly string[] = ['i6300esb', 'itco'];
-/** The timeout that `validate` sets by default. */
+/** Longer than the default, so that a power loss between two expiries cannot pass for a late reset. */
 const timeoutS = 10;
 /** Trying timeouts causes fewer pets than this. The pets before the last one are more. */
 const petsUnderWay = 40;
@@ -344,7 +375,7 @@ const points: readonly Point[] = [
   {
     // A watchdog that expires only once has reset the guest by then.
     name: 'after the first expiry',
-    reached: ({ guest }) => guest.sh(`${untilStep('last-pet')}; sleep ${1.3 * timeoutS}`),
+    reached: ({ guest }) => guest.sh(`${untilStep('last-pet')}; sleep ${1.5 * timeoutS}`),
     verdict: 'unfinished',
     leastKappa: 2,
   },
@@ -375,7 +406,7 @@ function interruptions({ kappa }: Driver): Step[] {
 }
 
 async function interrupt(bench: Bench, point: Point, { act, machine }: Interruption): Promise<Outcome> {
-  const sinceMs = await beginValidation(bench);
+  const sinceMs = await beginValidation(bench, `--timeout ${timeoutS}`);
   const { run, pid } = await begunRun(bench);
   await point.reached(bench, sinceMs);
   await act(bench, pid);
@@ -410,7 +441,7 @@ async function checkMachine(bench: Bench, machine: Interruption['machine'], sinc
 /** The power fails again in the first boot after the reset, before that boot can give the verdict. */
 async function losePowerAfterReset(bench: Bench): Promise<Outcome> {
   const { driver } = bench;
-  const sinceMs = await beginValidation(bench);
+  const sinceMs = await beginValidation(bench, `--timeout ${timeoutS}`);
   const { run } = await begunRun(bench);
   const seen = await bench.awaitReset(sinceMs, 2 * driver.resetMs(timeoutS) + patienceMs);
   await bench.guest.until('loader', seen.resetMs, isBoot, commandMs);
