@@ -40,7 +40,7 @@ Exits with 0 only if every expectation held, and with 77 if this host can run no
 
 Drivers: ${driverNames.join(', ')}
 Cases of the part drivers: ${caseNames.join(', ')}
-Cases of the part package: DRIVER/fencing, i6300esb/validated, i6300esb/unvalidated, softdog/noboot`;
+Cases of the part package: DRIVER/fencing, i6300esb/validated, i6300esb/restart, i6300esb/panic, softdog/noboot`;
 
 /** The lab ends after this time, plus some for each cut. An emulated processor needs half of it at most. */
 const limitMinutes = 240;

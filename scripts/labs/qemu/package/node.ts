@@ -6,7 +6,7 @@ import { Bench } from '../bench.js';
 import { type Driver, timesFor } from '../drivers.js';
 import type { PackagedSettings } from '../files.js';
 import type { Guest } from '../guest.js';
-import { Hub, type Workshop } from '../workshop.js';
+import { type Hardware, Hub, type Workshop } from '../workshop.js';
 
 /** The default, since no guest changes its holdfast.conf. */
 export const boundMs = 60_000;
@@ -35,19 +35,19 @@ export class Site {
   }
 
   /** Boots a node. It has the disk of the node that had this number before. */
-  async boot(settings: PackagedSettings): Promise<Bench> {
+  async boot(settings: PackagedSettings, hardware: Hardware = {}): Promise<Bench> {
     const { driver, node, nodes } = settings;
     const name = `${this.#name}-node${node}`;
     const network = nodes > 1 ? await this.hub.open(name, node) : [];
-    const guest = await this.#workshop.startPackaged(name, settings, this.#root, { network });
+    const guest = await this.#workshop.startPackaged(name, settings, this.#root, { ...hardware, network });
     this.#guests.add(guest);
     const bench = new Bench(guest, driver, timesFor(boundMs, driver));
     await bench.answering();
     return bench;
   }
 
-  bootAlone(driver: Driver): Promise<Bench> {
-    return this.boot({ driver, node: 1, nodes: 1 });
+  bootAlone(driver: Driver, hardware: Hardware = {}): Promise<Bench> {
+    return this.boot({ driver, node: 1, nodes: 1 }, hardware);
   }
 
   /** Reboots a node that is alone, and changes its hardware while it is down. */

@@ -10,7 +10,7 @@ import type { Workshop } from '../workshop.js';
 import { fenceBoth } from './fencing.js';
 import { preparePackagedRoot } from './image.js';
 import { Site, type Tell } from './node.js';
-import { refuseNoboot, restartAndPanic } from './unvalidated.js';
+import { crashKernel, refuseNoboot, restartAgent } from './unvalidated.js';
 import { validateAndChange } from './validated.js';
 
 interface Scenario {
@@ -22,7 +22,8 @@ interface Scenario {
 /** The scenarios with one guest. The longest comes first, so that the others run beside it. */
 const singles: readonly Scenario[] = [
   { driver: i6300esb.name, name: 'validated', run: validateAndChange },
-  { driver: i6300esb.name, name: 'unvalidated', run: restartAndPanic },
+  { driver: i6300esb.name, name: 'restart', run: restartAgent },
+  { driver: i6300esb.name, name: 'panic', run: crashKernel },
   { driver: softdog.name, name: 'noboot', run: refuseNoboot },
 ];
 

@@ -22,19 +22,19 @@ import {
 /** Longer than any timeout that a restart leaves behind, and than an agent needs to start a resource. */
 const watchedMs = 30_000;
 
-export async function restartAndPanic(site: Site, tell: Tell): Promise<void> {
-  const bench = await site.bootAlone(i6300esb);
+export async function restartAgent(site: Site, tell: Tell): Promise<void> {
+  // On a busy host an emulated agent takes longer to restart than a watchdog allows.
+  const bench = await site.bootAlone(i6300esb, { ownTime: true });
   await bench.addWitness();
   await bench.ready();
   tell(bench, 'agent restarted', await restart(bench));
-  tell(bench, 'kernel panic', await panic(bench));
 }
 
 async function restart(bench: Bench): Promise<Outcome> {
   const { guest } = bench;
   const sinceMs = monotonicMs();
   await guest.sh('systemctl restart holdfast', slowMs);
-  await guest.sh(`sleep ${watchedMs / 1_000}`);
+  await guest.sh(`sleep ${watchedMs / 1_000}`, slowMs);
   const { told, failures } = await runsProtected(bench, byBoth);
   await guest.until('running resource', monotonicMs(), isRun, watchedMs);
   const isUndisturbed = guest.find(sinceMs, isRun).every(({ count }) => count > 1);
@@ -42,6 +42,13 @@ async function restart(bench: Bench): Promise<Outcome> {
     told: `no reset in ${seconds(monotonicMs() - sinceMs)}; ${told}`,
     failures: [...failures, ...unless(isUndisturbed, 'the resource was restarted')],
   };
+}
+
+export async function crashKernel(site: Site, tell: Tell): Promise<void> {
+  const bench = await site.bootAlone(i6300esb);
+  await bench.addWitness();
+  await bench.ready();
+  tell(bench, 'kernel panic', await panic(bench));
 }
 
 async function panic(bench: Bench): Promise<Outcome> {

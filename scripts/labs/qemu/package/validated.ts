@@ -72,7 +72,7 @@ async function validateUnderLoad(bench: Bench) {
   const { load } = record;
   return {
     ...outcome,
-    told: `${outcome.told}; ${load?.pets} pets under load, longest gap ${load?.longestGapMs} ms`,
+    told: `${outcome.told}; ${load?.pets} pets under load, longest gap ${seconds(load?.longestGapMs ?? Number.NaN)}`,
     failures: [...outcome.failures, ...checkLoad(record)],
   };
 }
