@@ -53,9 +53,9 @@ async function kvmBoots({ vmlinux, loader }: Images): Promise<boolean> {
 
 // --- QEMU's arguments
 
-const usualModel = { memoryMb: 384, emulatedCpu: 'max' };
+const usualModel = { memoryMb: 384, emulatedCpu: 'max', instructionNs: 2 };
 /** systemd starts many processes, and a processor with fewer features is emulated faster. */
-const packagedModel = { memoryMb: 768, emulatedCpu: 'Westmere' };
+const packagedModel = { memoryMb: 768, emulatedCpu: 'Westmere', instructionNs: 1 };
 /** ramoops keeps what a dying kernel says in this memory; see guest/init. */
 const dumps = 'memmap=0x100000$0x17000000';
 /** Makes the kernel print its messages and reset after a panic, and saves time at boot. */
@@ -67,6 +67,8 @@ interface Machine {
   readonly images: Images;
   readonly memoryMb: number;
   readonly emulatedCpu: string;
+  /** The duration of an instruction in a guest with its own time: a power of two, as in a slow real processor. */
+  readonly instructionNs: number;
   readonly initrd: string;
   readonly disk: string;
   readonly hardware: Hardware;
@@ -98,7 +100,7 @@ function qemuArguments(machine: Machine, sockets: Sockets): string[] {
       '1',
     ],
     ...['-uuid', hardwareId(machine.disk)],
-    ...processor(hardware.ownTime ? 'own time' : machine.accelerator, machine.emulatedCpu),
+    ...processor(hardware.ownTime ? 'own time' : machine.accelerator, machine),
     // `Guest` changes the action at a reboot once the guest is up.
     ...['-action', 'reboot=reset,shutdown=pause,panic=none'],
     ...['-kernel', images.vmlinux, '-initrd', machine.initrd, '-append', kernelWords],
@@ -123,11 +125,10 @@ function hardwareId(disk: string): string {
   return digest.replace(/^(.{8})(.{4})(.{4})(.{4})(.{12}).*/, '$1-$2-$3-$4-$5');
 }
 
-function processor(kind: Accelerator | 'own time', emulatedCpu: string): string[] {
+function processor(kind: Accelerator | 'own time', { emulatedCpu, instructionNs }: Machine): string[] {
   if (kind === 'kvm') return ['-accel', 'kvm', '-cpu', 'host'];
   if (kind === 'tcg') return ['-accel', 'tcg,thread=multi', '-cpu', emulatedCpu];
-  // 2^1 ns for each instruction, as in a slow real processor.
-  return ['-accel', 'tcg,thread=single', '-cpu', emulatedCpu, '-icount', 'shift=1,sleep=on'];
+  return ['-accel', 'tcg,thread=single', '-cpu', emulatedCpu, '-icount', `shift=${Math.log2(instructionNs)},sleep=on`];
 }
 
 function drive(name: string, path: string, access: string): string[] {

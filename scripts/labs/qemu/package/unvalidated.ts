@@ -27,13 +27,15 @@ export async function restartAgent(site: Site, tell: Tell): Promise<void> {
   const bench = await site.bootAlone(i6300esb, { ownTime: true });
   await bench.addWitness();
   await bench.ready();
-  tell(bench, 'agent restarted', await restart(bench));
+  tell(bench, 'agent restarted', await restart(bench, 'systemctl restart holdfast'));
+  tell(bench, 'agent killed', await restart(bench, 'systemctl kill --kill-whom=main --signal=KILL holdfast'));
+  tell(bench, 'agent stopped', await stop(bench));
 }
 
-async function restart(bench: Bench): Promise<Outcome> {
+async function restart(bench: Bench, command: string): Promise<Outcome> {
   const { guest } = bench;
   const sinceMs = monotonicMs();
-  await guest.sh('systemctl restart holdfast', slowMs);
+  await guest.sh(command, slowMs);
   await guest.sh(`sleep ${watchedMs / 1_000}`, slowMs);
   const { told, failures } = await runsProtected(bench, byBoth);
   await guest.until('running resource', monotonicMs(), isRun, watchedMs);
@@ -41,6 +43,16 @@ async function restart(bench: Bench): Promise<Outcome> {
   return {
     told: `no reset in ${seconds(monotonicMs() - sinceMs)}; ${told}`,
     failures: [...failures, ...unless(isUndisturbed, 'the resource was restarted')],
+  };
+}
+
+async function stop({ guest }: Bench): Promise<Outcome> {
+  await guest.sh(`systemctl stop holdfast && sleep ${watchedMs / 1_000}`, slowMs);
+  await guest.until('running resource', monotonicMs(), isRun, watchedMs);
+  const states = await guest.sh('echo $(cat /sys/class/watchdog/*/state)');
+  return {
+    told: `no reset in ${seconds(watchedMs)}`,
+    failures: unless(states === 'inactive inactive', `the states of the watchdogs are: ${states}`),
   };
 }
 

@@ -47,11 +47,18 @@ export async function validateAndChange(site: Site, tell: Tell): Promise<void> {
 
   await swapped.guest.sh(`mkdir -p $(dirname ${dropIn}); printf '[Manager]\\nRuntimeWatchdogSec=120\\n' >${dropIn}`);
   const held = await site.reboot(swapped, board(usual));
-  tell(held, 'held by systemd', await runsProtected(held, { ...byBoth, warning: /systemd/ }));
+  tell(held, 'held by systemd', await runsBesideSystemd(held));
 
   await held.guest.sh(`rm ${dropIn}`);
   const updated = await site.reboot(held, board(usual, '2.0.1'));
   tell(updated, 'another BIOS', await runsProtected(updated, { ...byBoth, warning: /firmware|BIOS/ }));
+}
+
+/** The sandbox hides the holder from the agent, so its warning refers to the command that names it. */
+async function runsBesideSystemd(bench: Bench): Promise<Outcome> {
+  const { told, failures } = await runsProtected(bench, { ...byBoth, warning: /watchdog0.*(systemd|watchdog list)/ });
+  const list = await bench.guest.sh('holdfast watchdog list');
+  return { told, failures: [...failures, ...unless(list.includes('RuntimeWatchdogSec'), 'the list omits the holder')] };
 }
 
 /** Runs a validation up to its reset, and returns the verdict that the next boot gives. */
