@@ -129,6 +129,14 @@ export class Bench {
     return { firedMs, resetMs: reset.atMs, announced: reset.reportedMs !== null, pets, closes };
   }
 
+  /** Waits for the boot, which may be interrupted by one more reset. Returns whether it was. */
+  async allowSecondBoot(): Promise<boolean> {
+    await this.answering();
+    const [, second] = this.guest.find(this.#bootedMs, isBoot);
+    if (second !== undefined) this.#known.add(second);
+    return second !== undefined;
+  }
+
   /** Returns one sentence for each reset that was not expected, and reports each only once. */
   unexpectedResets(): string[] {
     // A guest that is not up yet can be reset unseen. Then its next boot follows another boot instead of a reset.

@@ -51,10 +51,13 @@ async function createCluster(first: Bench, second: Bench): Promise<void> {
   );
 }
 
-function loseQuorum(site: Site, bench: Bench): Promise<Outcome> {
+async function loseQuorum(site: Site, bench: Bench): Promise<Outcome> {
   const sinceMs = monotonicMs();
   site.hub.cut(bench.guest.name);
-  return awaitFence(bench, sinceMs);
+  const { told, failures } = await awaitFence(bench, sinceMs);
+  // A BMC is not reset with its host, so its watchdog keeps counting until the driver is loaded.
+  const isResetTwice = bench.driver.name === 'ipmi' && (await bench.allowSecondBoot());
+  return { told: isResetTwice ? `${told}, and again during the boot` : told, failures };
 }
 
 /** Only softdog may reset the node: not the unvalidated hardware, and not an agent that systemd has restarted. */
