@@ -22,6 +22,9 @@ import {
   unless,
 } from './node.js';
 
+/** The driver of ib700 does not show whether it has nowayout, so it is not armed without a validation. */
+const onlySoftdog = [softdog.name, 'ib700'];
+
 export async function fenceBoth(site: Site, tell: Tell, [one, other]: readonly [Driver, Driver]): Promise<void> {
   const pair = await Promise.all([
     site.boot({ driver: one, node: 1, nodes: 2 }),
@@ -29,7 +32,7 @@ export async function fenceBoth(site: Site, tell: Tell, [one, other]: readonly [
   ]);
   const onBoth = (step: string, work: (bench: Bench) => Promise<Outcome>) =>
     Promise.all(pair.map(async (bench) => tell(bench, step, await work(bench))));
-  const runs = (bench: Bench) => runsProtected(bench, bench.driver.name === softdog.name ? bySoftdog : byBoth);
+  const runs = (bench: Bench) => runsProtected(bench, onlySoftdog.includes(bench.driver.name) ? bySoftdog : byBoth);
 
   await createCluster(...pair);
   await onBoth('runs a resource', runs);
