@@ -2,6 +2,7 @@
 
 import { readdirSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
 import t, { type Test } from 'tap';
 import { defaultSubject } from '../../../src/cli/watchdog/validate.js';
 import { assess, findConfiguredWatchdog, knownWatchdogs, type Policy } from '../../../src/host/watchdog/choice.js';
@@ -163,4 +164,17 @@ t.test("in the sandbox, a counting watchdog is another program's unless an agent
     [passed.storeNameOf('/dev/watchdog0', false), passed.storeNameOf('/dev/watchdog1', true)],
     ['watchdog', 'dev-watchdog1'],
   );
+});
+
+t.test('the records that ed1af5eb wrote keep their meaning, also under other numbers', async (t) => {
+  const state = fileURLToPath(new URL('../../../../test/fixtures/releases/ed1af5eb', import.meta.url));
+  const { tree } = boot(t, state, []);
+  tree.core(0, itco, 'iTCO_wdt', 'platform');
+  tree.core(1, { ...i6300esb, identity: 'intel_oc_wdt' }, 'intel_oc_wdt', 'platform');
+  const choice = await findConfiguredWatchdog('auto', state, tree.root, async () => undefined);
+  t.same(
+    choice.watchdogs.map(({ validation }) => validation?.verdict),
+    ['resets', 'did-not-reset'],
+  );
+  t.same(assess(choice, defaults), { kappa: 2, validated: true, problem: null, protection: 'protected', caveat: null });
 });
