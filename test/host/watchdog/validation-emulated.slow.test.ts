@@ -353,7 +353,11 @@ t.test('an unfinished validation does not replace did-not-reset', async (t) => {
   await files.writeResult({ ...failed, firmware: 'an older one' });
   root.write('state/watchdog/run', again.map((step) => `${JSON.stringify(step)}\n`).join(''));
   await completeValidation(files, nowMs, root.root);
-  t.match(await files.results(), [{ verdict: 'unfinished' }], 'a verdict from another firmware does not count');
+  t.match(await files.results(), [{ verdict: 'did-not-reset' }], 'a firmware update is no evidence of a repair');
+  await files.writeResult({ ...failed, machine: 'another one' });
+  root.write('state/watchdog/run', again.map((step) => `${JSON.stringify(step)}\n`).join(''));
+  await completeValidation(files, nowMs, root.root);
+  t.match(await files.results(), [{ verdict: 'unfinished' }], 'a verdict from another host does not count');
   await files.writeResult(failed);
   root.write(
     'state/watchdog/run',
