@@ -39,6 +39,7 @@ import { definitionFormat } from './definitions/file-format.js';
 import { withoutMedia } from './definitions/media.js';
 import { changeOf, Ownership, type Purpose, type Vm } from './definitions/ownership.js';
 import { validateReplacement } from './definitions/replacement.js';
+import { UefiTracker } from './definitions/uefi-tracker.js';
 import { UefiVariables } from './definitions/uefi-variables.js';
 import { policyFlawOf, withPolicy } from './disks/error-policy.js';
 import { type Domain, readDomain } from './domain.js';
@@ -109,10 +110,6 @@ const defaultTimes: VmTimes = {
 const monitorIntervalMs = 10_000;
 /** A VM that was powered off disappears within this time, unless its process hangs in the kernel. */
 const destroyedMs = 30_000;
-/**
- * The interval at which the UEFI variables of a running VM are read. A guest changes them at most a few times per boot.
- */
-const variablesMs = 300_000;
 /** The core cancels a migration after its timeout. virsh is killed this much later, in case libvirt does not react. */
 const migrationGraceMs = 60_000;
 /**
@@ -138,15 +135,11 @@ export class VmDriver implements ResourceDriver {
   readonly #queuedStarts: QueuedStarts;
   readonly #onPrepared: (sid: string) => void;
   readonly #warn: (text: string) => void;
-  /** When the UEFI variables were last read, for each VM that this agent has seen running since its last start. */
-  readonly #readMs = new Map<string, number>();
-  /** The UEFI variables that VMs had when they were stopped here. */
-  readonly #left = new Map<string, string | null>();
   #listener: (sid: string) => void = () => undefined;
   readonly #requirements: Requirements;
   readonly #preflight: Preflight;
   readonly #lastWrites: LastWrites;
-  readonly #variables: UefiVariables;
+  readonly #uefi: UefiTracker;
   readonly #findControlGroup: FindControlGroup;
 
   constructor(libvirt: Libvirt, options: VmDriverOptions) {
@@ -156,7 +149,7 @@ export class VmDriver implements ResourceDriver {
     const reads = new DiskReads(run);
     this.#preflight = new Preflight(libvirt, this.#requirements, reads, root);
     this.#lastWrites = new LastWrites(notesDirectory ?? null, reads);
-    this.#variables = new UefiVariables(run, root);
+    this.#uefi = new UefiTracker(new UefiVariables(run, root));
     this.#libvirt = libvirt;
     this.#migrateUri = migrateUri;
     this.#times = { ...defaultTimes, ...times };
@@ -205,8 +198,7 @@ export class VmDriver implements ResourceDriver {
     const definition = await this.#libvirt.definitionOf(path);
     const { cpus, memoryMiB, variablesFile } = readDomain(definition);
     const { xml } = splitDefinition(definition);
-    // A VM can start without them. `remarks` reports what is lost.
-    const variables = variablesFile && (await this.#variables.read(variablesFile).catch(() => null));
+    const variables = await this.#uefi.readIfPossible(variablesFile);
     return { definition: joinDefinition({ xml, variables }), cpus, memoryMiB };
   }
 
@@ -334,7 +326,7 @@ export class VmDriver implements ResourceDriver {
       // A transient VM leaves nothing behind.
       const after = (await this.#libvirt.findByUuid(uuid)) === null ? null : await this.#stateOf(path);
       if (after === null || (after.status.state === 'off' && after.status.reason === offBy.migration)) {
-        this.#readMs.delete(resource.sid);
+        this.#uefi.forgetRun(resource.sid);
         const pause = before.paused === 'storage' ? ({ paused: 'storage' } as const) : {};
         // Another migration may have come first.
         if (end.kind !== 'exit' || end.status !== 0) return { ...vanished(after?.status ?? null), ...pause };
@@ -409,7 +401,7 @@ export class VmDriver implements ResourceDriver {
   async #monitor(given: Vm, path: string, asked: Libvirt): Promise<DriverOutcome> {
     const { sid, isHere, isElsewhere, isCalledBack, isToResume } = given.resource;
     // This check comes first: memory that was saved before the VM last ran is older than its disks.
-    const isStale = !this.#readMs.has(sid) && (await asked.hasSavedState(path));
+    const isStale = !this.#uefi.hasSeenRunning(sid) && (await asked.hasSavedState(path));
     const { status, result } = await this.#stateOf(path, asked);
     // An earlier agent began the migration.
     if (result === isMoving && isCalledBack) await this.#libvirt.abortJob(path).catch(unlessRefused);
@@ -434,7 +426,7 @@ export class VmDriver implements ResourceDriver {
     const { vm, xml } = await this.#trackIfPossible(given, 'follow');
     return {
       ...(isArrival ? running : result),
-      ...changeOf(vm.cluster, { xml, variables: await this.#newerVariables(vm) }),
+      ...changeOf(vm.cluster, { xml, variables: await this.#uefi.whileRunning(vm) }),
     };
   }
 
@@ -467,8 +459,8 @@ export class VmDriver implements ResourceDriver {
     if (emptyDrives.length > 0) {
       this.#warn(`${given.resource.sid} starts without the medium in ${list(emptyDrives)}, which does not answer`);
     }
-    const variables = await this.#placeVariables(target);
-    this.#readMs.delete(target.resource.sid);
+    const variables = await this.#uefi.place(target);
+    this.#uefi.forgetRun(target.resource.sid);
     await this.#lastWrites.forget(target.domain.uuid);
     this.#onPrepared(target.resource.sid);
     const liveXml = emptyDrives.length > 0 ? withoutMedia(xml, emptyDrives) : null;
@@ -555,8 +547,7 @@ export class VmDriver implements ResourceDriver {
         return this.#afterEnd(vm, status, 'it is off', reason !== offBy.unknown && !orderlyEnds.has(reason));
       }
       await this.#queuedStarts.remove(vm.domain.uuid);
-      const { sid } = vm.resource;
-      if (!this.#readMs.has(sid)) this.#readMs.set(sid, Number.NEGATIVE_INFINITY);
+      this.#uefi.noteRunning(vm.resource.sid);
       const nowMs = performance.now();
       if (nowMs >= killFromMs || state === 'crashed') return this.#powerOff(vm, path);
       if (nowMs - pressedMs >= this.#times.pressAgainMs) {
@@ -595,7 +586,7 @@ export class VmDriver implements ResourceDriver {
    * @param wasKilled it may have died recently, in the middle of a write
    */
   async #classifyEnd(vm: Vm, detail: string, wasKilled: boolean): Promise<DriverOutcome> {
-    const { resource, domain, cluster } = vm;
+    const { domain, cluster } = vm;
     // libvirtd forgets a running VM if it cannot read its own status file after a restart.
     if (await this.#hasProcess(domain)) {
       return unclear('libvirt reports it as off, but its process is running: restart libvirtd, or kill that process');
@@ -609,10 +600,7 @@ export class VmDriver implements ResourceDriver {
       const classified = await this.#lastWrites.check(domain.uuid, asked, detail);
       if (classified.outcome !== 'stopped') return classified;
     }
-    // Only a VM that has run here has newer variables than the cluster.
-    if (domain.variablesFile === null || !this.#readMs.delete(resource.sid)) return stopped(detail);
-    const variables = await this.#variables.read(domain.variablesFile).catch(() => cluster.variables);
-    this.#left.set(resource.sid, variables);
+    const variables = await this.#uefi.afterEnd(vm);
     return { ...stopped(detail), ...changeOf(cluster, { ...cluster, variables }) };
   }
 
@@ -624,32 +612,6 @@ export class VmDriver implements ResourceDriver {
   #withoutDaemon(): string | null {
     const sockets = ['libvirt-sock', 'virtqemud-sock'].map((name) => join(this.#root, 'run/libvirt', name));
     return sockets.some((socket) => existsSync(socket)) ? null : 'libvirt is not running: install or start it';
-  }
-
-  // ---- UEFI variables ----
-
-  /** Returns the variables of a VM that runs here, as far as they are known. */
-  async #newerVariables({ resource: { sid }, domain, cluster }: Vm): Promise<string | null> {
-    const nowMs = performance.now();
-    if (nowMs - (this.#readMs.get(sid) ?? Number.NEGATIVE_INFINITY) < variablesMs) return cluster.variables;
-    this.#readMs.set(sid, nowMs);
-    if (domain.variablesFile === null) return null;
-    return (await this.#variables.read(domain.variablesFile).catch(() => null)) ?? cluster.variables;
-  }
-
-  /**
-   * Gives a stopped VM the variables that it had when it last ran, and returns them. They come from the cluster, or
-   * from this node if the VM last ran here or they were changed after it was stopped here.
-   */
-  async #placeVariables({ resource: { sid, isHere }, domain, cluster }: Vm): Promise<string | null> {
-    if (domain.variablesFile === null || cluster.variables === null) return cluster.variables;
-    const local = await this.#variables.read(domain.variablesFile);
-    const left = this.#left.get(sid);
-    this.#left.delete(sid);
-    const isNewer = local !== null && (isHere || (left !== undefined && left !== local));
-    if (isNewer || local === cluster.variables) return local;
-    await this.#variables.write(domain.variablesFile, cluster.variables);
-    return cluster.variables;
   }
 }
 
