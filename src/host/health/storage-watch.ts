@@ -10,8 +10,8 @@ import type { Clock } from '../../ports/clock.js';
 import type { StorageCondition, StorageWatch } from '../../ports/storage-watch.js';
 import { isReadOnly, type Mount, mountOf, readMounts } from '../os/mounts.js';
 import { type CommandRunner, runChild } from '../os/process.js';
-import { type BlockStack, BlockStacks } from './block-stack.js';
-import { NetworkDiskReader, networkDiskOf } from './network-disks.js';
+import { type BlockStack, BlockStacks } from '../storage/block-stack.js';
+import { NetworkDiskReader, networkDiskOf } from '../storage/network-disks.js';
 import { ProbeClient } from './probe-client.js';
 import { type Answer, type Question, StorageProbe } from './storage-monitor.js';
 

@@ -6,7 +6,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { HoldfastError } from '../../core/errors.js';
 import { type Problem, problem } from '../../core/problem.js';
-import type { LastWrites } from '../../host/drivers/disks/last-writes.js';
+import type { LastWrites } from '../../host/drivers/last-writes.js';
 import { carryOut, forcedOff, running, stopped, unclear } from '../../host/drivers/outcomes.js';
 import { controlGroupUsage } from '../../host/drivers/systemd/control-group.js';
 import type {

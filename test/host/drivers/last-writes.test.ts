@@ -1,9 +1,9 @@
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import t from 'tap';
-import { DiskReads } from '../../../src/host/drivers/disks/disk-reads.js';
-import { LastWrites } from '../../../src/host/drivers/disks/last-writes.js';
+import { LastWrites } from '../../../src/host/drivers/last-writes.js';
 import { type CommandRunner, runProcess } from '../../../src/host/os/process.js';
+import { DiskReads } from '../../../src/host/storage/disk-reads.js';
 
 const uuid = '11111111-2222-3333-4444-555555555555';
 

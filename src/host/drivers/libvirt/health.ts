@@ -4,10 +4,10 @@ import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { networkName, parseNetworkName } from '../../../ports/guest-networks.js';
 import type { HealthNeeds } from '../../../ports/resource-driver.js';
-import { BlockStacks } from '../../health/block-stack.js';
 import { uplinksOf } from '../../health/bridges.js';
-import { type NetworkDisk, networkDiskName, secretId } from '../../health/network-disks.js';
 import { parseXml, plainText, type XmlElement } from '../../os/xml.js';
+import { BlockStacks } from '../../storage/block-stack.js';
+import { type NetworkDisk, networkDiskName, secretId } from '../../storage/network-disks.js';
 import type { Requirements } from './checks/requirements.js';
 import { activeNetworks, childOf, devicesOf } from './domain.js';
 

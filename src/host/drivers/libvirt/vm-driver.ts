@@ -27,9 +27,9 @@ import type {
   UsageReader,
 } from '../../../ports/resource-driver.js';
 import { type CommandRunner, runProcess } from '../../os/process.js';
+import { DiskReads } from '../../storage/disk-reads.js';
 import { busErrors, DBusError } from '../dbus/messages.js';
-import { DiskReads } from '../disks/disk-reads.js';
-import { LastWrites } from '../disks/last-writes.js';
+import { LastWrites } from '../last-writes.js';
 import { carryOut, forcedOff, nameOf, running, stopped, unable, unclear } from '../outcomes.js';
 import { runningVms } from '../running-guests.js';
 import { Preflight } from './checks/preflight.js';

@@ -3,12 +3,12 @@ import { join } from 'node:path';
 import t from 'tap';
 import type { Bus } from '../../../../src/host/drivers/dbus/bus.js';
 import { DBusError, type Method } from '../../../../src/host/drivers/dbus/messages.js';
-import { DiskReads } from '../../../../src/host/drivers/disks/disk-reads.js';
 import { Preflight } from '../../../../src/host/drivers/libvirt/checks/preflight.js';
 import { Requirements } from '../../../../src/host/drivers/libvirt/checks/requirements.js';
 import { readDomain } from '../../../../src/host/drivers/libvirt/domain.js';
 import { Libvirt } from '../../../../src/host/drivers/libvirt/libvirt.js';
 import { runChild } from '../../../../src/host/os/process.js';
+import { DiskReads } from '../../../../src/host/storage/disk-reads.js';
 
 const domain = (devices: string, more = '') =>
   readDomain(

@@ -6,12 +6,12 @@ import t, { type Test } from 'tap';
 import { firstRecord } from '../../../../src/agent/health/shared-disks.js';
 import { compareLocations, type DiskOwner } from '../../../../src/core/state/disk-locations.js';
 import { Bus } from '../../../../src/host/drivers/dbus/bus.js';
-import { Inspections } from '../../../../src/host/drivers/libvirt/checks/inspections.js';
 import { DiskLocator } from '../../../../src/host/drivers/libvirt/disks/disk-locator.js';
 import { Libvirt } from '../../../../src/host/drivers/libvirt/libvirt.js';
 import { VmDriver } from '../../../../src/host/drivers/libvirt/vm-driver.js';
 import { identifyDevice } from '../../../../src/host/health/device-identity.js';
 import { type CommandRunner, runProcess } from '../../../../src/host/os/process.js';
+import { Inspections } from '../../../../src/host/storage/inspections.js';
 import { FakeLibvirt } from '../../../fixtures/drivers/fake-libvirt.js';
 import { PrivateBus } from '../../../fixtures/drivers/private-bus.js';
 

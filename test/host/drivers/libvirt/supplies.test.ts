@@ -3,8 +3,8 @@ import { dirname, join } from 'node:path';
 import t, { type Test } from 'tap';
 import { Requirements } from '../../../../src/host/drivers/libvirt/checks/requirements.js';
 import { healthNeedsOf, unmonitoredDevices } from '../../../../src/host/drivers/libvirt/health.js';
-import { networkDiskOf } from '../../../../src/host/health/network-disks.js';
 import { runChild } from '../../../../src/host/os/process.js';
+import { networkDiskOf } from '../../../../src/host/storage/network-disks.js';
 
 const uuid = '00000000-0000-0000-0000-000000000001';
 const secret = '11111111-1111-1111-1111-111111111111';

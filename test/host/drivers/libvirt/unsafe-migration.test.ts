@@ -1,8 +1,8 @@
 import { join } from 'node:path';
 import t from 'tap';
-import { Inspections } from '../../../../src/host/drivers/libvirt/checks/inspections.js';
 import { unsafeMigration } from '../../../../src/host/drivers/libvirt/checks/unsafe-migration.js';
 import { DiskLocator } from '../../../../src/host/drivers/libvirt/disks/disk-locator.js';
+import { Inspections } from '../../../../src/host/storage/inspections.js';
 
 const vm = (disk = '') => `<domain><devices>${disk}</devices></domain>`;
 

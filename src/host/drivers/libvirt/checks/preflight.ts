@@ -2,7 +2,7 @@
 
 import { type LocatedDisks, unsharedDiskRefusal } from '../../../../core/state/disk-locations.js';
 import type { Finding, ResourceDefinition } from '../../../../ports/resource-driver.js';
-import type { DiskReads } from '../../disks/disk-reads.js';
+import type { DiskReads } from '../../../storage/disk-reads.js';
 import { splitDefinition } from '../definitions/definition.js';
 import { DiskLocator } from '../disks/disk-locator.js';
 import { type Disk, type Domain, type Image, readDomain } from '../domain.js';

@@ -6,10 +6,10 @@ import { totalmem } from 'node:os';
 import { join } from 'node:path';
 import { type CommandRunner, runChild } from '../../../os/process.js';
 import { parseXml } from '../../../os/xml.js';
+import { Inspections, isPlainPath } from '../../../storage/inspections.js';
 import { backingFilesOf } from '../disks/backing-files.js';
 import { activePools, childOf, type Disk, type Domain } from '../domain.js';
 import { missingForTuning } from './host-limits.js';
-import { Inspections, isPlainPath } from './inspections.js';
 
 export class Requirements {
   readonly inspections: Inspections;

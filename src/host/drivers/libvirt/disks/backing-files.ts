@@ -5,7 +5,7 @@
  */
 
 import { dirname, resolve } from 'node:path';
-import { type Inspections, isPlainPath } from '../checks/inspections.js';
+import { type Inspections, isPlainPath } from '../../../storage/inspections.js';
 
 const magic = 0x514649fb;
 const backingFormatExtension = 0xe2792aca;

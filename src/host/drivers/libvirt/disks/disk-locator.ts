@@ -7,7 +7,7 @@ import type { DiskLocation, LocatedDisks } from '../../../../core/state/disk-loc
 import { identifyDevice } from '../../../health/device-identity.js';
 import { idOfMount } from '../../../heartbeat-disk/shared-storage.js';
 import { type Mount, mountOf, parseMounts } from '../../../os/mounts.js';
-import { type Inspections, isPlainPath } from '../checks/inspections.js';
+import { type Inspections, isPlainPath } from '../../../storage/inspections.js';
 
 type Storage = Omit<DiskLocation, 'path'>;
 

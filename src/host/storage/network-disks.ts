@@ -3,8 +3,8 @@
  */
 
 import { createHash } from 'node:crypto';
+import type { Answer, StorageReader } from '../health/storage-monitor.js';
 import type { CommandRunner } from '../os/process.js';
-import type { Answer, StorageReader } from './storage-monitor.js';
 
 export interface NetworkDisk {
   /** The pool or the target, as a URL without credentials. */

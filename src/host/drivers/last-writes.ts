@@ -6,10 +6,10 @@
  * has given up. If the disks answer after the kill, nothing is left in flight.
  */
 
-import type { DriverOutcome } from '../../../ports/resource-driver.js';
-import { stopped } from '../outcomes.js';
-import { sinceBootMs, TimeNotes } from '../time-notes.js';
-import type { DiskReads } from './disk-reads.js';
+import type { DriverOutcome } from '../../ports/resource-driver.js';
+import type { DiskReads } from '../storage/disk-reads.js';
+import { stopped } from './outcomes.js';
+import { sinceBootMs, TimeNotes } from './time-notes.js';
 
 export const lastWritesMs = 120_000;
 

@@ -1,8 +1,8 @@
 /** Reads from VM disks to check whether they answer. The read runs in another process, because it may hang for ever. */
 
 import { createHash } from 'node:crypto';
-import { Attempts } from '../../os/attempts.js';
-import type { CommandRunner } from '../../os/process.js';
+import { Attempts } from '../os/attempts.js';
+import type { CommandRunner } from '../os/process.js';
 
 const answerMs = 10_000;
 

@@ -10,7 +10,7 @@ import {
   type ProcessEnd,
   type ProcessOutput,
   runChild,
-} from '../../../os/process.js';
+} from '../os/process.js';
 
 /** Network storage may be slow to answer. */
 const answerMs = 10_000;
