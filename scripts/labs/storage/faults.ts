@@ -1,0 +1,118 @@
+/** The faults of the storage scenario, and what must follow from each. */
+
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { StorageCluster } from './cluster.js';
+import type { Vms } from './vms.js';
+
+export interface Scene {
+  readonly cluster: StorageCluster;
+  readonly vms: Vms;
+  /** Runs all VMs when the fault begins. */
+  readonly node: number;
+  readonly others: readonly number[];
+}
+
+export interface Fault {
+  readonly name: string;
+  readonly sentence: string;
+  /** The VMs may be restarted once, and their node may be reset. Otherwise neither may happen. */
+  readonly isFailover?: true;
+  /** It runs with `on-degraded=restart`, the only setting under which a storage fault can cost a VM its RAM. */
+  readonly mayKill?: true;
+  /** Causes the fault, waits for its outcome, and repairs it. */
+  readonly course: (scene: Scene) => Promise<void>;
+}
+
+/** The default fence bound. */
+const fenceMs = 60_000;
+/** A VM is killed after up to three minutes, and starts elsewhere two minutes later, or after a reset of its node. */
+const evacuationMs = 360_000;
+/** Longer than Holdfast waits before it kills a VM, and than the NFS lease and the iSCSI replacement timeout. */
+const outageMs = 190_000;
+/** The longest time between two retransmissions of TCP. */
+const reconnectMs = 120_000;
+
+export const faults: readonly Fault[] = [
+  {
+    name: 'migration',
+    sentence: 'the VMs migrate live to another node, and back',
+    course: async ({ vms, node, others: [other = node] }) => {
+      await vms.moveTo(other);
+      await vms.untilSteady();
+      await vms.moveTo(node);
+    },
+  },
+  {
+    name: 'power-loss',
+    sentence: 'their node loses power',
+    isFailover: true,
+    course: failover(({ cluster, node }) => cluster.powerOff(node), fenceMs),
+  },
+  {
+    name: 'isolation',
+    sentence: 'their node is isolated, but still reaches the storage',
+    isFailover: true,
+    course: failover(({ cluster, node }) => cluster.isolate(node), fenceMs),
+  },
+  {
+    name: 'storage-one',
+    sentence: 'their node loses the storage, with on-degraded=restart',
+    isFailover: true,
+    mayKill: true,
+    course: failover(({ cluster, node }) => cluster.cutStorage([node]), evacuationMs),
+  },
+  {
+    name: 'storage-all',
+    sentence: `all nodes lose the storage for ${outageMs / 1_000} s, with on-degraded=restart`,
+    mayKill: true,
+    course: outage,
+  },
+  { name: 'rolling-reboot', sentence: 'each node in turn enters maintenance and reboots', course: rollingReboot },
+  {
+    name: 'panic',
+    sentence: 'the kernel of their node panics',
+    isFailover: true,
+    course: failover(async ({ cluster, node }) => cluster.panic?.(node), fenceMs),
+  },
+];
+
+export const faultNames = faults.map(({ name }) => name);
+
+function failover(strike: (scene: Scene) => Promise<void>, waitMs: number): Fault['course'] {
+  return async (scene) => {
+    const { cluster, vms, node, others } = scene;
+    await strike(scene);
+    await vms.untilWriting(others, waitMs);
+    await cluster.heal();
+    await cluster.boot(node);
+  };
+}
+
+async function outage({ cluster, vms }: Scene): Promise<void> {
+  const { agents } = cluster;
+  await cluster.cutStorage(agents.machines);
+  const endMs = performance.now() + outageMs;
+  await vms.untilStatus('the status to name the outage for each VM', async () => {
+    const affected = (await agents.status(1))?.lostSupplies.flatMap(({ sids }) => sids);
+    return vms.all.every(({ sid }) => affected?.includes(sid));
+  });
+  await sleep(Math.max(0, endMs - performance.now()));
+  const unaffected = vms.all.find(({ acks }) => acks.some(({ atMs }) => atMs > endMs - outageMs / 2));
+  if (unaffected !== undefined) throw new Error(`${unaffected.sid} has acknowledged writes without its storage`);
+  await cluster.heal();
+  await vms.untilWriting(agents.machines, reconnectMs);
+}
+
+/** As in holdfast-maintenance(7). */
+async function rollingReboot({ cluster, vms }: Scene): Promise<void> {
+  const { machines } = cluster.agents;
+  for (const node of machines) {
+    const other = (node % machines.length) + 1;
+    await cluster.shell(other, `holdfast maintenance enable node${node} --wait`);
+    await cluster.reboot(node);
+    await cluster.boot(node);
+    await cluster.shell(other, `holdfast maintenance disable node${node} --wait`);
+    const rebooted = await vms.checkResets([node]);
+    if (rebooted.length === 0) throw new Error(`node${node} has not rebooted`);
+  }
+}
