@@ -29,6 +29,8 @@ export const sources = join(root, 'scripts', 'labs', 'guests');
 export interface System {
   readonly debian: Debian;
   readonly root: string;
+  /** A layer over the root with the packages that only some scenarios need; null if there are none. */
+  readonly packages: string | null;
   /** A layer over the root that has a language and sets it for all services; null where they speak English. */
   readonly language: string | null;
 }
@@ -45,13 +47,15 @@ export interface Choice {
   readonly debian?: Debian | 'mixed';
   /** The name of a locale, such as de_DE.UTF-8. */
   readonly lang?: string | undefined;
+  /** More packages for the nodes. */
+  readonly packages?: readonly string[];
 }
 
 /** Returns the disks, built now or taken from the cache. Rejects with an UnfitMachine if they cannot be built here. */
-export function prepareImages(say: Say, { debian = usualDebian, lang }: Choice = {}): Promise<Images> {
+export function prepareImages(say: Say, { debian = usualDebian, ...choice }: Choice = {}): Promise<Images> {
   return withCache(say, neededPackages, async () => {
-    const first = await prepareSystem(say, debian === 'mixed' ? 12 : debian, lang);
-    const others = debian === 'mixed' ? [await prepareSystem(say, 13, lang)] : [];
+    const first = await prepareSystem(say, debian === 'mixed' ? 12 : debian, choice);
+    const others = debian === 'mixed' ? [await prepareSystem(say, 13, choice)] : [];
     const kernel = await cachedKernel(say, first.debian);
     const guestParts = [kernel.name, modules, ...[vmInit, containerInit, programPath('busybox')].map(hashOf)];
     const guests = await cached(say, 'small-guests', guestParts, (to) => buildGuests(to, kernel));
@@ -63,12 +67,13 @@ export function systemOf({ systems }: Images, node: number): System {
   return systems[(node - 1) % systems.length] ?? systems[0];
 }
 
-async function prepareSystem(say: Say, debian: Debian, lang: string | undefined): Promise<System> {
+async function prepareSystem(say: Say, debian: Debian, { lang, packages: names = [] }: Choice): Promise<System> {
   const rootDisk = await cached(say, `node-root${debian}`, [recipe, setup], (to) => buildRoot(to, debian));
   const nodeRoot = join(rootDisk, 'root');
-  if (lang === undefined) return { debian, root: nodeRoot, language: null };
+  const packages = names.length === 0 ? null : await prepareLayer(say, { debian, root: nodeRoot }, names);
+  if (lang === undefined) return { debian, root: nodeRoot, packages, language: null };
   const language = await cached(say, 'language', [rootDisk, lang], (to) => buildLanguage(to, nodeRoot, lang));
-  return { debian, root: nodeRoot, language };
+  return { debian, root: nodeRoot, packages, language };
 }
 
 const neededPackages = ['systemd-container', 'nftables', 'mmdebstrap', 'kmod', 'xz-utils', 'zstd', 'busybox-static'];
@@ -101,6 +106,34 @@ async function buildRoot(directory: string, debian: Debian): Promise<void> {
   const place = join(directory, 'root');
   await installDebian(place, recipe, debian);
   await run('chroot', [place, 'sh', '-ec', setup]);
+}
+
+/** Installs packages into an overlay of the root `$1`. No service starts, and apt's lists and archives are not kept. */
+const installation = `
+mkdir layer work merged
+mount -t overlay -o "lowerdir=$1,upperdir=layer,workdir=work" layer merged
+shift
+mount -t proc proc merged/proc
+for place in run var/lib/apt/lists var/cache/apt; do mount -t tmpfs tmpfs merged/$place; done
+cp --remove-destination /etc/hosts /etc/resolv.conf merged/etc
+printf '#!/bin/sh\\nexit 101\\n' | install /dev/stdin merged/usr/sbin/policy-rc.d
+chroot merged apt-get -q update --error-on=any
+chroot merged apt-get -q install -y --no-install-recommends "$@"
+umount --recursive merged
+rm layer/etc/hosts layer/etc/resolv.conf layer/usr/sbin/policy-rc.d`;
+
+/** Returns a layer over the root of a system in which these packages are installed. Call it within `withCache`. */
+export async function prepareLayer(
+  say: Say,
+  system: Pick<System, 'debian' | 'root'>,
+  packages: readonly string[],
+): Promise<string> {
+  const names = [...new Set(packages)].sort();
+  const install = async (cwd: string) => {
+    const script = ['--mount', 'sh', '-ec', installation, 'sh', system.root, ...names];
+    await run('unshare', script, { cwd, name: `the installation of ${names.join(', ')}` });
+  };
+  return join(await cached(say, `${names.join('+')}.${system.debian}`, [system.root, installation], install), 'layer');
 }
 
 /** Fills `directory` with the layer for the locale `lang`. */

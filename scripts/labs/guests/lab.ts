@@ -40,7 +40,7 @@ export class GuestLab extends Agents {
    * that they see as /storage.
    */
   readonly dir = mkdtempSync(join(tmpdir(), 'holdfast-guests-'));
-  readonly #images: Images;
+  readonly images: Images;
   readonly #isBare: boolean;
   readonly isQuick: boolean;
   #hub: ChildProcess | null = null;
@@ -48,7 +48,7 @@ export class GuestLab extends Agents {
 
   constructor(images: Images, size = 3, { isBare = false, isQuick = false }: LabOptions = {}) {
     super(size);
-    this.#images = images;
+    this.images = images;
     this.#isBare = isBare;
     this.isQuick = isQuick;
   }
@@ -142,14 +142,17 @@ export class GuestLab extends Agents {
     await until(`node${node} to shut down`, () => hasEnded() && (how === 'reboot' || !this.#hasPower(node)), bootMs);
   }
 
-  /** Drops everything that a node sends and receives, until `heal`. */
-  async cut(node: number): Promise<void> {
-    await this.inHub('nft', `add element bridge lab cut { "vb-node${node}" }`);
+  /** Drops everything that a node sends and receives, or only its traffic with `from`, until `heal`. */
+  async cut(node: number, from?: 'nodes' | 'server'): Promise<void> {
+    await this.inHub(
+      'nft',
+      `add element bridge lab ${from === undefined ? 'cut' : `cut_${from}`} { "vb-node${node}" }`,
+    );
   }
 
   /** Ends all cuts. */
   async heal(): Promise<void> {
-    await this.inHub('nft', 'flush set bridge lab cut');
+    await this.inHub('nft', ['cut', 'cut_nodes', 'cut_server'].map((set) => `flush set bridge lab ${set}`).join(';'));
   }
 
   /** Everything that writes to /storage hangs from now on, until `thaw`. */
@@ -220,7 +223,7 @@ export class GuestLab extends Agents {
       `--bind=${this.path(node, 'lab')}:/lab`,
       `--bind=${join(this.dir, 'shared')}:/shared`,
       `--bind=${join(this.dir, 'storage')}:/storage`,
-      `--bind-ro=${this.#images.guests}:/srv/guests`,
+      `--bind-ro=${this.images.guests}:/srv/guests`,
       `--bind-ro=${join(root, 'scripts/labs/cluster/ocf')}:/usr/lib/ocf/resource.d/holdfast`,
     ];
     if (!this.#isBare) {
@@ -264,17 +267,23 @@ export class GuestLab extends Agents {
    * standard input does. Returns a function that ends it before the lab ends.
    */
   async client(program: string, ...args: readonly string[]): Promise<() => void> {
-    await this.inHub('ip', 'address', 'replace', `${address(254)}/24`, 'dev', 'br0');
+    await this.clientHost();
     const command = [...this.#hubNamespaces(), process.execPath, program, ...args];
     const client = spawn('nsenter', command, { stdio: ['pipe', 'ignore', 'inherit'] });
     this.#clients.push(client);
     return () => client.stdin.destroy();
   }
 
+  /** Returns the address of the host on which clients run, and the command that enters it. */
+  async clientHost(): Promise<{ address: string; enter: string[] }> {
+    await this.inHub('ip', 'address', 'replace', `${address(254)}/24`, 'dev', 'br0');
+    return { address: address(254), enter: ['nsenter', ...this.#hubNamespaces()] };
+  }
+
   async #startHub(): Promise<void> {
     const nodes = this.machines.map((node) => {
-      const { root: disk, language } = systemOf(this.#images, node);
-      return `node${node}=${language === null ? disk : `${language}:${disk}`}`;
+      const { root: disk, packages, language } = systemOf(this.images, node);
+      return `node${node}=${[language, packages, disk].filter((layer) => layer !== null).join(':')}`;
     });
     const hub = ['bash', join(sources, 'hub'), this.dir, ...nodes];
     const namespaces = ['--mount', '--net', '--propagation', 'private'];
@@ -294,8 +303,8 @@ export class GuestLab extends Agents {
     return ['-t', String(this.#hub?.pid), '--mount', '--net'];
   }
 
-  async inHub(...command: readonly string[]): Promise<void> {
-    await run('nsenter', [...this.#hubNamespaces(), ...command]);
+  inHub(...command: readonly string[]): Promise<string> {
+    return run('nsenter', [...this.#hubNamespaces(), ...command]);
   }
 
   /** The control group of a node, as the hub sees it. */
@@ -332,7 +341,7 @@ export class GuestLab extends Agents {
     write(`${units}/multi-user.target.d/network.conf`, '[Unit]\nWants=network.service\n');
     write(`${units}/cgroup-controllers.service`, controllersService);
     write(`${units}/libvirtd.service.d/lab.conf`, '[Unit]\nWants=cgroup-controllers.service\n');
-    if (systemOf(this.#images, node).debian === 12) {
+    if (systemOf(this.images, node).debian === 12) {
       write(`${units}/holdfast.service.d/lab.conf`, `[Service]\nBindReadOnlyPaths=${bootIdCopy}:${bootIdFile}\n`);
     }
   }
@@ -382,6 +391,9 @@ function rootOf(pid: number | undefined): string {
 export function address(node: number): string {
   return `10.78.0.${node}`;
 }
+
+/** Where a storage server may run in the hub. */
+export const serverAddress = address(253);
 
 const bootIdFile = '/proc/sys/kernel/random/boot_id';
 /**

@@ -4,13 +4,14 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { chosenNames, endOnSignals, messageOf, readOptions, wholeNumber } from '../command.js';
 import { debianVersion } from '../images.js';
 import { print, step } from '../steps.js';
+import { faultNames } from '../storage/faults.js';
 import { type Images, prepareImages } from './images.js';
 import { GuestLab } from './lab.js';
 import { scenarios } from './scenarios.js';
 
 const names = scenarios.map(({ name }) => name);
 
-const usage = `usage: npm run guests -- [--only NAME[,NAME...]] [--stay] [--nodes N] [--quick]
+const usage = `usage: npm run guests -- [--only NAME[,NAME...]] [--stay] [--nodes N] [--quick] [--faults NAME[,NAME...]]
                          [--minutes N] [--seed N] [--steps N] [--debian VERSION] [--lang LOCALE]
 
 Starts a cluster of virtualization hosts on this host, with systemd, D-Bus and libvirt in containers of their own,
@@ -19,6 +20,7 @@ and shows what runs on it. Needs root and Debian on x86-64. The first run builds
   --stay        runs none, prints how to enter the nodes, and leaves them running until Ctrl-C
   --nodes N     the number of nodes, 3 to 5 (3); with --stay from 1
   --quick       short timings for all scenarios: a failover takes 20 s instead of 61
+  --faults NAME the faults of 'ceph': ${faultNames.join(', ')}
   --minutes N   how long 'false-alarms' lasts (5)
   --seed N      the seed of random scenarios (1)
   --steps N     the number of their steps (100)
@@ -32,6 +34,7 @@ const options = readOptions(
   usage,
   {
     only: { type: 'string', multiple: true },
+    faults: { type: 'string', multiple: true },
     stay: { type: 'boolean' },
     nodes: text,
     quick: { type: 'boolean' },
@@ -43,6 +46,7 @@ const options = readOptions(
   },
   (values) => ({
     only: chosenNames('--only', values.only ?? [], names),
+    faults: chosenNames('--faults', values.faults ?? [], faultNames),
     stay: values.stay === true,
     quick: values.quick === true,
     debian: values.debian === 'mixed' ? ('mixed' as const) : debianVersion(values.debian),
@@ -53,6 +57,8 @@ const options = readOptions(
     nodes: wholeNumber('--nodes', values.nodes ?? '3', values.stay === true ? 1 : 3, 5),
   }),
 );
+
+const chosen = scenarios.filter(({ name }) => options.only.includes(name));
 
 async function stay(lab: GuestLab): Promise<void> {
   for (const node of lab.machines) print(`node${node}: nsenter --all -t ${lab.pid(node)}`);
@@ -78,7 +84,6 @@ async function inLab(images: Images, isQuick: boolean, work: (lab: GuestLab) => 
 
 async function show(images: Images): Promise<boolean> {
   if (options.stay) return inLab(images, options.quick, stay);
-  const chosen = scenarios.filter(({ name }) => options.only.includes(name));
   for (const isQuick of [false, true]) {
     const group = chosen.filter((scenario) => (options.quick || scenario.isQuick === true) === isQuick);
     const runAll = async (lab: GuestLab) => {
@@ -91,7 +96,8 @@ async function show(images: Images): Promise<boolean> {
 
 let current: GuestLab | null = null;
 try {
-  const images = await prepareImages((sentence) => print(`guests: ${sentence}`), options);
+  const packages = chosen.flatMap((scenario) => scenario.packages ?? []);
+  const images = await prepareImages((sentence) => print(`guests: ${sentence}`), { ...options, packages });
   endOnSignals(() => current?.down());
   if (!(await show(images))) process.exitCode = 1;
 } catch (error) {

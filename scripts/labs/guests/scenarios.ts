@@ -6,6 +6,9 @@
 import { ResourceRecord } from '../cluster/records.js';
 import { until } from '../command.js';
 import type { Step } from '../steps.js';
+import { cephClientPackages } from './ceph/ceph.js';
+import { cephChecks } from './ceph/checks.js';
+import { cephFaults } from './ceph/scenario.js';
 import { degradedNodes, falseAlarms } from './degraded-nodes.js';
 import { fault, faults, obstacles } from './faults.js';
 import { hungRestart } from './hung-restart.js';
@@ -25,12 +28,15 @@ export interface ScenarioOptions {
   readonly minutes: number;
   readonly seed: number;
   readonly steps: number;
+  readonly faults: readonly string[];
 }
 
 interface Scenario {
   readonly name: string;
   /** It gets a lab with short timings, see `LabOptions`. */
   readonly isQuick?: true;
+  /** Debian packages that the nodes need for it. */
+  readonly packages?: readonly string[];
   readonly run: (lab: GuestLab, step: Step, options: ScenarioOptions) => Promise<void>;
 }
 
@@ -52,6 +58,8 @@ export const scenarios: readonly Scenario[] = [
   { name: 'removed-programs', run: removedPrograms },
   { name: 'many', run: many },
   { name: 'stack', run: stack },
+  { name: 'ceph', packages: cephClientPackages, run: (lab, step, options) => cephFaults(lab, step, options.faults) },
+  { name: 'ceph-checks', packages: cephClientPackages, run: cephChecks },
   { name: 'restore', run: restore },
   { name: 'start-guard', isQuick: true, run: startGuard },
   { name: 'random-admin', isQuick: true, run: randomAdmin },

@@ -1,0 +1,37 @@
+/** Runs the storage scenario on Ceph. */
+
+import type { Step } from '../../steps.js';
+import type { StorageCluster, Volume } from '../../storage/cluster.js';
+import { storageFaults } from '../../storage/scenario.js';
+import { patienceMs } from '../guests.js';
+import type { GuestLab } from '../lab.js';
+import { Ceph } from './ceph.js';
+
+export async function cephFaults(lab: GuestLab, step: Step, names: readonly string[]): Promise<void> {
+  const ceph = await step('Ceph starts', () => Ceph.start(lab));
+  const volume = ceph.volume('rbd', await ceph.addUser('libvirt'));
+  await storageFaults(await storageCluster(lab, [volume]), step, names);
+  await ceph.stop();
+}
+
+export async function storageCluster(lab: GuestLab, volumes: readonly Volume[]): Promise<StorageCluster> {
+  return {
+    agents: lab,
+    volumes,
+    observer: await lab.clientHost(),
+    patienceMs,
+    shell: (node, script) => lab.run(node, 'sh', '-ec', script),
+    powerOff: async (node) => {
+      // The kernel outlives the node, and would close its connections.
+      await lab.cut(node);
+      await lab.powerOff(node);
+    },
+    boot: (node) => lab.boot(node),
+    reboot: (node) => lab.shutDown(node, 'reboot'),
+    isolate: (node) => lab.cut(node, 'nodes'),
+    cutStorage: async (nodes) => {
+      for (const node of nodes) await lab.cut(node, 'server');
+    },
+    heal: () => lab.heal(),
+  };
+}
