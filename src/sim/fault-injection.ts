@@ -445,6 +445,8 @@ export class FaultInjection {
         return this.#refuseStop(call);
       case 'killed':
         return { kind: 'killed', waitMs: lateWritesMs };
+      case 'locked':
+        return operation === 'start' ? { kind: 'locked' } : null;
       case 'cannot-start':
         return call.operation === 'start' ? { kind: 'fail', detail: 'you have broken it' } : null;
       case 'fails':

@@ -146,6 +146,7 @@ export type Fault =
  * - `cannot-begin`: no operation begins, for lack of file descriptors.
  * - `cannot-stop`: a node that has failed to stop it cannot stop it until it is reset.
  * - `killed`: a stop kills it while its disks do not answer, so that its last writes land late.
+ * - `locked`: a start has to wait for the lock on its disk.
  */
 export type ResourceFaultKind =
   | 'well'
@@ -160,7 +161,8 @@ export type ResourceFaultKind =
   | 'cannot-ask'
   | 'cannot-begin'
   | 'cannot-stop'
-  | 'killed';
+  | 'killed'
+  | 'locked';
 
 /** Steps of the protocol at which a fault can strike: a message or a log entry is sent, or a BMC accepts a power-off. */
 export const protocolSteps = [

@@ -73,6 +73,7 @@ const lrmReport = z.object({
     z.array(z.object({ sid, by: sid, role: z.enum(['requirement', 'dependant']) })).max(limits.services),
   ),
   warmingUp: z.exactOptional(z.array(sid).max(limits.services)),
+  storageWaits: z.exactOptional(z.array(z.object({ sid, detail: z.string().max(16_384) })).max(limits.services)),
   outOfTime: z.exactOptional(z.array(sid).max(limits.services)),
   overdue: z.exactOptional(count),
   copies: z.exactOptional(z.array(foreignCopy).max(limits.services)),
@@ -122,9 +123,10 @@ const storageReport = z.object({
 
 const flag = z.exactOptional(z.literal(true));
 const users = { sids: z.array(sid).max(limits.services), isSuspect: flag, isUnused: flag };
+const locks = z.exactOptional(z.object({ leaseS: count.nullable() }));
 const healthReport = z.object({
   storage: z
-    .array(z.object({ place: path, silentS: count, error: shortText.nullable(), isRead: flag, ...users }))
+    .array(z.object({ place: path, silentS: count, error: shortText.nullable(), isRead: flag, locks, ...users }))
     .max(limits.supplies),
   bridges: z
     .array(

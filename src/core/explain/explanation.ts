@@ -96,6 +96,9 @@ function whatHappens(service: ServiceRecord, round: Round): string {
   if (unseen !== undefined && service.state !== 'error') {
     return `It is assigned to ${host}, which cannot determine whether it is running (${unseen.detail})`;
   }
+  const wait = hostOf(round, service)?.lrm.storageWaits?.find(({ sid }) => sid === service.sid);
+  if (wait !== undefined && service.state !== 'error')
+    return `It is waiting for its storage on ${host}: ${wait.detail}`;
   const down = hostOf(round, service)?.lrm.down?.find(({ sid }) => sid === service.sid);
   if (down !== undefined) return `It has stopped unexpectedly on ${host} (${down.detail}), and will be restarted there`;
   switch (service.state) {

@@ -27,8 +27,10 @@ export type Outcome =
   /**
    * The operation has not begun, or got no answer, for instance because systemd is busy. That may be transient. It says
    * nothing about the resource, so whatever runs is left alone.
+   * `waitMs`: a start waits for its storage, and is to be tried again after this time. That is no failure, however long
+   * it lasts: the driver has its own limit.
    */
-  | { readonly outcome: 'unclear' }
+  | { readonly outcome: 'unclear'; readonly waitMs?: number }
   /**
    * The operation has not begun, because this node lacks a prerequisite, such as a program or a disk. It says nothing
    * about the resource either. Retries fail as well until an operator fixes that.

@@ -103,6 +103,8 @@ export interface LocalService {
   isWarmingUp: boolean;
   /** What its next operation waits for, see order.ts; null if nothing. */
   hold: Hold | null;
+  /** What its last start or stop said that it waits for on its storage; null if nothing. */
+  storageWait: string | null;
   /** Since when a start or a stop has been due; null if none is. */
   orderedSinceMs: number | null;
   /** Since when its next operation has waited for a worker; null if it does not. */
@@ -482,6 +484,7 @@ function addLocalService(lrm: Lrm, service: ServiceRecord): void {
     awaitsProbe: false,
     isWarmingUp: false,
     hold: null,
+    storageWait: null,
     orderedSinceMs: null,
     queuedSinceMs: null,
     moveDeadlineMs: null,
@@ -557,6 +560,7 @@ function newRequest(local: LocalService, uid: number): void {
   local.retryMs = 0;
   local.giveUpMs = 0;
   local.hold = null;
+  local.storageWait = null;
   local.orderedSinceMs = null;
   local.heldUpSinceMs = null;
   local.isUnanswered = false;

@@ -85,6 +85,8 @@ export function onOutcome(lrm: Lrm, reported: OperationOutcome, nowMs: number, e
     local.isSeenStopped = outcome.outcome === 'stopped';
     answerRivals(lrm, local, outcome, nowMs, effects);
   }
+  const wasWaiting = local.storageWait !== null;
+  local.storageWait = null;
   const isRecheck =
     running.operation === 'monitor' && service !== undefined && isMine(lrm, service) && hasFailedToStop(service);
   if (isRecheck) noteRecheck(local, service, outcome, nowMs);
@@ -102,6 +104,8 @@ export function onOutcome(lrm: Lrm, reported: OperationOutcome, nowMs: number, e
     !isFoundEnded(local, service)
   ) {
     // It still has to be stopped, however healthy it looks.
+  } else if (running.operation === 'start' && outcome.outcome === 'unclear' && outcome.waitMs !== undefined) {
+    awaitStorage(local, service, nowMs + outcome.waitMs, wasWaiting, effects);
   } else if (saysNothing(lrm, local, running.operation, outcome)) {
     holdUp(lrm, local, outcome.isBug ? undefined : service, running.operation, nowMs, isNewDetail, effects);
   } else {
@@ -124,7 +128,7 @@ export function onOutcome(lrm: Lrm, reported: OperationOutcome, nowMs: number, e
   // The resource changed during the operation. This makes `follow` adopt the change.
   if (service === undefined || service !== since) lrm.index = -1;
   const isRoutine = running.operation === 'monitor' && wasSettled && isSettled(local, service);
-  const isAsBefore = !wasHeldUp && !hadVanished && wasAwaitingProbe === local.awaitsProbe;
+  const isAsBefore = !wasHeldUp && !wasWaiting && !hadVanished && wasAwaitingProbe === local.awaitsProbe;
   if (isRoutine && isAsBefore && !isInDoubt(local)) noteRoutine(lrm, local);
   else noteChange(lrm, wasHere || isHere(lrm, local));
 }
@@ -241,6 +245,24 @@ function afterVanishing(local: LocalService, isRepeated: boolean, nowMs: number,
   notice(effects, 'service', 'warn', text, { sid: local.sid });
 }
 
+/** The start has not begun, and does not count as an attempt. */
+function awaitStorage(
+  local: LocalService,
+  service: ServiceRecord | undefined,
+  retryAtMs: number,
+  wasWaiting: boolean,
+  effects: Effect[],
+): void {
+  local.attempts = Math.max(0, local.attempts - 1);
+  local.heldUpSinceMs = null;
+  local.isUnanswered = false;
+  if (service?.state !== 'started') return;
+  local.retryMs = retryAtMs;
+  local.storageWait = local.detail;
+  if (!wasWaiting)
+    notice(effects, 'service', 'info', `${local.sid} is waiting for its storage (${local.detail})`, { sid: local.sid });
+}
+
 /**
  * The resource was killed, and may still have writes in flight. It counts as stopped only after another monitor or
  * stop.
@@ -249,6 +271,7 @@ function awaitLastWrites(local: LocalService, waitMs: number, nowMs: number, eff
   local.wasForced = true;
   if (local.condition !== 'unknown') local.condition = 'broken';
   local.retryMs = nowMs + waitMs;
+  local.storageWait = `it may have writes in flight (${local.detail})`;
   const text = `${local.sid} was killed while its storage was hung, and may have writes in flight, so it counts as stopped only in ${Math.ceil(waitMs / 1_000)} s`;
   notice(effects, 'service', 'warn', text, { sid: local.sid });
 }

@@ -80,7 +80,8 @@ export function reconcile(lrm: Lrm, permission: Permission, nowMs: number, effec
       lrm.timed.add(local.sid);
       untilMs = Math.min(untilMs, local.moveDeadlineMs, nowMs + heldGapMs);
     }
-    if (operation !== 'monitor') announce(lrm, local, service, operation, permission, effects);
+    const isRepeated = operation === 'start' && local.storageWait !== null;
+    if (operation !== 'monitor' && !isRepeated) announce(lrm, local, service, operation, permission, effects);
     const limitMs = operation === 'stop' ? stopLimitMs(permission, state, service, nowMs) : null;
     begin(lrm, local, service, operation, effects, limitMs);
   }

@@ -116,7 +116,7 @@ export function newsOf(lrm: Lrm, standing: Standing) {
 }
 
 function simplyRuns(local: LocalService, service: ServiceRecord): boolean {
-  const isDelayed = local.hold !== null || local.isWarmingUp || local.isOutOfTime;
+  const isDelayed = local.hold !== null || local.storageWait !== null || local.isWarmingUp || local.isOutOfTime;
   return isSettled(local, service) && local.failure === null && !isInDoubt(local) && !isDelayed;
 }
 
@@ -145,21 +145,27 @@ export function answersOf(lrm: Lrm): string {
   return [...news.strays, ...left, ...hidden, ...ended, ...all, rest].join('\n');
 }
 
-/** Returns the resources here that wait for others, that others wait for, and whose migration time is up. */
-function delaysOf(lrm: Lrm, among: readonly ServiceRecord[]): Pick<LrmReport, 'held' | 'warmingUp' | 'outOfTime'> {
+/** Returns the resources here that wait for others or for storage, that others wait for, and whose migration time is up. */
+function delaysOf(
+  lrm: Lrm,
+  among: readonly ServiceRecord[],
+): Pick<LrmReport, 'held' | 'warmingUp' | 'outOfTime' | 'storageWaits'> {
   const held: HeldService[] = [];
   const warmingUp: string[] = [];
   const outOfTime: string[] = [];
+  const storageWaits: { sid: string; detail: string }[] = [];
   for (const { sid } of among) {
     const local = lrm.services.get(sid);
     if (local?.hold != null) held.push({ sid, by: local.hold.sid, role: local.hold.role });
     if (local?.isWarmingUp) warmingUp.push(sid);
     if (local?.isOutOfTime) outOfTime.push(sid);
+    if (local?.storageWait != null) storageWaits.push({ sid, detail: local.storageWait });
   }
   return {
     ...(held.length > 0 && { held }),
     ...(warmingUp.length > 0 && { warmingUp }),
     ...(outOfTime.length > 0 && { outOfTime }),
+    ...(storageWaits.length > 0 && { storageWaits }),
   };
 }
 

@@ -128,6 +128,8 @@ export interface LrmReport {
   readonly held?: readonly HeldService[];
   /** Resources that run, but whose health probe has not succeeded yet or whose start delay is not over. */
   readonly warmingUp?: readonly string[];
+  /** The resources whose start or stop waits for their storage, with the reason. Absent if there are none. */
+  readonly storageWaits?: readonly { readonly sid: string; readonly detail: string }[];
   /** Resources whose migrate timeout is over. */
   readonly outOfTime?: readonly string[];
   /** The number of resources whose monitor is overdue (lrm/queue.ts). */
@@ -348,6 +350,14 @@ export interface StorageHealth {
   readonly isUnused?: true;
   /** It can be read. Released agents never say so, and their `silentS` is 0 even for storage that refuses them. */
   readonly isRead?: true;
+  /** Absent if it has none, and from released agents. */
+  readonly locks?: ServerLocks;
+}
+
+/** The NFS server keeps the locks on VM disks when their node fails. */
+export interface ServerLocks {
+  /** For how long; null: until that node has rebooted. */
+  readonly leaseS: number | null;
 }
 
 export interface BridgeHealth {

@@ -477,6 +477,7 @@ const resourceFaults: readonly ResourceFaultKind[] = [
   'cannot-begin',
   'cannot-stop',
   'killed',
+  'locked',
 ];
 /** These faults affect every operation. */
 const lasting: ReadonlySet<ResourceFaultKind> = new Set(['no-storage', 'one-node', 'cannot-ask', 'cannot-begin']);

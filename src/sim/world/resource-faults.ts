@@ -28,6 +28,8 @@ export type ResourceFault =
   | { readonly kind: 'timeout'; readonly byMs: number }
   /** The operation cannot begin at the moment, for instance because there are no file descriptors left. */
   | { readonly kind: 'unbegun' }
+  /** A start waits, because the file server still has the lock of a failed node. */
+  | { readonly kind: 'locked' }
   /**
    * The resource is killed while its disks do not answer. It keeps writing for `waitMs`, and so counts as running.
    * Applies only to a stop; other operations work.

@@ -258,10 +258,12 @@ class SimDriver implements ResourceDriver {
     const fault =
       resources.fault({ targetId: target === null ? null : nodeIdOf(target.node), ...call }) ??
       this.#world.supplies.faultOf(call);
-    if (fault !== null && (operation !== 'start' || fault.kind !== 'fail')) this.#world.obstructed.add(sid);
+    if (fault !== null && fault.kind !== 'locked' && (operation !== 'start' || fault.kind !== 'fail'))
+      this.#world.obstructed.add(sid);
     if (fault === null) answer(this.#carryOut(host, operation, sid, target));
     else if (fault.kind === 'hang') busyUntilMs.set(sid, Number.POSITIVE_INFINITY);
     else if (fault.kind === 'unbegun') answer(said('unclear', 'simulated: it cannot begin'));
+    else if (fault.kind === 'locked') answer(locked);
     else if (fault.kind === 'killed' && operation === 'stop' && runs) answer(this.#kill(host, sid, fault.waitMs));
     else if (fault.kind === 'killed') answer(this.#carryOut(host, operation, sid, target));
     else if (fault.kind === 'lie') answer(said(fault.outcome, 'simulated: a lie'));
@@ -347,6 +349,13 @@ class MovingDriver extends SimDriver {
 function said(outcome: Exclude<OperationResult['outcome'], 'killed'>, detail: string): OperationResult {
   return { outcome, detail, durationMs: 0 };
 }
+
+const locked: OperationResult = {
+  outcome: 'unclear',
+  waitMs: 1_000,
+  detail: 'simulated: its disk is locked',
+  durationMs: 0,
+};
 
 function killed(waitMs: number): OperationResult {
   return { outcome: 'killed', waitMs, detail: 'simulated: its disks do not answer', durationMs: 0 };
