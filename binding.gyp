@@ -70,6 +70,7 @@
       "target_name": "holdfast-probe",
       "type": "executable",
       "sources": [
+        "native/storage_probe/ceph.cc",
         "native/storage_probe/main.cc",
         "native/storage_probe/storage.cc"
       ]

@@ -12,6 +12,7 @@
 #include <string>
 
 #include "../common/unix_listener.h"
+#include "ceph.h"
 #include "storage.h"
 
 namespace holdfast::storage_probe {
@@ -19,7 +20,10 @@ namespace {
 
 const char kUsage[] =
     "usage: holdfast-probe                read the paths on standard input, which systemd connects to the agent\n"
-    "       holdfast-probe --socket PATH  serve this socket, for labs and tests\n";
+    "       holdfast-probe --socket PATH  serve this socket, for labs and tests\n"
+    "       holdfast-probe --lock PATH    say whether a QEMU holds the write lock of this disk\n"
+    "       holdfast-probe --blocklist USER MONITORS KEY-FILE CONFIG-FILE\n"
+    "                                     say whether this Ceph user may blocklist a client\n";
 
 void Answer() {
   std::cout << "ready" << std::endl;
@@ -49,7 +53,16 @@ int main(int argc, char** argv) {
     Answer();
     return 0;
   }
-  if (argc != 3 || std::string(argv[1]) != "--socket") {
+  const std::string option = argv[1];
+  if (option == "--lock" && argc == 3) {
+    std::cout << TestLock(argv[2]) << std::endl;
+    return 0;
+  }
+  if (option == "--blocklist" && argc == 6) {
+    std::cout << TestBlocklist({argv[2], argv[3], argv[4], argv[5]}) << std::endl;
+    return 0;
+  }
+  if (option != "--socket" || argc != 3) {
     std::fputs(kUsage, stderr);
     return 2;
   }

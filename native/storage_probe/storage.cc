@@ -93,16 +93,37 @@ std::string Read(const std::string& path) {
   return result == "EINVAL" ? ReadFile(path, 0) : result;
 }
 
+// QEMU locks one byte of a disk for each permission that it holds, and one for each that it denies to others
+// (block/file-posix.c).
+std::string ReadLock(const std::string& path) {
+  constexpr off_t kWrites = 101;
+  constexpr off_t kDeniesWrites = 201;
+  struct stat status{};
+  if (stat(path.c_str(), &status) != 0) return ErrorName();
+  if (!S_ISREG(status.st_mode) && !S_ISBLK(status.st_mode)) return "ENOTBLK";
+  const Descriptor file(open(path.c_str(), O_RDONLY | O_CLOEXEC));
+  if (!file.IsOpen()) return ErrorName();
+  for (const off_t byte : {kWrites, kDeniesWrites}) {
+    struct flock lock{};
+    lock.l_type = F_WRLCK;
+    lock.l_start = byte;
+    lock.l_len = 1;
+    if (fcntl(file.get(), F_OFD_GETLK, &lock) != 0) return ErrorName();
+    if (lock.l_type == F_UNLCK) return "unlocked";
+  }
+  return "locked";
+}
+
 // NFS with root_squash refuses root, but not QEMU. So this reads as the owner of the file, or of the last directory above it
 // that root may see.
-std::string ReadAsOwner(const std::string& path) {
+std::string ReadAsOwner(const std::string& path, std::string (*read)(const std::string&)) {
   struct stat status{};
   for (std::string above = path; stat(above.c_str(), &status) != 0; above.erase(above.rfind('/'))) {
     if (above.find('/') == std::string::npos) return "EACCES";
   }
   const gid_t group = setfsgid(status.st_gid);
   const uid_t user = setfsuid(status.st_uid);
-  const std::string result = Read(path);
+  const std::string result = read(path);
   setfsuid(user);
   setfsgid(group);
   return result;
@@ -117,9 +138,14 @@ std::string Ask(const std::string& path) {
   if (!target.empty()) return "link " + target;
   const int64_t startNs = BootNs();
   std::string result = Read(path);
-  if (result == "EACCES") result = ReadAsOwner(path);
+  if (result == "EACCES") result = ReadAsOwner(path, Read);
   const bool isError = result[0] == 'E';
   return isError ? result : result + " " + std::to_string((BootNs() - startNs) / kNsPerMs);
+}
+
+std::string TestLock(const std::string& path) {
+  const std::string result = ReadLock(path);
+  return result == "EACCES" ? ReadAsOwner(path, ReadLock) : result;
 }
 
 }  // namespace holdfast::storage_probe

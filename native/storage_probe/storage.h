@@ -12,4 +12,8 @@ namespace holdfast::storage_probe {
 //   the name of the error, such as `EIO`.
 std::string Ask(const std::string& path);
 
+// Says whether a QEMU has the disk open as its only writer, without taking a lock. Returns `locked`, `unlocked`, or the
+// name of the error.
+std::string TestLock(const std::string& path);
+
 }  // namespace holdfast::storage_probe

@@ -13,6 +13,7 @@ import type { LocalNode } from '../core/node/local-node.js';
 import { isEnding } from '../core/node/shutdown/shutdown.js';
 import type { Effect } from '../core/protocol/effects.js';
 import type { ClusterState, ServiceRecord } from '../core/state/cluster-state.js';
+import { keepsVolumes } from '../core/state/disk-locations.js';
 import { seeksNode } from '../core/state/service-states.js';
 import type { StartGuard, StartRuling } from '../ports/start-guard.js';
 
@@ -94,7 +95,8 @@ export class StartRulings {
     }
     const verdict = verdictOf(node, service);
     const refusal = refusalOf(service, committed, node.options.bootId);
-    this.#rulings.set(sid, { sid, definition: service.definition, verdict, refusal });
+    const keeps = service.definition !== '' && keepsVolumes(service) && ({ keepsVolumes: true } as const);
+    this.#rulings.set(sid, { sid, definition: service.definition, verdict, refusal, ...keeps });
     if (verdict !== 'refuse' && !(node.cluster && isMine(node.cluster.lrm, service))) this.#leaving.add(sid);
   }
 }

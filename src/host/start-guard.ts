@@ -66,7 +66,9 @@ export class HostStartGuard implements StartGuard {
       if (ruling.verdict === 'prepare') this.#preparing.set(ruling.sid, key);
     }
     this.#attempt(this.#refused, () => this.#writeRefusals(byKey));
-    this.#wantedList = [...byKey].map(([key, { sid }]) => `${key} ${sid}\n`).join('');
+    this.#wantedList = [...byKey]
+      .map(([key, { sid, keepsVolumes }]) => `${key} ${sid}${keepsVolumes ? ' keep' : ''}\n`)
+      .join('');
     if (this.#wantedList !== this.#storedList) this.#storing ??= this.#storeList();
   }
 

@@ -139,6 +139,8 @@ export interface Finding extends Problem, Pick<Obstacle, 'prevents'> {
   readonly fix?: () => Promise<void>;
   /** No resource that it depends on can remove the cause. */
   readonly isFinal?: true;
+  /** It does not keep the resource from being added. */
+  readonly isAdvisory?: true;
 }
 
 /** A setting in a resource's definition that may cause harm one day. The resource can still run. */

@@ -14,6 +14,8 @@ export interface StartRuling {
   readonly verdict: 'allow' | 'keep' | 'prepare' | 'refuse';
   /** For the refused caller: the cause, and after the last colon the remedy. */
   readonly refusal: string;
+  /** Its logical volumes stay active when it stops. */
+  readonly keepsVolumes?: true;
 }
 
 /** Both methods have taken effect when they return. They never throw, and never wait for a disk. */

@@ -1,5 +1,7 @@
 /** Monitors whether storage still responds. It may hang forever, so no call here waits for it. */
 
+import type { ServerLocks } from '../core/protocol/messages.js';
+
 export interface StorageWatch {
   /**
    * Sets the disks to monitor, as in `HealthNeeds`, the most important first. It may be called often, even with the same
@@ -20,6 +22,7 @@ export interface StorageWatch {
 export interface StorageCondition {
   /** A name that is the same on all nodes: a mount point, a device, a volume group, a pool or an iSCSI target. */
   readonly place: string;
+  readonly locks?: ServerLocks;
   /** When it was last seen to work; null if never. */
   readonly answeredMs: number | null;
   /** Since when it has been polled continuously; null if it is not being polled, so that its silence means nothing. */

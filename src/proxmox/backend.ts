@@ -86,7 +86,7 @@ export class ProxmoxBackend implements ProxmoxControl {
     const helper = new Helper(ports.helper);
     const guestFiles = new GuestFiles({ files, view, helper, processes, log });
     const reads = new DiskReads(ports.helper.run);
-    const lastWrites = new LastWrites(ports.helper.directory, reads);
+    const lastWrites = new LastWrites(ports.helper.directory);
     const isReadable = (path: string) => reads.works(path);
     const driverPorts = { view, files, guestFiles, helper, processes, lastWrites, isReadable };
     this.drivers = this.isManaging ? [new VmDriver(driverPorts), new GuestDriver('ct', driverPorts)] : [];

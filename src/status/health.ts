@@ -17,7 +17,7 @@ import type { ClusterState } from '../core/state/cluster-state.js';
 import { nodeName } from '../core/state/electorate.js';
 import { durationText, list } from '../core/text.js';
 import { parseNetworkName } from '../ports/guest-networks.js';
-import type { HealthFaultStatus } from './report.js';
+import type { HealthFaultStatus, TimingLine } from './report.js';
 
 type Known = Pick<ClusterPart, 'electorate' | 'peers'>;
 
@@ -96,7 +96,11 @@ export function ioErrorWarnings({ services }: ClusterState, { electorate, peers 
     const what = `an I/O error has paused ${who} on ${nodeName(electorate, nodeId)}`;
     if (stranded === undefined) {
       const restart = `if ${sid} then stays paused, run 'holdfast stop ${sid} 0' and 'holdfast start ${sid}'`;
-      return problem(what, `repair the storage or free up space; ${restart}`);
+      const hasRbd = supplies?.storage.some(({ place }) => place.startsWith('rbd://'));
+      const lock = hasRbd
+        ? `; on Ceph, a failed node may still hold the image's lock, see 'holdfast check ${sid}'`
+        : '';
+      return problem(what, `repair the storage or free up space${lock}; ${restart}`);
     }
     return problem(
       `${what}, and its live migration has failed`,
@@ -125,4 +129,19 @@ export function healthObstacles(
     if (!isCertain || fault.nodeId !== nodeId || !fault.sids.includes(sid)) return [];
     return { sid, text: `its ${wordsForLack(fault)}`, prevents: fault.kind === 'storage' };
   });
+}
+
+/** Returns a line for each NFS mount on which a failover has to wait for the server's lease. */
+export function lockTimes({ peers }: Known): TimingLine[] {
+  const leasesS = new Map<string, number>();
+  for (const { load } of peers.values()) {
+    for (const { place, locks } of load?.supplies?.storage ?? []) {
+      if (locks?.leaseS != null) leasesS.set(place, Math.max(locks.leaseS, leasesS.get(place) ?? 0));
+    }
+  }
+  return [...leasesS].map(([place, leaseS]) => ({
+    name: `NFS lock: ${place}`,
+    valueMs: leaseS * 1_000,
+    source: "the server's lease, from the power loss or the reset of a node; its VMs on this mount start no sooner",
+  }));
 }

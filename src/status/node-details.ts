@@ -17,10 +17,11 @@ export function reportedDetails(report: NodeReport | undefined): Pick<NodeStatus
   };
 }
 
-function storagePart({ place: name, silentS, error, isRead }: StorageHealth): MonitoredPart {
-  if (silentS > 0 || error !== null) return { name, state: 'failed', detail: error ?? 'no response' };
+function storagePart({ place: name, silentS, error, isRead, locks }: StorageHealth): MonitoredPart {
+  const part = { name, ...(locks && { locks }) };
+  if (silentS > 0 || error !== null) return { ...part, state: 'failed', detail: error ?? 'no response' };
   // Released agents report no fault for storage that refuses them.
-  return { name, state: isRead ? 'ok' : 'unknown', detail: null };
+  return { ...part, state: isRead ? 'ok' : 'unknown', detail: null };
 }
 
 function networkPart({ bridge: name, downS, deafS, isCarrierOnly, isSettling }: BridgeHealth): MonitoredPart {

@@ -7,7 +7,7 @@ import type { BlockedResource } from '../core/explain/blocked.js';
 import type { QuorumLeft } from '../core/log/usable-votes.js';
 import type { RuleNote } from '../core/placement/rules.js';
 import type { Problem } from '../core/problem.js';
-import type { HostFinding, HostReport, LrmMode } from '../core/protocol/messages.js';
+import type { HostFinding, HostReport, LrmMode, ServerLocks } from '../core/protocol/messages.js';
 import type { ClusterShutdown } from '../core/state/cluster-shutdown.js';
 import type { Disarm, Order } from '../core/state/cluster-state.js';
 import type { NodeLoad } from '../core/state/load.js';
@@ -82,6 +82,8 @@ export interface MonitoredPart {
   readonly state: 'ok' | 'failed' | 'unknown';
   /** Such as `EIO` or `no uplink`. */
   readonly detail: string | null;
+  /** Only for NFS whose server keeps the locks. */
+  readonly locks?: ServerLocks;
 }
 
 /** The time from a node's last sign of life until its resources may start elsewhere. */

@@ -28,7 +28,7 @@ import { type BlockedByNode, blockedIn } from './blocked.js';
 import { zeros } from './event-counts.js';
 import { currentBoundRisks, shorterBound, shortestBound, whyBoundLags } from './fence-bound.js';
 import { fenceDeviceStatus, fenceTimes } from './fence-devices.js';
-import { lostSupplies, pauseOf } from './health.js';
+import { lockTimes, lostSupplies, pauseOf } from './health.js';
 import { heartbeatDiskTimes } from './heartbeat-disk/report.js';
 import { heartbeatDiskStatus } from './heartbeat-disk/verdict.js';
 import { isHeardOnDiskOnly, isolationOf } from './isolation.js';
@@ -306,13 +306,13 @@ function localServiceOf(cluster: ClusterPart | null, service: ServiceRecord): Lo
 }
 
 /**
- * Returns why the resource's node cannot determine whether it runs, or why it has ended there; undefined if neither
- * applies.
+ * Returns why the resource's node cannot determine whether it runs, why it has ended there, or what it waits for
+ * on its storage; undefined if that does not apply.
  */
 function reported(
   cluster: ClusterPart | null,
   { sid, nodeId }: ServiceRecord,
-  list: 'unseen' | 'down',
+  list: 'unseen' | 'down' | 'storageWaits',
 ): string | undefined {
   return cluster?.peers.get(nodeId ?? 0)?.heartbeat?.lrm[list]?.find((each) => each.sid === sid)?.detail;
 }
@@ -343,6 +343,8 @@ function serviceDetail(
   }
   const held = mayRun(service.state) ? lrm?.held?.find(({ sid }) => sid === service.sid) : undefined;
   if (held !== undefined) return { waitsFor: whyHeld(held) };
+  const waitsFor = service.state === 'error' ? undefined : reported(cluster, service, 'storageWaits');
+  if (waitsFor !== undefined) return { waitsFor };
   switch (service.state) {
     case 'error':
       return [service.reason, whyWaits(service) ?? []].flat().join('; ');
@@ -423,6 +425,7 @@ export function timingReport(node: LocalNode, kappaSource: string): TimingReport
       ...withDeviceTimes(budgetLines(cluster.times.budgetInput, cluster.times.budget, kappaSource), cluster),
       ...fenceTimes(node, cluster),
       ...heartbeatDiskTimes(node, cluster),
+      ...lockTimes(cluster),
     ],
     fits: problems.length === 0,
     problems,

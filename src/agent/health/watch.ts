@@ -281,7 +281,8 @@ export class HealthWatch {
         return isSilent ? { sid, silentMs, error: condition.error } : [];
       }),
     );
-    const name = place.slice(0, storageLimits.pathCharacters);
+    const locks = disks[0]?.condition.locks;
+    const named = { place: place.slice(0, storageLimits.pathCharacters), ...(locks && { locks }) };
     const [worst] = [...faults].sort((a, b) => b.silentMs - a.silentMs);
     if (worst !== undefined) {
       const users = this.#usersOf(
@@ -291,7 +292,7 @@ export class HealthWatch {
         nowMs,
         faults.map(({ sid }) => sid),
       );
-      return { place: name, silentS: wholeSeconds(worst.silentMs), error: worst.error, ...users };
+      return { ...named, silentS: wholeSeconds(worst.silentMs), error: worst.error, ...users };
     }
     if (!disks.some(({ condition }) => works(condition, nowMs))) return null;
     const users = this.#usersOf(
@@ -301,7 +302,7 @@ export class HealthWatch {
       nowMs,
       disks.flatMap(({ sids }) => sids),
     );
-    return { place: name, silentS: 0, error: null, isRead: true, ...users };
+    return { ...named, silentS: 0, error: null, isRead: true, ...users };
   }
 
   /** Returns how long the storage has been faulty, as far as the resource is concerned. */

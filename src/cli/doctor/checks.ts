@@ -17,6 +17,7 @@ import { protectionLevel, protectionWarning } from '../../status/warnings.js';
 import { upgradeSentence } from '../cluster/upgrade.js';
 import type { WatchdogList } from '../watchdog/render.js';
 import type { CorosyncFacts } from './corosync-facts.js';
+import { lockProblems } from './nfs-locks.js';
 import { missingChannel, missingDisk, missingFenceDevices, overrides, type SetupFacts, shorterBound } from './setup.js';
 
 export interface Facts extends CorosyncFacts, SetupFacts {
@@ -71,6 +72,7 @@ interface Check {
     | 'configuration'
     | 'encryption'
     | 'moves'
+    | 'nfs-locks'
     | 'permissions'
     | 'sleep'
     | 'start-guard';
@@ -231,6 +233,13 @@ export const checks: Readonly<Record<string, readonly Check[]>> = {
       isNeeded: (facts) => runsResources(facts) && facts.startGuardProblems !== null,
       good: () => 'the VMs and containers of other nodes cannot be started',
       find: ({ startGuardProblems }) => (startGuardProblems ?? []).map((found) => ['warning', found]),
+    },
+    {
+      name: 'nfs-locks',
+      isClusterWide: true,
+      isNeeded: ({ status }) => status?.nodes.some(({ storage }) => storage?.some(({ locks }) => locks)) ?? false,
+      good: () => 'the locks of a node that loses power expire before it is fenced',
+      find: ({ status }) => lockProblems(status?.nodes ?? []),
     },
     {
       name: 'moves',

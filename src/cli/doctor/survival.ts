@@ -6,6 +6,7 @@ import { patience } from '../../core/node/heartbeat-disk/isolation.js';
 import { durationText, list, plural } from '../../core/text.js';
 import type { NodeStatus, StatusReport } from '../../status/report.js';
 import { type Facts, type Finding, linksOf, rulesOutGood } from './checks.js';
+import { slowLocks } from './nfs-locks.js';
 
 export interface Outlook extends Finding {
   readonly survives: 'yes' | 'partly' | 'no' | 'unknown';
@@ -65,16 +66,23 @@ function nodeFailure({ nodes, losses }: StatusReport): Verdict {
   if (unfenced.length > 0) {
     return ['no', `nothing can fence ${named(unfenced)}, so a failover waits for 'holdfast confirm-off'`];
   }
-  const times = failoverText(hosts);
+  const locks = slowLocks(hosts);
+  const times = [failoverText(hosts), ...[...locks].map(lockText)].join('; ');
   const unprotected = hosts.filter(({ protection }) => protection?.startsWith('UNPROTECTED'));
   if (unprotected.length > 0) {
     const are = plural(unprotected.length, 'is', 'are');
     return ['no', `${named(unprotected)} ${are} not protected by a watchdog; with one, ${times}`];
   }
-  const recoveryMs = Math.max(...hosts.map((node) => timeOf(node) ?? 0));
+  const recoveryMs = Math.max(...hosts.map((node) => timeOf(node) ?? 0), ...locks.values());
+  const recovery = Number.isFinite(recoveryMs) ? ([recoveryMs] as const) : ([] as const);
   const left = losses.flatMap(({ nowhere, lackingMemory }) => [...nowhere, ...lackingMemory]);
-  if (left.length === 0) return ['yes', times, recoveryMs];
-  return ['partly', `${times}, but no other node can take ${list(left)}`, recoveryMs];
+  if (left.length === 0) return [recovery.length === 0 ? 'partly' : 'yes', times, ...recovery];
+  return ['partly', `${times}, but no other node can take ${list(left)}`, ...recovery];
+}
+
+function lockText([place, lockMs]: readonly [string, number]): string {
+  const end = Number.isFinite(lockMs) ? `has been down for ${durationText(lockMs)}` : 'has rebooted';
+  return `VMs on ${place} may wait for their NFS locks until the node ${end}`;
 }
 
 function failoverText(hosts: readonly NodeStatus[]): string {

@@ -4,6 +4,7 @@ import { firstRecord, sharingRemarks } from '../../agent/health/shared-disks.js'
 import { HoldfastError } from '../../core/errors.js';
 import { nearestName, typeOf } from '../../core/names.js';
 import { ruledAmong } from '../../core/placement/rules.js';
+import { textsOf } from '../../core/problem.js';
 import { refuseAddition } from '../../core/state/apply/resources.js';
 import { type Command, limits, type NodeRecord, type ServiceRecord } from '../../core/state/cluster-state.js';
 import { dependsOnOthers, isPrivate, type LocatedDisks } from '../../core/state/disk-locations.js';
@@ -137,7 +138,8 @@ async function fixObstacles(
 ): Promise<string[]> {
   const { nodeId } = resource;
   const mayStartHere = (nodeId === null || nodeId === selfId) && !dependsOnOthers(resource);
-  const found = (await checks.of(resource)).filter(({ prevents }) => !prevents || mayStartHere);
+  const all = await checks.of(resource);
+  const found = all.filter(({ prevents, isAdvisory }) => (prevents ? mayStartHere : !isAdvisory));
   const left = found.find(({ fix }) => fix === undefined || !wish.fix);
   if (left !== undefined) {
     const how = left.fix === undefined ? '' : ', or repeat the command with --fix';
@@ -146,7 +148,7 @@ async function fixObstacles(
   }
   const fixed = await fixFindings(found, wish);
   if (wish.isReal && fixed.length > 0) await checks.of(resource);
-  return fixed;
+  return [...fixed, ...textsOf(all.filter(({ isAdvisory }) => isAdvisory))];
 }
 
 export async function planSet(

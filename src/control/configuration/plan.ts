@@ -203,6 +203,7 @@ export class Plan {
     const { sid, nodeId } = resource;
     const { text, prevents, fix } = finding;
     if (fix !== undefined && this.#options.fix) this.fixes.push(finding);
+    else if (finding.isAdvisory) this.warnings.push(`${sid}: ${text}`);
     else if (!prevents) {
       const how = fix === undefined ? '' : ', or repeat the command with --fix';
       throw new HoldfastError('HF_CONFLICT', `${sid} cannot be added, because ${text}${how}`);

@@ -26,7 +26,10 @@ export interface DiskLocation {
   readonly storage: string;
   /** `SCHEME:NAME`; empty if there is none. Only names of the same scheme can be compared. */
   readonly id: string;
-  /** The inode of the directory, if its server and all clients see the same number; otherwise empty. */
+  /**
+   * The inode of the directory, if its server and all clients see the same number. For a logical volume whose mapping
+   * the node cannot refresh, the UUID in that mapping. Otherwise empty.
+   */
   readonly inode: string;
 }
 
@@ -56,6 +59,14 @@ export function isPrivate({ kind }: DiskLocation, owner: DiskOwner): boolean {
   return kind === 'root' || (kind === 'local' && !dependsOnOthers(owner));
 }
 
+/**
+ * True if the VM's volumes are not released when it stops. Another resource may have activated them, and would then
+ * count as failed. Those on local disks cannot go stale.
+ */
+export function keepsVolumes(owner: DiskOwner): boolean {
+  return dependsOnOthers(owner) || (owner.diskLocations ?? []).some(({ kind }) => kind === 'local');
+}
+
 /** Compares what a node has under a path with the record. */
 export function compareLocations(
   recorded: RecordedLocation,
@@ -67,18 +78,18 @@ export function compareLocations(
   const pair = [recorded, found];
   const has = (kind: DiskLocation['kind']): boolean => pair.some((each) => each.kind === kind);
   if (has('unknown')) return 'unknown';
+  const mayBeSame = recorded.inode === found.inode || pair.some(({ inode }) => inode === '');
   if (has('network')) {
     if (recorded.id === found.id) return 'same';
     if (has('device')) return 'different';
     // A server can have several names, and a node can be the server.
-    const mayBeSame = recorded.inode === found.inode || pair.some(({ inode }) => inode === '');
     return mayBeSame ? 'unknown' : 'different';
   }
   // Nodes that were cloned from one image have the same ids for these.
   if (pair.some((each) => isPrivate(each, owner))) return 'different';
   const [scheme, otherScheme] = pair.map(({ id }) => id.split(':', 1)[0]);
   if (scheme === '' || scheme !== otherScheme) return 'unknown';
-  return recorded.id === found.id ? 'same' : 'different';
+  return recorded.id === found.id && mayBeSame ? 'same' : 'different';
 }
 
 /** A node may move its own disks to other storage, but a file below an empty mount point is a leftover. */

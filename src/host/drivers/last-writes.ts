@@ -7,7 +7,6 @@
  */
 
 import type { DriverOutcome } from '../../ports/resource-driver.js';
-import type { DiskReads } from '../storage/disk-reads.js';
 import { stopped } from './outcomes.js';
 import { sinceBootMs, TimeNotes } from './time-notes.js';
 
@@ -16,7 +15,6 @@ export const lastWritesMs = 120_000;
 export class LastWrites {
   /** When each killed VM was seen to be off, in milliseconds since boot; NaN until then. */
   readonly #ended: TimeNotes;
-  readonly #reads: DiskReads;
   readonly #now: () => number;
 
   /**
@@ -24,9 +22,8 @@ export class LastWrites {
    * written
    * @param now milliseconds since boot
    */
-  constructor(directory: string | null, reads: DiskReads, now = sinceBootMs) {
+  constructor(directory: string | null, now = sinceBootMs) {
     this.#ended = new TimeNotes(directory, 'killed');
-    this.#reads = reads;
     this.#now = now;
   }
 
@@ -42,16 +39,15 @@ export class LastWrites {
 
   /**
    * Checks a VM that was killed and is now off.
-   * @param files its disks; null for one that has no file and cannot be probed
+   * @param silentDisks probes its disks, and names those that do not work
    */
-  async check(uuid: string, files: readonly (string | null)[], detail: string): Promise<DriverOutcome> {
+  async check(uuid: string, silentDisks: () => Promise<readonly string[]>, detail: string): Promise<DriverOutcome> {
     const noted = await this.#ended.get(uuid);
     const endedMs = noted === null || Number.isNaN(noted) ? this.#now() : noted;
     if (endedMs !== noted) await this.#ended.set(uuid, endedMs);
-    const answers = await Promise.all(files.map((file) => file !== null && this.#reads.works(file)));
+    const silent = this.#now() < endedMs + lastWritesMs ? await silentDisks() : [];
     const waitMs = Math.ceil(endedMs + lastWritesMs - this.#now());
-    if (waitMs > 0 && answers.includes(false)) {
-      const silent = files.filter((_, index) => answers[index] === false).map((file) => file ?? 'one without a file');
+    if (waitMs > 0 && silent.length > 0) {
       return { outcome: 'killed', waitMs, detail: `${detail}, and these disks do not answer: ${silent.join(', ')}` };
     }
     await this.forget(uuid);

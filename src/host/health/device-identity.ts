@@ -10,21 +10,31 @@ import { readAttribute } from '../os/files.js';
 
 /** SATA, USB, PCI NVMe, and ZFS volumes. A disk behind any other controller may be on a SAN. */
 const localPlace = /\/ata\d+\/|\/usb\d+\/|\/pci[^/]*\/.*\/nvme\/|\/virtual\/block\/zd\d+/;
-/** `LVM-` and the UUID of the volume group. That of the volume follows, and changes when it is restored from a backup. */
-const volumeGroup = /^LVM-(\w{32})/;
+/** The UUID of the volume group, and that of the volume, which changes when it is created again. */
+const lvmUuids = /^LVM-(\w{32})(\w{32})?/;
 
 /**
  * @param number as in `8:16`
  * @param root prefix of /sys, for tests
  */
-export async function identifyDevice(number: string, root = '/'): Promise<Omit<DiskLocation, 'path' | 'inode'>> {
+export async function identifyDevice(number: string, root = '/'): Promise<Omit<DiskLocation, 'path'>> {
   const folder = await realpath(join(root, 'sys/dev/block', number)).catch(() => null);
-  if (folder === null) return { kind: 'unknown', storage: `the device ${number}`, id: '' };
+  if (folder === null) return { kind: 'unknown', storage: `the device ${number}`, id: '', inode: '' };
   const id = await idOf(folder, root);
   const name = (await readAttribute(folder, 'dm/name')) ?? basename(folder);
-  if (await isLocal(folder)) return { kind: 'local', storage: `the local device ${name}`, id };
+  const [, , inode = ''] = lvmUuids.exec((await readAttribute(folder, 'dm/uuid')) ?? '') ?? [];
+  return { ...describeDevice(name, id, await isLocal(folder)), inode };
+}
+
+export function describeDevice(name: string, id: string, isLocal: boolean): Omit<DiskLocation, 'path' | 'inode'> {
+  if (isLocal) return { kind: 'local', storage: `the local device ${name}`, id };
   if (id === '') return { kind: 'unknown', storage: `the device ${name}`, id };
   return { kind: 'device', storage: `the device ${name} (${id.slice(id.indexOf(':') + 1)})`, id };
+}
+
+/** @param mappedName its name in /dev/mapper */
+export function logicalVolumeId(groupUuid: string, mappedName: string): string {
+  return `lvm:${groupUuid.replaceAll('-', '')} ${mappedName}`;
 }
 
 async function isLocal(folder: string): Promise<boolean> {
@@ -46,8 +56,8 @@ async function idOf(folder: string, root: string): Promise<string> {
     return disk && `${disk} part ${partition}`;
   }
   const uuid = await readAttribute(folder, 'dm/uuid');
-  const [, group] = volumeGroup.exec(uuid ?? '') ?? [];
-  if (group !== undefined) return `lvm:${group} ${await readAttribute(folder, 'dm/name')}`;
+  const [, group] = lvmUuids.exec(uuid ?? '') ?? [];
+  if (group !== undefined) return logicalVolumeId(group, (await readAttribute(folder, 'dm/name')) ?? '');
   if (uuid) return `${/^(part\d+-)?mpath-/.test(uuid) ? 'multipath' : 'dm'}:${uuid}`;
   const [, rbd] = /^rbd(\d+)$/.exec(basename(folder)) ?? [];
   if (rbd !== undefined) {

@@ -28,8 +28,8 @@ export interface StorageReader {
   close(): void;
 }
 
-/** Checks a disk through `read`, and may override its answer. */
-export type Question = (read: () => Promise<Answer>) => Promise<Answer>;
+/** Checks a disk through `read`, and may override its answer. It may read another device in the disk's place. */
+export type Question = (read: (device?: string) => Promise<Answer>) => Promise<Answer>;
 
 export class StorageProbe {
   readonly #reader: StorageReader;
@@ -93,7 +93,7 @@ export class StorageProbe {
     let best: 'read' | 'cached' | null = null;
     for (const disk of this.#order()) {
       if (best === 'read' && this.#answers.has(disk)) continue;
-      const answer = await this.#questions.get(disk)?.(() => this.#reader.read(disk));
+      const answer = await this.#questions.get(disk)?.((device = disk) => this.#reader.read(device));
       if (answer === undefined) continue;
       const wasRead = this.#wasRead(disk);
       this.#answers.set(disk, answer);

@@ -8,12 +8,14 @@ import { isDeepStrictEqual } from 'node:util';
 import { limits } from '../../core/state/cluster-state.js';
 import type { Clock } from '../../ports/clock.js';
 import type { StorageCondition, StorageWatch } from '../../ports/storage-watch.js';
-import { isReadOnly, type Mount, mountOf, readMounts } from '../os/mounts.js';
-import { type CommandRunner, runChild } from '../os/process.js';
+import { type Mount, mountOf, readMounts } from '../os/mounts.js';
+import type { CommandRunner } from '../os/process.js';
 import { type BlockStack, BlockStacks } from '../storage/block-stack.js';
-import { NetworkDiskReader, networkDiskOf } from '../storage/network-disks.js';
+import { networkDiskOf } from '../storage/network-disks.js';
+import { Storage } from '../storage/storage.js';
+import type { Monitoring } from '../storage/volume.js';
 import { ProbeClient } from './probe-client.js';
-import { type Answer, type Question, StorageProbe } from './storage-monitor.js';
+import { type Question, StorageProbe } from './storage-monitor.js';
 
 /** A load report has room for this many. src/package/holdfast-probe.socket allows for several agents. */
 const maxProbes = limits.supplies;
@@ -24,20 +26,12 @@ export interface StorageWatchOptions {
   /** The Unix socket of holdfast-probe. */
   readonly socket: string;
   readonly clock: Pick<Clock, 'bootMs'>;
-  /** Runs qemu-io. */
+  /** Runs qemu-io and LVM. */
   readonly run?: CommandRunner;
   /** The interval between two reads of the same storage. */
   readonly intervalMs?: number;
   /** Prefix of /proc, /dev and /sys, for tests. */
   readonly root?: string;
-}
-
-interface Storage {
-  /** Disks with the same key share a monitor. A replaced mount gets a new key, because the old one may still hang. */
-  readonly key: string;
-  readonly place: string;
-  readonly isRemote: boolean;
-  readonly question: Question;
 }
 
 /** What one poll knows about this node. */
@@ -50,6 +44,7 @@ interface Layout {
 
 export class HostStorageWatch implements StorageWatch {
   readonly #options: StorageWatchOptions;
+  readonly #storage: Storage;
   readonly #intervalMs: number;
   readonly #timer: NodeJS.Timeout;
   #disks: readonly string[] = [];
@@ -58,7 +53,7 @@ export class HostStorageWatch implements StorageWatch {
   /** By storage key. */
   readonly #probes = new Map<string, StorageProbe>();
   /** By disk. Without a monitor, there is nothing to read here. */
-  #found: ReadonlyMap<string, { readonly probe: StorageProbe | null; readonly place: string }> = new Map();
+  #found: ReadonlyMap<string, { readonly probe: StorageProbe | null; readonly storage: Monitoring | null }> = new Map();
   /** From the last poll. */
   #devices: ReadonlyMap<string, BlockStack> = new Map();
   #isPolling = false;
@@ -69,6 +64,7 @@ export class HostStorageWatch implements StorageWatch {
 
   constructor(options: StorageWatchOptions) {
     this.#options = options;
+    this.#storage = new Storage(options.run, options.root);
     this.#intervalMs = options.intervalMs ?? 10_000;
     this.#timer = setInterval(() => this.#poll(), this.#intervalMs).unref();
   }
@@ -83,10 +79,14 @@ export class HostStorageWatch implements StorageWatch {
   conditions(): ReadonlyMap<string, StorageCondition> {
     const awakeMs = this.#awakeSince(this.#options.clock.bootMs());
     return new Map(
-      [...this.#found].map(([disk, { probe, place }]): [string, StorageCondition] => {
+      [...this.#found].map(([disk, { probe, storage }]): [string, StorageCondition] => {
+        const { place = disk, locks } = storage ?? {};
         if (probe === null) return [disk, { place, answeredMs: null, watchedMs: null, error: null, isAbsent: true }];
         const { watchedMs } = probe.condition;
-        return [disk, { ...probe.condition, place, watchedMs: watchedMs && Math.max(watchedMs, awakeMs) }];
+        return [
+          disk,
+          { ...probe.condition, place, ...(locks && { locks }), watchedMs: watchedMs && Math.max(watchedMs, awakeMs) },
+        ];
       }),
     );
   }
@@ -128,21 +128,21 @@ export class HostStorageWatch implements StorageWatch {
       probe.close();
       this.#probes.delete(key);
     }
-    for (const [key, { isRemote, byDisk }] of wanted) {
-      if (!this.#probes.has(key) && this.#probes.size < maxProbes) this.#probes.set(key, this.#newProbe(isRemote));
+    for (const [key, { storage, byDisk }] of wanted) {
+      if (!this.#probes.has(key) && this.#probes.size < maxProbes) this.#probes.set(key, this.#newProbe(storage));
       this.#probes.get(key)?.ask(byDisk);
     }
     const found = [...storages].flatMap(([disk, storage]) => {
       const probe = storage === null ? null : this.#probes.get(storage.key);
-      return probe === undefined ? [] : [[disk, { probe, place: storage?.place ?? disk }] as const];
+      return probe === undefined ? [] : [[disk, { probe, storage }] as const];
     });
     this.#found = new Map(found);
     this.#leftOut = disks.filter((disk) => !this.#found.has(disk));
   }
 
-  #newProbe(isRemote: boolean): StorageProbe {
-    const { socket, clock, run = runChild } = this.#options;
-    return new StorageProbe(isRemote ? new NetworkDiskReader(run) : new ProbeClient(socket), clock);
+  #newProbe({ newReader }: Monitoring): StorageProbe {
+    const { socket, clock } = this.#options;
+    return new StorageProbe(newReader?.() ?? new ProbeClient(socket), clock);
   }
 
   /**
@@ -152,19 +152,19 @@ export class HostStorageWatch implements StorageWatch {
   async #sort(disks: readonly string[]) {
     const { root } = this.#options;
     const layout: Layout = { mounts: await readMounts(root), stacks: new BlockStacks(root), devices: new Map() };
-    const storages = new Map<string, Storage | null>();
-    const questions = new Map<string, { readonly isRemote: boolean; readonly byDisk: Map<string, Question> }>();
+    const storages = new Map<string, Monitoring | null>();
+    const questions = new Map<string, { readonly storage: Monitoring; readonly byDisk: Map<string, Question> }>();
     for (const disk of disks) {
       const isPath = /^\/[^\n\0]*$/.test(disk);
       if (!isPath && networkDiskOf(disk) === null) continue;
       let name: string | undefined = isPath ? resolve(disk) : disk;
       for (let links = 0; name !== undefined && links <= maxLinks; links++) {
-        const storage = await this.#storageOf(name, () => this.#isInUse(disk), layout);
+        const storage = await this.#monitoringOf(name, () => this.#isInUse(disk), layout);
         storages.set(disk, storage);
         if (storage === null) break;
-        const { key, isRemote, question } = storage;
+        const { key, question } = storage;
         const { byDisk } = questions.get(key) ?? { byDisk: new Map() };
-        questions.set(key, { isRemote, byDisk: byDisk.set(name, question) });
+        questions.set(key, { storage, byDisk: byDisk.set(name, question) });
         name = this.#probes.get(key)?.targetOf(name);
       }
     }
@@ -173,33 +173,18 @@ export class HostStorageWatch implements StorageWatch {
   }
 
   /** Returns null if there is nothing that this node may read. */
-  async #storageOf(name: string, isInUse: () => boolean, { mounts, stacks, devices }: Layout): Promise<Storage | null> {
-    const remote = networkDiskOf(name);
-    if (remote !== null) return { key: remote.place, place: remote.place, isRemote: true, question: (read) => read() };
+  async #monitoringOf(name: string, isInUse: () => boolean, layout: Layout): Promise<Monitoring | null> {
+    const { mounts, stacks, devices } = layout;
+    const isHung = (key: string): boolean => this.#probes.get(key)?.isWaiting === true;
+    const disk = { name, mount: undefined, stack: undefined, stacks, isInUse, isHung };
+    if (!name.startsWith('/')) return this.#storage.monitoringOf(disk);
     const mount = mountOf(name, mounts);
     if (mount !== undefined && (!name.startsWith('/dev/') || mount.point.startsWith('/dev/'))) {
-      const question: Question = async (read) => onMount(await read(), mount);
-      return { key: `${mount.number} ${mount.point}`, place: mount.point, isRemote: false, question };
+      return this.#storage.monitoringOf({ ...disk, mount });
     }
     // The kernel removes a LUN whose paths are gone. That is a fault where a VM uses it, and normal elsewhere.
     const stack = (await stacks.of(name)) ?? (isInUse() ? this.#devices.get(name) : undefined);
-    if (stack === undefined) return null;
-    devices.set(name, stack);
-    const key = [stack.place, ...stack.disks].join(' ');
-    const mayRead = (): boolean => !stack.isExclusive || isInUse();
-    // A hung read still counts while its VM is being stopped.
-    if (!mayRead() && !this.#probes.get(key)?.isWaiting) return null;
-    const question: Question = async (read) => {
-      if (!mayRead()) return { kind: 'missing' };
-      const answer = await read();
-      return answer.kind === 'missing' && isInUse() ? { kind: 'failed', error: 'ENOENT' } : answer;
-    };
-    return { key, place: stack.place, isRemote: false, question };
+    if (stack !== undefined) devices.set(name, stack);
+    return this.#storage.monitoringOf({ ...disk, stack });
   }
-}
-
-/** A file system that has become read-only can still be read, but no VM can run on it. */
-function onMount(answer: Answer, mount: Mount): Answer {
-  const isFound = answer.kind === 'read' || answer.kind === 'cached';
-  return isFound && isReadOnly(mount) ? { kind: 'failed', error: 'EROFS' } : answer;
 }

@@ -28,7 +28,7 @@ export function parseMounts(text: string): Mount[] {
 }
 
 /** The kernel escapes spaces and the like in octal. */
-function unescaped(word: string): string {
+export function unescaped(word: string): string {
   return word.replace(/\\([0-7]{3})/g, (_, octal: string) => String.fromCharCode(Number.parseInt(octal, 8)));
 }
 

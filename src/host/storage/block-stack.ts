@@ -3,6 +3,7 @@
 import { readdir, realpath } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { readAttribute } from '../os/files.js';
+import { parseMappedName } from './volume-groups.js';
 
 export interface BlockStack {
   /** The volume group or the pool that the device belongs to, or else its path. The same on all nodes. */
@@ -43,6 +44,12 @@ export class BlockStacks {
     };
   }
 
+  /** Returns an attribute of a device in /sys, such as `dm/name`; undefined if there is none. */
+  async attributeOf(path: string, attribute: string): Promise<string | undefined> {
+    const node = await realpath(join(this.#root, path)).catch(() => null);
+    return node === null ? undefined : readAttribute(this.#folder(await this.#kernelName(basename(node))), attribute);
+  }
+
   /** Without udev, the entries of /dev/mapper are device nodes rather than links to `dm-N`. */
   async #kernelName(name: string): Promise<string> {
     if ((await readAttribute(this.#folder(name), 'dev')) !== undefined) return name;
@@ -54,9 +61,7 @@ export class BlockStacks {
 
   async #volumeGroup(name: string): Promise<string | null> {
     if (!(await readAttribute(this.#folder(name), 'dm/uuid'))?.startsWith('LVM-')) return null;
-    // LVM joins the names of group and volume with a hyphen, and doubles the hyphens in them.
-    const [group] = /^(?:[^-]|--)+/.exec((await readAttribute(this.#folder(name), 'dm/name')) ?? '') ?? [];
-    return group?.replaceAll('--', '-') ?? null;
+    return parseMappedName((await readAttribute(this.#folder(name), 'dm/name')) ?? '')?.group ?? null;
   }
 
   /** Stops at anything but LVM: the members of a multipath device or a RAID come and go. */

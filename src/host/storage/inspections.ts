@@ -17,6 +17,9 @@ const answerMs = 10_000;
 /** Enough for the mount table of a node with thousands of containers. */
 const keepBytes = 4 * 1024 * 1024;
 
+/** The storage has returned neither data nor an error in time. */
+export class NoAnswer extends Error {}
+
 export class Inspections {
   readonly #run: CommandRunner;
   /** The processes that have survived SIGKILL, by the files that they inspect. */
@@ -34,18 +37,20 @@ export class Inspections {
     name: string,
     [file = '', ...args]: readonly string[],
     files: readonly string[],
+    timeoutMs = answerMs,
   ): Promise<Extract<ProcessEnd, { kind: 'exit' }> & ProcessOutput> {
     const key = files.join('\n');
     for (const member of this.#hanging.get(key) ?? []) {
-      if (await isLeft(member)) throw new Error(`an earlier check of the disks cannot be killed: ${member.text}`);
+      if (await isLeft(member)) throw new NoAnswer(`an earlier check of the disks cannot be killed: ${member.text}`);
     }
     const environment = { PATH: process.env.PATH ?? '', LC_ALL: 'C' };
-    const limits = { timeoutMs: answerMs, killGraceMs: 1_000, keepBytes };
+    const limits = { timeoutMs, killGraceMs: 1_000, keepBytes };
     const end = await this.#run(name, { file, args: [...args, ...files], environment, ...limits });
     const survivors = 'survivors' in end ? (end.survivors ?? []) : [];
     if (survivors.length === 0) this.#hanging.delete(key);
     else this.#hanging.set(key, survivors);
-    if (end.kind !== 'exit') throw new Error(`the disks ${files.join(', ')} do not answer`);
+    if (end.kind === 'timeout') throw new NoAnswer(`the disks ${files.join(', ')} do not answer`);
+    if (end.kind !== 'exit') throw new Error(`${file} cannot be run (${'code' in end ? end.code : end.signal})`);
     return end;
   }
 }
@@ -56,4 +61,9 @@ export class Inspections {
  */
 export function isPlainPath(path: string): boolean {
   return path.startsWith('/') && !/[&\n]/.test(path);
+}
+
+/** Returns the last message of a program, to be shown and never parsed. */
+export function lastLineOf({ stderr }: ProcessOutput): string {
+  return stderr.trim().split('\n').at(-1)?.trim() ?? '';
 }

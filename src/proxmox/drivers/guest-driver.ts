@@ -248,8 +248,11 @@ export class GuestDriver implements ResourceDriver {
   }
 
   async #afterLastWrites(sid: string, result: DriverOutcome): Promise<DriverOutcome> {
-    const { lastWrites } = this.ports;
-    return (await lastWrites.areExpected(sid)) ? lastWrites.check(sid, this.#disksOf(sid), result.detail) : result;
+    const { lastWrites, isReadable } = this.ports;
+    const silent = async (path: string | null) =>
+      path !== null && (await isReadable(path)) ? [] : [path ?? 'one without a file'];
+    const silentDisks = async () => (await Promise.all(this.#disksOf(sid).map(silent))).flat();
+    return (await lastWrites.areExpected(sid)) ? lastWrites.check(sid, silentDisks, result.detail) : result;
   }
 
   // ---- moves ----

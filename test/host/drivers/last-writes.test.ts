@@ -2,8 +2,12 @@ import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import t from 'tap';
 import { LastWrites } from '../../../src/host/drivers/last-writes.js';
+import { Requirements } from '../../../src/host/drivers/libvirt/checks/requirements.js';
+import { VmDisks } from '../../../src/host/drivers/libvirt/disks/vm-disks.js';
+import { readDomain } from '../../../src/host/drivers/libvirt/domain.js';
 import { type CommandRunner, runProcess } from '../../../src/host/os/process.js';
-import { DiskReads } from '../../../src/host/storage/disk-reads.js';
+import { Storage } from '../../../src/host/storage/storage.js';
+import { vmWith } from '../../fixtures/host/storage-host.js';
 
 const uuid = '11111111-2222-3333-4444-555555555555';
 
@@ -17,8 +21,14 @@ t.test('the last writes of a killed VM are over after 120 s, or when its disks a
       ? { kind: 'timeout', survivors: [], stdout: '', stderr: '', truncated: false }
       : runProcess(request);
   let nowMs = 1_000_000;
-  const open = () => new LastWrites(notes, new DiskReads(run), () => nowMs);
-  const check = (files: readonly (string | null)[]) => open().check(uuid, files, 'it was powered off');
+  const open = () => new LastWrites(notes, () => nowMs);
+  const vmDisks = new VmDisks(new Storage(run), new Requirements(run), '/');
+  const check = (files: readonly (string | null)[]) => {
+    const domain = readDomain(
+      vmWith(...files.map((file) => (file === null ? "<source protocol='nbd'/>" : `<source file='${file}'/>`))),
+    );
+    return open().check(uuid, () => vmDisks.silentDisks(domain, true), 'it was powered off');
+  };
 
   t.match(await check(disks), { outcome: 'stopped' }, 'all answer');
   t.match(await check([]), { outcome: 'stopped' }, 'it has no disk');
@@ -41,7 +51,7 @@ t.test('the last writes of a killed VM are over after 120 s, or when its disks a
 
 t.test('a record that cannot be written is kept in memory', async (t) => {
   const file = join(t.testdir({ file: '' }), 'file');
-  const writes = new LastWrites(join(file, 'notes'), new DiskReads());
+  const writes = new LastWrites(join(file, 'notes'));
   await writes.expect(uuid);
   t.ok(await writes.areExpected(uuid));
 });

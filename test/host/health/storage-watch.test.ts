@@ -384,10 +384,15 @@ t.test('network disks are opened by qemu-io, one at a time for each pool', async
     return { ...end, ...output };
   };
   const { watch, of, answers } = watchOf(t, { socket: program.socket, root: program.root, run });
-  const disk = networkDiskName({ place: 'rbd://mon/vms', options: { image: 'a' }, secretFile: '/k', mayRead: false });
+  const disk = networkDiskName({
+    place: 'rbd://mon/vms',
+    options: { driver: 'rbd', image: 'a' },
+    secretFile: '/k',
+    mayRead: false,
+  });
   watch.watch([disk]);
   t.ok(await until(() => of(disk)?.refusal === 'qemu-io: no way'));
-  const image = 'json:{"driver":"raw","file":{"image":"a"}}';
+  const image = 'json:{"driver":"raw","file":{"driver":"rbd","image":"a"}}';
   t.strictSame(calls[0], ['--object', 'secret,id=secret0,format=base64,file=/k', '-r', '-c', 'length', image]);
   end = { kind: 'exit', status: 0 };
   t.ok(await answers(disk));

@@ -38,11 +38,14 @@ export interface Domain {
 export interface Disk {
   readonly file: string | null;
   readonly pool: string | null;
+  /** The element that defines a network disk. */
+  readonly network?: XmlElement;
 }
 
 export interface Image extends Disk {
   /** The name of its drive, such as `sda`, if it is a removable medium; otherwise null. */
   readonly drive: string | null;
+  readonly isWritten: boolean;
   /** The VM starts without it. */
   readonly isOptional: boolean;
   /** The last file of its chain in the definition, if that may name another backing file in its header; otherwise null. */
@@ -188,6 +191,7 @@ export function forgottenMedium(device: XmlElement, devices: readonly XmlElement
 
 function readDisk(disk: XmlElement): Disk {
   const source = childOf(disk, 'source')?.attributes;
+  if (source?.has('protocol')) return { file: null, pool: null, network: disk };
   const pool = source?.get('pool') ?? null;
   return { file: (pool === null ? (source?.get('file') ?? source?.get('dev')) : source?.get('volume')) ?? null, pool };
 }
@@ -200,6 +204,7 @@ function readImage(disk: XmlElement, devices: readonly XmlElement[]): Image {
   return {
     ...readDisk(disk),
     drive: isRemovable(disk) ? attributeOf(childOf(disk, 'target'), 'dev') : null,
+    isWritten: isWritableDisk(disk),
     isOptional: isOptional(disk, devices),
     openEnd: isOpen ? readDisk(last) : null,
   };

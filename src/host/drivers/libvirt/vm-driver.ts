@@ -27,7 +27,7 @@ import type {
   UsageReader,
 } from '../../../ports/resource-driver.js';
 import { type CommandRunner, runProcess } from '../../os/process.js';
-import { DiskReads } from '../../storage/disk-reads.js';
+import { Storage } from '../../storage/storage.js';
 import { busErrors, DBusError } from '../dbus/messages.js';
 import { LastWrites } from '../last-writes.js';
 import { carryOut, forcedOff, nameOf, running, stopped, unable, unclear } from '../outcomes.js';
@@ -42,6 +42,7 @@ import { validateReplacement } from './definitions/replacement.js';
 import { UefiTracker } from './definitions/uefi-tracker.js';
 import { UefiVariables } from './definitions/uefi-variables.js';
 import { policyFlawOf, withPolicy } from './disks/error-policy.js';
+import { VmDisks } from './disks/vm-disks.js';
 import { type Domain, readDomain } from './domain.js';
 import { classifyStatus, isMoving, orderlyEnds, vanished } from './domain-states.js';
 import { healthNeedsOf } from './health.js';
@@ -137,6 +138,7 @@ export class VmDriver implements ResourceDriver {
   readonly #warn: (text: string) => void;
   #listener: (sid: string) => void = () => undefined;
   readonly #requirements: Requirements;
+  readonly #disks: VmDisks;
   readonly #preflight: Preflight;
   readonly #lastWrites: LastWrites;
   readonly #uefi: UefiTracker;
@@ -146,9 +148,9 @@ export class VmDriver implements ResourceDriver {
     const { migrateUri, findControlGroup, run, notesDirectory, times, root = '/' } = options;
     this.#findControlGroup = findControlGroup ?? (async () => null);
     this.#requirements = new Requirements(run, root);
-    const reads = new DiskReads(run);
-    this.#preflight = new Preflight(libvirt, this.#requirements, reads, root);
-    this.#lastWrites = new LastWrites(notesDirectory ?? null, reads);
+    this.#disks = new VmDisks(new Storage(run, root), this.#requirements, root, options.nowMs);
+    this.#preflight = new Preflight(libvirt, this.#requirements, this.#disks, root);
+    this.#lastWrites = new LastWrites(notesDirectory ?? null);
     this.#uefi = new UefiTracker(new UefiVariables(run, root));
     this.#libvirt = libvirt;
     this.#migrateUri = migrateUri;
@@ -235,8 +237,8 @@ export class VmDriver implements ResourceDriver {
     return this.#preflight.remarks(resource);
   }
 
-  locateDisks(resource: ResourceDefinition): Promise<LocatedDisks> {
-    return this.#preflight.locateDisks(resource);
+  async locateDisks(resource: ResourceDefinition): Promise<LocatedDisks> {
+    return this.#disks.locate(resource, readDomain(resource.definition));
   }
 
   flawOf(resource: ResourceDefinition): Flaw | null {
@@ -266,12 +268,15 @@ export class VmDriver implements ResourceDriver {
       if (operation === 'start') return this.#start(vm, path, endMs);
       if (path === null) return this.#afterEnd(vm, null, 'libvirt on this node does not know it', false);
       if (operation === 'monitor') return this.#monitor(vm, path, asked);
-      if (resource.isStoppedForStorage && (await this.#preflight.canReadDisks(vm.domain))) {
+      if (resource.isStoppedForStorage && !(await this.#disks.hasFailedDisk(vm.domain))) {
         const { result } = await this.#stateOf(path);
         if (result.outcome === 'running') return result;
       }
       // A forced stop has no time for anything else.
-      return timeoutMs === 0 ? this.#stop(vm, path, killFromMs) : this.#stopCleanly(vm, path, killFromMs);
+      if (timeoutMs === 0) return this.#stop(vm, path, killFromMs);
+      const result = await this.#stopCleanly(vm, path, killFromMs);
+      if (result.outcome === 'stopped') await this.#disks.release(resource, vm.domain);
+      return result;
     };
     // Starts and stops begin by checking the VM's state, so they can be retried. A monitor is repeated anyway.
     const patiently = async (): Promise<DriverOutcome> => {
@@ -304,7 +309,7 @@ export class VmDriver implements ResourceDriver {
       const path = await this.#libvirt.findByUuid(uuid);
       if (path === null) return vanished(null);
       // Its last writes would never complete, and the VM would be frozen until they do.
-      const hanging = await this.#preflight.hangingDisk(domain);
+      const hanging = await this.#disks.hangingDisk(domain);
       const { result: before } = await this.#stateOf(path);
       if (hanging !== null) return { ...before, detail: `a live migration would freeze it, because ${hanging}` };
       await this.#makePersistent(this.definitions.parse(resource), path);
@@ -331,6 +336,7 @@ export class VmDriver implements ResourceDriver {
         // Another migration may have come first.
         if (end.kind !== 'exit' || end.status !== 0) return { ...vanished(after?.status ?? null), ...pause };
         await this.#runs.set(resource.sid, false);
+        await this.#disks.release(resource, domain);
         return { ...stopped(`it is now running on ${targetNode}`), ...pause };
       }
       const { result } = after;
@@ -453,8 +459,9 @@ export class VmDriver implements ResourceDriver {
     // A re-created VM does not inherit UEFI variables.
     const cluster = domain.uuid === vm.domain.uuid ? vm.cluster : { xml, variables: null };
     const target = { resource: given.resource, domain, cluster };
-    const plan = await this.#preflight.planStart(target.resource, target.domain);
+    const plan = await this.#disks.acquire(target.resource, target.domain);
     if ('refusal' in plan) return unable(plan.refusal);
+    if ('waitMs' in plan) return { outcome: 'unclear', ...plan };
     const { emptyDrives } = plan;
     if (emptyDrives.length > 0) {
       this.#warn(`${given.resource.sid} starts without the medium in ${list(emptyDrives)}, which does not answer`);
@@ -593,11 +600,13 @@ export class VmDriver implements ResourceDriver {
     }
     const wasForced = await this.#lastWrites.areExpected(domain.uuid);
     if (wasKilled || wasForced) {
-      const files = await Promise.all(domain.disks.map((disk) => this.#requirements.fileOf(disk)));
-      // A disk without a file cannot be probed. A guest that did not shut down in time may have been waiting for it;
-      // one that crashed was working.
-      const asked = files.filter((file) => file !== null || wasForced);
-      const classified = await this.#lastWrites.check(domain.uuid, asked, detail);
+      // A guest that did not shut down in time may have been waiting for a disk that cannot be probed; one that crashed
+      // was working.
+      const classified = await this.#lastWrites.check(
+        domain.uuid,
+        () => this.#disks.silentDisks(domain, wasForced),
+        detail,
+      );
       if (classified.outcome !== 'stopped') return classified;
     }
     const variables = await this.#uefi.afterEnd(vm);

@@ -5,10 +5,11 @@ import type { Bus } from '../../../../src/host/drivers/dbus/bus.js';
 import { DBusError, type Method } from '../../../../src/host/drivers/dbus/messages.js';
 import { Preflight } from '../../../../src/host/drivers/libvirt/checks/preflight.js';
 import { Requirements } from '../../../../src/host/drivers/libvirt/checks/requirements.js';
+import { VmDisks } from '../../../../src/host/drivers/libvirt/disks/vm-disks.js';
 import { readDomain } from '../../../../src/host/drivers/libvirt/domain.js';
 import { Libvirt } from '../../../../src/host/drivers/libvirt/libvirt.js';
 import { runChild } from '../../../../src/host/os/process.js';
-import { DiskReads } from '../../../../src/host/storage/disk-reads.js';
+import { Storage } from '../../../../src/host/storage/storage.js';
 
 const domain = (devices: string, more = '') =>
   readDomain(
@@ -22,7 +23,13 @@ function preflight(root: string, objects: readonly string[] | null = []) {
     throw new DBusError('org.libvirt.Error', 'any words', method);
   };
   const libvirt = new Libvirt({ call } as unknown as Bus);
-  const checks = new Preflight(libvirt, new Requirements(runChild, root), new DiskReads(), root);
+  const requirements = new Requirements(runChild, root);
+  const checks = new Preflight(
+    libvirt,
+    requirements,
+    new VmDisks(new Storage(runChild, root), requirements, root),
+    root,
+  );
   return async (devices: string, more = '') => (await checks.findings(domain(devices, more))).map(({ text }) => text);
 }
 

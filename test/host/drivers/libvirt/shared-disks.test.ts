@@ -6,12 +6,11 @@ import t, { type Test } from 'tap';
 import { firstRecord } from '../../../../src/agent/health/shared-disks.js';
 import { compareLocations, type DiskOwner } from '../../../../src/core/state/disk-locations.js';
 import { Bus } from '../../../../src/host/drivers/dbus/bus.js';
-import { DiskLocator } from '../../../../src/host/drivers/libvirt/disks/disk-locator.js';
 import { Libvirt } from '../../../../src/host/drivers/libvirt/libvirt.js';
 import { VmDriver } from '../../../../src/host/drivers/libvirt/vm-driver.js';
 import { identifyDevice } from '../../../../src/host/health/device-identity.js';
 import { type CommandRunner, runProcess } from '../../../../src/host/os/process.js';
-import { Inspections } from '../../../../src/host/storage/inspections.js';
+import { Storage } from '../../../../src/host/storage/storage.js';
 import { FakeLibvirt } from '../../../fixtures/drivers/fake-libvirt.js';
 import { PrivateBus } from '../../../fixtures/drivers/private-bus.js';
 
@@ -38,9 +37,9 @@ t.test('the same path is the same disk only on the same storage', async (t) => {
     if (isContainer) write(join(root, 'run/systemd/container'));
     const link = join(root, 'disk');
     symlinkSync(join(top, directory, 'vm.img'), link);
-    const found = (await new DiskLocator(new Inspections(), root).locate([link])).get(link);
+    const found = await (await new Storage(undefined, root).volumeOf(link)).identify();
     if (!found) throw new Error(`${link} is not located`);
-    return found;
+    return { path: link, ...found };
   };
   type Node = readonly [directory: string, mount: string | null, isContainer?: true];
   const alone: DiskOwner = { sid: 'vm:1' };

@@ -1,8 +1,7 @@
 import { join } from 'node:path';
 import t from 'tap';
 import { unsafeMigration } from '../../../../src/host/drivers/libvirt/checks/unsafe-migration.js';
-import { DiskLocator } from '../../../../src/host/drivers/libvirt/disks/disk-locator.js';
-import { Inspections } from '../../../../src/host/storage/inspections.js';
+import { Storage } from '../../../../src/host/storage/storage.js';
 
 const vm = (disk = '') => `<domain><devices>${disk}</devices></domain>`;
 
@@ -24,6 +23,9 @@ t.test('an NVMe disk of the host is unsafe if it is writable', async (t) => {
 t.test('only regular files are judged by their file system', async (t) => {
   const directory = t.testdir({ disk: '' });
   const [file, gone] = [join(directory, 'disk'), join(directory, 'gone')];
-  const mounts = await new DiskLocator(new Inspections()).mountsOfFiles([file, gone, '/dev/null']);
-  t.same([...mounts.keys()], [file]);
+  const volumes = await Promise.all([file, gone, '/dev/null'].map((path) => new Storage().volumeOf(path)));
+  t.same(
+    volumes.flatMap(({ label, mount }) => (mount ? label : [])),
+    [file],
+  );
 });

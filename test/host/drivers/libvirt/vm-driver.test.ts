@@ -12,6 +12,7 @@ import { type CommandRunner, runProcess } from '../../../../src/host/os/process.
 import type { ResourceDefinition } from '../../../../src/ports/resource-driver.js';
 import { domainEvents, domainStates, FakeLibvirt } from '../../../fixtures/drivers/fake-libvirt.js';
 import { PrivateBus } from '../../../fixtures/drivers/private-bus.js';
+import { holdLocks } from '../../../fixtures/host/storage-host.js';
 
 const definition = `<domain type='kvm'><name>100</name><uuid>11111111-2222-3333-4444-555555555555</uuid><memory unit='GiB'>2</memory><vcpu>4</vcpu></domain>`;
 /** As libvirt returns it. */
@@ -259,8 +260,7 @@ for (const language of languages)
       outcome: 'unable',
       detail: /b\.img is missing.*any words/,
     });
-    // Like QEMU, it opens a locked disk only if asked to share it.
-    putIntoPath(t)('qemu-io', 'case "$*" in *-U*) exit 0;; esac; exit 1');
+    await holdLocks(t, join(directory, 'a.img'));
     const locked = { outcome: 'unable', detail: /another VM, .* has its disk open/ };
     t.match(await driver.run('start', withDisk('a.img')), locked);
     const other = { ...vm, sid: 'vm:other', definition: definition.replace('11111111', '99999999') };

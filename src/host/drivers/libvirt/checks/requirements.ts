@@ -11,32 +11,38 @@ import { backingFilesOf } from '../disks/backing-files.js';
 import { activePools, childOf, type Disk, type Domain } from '../domain.js';
 import { missingForTuning } from './host-limits.js';
 
+/** libvirt knows only the logical volumes that were active when it last read their pool. */
+const poolRemedy = "name it with <source dev> instead of its pool, or activate it and run 'virsh pool-refresh'";
+
 export class Requirements {
-  readonly inspections: Inspections;
+  readonly #inspections: Inspections;
   readonly #root: string;
 
   /** @param root prefix of /run and /sys, for tests */
   constructor(run: CommandRunner = runChild, root = '/') {
-    this.inspections = new Inspections(run);
+    this.#inspections = new Inspections(run);
     this.#root = root;
   }
 
   /**
    * Returns the cause and the remedy for each missing item. Rejects if the disks do not answer, because it is then
    * unknown whether they exist.
+   * @param onDemand paths that need not exist before the start
    */
-  async missingFor(domain: Domain): Promise<string[]> {
+  async missingFor(domain: Domain, onDemand: readonly string[] = []): Promise<string[]> {
     const { disks, needs, usbDevices, memoryMiB } = domain;
     const nodeMiB = Math.floor(totalmem() / 1024 ** 2);
     const volumes = (await this.filesOf(disks.filter(({ pool }) => pool !== null))).map((file) => ({
       files: [file],
-      problem: `its disk ${file} is missing: mount or create it`,
+      problem: `its disk ${file} is missing: ${file.startsWith('/dev/') ? poolRemedy : 'mount or create it'}`,
     }));
     const backing = (await this.#backingFiles(domain)).map((file) => ({
       files: [file],
       problem: `the backing file ${file} of its disk is missing: mount or copy it`,
     }));
-    const wanted = [...needs, ...volumes, ...backing];
+    const wanted = [...needs, ...volumes, ...backing].filter(
+      ({ files }) => !files.some((file) => onDemand.includes(file)),
+    );
     const stored = wanted.flatMap(({ files }) => files).filter((file) => !isInMemory(file));
     const missing = new Set(await this.#missingFiles(stored));
     const isThere = (file: string) => (isInMemory(file) ? existsSync(join(this.#root, file)) : !missing.has(file));
@@ -53,7 +59,7 @@ export class Requirements {
 
   async #backingFiles({ images, backingFiles }: Domain): Promise<string[]> {
     const ends = await this.filesOf(images.flatMap(({ openEnd, isOptional }) => (isOptional ? [] : (openEnd ?? []))));
-    return [...(await this.filesOf(backingFiles)), ...(await backingFilesOf(ends, this.inspections))];
+    return [...(await this.filesOf(backingFiles)), ...(await backingFilesOf(ends, this.#inspections))];
   }
 
   /** Returns the files and block devices of those disks that have one. */
@@ -75,29 +81,10 @@ export class Requirements {
     }
   }
 
-  /**
-   * Returns a disk that another VM has open, perhaps on another node; null if there is none, or if that is unknown.
-   * QEMU locks the disks that it writes to, and so does `qemu-io`, briefly.
-   */
-  async lockedDisk({ disks }: Domain): Promise<string | null> {
-    for (const disk of disks) {
-      const file = await this.fileOf(disk);
-      if (file === null) continue;
-      const canOpen = async (...options: readonly string[]): Promise<boolean> => {
-        // The guest controls the contents of the file, so its format must not be guessed.
-        const program = ['qemu-io', '-f', 'raw', ...options, '-c', 'quit'];
-        const end = await this.inspections.run('check:locks', program, [file]).catch(() => null);
-        return end?.status === 0;
-      };
-      if (!(await canOpen()) && (await canOpen('-r', '-U'))) return file;
-    }
-    return null;
-  }
-
   async #missingFiles(paths: readonly string[]): Promise<string[]> {
     const plain = [...new Set(paths)].filter(isPlainPath);
     if (plain.length === 0) return [];
-    const end = await this.inspections.run('check:disks', ['stat', '--dereference', '--format=%n', '--'], plain);
+    const end = await this.#inspections.run('check:disks', ['stat', '--dereference', '--format=%n', '--'], plain);
     // The directory may be accessible only to QEMU.
     const other = end.stderr.split('\n').find((line) => line !== '' && !/No such file or directory$/.test(line));
     if (other !== undefined) throw new Error(other);

@@ -1,0 +1,202 @@
+/** Asks the storage behind all disks of a VM. What differs between kinds of storage is in host/storage. */
+
+import { textsOf } from '../../../../core/problem.js';
+import { limits } from '../../../../core/state/cluster-state.js';
+import { keepsVolumes, type LocatedDisks, unsharedDiskRefusal } from '../../../../core/state/disk-locations.js';
+import type { Finding, ResourceDefinition } from '../../../../ports/resource-driver.js';
+import { isPlainPath } from '../../../storage/inspections.js';
+import type { Storage } from '../../../storage/storage.js';
+import type { Volume } from '../../../storage/volume.js';
+import type { Requirements } from '../checks/requirements.js';
+import { unsafeMigration } from '../checks/unsafe-migration.js';
+import type { Disk, Domain, Image } from '../domain.js';
+import { mayUse } from '../qemu-process.js';
+import { type LockWait, LockWaits } from './lock-waits.js';
+import { networkSourceOf } from './network-sources.js';
+
+/**
+ * Why a VM must not start, with the remedy; what it waits for; or the drives whose optional media do not answer, and are
+ * left out of this run.
+ */
+export type StartPlan = { readonly refusal: string } | LockWait | { readonly emptyDrives: readonly string[] };
+
+/** A disk, a medium or a backing file. */
+type Used = Omit<Image, 'openEnd'>;
+type Opened = Used & { readonly volume: Volume };
+
+export class VmDisks {
+  readonly #storage: Storage;
+  readonly #requirements: Requirements;
+  readonly #lockWaits: LockWaits;
+  readonly #root: string;
+
+  /** @param root prefix of /etc and /run, for tests */
+  constructor(storage: Storage, requirements: Requirements, root: string, nowMs = () => performance.now()) {
+    this.#storage = storage;
+    this.#requirements = requirements;
+    this.#lockWaits = new LockWaits(nowMs);
+    this.#root = root;
+  }
+
+  /** Also returns the paths that need not exist before the start. Rejects if the storage does not answer. */
+  async check(domain: Domain): Promise<{ readonly findings: Finding[]; readonly onDemand: string[] }> {
+    const opened = await this.#open(domain, ({ isOptional }) => !isOptional);
+    const findings = await Promise.all(opened.map(({ volume, isWritten }) => volume.check(isWritten)));
+    const onDemand = opened.filter(({ volume, pool }) => volume.isActivatedOnDemand && pool === null);
+    return { findings: findings.flat(), onDemand: onDemand.map(({ volume }) => volume.label) };
+  }
+
+  /** Storage that does not answer is left to the health checks. */
+  async remarks(definition: string, domain: Domain): Promise<string[]> {
+    const volumes = await this.#written(domain);
+    const mounts = new Map(volumes.flatMap(({ label, mount }) => (mount ? [[label, mount] as const] : [])));
+    const unsafe = await unsafeMigration(definition, mounts, this.#root);
+    const remarks = await Promise.all(volumes.map((volume) => volume.remarks().catch(() => [])));
+    return [...(unsafe === null ? [] : [unsafe]), ...new Set(textsOf(remarks.flat()))];
+  }
+
+  /** Rejects if the storage does not answer. */
+  async locate(resource: ResourceDefinition, domain: Domain): Promise<LocatedDisks> {
+    return locate(resource, domain, await this.#open(domain, (used) => isCompared(used, resource)));
+  }
+
+  /**
+   * Decides whether libvirt may be asked to start a stopped VM, and if so acquires its volumes. The nodes' checks are
+   * minutes old and only guide placement, so this is what keeps a VM from starting from the wrong disk.
+   */
+  async acquire(resource: ResourceDefinition, domain: Domain): Promise<StartPlan> {
+    const opened = await this.#open(domain, () => true);
+    const [hanging, locked] = await Promise.all([
+      filterAsync(opened, hangs),
+      filterAsync(opened, async ({ volume, isWritten }) => isWritten && volume.lockMs > 0 && volume.isLocked()),
+    ]);
+    const wait = this.#lockWaits.next(domain.uuid, locked[0]?.volume);
+    if (wait !== null) return wait;
+    // libvirt would hang on them, and stop answering for the other VMs.
+    const needed = hanging.find(({ drive, isOptional }) => drive === null || !isOptional);
+    const refusal = needed ? wordsForHanging(needed, domain) : await unsharedDisk(resource, domain, opened);
+    if (refusal !== null) return { refusal };
+    for (const { volume } of opened.filter((each) => !hanging.includes(each))) {
+      const failure = await volume.acquire?.();
+      if (!failure) continue;
+      await this.release(resource, domain);
+      return { refusal: failure.text };
+    }
+    return { emptyDrives: hanging.flatMap(({ drive }) => drive ?? []) };
+  }
+
+  /**
+   * For a VM that has stopped or left. libvirt's hook has usually done this, by the same rules: see `devices` in
+   * src/package/start-guard.
+   */
+  async release(resource: ResourceDefinition, domain: Domain): Promise<void> {
+    if (keepsVolumes(resource)) return;
+    const devices = await this.#open(domain, ({ file, isWritten }) => isWritten && file?.startsWith('/dev/') === true);
+    await Promise.all(devices.map(({ volume }) => volume.release?.()));
+  }
+
+  /** Returns the disk, medium or backing file of a running VM that does not answer, as a clause; null if there is none. */
+  async hangingDisk(domain: Domain): Promise<string | null> {
+    for (const image of await filterAsync(await this.#open(domain, () => true), hangs)) {
+      const { drive, file } = image;
+      // It may have been started without the medium.
+      if (drive === null || file === null || (await mayUse(domain, file, this.#root)))
+        return wordsForHanging(image, domain);
+    }
+    return null;
+  }
+
+  /** True if a disk that the VM writes to is seen to fail or hang. */
+  async hasFailedDisk(domain: Domain): Promise<boolean> {
+    return (await this.silentDisks(domain, false)).length > 0;
+  }
+
+  /**
+   * Names the disks that the VM writes to and that do not work.
+   * @param countsUnknown includes those that cannot be probed
+   */
+  async silentDisks(domain: Domain, countsUnknown: boolean): Promise<string[]> {
+    const volumes = await this.#written(domain);
+    const silent = await filterAsync(volumes, async (volume) => {
+      const result = await volume.probe();
+      return result === 'unknown' ? countsUnknown : result !== 'works';
+    });
+    const hasOthers = countsUnknown && volumes.length < domain.disks.length;
+    return [...silent.map(({ label }) => label), ...(hasOthers ? ['one that cannot be probed'] : [])];
+  }
+
+  /** Returns a disk that another QEMU has open, perhaps on another node; null if none is known. */
+  async lockedDisk(domain: Domain): Promise<string | null> {
+    const [locked] = await filterAsync(await this.#written(domain), (volume) => volume.isLocked());
+    return locked?.label ?? null;
+  }
+
+  async #written(domain: Domain): Promise<Volume[]> {
+    return (await this.#open(domain, ({ isWritten }) => isWritten)).map(({ volume }) => volume);
+  }
+
+  /** Leaves out empty drives, and disks that only QEMU can open. */
+  async #open(domain: Domain, isWanted: (used: Used) => boolean): Promise<Opened[]> {
+    const open = async (used: Used): Promise<Opened[]> => {
+      const source = used.network && (await networkSourceOf(used.network, domain.uuid, this.#root));
+      const name = source && 'name' in source ? source.name : await this.#requirements.fileOf(used);
+      return name === null ? [] : [{ ...used, volume: await this.#storage.volumeOf(name) }];
+    };
+    return (await Promise.all(usedBy(domain).filter(isWanted).map(open))).flat();
+  }
+}
+
+function usedBy({ images, backingFiles }: Domain): Used[] {
+  return [...images, ...backingFiles.map((disk) => ({ ...disk, drive: null, isWritten: false, isOptional: false }))];
+}
+
+async function filterAsync<Item>(items: readonly Item[], test: (item: Item) => Promise<boolean>): Promise<Item[]> {
+  const results = await Promise.all(items.map(test));
+  return items.filter((_, i) => results[i]);
+}
+
+async function hangs({ volume }: Opened): Promise<boolean> {
+  return (await volume.probe()) === 'hangs';
+}
+
+/**
+ * True for the disks that a VM writes to, and for the backing files that it wrote to before a snapshot. Other backing
+ * files are templates, of which each node may have its own copy.
+ */
+function isCompared(used: Used, { diskLocations = [] }: ResourceDefinition): boolean {
+  return used.file !== null && (used.isWritten || diskLocations.some(({ path }) => path === pathOf(used)));
+}
+
+async function locate(resource: ResourceDefinition, domain: Domain, opened: readonly Opened[]): Promise<LocatedDisks> {
+  const fit = (text: string) => text.slice(0, limits.text);
+  const entryOf = async (path: string) => {
+    const volume = opened.find((each) => pathOf(each) === path)?.volume;
+    const found = volume && isPlainPath(volume.label) && path.length <= limits.text ? await volume.identify() : null;
+    return [path, found && { path, ...found, storage: fit(found.storage), id: fit(found.id) }] as const;
+  };
+  const compared = usedBy(domain).filter((used) => isCompared(used, resource));
+  return new Map(await Promise.all(compared.map(pathOf).map(entryOf)));
+}
+
+async function unsharedDisk(
+  resource: ResourceDefinition,
+  domain: Domain,
+  opened: readonly Opened[],
+): Promise<string | null> {
+  if (resource.unsharedDisks !== 'refuse' || !resource.diskLocations?.length) return null;
+  return locate(resource, domain, opened).then(
+    (located) => unsharedDiskRefusal(resource, located, resource.nodeId ?? null),
+    ({ message }: Error) => `cannot check whether this node has its disks (${message}): check the storage`,
+  );
+}
+
+/** A pool may have a different directory on each node, or be inactive, so a volume is identified by its name. */
+function pathOf({ pool, file }: Disk): string {
+  return pool === null ? (file ?? '') : `${pool}/${file}`;
+}
+
+function wordsForHanging({ volume: { label: path }, drive }: Opened, { name }: Domain): string {
+  if (drive === null) return `its disk ${path} does not answer: check this node's connection to its storage`;
+  const eject = `virsh change-media ${name} ${drive} --eject`;
+  return `the medium ${path} in its drive does not answer: check its server, or remove it with '${eject}'`;
+}
