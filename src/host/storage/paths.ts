@@ -1,5 +1,6 @@
 /** Finds out what the path of a disk leads to on this node. It opens neither files nor devices. */
 
+import { constants } from 'node:fs';
 import { join } from 'node:path';
 import { type Mount, mountOf, parseMounts, readMounts } from '../os/mounts.js';
 import { type Inspections, isPlainPath, NoAnswer } from './inspections.js';
@@ -19,8 +20,10 @@ export interface InspectedPath {
   readonly isOnRoot: boolean;
 }
 
-const fileTypeBits = 0o170000;
-const fileTypes: Readonly<Record<number, InspectedPath['type']>> = { 14406: 'device', 16807: 'file' };
+const fileTypes = new Map<number, InspectedPath['type']>([
+  [constants.S_IFBLK, 'device'],
+  [constants.S_IFREG, 'file'],
+]);
 
 /**
  * Prints two records: the real path, and its mode and device number with the inode and the birth time of its directory.
@@ -49,7 +52,7 @@ export async function inspectPath(name: string, inspections: Inspections, root: 
   const [inode = '', birth = ''] = words.slice(3);
   const mounts = parseMounts(table);
   const mount = mountOf(real, mounts);
-  const type = fileTypes[mode & fileTypeBits] ?? 'other';
+  const type = fileTypes.get(mode & constants.S_IFMT) ?? 'other';
   const isOnRoot = mount?.number === mountOf('/', mounts)?.number;
   return { name, real, type, number: `${major}:${minor}`, inode, birth, mount, isOnRoot };
 }
