@@ -20,8 +20,8 @@ export interface HostCheckPorts {
   readonly check: () => Promise<readonly HostFinding[]>;
 }
 
-/** The checks wait for libvirt, and for ssh to the other nodes. */
-export const checkMs = 30_000;
+/** The checks wait for libvirt, and for ssh to the other nodes. The socket keeps a request open for two minutes. */
+export const checkMs = 110_000;
 /** The request and the answer each travel with a heartbeat. */
 export const answerMs = checkMs + 5_000;
 

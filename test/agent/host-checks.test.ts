@@ -1,6 +1,7 @@
 import { setImmediate as turn } from 'node:timers/promises';
 import t from 'tap';
 import { answerMs, HostChecks } from '../../src/agent/host-checks.js';
+import { serverLimits } from '../../src/api/agent-access.js';
 import type { Peer } from '../../src/core/log/membership.js';
 import type { HostFinding, HostReport, NodeReport } from '../../src/core/protocol/messages.js';
 import { checkHost } from '../../src/daemon/host-checks.js';
@@ -102,6 +103,16 @@ t.test('a request during a check gets a check of its own', async (t) => {
   await run(3);
   t.match((await first)[1], { findings: [{ text: 'before' }] });
   t.match((await second)[1], { findings: [{ text: 'after' }] });
+});
+
+t.test('a busy host may take 100 s for its checks', async (t) => {
+  const ends: ((findings: readonly HostFinding[]) => void)[] = [];
+  const { run, ask } = world({ 3: () => new Promise((resolve) => ends.push(resolve)) });
+  await run(1);
+  t.equal(await ask(100), 'no result');
+  ends[0]?.([]);
+  t.match(await ask(), [{ state: 'checked' }, { state: 'checked' }]);
+  t.ok(answerMs < serverLimits.mutationMs, 'the socket waits for the latest answer');
 });
 
 t.test('nobody waits for an older or a silent agent', async (t) => {

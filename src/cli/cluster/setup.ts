@@ -17,7 +17,7 @@ import {
   withoutNode,
   withVersion,
 } from '../../host/corosync/conf.js';
-import { runTool } from '../../host/corosync/service.js';
+import { systemctl } from '../../host/corosync/service.js';
 import {
   decodeToken,
   encodeToken,
@@ -432,7 +432,7 @@ async function joinBySsh({ name, addresses: [address = ''] }: ConfNode, next: In
  */
 async function attendAgent(name: string, isNew: boolean): Promise<void> {
   const command = isNew ? ['enable', '--now'] : ['is-active', '--quiet'];
-  await withProgress('holdfastd', runTool(['systemctl', ...command, 'holdfast'], '')).catch(() =>
+  await withProgress('holdfastd', systemctl([...command, 'holdfast'], '')).catch(() =>
     warn(
       `the agent of ${name} is not running, so that node runs no resources: run 'systemctl enable --now holdfast' there`,
     ),

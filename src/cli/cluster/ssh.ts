@@ -15,7 +15,8 @@ export interface RemoteEnd {
 /** Runs a command on the node with this name. */
 export type OnNode = (name: string, command: string) => Promise<RemoteEnd>;
 
-const limitMs = 180_000;
+/** Longer than the limits of `cluster join` together. ssh itself notices a node that has died. */
+const limitMs = 900_000;
 
 /** Its errors go to the terminal, on which ssh may also ask for a password. */
 export async function ssh(address: string, command: string, input = ''): Promise<RemoteEnd> {

@@ -51,7 +51,7 @@ export function linkAddresses({ corosyncConf, neighbours }: CorosyncFacts): stri
 /** Returns a program's output; null if it fails, is missing, or times out. */
 export async function outputOf(file: string, ...args: readonly string[]): Promise<string | null> {
   const environment = { PATH: process.env.PATH ?? '/usr/sbin:/usr/bin:/sbin:/bin', LC_ALL: 'C' };
-  const limits = { timeoutMs: 5_000, killGraceMs: 500, keepBytes: maxOutputBytes };
+  const limits = { timeoutMs: 15_000, killGraceMs: 500, keepBytes: maxOutputBytes };
   const end = await runProcess({ file, args, environment, ...limits });
   return end.kind === 'exit' && end.status === 0 ? end.stdout.trim() : null;
 }

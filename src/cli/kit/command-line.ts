@@ -10,7 +10,7 @@ import type { Several, SeveralOptions } from './several.js';
 
 const defaultTimeoutS = 30;
 /** The status server answers every change within 120 s, committed or not. */
-const maxTimeoutS = 120;
+export const maxTimeoutS = 120;
 
 /** Receives the exit code of the command that ran. */
 export type Finish = (code: ExitCode) => void;
@@ -37,8 +37,8 @@ export function namedSocket(command: Command): string | null {
 }
 
 /** Declares a command that changes the cluster. Its action calls `run`. */
-export function changing(parent: Command, usage: string, description: string): Command {
-  return withTimeout(parent.command(usage).description(description)).option(
+export function changing(parent: Command, usage: string, description: string, timeoutS?: number): Command {
+  return withTimeout(parent.command(usage).description(description), timeoutS).option(
     '--dry-run',
     'only show what would happen, and change nothing',
   );
@@ -50,10 +50,10 @@ export function severally(parent: Command, usage: string, description: string): 
   return isHaManager(parent) ? command : command.option('--yes', 'do not ask before changing several resources');
 }
 
-export function withTimeout(command: Command): Command {
+export function withTimeout(command: Command, timeoutS = defaultTimeoutS): Command {
   return command.addOption(
     new Option('--timeout <seconds>', 'how long to wait for the change to be committed')
-      .default(defaultTimeoutS * 1000, String(defaultTimeoutS))
+      .default(timeoutS * 1000, String(timeoutS))
       .argParser((text) => 1000 * parseInteger('--timeout', text, 1, maxTimeoutS)),
   );
 }

@@ -18,6 +18,7 @@ import {
   type Finish,
   flag,
   isHaManager,
+  maxTimeoutS,
   parseInteger,
   parsePairs,
   parseUnset,
@@ -92,7 +93,8 @@ async function bodyOf(pairs: readonly string[], given: ResourceArguments): Promi
 }
 
 export function addResourceCommands(program: Command, finish: Finish): void {
-  withResourceOptions(changing(program, 'add <sid> [name=value...]', 'add a resource and start it'))
+  // The agent first examines the resource, for which libvirt may have to start.
+  withResourceOptions(changing(program, 'add <sid> [name=value...]', 'add a resource and start it', maxTimeoutS))
     .option('--node <node>', 'the node to start it on, if the rules allow it')
     .addOption(flag('fix', 'fix what prevents it on this node, such as autostart at boot'))
     .action(async (sid: string, pairs: readonly string[], given: ResourceArguments, command: Command) => {

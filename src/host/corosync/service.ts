@@ -15,7 +15,9 @@ import { makeDirectory, storeError, writeDurably } from '../os/files.js';
 import { runProcess } from '../os/process.js';
 import { nullUnlessNewer, parseStored } from '../store/stored-format.js';
 
-const timeoutMs = 15_000;
+const answerMs = 15_000;
+/** systemd gives a service 90 s to stop and 90 s to start, and then says what has failed. */
+const jobMs = 200_000;
 /** Enough for the output of `corosync-cmapctl` on the largest cluster. */
 const maxOutputBytes = 1_048_576;
 const maxNodes = 384;
@@ -83,6 +85,11 @@ async function run(verb: 'stop' | 'start', command: readonly string[]): Promise<
   await runTool(command, `${verb} corosync manually`);
 }
 
+/** Changes a unit for an operator's command, which can wait as long as systemd does. @throws HF_COROSYNC */
+export async function systemctl(args: readonly string[], remedy: string): Promise<void> {
+  await runTool(['systemctl', ...args], remedy, [0], jobMs);
+}
+
 /**
  * Runs a program and returns its output.
  * @param fine the exit codes that do not mean a failure
@@ -92,6 +99,7 @@ export async function runTool(
   [file = '', ...args]: readonly string[],
   remedy: string,
   fine: readonly number[] = [0],
+  timeoutMs = answerMs,
 ): Promise<string> {
   const environment = { PATH: process.env.PATH ?? '/usr/sbin:/usr/bin:/sbin:/bin' };
   const end = await runProcess({ file, args, environment, timeoutMs, killGraceMs: 1_000, keepBytes: maxOutputBytes });

@@ -19,7 +19,7 @@ import { storeError, writeDurably } from '../os/files.js';
 import { NewerFormat, parseStored } from '../store/stored-format.js';
 import { type ConfNode, type CorosyncConf, isDebianDefault, parseConf, withIds } from './conf.js';
 import { isSame } from './pulse-socket.js';
-import { runTool } from './service.js';
+import { runTool, systemctl } from './service.js';
 import { decodeConf, encodeConf } from './syntax.js';
 
 // ---- the files ----
@@ -151,7 +151,7 @@ export async function install(
   const wasRunning = (await readRing()) !== null;
   const load = async () => {
     if (isMember && wasRunning) await runTool(['corosync-cfgtool', '-R'], byHand);
-    else await runTool(['systemctl', 'restart', 'corosync'], byHand);
+    else await systemctl(['restart', 'corosync'], byHand);
   };
   const write = async (conf: Uint8Array | null, key: Uint8Array | null) => {
     await replace(path.key, key, 0o400);
@@ -162,12 +162,12 @@ export async function install(
     await runTool(['corosync', '-t', '-c', path.conf], 'correct corosync.conf on the node that made this change');
     await load();
     const ring = await formed(isMember ? { ...next, with: [] } : next, ended);
-    if (!isMember) await runTool(['systemctl', 'enable', 'corosync'], byHand);
+    if (!isMember) await systemctl(['enable', 'corosync'], byHand);
     return ring;
   } catch (error) {
     await write(before.conf, before.key);
     // The first error is more informative than a second one.
-    await (wasRunning ? load() : runTool(['systemctl', 'stop', 'corosync'], byHand)).catch(() => undefined);
+    await (wasRunning ? load() : systemctl(['stop', 'corosync'], byHand)).catch(() => undefined);
     throw error;
   }
 }

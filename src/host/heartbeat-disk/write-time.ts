@@ -18,14 +18,19 @@ for (let i = 0; i < 3; i++) {
 closeSync(file);
 console.log(slowest);
 `;
+const maxStartMs = 60_000;
 
 /**
  * Measures how long a write to a directory takes, in milliseconds. A separate process does the writing, because the
  * storage may hang for ever. Returns `late` if there is no answer in time, and null if this user cannot write there.
  */
 export async function measureWrite(directory: string, timeoutMs = 5_000): Promise<number | 'late' | null> {
-  const request = { file: process.execPath, args: ['-e', program, directory], environment: {} };
-  const end = await runProcess({ ...request, timeoutMs, killGraceMs: 100, keepBytes: 1_024 });
+  const request = { file: process.execPath, environment: {}, killGraceMs: 100, keepBytes: 1_024 };
+  // On a busy host Node needs seconds to start, which must not be blamed on the storage.
+  const beganMs = performance.now();
+  await runProcess({ ...request, args: ['-e', '0'], timeoutMs: maxStartMs });
+  const startMs = performance.now() - beganMs;
+  const end = await runProcess({ ...request, args: ['-e', program, directory], timeoutMs: timeoutMs + 3 * startMs });
   if (end.kind === 'timeout') return 'late';
   const tookMs = Number.parseFloat(end.stdout);
   return end.kind === 'exit' && end.status === 0 && Number.isFinite(tookMs) ? tookMs : null;

@@ -102,5 +102,15 @@ t.test('the duration of a write is measured, and nothing is left behind', async 
   t.ok(typeof tookMs === 'number' && tookMs > 0, `${tookMs} ms`);
   t.strictSame(readdirSync(directory), []);
   t.equal(await measureWrite(join(directory, 'missing')), null);
-  t.equal(await measureWrite(directory, 1), 'late', 'storage that hangs is not waited for');
+});
+
+t.test('the write test tells a slow host from storage that hangs', async (t) => {
+  const directory = t.testdir({});
+  const [node, wrapper] = [process.execPath, join(directory, 'node')];
+  const before = (script: string) => writeFileSync(wrapper, `#!/bin/sh\n${script}\nexec ${node} "$@"`, { mode: 0o755 });
+  t.intercept(process, 'execPath', { value: wrapper });
+  before('sleep 1.5');
+  t.type(await measureWrite(directory, 1_000), 'number');
+  before(`[ "$3" != '${directory}' ] || exec sleep 60`);
+  t.equal(await measureWrite(directory, 1), 'late');
 });

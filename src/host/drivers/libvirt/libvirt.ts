@@ -104,6 +104,11 @@ export class Libvirt {
     return limited;
   }
 
+  /** Returns the same client for a call that may be the one that starts libvirtd, which first probes each QEMU binary. */
+  coldStart(): Libvirt {
+    return this.until(performance.now() + 4 * this.#answerMs);
+  }
+
   /** Calls the listener for each lifecycle event. Events are lost while libvirtd restarts. */
   onEvent(listener: (path: string, isStateChange: boolean) => void, onRenewed: () => void): void {
     this.#bus.watch({

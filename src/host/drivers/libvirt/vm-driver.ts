@@ -190,7 +190,8 @@ export class VmDriver implements ResourceDriver {
   async find(sid: string): Promise<FoundResource> {
     const name = nameOf(sid);
     // Its number in 'virsh list' changes with each start, and in Proxmox VE the same number may mean another VM.
-    const path = await this.#libvirt.findByName(name).catch((error) => {
+    const lookup = this.#libvirt.coldStart().findByName(name);
+    const path = await lookup.catch((error) => {
       throw isMissing(error) ? new HoldfastError('HF_DBUS', noLibvirt) : error;
     });
     if (path === null) {

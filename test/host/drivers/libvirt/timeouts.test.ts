@@ -57,6 +57,13 @@ t.test('libvirt gets the whole timeout of a start, and never less than for any c
   t.same([limitsMs.get('Create'), domain.state], [5_000, domainStates.running]);
 });
 
+t.test('the lookup of a new VM leaves libvirtd the time to start', async (t) => {
+  const { driver, limitsMs } = await start(t, 20_000);
+  await driver.find('vm:100');
+  t.ok(Number(limitsMs.get('DomainLookupByName')) > 60_000);
+  t.equal(limitsMs.get('GetXMLDesc'), 20_000);
+});
+
 t.test('a start in progress is awaited until its timeout', async (t) => {
   const { driver, domain } = await start(t);
   domain.state = [3, 11];

@@ -7,7 +7,7 @@ import type { Libvirt } from '../libvirt.js';
 import { VmDriver } from '../vm-driver.js';
 
 /** A node that is down does not answer at all, and ssh would wait for two minutes. */
-const connectMs = 10_000;
+const connectMs = 30_000;
 
 export interface MoveSettings {
   /** See holdfast.conf(5). */

@@ -1,0 +1,26 @@
+/** Installs a cluster's files on a host whose programs are scripts. */
+
+import { readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import t from 'tap';
+import { newConf } from '../../../src/host/corosync/conf.js';
+import { install } from '../../../src/host/corosync/setup.js';
+
+t.setTimeout(120_000);
+
+t.test('a slow systemd does not undo a cluster that has formed', async (t) => {
+  const directory = t.testdir({});
+  const conf = newConf('office', [{ name: 'node1', addresses: ['192.0.2.1'] }]);
+  const programs = {
+    systemctl: '[ "$1" != enable ] || /bin/sleep 17',
+    corosync: '',
+    'corosync-quorumtool': "echo 'Node ID: 1'",
+    'corosync-cmapctl': `printf 'runtime.members.1.%s\\n' 'status (str) = joined' 'config_version (u64) = ${conf.version}'`,
+  };
+  for (const [name, script] of Object.entries(programs)) {
+    writeFileSync(join(directory, name), `#!/bin/sh\n${script}\n`, { mode: 0o755 });
+  }
+  process.env.PATH = directory;
+  await install({ conf, key: Buffer.alloc(256), with: [1] }, false, new AbortController().signal, directory);
+  t.equal(readFileSync(join(directory, 'corosync.conf'), 'utf8'), conf.text);
+});
