@@ -1,6 +1,13 @@
 /** Prints each step of a lab with its result and its time. */
 
-export const print = (line: string) => process.stdout.write(`${line}\n`);
+let output: NodeJS.WritableStream = process.stdout;
+
+export const print = (line: string) => output.write(`${line}\n`);
+
+/** For a lab that needs standard output for JSON. */
+export function printTo(stream: NodeJS.WritableStream): void {
+  output = stream;
+}
 
 /** Does a part of a scenario and prints one line about it. Rejects if `work` does. */
 export async function step<T>(sentence: string, work: () => Promise<T>): Promise<T> {

@@ -27,6 +27,7 @@ import type { Images } from './images.js';
 const trialMs = 8_000;
 
 export type Accelerator = 'kvm' | 'tcg';
+type Bootable = Pick<Images, 'vmlinux' | 'loader'>;
 
 /**
  * Chooses KVM or TCG (emulation), and says why. On some hosts /dev/kvm exists but never boots a kernel, so KVM is
@@ -34,7 +35,7 @@ export type Accelerator = 'kvm' | 'tcg';
  */
 export async function chooseAccelerator(
   wanted: Accelerator | 'auto',
-  images: Images,
+  images: Bootable,
 ): Promise<{ readonly accelerator: Accelerator; readonly reason: string }> {
   if (wanted !== 'auto') return { accelerator: wanted, reason: 'as requested' };
   if (!existsSync('/dev/kvm')) return { accelerator: 'tcg', reason: 'there is no /dev/kvm' };
@@ -42,7 +43,7 @@ export async function chooseAccelerator(
   return { accelerator: 'tcg', reason: `/dev/kvm did not boot the kernel within ${trialMs / 1_000} s` };
 }
 
-async function kvmBoots({ vmlinux, loader }: Images): Promise<boolean> {
+async function kvmBoots({ vmlinux, loader }: Bootable): Promise<boolean> {
   const machine = ['-M', 'pc', '-accel', 'kvm', '-cpu', 'host', '-m', '256', '-nodefaults', '-display', 'none'];
   // At `lab.trial` the loader switches the guest off as soon as it runs.
   const kernel = ['-kernel', vmlinux, '-initrd', loader, '-append', 'console=ttyS0 quiet lab.trial'];

@@ -1,0 +1,97 @@
+/** A reader of the guide, who types its commands into terminals on the nodes and answers their questions. */
+
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { appendFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { stripVTControlCharacters } from 'node:util';
+import { eventually, type HostLab, patienceMs } from './lab.js';
+import { commandsOf } from './manual.js';
+import { bmcPassword, nameOf } from './rack.js';
+
+export const webhookPort = 8080;
+/** The exit code of ssh when its host goes down. */
+export const lostConnection = 255;
+
+export interface Terminal {
+  /** Resolves with the exit code of its command. */
+  readonly ended: Promise<number | null>;
+  screen(): string;
+  press(keys: string): void;
+}
+
+export class Reader {
+  /** What `cluster create` has printed. */
+  token = '';
+  /** The terminal in which `holdfast watch` runs. */
+  watch: Terminal | null = null;
+  /** The command that was typed last on node1, which the reader repeats while waiting for some output. */
+  #last = '';
+
+  /** @param deb the package that `scripts/package` has built */
+  constructor(
+    readonly lab: HostLab,
+    readonly deb: string,
+  ) {}
+
+  open(node: number, command: string): Terminal {
+    const answers: readonly (readonly [RegExp, string])[] = [
+      [/\[y\/n\] $/i, 'y'],
+      [/name of this node.*: $/, nameOf(node)],
+      [/token.*: $/, this.token],
+      [/password \(.*: $/, bmcPassword],
+      [/URL.*: $/, `http://192.0.2.10:${webhookPort}/`],
+    ];
+    // Some commands wait for each node to boot.
+    const ssh = spawn('ssh', [...this.lab.sshOptions, '-tt', nameOf(node), `set -e\n${command}`], {
+      timeout: 3 * patienceMs,
+    });
+    let printed = '';
+    let answered = 0;
+    const screen = () => stripVTControlCharacters(printed).replaceAll('\r\n', '\n');
+    const press = (keys: string) => void ssh.stdin.write(keys);
+    const take = (text: string) => {
+      printed += text;
+      const answer = answers.find(([question]) => question.test(screen().slice(answered)));
+      if (answer === undefined) return;
+      answered = screen().length;
+      press(`${answer[1]}\r`);
+    };
+    for (const stream of [ssh.stdout, ssh.stderr]) stream.setEncoding('utf8').on('data', take);
+    ssh.stdin.on('error', () => undefined);
+    const ended = once(ssh, 'close').then(([code]): number | null => {
+      appendFileSync(join(this.lab.directory, 'terminals.log'), `${nameOf(node)}# ${command}\n${screen()}[${code}]\n`);
+      return code;
+    });
+    return { ended, screen, press };
+  }
+
+  /**
+   * Types the commands of a block one by one, and returns what they print. Each has to succeed.
+   * @param lastCodes the exit codes that the last one may have instead
+   */
+  async type(node: number, block: string, lastCodes: readonly number[] = [0]): Promise<string> {
+    const commands = commandsOf(block);
+    let printed = '';
+    for (const [i, command] of commands.entries()) {
+      const { ended, screen } = this.open(node, command);
+      const code = await ended;
+      if (code === null || !(i === commands.length - 1 ? lastCodes : [0]).includes(code)) {
+        throw new Error(`'${command}' on ${nameOf(node)} ended with ${code}:\n${screen()}`);
+      }
+      printed += screen();
+      if (node === 1) this.#last = command;
+    }
+    return printed;
+  }
+
+  /** Repeats a command until it prints each of these lines, to which it may add a remark. */
+  async see(lines: string, node = 1, command = this.#last): Promise<void> {
+    await eventually(`'${command}' to print '${lines}'`, async () => {
+      const { ended, screen } = this.open(node, command);
+      await ended;
+      const printed = screen().split(/[\r\n]/);
+      return lines.split('\n').every((line) => printed.some((each) => each.startsWith(line)));
+    });
+  }
+}
