@@ -34,6 +34,8 @@ export function chassisOf(directory: string, host: number): [string, ...string[]
 
 const startMs = 60_000;
 const reconnectMs = 1_000;
+/** A host that has to wait for a processor misses its heartbeats. */
+const niceValue = '-10';
 const nics = [0, 1, 2, 3, 4];
 
 export class Rack {
@@ -97,7 +99,7 @@ export class Rack {
 
   async #startHost(host: number): Promise<void> {
     const path = this.#path(nameOf(host));
-    const qemu = this.#spawnInNetwork(['nice', '-n', '-5', 'qemu-system-x86_64', ...this.#qemuArguments(host)]);
+    const qemu = this.#spawnInNetwork(['nice', '-n', niceValue, 'qemu-system-x86_64', ...this.#qemuArguments(host)]);
     appendFileSync(`${path}.events.log`, '');
     const monitor = new Qmp(({ name }) => {
       appendFileSync(`${path}.events.log`, `${new Date().toISOString()} ${name}\n`);
@@ -107,7 +109,7 @@ export class Rack {
     await monitor.open(`${path}.monitor`, { limitMs: startMs, isAlive: () => qemu.exitCode === null });
     // With autogroups, a nice value counts only within a session.
     const autogroup = `/proc/${qemu.pid}/autogroup`;
-    if (existsSync(autogroup)) writeFileSync(autogroup, '-5');
+    if (existsSync(autogroup)) writeFileSync(autogroup, niceValue);
     void this.#stayLoggedIn(host);
   }
 
