@@ -1,8 +1,9 @@
 /** Debian's Ceph on the lab's bridge: one monitor and one OSD that keeps its data in memory, with cephx. */
 
 import { randomUUID } from 'node:crypto';
-import { mkdirSync, readFileSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
+import { copyFileSync, mkdirSync, readFileSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { examplesOf, manualPage } from '../../hosts/manual.js';
 import { withCache } from '../../images.js';
 import { print } from '../../steps.js';
 import { type Volume, volumeBytes } from '../../storage/cluster.js';
@@ -25,7 +26,6 @@ export interface CephUser {
 export class Ceph {
   readonly #lab: GuestLab;
   readonly #layers: string;
-  readonly #users: CephUser[] = [];
 
   private constructor(lab: GuestLab, layers: string) {
     this.#lab = lab;
@@ -47,9 +47,8 @@ export class Ceph {
 
   /** Ends the daemons, and removes their data and the nodes' secrets. */
   async stop(): Promise<void> {
-    for (const { secret } of this.#users) {
-      for (const node of this.#lab.machines) await this.#lab.run(node, 'virsh', 'secret-undefine', secret);
-    }
+    const undefine = `virsh -q secret-list | awk '$2 == "ceph" { print $1 }' | xargs -rn1 virsh secret-undefine`;
+    for (const node of this.#lab.machines) await this.#lab.run(node, 'sh', '-c', undefine);
     await this.shell('kill -KILL $(cat mon.a.pid osd.0.pid)');
     rmSync(this.#file(''), { recursive: true, maxRetries: 10 });
   }
@@ -64,7 +63,6 @@ export class Ceph {
   async addUser(name: string, capabilities = usualCapabilities): Promise<CephUser> {
     const key = (await this.shell(`ceph auth get-or-create-key client.${name} ${capabilities}`)).trim();
     const user = { name, secret: randomUUID(), key };
-    this.#users.push(user);
     for (const node of this.#lab.machines) await this.setSecret(node, user, key);
     return user;
   }
@@ -80,16 +78,39 @@ export class Ceph {
     await this.#lab.run(node, 'sh', '-ec', script.join('\n'));
   }
 
+  /** Runs the recipe of holdfast-storage(7), and returns its image. Only the monitor's address is changed. */
+  async followManual(): Promise<Volume> {
+    const blocks = examplesOf(manualPage('holdfast-storage.7')).filter(
+      ({ section, isInline }) => section === 'CEPH' && !isInline,
+    );
+    const [onServer, onNodes, source, ...more] = blocks.map(({ text }) => text);
+    if (onServer === undefined || onNodes === undefined || source === undefined || more.length > 0) {
+      throw new Error(`the Ceph recipe in holdfast-storage(7) has ${blocks.length} blocks instead of 3: adapt the lab`);
+    }
+    await this.shell(onServer);
+    for (const node of this.#lab.machines) {
+      copyFileSync(this.#file('libvirt.key'), this.#lab.inside(node, '/root/libvirt.key'));
+      await this.#lab.run(node, 'env', '--chdir=/root', 'sh', '-ec', onNodes);
+    }
+    return { ...this.#image('web', source.replace(/\d+(\.\d+){3}/, serverAddress)), name: 'rbd' };
+  }
+
+  /** An image that is named after its user. */
+  volumeOf({ name, secret }: CephUser): Volume {
+    const auth = `<auth username='${name}'><secret type='ceph' uuid='${secret}'/></auth>`;
+    return this.#image(
+      name,
+      `<source protocol='rbd' name='vms/${name}'><host name='${serverAddress}'/>${auth}</source>`,
+    );
+  }
+
   /** An RBD image with the default features, which include the exclusive lock. */
-  volume(name: string, user: CephUser): Volume {
+  #image(name: string, source: string): Volume {
     const copy = `${name}.raw`;
     return {
       name,
       type: 'network',
-      source: `<source protocol='rbd' name='vms/${name}'>
-        <host name='${serverAddress}'/>
-        <auth username='${user.name}'><secret type='ceph' uuid='${user.secret}'/></auth>
-      </source>`,
+      source,
       create: async (bootSector) => {
         writeFileSync(this.#file(copy), bootSector);
         truncateSync(this.#file(copy), volumeBytes);

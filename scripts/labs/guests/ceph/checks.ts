@@ -144,7 +144,7 @@ async function hungRestart({ lab, vms, web }: Scene): Promise<void> {
 
 /** Starts a VM on node1 that is named after its user, and adds it. */
 async function add(vms: Vms, ceph: Ceph, user: CephUser): Promise<Vm> {
-  const vm = await vms.define(ceph.volume(user.name, user), 1);
+  const vm = await vms.define(ceph.volumeOf(user), 1);
   await vms.cluster.shell(1, `virsh start ${user.name}; holdfast add ${vm.sid}`);
   await vms.untilSteady();
   return vm;

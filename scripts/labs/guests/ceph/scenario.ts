@@ -9,7 +9,7 @@ import { Ceph } from './ceph.js';
 
 export async function cephFaults(lab: GuestLab, step: Step, names: readonly string[]): Promise<void> {
   const ceph = await step('Ceph starts', () => Ceph.start(lab));
-  const volume = ceph.volume('rbd', await ceph.addUser('libvirt'));
+  const volume = await step('the recipe of holdfast-storage(7) runs as printed', () => ceph.followManual());
   await storageFaults(await storageCluster(lab, [volume]), step, names);
   await ceph.stop();
 }
