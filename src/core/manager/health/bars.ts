@@ -66,8 +66,10 @@ export function healthDoubts(
   const isWatched = [...loads.values()].some(
     ({ supplies }) => supplies !== undefined && supplies.storage.length + supplies.bridges.length > 0,
   );
-  const isLooking = (nodeId: number): boolean =>
-    isWatched && (!loads.has(nodeId) || loads.get(nodeId)?.supplies?.isLooking === true);
+  // After a restart of all agents, none reports storage that hangs, but a VM's definition shows that there may be some.
+  const isLooking = (nodeId: number, sid: string): boolean =>
+    (isWatched || Boolean(state.services[sid]?.definition)) &&
+    (!loads.has(nodeId) || loads.get(nodeId)?.supplies?.isLooking === true);
   // A resource that is not running cannot wait.
   const runsElsewhere = (sid: string, nodeId: number): boolean => {
     const { state: now, running, nodeId: hostId = null } = state.services[sid] ?? {};
@@ -75,7 +77,7 @@ export function healthDoubts(
   };
   return (nodeId, sid, isToJoin) => {
     const counts = !isToJoin || present.some((fault) => fault.nodeId === nodeId && fault.sids.includes(sid));
-    const text = (counts ? doubts.get(nodeId)?.get(sid) : undefined) ?? (isLooking(nodeId) ? stillProbing : null);
+    const text = (counts ? doubts.get(nodeId)?.get(sid) : undefined) ?? (isLooking(nodeId, sid) ? stillProbing : null);
     return text !== null && runsElsewhere(sid, nodeId) ? text : null;
   };
 }
