@@ -132,10 +132,10 @@ export function healthObstacles(
 }
 
 /** Returns a line for each NFS mount on which a failover has to wait for the server's lease. */
-export function lockTimes({ peers }: Known): TimingLine[] {
+export function lockTimes(reports: readonly (Pick<NodeReport, 'supplies'> | null)[]): TimingLine[] {
   const leasesS = new Map<string, number>();
-  for (const { load } of peers.values()) {
-    for (const { place, locks } of load?.supplies?.storage ?? []) {
+  for (const report of reports) {
+    for (const { place, locks } of report?.supplies?.storage ?? []) {
       if (locks?.leaseS != null) leasesS.set(place, Math.max(locks.leaseS, leasesS.get(place) ?? 0));
     }
   }

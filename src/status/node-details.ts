@@ -9,7 +9,9 @@ import { deviceWaitMs, newRingMs } from './quorum-device.js';
 import type { FailoverTimes, MonitoredPart, NodeStatus } from './report.js';
 
 /** @param report the node's current report; a part that it lacks stays absent, which means unknown */
-export function reportedDetails(report: NodeReport | undefined): Pick<NodeStatus, 'watchdog' | 'storage' | 'networks'> {
+export function reportedDetails(
+  report: Partial<NodeReport> | undefined,
+): Pick<NodeStatus, 'watchdog' | 'storage' | 'networks'> {
   const { host, supplies } = report ?? {};
   return {
     ...(host && { watchdog: host.watchdog }),

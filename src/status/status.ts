@@ -425,7 +425,7 @@ export function timingReport(node: LocalNode, kappaSource: string): TimingReport
       ...withDeviceTimes(budgetLines(cluster.times.budgetInput, cluster.times.budget, kappaSource), cluster),
       ...fenceTimes(node, cluster),
       ...heartbeatDiskTimes(node, cluster),
-      ...lockTimes(cluster),
+      ...lockTimes([...cluster.peers.values()].map(({ load }) => load)),
     ],
     fits: problems.length === 0,
     problems,

@@ -148,6 +148,12 @@ t.test('a resource that would start at boot is not added, unless that is fixed',
   t.same(fixed, ['vm:1']);
 });
 
+t.test('an advisory finding is a warning of the addition', async (t) => {
+  const cluster = new Cluster();
+  cluster.findings = [{ text: 'it cannot blocklist', prevents: false, isAdvisory: true }];
+  t.same((await planAdd(cluster.context, { sid: 'vm:1' })).warnings, ['it cannot blocklist']);
+});
+
 t.test('a check that is never answered does not hold up the others', async (t) => {
   const cluster = new Cluster();
   for (const sid of ['vm:1', 'vm:2', 'vm:3']) cluster.run(sid, 1);

@@ -238,7 +238,7 @@ export const checks: Readonly<Record<string, readonly Check[]>> = {
       name: 'nfs-locks',
       isClusterWide: true,
       isNeeded: ({ status }) => status?.nodes.some(({ storage }) => storage?.some(({ locks }) => locks)) ?? false,
-      good: () => 'the locks of a node that loses power expire before it is fenced',
+      good: () => 'the locks of a failed node expire with its NFS lease',
       find: ({ status }) => lockProblems(status?.nodes ?? []),
     },
     {

@@ -8,6 +8,8 @@ import type { Rule, ServiceRecord } from '../../../src/core/state/cluster-state.
 import type { BridgeCondition } from '../../../src/ports/guest-networks.js';
 import type { HealthNeeds, ResourceDriver } from '../../../src/ports/resource-driver.js';
 import type { StorageCondition } from '../../../src/ports/storage-watch.js';
+import { lockTimes } from '../../../src/status/health.js';
+import { reportedDetails } from '../../../src/status/node-details.js';
 import { add } from '../../fixtures/core/add-resource.js';
 import { ManagerWorld } from '../../fixtures/core/manager-world.js';
 
@@ -101,6 +103,15 @@ t.test('the storage and bridges of all VMs are monitored, until the VM is remove
   delete cluster.state.services['vm:2'];
   await advance(10_000);
   t.same(watched.slice(4), [['/srv/nas/a.img', '/srv/nas/b.img'], ['br0']]);
+});
+
+t.test("an NFS server's lease reaches the status and the timing report", async (t) => {
+  const { storage, advance, report } = world();
+  await advance(0);
+  const locks = { leaseS: 45 };
+  storage.set('/srv/nas/a.img', { place: '/srv/nas', watchedMs: 0, answeredMs: 0, error: null, locks });
+  t.match(reportedDetails(report(1_000)).storage, [{ name: '/srv/nas', locks }]);
+  t.match(lockTimes([null, report(1_000)]), [{ name: 'NFS lock: /srv/nas', valueMs: 45_000 }]);
 });
 
 t.test('hung storage is reported with the VMs that need it', async (t) => {

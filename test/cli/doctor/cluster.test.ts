@@ -120,6 +120,23 @@ const withVms = (uselessNodes: StatusReport['options']['uselessNodes'], state: '
     nodes: [1, 2].map((id) => node(id, { storage: [{ name: '/vms', state: id === 1 ? 'ok' : state, detail: null }] })),
   });
 
+const onNfs = (leaseS: number | null) =>
+  withStatus({
+    nodes: [1, 2, 3].map((id) =>
+      node(id, { storage: [{ name: '/vms', state: 'ok', detail: null, locks: { leaseS } }] }),
+    ),
+  });
+
+t.test('NFS locks that outlast fencing get a recommendation', async (t) => {
+  t.same(lines({}, 'nfs-locks'), []);
+  t.same(
+    lines(onNfs(10), 'nfs-locks').map(({ level }) => level),
+    ['good'],
+  );
+  t.match(lines(onNfs(90), 'nfs-locks'), [{ level: 'good' }, { level: 'note', remedy: /vers=3,nolock.* or shorten/ }]);
+  t.match(lines(onNfs(null), 'nfs-locks'), [{ level: 'warning', remedy: /vers=3,nolock/ }]);
+});
+
 const outlooks: readonly (readonly [string, Partial<Facts>, string, number | null, RegExp])[] = [
   ['node', {}, 'yes', 10_000, /after 10 s plus .* or after 61 s if it fails too/],
   ['node', withStatus({ nodes: [node(1), node(2), node(3, slow)] }), 'yes', 91_000, /those of node3 after 91 s/],
@@ -134,6 +151,8 @@ const outlooks: readonly (readonly [string, Partial<Facts>, string, number | nul
   ],
   ['node', withStatus({ losses: [{ node: 'node1', nowhere: ['vm:1'], lackingMemory: [] }] }), 'partly', 10_000, /vm:1/],
   ['node', withStatus({ disarm: { mode: 'freeze', phase: 'disarmed' } }), 'no', null, /disarmed/],
+  ['node', onNfs(90), 'yes', 90_000, /VMs on \/vms may wait .* down for 90 s/],
+  ['node', onNfs(null), 'partly', null, /until the node has rebooted/],
   ['node', { status: null }, 'unknown', null, /does not answer/],
   ['switch', { ...oneLink, ...withStatus({ lease }) }, 'yes', 0, /heartbeat disk keeps .* after 13 s/],
   ['switch', { ...oneLink, ...withStatus({ lease, pulseDisk: null }) }, 'no', null, /self-fence after 39 s/],

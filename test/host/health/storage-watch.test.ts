@@ -11,6 +11,7 @@ import type { CommandRunner, ProcessEnd } from '../../../src/host/os/process.js'
 import { networkDiskName } from '../../../src/host/storage/network-disks.js';
 import { HangingStorage, needsFuse } from '../../fixtures/host/hanging-storage.js';
 import { diskDirectory, until } from '../../fixtures/host/heartbeat-disks.js';
+import { noAnswer } from '../../fixtures/host/storage-host.js';
 import { ProbeProgram, probeProgram } from '../../fixtures/host/storage-programs.js';
 import { needsRoot } from '../../fixtures/needs-root.js';
 
@@ -404,6 +405,25 @@ t.test('network disks are opened by qemu-io, one at a time for each pool', async
   t.ok((of(disk)?.answeredMs ?? 0) < clock.bootMs() - intervalMs / 2, 'it hangs');
   end = { kind: 'exit', status: 127 };
   t.ok(await until(() => of(disk)?.watchedMs === null), 'without qemu-io, it is unknown');
+});
+
+t.test('a network disk that has never answered is a fault, also for a new agent', async (t) => {
+  const { socket, root } = new FakeProgram(t);
+  let reads = 0;
+  const run: CommandRunner = async () => {
+    reads++;
+    return noAnswer;
+  };
+  const { watch, of } = watchOf(t, { socket, root, run });
+  const disk = networkDiskName({
+    place: 'rbd://mon/vms',
+    options: { driver: 'rbd' },
+    secretFile: null,
+    mayRead: false,
+  });
+  watch.watch([disk]);
+  t.ok(await until(() => reads > 1));
+  t.matchOnly(of(disk), { place: 'rbd://mon/vms', answeredMs: null, watchedMs: Number, error: null });
 });
 
 t.test('a closed connection is reopened after a delay', async (t) => {

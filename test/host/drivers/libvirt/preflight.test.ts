@@ -53,6 +53,15 @@ t.test('a check names the secrets and network filters that libvirt lacks', async
   }
 });
 
+t.test('a check names a secret that has no value', async (t) => {
+  const uuid = '11111111-1111-1111-1111-111111111111';
+  const root = t.testdir({ etc: { libvirt: { secrets: { [`${uuid}.xml`]: '<secret/>' } } } });
+  const check = () => preflight(root, [uuid])(`<disk><auth><secret uuid='${uuid}'/></auth></disk>`);
+  t.match(await check(), [/has no value: run 'virsh secret-set-value'/]);
+  writeFileSync(join(root, `etc/libvirt/secrets/${uuid}.base64`), '');
+  t.same(await check(), []);
+});
+
 t.test('a check compares the tuning of a VM with the node', async (t) => {
   const pages = (count: number) => ({ nr_hugepages: `${count}\n`, nr_overcommit_hugepages: '0\n' });
   const root = t.testdir({

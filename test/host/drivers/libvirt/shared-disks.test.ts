@@ -5,14 +5,10 @@ import { dirname, join } from 'node:path';
 import t, { type Test } from 'tap';
 import { firstRecord } from '../../../../src/agent/health/shared-disks.js';
 import { compareLocations, type DiskOwner } from '../../../../src/core/state/disk-locations.js';
-import { Bus } from '../../../../src/host/drivers/dbus/bus.js';
-import { Libvirt } from '../../../../src/host/drivers/libvirt/libvirt.js';
-import { VmDriver } from '../../../../src/host/drivers/libvirt/vm-driver.js';
 import { identifyDevice } from '../../../../src/host/health/device-identity.js';
 import { type CommandRunner, runProcess } from '../../../../src/host/os/process.js';
 import { Storage } from '../../../../src/host/storage/storage.js';
-import { FakeLibvirt } from '../../../fixtures/drivers/fake-libvirt.js';
-import { PrivateBus } from '../../../fixtures/drivers/private-bus.js';
+import { nodeWithVm } from '../../../fixtures/host/storage-host.js';
 
 const node1 = { nodeId: 1, node: 'node1' };
 const timeout = { kind: 'timeout', survivors: [], stdout: '', stderr: '', truncated: false } as const;
@@ -87,6 +83,14 @@ t.test('a block device is identified by the name that all nodes share', async (t
   t.has(await device(lun, { 'device/wwid': 'naa.6' }), { kind: 'device', id: 'wwid:naa.6' });
   t.has(await device(`${lun}/sdb2`, { partition: '2' }), { kind: 'device', id: 'wwid:naa.6 part 2' });
   t.has(await device('virtual/block/dm-0', volume, lun), { kind: 'device', id: `lvm:${group} vg-web` });
+  const mapped = async (place: string, letter: string) => ({
+    path: '/dev/vg/web',
+    ...(await device(place, { ...volume, 'dm/uuid': `LVM-${group}${letter.repeat(32)}` }, lun)),
+  });
+  const recorded = { ...(await mapped('virtual/block/dm-7', 'a')), ...node1 };
+  const stale = await mapped('virtual/block/dm-8', 'b');
+  t.equal(compareLocations(recorded, stale, 2, { sid: 'vm:1' }), 'different', 'a stale mapping');
+  t.equal(compareLocations({ ...recorded, inode: '' }, stale, 2, { sid: 'vm:1' }), 'same', 'a released record');
   t.match(await device('virtual/block/dm-1', volume, sata), { kind: 'local' });
   t.match(await device('virtual/block/zd0', {}), { kind: 'local' });
   t.match(await device('virtual/block/drbd0', {}, sata), { kind: 'unknown' });
@@ -98,24 +102,11 @@ t.test('a block device is identified by the name that all nodes share', async (t
 
 /** A node with libvirt. `hangs` is a path that gives no answer. */
 async function node(t: Test, root: string, devices: string, hangs?: string) {
-  const server = new PrivateBus();
-  await server.start();
-  const libvirt = new FakeLibvirt();
-  const service = await libvirt.start(server.socketPath);
-  const bus = new Bus({ socketPath: server.socketPath, pauseMs: 50 });
-  t.teardown(async () => {
-    bus.close();
-    service.stop();
-    await server.remove();
-  });
   const run: CommandRunner = async (_, request) =>
     hangs !== undefined && request.args.includes(hangs) ? timeout : runProcess(request);
-  const runVirsh = async () =>
-    ({ kind: 'exit', status: 1, stdout: '', stderr: 'virsh was run', truncated: false }) as const;
-  const driver = new VmDriver(new Libvirt(bus), { migrateUri: () => '', root, run, runVirsh });
   const uuid = '11111111-2222-3333-4444-555555555555';
   const definition = `<domain type='kvm'><name>100</name><uuid>${uuid}</uuid><devices>${devices}</devices></domain>`;
-  return { libvirt, driver, vm: { sid: 'vm:100', agent: '', parameters: {}, definition } };
+  return nodeWithVm(t, { root, run }, definition);
 }
 
 const disk = (file: string, more = '') => `<disk type='file' device='disk'><source file='${file}'/>${more}</disk>`;

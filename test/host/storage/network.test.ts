@@ -1,0 +1,85 @@
+import { once } from 'node:events';
+import { type AddressInfo, createServer } from 'node:net';
+import { machine } from 'node:os';
+import t, { type Test } from 'tap';
+import type { CommandRunner } from '../../../src/host/os/process.js';
+import { exitWith, noAnswer, nodeWithVm, vmWith } from '../../fixtures/host/storage-host.js';
+
+const rbd = "<source protocol='rbd' name='vms/web'><host name='mon' port='6789'/></source>";
+const refused = exitWith(1, '', 'any words');
+
+async function node(
+  t: Test,
+  source = rbd,
+  modules: Record<string, string> = { 'block-rbd.so': '', 'block-iscsi.so': '' },
+) {
+  const root = t.testdir({ usr: { lib: { [`${machine()}-linux-gnu`]: { qemu: modules } } } });
+  const server = { opening: exitWith(0) as Awaited<ReturnType<CommandRunner>>, blocklist: 'allowed', tests: 0 };
+  const run: CommandRunner = async (_, { file }) => {
+    if (file === 'qemu-io') return server.opening;
+    server.tests++;
+    return exitWith(0, `${server.blocklist}\n`);
+  };
+  const found = await nodeWithVm(t, { root, run }, vmWith(source));
+  const kill = () => found.driver.run('stop', { ...found.vm, isStoppedForStorage: true }, 0);
+  return { server, kill, ...found };
+}
+
+t.test('a VM on hung Ceph is not started or migrated, but killed, and its writes are waited for', async (t) => {
+  const { driver, vm, server, kill } = await node(t);
+  server.opening = noAnswer;
+  t.match(await driver.run('start', vm), { outcome: 'unable', detail: /rbd:\/\/mon\/vms\/web does not answer/ });
+  await t.rejects(driver.check(vm), /does not answer/);
+  server.opening = exitWith(0);
+  t.match(await driver.run('start', vm), { outcome: 'running' });
+  t.match(await kill(), { outcome: 'running' }, 'Ceph has recovered');
+  server.opening = noAnswer;
+  t.match(await driver.migrate(vm, 'node2'), { outcome: 'running', detail: /would freeze it/ });
+  t.match(await kill(), { outcome: 'killed', detail: /rbd:\/\/mon\/vms\/web/ });
+});
+
+t.test('a forced stop on healthy Ceph is over at once', async (t) => {
+  const { driver, vm } = await node(t);
+  await driver.run('start', vm);
+  t.match(await driver.run('stop', vm, 0), { outcome: 'stopped', wasForced: true });
+});
+
+t.test('a wrong key bars the node, but gets no running VM killed', async (t) => {
+  const { driver, vm, server, kill } = await node(t);
+  await driver.run('start', vm);
+  server.opening = refused;
+  t.match(await driver.check(vm), [{ text: /any words/, prevents: true }]);
+  t.match(await kill(), { outcome: 'running' });
+});
+
+t.test("a check names the package with QEMU's driver", async (t) => {
+  const { driver, vm, server } = await node(t, rbd, { 'block-curl.so': '' });
+  t.same(await driver.check(vm), [], 'the driver may be built in');
+  server.opening = refused;
+  t.match(await driver.check(vm), [{ remedy: /qemu-block-extra/, prevents: true }]);
+});
+
+t.test('a check warns of a Ceph user who cannot blocklist, and asks Ceph only once', async (t) => {
+  const { driver, vm, server } = await node(t);
+  server.blocklist = 'unknown';
+  t.same(await driver.check(vm), []);
+  server.blocklist = 'denied';
+  await driver.check(vm);
+  t.match(await driver.check(vm), [{ remedy: /profile rbd/, prevents: false, isAdvisory: true }]);
+  t.equal(server.tests, 2);
+});
+
+t.test('a failed iSCSI login is an outage only if the target is unreachable', async (t) => {
+  const target = createServer((socket) => socket.destroy())
+    .listen(0, '127.0.0.1')
+    .unref();
+  await once(target, 'listening');
+  const host = `<host name='127.0.0.1' port='${(target.address() as AddressInfo).port}'/>`;
+  const { driver, vm, server, kill } = await node(t, `<source protocol='iscsi' name='iqn.a/1'>${host}</source>`);
+  await driver.run('start', vm);
+  server.opening = refused;
+  t.match(await kill(), { outcome: 'running' });
+  await once(target.close(), 'close');
+  t.match(await driver.migrate(vm, 'node2'), { detail: /would freeze it/ });
+  t.match(await kill(), { outcome: 'killed' });
+});
