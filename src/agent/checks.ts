@@ -18,6 +18,8 @@ const gapMs = 1_000;
 const roundMs = 60_000;
 /** A check starts several programs, and an obstacle may last for years. */
 const obstacleGapMs = 5_000;
+/** After a slow check the round rests, in proportion, so that it does not keep an overloaded node busy. */
+const rest = { factor: 10, maxMs: 120_000 } as const;
 
 export class Checks {
   readonly #drivers: ReadonlyMap<string, ResourceDriver>;
@@ -27,6 +29,7 @@ export class Checks {
   #lastMs = Number.NEGATIVE_INFINITY;
   #isChecking = false;
   #obstacleDueMs = 0;
+  #restEndMs = Number.NEGATIVE_INFINITY;
   /** Number of resources when the last round began. */
   #known = 0;
   /** Resources with disks, as they were when their last check began. */
@@ -47,7 +50,12 @@ export class Checks {
   advance(state: ClusterState, selfId: number, nowMs: number): void {
     const { services } = state;
     this.#selfId = selfId;
-    if (this.#isChecking || nowMs - this.#lastMs < gapMs) return;
+    const sinceMs = nowMs - this.#lastMs;
+    if (sinceMs < gapMs) return;
+    if (this.#isChecking) {
+      this.#restEndMs = nowMs + Math.min(rest.factor * sinceMs, rest.maxMs);
+      return;
+    }
     this.#lastMs = nowMs;
     // The simulated drivers check nothing, so listing thousands of resources would be wasted.
     if ([...this.#drivers.values()].every(({ check }) => check === undefined)) return;
@@ -61,7 +69,7 @@ export class Checks {
       for (const sid of this.#found.keys()) if (services[sid] === undefined) this.#found.delete(sid);
       for (const sid of this.#checked.keys()) if (services[sid] === undefined) this.#checked.delete(sid);
     }
-    const sid = this.#nextChanged(state) ?? this.#nextObstacle(nowMs) ?? this.#waiting.pop();
+    const sid = this.#nextChanged(state) ?? this.#nextObstacle(nowMs) ?? this.#nextInRound(nowMs);
     const service = sid === undefined ? undefined : services[sid];
     if (service === undefined) return;
     this.#isChecking = true;
@@ -92,6 +100,11 @@ export class Checks {
       if (hasStartedHere || isRedefined || now.diskLocations !== before.diskLocations) return sid;
     }
     return undefined;
+  }
+
+  /** A resource that has no result yet does not wait for the end of a rest. */
+  #nextInRound(nowMs: number): string | undefined {
+    return nowMs < this.#restEndMs && this.#found.has(this.#waiting.at(-1) ?? '') ? undefined : this.#waiting.pop();
   }
 
   #record(service: ServiceRecord, located: LocatedDisks, { nodes }: ClusterState, nodeId: number): void {

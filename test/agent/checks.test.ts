@@ -1,0 +1,44 @@
+/** The pace of the periodic checks, in virtual time. */
+
+import { setImmediate as turn } from 'node:timers/promises';
+import t from 'tap';
+import { Checks } from '../../src/agent/checks.js';
+import { apply } from '../../src/core/state/apply/apply.js';
+import { emptyState } from '../../src/core/state/cluster-state.js';
+import type { Finding, ResourceDefinition } from '../../src/ports/resource-driver.js';
+import { world } from '../fixtures/agent/fake-ports.js';
+import { add } from '../fixtures/core/add-resource.js';
+
+/** Returns the seconds at which checks of three resources begin in ten minutes, if each takes `takesMs`. */
+async function beginnings(takesMs: number, findings: readonly Finding[] = []): Promise<number[]> {
+  const state = emptyState();
+  for (const [i, sid] of ['ocf:a', 'ocf:b', 'ocf:c'].entries()) apply(state, add(sid), i + 1);
+  const begun: number[] = [];
+  const ends = new Map<number, () => void>();
+  let nowMs = 0;
+  const check = ({ sid }: ResourceDefinition) => {
+    begun.push(nowMs / 1_000);
+    return new Promise((resolve) => ends.set(nowMs + takesMs, () => resolve(sid === 'ocf:a' ? findings : [])));
+  };
+  const checks = new Checks(new Map([['ocf', Object.assign(world().driver, { check })]]));
+  for (; nowMs < 600_000; nowMs += 500) {
+    ends.get(nowMs)?.();
+    await turn();
+    checks.advance(state, 1, nowMs);
+  }
+  return begun;
+}
+
+t.test('fast checks are repeated every minute', async (t) => {
+  t.same((await beginnings(500)).slice(0, 7), [0, 1, 2, 60, 61, 62, 120]);
+});
+
+t.test('slow checks take a tenth of the time, once each resource has a result', async (t) => {
+  const begun = await beginnings(10_000);
+  t.same(begun.slice(0, 3), [0, 10, 20]);
+  t.equal(begun.slice(3).length, 5);
+});
+
+t.test('a blocked resource is checked again without a rest', async (t) => {
+  t.same((await beginnings(10_000, [{ text: 'no disk', prevents: true }])).slice(0, 5), [0, 10, 20, 30, 40]);
+});
