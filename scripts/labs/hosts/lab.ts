@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { StatusReport } from '../../../src/status/report.js';
-import { Agents } from '../agents.js';
+import { Agents, type Answer } from '../agents.js';
 import { messageOf, until } from '../command.js';
 import { run } from '../host.js';
 import { chassisOf, hosts, nameOf, nodes } from './rack.js';
@@ -13,7 +13,8 @@ import { chassisOf, hosts, nameOf, nodes } from './rack.js';
 /** What a boot or a command may take on an emulated processor that has to share a real one. */
 export const patienceMs = 600_000;
 /** Each question costs the hosts time that they need for their work. */
-const pollMs = 2_000;
+const pollMs = 3_000;
+const statusMs = 25_000;
 
 /** Like `until`, at a pace that emulated hosts can bear. */
 export function eventually<T>(what: string, look: () => T | Promise<T>, limitMs = patienceMs) {
@@ -38,8 +39,13 @@ export class HostLab extends Agents {
     return join(this.directory, `${nameOf(node)}.agent`);
   }
 
+  /** A change that is given up too early may still be made, and would be refused when it is repeated. */
+  override ask(node: number, method: string, path: string, body?: object, limitMs = patienceMs): Promise<Answer> {
+    return super.ask(node, method, path, body, limitMs);
+  }
+
   override async status(node: number): Promise<StatusReport | null> {
-    const { code, body } = await this.ask(node, 'GET', '/v1/status');
+    const { code, body } = await this.ask(node, 'GET', '/v1/status', undefined, statusMs);
     return code === 200 ? (body as StatusReport) : null;
   }
 
