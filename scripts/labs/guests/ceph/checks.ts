@@ -111,7 +111,11 @@ async function cephDown(scene: Scene): Promise<void> {
     /rbd:|storage/.test((await statusOf(lab, db))?.detail ?? ''),
   );
   await restartAgents();
-  await Promise.all([watchQemu(lab, db, []), watchQemu(lab, web, [nodeOf(web)])]);
+  await watch(async () => {
+    await expectQemu(lab, db, []);
+    await expectQemu(lab, web, [nodeOf(web)]);
+    if ((await statusOf(lab, web))?.target) throw new Error(`the failback of ${web.sid} has begun`);
+  });
   await lab.heal();
   await vms.untilSteady();
   // That ends the ten minutes for which a failback waits after a fault. It shows that only the outage held it up.
@@ -127,7 +131,7 @@ async function hungMigration(scene: Scene): Promise<void> {
   const node = nodeOf(web);
   await loseCeph(scene, [node]);
   await vms.change(`/v1/nodes/node${node}/maintenance`, { enabled: true });
-  await watchQemu(lab, web, [node]);
+  await watch(() => expectQemu(lab, web, [node]));
   await vms.change(`/v1/nodes/node${node}/maintenance`, { enabled: false });
 }
 
@@ -194,11 +198,12 @@ async function qemuNodes(lab: GuestLab, { volume }: Vm): Promise<number[]> {
   return lab.machines.filter((_, i) => processes[i]?.includes(`guest=${volume.name},`));
 }
 
-/** Rejects unless exactly these nodes have a QEMU for the VM all the time. A migration would start one on its target. */
-async function watchQemu(lab: GuestLab, vm: Vm, nodes: readonly number[]): Promise<void> {
-  for (const endMs = performance.now() + watchMs; performance.now() < endMs; await sleep(1_000)) {
-    const found = await qemuNodes(lab, vm);
-    if (found.join() !== nodes.join())
-      throw new Error(`${vm.sid} has a QEMU on nodes [${found}] instead of [${nodes}]`);
-  }
+/** Rejects unless exactly these nodes have a QEMU for the VM. A migration would start one on its target. */
+async function expectQemu(lab: GuestLab, vm: Vm, nodes: readonly number[]): Promise<void> {
+  const found = await qemuNodes(lab, vm);
+  if (found.join() !== nodes.join()) throw new Error(`${vm.sid} has a QEMU on nodes [${found}] instead of [${nodes}]`);
+}
+
+async function watch(check: () => Promise<void>): Promise<void> {
+  for (const endMs = performance.now() + watchMs; performance.now() < endMs; await sleep(2_000)) await check();
 }
