@@ -365,6 +365,7 @@ export class GuestLab extends Agents {
     // Node is not in the checkout.
     write(`${units}/holdfast.service`, service.replace('/usr/lib/holdfast/bin/node', '/usr/local/bin/node'));
     write(`${units}/holdfast.service.d/share.conf`, agentShare);
+    write(`${units}/agent-share.service`, agentShareService);
     // Those with which the agent monitors VM storage and networks.
     const helpers = ['holdfast-probe', 'holdfast-beacon'];
     const helperUnits = helpers.flatMap((each) => [`${each}.socket`, `${each}@.service`]);
@@ -419,9 +420,12 @@ ExecStart=sh -ec 'echo misc >/run/cgroup.controllers; mount --bind /run/cgroup.c
  * Without a CPU controller, CPUWeight=1000 has no effect. Nice -10 is the same share. Where the kernel schedules by session,
  * only the nice value of the session counts, see sched(7).
  */
-const agentShare = `[Service]
-Nice=-10
-ExecStartPost=-+sh -c 'echo -10 >/proc/$MAINPID/autogroup'
+const agentShare = '[Unit]\nWants=agent-share.service\n[Service]\nNice=-10\n';
+/** A unit of its own, because systemd 252 cannot mount `bootIdCopy` for a privileged command of the agent's. */
+const agentShareService = `[Unit]
+After=holdfast.service
+[Service]
+ExecStart=-sh -c 'echo -10 >/proc/$$(systemctl show --value -p MainPID holdfast)/autogroup'
 `;
 
 /** The interface host0 is a bridge, so that VMs can be in the network of the nodes. */
