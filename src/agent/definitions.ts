@@ -8,8 +8,9 @@ import { hasCaughtUp } from '../core/log/replica.js';
 import { typeOf } from '../core/names.js';
 import type { LocalNode } from '../core/node/local-node.js';
 import { type Command, limits, type ServiceRecord } from '../core/state/cluster-state.js';
-import { tracksOwnership } from '../core/state/needed-version.js';
+import { storesTpm, tracksOwnership } from '../core/state/needed-version.js';
 import { mayRun } from '../core/state/service-states.js';
+import { type TpmState, tpmSourceOf } from '../core/state/tpm.js';
 import type { Clock } from '../ports/clock.js';
 import type {
   Custody,
@@ -65,6 +66,7 @@ function custodyOf({ cluster, log }: LocalNode, service: ServiceRecord): Custody
     index: log.record.commitIndex,
     ranElsewhereIndex: Math.max(definedIndex, lastRun === undefined || lastRun.nodeId === selfId ? 0 : lastRun.uid),
     lateEdit: !tracksOwnership(log.committed) ? 'discard' : isHeld ? 'wait' : 'store',
+    isTpmSource: tpmSourceOf(service) === selfId,
   };
 }
 
@@ -86,6 +88,10 @@ export class Definitions {
 
   start(): void {
     for (const keeper of this.#keepers.values()) {
+      keeper.tpm?.connect({
+        isAvailable: () => storesTpm(this.#options.node.log.committed),
+        put: (sid, state) => this.#storeTpm(sid, state),
+      });
       keeper.onChange((sid) => {
         const followed = this.#followed.get(sid);
         if (followed !== undefined) followed.dueMs = 0;
@@ -96,6 +102,7 @@ export class Definitions {
 
   stop(): void {
     this.#isStopped = true;
+    for (const keeper of this.#keepers.values()) keeper.tpm?.connect(null);
   }
 
   /** Starts the syncs that are due, one at a time. A node whose log may be stale changes nothing. */
@@ -140,6 +147,11 @@ export class Definitions {
       .finally(() => {
         if (this.#proposed.get(sid) === definition) this.#proposed.delete(sid);
       });
+  }
+
+  async #storeTpm(sid: string, state: TpmState): Promise<void> {
+    const { node, request } = this.#options;
+    await request({ type: 'service-tpm-changed', sid, tpm: { ...state, nodeId: node.cluster?.selfId ?? 0 } });
   }
 
   #followLog(): void {

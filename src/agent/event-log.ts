@@ -50,7 +50,8 @@ export class EventLog {
   /** Fills the history and the incidents from the stored log. The journal has these entries already. */
   replay(): void {
     replay(this.#node.log.record, (entry, result, state) => {
-      if (result.ok) this.#followIncidents(entry, this.history.add(this.#eventOf(entry)).text, state);
+      if (result.ok && !isRoutine(entry.command))
+        this.#followIncidents(entry, this.history.add(this.#eventOf(entry)).text, state);
     });
   }
 
@@ -65,6 +66,7 @@ export class EventLog {
 
   logCommand(entry: Entry, result: ApplyResult): void {
     const { command } = entry;
+    if (isRoutine(command)) return;
     if (!result.ok) {
       const text = `the command ${command.type} was refused: ${result.message}`;
       this.notice({ kind: 'cluster', level: 'warn', text, detail: originOf(entry) });
@@ -142,6 +144,11 @@ export class EventLog {
 function originOf({ index, epoch, command, origin }: Entry) {
   const user = origin === null ? null : userOf(origin.requestId);
   return { index, epoch, command: command.type, by: origin?.nodeId ?? null, ...(user === null ? {} : { user }) };
+}
+
+/** Guests cause these, and could push everything else out of the history. The driver reports lasting failures. */
+function isRoutine({ type }: Command): boolean {
+  return type === 'service-tpm-changed';
 }
 
 function isFault(command: Command): boolean {

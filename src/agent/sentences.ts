@@ -73,6 +73,7 @@ export function describe(command: Command, name: Name): string {
     case 'service-running':
     case 'service-rescue-expired':
     case 'service-disks-located':
+    case 'service-tpm-changed':
     case 'service-forget':
       return describeService(command, name);
     case 'fence-device-set':
@@ -132,6 +133,8 @@ function describeService(command: Extract<Command, { type: `service-${string}` }
       return `${command.sid} is running`;
     case 'service-rescue-expired':
       return `Holdfast may move ${command.sid} again: its evacuation was more than an hour ago`;
+    case 'service-tpm-changed':
+      return `the TPM state of ${command.sid} was stored`;
     case 'service-disks-located': {
       const places = command.diskLocations.map(({ storage, node }) => `${storage} (seen by ${node})`);
       return `the disks of ${command.sid} are on ${list([...new Set(places)]) || 'no storage with a path'}`;

@@ -6,6 +6,7 @@ import { problem } from '../core/problem.js';
 import type { Obstacle } from '../core/protocol/messages.js';
 import type { LocatedDisks, RecordedLocation } from '../core/state/disk-locations.js';
 import type { CommonSettings } from '../core/state/settings.js';
+import type { TpmState } from '../core/state/tpm.js';
 
 /** A resource with its settings, which are absent while it is being added. */
 export interface ResourceDefinition extends Partial<CommonSettings> {
@@ -19,6 +20,7 @@ export interface ResourceDefinition extends Partial<CommonSettings> {
   /** The node to which the cluster assigns it. During a start, that is this one. */
   readonly nodeId?: number | null;
   readonly diskLocations?: readonly RecordedLocation[];
+  readonly tpm?: TpmState;
   /** According to the cluster's record, it has been running on this node since its last start. */
   readonly isHere?: boolean;
   /** According to that record, this boot of the node may run it, whether it has started yet or not. */
@@ -56,6 +58,26 @@ export interface Custody {
   readonly ranElsewhereIndex: number;
   /** What happens to an edit that this node made as the owner, and could not store in time. */
   readonly lateEdit: 'store' | 'wait' | 'discard';
+  /** This node has the newest TPM state, see `tpmSourceOf`. */
+  readonly isTpmSource?: boolean;
+}
+
+/** The cluster's store of TPM states. */
+export interface TpmStore {
+  /** False until an upgrade is finished. */
+  isAvailable(): boolean;
+  /** Resolves when the state is committed. */
+  put(sid: string, state: TpmState): Promise<void>;
+}
+
+/** Makes the state of emulated TPMs follow their VMs. */
+export interface TpmKeeper {
+  /** Stores all changes there from now on. Null ends that. */
+  connect(store: TpmStore | null): void;
+  /** Returns the state that a VM has on this node; null if it has none. Rejects if it cannot be read. */
+  find(definition: string): Promise<TpmState | null>;
+  /** True if it has an emulated TPM whose state the cluster lacks. */
+  isUnstored(resource: ResourceDefinition): boolean;
 }
 
 /** A definition that replaces the one in the cluster. */
@@ -75,6 +97,7 @@ export interface DefinitionSync {
 
 /** Keeps each definition on its owner, and on no other node. */
 export interface DefinitionKeeper {
+  readonly tpm?: TpmKeeper;
   /**
    * Brings this node in line with the cluster, or returns the edit that the cluster lacks. Rejects if that cannot be
    * determined now.

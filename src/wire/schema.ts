@@ -87,6 +87,7 @@ const diskLocations = z
     }),
   )
   .max(limits.diskLocations);
+const tpm = z.strictObject({ id: shortText, data: z.string().max(limits.tpmState), nodeId: count });
 const options = shapeOf(clusterOptions);
 const channels = z.strictObject({
   command: z.array(longText).min(1).max(limits.commandWords).nullable(),
@@ -202,6 +203,7 @@ const batchParts = [
     nodeId: count.nullable(),
     ...storedSettings,
     diskLocations: z.exactOptional(diskLocations),
+    tpm: z.exactOptional(tpm),
     mayBeRunning: z.exactOptional(z.literal(true)),
   }),
   z.strictObject({
@@ -309,6 +311,7 @@ export const commandSchema: z.ZodType<Command> = z.discriminatedUnion('type', [
   z.strictObject({ type: z.literal('service-running'), sid, uid: count }),
   z.strictObject({ type: z.literal('service-rescue-expired'), sid, expectUid: count }),
   z.strictObject({ type: z.literal('service-disks-located'), sid, expectUid: count, diskLocations }),
+  z.strictObject({ type: z.literal('service-tpm-changed'), sid, tpm }),
   z.strictObject({ type: z.literal('service-forget'), sid, expectUid: count }),
 ]);
 
@@ -355,6 +358,7 @@ const serviceRecord = z.strictObject({
   order: z.strictObject({ kind: z.enum(['migrate', 'relocate']), nodeId: count }).nullable(),
   addedIndex: count,
   lastRun: z.exactOptional(z.strictObject({ nodeId: count, uid: count })),
+  tpm: z.exactOptional(tpm),
   definedIndex: z.exactOptional(count),
   diskLocations: z.exactOptional(diskLocations),
 });

@@ -21,6 +21,7 @@ import { removedPrograms } from './removed-programs.js';
 import { restore } from './restore.js';
 import { stack } from './stack/scenario.js';
 import { startGuard } from './start-guard.js';
+import { tpm } from './tpm.js';
 import { uefi } from './uefi.js';
 
 /** The options of the command line that are for scenarios. */
@@ -61,6 +62,7 @@ export const scenarios: readonly Scenario[] = [
   { name: 'ceph', packages: cephClientPackages, run: (lab, step, options) => cephFaults(lab, step, options.faults) },
   { name: 'ceph-checks', packages: cephClientPackages, run: cephChecks },
   { name: 'restore', run: restore },
+  { name: 'tpm', isQuick: true, packages: ['swtpm', 'swtpm-tools'], run: tpm },
   { name: 'start-guard', isQuick: true, run: startGuard },
   { name: 'random-admin', isQuick: true, run: randomAdmin },
 ];

@@ -12,6 +12,7 @@ import { serviceNamed } from '../known-names.js';
 import { knownNode, nameById } from '../known-nodes.js';
 import { type ChangeContext, type PlannedChange, planned, ruleInput } from './planned-change.js';
 import { movedFor } from './stacks.js';
+import { tpmWarnings } from './tpm.js';
 
 export function planMaintenance(context: ChangeContext, node: string, enabled: boolean): PlannedChange {
   const { nodeId, name, maintenance } = knownNode(context.state, node);
@@ -90,6 +91,7 @@ export function planMove(context: ChangeContext, sid: string, node: string, kind
     warnings: [
       ...context.obstaclesOf(target.nodeId, service.sid).map(({ text }) => `on ${target.name}, ${text}`),
       ...liveWarnings(context, service, kind),
+      ...(kind === 'migrate' && mayRun(service.state) ? [] : tpmWarnings(context, service, target.nodeId)),
       ...returnWarnings(context, bundle, target),
     ],
     comigrated: others,

@@ -17,6 +17,7 @@ import { knownNode } from '../known-nodes.js';
 import type { ResourceAdd, ResourceOptions, ResourceSet } from './bodies.js';
 import { type ChangeContext, type PlannedChange, planned, ruleWarnings } from './planned-change.js';
 import { stackedRequires } from './stacks.js';
+import { withTpm } from './tpm.js';
 
 /** The settings that can be reset to their defaults, by the names that users type. */
 const unsettable: Readonly<Record<string, Partial<ResourceSettings>>> = {
@@ -60,10 +61,11 @@ export async function planAdd(
   // If the driver does not answer, there are no remarks. `holdfast doctor` asks again.
   const remarks = (await driver.remarks?.({ ...settings, ...resource }).catch(() => [])) ?? [];
   const { warnings, ...kept } = await fixFlaw(driver, resource, wish);
-  const { added, unshared } = await withDiskLocations(context, { ...command, ...kept }, options);
+  const tpm = await withTpm(context, driver, { ...command, ...kept });
+  const { added, unshared } = await withDiskLocations(context, tpm.added, options);
   const ofRules =
     ruledAmong([command], Object.values(context.state.rules)).length > 0 ? ruleWarnings(context, command) : [];
-  return planned(sid, added, [...fixes, ...unshared, ...warnings, ...remarks, ...ofRules]);
+  return planned(sid, added, [...fixes, ...unshared, ...warnings, ...remarks, ...tpm.warnings, ...ofRules]);
 }
 
 function refuseAgentless(sid: string, agent: string): void {

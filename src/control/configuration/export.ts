@@ -150,7 +150,8 @@ export function defaultsFor(driver: DriverTraits | undefined): CommonSettings {
 export function resourceTable(state: ClusterState, service: ServiceRecord, drivers: Drivers, hide: Hide): Table {
   const { sid, agent, requested, parameters, definition, secretParameters } = service;
   const driver = drivers.get(typeOf(sid));
-  const node = nodeWithDisks(state, service);
+  // TPM state is not exported, so a new cluster has to take it from that node.
+  const node = nodeWithDisks(state, service) ?? (service.tpm && state.nodes[service.tpm.nodeId]?.name);
   const written = definition === '' ? undefined : driver?.definitionFormat?.write(literal(definition), hide);
   return {
     ...(agent !== '' && { agent }),

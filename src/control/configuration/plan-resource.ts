@@ -7,6 +7,7 @@ import { type ResourceSettings, settingsOf } from '../../core/state/settings.js'
 import type { Finding, FoundResource, ResourceDriver } from '../../ports/resource-driver.js';
 import type { ChangeContext } from '../changes/planned-change.js';
 import { agentNamed, driverOf, firstOwner, knownPlace, refuseChange, withDiskLocations } from '../changes/resources.js';
+import { withTpm } from '../changes/tpm.js';
 import { KeyError } from './document.js';
 import { defaultsFor } from './export.js';
 import type { WantedResource } from './read.js';
@@ -102,7 +103,7 @@ function inDefinition(error: unknown): never {
 
 async function planAddition(
   context: ChangeContext,
-  { sid, node }: WantedResource,
+  { sid, node, definition }: WantedResource,
   settings: ResourceSettings,
   agents: AgentFacts,
 ): Promise<PlannedResource> {
@@ -113,9 +114,12 @@ async function planAddition(
   const findings = await context.checks.of(command);
   const remarks = agents.needsRemarks(settings.agent) ? await driver.remarks?.(command).catch(() => []) : [];
   const flaw = driver.flawOf?.(command) ?? null;
-  const { added, unshared } = await withDiskLocations(context, command, settings);
+  // An export names the node with the newest TPM state, which then stores it. This node may have an old one.
+  const isOfOtherNode = definition !== undefined && nodeId !== null && nodeId !== context.selfId;
+  const tpm = isOfOtherNode ? { added: command, warnings: [] } : await withTpm(context, driver, command);
+  const { added, unshared } = await withDiskLocations(context, tpm.added, settings);
   const flaws = flaw === null ? [] : [`${flaw.text}: run 'holdfast check --fix ${sid}' on its node`];
-  return { part: added, findings, warnings: [...unshared, ...flaws, ...(remarks ?? [])] };
+  return { part: added, findings, warnings: [...unshared, ...flaws, ...tpm.warnings, ...(remarks ?? [])] };
 }
 
 async function planChange(

@@ -11,6 +11,7 @@ import type { Electorate } from './electorate.js';
 import type { DeviceSettings, FenceDevice, PowerCycle, PowerStep } from './fence-devices.js';
 import { mayRun, needsFencing, type ServiceState } from './service-states.js';
 import { type ClusterOptions, defaultOptions, type ResourceSettings } from './settings.js';
+import type { StoredTpm } from './tpm.js';
 
 /** Plain data that survives a JSON round trip. Commands replace the records in it and never change one in place. */
 export interface ClusterState {
@@ -193,6 +194,8 @@ export interface ServiceRecord extends ResourceSettings, ServiceMemo {
   readonly lastRun?: { readonly nodeId: number; readonly uid: number };
   /** Log index at which an operator last replaced its definition. Older edits are stale too. Absent if never. */
   readonly definedIndex?: number;
+  /** A secret. Absent until a node has stored it. */
+  readonly tpm?: StoredTpm;
 }
 
 /** A change of a definition that an agent has found on its node. */
@@ -294,7 +297,7 @@ export type SingleCommand =
       readonly nodeId: number | null;
       readonly mayBeRunning?: true;
     } & ResourceSettings &
-      Pick<ServiceRecord, 'diskLocations'>)
+      Pick<ServiceRecord, 'diskLocations' | 'tpm'>)
   /** `unset` names parameters to remove. */
   | {
       readonly type: 'resource-set';
@@ -416,6 +419,8 @@ export type SingleCommand =
       readonly expectUid: number;
       readonly diskLocations: readonly RecordedLocation[];
     }
+  /** Refused unless it comes from the node that `tpmSourceOf` names, or from the one that runs the VM. */
+  | { readonly type: 'service-tpm-changed'; readonly sid: string; readonly tpm: StoredTpm }
   | { readonly type: 'service-forget'; readonly sid: string; readonly expectUid: number };
 
 export function emptyState(): ClusterState {
@@ -541,6 +546,8 @@ export const limits = {
   text: 4_096,
   /** Characters in the definition of a resource. That of a large VM has 20 000. */
   definition: 65_536,
+  /** Characters in the state of a TPM. A new one has up to 12 000. */
+  tpmState: 65_536,
   /** Disks of one resource whose location is recorded. */
   diskLocations: 256,
   /** The highest priority of a node in a rule or group. */
@@ -602,14 +609,15 @@ function sizeOfSettings({ services, rules, groups, fenceDevices = {} }: ClusterS
 }
 
 type Sized = Pick<ResourceSettings, 'parameters' | 'definition' | 'probe' | 'comment' | 'requires' | 'after'> &
-  Pick<ServiceRecord, 'diskLocations'>;
+  Pick<ServiceRecord, 'diskLocations' | 'tpm'>;
 
 export function sizeOfResource(resource: Sized): number {
-  const { parameters, definition, probe, comment, requires, after, diskLocations } = resource;
+  const { parameters, definition, probe, comment, requires, after, diskLocations, tpm } = resource;
   return (
     (diskLocations === undefined ? 0 : JSON.stringify(diskLocations).length) +
     sizeOfParameters(parameters) +
     definition.length +
+    (tpm?.data.length ?? 0) +
     probe.length +
     comment.length +
     lengthOf(requires) +

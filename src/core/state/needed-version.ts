@@ -51,6 +51,7 @@ const commandsSince: Readonly<Record<Command['type'], number>> = {
   'cluster-stopped': 3,
   'cluster-start': 3,
   'cluster-started': 3,
+  'service-tpm-changed': 4,
 };
 
 export const forcedQuorumSince = commandsSince['quorum-forced'];
@@ -79,6 +80,12 @@ export const lineageSince = 4;
 
 export function storesLineage({ clusterVersion = 0 }: ClusterState): boolean {
   return clusterVersion >= lineageSince;
+}
+
+const tpmNeed: Need = { version: commandsSince['service-tpm-changed'], feature: 'storing TPM state' };
+
+export function storesTpm({ clusterVersion = 0 }: ClusterState): boolean {
+  return clusterVersion >= tpmNeed.version;
 }
 
 /** The version that introduced `isToResume` in a `ServiceRecord`. */
@@ -115,6 +122,7 @@ function needsOfFields(command: Command): Need[] {
       return [
         ...needsOfSettings(command),
         ...(command.diskLocations === undefined ? [] : [diskLocationsNeed]),
+        ...(command.tpm === undefined ? [] : [tpmNeed]),
         ...(command.mayBeRunning ? [{ version: ownershipSince, feature: 'adopting the guests of Proxmox VE' }] : []),
       ];
     case 'resource-set':

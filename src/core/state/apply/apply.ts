@@ -40,7 +40,7 @@ import {
   setResource,
   stopResource,
 } from './resources.js';
-import { expireEvacuation, markRunning, moveService, noteFound, recordDisks } from './services.js';
+import { expireEvacuation, markRunning, moveService, noteFound, recordDisks, recordTpm } from './services.js';
 
 export function apply(state: ClusterState, command: Command, index: number): ApplyResult {
   const result = dispatch(state, command, index);
@@ -171,6 +171,8 @@ function dispatch(state: ClusterState, command: Command, index: number): ApplyRe
       return noteFound(state, command);
     case 'service-rescue-expired':
       return expireEvacuation(state, command.sid, command.expectUid);
+    case 'service-tpm-changed':
+      return recordTpm(state, command);
     case 'service-disks-located':
       return recordDisks(state, command);
     case 'service-running':

@@ -18,6 +18,7 @@ import {
 } from '../cluster-state.js';
 import { managesWorkloads, tracksOwnership } from '../needed-version.js';
 import { isTransition, mayRun } from '../service-states.js';
+import { tpmSourceOf } from '../tpm.js';
 import { noSuchResource } from './resources.js';
 
 type Move = Command & { type: 'service-state' };
@@ -174,10 +175,15 @@ export function markRunning(state: ClusterState, sid: string, uid: number): Appl
   if (service === undefined) return noSuchResource(sid);
   if (service.uid !== uid || service.state !== 'started')
     return refuse('HF_CONFLICT', `${sid} has changed in the meantime`);
-  const { nodeId, definition } = service;
+  const { nodeId, definition, tpm } = service;
   const isTracked = definition !== '' && nodeId !== null && tracksOwnership(state);
   const kept = without(service, ['isToResume']);
-  state.services[sid] = { ...kept, running: true, failedStarts: 0, ...(isTracked && { lastRun: { nodeId, uid } }) };
+  state.services[sid] = {
+    ...kept,
+    running: true,
+    failedStarts: 0,
+    ...(isTracked && { lastRun: { nodeId, uid }, ...(tpm && { tpm: { ...tpm, nodeId } }) }),
+  };
   return done;
 }
 
@@ -194,9 +200,21 @@ export function recordDisks(state: ClusterState, command: Command & { type: 'ser
   const service = state.services[sid];
   if (service === undefined) return noSuchResource(sid);
   if (service.uid !== expectUid) return refuse('HF_CONFLICT', `${sid} has changed in the meantime`);
-  const changed = { ...service, diskLocations };
+  return replaceIfRoom(state, service, { ...service, diskLocations });
+}
+
+export function recordTpm(state: ClusterState, { sid, tpm }: Command & { type: 'service-tpm-changed' }): ApplyResult {
+  const service = state.services[sid];
+  if (service === undefined) return noSuchResource(sid);
+  const isHost = tpm.nodeId === service.nodeId && service.state === 'started';
+  if (!isHost && tpm.nodeId !== tpmSourceOf(service))
+    return refuse('HF_CONFLICT', `${sid} has run on another node since`);
+  return replaceIfRoom(state, service, { ...service, tpm });
+}
+
+function replaceIfRoom(state: ClusterState, service: ServiceRecord, changed: ServiceRecord): ApplyResult {
   const tooLarge = refuseTooLarge(state, sizeOfResource(service), sizeOfResource(changed));
   if (tooLarge !== null) return tooLarge;
-  state.services[sid] = changed;
+  state.services[service.sid] = changed;
   return done;
 }

@@ -27,8 +27,8 @@ export interface Domain {
   readonly usbDevices: readonly string[];
   /** The file with its UEFI variables, if libvirt keeps one on each node. */
   readonly variablesFile: string | null;
-  /** Its TPM is emulated, and libvirt keeps the state on each node. */
-  readonly hasLocalTpm: boolean;
+  /** The file with the state of its emulated TPM, relative to libvirt's directory for those; null if it has none there. */
+  readonly tpmId: string | null;
   /** A clause that names what prevents its live migration; null if nothing does. */
   readonly immovable: string | null;
   readonly hardware: Hardware;
@@ -140,7 +140,7 @@ export function readDomain(definition: string): Domain {
     needs: [...firmware.needs, ...devices.flatMap((device) => [...needsOf(device, name, devices), ...romOf(device)])],
     usbDevices: devices.flatMap(usbDevicesOf),
     variablesFile: firmware.variablesFile,
-    hasLocalTpm: devices.some(({ name, children }) => name === 'tpm' && children.some(keepsLocalState)),
+    tpmId: tpmIdOf(devices, uuid),
     immovable: devices.map(whyImmovable).find((why) => why !== null) ?? whyClockIsImmovable(root),
     hardware: readHardware(root, devices, definition),
   };
@@ -379,6 +379,12 @@ function usbDevicesOf(device: XmlElement): string[] {
 
 function keepsLocalState(backend: XmlElement): boolean {
   return attributeOf(backend, 'type') === 'emulator' && childOf(backend, 'source') === undefined;
+}
+
+function tpmIdOf(devices: readonly XmlElement[], uuid: string): string | null {
+  const backend = devices.flatMap(({ name, children }) => (name === 'tpm' ? children : [])).find(keepsLocalState);
+  if (backend === undefined) return null;
+  return `${uuid}/${attributeOf(backend, 'version') === '1.2' ? 'tpm1.2/tpm' : 'tpm2/tpm2'}-00.permall`;
 }
 
 // ---- firmware and hardware ----

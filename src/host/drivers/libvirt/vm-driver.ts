@@ -34,11 +34,12 @@ import { carryOut, forcedOff, nameOf, running, stopped, unable, unclear } from '
 import { runningVms } from '../running-guests.js';
 import { Preflight } from './checks/preflight.js';
 import { Requirements } from './checks/requirements.js';
-import { joinDefinition, splitDefinition } from './definitions/definition.js';
+import { joinDefinition, splitDefinition, type Vm } from './definitions/definition.js';
 import { definitionFormat } from './definitions/file-format.js';
 import { withoutMedia } from './definitions/media.js';
-import { changeOf, Ownership, type Purpose, type Vm } from './definitions/ownership.js';
+import { changeOf, Ownership, type Purpose } from './definitions/ownership.js';
 import { validateReplacement } from './definitions/replacement.js';
+import { TpmFiles } from './definitions/tpm-files.js';
 import { UefiTracker } from './definitions/uefi-tracker.js';
 import { UefiVariables } from './definitions/uefi-variables.js';
 import { policyFlawOf, withPolicy } from './disks/error-policy.js';
@@ -164,6 +165,7 @@ export class VmDriver implements ResourceDriver {
     this.definitions = new Ownership(libvirt, this.#runs, {
       directory: options.stateDirectory ?? null,
       root,
+      tpmFiles: new TpmFiles(run, root),
       graceMs: this.#times.graceMs,
       nowMs: options.nowMs ?? (() => performance.now()),
       warn: this.#warn,
@@ -467,6 +469,7 @@ export class VmDriver implements ResourceDriver {
     if (emptyDrives.length > 0) {
       this.#warn(`${given.resource.sid} starts without the medium in ${list(emptyDrives)}, which does not answer`);
     }
+    await this.definitions.tpm.beforeStart(vm, domain.tpmId);
     const variables = await this.#uefi.place(target);
     this.#uefi.forgetRun(target.resource.sid);
     await this.#lastWrites.forget(target.domain.uuid);
@@ -541,6 +544,7 @@ export class VmDriver implements ResourceDriver {
     const result = await this.#stop(given, path, killFromMs);
     if (result.outcome !== 'stopped' || result.hasVanished) return result;
     const { vm, xml } = await this.#trackIfPossible(given, 'leave');
+    await this.definitions.tpm.flush(vm);
     const { variables } = result.definition === undefined ? vm.cluster : splitDefinition(result.definition);
     const end = result.wasForced ? forcedOff(result.detail) : stopped(result.detail);
     return { ...end, ...changeOf(vm.cluster, { xml, variables }) };

@@ -607,7 +607,6 @@ t.test('adding a VM reports what it would lose', async (t) => {
     /snapshots/,
     /block jobs/,
     /host device/,
-    /TPM/,
     /UEFI/,
   ]);
 });

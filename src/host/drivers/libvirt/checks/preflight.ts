@@ -46,7 +46,7 @@ export class Preflight {
    */
   async remarks({ definition }: ResourceDefinition): Promise<readonly string[]> {
     const domain = readDomain(definition);
-    const { uuid, variablesFile, hasLocalTpm, immovable } = domain;
+    const { uuid, variablesFile, immovable } = domain;
     const path = await this.#libvirt.findByUuid(uuid);
     const snapshots = path === null ? 0 : await this.#libvirt.countSnapshots(path);
     const lacksVariables = variablesFile !== null && splitDefinition(definition).variables === null;
@@ -58,8 +58,6 @@ export class Preflight {
       immovable !== null &&
         `it cannot be live-migrated, because ${immovable}: use 'holdfast relocate', which restarts it`,
       ...(await this.#disks.remarks(definition, domain)),
-      hasLocalTpm &&
-        'its TPM state stays on this node, so on another node the guest may ask for its disk recovery key: keep that key at hand',
       lacksVariables &&
         'its UEFI variables cannot be stored in the cluster, so it starts elsewhere without its boot entries: put their file on shared storage, with <nvram> in its definition',
       ...(await unmonitoredDevices(definition, this.#requirements, this.#root)),

@@ -1,6 +1,7 @@
 /** Archives in files what Holdfast removes from libvirt, and reports it to the operator until the files are deleted. */
 
-import { access } from 'node:fs/promises';
+import { createHash } from 'node:crypto';
+import { access, readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Finding } from '../../../../ports/resource-driver.js';
 import { makeDirectory, writeDurably } from '../../../os/files.js';
@@ -9,6 +10,8 @@ import type { Ledger, SavedItem } from './ledger.js';
 
 /** Per VM. Older files stay, but are no longer reported. */
 const itemsReported = 4;
+/** Per VM, besides the first, which may be the only one from before the cluster stored any. */
+const tpmStatesKept = 16;
 
 const sentences: Readonly<Record<SavedItem['kind'], (path: string) => string>> = {
   edit: (path) =>
@@ -49,6 +52,19 @@ export class Archive {
     await this.#report(sid, 'snapshots', join(this.#directory, name));
   }
 
+  /** Keeps a TPM state unless it has that one already. Every move leaves one, so they are not reported. */
+  async keepTpm(sid: string, bytes: Buffer): Promise<void> {
+    if (this.#directory === null || bytes.length === 0) return;
+    const folder = join(this.#directory, `${fileNameOf(sid)}.tpm`);
+    await makeDirectory(this.#directory);
+    await makeDirectory(folder);
+    const ending = `.${createHash('sha256').update(bytes).digest('hex').slice(0, 16)}.permall`;
+    const kept = (await readdir(folder)).sort();
+    if (kept.some((name) => name.endsWith(ending))) return;
+    await writeDurably(join(folder, timestamp() + ending), () => bytes);
+    for (const name of kept.slice(1, 1 - tpmStatesKept)) await rm(join(folder, name), { force: true });
+  }
+
   async findings(sid: string): Promise<Finding[]> {
     const found: Finding[] = [];
     for (const { kind, path } of (await this.#ledger.get(sid))?.saved ?? []) {
@@ -81,5 +97,9 @@ function fileNameOf(sid: string): string {
 }
 
 function stamped(sid: string): string {
-  return `${fileNameOf(sid)}.${new Date().toISOString().replace(/[-:]/g, '')}`;
+  return `${fileNameOf(sid)}.${timestamp()}`;
+}
+
+function timestamp(): string {
+  return new Date().toISOString().replace(/[-:]/g, '');
 }

@@ -1,6 +1,7 @@
 import { limits } from '../../../../core/state/cluster-state.js';
+import type { ResourceDefinition } from '../../../../ports/resource-driver.js';
 import { parseXml, type XmlElement } from '../../../os/xml.js';
-import { childOf, devicesOf, forgottenMedium } from '../domain.js';
+import { childOf, type Domain, devicesOf, forgottenMedium } from '../domain.js';
 
 /**
  * A VM's definition as the cluster stores it: libvirt's XML, plus an extra element with the UEFI variables, which
@@ -10,6 +11,13 @@ export interface ClusterDefinition {
   readonly xml: string;
   /** Null if the VM has none, or too many. */
   readonly variables: string | null;
+}
+
+/** A managed VM, as of one state of the log. */
+export interface Vm {
+  readonly resource: ResourceDefinition;
+  readonly domain: Domain;
+  readonly cluster: ClusterDefinition;
 }
 
 /** libvirt distinguishes third-party elements by their namespace URI. */

@@ -31,28 +31,31 @@ import { isPathOf, isRefusal, type Libvirt, pausedBy } from '../libvirt.js';
 import { hasBlockJob } from '../qemu-process.js';
 import type { RunNotes } from '../run-notes.js';
 import { Archive } from './archive.js';
-import { type ClusterDefinition, indented, joinDefinition, splitDefinition, unindented } from './definition.js';
+import {
+  type ClusterDefinition,
+  indented,
+  joinDefinition,
+  splitDefinition,
+  unindented,
+  type Vm,
+} from './definition.js';
 import { describeChange, withLiveDisks } from './differences.js';
 import { digestOf, Ledger } from './ledger.js';
+import type { TpmFiles } from './tpm-files.js';
+import { TpmTracker } from './tpm-tracker.js';
 import { type Comparison, nextBaseline, type Verdict, verdictOn } from './verdict.js';
 
 export interface OwnershipOptions {
   /** For the ledger and the archive. Null: the ledger is kept in memory only, and nothing is archived. */
   readonly directory: string | null;
   readonly root: string;
+  readonly tpmFiles: TpmFiles;
   /** How long a running VM may stay transient, and a stale edit wait for the new owner to store the same. */
   readonly graceMs: number;
   readonly nowMs: () => number;
   readonly warn: (text: string) => void;
   /** Called when a VM has started, stopped or paused here, or runs here although another node owns it. */
   readonly onStateChange: (sid: string) => void;
-}
-
-/** A managed VM, as of one state of the log. */
-export interface Vm {
-  readonly resource: ResourceDefinition;
-  readonly domain: Domain;
-  readonly cluster: ClusterDefinition;
 }
 
 /** The result of a sync. */
@@ -86,6 +89,7 @@ const syncAttempts = 3;
 class ConcurrentEdit extends Error {}
 
 export class Ownership implements DefinitionKeeper {
+  readonly tpm: TpmTracker;
   readonly #libvirt: Libvirt;
   readonly #runs: RunNotes;
   readonly #options: OwnershipOptions;
@@ -110,6 +114,7 @@ export class Ownership implements DefinitionKeeper {
     this.#options = options;
     this.#ledger = new Ledger(options.directory, options.warn);
     this.#archive = new Archive(options.directory, this.#ledger, options.warn);
+    this.tpm = new TpmTracker({ ...options, files: options.tpmFiles, archive: this.#archive, vms: this.#vms });
     const each = (matches: (domain: Domain, sid: string) => boolean, isStateChange: boolean): void => {
       for (const [sid, { domain }] of this.#vms) {
         if (!matches(domain, sid)) continue;
@@ -130,8 +135,10 @@ export class Ownership implements DefinitionKeeper {
 
   retain(sids: ReadonlySet<string>): void {
     // Its owner may be down, or no longer define it.
-    for (const [sid, { cluster }] of this.#vms) {
-      if (!sids.has(sid)) this.#archive.keepCopy(sid, indented(cluster.xml)).catch(() => undefined);
+    for (const [sid, vm] of this.#vms) {
+      if (sids.has(sid)) continue;
+      this.#archive.keepCopy(sid, indented(vm.cluster.xml)).catch(() => undefined);
+      void this.tpm.release(vm);
     }
     for (const known of [
       this.#vms,
@@ -150,6 +157,8 @@ export class Ownership implements DefinitionKeeper {
     const { vm, xml, path, ...sync } = await this.track(this.parse(resource), 'follow');
     const { role } = custodyOf(vm.resource);
     const hasCleared = path !== null && role !== 'unowned' && (await this.#clearAutostart(vm, path));
+    // A failure must not hold back an edit. The next start tries again, and reports it.
+    if (vm.domain.tpmId !== null) await this.#followTpm(vm, path).catch(() => undefined);
     // The UEFI variables belong to the previous VM of this name.
     const variables = xml === vm.cluster.xml || readDomain(xml).uuid === vm.domain.uuid ? vm.cluster.variables : null;
     const change = changeOf(vm.cluster, { xml, variables });
@@ -225,7 +234,7 @@ export class Ownership implements DefinitionKeeper {
 
   /** Returns the findings about the copies on this node, for the operator. @param path the VM's path in libvirt */
   async findings(sid: string, { name }: Domain, path: string | null): Promise<Finding[]> {
-    const found = await this.#archive.findings(sid);
+    const found = [...(await this.#archive.findings(sid)), ...this.tpm.findings(sid)];
     if (path !== null) {
       if (name === nameOf(sid) || (await this.#libvirt.findByName(nameOf(sid))) === null) return found;
       const remedy = `to manage the other one instead, run 'holdfast remove ${sid}' and add it again`;
@@ -486,6 +495,12 @@ export class Ownership implements DefinitionKeeper {
     if ((this.sidOf(readDomain(copy.xml).uuid) ?? vm.resource.sid) !== vm.resource.sid) return null;
     const verdict = await this.#classify(vm, copy, custody);
     return verdict === 'outdated' && (await this.#libvirt.statusOf(path)).state !== 'off' ? null : { copy, verdict };
+  }
+
+  async #followTpm(vm: Vm, path: string | null): Promise<void> {
+    const state = path === null ? 'off' : (await this.#libvirt.statusOf(path)).state;
+    if (state === 'off') await this.tpm.whileOff(vm, path !== null);
+    if (state === 'running') await this.tpm.whileRunning(vm);
   }
 
   async #clearAutostart({ resource: { sid } }: Vm, path: string): Promise<boolean> {

@@ -1,6 +1,6 @@
 /** Decides when a VM's UEFI variables are read, and whether this node or the cluster has the newer ones. */
 
-import type { Vm } from './ownership.js';
+import type { Vm } from './definition.js';
 import type { UefiVariables } from './uefi-variables.js';
 
 /** The interval at which the variables of a running VM are read. A guest changes them at most a few times per boot. */

@@ -1,0 +1,39 @@
+/** What adding or moving a VM means for the state of its emulated TPM. */
+
+import { HoldfastError } from '../../core/errors.js';
+import { typeOf } from '../../core/names.js';
+import { type Command, limits, type ServiceRecord } from '../../core/state/cluster-state.js';
+import { storesTpm } from '../../core/state/needed-version.js';
+import { tpmSourceOf } from '../../core/state/tpm.js';
+import type { ResourceDriver } from '../../ports/resource-driver.js';
+import type { ChangeContext } from './planned-change.js';
+
+type Addition = Command & { type: 'resource-add' };
+
+/** Adds this node's TPM state, because the first start may be on another node. If it cannot be stored, the VM starts here. */
+export async function withTpm(
+  context: ChangeContext,
+  driver: ResourceDriver,
+  command: Addition,
+): Promise<{ readonly added: Addition; readonly warnings: readonly string[] }> {
+  const { state, selfId } = context;
+  const found = await driver.definitions?.tpm?.find(command.definition).catch(({ message }: Error) => {
+    throw new HoldfastError('HF_BUSY', `${command.sid} cannot be added, because ${message}`);
+  });
+  if (!found || selfId === null) return { added: command, warnings: [] };
+  if (storesTpm(state) && found.data.length <= limits.tpmState)
+    return { added: { ...command, tpm: { ...found, nodeId: selfId } }, warnings: [] };
+  return { added: { ...command, nodeId: command.nodeId ?? selfId }, warnings: [unstored(context)] };
+}
+
+/** For a move that is not live. */
+export function tpmWarnings(context: ChangeContext, service: ServiceRecord, targetId: number): string[] {
+  const driver = context.drivers.get(typeOf(service.sid));
+  const isLost = tpmSourceOf(service) !== targetId && driver?.definitions?.tpm?.isUnstored(service);
+  return isLost ? [unstored(context)] : [];
+}
+
+function unstored({ state }: ChangeContext): string {
+  const remedy = storesTpm(state) ? 'keep that key at hand' : 'finish the upgrade first, see holdfast-upgrade(7)';
+  return `its TPM state is not stored in the cluster, so after a start on another node the guest may ask for its disk recovery key: ${remedy}`;
+}
