@@ -2,6 +2,7 @@
 
 import type { Problem } from '../../../../core/problem.js';
 import { problem } from '../../../../core/problem.js';
+import { list } from '../../../../core/text.js';
 import { type CommandRunner, runChild } from '../../../os/process.js';
 import type { Libvirt } from '../libvirt.js';
 import { VmDriver } from '../vm-driver.js';
@@ -39,27 +40,52 @@ export async function findMoveProblems(
     return remarks.map((remark) => ['note', problem(`${sid}: ${remark}`)]);
   };
   const found = await Promise.all([
-    ...nodes.map((node) => problemWithNode(node, migrateUri, run)),
+    problemsWithNodes(nodes, migrateUri, run),
     // If the local libvirt does not answer, the agent's own checks report it.
     ...sids.map((sid) => remarksOn(sid).catch(() => [])),
   ]);
   return found.flat();
 }
 
+async function problemsWithNodes(
+  nodes: readonly string[],
+  migrateUri: string,
+  run: CommandRunner,
+): Promise<MoveProblem[]> {
+  const [own, ...others] = await Promise.all([
+    askHost('this node', 'qemu:///system', run),
+    ...nodes.map((node) => askHost(node, migrateUri.replace('{node}', node), run)),
+  ]);
+  const hosts = [own, ...others];
+  const twins = [...new Set(hosts.flatMap(({ uuid }) => uuid ?? []))].flatMap((uuid) => {
+    const names = hosts.filter((host) => host.uuid === uuid).map(({ node }) => node);
+    const what = `VMs cannot be live-migrated between ${list(names)}, because libvirt has the same host UUID on them (${uuid})`;
+    const remedy = 'give each its own host_uuid in /etc/libvirt/libvirtd.conf, and restart libvirtd';
+    return names.length > 1 ? [problem(what, remedy)] : [];
+  });
+  return [...others.flatMap(({ failure }) => failure ?? []), ...twins].map((each) => ['warning', each]);
+}
+
+interface Host {
+  readonly node: string;
+  /** libvirt takes it from the firmware, where clones and some boards have the same. */
+  readonly uuid?: string | undefined;
+  readonly failure?: Problem;
+}
+
 /** Connects as the local libvirt would. */
-async function problemWithNode(node: string, migrateUri: string, run: CommandRunner): Promise<MoveProblem[]> {
-  const uri = migrateUri.replace('{node}', node);
+async function askHost(node: string, uri: string, run: CommandRunner): Promise<Host> {
   const end = await run('check:moves', {
     file: 'virsh',
-    args: ['--connect', uri, 'hostname'],
+    args: ['--connect', uri, 'capabilities'],
     environment: { PATH: process.env.PATH ?? '', LC_ALL: 'C' },
     timeoutMs: connectMs,
     killGraceMs: 1_000,
-    keepBytes: 4_096,
+    keepBytes: 4 * 1024 * 1024,
   });
-  if (end.kind === 'exit' && end.status === 0) return [];
+  if (end.kind === 'exit' && end.status === 0) return { node, uuid: /<host>\s*<uuid>([^<]+)/.exec(end.stdout)?.[1] };
   const why = end.kind === 'timeout' ? 'no answer' : end.stderr.trim().split('\n').at(-1) || end.kind;
   const remedy = `run 'virsh --connect ${uri} hostname' as root, and fix what it reports`;
   const what = `VMs cannot be live-migrated to ${node}, because its libvirt is unreachable (${why})`;
-  return [['warning', problem(what, remedy)]];
+  return { node, failure: problem(what, remedy) };
 }
