@@ -2,9 +2,10 @@
 
 import { availableParallelism, cpus, freemem, totalmem } from 'node:os';
 import { setImmediate as turn } from 'node:timers/promises';
-import type { NodeLoad, ServiceLoad } from '../core/state/load.js';
+import type { HugePagePool, NodeLoad, ServiceLoad } from '../core/state/load.js';
 import type { LoadMeter } from '../ports/load-meter.js';
 import type { ResourceDefinition, ResourceDriver, ResourceUsage, UsageReader } from '../ports/resource-driver.js';
+import { mayReserveAtStart, readHugePages, reclaimableArcBytes } from './os/memory.js';
 
 /** Figures that could not be refreshed for this long are dropped. */
 const staleMs = 120_000;
@@ -28,13 +29,16 @@ interface Run {
 export class HostLoadMeter implements LoadMeter {
   readonly #drivers: ReadonlyMap<string, ResourceDriver>;
   readonly #nowMs: () => number;
+  readonly #root: string;
   #earlier = cpuTimes();
   /** By sid. */
   readonly #runs = new Map<string, Run>();
   /** The types that are being measured. A type whose driver is waiting for systemd does not block the others. */
   readonly #busy = new Set<string>();
 
-  constructor(drivers: ReadonlyMap<string, ResourceDriver>, nowMs: () => number = () => performance.now()) {
+  /** @param root prefix of /etc, /proc and /sys, for tests */
+  constructor(drivers: ReadonlyMap<string, ResourceDriver>, nowMs: () => number = () => performance.now(), root = '/') {
+    this.#root = root;
     this.#drivers = drivers;
     this.#nowMs = nowMs;
   }
@@ -47,11 +51,13 @@ export class HostLoadMeter implements LoadMeter {
     this.#earlier = now;
     const cpuCount = availableParallelism();
     const memoryBytes = totalmem();
+    const hugePages = poolsIn(this.#root);
     return {
       cpus: cpuCount,
       memoryBytes,
       usedCpus: total > 0 ? Math.max(0, cpuCount * (1 - idle / total)) : 0,
-      usedMemoryBytes: Math.max(0, memoryBytes - freemem()),
+      usedMemoryBytes: Math.max(0, memoryBytes - freemem() - reclaimableArcBytes(this.#root)),
+      ...(hugePages.length > 0 && { hugePages }),
     };
   }
 
@@ -111,6 +117,12 @@ export class HostLoadMeter implements LoadMeter {
       this.#runs.set(resource.sid, { read, usage, readAtMs: this.#nowMs(), load: null });
     }
   }
+}
+
+function poolsIn(root: string): HugePagePool[] {
+  return readHugePages(root)
+    .filter(({ bytes }) => bytes > 0)
+    .map(({ maxBytes, ...pool }) => ({ ...pool, canGrow: maxBytes > pool.bytes || mayReserveAtStart(root) }));
 }
 
 function ofType({ type }: ResourceDriver, resources: readonly ResourceDefinition[]): ResourceDefinition[] {

@@ -185,9 +185,23 @@ const hostReport = z.object({
   ),
 });
 
+const hugePagePool = z.object({
+  pageKiB: amount,
+  isDefault: z.boolean(),
+  bytes: amount,
+  freeBytes: amount,
+  canGrow: z.boolean(),
+});
+
 const nodeReport = z.object({
   sinceIndex: count,
-  node: z.object({ cpus: amount, memoryBytes: amount, usedCpus: amount, usedMemoryBytes: amount }),
+  node: z.object({
+    cpus: amount,
+    memoryBytes: amount,
+    usedCpus: amount,
+    usedMemoryBytes: amount,
+    hugePages: z.exactOptional(z.array(hugePagePool).max(32)),
+  }),
   otherGuests: count,
   services: z
     .array(z.object({ sid, maxCpus: amount, maxMemoryBytes: amount, cpus: amount, memoryBytes: amount }))

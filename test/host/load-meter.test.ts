@@ -170,3 +170,23 @@ t.test('a figure that other agents would reject is not reported', async (t) => {
   const { measure } = meterOf([{ type: 'vm', findUsage: async () => read } as unknown as ResourceDriver]);
   for (let round = 0; round < 3; round++) t.same(await measure([resource('vm:1')]), []);
 });
+
+t.test('a node reports its huge pages, and the ARC above its minimum as free', async (t) => {
+  const pages = { nr_hugepages: '100\n', free_hugepages: '60\n', resv_hugepages: '10\n' };
+  const root = t.testdir({
+    proc: { meminfo: 'Hugepagesize:       2048 kB\n', spl: { kstat: { zfs: {} } } },
+    sys: { kernel: { mm: { hugepages: { 'hugepages-2048kB': pages, 'hugepages-1048576kB': { nr_hugepages: '0' } } } } },
+  });
+  const meter = new HostLoadMeter(new Map(), undefined, root);
+  const pool = { pageKiB: 2_048, isDefault: true, bytes: 200 * mebibyte, freeBytes: 100 * mebibyte, canGrow: false };
+  t.same(meter.node().hugePages, [pool]);
+  mkdirSync(join(root, 'etc/libvirt/hooks/qemu.d/reserve'), { recursive: true });
+  t.same(meter.node().hugePages, [{ ...pool, canGrow: true }]);
+  const usedWith = (minBytes: number): number => {
+    const rows = `hdr_size    4    1\nc_min       4    ${minBytes}\nsize        4    ${2 ** 50}\n`;
+    writeFileSync(join(root, 'proc/spl/kstat/zfs/arcstats'), rows);
+    return meter.node().usedMemoryBytes;
+  };
+  t.equal(usedWith(mebibyte), 0);
+  t.ok(usedWith(2 ** 50) > 0);
+});

@@ -19,11 +19,12 @@ import {
 } from '../state/cluster-state.js';
 import { type Findings, lostRequirement } from '../state/dependencies.js';
 import { type Electorate, nodeName, votesOf } from '../state/electorate.js';
-import type { ServiceLoad } from '../state/load.js';
+import { bytesPerMiB, type ServiceLoad } from '../state/load.js';
 import { mayRun, type ServiceState, seeksNode } from '../state/service-states.js';
 import { healthBars, healthDoubts } from './health/bars.js';
 import type { HealthFault } from './health/faults.js';
-import { bytesPerMiB, memoryLimits } from './memory/limit.js';
+import { poolsOf } from './memory/huge-pages.js';
+import { memoryLimits } from './memory/limit.js';
 import { asksForReset, nodeToReset, type Unstoppable } from './unstoppable.js';
 
 export interface ManagerInput {
@@ -461,6 +462,7 @@ function placementNodes(
       name: record.name,
       unavailable: unavailability(record, input, mayReset ? stuckSid : undefined),
       load: report?.node ?? null,
+      pools: poolsOf(input.state, record.nodeId, report),
       ...memoryLimitOf(record.nodeId),
       otherGuests: report?.otherGuests ?? 0,
       barred: new Map([

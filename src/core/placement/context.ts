@@ -6,8 +6,9 @@
 
 import { compareText } from '../names.js';
 import type { NodeLoad, ServiceLoad } from '../state/load.js';
+import { type MemoryLack, type PlacementPool, Pools } from './pools.js';
 import type { Bundle, CompiledRules, NodeChoice, Separation } from './rules.js';
-import { type Scheduling, Usage } from './usage.js';
+import { type Presence, type Scheduling, Usage } from './usage.js';
 
 export interface PlacementNode {
   readonly nodeId: number;
@@ -21,6 +22,8 @@ export interface PlacementNode {
    * `enoughBytes` may be only a lower bound, which is much cheaper.
    */
   readonly usableBytes?: (enoughBytes: number) => number;
+  /** Its huge pages, which `usableBytes` does not include. */
+  readonly pools?: readonly PlacementPool[] | undefined;
   /** Guests on the node that Holdfast does not manage. */
   readonly otherGuests: number;
   /** The resources that cannot start on the node, each with the reason. */
@@ -111,6 +114,9 @@ export class PlacementContext {
   private readonly booked = new Map<string, number>();
   private readonly bookedBytes: Counts = new Map();
 
+  /** How much of both is in huge pages, for the nodes that have some. */
+  private readonly pools = new Map<number, Pools>();
+
   constructor({ rules, nodes, services, scheduling }: PlacementInput) {
     this.rules = rules;
     this.scheduling = scheduling;
@@ -118,6 +124,7 @@ export class PlacementContext {
     this.available = this.nodes.filter((node) => node.unavailable === null);
     this.byId = new Map(nodes.map((node) => [node.nodeId, node]));
     this.usage = new Usage(this.available, scheduling);
+    for (const { nodeId, pools } of nodes) if (pools !== undefined) this.pools.set(nodeId, new Pools(pools));
     this.given = services;
     services.forEach((service) => {
       this.count(service, 1);
@@ -213,18 +220,33 @@ export class PlacementContext {
     return bytes;
   }
 
+  /**
+   * Returns how much the node's huge pages can give to the resource, or the figures if they are too few.
+   * @param withBundle also to the rest of its bundle, as far as that is not there yet
+   */
+  hugePagesFor(nodeId: number, sid: string, withBundle: boolean): number | MemoryLack {
+    const pools = this.pools.get(nodeId);
+    if (pools === undefined) return 0;
+    const sizeOf = (each: string): number => {
+      const service = this.service(each);
+      return service === null || headingFor(service) === nodeId ? 0 : (service.load?.maxMemoryBytes ?? 0);
+    };
+    return pools.cover(withBundle ? this.bundle(sid).sids : [sid], sizeOf, this.booked.get(sid) !== nodeId);
+  }
+
   reservedBytes(nodeId: number): number {
     return this.reserved.get(nodeId) ?? 0;
   }
 
   /**
-   * Returns how much memory the resource may use on the node. Infinite if memory is not a limit, or unknown.
+   * Returns how much ordinary memory the resource may use on the node. Infinite if that is not a limit, or unknown.
    * Reservations give way to a resource that has one there itself, or two of them could wait for each other.
    * @param neededBytes a result of at least this may be only a lower bound
    */
   spareBytes(nodeId: number, sid: string, neededBytes = Number.POSITIVE_INFINITY): number {
     const bookedBytes = this.booked.get(sid) === nodeId ? 0 : (this.bookedBytes.get(nodeId) ?? 0);
-    const takenBytes = this.reservedBytes(nodeId) + bookedBytes;
+    const takenBytes =
+      this.reservedBytes(nodeId) + bookedBytes - (this.pools.get(nodeId)?.takenBytes(bookedBytes > 0) ?? 0);
     return (this.byId.get(nodeId)?.usableBytes?.(takenBytes + neededBytes) ?? Number.POSITIVE_INFINITY) - takenBytes;
   }
 
@@ -237,11 +259,15 @@ export class PlacementContext {
   book(sid: string, nodeId: number | null): void {
     const bytes = this.service(sid)?.load?.maxMemoryBytes ?? 0;
     const before = this.booked.get(sid);
-    if (before !== undefined) add(this.bookedBytes, before, -bytes);
+    if (before !== undefined) {
+      add(this.bookedBytes, before, -bytes);
+      this.pools.get(before)?.add(sid, 'booked', -bytes);
+    }
     if (nodeId === null) this.booked.delete(sid);
     else {
       this.booked.set(sid, nodeId);
       add(this.bookedBytes, nodeId, bytes);
+      this.pools.get(nodeId)?.add(sid, 'booked', bytes);
     }
   }
 
@@ -274,14 +300,27 @@ export class PlacementContext {
     this.count(changed, 1);
   }
 
+  private countLoad(
+    { sid, load }: PlacedService,
+    nodeId: number,
+    presence: Presence,
+    isReserved: boolean,
+    sign: 1 | -1,
+  ): void {
+    const bytes = load !== null && isReserved ? sign * load.maxMemoryBytes : 0;
+    if (bytes !== 0) add(this.reserved, nodeId, bytes);
+    const isPooled = load !== null && this.pools.size > 0 && this.pools.get(nodeId)?.add(sid, 'reserved', bytes);
+    // The measured load includes a whole pool, used or not.
+    const added = isPooled && this.scheduling !== 'static' ? { ...load, memoryBytes: 0, maxMemoryBytes: 0 } : load;
+    this.usage.change(nodeId, added, presence, sign);
+  }
+
   private count(service: PlacedService, sign: 1 | -1): void {
-    const { nodeId, targetNodeId, occupies, running, measured, load } = service;
+    const { nodeId, targetNodeId, occupies, running, measured } = service;
     const awaited = expectedAt(service);
     const countsAt = occupies ? nodeId : awaited;
-    if (countsAt !== null) this.usage.change(countsAt, load, measured ? 'measured' : 'starting', sign);
-    if (targetNodeId !== null) this.usage.change(targetNodeId, load, running ? 'arriving' : 'starting', sign);
-    if (load !== null && occupies && nodeId !== null) add(this.reserved, nodeId, sign * load.maxMemoryBytes);
-    if (load !== null && targetNodeId !== null) add(this.reserved, targetNodeId, sign * load.maxMemoryBytes);
+    if (countsAt !== null) this.countLoad(service, countsAt, measured ? 'measured' : 'starting', occupies, sign);
+    if (targetNodeId !== null) this.countLoad(service, targetNodeId, running ? 'arriving' : 'starting', true, sign);
     const bundle = this.rules.bundles.get(service.sid);
     if (bundle === undefined || (bundle.sids.length === 1 && bundle.separations.length === 0)) return;
     const heading = headingFor(service);

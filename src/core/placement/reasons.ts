@@ -107,9 +107,9 @@ function remarksOn(situation: Situation, node: PlacementNode): string[] {
 
 /** The end of a sentence that begins with the resource. */
 export function lackOfRoom(situation: Situation, node: PlacementNode): string {
-  const { neededBytes, freeBytes } = room(situation, node);
+  const { neededBytes, freeBytes, isOfHugePages } = room(situation, node);
   const left = gibibytes(Math.max(0, freeBytes ?? 0));
-  return `may need ${gibibytes(neededBytes)} of memory, and ${node.name} has ${left} free`;
+  return `may need ${gibibytes(neededBytes)} of ${isOfHugePages ? 'huge pages' : 'memory'}, and ${node.name} has ${left} free`;
 }
 
 /** Returns how the memory limit keeps the resource off the node, as a clause; null if it does not. */
@@ -118,7 +118,7 @@ export function whyTooSmall(context: PlacementContext, sid: string, node: Placem
   if (lack !== null && node.load === null) return `${node.name} has not reported its memory yet`;
   return (
     lack &&
-    `it needs ${gibibytes(lack.neededBytes)} of memory, and ${node.name} has ${gibibytes(Math.max(0, lack.freeBytes))} left`
+    `it needs ${gibibytes(lack.neededBytes)} of ${lack.isOfHugePages ? 'huge pages' : 'memory'}, and ${node.name} has ${gibibytes(Math.max(0, lack.freeBytes))} left`
   );
 }
 

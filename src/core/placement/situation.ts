@@ -5,6 +5,7 @@
 
 import { compareText } from '../names.js';
 import { headingFor, type PlacementContext, type PlacementNode } from './context.js';
+import type { MemoryLack } from './pools.js';
 import type { Bundle } from './rules.js';
 
 /**
@@ -169,12 +170,14 @@ export function lackOfMemory(
   context: PlacementContext,
   sid: string,
   { nodeId, usableBytes }: PlacementNode,
-): { neededBytes: number; freeBytes: number } | null {
+): MemoryLack | null {
   if (usableBytes === undefined) return null;
   const service = context.service(sid);
   if ((service?.occupies && service.nodeId === nodeId) || service?.targetNodeId === nodeId) return null;
   const isAwaited = context.placesOf(context.bundle(sid)).has(nodeId);
-  const neededBytes = isAwaited ? (service?.load?.maxMemoryBytes ?? 0) : context.memoryOfBundleBytes(sid);
+  const pooled = context.hugePagesFor(nodeId, sid, !isAwaited);
+  if (typeof pooled !== 'number') return pooled;
+  const neededBytes = (isAwaited ? (service?.load?.maxMemoryBytes ?? 0) : context.memoryOfBundleBytes(sid)) - pooled;
   if (neededBytes === 0) return null;
   const freeBytes = context.spareBytes(nodeId, sid, neededBytes);
   return neededBytes > freeBytes ? { neededBytes, freeBytes } : null;
@@ -189,9 +192,11 @@ export function hasRoom(situation: Situation, node: PlacementNode): boolean {
 export function room(
   { context, query, bundle }: Situation,
   { nodeId }: PlacementNode,
-): { neededBytes: number; freeBytes: number | null } {
+): { neededBytes: number; freeBytes: number | null; isOfHugePages?: true } {
+  const pooled = context.hugePagesFor(nodeId, query.sid, true);
+  if (typeof pooled !== 'number') return pooled;
   return {
-    neededBytes: context.memoryNeededBytes(bundle, nodeId, query.sid),
+    neededBytes: context.memoryNeededBytes(bundle, nodeId, query.sid) - pooled,
     freeBytes: context.usage.freeMemoryBytes(nodeId),
   };
 }

@@ -12,6 +12,7 @@ import { checkDryRun } from '../invariants/rules/dry-runs.js';
 import type { FuzzRule, FuzzViolation, Proof } from '../invariants/verdict.js';
 import type { SimNode } from '../world/node.js';
 import type { WorldOptions } from '../world/options.js';
+import { defaultCapacity } from '../world/resources.js';
 import { World } from '../world/world.js';
 import { recordWithDevices } from './fence-device-faults.js';
 import { Settling } from './liveness.js';
@@ -61,7 +62,15 @@ class FuzzRun {
       ...options,
       ...plan.times,
       seed: plan.seed,
-      nodes: [...plan.nodes, ...plan.spares.map((nodeId) => ({ nodeId, name: `node${nodeId}`, isSpare: true }))],
+      nodes: [
+        ...plan.nodes,
+        ...plan.spares.map((nodeId) => ({
+          nodeId,
+          name: `node${nodeId}`,
+          isSpare: true,
+          load: plan.nodes[0]?.load ?? defaultCapacity,
+        })),
+      ],
       fenceBoundMs: plan.fenceBoundMs,
       deviceVotes: plan.deviceVotes,
       network: plan.network,

@@ -3,7 +3,7 @@
 import type { Command } from '../../core/state/cluster-state.js';
 import type { ResourceSettings } from '../../core/state/settings.js';
 import type { TimedFault } from '../faults.js';
-import { defaultCapacity } from '../world/resources.js';
+import { capacityWithHugePages, defaultCapacity, hugePagesDefinition } from '../world/resources.js';
 import { Random } from '../world/time.js';
 import { bootstrapMs, type FuzzPlan } from './plan.js';
 
@@ -67,7 +67,10 @@ function withBusyNodes(plan: FuzzPlan, random: Random): FuzzPlan {
 
 function withLargeResources(plan: FuzzPlan, random: Random): FuzzPlan {
   const nodeMiB = defaultCapacity.memoryBytes / 2 ** 20;
-  return withAdditions(plan, () => ({ memoryMiB: (nodeMiB * random.int(2, 6)) / 8 }));
+  const sized = withAdditions(plan, () => ({ memoryMiB: (nodeMiB * random.int(2, 6)) / 8 }));
+  if (!random.chance(0.4)) return sized;
+  const nodes = plan.nodes.map((node) => ({ ...node, load: capacityWithHugePages() }));
+  return withAdditions({ ...sized, nodes }, () => (random.chance(0.5) ? { definition: hugePagesDefinition } : {}));
 }
 
 function additionIn({ atMs, fault }: TimedFault): Addition | null {

@@ -1,7 +1,7 @@
 /** Which resources should run, and where they could, by the true log and the rules as the user wrote them. */
 
 import type { ClusterState, NodeRecord, ServiceRecord } from '../../core/state/cluster-state.js';
-import { defaultCapacity } from '../world/resources.js';
+import { defaultCapacity, hugePagesDefinition } from '../world/resources.js';
 import { breachAt, isAt, type RulesInForce } from './rules/placement.js';
 
 export function shouldRun(state: ClusterState, service: ServiceRecord): boolean {
@@ -48,8 +48,11 @@ export function couldTake(state: ClusterState, rules: RulesInForce, sid: string,
 
 /** True if one node can run all of these resources. In a random run, all nodes are alike. */
 export function fitsInMemory({ options, clusterVersion }: ClusterState, services: readonly ServiceRecord[]): boolean {
-  const neededBytes = services.reduce((sum, { memoryMiB }) => sum + memoryMiB * 2 ** 20, 0);
-  return options.overcommit || clusterVersion === undefined || neededBytes <= defaultCapacity.memoryBytes;
+  const fits = (inHugePages: boolean): boolean =>
+    services
+      .filter(({ definition }) => (definition === hugePagesDefinition) === inHugePages)
+      .reduce((sum, { memoryMiB }) => sum + memoryMiB * 2 ** 20, 0) <= defaultCapacity.memoryBytes;
+  return options.overcommit || clusterVersion === undefined || (fits(false) && fits(true));
 }
 
 /** True if a resource on that node has to run together with another one, which a rule keeps apart from this one. */

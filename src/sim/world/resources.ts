@@ -1,7 +1,7 @@
 /** The simulated resources: how long their operations take, what goes wrong with them, and how much load they cause. */
 
 import type { Failpoint } from '../../core/protocol/bugs.js';
-import type { NodeLoad, ServiceLoad } from '../../core/state/load.js';
+import type { HugePagePool, NodeLoad, ServiceLoad } from '../../core/state/load.js';
 import type { LoadMeter } from '../../ports/load-meter.js';
 import type {
   HealthNeeds,
@@ -362,9 +362,18 @@ function killed(waitMs: number): OperationResult {
 }
 
 /** Cores and memory of a node. */
-export type Capacity = Pick<NodeLoad, 'cpus' | 'memoryBytes'>;
+export type Capacity = Pick<NodeLoad, 'cpus' | 'memoryBytes' | 'hugePages'>;
 
 export const defaultCapacity: Capacity = { cpus: 24, memoryBytes: 128 * 1024 ** 3 };
+
+/** Has as much again in huge pages. */
+export function capacityWithHugePages(pool: Partial<HugePagePool> = {}): Capacity {
+  const { cpus, memoryBytes: bytes } = defaultCapacity;
+  const hugePages = [{ pageKiB: 2_048, isDefault: true, bytes, freeBytes: bytes, canGrow: false, ...pool }];
+  return { cpus, memoryBytes: 2 * bytes, hugePages };
+}
+
+export const hugePagesDefinition = '<domain><memoryBacking><hugepages/></memoryBacking></domain>';
 
 /** The load of each resource, which is the same on every node. */
 export class ServiceLoads {
@@ -397,7 +406,7 @@ export class SimLoadMeter implements LoadMeter {
 
   node(): NodeLoad | null {
     let usedCpus = 0;
-    let usedMemoryBytes = 0;
+    let usedMemoryBytes = this.capacity.hugePages?.reduce((sum, { bytes }) => sum + bytes, 0) ?? 0;
     for (const sid of this.#running) {
       const load = this.#services.get(sid);
       usedCpus += load?.cpus ?? 0;

@@ -6,10 +6,10 @@
 import type { PlacementNode } from '../../placement/context.js';
 import type { Heartbeat, NodeReport } from '../../protocol/messages.js';
 import type { ClusterState, ServiceRecord } from '../../state/cluster-state.js';
+import { bytesPerMiB } from '../../state/load.js';
 import { managesWorkloads } from '../../state/needed-version.js';
 import { mayRun } from '../../state/service-states.js';
-
-export const bytesPerMiB = 1024 * 1024;
+import { poolFor } from './huge-pages.js';
 
 export function limitsMemory(state: ClusterState): boolean {
   return managesWorkloads(state) && !state.options.overcommit;
@@ -70,7 +70,7 @@ function byNode(services: readonly ServiceRecord[]): Map<number | null, ServiceR
 
 /**
  * Returns a node's memory, minus what is used by everything other than resources of known size. Those count with their
- * full size instead, because a VM that has just booted uses little of it.
+ * full size instead, because a VM that has just booted uses little of it. Huge pages are no part of it.
  */
 function usableBytes(
   { services }: ClusterState,
@@ -78,18 +78,20 @@ function usableBytes(
   hosted: readonly ServiceRecord[],
   strays: readonly string[],
 ): number {
-  const statedBytes = (sid: string): number => (services[sid]?.memoryMiB ?? 0) * bytesPerMiB;
+  const isPooled = (sid: string): boolean => poolFor(services[sid], report.node) !== undefined;
+  const statedBytes = (sid: string): number => (isPooled(sid) ? 0 : (services[sid]?.memoryMiB ?? 0) * bytesPerMiB);
   const measured = new Set<string>();
   let otherBytes = report.node.usedMemoryBytes;
   for (const { sid, memoryBytes, maxMemoryBytes } of report.services) {
     const service = memoryBytes === 0 ? undefined : services[sid];
-    if (service === undefined || service.state === 'ignored') continue;
+    if (service === undefined || service.state === 'ignored' || isPooled(sid)) continue;
     if (service.memoryMiB > 0) measured.add(sid);
     else if (maxMemoryBytes === 0) continue;
     otherBytes -= memoryBytes;
   }
   // An OCF resource is not measured, so it is assumed to use its configured size.
-  for (const { sid, memoryMiB } of hosted) if (!measured.has(sid)) otherBytes -= memoryMiB * bytesPerMiB;
+  for (const { sid } of hosted) if (!measured.has(sid)) otherBytes -= statedBytes(sid);
   const strayBytes = strays.reduce((sum, sid) => sum + statedBytes(sid), 0);
-  return report.node.memoryBytes - Math.max(strayBytes, otherBytes);
+  const poolBytes = report.node.hugePages?.reduce((sum, { bytes }) => sum + bytes, 0) ?? 0;
+  return report.node.memoryBytes - Math.max(poolBytes + strayBytes, otherBytes);
 }

@@ -1,8 +1,8 @@
 /** Checks whether this node has the CPUs, NUMA nodes and huge pages that a VM is tuned for. */
 
-import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { readAttribute } from '../../../os/files.js';
+import { mayReserveAtStart, readHugePages } from '../../../os/memory.js';
 import type { Domain } from '../domain.js';
 
 /** The kernel's limit. */
@@ -20,7 +20,7 @@ export async function missingForTuning(domain: Domain, root: string): Promise<st
   return [
     cpu === null ? null : `it is pinned to CPU ${cpu}, which this node does not have: ${remedy}`,
     node === null ? null : `its memory is bound to NUMA node ${node}, which this node does not have: ${remedy}`,
-    await missingHugePages(domain, root),
+    missingHugePages(domain, root),
   ].filter((problem) => problem !== null);
 }
 
@@ -45,15 +45,9 @@ function membersOf(set: string): Set<number> {
 }
 
 /** Counts all reserved pages, not the free ones: those change with each start, and the VM itself may be using them. */
-async function missingHugePages({ tuning: { hugePages }, memoryMiB }: Domain, root: string): Promise<string | null> {
-  if (hugePages === null || (await hasOwnHook(root))) return null;
-  const folder = join(root, 'sys/kernel/mm/hugepages');
-  const reservedKiB = new Map<number, number>();
-  for (const name of await readdir(folder).catch(() => [])) {
-    const sizeKiB = Number(/\d+/.exec(name)?.[0]);
-    const read = async (attribute: string) => Number(await readAttribute(join(folder, name), attribute));
-    reservedKiB.set(sizeKiB, sizeKiB * ((await read('nr_hugepages')) + (await read('nr_overcommit_hugepages'))));
-  }
+function missingHugePages({ tuning: { hugePages }, memoryMiB }: Domain, root: string): string | null {
+  if (hugePages === null || mayReserveAtStart(root)) return null;
+  const reservedKiB = new Map(readHugePages(root).map(({ pageKiB, maxBytes }) => [pageKiB, maxBytes / 1024]));
   const remedy = 'reserve them, or keep it off this node with a rule';
   const absent = hugePages.sizesKiB.find((size) => !reservedKiB.get(size));
   if (absent !== undefined) return `it needs huge pages of ${absent} KiB, and this node has none: ${remedy}`;
@@ -63,13 +57,4 @@ async function missingHugePages({ tuning: { hugePages }, memoryMiB }: Domain, ro
   const totalMiB = Math.floor(usable.reduce((sum, [, kiB]) => sum + kiB, 0) / 1024);
   if (!hugePages.isForAllMemory || totalMiB >= memoryMiB) return null;
   return `it needs ${memoryMiB} MiB of huge pages, and this node has ${totalMiB}: ${remedy}`;
-}
-
-/**
- * Administrators often reserve huge pages in a libvirt hook, just before the start. That cannot be checked in advance.
- */
-async function hasOwnHook(root: string): Promise<boolean> {
-  const namesIn = (folder: string) => readdir(join(root, 'etc/libvirt', folder)).catch((): string[] => []);
-  if ((await namesIn('hooks')).includes('qemu')) return true;
-  return (await namesIn('hooks/qemu.d')).some((name) => !name.includes('holdfast'));
 }

@@ -1,0 +1,60 @@
+/** Accounts for the huge pages of one node during a round. They serve only the VMs that ask for their size. */
+
+export interface PlacementPool {
+  /** What it lacks is taken from ordinary memory. */
+  readonly canGrow: boolean;
+  readonly holds: (sid: string) => boolean;
+  /** Returns how much of it managed resources may use. */
+  readonly usableBytes: () => number;
+}
+
+export interface MemoryLack {
+  readonly neededBytes: number;
+  readonly freeBytes: number;
+  readonly isOfHugePages?: true;
+}
+
+interface Account extends PlacementPool {
+  reserved: number;
+  booked: number;
+}
+
+export class Pools {
+  private readonly accounts: readonly Account[];
+
+  constructor(pools: readonly PlacementPool[]) {
+    this.accounts = pools.map((pool) => ({ ...pool, reserved: 0, booked: 0 }));
+  }
+
+  /** Returns false if the resource uses ordinary memory. */
+  add(sid: string, kind: 'reserved' | 'booked', bytes: number): boolean {
+    const account = this.accounts.find(({ holds }) => holds(sid));
+    if (account !== undefined) account[kind] += bytes;
+    return account !== undefined;
+  }
+
+  /** Returns how much of what is taken on the node is not ordinary memory. */
+  takenBytes(withBookings: boolean): number {
+    return this.accounts.reduce((sum, account) => {
+      const bytes = takenFrom(account, withBookings);
+      return sum + (account.canGrow ? Math.min(bytes, account.usableBytes()) : bytes);
+    }, 0);
+  }
+
+  /** Returns how many bytes the pools can give to these resources, or the figures of a pool that is too small. */
+  cover(sids: readonly string[], sizeOf: (sid: string) => number, withBookings: boolean): number | MemoryLack {
+    let coveredBytes = 0;
+    for (const account of this.accounts) {
+      const neededBytes = sids.filter(account.holds).reduce((sum, sid) => sum + sizeOf(sid), 0);
+      if (neededBytes === 0) continue;
+      const freeBytes = Math.max(0, account.usableBytes() - takenFrom(account, withBookings));
+      if (neededBytes > freeBytes && !account.canGrow) return { neededBytes, freeBytes, isOfHugePages: true };
+      coveredBytes += Math.min(neededBytes, freeBytes);
+    }
+    return coveredBytes;
+  }
+}
+
+function takenFrom({ reserved, booked }: Account, withBookings: boolean): number {
+  return withBookings ? reserved + booked : reserved;
+}
