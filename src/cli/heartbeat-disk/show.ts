@@ -107,6 +107,8 @@ function suitableLines({ id, path, writeMs, problems }: ExaminedCandidate, paint
   const facts = [
     ...(path.endsWith(id) ? [] : [id]),
     ...(writeMs === null ? [] : [`a write takes ${Math.ceil(writeMs)} ms`]),
+    // udev does not notice what another host writes.
+    ...(path.startsWith('/dev/') ? ["may be in use: only 'holdfast disk set' checks its content"] : []),
   ];
   return [
     printable(`${path}${facts.length === 0 ? '' : ` (${facts.join(', ')})`}`),

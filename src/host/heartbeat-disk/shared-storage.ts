@@ -64,7 +64,7 @@ export interface BlockDevice {
   readonly dmUuid: string;
   /** The kernel's copy of the disk's own name, such as `naa.6001405…`; empty if it has none. */
   readonly wwid: string;
-  /** As detected by udev: a file system, LVM or a partition table; empty if there is nothing on it. */
+  /** As detected by udev: a file system, LVM or a partition table; empty if it found nothing when it last looked. */
   readonly content: string;
   /** Null if it is not an RBD image. */
   readonly rbd: { readonly pool: string; readonly image: string; readonly features: number } | null;

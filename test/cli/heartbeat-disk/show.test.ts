@@ -41,6 +41,7 @@ t.test('the list names the next commands for the first suitable storage', async 
   const candidates = [
     { ...free, id: 'nas:/slow', path: '/mnt/slow', problems, writeMs: null },
     { ...free, problems: [], writeMs: 2.1 },
+    { ...free, id: 'lun', path: '/dev/lun', problems: [], writeMs: null },
     {
       ...free,
       id: 'x',
@@ -57,6 +58,7 @@ t.test('the list names the next commands for the first suitable storage', async 
     '\t/mnt/slow (nas:/slow)',
     '\t\tWARNING: /mnt/slow does not answer: check the storage',
     '\t/mnt/ha (nas:/ha, a write takes 3 ms)',
+    "\t/dev/lun (may be in use: only 'holdfast disk set' checks its content)",
     'storage that is currently unsuitable as the heartbeat disk',
     '\t/dev/x: it has partitions; it is missing on node3',
     'to use the first suitable one, run: holdfast disk set /mnt/ha',
