@@ -13,7 +13,7 @@ import type { LocalNode } from '../core/node/local-node.js';
 import { isEnding } from '../core/node/shutdown/shutdown.js';
 import type { Effect } from '../core/protocol/effects.js';
 import type { ClusterState, ServiceRecord } from '../core/state/cluster-state.js';
-import { keepsVolumes } from '../core/state/disk-locations.js';
+import { volumePolicyOf } from '../core/state/disk-locations.js';
 import { seeksNode } from '../core/state/service-states.js';
 import type { StartGuard, StartRuling } from '../ports/start-guard.js';
 
@@ -90,13 +90,15 @@ export class StartRulings {
     const service = committed.services[sid];
     this.#leaving.delete(sid);
     if (service === undefined || service.state === 'ignored') {
-      this.#rulings.delete(sid);
+      const { definition = '' } = service ?? {};
+      if (definition === '') this.#rulings.delete(sid);
+      else this.#rulings.set(sid, { sid, definition, verdict: 'allow', refusal: '', volumes: 'ignored' });
       return;
     }
     const verdict = verdictOf(node, service);
     const refusal = refusalOf(service, committed, node.options.bootId);
-    const keeps = service.definition !== '' && keepsVolumes(service) && ({ keepsVolumes: true } as const);
-    this.#rulings.set(sid, { sid, definition: service.definition, verdict, refusal, ...keeps });
+    const volumes = service.definition !== '' && { volumes: volumePolicyOf(service) };
+    this.#rulings.set(sid, { sid, definition: service.definition, verdict, refusal, ...volumes });
     if (verdict !== 'refuse' && !(node.cluster && isMine(node.cluster.lrm, service))) this.#leaving.add(sid);
   }
 }

@@ -1,5 +1,7 @@
 /** Keeps other programs, such as virsh, from starting a managed resource on a node that does not own it. */
 
+import type { VolumePolicy } from '../core/state/disk-locations.js';
+
 export interface StartRuling {
   readonly sid: string;
   /** See core/state/settings.ts. */
@@ -14,8 +16,8 @@ export interface StartRuling {
   readonly verdict: 'allow' | 'keep' | 'prepare' | 'refuse';
   /** For the refused caller: the cause, and after the last colon the remedy. */
   readonly refusal: string;
-  /** Its logical volumes stay active when it stops. */
-  readonly keepsVolumes?: true;
+  /** Only for a VM. An `ignored` one is not guarded, but must not start on a stale mapping either. Default: `release`. */
+  readonly volumes?: VolumePolicy | 'ignored';
 }
 
 /** Both methods have taken effect when they return. They never throw, and never wait for a disk. */

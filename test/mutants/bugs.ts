@@ -534,7 +534,7 @@ export const bugs: Readonly<Record<string, Bug>> = {
   'useless-after-boot': {
     flaw: 'A VM returns to a node that has just booted, and has not checked its storage yet.',
     file: 'src/core/manager/health/bars.ts',
-    code: '(isLooking(nodeId) ? stillProbing : null)',
+    code: '(isLooking(nodeId, sid) ? stillProbing : null)',
     replacement: 'null',
     needs: 'supplies',
   },

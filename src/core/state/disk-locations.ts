@@ -60,11 +60,18 @@ export function isPrivate({ kind }: DiskLocation, owner: DiskOwner): boolean {
 }
 
 /**
- * True if the VM's volumes are not released when it stops. Another resource may have activated them, and would then
- * count as failed. Those on local disks cannot go stale.
+ * - `release`: a VM's volumes are acquired for each start, and released afterwards.
+ * - `keep`: they are not released. Another resource may have activated them, and would then count as failed; or not all
+ *   are known to be shared.
+ * - `local`: no other node uses them, so they cannot go stale.
  */
-export function keepsVolumes(owner: DiskOwner): boolean {
-  return dependsOnOthers(owner) || (owner.diskLocations ?? []).some(({ kind }) => kind === 'local');
+export type VolumePolicy = 'release' | 'keep' | 'local';
+
+export function volumePolicyOf(owner: DiskOwner): VolumePolicy {
+  const { diskLocations = [] } = owner;
+  if (diskLocations.length === 0 || dependsOnOthers(owner)) return 'keep';
+  if (diskLocations.every((location) => isPrivate(location, owner))) return 'local';
+  return diskLocations.some(({ kind }) => kind === 'local') ? 'keep' : 'release';
 }
 
 /** Compares what a node has under a path with the record. */

@@ -75,6 +75,7 @@ export abstract class NetworkKind implements StorageKind {
 export abstract class NetworkVolume implements Volume {
   /** The next writer breaks the lock of an RBD image itself, and a LUN has none. */
   readonly lockMs = 0;
+  readonly isOpenedByQemu = true;
   readonly label: string;
   protected readonly disk: NetworkDisk;
   readonly #host: StorageHost;
@@ -96,13 +97,16 @@ export abstract class NetworkVolume implements Volume {
   async check(_isWritten: boolean): Promise<readonly Finding[]> {
     const opening = await open(this.disk, this.#host);
     const cannot = `QEMU cannot open its disk ${this.label}`;
+    if ((await this.#resultOf(opening)) === 'hangs') throw new Error(`the disk ${this.label} does not answer`);
     switch (opening.kind) {
-      case 'hangs':
-        throw new Error(`the disk ${this.label} does not answer`);
       case 'no-driver':
         return [{ ...problem(`${cannot} without a driver`, 'install the package qemu-block-extra'), prevents: true }];
       case 'failed':
-        return [this.findingOn(problem(`${cannot} (${opening.message})`, "check its name and this node's secret"))];
+        return [
+          this.findingOn(
+            problem(`${cannot} (${opening.message})`, "check its server, its name and this node's secret"),
+          ),
+        ];
       default:
         return [];
     }
@@ -117,7 +121,10 @@ export abstract class NetworkVolume implements Volume {
   }
 
   async probe(): Promise<ProbeResult> {
-    const { kind } = await open(this.disk, this.#host);
+    return this.#resultOf(await open(this.disk, this.#host));
+  }
+
+  async #resultOf({ kind }: Opening): Promise<ProbeResult> {
     if (kind === 'opened') return 'works';
     if (kind === 'failed') return this.afterFailure();
     return kind === 'hangs' ? 'hangs' : 'unknown';

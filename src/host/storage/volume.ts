@@ -27,6 +27,8 @@ export interface Volume {
   readonly lockMs: number;
   /** Its path need not exist before `acquire`, and `check` reports if the volume itself is missing. */
   readonly isActivatedOnDemand?: true;
+  /** A probe does not use the VM's connection to it. */
+  readonly isOpenedByQemu?: true;
   /** Returns what other nodes compare their own volume with; null if there is nothing. Rejects without an answer. */
   identify(): Promise<Identity | null>;
   /** Returns what keeps this node from using it. Rejects without an answer. */
@@ -36,8 +38,11 @@ export interface Volume {
   probe(): Promise<ProbeResult>;
   /** True if a QEMU, on any host, holds its write lock. False if that is unknown. */
   isLocked(): Promise<boolean>;
-  /** Makes it usable here, and returns why that has failed. Absent if it always is. */
-  acquire?(): Promise<Problem | null>;
+  /**
+   * Makes it usable here, and returns why that has failed. Absent if it always is.
+   * @param isExclusive no other VM uses it
+   */
+  acquire?(isExclusive: boolean): Promise<Problem | null>;
   /** Undoes `acquire` if it can. No later start may depend on that, because a node can fail first. */
   release?(): Promise<void>;
 }

@@ -27,7 +27,7 @@ t.test('the last writes of a killed VM are over after 120 s, or when its disks a
     const domain = readDomain(
       vmWith(...files.map((file) => (file === null ? "<source protocol='nbd'/>" : `<source file='${file}'/>`))),
     );
-    return open().check(uuid, () => vmDisks.silentDisks(domain, true), 'it was powered off');
+    return open().check(uuid, () => vmDisks.silentDisks(domain, 'unprobed'), 'it was powered off');
   };
 
   t.match(await check(disks), { outcome: 'stopped' }, 'all answer');

@@ -1,5 +1,5 @@
 import { spawnSync } from 'node:child_process';
-import { cpSync } from 'node:fs';
+import { cpSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import t, { type Test } from 'tap';
 import { firstRecord } from '../../../src/agent/health/shared-disks.js';
@@ -41,9 +41,10 @@ t.test('an inactive volume passes the check, is activated for a start, and deact
   t.has((await driver.locateDisks(vm)).get('/dev/vms/db'), { kind: 'device', id: `lvm:${'g'.repeat(32)} vms-db` });
   t.match(await driver.run('start', vm), { outcome: 'running' });
   t.same(lvm.mapping, first);
-  await driver.run('stop', { ...vm, requires: ['ocf:vg'] });
+  const diskLocations = firstRecord(await driver.locateDisks(vm), { nodeId: 1, node: 'node1' });
+  await driver.run('stop', { ...vm, diskLocations, requires: ['ocf:vg'] });
   t.same(lvm.mapping, first, 'another resource may have activated it');
-  await driver.run('stop', vm);
+  await driver.run('stop', { ...vm, diskLocations });
   t.equal(lvm.mapping, null);
 });
 
@@ -77,6 +78,7 @@ const obstacles = [
   [null, /missing from the volume group vms/],
   [{ ...first, attributes: '-wi-XX--p-' }, /lacks a physical volume/],
   [{ ...first, attributes: '-ri-XX----' }, /is read-only/],
+  [{ ...first, attributes: '-wI-XX----' }, /pvmove/],
   [thin, /inactive thin volume/],
   [{ ...first, lock: 'sanlock' }, /lvmlockd/],
 ] as const;
@@ -132,7 +134,7 @@ function hookOn(lvm: FakeLvm, xml = definition) {
   const directories = { runtimeDirectory: join(root, 'run/holdfast'), stateDirectory: join(root, 'var/lib/holdfast') };
   const guard = new HostStartGuard({ ...directories, onProblem: (text) => t.fail(text) });
   return {
-    rule(...rulings: readonly Pick<StartRuling, 'verdict' | 'keepsVolumes'>[]): Promise<void> {
+    rule(...rulings: readonly Pick<StartRuling, 'verdict' | 'volumes'>[]): Promise<void> {
       guard.enforce(rulings.map((ruling) => ({ sid: 'vm:web', definition, refusal: 'not here', ...ruling })));
       return guard.stored;
     },
@@ -154,7 +156,7 @@ t.test('virsh start gets a fresh mapping, but only for a managed VM on its owner
   t.same([call('prepare'), call('release'), lvm.mapping], [null, null, first], 'unmanaged');
   await rule({ verdict: 'refuse' });
   t.match([call('prepare'), lvm.mapping], [/not here/, first]);
-  await rule({ verdict: 'allow', keepsVolumes: true });
+  await rule({ verdict: 'allow', volumes: 'keep' });
   t.same([call('prepare'), call('release'), lvm.mapping], [null, null, restored]);
   await rule({ verdict: 'allow' });
   t.same([call('release'), lvm.mapping], [null, null]);
@@ -198,3 +200,50 @@ t.test('the volume of a libvirt pool is refreshed, and stays active', async (t) 
   await rule({ verdict: 'allow' });
   t.same([call('prepare'), call('release'), lvm.mapping], [null, null, restored]);
 });
+
+t.test('an ignored VM is not guarded, but gets a fresh mapping, and a local one needs no LVM', async (t) => {
+  const lvm = lvmWith(t, restored, first);
+  const { rule, call } = hookOn(lvm);
+  await rule({ verdict: 'allow', volumes: 'local' });
+  t.same([call('prepare'), lvm.mapping], [null, first]);
+  await rule({ verdict: 'allow', volumes: 'ignored' });
+  rmSync(join(lvm.root, 'run/holdfast'), { recursive: true });
+  t.same([call('prepare'), call('release'), lvm.mapping], [null, null, restored], 'also before the agent has started');
+});
+
+t.test('snapshots are read again before a start, and a read-only origin is left active', async (t) => {
+  const origin = { ...first, attributes: 'owi-XXs---' };
+  const lvm = lvmWith(t, origin, origin);
+  const { rule, call } = hookOn(lvm);
+  await rule({ verdict: 'allow' });
+  const reader = hookOn(lvm, vmWith("<source dev='/dev/vms/db'/>\n      <readonly/>"));
+  reader.call('migrate');
+  t.same(
+    [reader.call('prepare'), reader.call('stopped'), reader.call('release'), lvm.mapping],
+    [null, null, null, origin],
+  );
+  lvm.write('open');
+  t.match(call('prepare'), /cannot reload the snapshots/);
+});
+
+t.test('a volume under pvmove starts only on the node that moves it', async (t) => {
+  const lvm = lvmWith(t, { ...first, attributes: '-wI-XX----' }, first);
+  const { rule, call } = hookOn(lvm);
+  await rule({ verdict: 'allow' });
+  t.match(call('prepare'), /pvmove --abort/);
+  lvm.write('dev/mapper/vms-pvmove0');
+  t.equal(call('prepare'), null);
+});
+
+for (const [what, attributes] of Object.entries({
+  'is to be merged': 'Owi-XXs---',
+  'skips activation': '-wi-XX---k',
+})) {
+  t.test(`a released volume that ${what} is activated again`, async (t) => {
+    const lvm = lvmWith(t, { ...first, attributes }, null);
+    const { driver, vm } = await node(t, lvm);
+    t.same(await driver.check(vm), []);
+    await driver.run('start', vm);
+    t.has(lvm.mapping, first);
+  });
+}

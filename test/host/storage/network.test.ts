@@ -1,5 +1,5 @@
 import { once } from 'node:events';
-import { type AddressInfo, createServer } from 'node:net';
+import { type AddressInfo, createServer, Socket } from 'node:net';
 import { machine } from 'node:os';
 import t, { type Test } from 'tap';
 import type { CommandRunner } from '../../../src/host/os/process.js';
@@ -36,6 +36,8 @@ t.test('a VM on hung Ceph is not started or migrated, but killed, and its writes
   server.opening = noAnswer;
   t.match(await driver.migrate(vm, 'node2'), { outcome: 'running', detail: /would freeze it/ });
   t.match(await kill(), { outcome: 'killed', detail: /rbd:\/\/mon\/vms\/web/ });
+  server.opening = exitWith(0);
+  t.match(await kill(), { outcome: 'killed' }, 'its own connection may still deliver them');
 });
 
 t.test('a forced stop on healthy Ceph is over at once', async (t) => {
@@ -80,6 +82,11 @@ t.test('a failed iSCSI login is an outage only if the target is unreachable', as
   server.opening = refused;
   t.match(await kill(), { outcome: 'running' });
   await once(target.close(), 'close');
+  t.match(await kill(), { outcome: 'running' }, 'a firewall may refuse only new connections');
+  t.capture(Socket.prototype, 'connect', function (this: Socket) {
+    return this.destroy(Object.assign(new Error('no route'), { code: 'EHOSTUNREACH' }));
+  });
+  await t.rejects(driver.check(vm), /does not answer/);
   t.match(await driver.migrate(vm, 'node2'), { detail: /would freeze it/ });
   t.match(await kill(), { outcome: 'killed' });
 });

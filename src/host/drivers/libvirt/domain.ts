@@ -46,6 +46,8 @@ export interface Image extends Disk {
   /** The name of its drive, such as `sda`, if it is a removable medium; otherwise null. */
   readonly drive: string | null;
   readonly isWritten: boolean;
+  /** It is written, and not shared with other VMs. */
+  readonly isExclusive: boolean;
   /** The VM starts without it. */
   readonly isOptional: boolean;
   /** The last file of its chain in the definition, if that may name another backing file in its header; otherwise null. */
@@ -205,6 +207,7 @@ function readImage(disk: XmlElement, devices: readonly XmlElement[]): Image {
     ...readDisk(disk),
     drive: isRemovable(disk) ? attributeOf(childOf(disk, 'target'), 'dev') : null,
     isWritten: isWritableDisk(disk),
+    isExclusive: isWritableDisk(disk) && childOf(disk, 'shareable') === undefined,
     isOptional: isOptional(disk, devices),
     openEnd: isOpen ? readDisk(last) : null,
   };

@@ -607,9 +607,10 @@ export class VmDriver implements ResourceDriver {
     if (wasKilled || wasForced) {
       // A guest that did not shut down in time may have been waiting for a disk that cannot be probed; one that crashed
       // was working.
+      const doubt = vm.resource.isStoppedForStorage ? 'hung' : wasForced ? 'unprobed' : 'none';
       const classified = await this.#lastWrites.check(
         domain.uuid,
-        () => this.#disks.silentDisks(domain, wasForced),
+        () => this.#disks.silentDisks(domain, doubt),
         detail,
       );
       if (classified.outcome !== 'stopped') return classified;

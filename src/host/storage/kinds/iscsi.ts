@@ -10,7 +10,8 @@ import { NetworkKind, NetworkVolume } from '../network-volume.js';
 import type { Volume } from '../volume.js';
 
 const connectMs = 5_000;
-const outages: readonly unknown[] = ['ABORT_ERR', 'ECONNREFUSED', 'EHOSTUNREACH', 'ENETUNREACH', 'ETIMEDOUT'];
+/** A refused connection is none: a firewall may still pass the VM's own. */
+const outages: readonly unknown[] = ['ABORT_ERR', 'EHOSTUNREACH', 'ENETUNREACH', 'ETIMEDOUT'];
 
 export class IscsiKind extends NetworkKind {
   protected readonly driver = 'iscsi';

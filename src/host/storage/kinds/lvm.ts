@@ -29,7 +29,7 @@ const watchedMs = 60_000;
 const otherDirectories = ['block', 'disk', 'drbd', 'md', 'rbd', 'shm', 'zvol'];
 
 /**
- * By the first letter of their attributes. All but plain volumes (`-`) and the origins of snapshots (`o`) keep state in
+ * By the first letter of their attributes. All but plain volumes (`-`) and the origins of snapshots (`o`, `O`) keep state in
  * the kernel, which two nodes would both write back.
  */
 const exclusiveTypes: Readonly<Record<string, string>> = {
@@ -44,7 +44,7 @@ const exclusiveTypes: Readonly<Record<string, string>> = {
 
 /** Returns null for a volume that several nodes can have active. */
 function exclusiveTypeOf({ attributes }: LogicalVolume): string | null {
-  return /^[-o].{5}[-s]/.test(attributes) ? null : (exclusiveTypes[attributes.charAt(0)] ?? 'layered volume');
+  return /^[-oO].{5}[-s]/.test(attributes) ? null : (exclusiveTypes[attributes.charAt(0)] ?? 'layered volume');
 }
 
 /** Only /dev/GROUP/VOLUME and /dev/mapper/GROUP-VOLUME name a volume that is not active. */
@@ -69,6 +69,8 @@ export class LvmKind implements StorageKind {
 
   async volumeOf(path: InspectedPath): Promise<Volume | null> {
     if (!path.real.startsWith('/dev/') || !existsSync(this.#lvm)) return null;
+    // An active volume on local disks cannot be stale, and must not depend on LVM, which hangs with any LUN.
+    if (path.type === 'device' && (await identifyDevice(path.number, this.#host.root)).kind === 'local') return null;
     const name = await this.#nameOf(path);
     return name && new LvmVolume(path, this.#host, name, this.#groups);
   }
@@ -153,6 +155,9 @@ class LvmVolume extends PathVolume {
       return problem(`${disk} lacks a physical volume`, connect);
     }
     if (isWritten && attributes[1] === 'r') return problem(`${disk} is read-only`, `run 'lvchange -prw ${this.label}'`);
+    if (/^..[A-Z]/.test(attributes) && !(await this.#isActive())) {
+      return problem(`pvmove is moving ${disk}`, "wait for it, or if its node has failed, run 'pvmove --abort'");
+    }
     const type = hasLockManager ? 'volume under lvmlockd' : exclusiveTypeOf(volume);
     if (type === null || (await this.#isActive())) return null;
     const remedy = 'make the VM require a resource that does, see holdfast-storage(7)';
@@ -169,7 +174,7 @@ class LvmVolume extends PathVolume {
       return [problem(cause, 'on a shared LUN, use a linear or striped volume')];
     }
     const cause = `its disk ${this.label} has an LVM snapshot, so it cannot be live-migrated`;
-    return volume.attributes.startsWith('o') ? [problem(cause, "remove the snapshot on the VM's node")] : [];
+    return /^[oO]/.test(volume.attributes) ? [problem(cause, "remove the snapshot on the VM's node")] : [];
   }
 
   /** An active volume is read without LVM, which may hang on an unrelated disk. */
@@ -185,8 +190,8 @@ class LvmVolume extends PathVolume {
     return results.includes('hangs') ? 'hangs' : (results.find((each) => each !== 'works') ?? 'works');
   }
 
-  async acquire(): Promise<Problem | null> {
-    const end = await this.#runScript('acquire');
+  async acquire(isExclusive: boolean): Promise<Problem | null> {
+    const end = await this.#runScript(isExclusive ? 'acquire' : 'share');
     if (end instanceof Error) return problem(`cannot activate ${this.label} (${end.message})`, 'check its storage');
     return end.status === 0 ? null : problem(lastLineOf(end));
   }
@@ -195,7 +200,7 @@ class LvmVolume extends PathVolume {
     if (await this.#isActive()) await this.#runScript('release');
   }
 
-  #runScript(verb: 'acquire' | 'release') {
+  #runScript(verb: 'acquire' | 'share' | 'release') {
     const { inspections, root } = this.host;
     const program = ['env', `HOLDFAST_GUARD_ROOT=${root === '/' ? '' : root}`, 'sh', script, verb];
     return inspections.run(`lvm:${verb}`, program, [this.label], scriptMs).catch((error: Error) => error);

@@ -43,7 +43,7 @@ export class LockWaits {
     const lasts = durationText(locked.lockMs);
     return {
       waitMs,
-      detail: `its disk ${locked.label} is still locked; the file server can keep the lock of a failed node for ${lasts}`,
+      detail: `its disk ${locked.label} is still locked or busy; the file server can keep the lock of a failed node for ${lasts}`,
     };
   }
 }

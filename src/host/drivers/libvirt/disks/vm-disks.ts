@@ -2,7 +2,7 @@
 
 import { textsOf } from '../../../../core/problem.js';
 import { limits } from '../../../../core/state/cluster-state.js';
-import { keepsVolumes, type LocatedDisks, unsharedDiskRefusal } from '../../../../core/state/disk-locations.js';
+import { type LocatedDisks, unsharedDiskRefusal, volumePolicyOf } from '../../../../core/state/disk-locations.js';
 import type { Finding, ResourceDefinition } from '../../../../ports/resource-driver.js';
 import { isPlainPath } from '../../../storage/inspections.js';
 import type { Storage } from '../../../storage/storage.js';
@@ -76,8 +76,8 @@ export class VmDisks {
     const needed = hanging.find(({ drive, isOptional }) => drive === null || !isOptional);
     const refusal = needed ? wordsForHanging(needed, domain) : await unsharedDisk(resource, domain, opened);
     if (refusal !== null) return { refusal };
-    for (const { volume } of opened.filter((each) => !hanging.includes(each))) {
-      const failure = await volume.acquire?.();
+    for (const { volume, isExclusive } of opened.filter((each) => !hanging.includes(each))) {
+      const failure = await volume.acquire?.(isExclusive);
       if (!failure) continue;
       await this.release(resource, domain);
       return { refusal: failure.text };
@@ -90,8 +90,11 @@ export class VmDisks {
    * src/package/start-guard.
    */
   async release(resource: ResourceDefinition, domain: Domain): Promise<void> {
-    if (keepsVolumes(resource)) return;
-    const devices = await this.#open(domain, ({ file, isWritten }) => isWritten && file?.startsWith('/dev/') === true);
+    if (volumePolicyOf(resource) !== 'release') return;
+    const devices = await this.#open(
+      domain,
+      ({ file, isExclusive }) => isExclusive && file?.startsWith('/dev/') === true,
+    );
     await Promise.all(devices.map(({ volume }) => volume.release?.()));
   }
 
@@ -108,16 +111,19 @@ export class VmDisks {
 
   /** True if a disk that the VM writes to is seen to fail or hang. */
   async hasFailedDisk(domain: Domain): Promise<boolean> {
-    return (await this.silentDisks(domain, false)).length > 0;
+    return (await this.silentDisks(domain, 'none')).length > 0;
   }
 
   /**
    * Names the disks that the VM writes to and that do not work.
-   * @param countsUnknown includes those that cannot be probed
+   * @param doubt `unprobed` includes those that cannot be probed. `hung` also includes network disks: the connection of a
+   * QEMU that has hung may still retransmit writes, although a new one works
    */
-  async silentDisks(domain: Domain, countsUnknown: boolean): Promise<string[]> {
+  async silentDisks(domain: Domain, doubt: 'none' | 'unprobed' | 'hung'): Promise<string[]> {
+    const countsUnknown = doubt !== 'none';
     const volumes = await this.#written(domain);
     const silent = await filterAsync(volumes, async (volume) => {
+      if (doubt === 'hung' && volume.isOpenedByQemu) return true;
       const result = await volume.probe();
       return result === 'unknown' ? countsUnknown : result !== 'works';
     });
@@ -147,7 +153,10 @@ export class VmDisks {
 }
 
 function usedBy({ images, backingFiles }: Domain): Used[] {
-  return [...images, ...backingFiles.map((disk) => ({ ...disk, drive: null, isWritten: false, isOptional: false }))];
+  return [
+    ...images,
+    ...backingFiles.map((disk) => ({ ...disk, drive: null, isWritten: false, isExclusive: false, isOptional: false })),
+  ];
 }
 
 async function filterAsync<Item>(items: readonly Item[], test: (item: Item) => Promise<boolean>): Promise<Item[]> {
