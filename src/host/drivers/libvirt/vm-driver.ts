@@ -207,7 +207,8 @@ export class VmDriver implements ResourceDriver {
     return { definition: joinDefinition({ xml, variables }), cpus, memoryMiB };
   }
 
-  async check({ sid, definition, isElsewhere }: ResourceDefinition): Promise<readonly Finding[]> {
+  async check(resource: ResourceDefinition): Promise<readonly Finding[]> {
+    const { sid, definition, isElsewhere } = resource;
     const domain = readDomain(definition);
     let path: string | null;
     try {
@@ -217,7 +218,7 @@ export class VmDriver implements ResourceDriver {
       if (text === null) throw error;
       return [{ text, prevents: true }];
     }
-    const missing: Finding[] = await this.#preflight.findings(domain);
+    const missing: Finding[] = await this.#preflight.findings(domain, resource);
     missing.push(...(await this.definitions.findings(sid, domain, path)));
     if (path === null) return missing;
     const { state } = await this.#libvirt.statusOf(path);

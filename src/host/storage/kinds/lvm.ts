@@ -21,7 +21,7 @@ import { type LogicalVolume, parseMappedName, VolumeGroups, type VolumeName } fr
 const script = packageFile('src/package/lvm-volume');
 /** The script has its own, shorter limit. */
 const scriptMs = 90_000;
-/** The checks of one VM, and the starts of one failover, share a report. */
+/** The checks of one round, and the starts of one failover, share a report. */
 const freshMs = 5_000;
 /** The storage watch only needs the physical volumes, which rarely change. */
 const watchedMs = 60_000;
@@ -115,6 +115,7 @@ class LvmVolume extends PathVolume {
   readonly #name: VolumeName;
   readonly #groups: VolumeGroups;
   readonly #stacks: BlockStacks;
+  #found: LogicalVolume | undefined;
 
   constructor(path: InspectedPath, host: StorageHost, name: VolumeName, groups: VolumeGroups) {
     super(path, host);
@@ -208,9 +209,9 @@ class LvmVolume extends PathVolume {
 
   async #metadata(): Promise<LogicalVolume | undefined> {
     const { group, volume } = this.#name;
-    return (
-      this.#groups.known(group, freshMs)?.volumes.get(volume) ?? (await this.#groups.read(group)).volumes.get(volume)
-    );
+    this.#found ??= this.#groups.known(group, freshMs)?.volumes.get(volume);
+    this.#found ??= (await this.#groups.read(group)).volumes.get(volume);
+    return this.#found;
   }
 
   /** A link outside /dev is not followed here, because its file system may hang. */

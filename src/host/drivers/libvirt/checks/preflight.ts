@@ -28,10 +28,10 @@ export class Preflight {
   }
 
   /** Returns the cause and the remedy for each requirement of a VM that this node does not meet. */
-  async findings(domain: Domain): Promise<Finding[]> {
+  async findings(domain: Domain, resource?: ResourceDefinition): Promise<Finding[]> {
     const unknown = await this.#capabilities.problemWith(domain.hardware).catch(() => null);
     const objects = await this.#missingObjects(domain);
-    const { findings, onDemand } = await this.#disks.check(domain);
+    const { findings, onDemand } = await this.#disks.check(domain, resource);
     const missing = [
       ...(await this.#requirements.missingFor(domain, onDemand)),
       ...objects,

@@ -29,6 +29,8 @@ export class VmDisks {
   readonly #requirements: Requirements;
   readonly #lockWaits: LockWaits;
   readonly #root: string;
+  /** The volumes of a check, for the `locate` that follows it. Finding them again would double its processes. */
+  readonly #checked = new WeakMap<ResourceDefinition, readonly Opened[]>();
 
   /** @param root prefix of /etc and /run, for tests */
   constructor(storage: Storage, requirements: Requirements, root: string, nowMs = () => performance.now()) {
@@ -39,9 +41,14 @@ export class VmDisks {
   }
 
   /** Also returns the paths that need not exist before the start. Rejects if the storage does not answer. */
-  async check(domain: Domain): Promise<{ readonly findings: Finding[]; readonly onDemand: string[] }> {
+  async check(
+    domain: Domain,
+    resource?: ResourceDefinition,
+  ): Promise<{ readonly findings: Finding[]; readonly onDemand: string[] }> {
     const opened = await this.#open(domain, ({ isOptional }) => !isOptional);
     const findings = await Promise.all(opened.map(({ volume, isWritten }) => volume.check(isWritten)));
+    const hasAll = domain.images.every(({ isWritten, isOptional }) => !isWritten || !isOptional);
+    if (resource !== undefined && hasAll) this.#checked.set(resource, opened);
     const onDemand = opened.filter(({ volume, pool }) => volume.isActivatedOnDemand && pool === null);
     return { findings: findings.flat(), onDemand: onDemand.map(({ volume }) => volume.label) };
   }
@@ -57,7 +64,9 @@ export class VmDisks {
 
   /** Rejects if the storage does not answer. */
   async locate(resource: ResourceDefinition, domain: Domain): Promise<LocatedDisks> {
-    return locate(resource, domain, await this.#open(domain, (used) => isCompared(used, resource)));
+    const opened = this.#checked.get(resource) ?? (await this.#open(domain, (used) => isCompared(used, resource)));
+    this.#checked.delete(resource);
+    return locate(resource, domain, opened);
   }
 
   /**
