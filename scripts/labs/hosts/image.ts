@@ -48,7 +48,7 @@ const recipe = [
 ];
 const setupScript = join(sources, 'guest', 'prepare-root');
 const loaderScript = join(sources, 'guest', 'load-root');
-const loaderModules = ['virtio_pci', 'virtio_blk', 'crc32c_generic', 'ext4'];
+const loaderModules = ['virtio_pci', 'virtio_blk', 'virtio_net', 'crc32c_generic', 'ext4'];
 
 /** Returns the image, built now or taken from the cache. Rejects with an UnfitMachine if it cannot be built here. */
 export function prepareImage(say: Say): Promise<Image> {

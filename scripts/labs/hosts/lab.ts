@@ -91,7 +91,7 @@ export class HostLab extends Agents {
   }
 
   async untilUp(host: number): Promise<void> {
-    await eventually(`${nameOf(host)} to boot`, () => this.succeeds(host, ':'));
+    await eventually(`${nameOf(host)} to boot`, () => this.succeeds(host, ':'), 2 * patienceMs);
   }
 
   /** Resolves when the old system has ended. */

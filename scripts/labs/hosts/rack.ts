@@ -178,6 +178,7 @@ function emulationWords(): string[] {
     `tsc_early_khz=${Math.round(bogomips * 500)} tsc=reliable no_timer_check`,
     // QEMU reuses the code that it has translated only at the same address.
     'nokaslr norandmaps',
+    'systemd.default_device_timeout_sec=600 systemd.default_timeout_start_sec=600',
     'mitigations=off init_on_alloc=0 cryptomgr.notests udev.children_max=2 lsm=yama,apparmor 8250.nr_uarts=1',
   ];
 }
