@@ -21,17 +21,17 @@
         .set PM1_STATUS, 0x600
         .set POWER_BUTTON, 0x100
 
-# Nothing that changes shares a page with the code, which would slow down an emulator. The queue has 256 entries. Its
+# Nothing that changes shares a page with the code, which would slow down an emulator. The queue has 1024 entries. Its
 # available ring stays zero, because every request begins with descriptor 0.
-        .set DESCRIPTORS, 0x1000
-        .set AVAILABLE, 0x2000
-        .set USED, 0x3000
-        .set HEADER, 0x4000
+        .set DESCRIPTORS, 0x8000
+        .set AVAILABLE, 0xc000
+        .set USED, 0xd000
+        .set HEADER, 0xf100
         .set NUMBER, HEADER + 8
-        .set RESULT, 0x4010
-        .set BOOT_ID, 0x4012
-        .set RECORD, 0x4200
-        .set STACK, 0x5000
+        .set RESULT, 0xf110
+        .set BOOT_ID, 0xf112
+        .set RECORD, 0xf200
+        .set STACK, 0xff00
 
         .macro set_register offset, value
         lea dx, [bp + \offset]

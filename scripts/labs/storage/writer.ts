@@ -35,7 +35,7 @@ export function writerXml({ name, type, source }: Pick<Volume, 'name' | 'type' |
   <features><acpi/></features>
   <devices>
     <disk type='${type}' device='disk'>
-      <driver name='qemu' type='raw' cache='none' error_policy='stop' rerror_policy='stop' queue_size='256'/>
+      <driver name='qemu' type='raw' cache='none' error_policy='stop' rerror_policy='stop' queue_size='1024'/>
       ${source}
       <target dev='vda' bus='virtio'/>
       <address type='pci' slot='4'/>
