@@ -7,10 +7,10 @@
 import { hasCaughtUp } from '../core/log/replica.js';
 import { typeOf } from '../core/names.js';
 import type { LocalNode } from '../core/node/local-node.js';
-import { type Command, limits, type ServiceRecord } from '../core/state/cluster-state.js';
+import { type Command, hasRoomForTpm, limits, type ServiceRecord } from '../core/state/cluster-state.js';
 import { storesTpm, tracksOwnership } from '../core/state/needed-version.js';
 import { mayRun } from '../core/state/service-states.js';
-import { type TpmState, tpmSourceOf } from '../core/state/tpm.js';
+import { type TpmState, tpmClaimUidOf, tpmSourceOf } from '../core/state/tpm.js';
 import type { Clock } from '../ports/clock.js';
 import type {
   Custody,
@@ -67,6 +67,7 @@ function custodyOf({ cluster, log }: LocalNode, service: ServiceRecord): Custody
     ranElsewhereIndex: Math.max(definedIndex, lastRun === undefined || lastRun.nodeId === selfId ? 0 : lastRun.uid),
     lateEdit: !tracksOwnership(log.committed) ? 'discard' : isHeld ? 'wait' : 'store',
     isTpmSource: tpmSourceOf(service) === selfId,
+    tpmClaimUid: selfId === undefined || isUnsettled ? null : tpmClaimUidOf(service, selfId),
   };
 }
 
@@ -90,7 +91,8 @@ export class Definitions {
     for (const keeper of this.#keepers.values()) {
       keeper.tpm?.connect({
         isAvailable: () => storesTpm(this.#options.node.log.committed),
-        put: (sid, state) => this.#storeTpm(sid, state),
+        hasRoom: (sid, data) => hasRoomForTpm(this.#options.node.log.committed, sid, data),
+        put: (sid, state, claimUid) => this.#storeTpm(sid, state, claimUid),
       });
       keeper.onChange((sid) => {
         const followed = this.#followed.get(sid);
@@ -149,9 +151,9 @@ export class Definitions {
       });
   }
 
-  async #storeTpm(sid: string, state: TpmState): Promise<void> {
+  async #storeTpm(sid: string, state: TpmState, claimUid: number | null): Promise<void> {
     const { node, request } = this.#options;
-    await request({ type: 'service-tpm-changed', sid, tpm: { ...state, nodeId: node.cluster?.selfId ?? 0 } });
+    await request({ type: 'service-tpm-changed', sid, tpm: { ...state, nodeId: node.cluster?.selfId ?? 0 }, claimUid });
   }
 
   #followLog(): void {

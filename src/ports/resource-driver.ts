@@ -60,14 +60,17 @@ export interface Custody {
   readonly lateEdit: 'store' | 'wait' | 'discard';
   /** This node has the newest TPM state, see `tpmSourceOf`. */
   readonly isTpmSource?: boolean;
+  /** See `tpmClaimUidOf`. */
+  readonly tpmClaimUid?: number | null;
 }
 
 /** The cluster's store of TPM states. */
 export interface TpmStore {
   /** False until an upgrade is finished. */
   isAvailable(): boolean;
-  /** Resolves when the state is committed. */
-  put(sid: string, state: TpmState): Promise<void>;
+  hasRoom(sid: string, data: string): boolean;
+  /** Resolves when the state is committed. See the command `service-tpm-changed`. */
+  put(sid: string, state: TpmState, claimUid: number | null): Promise<void>;
 }
 
 /** Makes the state of emulated TPMs follow their VMs. */
@@ -76,7 +79,9 @@ export interface TpmKeeper {
   connect(store: TpmStore | null): void;
   /** Returns the state that a VM has on this node; null if it has none. Rejects if it cannot be read. */
   find(definition: string): Promise<TpmState | null>;
-  /** True if it has an emulated TPM whose state the cluster lacks. */
+  /** Returns null if the VM has no emulated TPM whose state has to follow it. */
+  idOf(definition: string): string | null;
+  /** True if it has an emulated TPM whose newest state the cluster lacks. */
   isUnstored(resource: ResourceDefinition): boolean;
 }
 

@@ -87,7 +87,12 @@ const diskLocations = z
     }),
   )
   .max(limits.diskLocations);
-const tpm = z.strictObject({ id: shortText, data: z.string().max(limits.tpmState), nodeId: count });
+const tpm = z.strictObject({
+  id: shortText,
+  data: z.string().max(limits.tpmState),
+  isOutdated: z.exactOptional(z.literal(true)),
+  nodeId: count,
+});
 const options = shapeOf(clusterOptions);
 const channels = z.strictObject({
   command: z.array(longText).min(1).max(limits.commandWords).nullable(),
@@ -311,7 +316,7 @@ export const commandSchema: z.ZodType<Command> = z.discriminatedUnion('type', [
   z.strictObject({ type: z.literal('service-running'), sid, uid: count }),
   z.strictObject({ type: z.literal('service-rescue-expired'), sid, expectUid: count }),
   z.strictObject({ type: z.literal('service-disks-located'), sid, expectUid: count, diskLocations }),
-  z.strictObject({ type: z.literal('service-tpm-changed'), sid, tpm }),
+  z.strictObject({ type: z.literal('service-tpm-changed'), sid, tpm, claimUid: count.nullable() }),
   z.strictObject({ type: z.literal('service-forget'), sid, expectUid: count }),
 ]);
 

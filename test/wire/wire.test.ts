@@ -312,7 +312,9 @@ const examples: { readonly [T in Command['type']]: readonly Omit<Extract<Command
   'service-found': [{ sid: 'vm:100', expectUid: 1, nodeId: 2 }],
   'service-running': [{ sid: 'vm:100', uid: 3 }],
   'service-rescue-expired': [{ sid: 'vm:100', expectUid: 3 }],
-  'service-tpm-changed': [{ sid: 'vm:100', tpm: { id: 'a/tpm2/tpm2-00.permall', data: 'AAAA', nodeId: 2 } }],
+  'service-tpm-changed': [
+    { sid: 'vm:100', tpm: { id: 'a/tpm2/tpm2-00.permall', data: 'AAAA', nodeId: 2 }, claimUid: 3 },
+  ],
   'service-disks-located': [
     {
       sid: 'vm:100',

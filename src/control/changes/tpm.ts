@@ -2,7 +2,7 @@
 
 import { HoldfastError } from '../../core/errors.js';
 import { typeOf } from '../../core/names.js';
-import { type Command, limits, type ServiceRecord } from '../../core/state/cluster-state.js';
+import { type Command, hasRoomForTpm, type ServiceRecord } from '../../core/state/cluster-state.js';
 import { storesTpm } from '../../core/state/needed-version.js';
 import { tpmSourceOf } from '../../core/state/tpm.js';
 import type { ResourceDriver } from '../../ports/resource-driver.js';
@@ -10,20 +10,29 @@ import type { ChangeContext } from './planned-change.js';
 
 type Addition = Command & { type: 'resource-add' };
 
+interface WithTpm {
+  readonly added: Addition;
+  readonly warnings: readonly string[];
+}
+
 /** Adds this node's TPM state, because the first start may be on another node. If it cannot be stored, the VM starts here. */
-export async function withTpm(
-  context: ChangeContext,
-  driver: ResourceDriver,
-  command: Addition,
-): Promise<{ readonly added: Addition; readonly warnings: readonly string[] }> {
+export async function withTpm(context: ChangeContext, driver: ResourceDriver, command: Addition): Promise<WithTpm> {
   const { state, selfId } = context;
   const found = await driver.definitions?.tpm?.find(command.definition).catch(({ message }: Error) => {
     throw new HoldfastError('HF_BUSY', `${command.sid} cannot be added, because ${message}`);
   });
   if (!found || selfId === null) return { added: command, warnings: [] };
-  if (storesTpm(state) && found.data.length <= limits.tpmState)
+  if (storesTpm(state) && hasRoomForTpm(state, command.sid, found.data))
     return { added: { ...command, tpm: { ...found, nodeId: selfId } }, warnings: [] };
-  return { added: { ...command, nodeId: command.nodeId ?? selfId }, warnings: [unstored(context)] };
+  return withTpmOn(context, driver, { ...command, nodeId: command.nodeId ?? selfId }, selfId);
+}
+
+/** Records only which node has the state. That node stores it when it can. */
+export function withTpmOn(context: ChangeContext, driver: ResourceDriver, command: Addition, nodeId: number): WithTpm {
+  const id = driver.definitions?.tpm?.idOf(command.definition) ?? null;
+  if (id === null) return { added: command, warnings: [] };
+  const added = storesTpm(context.state) ? { ...command, tpm: { id, data: '', nodeId } } : command;
+  return { added, warnings: [unstored(context)] };
 }
 
 /** For a move that is not live. */
@@ -35,5 +44,5 @@ export function tpmWarnings(context: ChangeContext, service: ServiceRecord, targ
 
 function unstored({ state }: ChangeContext): string {
   const remedy = storesTpm(state) ? 'keep that key at hand' : 'finish the upgrade first, see holdfast-upgrade(7)';
-  return `its TPM state is not stored in the cluster, so after a start on another node the guest may ask for its disk recovery key: ${remedy}`;
+  return `its current TPM state is not stored in the cluster yet, so after a start on another node the guest may ask for its disk recovery key: ${remedy}`;
 }

@@ -5,7 +5,7 @@ import * as z from 'zod';
 import { HoldfastError } from '../../core/errors.js';
 import { type Preview, previewSteps } from '../../core/explain/preview.js';
 import { tryOut } from '../../core/state/apply/apply.js';
-import { type Command, copyState } from '../../core/state/cluster-state.js';
+import { type Command, copyState, partsOf } from '../../core/state/cluster-state.js';
 import type { ClusterChanges } from '../changes/cluster-changes.js';
 import { planned } from '../changes/planned-change.js';
 import { type ControlledAgent, managerInputOf, refuseIfClosed } from '../controlled-agent.js';
@@ -141,6 +141,10 @@ function changedMeanwhile(): HoldfastError {
   return new HoldfastError('HF_CONFLICT', text);
 }
 
-function digestOf(command: Command): string {
-  return createHash('sha256').update(JSON.stringify(command)).digest('hex');
+/** Omits TPM state, which a guest may change between the preview and its confirmation. */
+export function digestOf(command: Command): string {
+  const shown = partsOf(command).map((part) => ({ ...part, tpm: undefined }));
+  return createHash('sha256')
+    .update(JSON.stringify({ ...command, parts: shown }))
+    .digest('hex');
 }

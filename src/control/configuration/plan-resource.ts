@@ -7,7 +7,7 @@ import { type ResourceSettings, settingsOf } from '../../core/state/settings.js'
 import type { Finding, FoundResource, ResourceDriver } from '../../ports/resource-driver.js';
 import type { ChangeContext } from '../changes/planned-change.js';
 import { agentNamed, driverOf, firstOwner, knownPlace, refuseChange, withDiskLocations } from '../changes/resources.js';
-import { withTpm } from '../changes/tpm.js';
+import { withTpm, withTpmOn } from '../changes/tpm.js';
 import { KeyError } from './document.js';
 import { defaultsFor } from './export.js';
 import type { WantedResource } from './read.js';
@@ -116,7 +116,7 @@ async function planAddition(
   const flaw = driver.flawOf?.(command) ?? null;
   // An export names the node with the newest TPM state, which then stores it. This node may have an old one.
   const isOfOtherNode = definition !== undefined && nodeId !== null && nodeId !== context.selfId;
-  const tpm = isOfOtherNode ? { added: command, warnings: [] } : await withTpm(context, driver, command);
+  const tpm = isOfOtherNode ? withTpmOn(context, driver, command, nodeId) : await withTpm(context, driver, command);
   const { added, unshared } = await withDiskLocations(context, tpm.added, settings);
   const flaws = flaw === null ? [] : [`${flaw.text}: run 'holdfast check --fix ${sid}' on its node`];
   return { part: added, findings, warnings: [...unshared, ...flaws, ...tpm.warnings, ...(remarks ?? [])] };

@@ -194,7 +194,7 @@ export interface ServiceRecord extends ResourceSettings, ServiceMemo {
   readonly lastRun?: { readonly nodeId: number; readonly uid: number };
   /** Log index at which an operator last replaced its definition. Older edits are stale too. Absent if never. */
   readonly definedIndex?: number;
-  /** A secret. Absent until a node has stored it. */
+  /** A secret. Absent until a node is known to have it. */
   readonly tpm?: StoredTpm;
 }
 
@@ -419,8 +419,13 @@ export type SingleCommand =
       readonly expectUid: number;
       readonly diskLocations: readonly RecordedLocation[];
     }
-  /** Refused unless it comes from the node that `tpmSourceOf` names, or from the one that runs the VM. */
-  | { readonly type: 'service-tpm-changed'; readonly sid: string; readonly tpm: StoredTpm }
+  /** From the source, or with `claimUid` from a node that sees the VM running (tpm.ts). Empty data marks it outdated. */
+  | {
+      readonly type: 'service-tpm-changed';
+      readonly sid: string;
+      readonly tpm: StoredTpm;
+      readonly claimUid: number | null;
+    }
   | { readonly type: 'service-forget'; readonly sid: string; readonly expectUid: number };
 
 export function emptyState(): ClusterState {
@@ -594,9 +599,15 @@ export function refuseGrowth(before: ClusterState, after: ClusterState): ApplyRe
   return size <= limits.settingsSize || size <= sizeOfSettings(before) ? null : tooLarge;
 }
 
+/** TPM state grows unasked, so it leaves a quarter free: after a refused edit, a failover would start an old definition. */
+export function hasRoomForTpm(state: ClusterState, sid: string, { length }: string): boolean {
+  const growth = length - (state.services[sid]?.tpm?.data.length ?? 0);
+  return growth <= 0 || (length <= limits.tpmState && sizeOfSettings(state) + growth <= 0.75 * limits.settingsSize);
+}
+
 const tooLarge = refuse(
   'HF_CONFLICT',
-  `definitions, parameters, comments, rules and groups together may not exceed ${limits.settingsSize} characters: shorten or remove some`,
+  `definitions, TPM states, parameters, comments, rules and groups together may not exceed ${limits.settingsSize} characters: shorten or remove some`,
 );
 
 function sizeOfSettings({ services, rules, groups, fenceDevices = {} }: ClusterState): number {

@@ -3,19 +3,25 @@
  * the definition, which is shown, exported and compared.
  */
 
+import { mayRun, type ServiceState } from './service-states.js';
+
 export interface TpmState {
   /** Identifies the TPM. A VM gets another one when its UUID or its TPM version changes. */
   readonly id: string;
-  /** A secret, which only the driver decodes. */
+  /** A secret, which only the driver decodes. Empty if it could not be stored. */
   readonly data: string;
+  /** The source has a newer state, which it could not store. */
+  readonly isOutdated?: true;
 }
 
 export interface StoredTpm extends TpmState {
-  /** The node that read it, or has run the VM since. */
+  /** The node that had it when the VM was added, or has run the VM since. */
   readonly nodeId: number;
 }
 
 interface Whereabouts {
+  readonly state: ServiceState;
+  readonly uid: number;
   readonly nodeId: number | null;
   readonly lastRun?: { readonly nodeId: number };
   readonly tpm?: StoredTpm;
@@ -23,8 +29,14 @@ interface Whereabouts {
 
 /**
  * Returns the node whose TPM state can be newer than the cluster's, and which may therefore replace it. That need
- * not be the owner: a stopped VM can move, and its new owner may have a file from an earlier run.
+ * not be the owner: a stopped VM can move, and its new owner may have a file from an earlier run. Null if
+ * there is no evidence for any node.
  */
-export function tpmSourceOf({ lastRun, tpm, nodeId }: Whereabouts): number | null {
-  return tpm?.nodeId ?? lastRun?.nodeId ?? nodeId;
+export function tpmSourceOf({ lastRun, tpm }: Whereabouts): number | null {
+  return tpm?.nodeId ?? lastRun?.nodeId ?? null;
+}
+
+/** Returns the `uid` with which a node that sees the VM running becomes the source; null if that would be a duplicate. */
+export function tpmClaimUidOf({ state, uid, nodeId }: Whereabouts, claimantId: number): number | null {
+  return state === 'ignored' || (mayRun(state) && nodeId === claimantId) ? uid : null;
 }

@@ -5,6 +5,7 @@ import {
   type ClusterState,
   type Command,
   done,
+  hasRoomForTpm,
   limits,
   refuse,
   refuseTooLarge,
@@ -84,12 +85,14 @@ export function refuseAddition(state: ClusterState, command: Command & { type: '
 
 export function newResource(
   state: ClusterState,
-  { type: _, sid, nodeId, mayBeRunning, ...settings }: Command & { type: 'resource-add' },
+  { type: _, sid, nodeId, mayBeRunning, tpm, ...settings }: Command & { type: 'resource-add' },
   index: number,
 ): ServiceRecord {
   return {
     ...blank,
     ...settings,
+    // Earlier parts of a batch may have taken the room.
+    ...(tpm && { tpm: hasRoomForTpm(state, sid, tpm.data) ? tpm : { ...tpm, data: '' } }),
     sid,
     state: initialState[settings.requested],
     nodeId,

@@ -8,6 +8,7 @@ import {
   type ClusterState,
   type Command,
   done,
+  hasRoomForTpm,
   isToBeKilled,
   provedDead,
   refuse,
@@ -18,7 +19,7 @@ import {
 } from '../cluster-state.js';
 import { managesWorkloads, tracksOwnership } from '../needed-version.js';
 import { isTransition, mayRun } from '../service-states.js';
-import { tpmSourceOf } from '../tpm.js';
+import { tpmClaimUidOf, tpmSourceOf } from '../tpm.js';
 import { noSuchResource } from './resources.js';
 
 type Move = Command & { type: 'service-state' };
@@ -200,21 +201,24 @@ export function recordDisks(state: ClusterState, command: Command & { type: 'ser
   const service = state.services[sid];
   if (service === undefined) return noSuchResource(sid);
   if (service.uid !== expectUid) return refuse('HF_CONFLICT', `${sid} has changed in the meantime`);
-  return replaceIfRoom(state, service, { ...service, diskLocations });
-}
-
-export function recordTpm(state: ClusterState, { sid, tpm }: Command & { type: 'service-tpm-changed' }): ApplyResult {
-  const service = state.services[sid];
-  if (service === undefined) return noSuchResource(sid);
-  const isHost = tpm.nodeId === service.nodeId && service.state === 'started';
-  if (!isHost && tpm.nodeId !== tpmSourceOf(service))
-    return refuse('HF_CONFLICT', `${sid} has run on another node since`);
-  return replaceIfRoom(state, service, { ...service, tpm });
-}
-
-function replaceIfRoom(state: ClusterState, service: ServiceRecord, changed: ServiceRecord): ApplyResult {
+  const changed = { ...service, diskLocations };
   const tooLarge = refuseTooLarge(state, sizeOfResource(service), sizeOfResource(changed));
   if (tooLarge !== null) return tooLarge;
-  state.services[service.sid] = changed;
+  state.services[sid] = changed;
+  return done;
+}
+
+export function recordTpm(state: ClusterState, command: Command & { type: 'service-tpm-changed' }): ApplyResult {
+  const { sid, tpm, claimUid } = command;
+  const service = state.services[sid];
+  if (service === undefined) return noSuchResource(sid);
+  const isClaimed = claimUid !== null && claimUid === tpmClaimUidOf(service, tpm.nodeId);
+  if (!isClaimed && tpm.nodeId !== tpmSourceOf(service))
+    return refuse('HF_CONFLICT', `${sid} has run on another node since`);
+  if (!hasRoomForTpm(state, sid, tpm.data))
+    return refuse('HF_CONFLICT', `the cluster has no room for the TPM state of ${sid}: see holdfast-limits(7)`);
+  // An outdated state is better than a new TPM: it usually still has the keys.
+  const data = service.tpm?.id === tpm.id ? service.tpm.data : '';
+  state.services[sid] = { ...service, tpm: tpm.data === '' ? { ...tpm, data, isOutdated: true } : tpm };
   return done;
 }

@@ -470,7 +470,12 @@ export class VmDriver implements ResourceDriver {
     if (emptyDrives.length > 0) {
       this.#warn(`${given.resource.sid} starts without the medium in ${list(emptyDrives)}, which does not answer`);
     }
-    await this.definitions.tpm.beforeStart(vm, domain.tpmId);
+    try {
+      await this.definitions.tpm.beforeStart(vm, domain.tpmId);
+    } catch (error) {
+      await this.#disks.release(target.resource, domain);
+      return unable((error as Error).message);
+    }
     const variables = await this.#uefi.place(target);
     this.#uefi.forgetRun(target.resource.sid);
     await this.#lastWrites.forget(target.domain.uuid);
@@ -542,10 +547,11 @@ export class VmDriver implements ResourceDriver {
   async #stopCleanly(given: Vm, path: string, killFromMs: number): Promise<DriverOutcome> {
     if (given.resource.isElsewhere) return this.#stop(given, path, killFromMs);
     await this.#makePersistent(given, path);
+    const hasUsedTpm = given.domain.tpmId !== null && (await this.#libvirt.statusOf(path)).state === 'running';
     const result = await this.#stop(given, path, killFromMs);
     if (result.outcome !== 'stopped' || result.hasVanished) return result;
     const { vm, xml } = await this.#trackIfPossible(given, 'leave');
-    await this.definitions.tpm.flush(vm);
+    await this.definitions.tpm.flush(vm, hasUsedTpm);
     const { variables } = result.definition === undefined ? vm.cluster : splitDefinition(result.definition);
     const end = result.wasForced ? forcedOff(result.detail) : stopped(result.detail);
     return { ...end, ...changeOf(vm.cluster, { xml, variables }) };

@@ -14,12 +14,17 @@ import {
 import { dirname, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import t, { type Test } from 'tap';
+import { planMove } from '../../../../src/control/changes/nodes.js';
+import type { ChangeContext } from '../../../../src/control/changes/planned-change.js';
+import { planAdd } from '../../../../src/control/changes/resources.js';
+import { withTpmOn } from '../../../../src/control/changes/tpm.js';
+import { digestOf } from '../../../../src/control/configuration/configuration.js';
 import { resourceTable } from '../../../../src/control/configuration/export.js';
 import { assert } from '../../../../src/core/errors.js';
 import { apply } from '../../../../src/core/state/apply/apply.js';
-import type { Command } from '../../../../src/core/state/cluster-state.js';
+import { type Command, hasRoomForTpm, limits } from '../../../../src/core/state/cluster-state.js';
 import { storesTpm, versionNeededBy } from '../../../../src/core/state/needed-version.js';
-import { tpmSourceOf } from '../../../../src/core/state/tpm.js';
+import { tpmClaimUidOf, tpmSourceOf } from '../../../../src/core/state/tpm.js';
 import { Libvirt } from '../../../../src/host/drivers/libvirt/libvirt.js';
 import { VmDriver } from '../../../../src/host/drivers/libvirt/vm-driver.js';
 import { type CommandRunner, runChild } from '../../../../src/host/os/process.js';
@@ -56,11 +61,13 @@ class Cluster {
 
 class Node {
   readonly driver: VmDriver;
+  readonly libvirt = new Libvirt(busTo(new FakeLibvirt()));
   readonly file: string;
   readonly archive: string;
   readonly warnings: string[] = [];
   /** All that other users could see of its programs. */
   commandLines = '';
+  accesses = 0;
   fileSystem = 'xfs';
   isIsolated = false;
   readonly #cluster: Cluster;
@@ -73,10 +80,11 @@ class Node {
     this.archive = join(root, 'state/web.tpm');
     const run: CommandRunner = async (name, request) => {
       this.commandLines += JSON.stringify([request.args, request.environment]);
+      if (name === 'tpm') this.accesses++;
       const end = await runChild(name, request);
       return name === 'tpm' ? { ...end, stdout: end.stdout.replace(/.*/, this.fileSystem) } : end;
     };
-    this.driver = new VmDriver(new Libvirt(busTo(new FakeLibvirt())), {
+    this.driver = new VmDriver(this.libvirt, {
       migrateUri: () => '',
       root,
       run,
@@ -88,9 +96,10 @@ class Node {
     this.driver.definitions.tpm.connect(
       {
         isAvailable: () => storesTpm(cluster.state),
-        put: async (_, state) => {
+        hasRoom: (_, data) => hasRoomForTpm(cluster.state, sid, data),
+        put: async (_, state, claimUid) => {
           if (this.isIsolated) throw new Error('there is no quorum');
-          cluster.commit({ type: 'service-tpm-changed', sid, tpm: { ...state, nodeId } });
+          cluster.commit({ type: 'service-tpm-changed', sid, tpm: { ...state, nodeId }, claimUid });
         },
       },
       neverMs,
@@ -99,10 +108,30 @@ class Node {
 
   get resource(): ResourceDefinition {
     const { service, index } = this.#cluster;
-    const role = service.nodeId === this.#id ? 'owner' : 'other';
+    const role = service.state === 'ignored' ? 'unowned' : service.nodeId === this.#id ? 'owner' : 'other';
     const isTpmSource = tpmSourceOf(service) === this.#id;
-    const isAssigned = role === 'owner' && service.state === 'started';
-    return { ...service, isAssigned, custody: { role, index, ranElsewhereIndex: 0, lateEdit: 'store', isTpmSource } };
+    const isAssigned = role === 'owner' && service.state !== 'stopped';
+    const tpmClaimUid = tpmClaimUidOf(service, this.#id);
+    return {
+      ...service,
+      isAssigned,
+      custody: { role, index, ranElsewhereIndex: 0, lateEdit: 'store', isTpmSource, tpmClaimUid },
+    };
+  }
+
+  /** Only what adding and moving a VM use. */
+  get context(): ChangeContext {
+    return {
+      state: this.#cluster.state,
+      selfId: this.#id,
+      nodeNames: ['node1', 'node2'],
+      drivers: new Map([['vm', this.driver]]),
+      checks: { of: async () => [], locateDisks: async () => null },
+      lrmOf: () => ({ canRun: true, mode: 'active', migratesLive: ['vm'] }),
+      obstaclesOf: () => [],
+      whyTooSmall: () => null,
+      isWitness: () => false,
+    } as unknown as ChangeContext;
   }
 
   get content(): Buffer {
@@ -130,7 +159,7 @@ class Node {
     await this.driver.definitions.tpm.poll();
   }
 
-  assign(state: 'started' | 'stopped'): void {
+  assign(state: 'started' | 'stopped' | 'ignored' | 'request_stop'): void {
     const cluster = this.#cluster;
     cluster.state.services[sid] = { ...cluster.service, state, nodeId: this.#id, uid: ++cluster.index };
   }
@@ -141,6 +170,11 @@ class Node {
     if (isReported) this.#cluster.commit({ type: 'service-running', sid, uid: this.#cluster.service.uid });
     await this.sync();
     return outcome;
+  }
+
+  /** Runs the VM behind the cluster's back. */
+  async startByHand(): Promise<void> {
+    await this.libvirt.start(await this.libvirt.define(definition), false);
   }
 
   async stop(): Promise<void> {
@@ -157,6 +191,7 @@ async function start(t: Test, version = 4) {
   const [a, b] = [new Node(cluster, 1, join(root, 'a')), new Node(cluster, 2, join(root, 'b'))];
   const first = await a.change();
   await a.start();
+  a.warnings.length = 0;
   return { cluster, a, b, first };
 }
 
@@ -215,24 +250,47 @@ t.test('a deleted or truncated file is restored, not stored', async (t) => {
   }
 });
 
-t.test('a file on shared storage is not replaced', async (t) => {
-  const { b } = await start(t);
+t.test("a file on shared storage is not replaced, but the cluster's state is kept", async (t) => {
+  const { b, first } = await start(t);
   b.fileSystem = 'nfs';
   const newer = await b.change();
   await b.start();
-  t.same(b.content, newer);
+  t.same([b.content, b.kept], [newer, [first]]);
+  t.match(b.warnings, [/which differs, was archived/]);
 });
 
-t.test('a file that cannot be read or archived prevents the start', async (t) => {
-  const { a, b } = await start(t);
+t.test("a source that returns with another file keeps the cluster's state", async (t) => {
+  const { cluster, first } = await start(t);
+  const restored = new Node(cluster, 1, join(t.testdirName, 'restored'));
+  await restored.change();
+  await restored.sync();
+  t.same(restored.kept, [first]);
+});
+
+t.test('a file that cannot be archived is renamed', async (t) => {
+  const { b, first } = await start(t);
   const old = await b.change();
   mkdirSync(dirname(b.archive));
   writeFileSync(b.archive, '');
-  t.same([await b.start(false), b.content], ['error', old]);
-  rmSync(b.file);
-  symlinkSync(a.file, b.file);
-  t.equal(await b.start(false), 'error', 'links are not followed');
+  t.same([await b.start(), b.content, readFileSync(`${b.file}.~1~`)], ['running', first, old]);
 });
+
+for (const [version, outcome] of [
+  [3, 'running'],
+  [4, 'unable'],
+] as const) {
+  t.test(`an unreadable file prevents a start only if there is a state to place: version ${version}`, async (t) => {
+    const { a, b } = await start(t, version);
+    await b.change();
+    // Links are not followed, and a loop fails `stat` as an I/O error does.
+    for (const target of [a.file, b.file]) {
+      rmSync(dirname(b.file), { recursive: true });
+      mkdirSync(dirname(b.file));
+      symlinkSync(target, b.file);
+      t.equal(await b.start(false), outcome);
+    }
+  });
+}
 
 t.test('after an upgrade, the state of a stopped VM comes from its last node, and reaches its owner', async (t) => {
   const { cluster, a, b, first } = await start(t, 3);
@@ -244,14 +302,17 @@ t.test('after an upgrade, the state of a stopped VM comes from its last node, an
   for (const node of [b, a, b]) await node.sync();
   t.same(b.content, first);
   const tpm = { id: '', data: '', nodeId: 1 };
-  t.same([versionNeededBy({ ...add(sid), tpm }), versionNeededBy({ type: 'service-tpm-changed', sid, tpm })], [4, 4]);
+  t.same(
+    [versionNeededBy({ ...add(sid), tpm }), versionNeededBy({ type: 'service-tpm-changed', sid, tpm, claimUid: null })],
+    [4, 4],
+  );
 });
 
 t.test('a start without a stored state warns, and the original outlasts many moves', async (t) => {
   const { cluster, a, b, first } = await start(t, 3);
   await a.stop();
   t.equal(await b.start(), 'running');
-  t.match(b.warnings, [/starts without the TPM state of its last run/]);
+  t.match(b.warnings, [/the cluster has none from its last run/]);
   cluster.commit({ type: 'cluster-version', version: 4 });
   for (let move = 0; move < 20; move++) {
     await a.sync();
@@ -276,10 +337,120 @@ t.test('an idle TPM costs nothing, and a busy one does not flood the log', async
   t.equal(cluster.index - index, 20);
 });
 
-t.test('a state that is too large is reported once', async (t) => {
-  const { a } = await start(t);
-  await a.change(60_000);
-  for (let count = 0; count < 8; count++) await a.sync();
-  t.equal(a.warnings.length, 1);
+t.test('a state that is too large is reported once, and by a move', async (t) => {
+  const { cluster, a, b, first } = await start(t);
+  const warningsOf = (kind: 'migrate' | 'relocate') => planMove(a.context, sid, 'node2', kind).warnings.join();
+  t.notMatch(warningsOf('relocate'), /TPM/);
+  const { index } = cluster;
+  for (let count = 0; count < 3; count++) {
+    await a.change(60_000);
+    await a.sync();
+  }
+  t.same([a.warnings.length, cluster.index - index], [1, 1]);
   t.match(a.driver.definitions.tpm.findings(sid), [{ text: /too large/, prevents: false }]);
+  t.match(warningsOf('relocate'), /TPM state is not stored/);
+  t.notMatch(warningsOf('migrate'), /TPM/);
+  a.fileSystem = 'nfs';
+  await a.stop();
+  t.same([a.driver.definitions.tpm.findings(sid), warningsOf('relocate')], [[], ''], 'shared storage is the remedy');
+  await b.start();
+  t.match(b.warnings, [/starts with an older TPM state/]);
+  t.same([b.content, cluster.service.tpm?.isOutdated], [first, undefined]);
+});
+
+t.test('a stop warns if it cannot store the last change', async (t) => {
+  const { a } = await start(t);
+  a.isIsolated = true;
+  await a.change();
+  await a.stop();
+  t.match(a.warnings, [/on this node only/]);
+});
+
+t.test('TPM state leaves room for edits', async (t) => {
+  const { cluster } = await start(t);
+  cluster.commit(add('vm:big', { definition: 'x'.repeat(0.75 * limits.settingsSize) }));
+  const tpm = { id: 'a', data: 'x'.repeat(2_000), nodeId: 1 };
+  t.throws(() => cluster.commit({ type: 'service-tpm-changed', sid, tpm, claimUid: null }), /no room/);
+  cluster.commit({ type: 'batch', parts: [{ ...add('vm:new', { definition }), tpm }] });
+  t.same(cluster.state.services['vm:new']?.tpm, { ...tpm, data: '' });
+});
+
+for (const state of ['ignored', 'request_stop', 'stopped'] as const) {
+  t.test(`a run by hand on another node counts unless it is a duplicate: ${state}`, async (t) => {
+    const { a, b, first } = await start(t);
+    await a.stop();
+    (state === 'request_stop' ? b : a).assign(state);
+    await b.startByHand();
+    const last = await b.change();
+    await (state === 'request_stop' ? b.stop() : b.sync());
+    await a.start();
+    t.same(a.content, state === 'stopped' ? first : last);
+  });
+}
+
+t.test('an assignment alone does not make a node the source', async (t) => {
+  const { cluster, b } = await start(t);
+  const { uid, tpm: stored } = cluster.service;
+  b.assign('started');
+  const tpm = { id: 'a', data: 'old', nodeId: 2 };
+  for (const claimUid of [null, uid])
+    t.throws(() => cluster.commit({ type: 'service-tpm-changed', sid, tpm, claimUid }), /another node/);
+  await b.libvirt.define(definition);
+  await b.change();
+  await b.stop();
+  t.equal(cluster.service.tpm, stored);
+});
+
+for (const isRecorded of [true, false]) {
+  t.test(`a new owner's old file is not stored, ${isRecorded ? 'with' : 'without'} a known source`, async (t) => {
+    const { cluster, a, b } = await start(t);
+    delete cluster.state.services[sid];
+    const command = { ...add(sid, { definition }), nodeId: 1 };
+    const { added, warnings } = withTpmOn(b.context, b.driver, command, 1);
+    t.match(warnings, [/TPM state is not stored/]);
+    cluster.commit(isRecorded ? added : command);
+    await b.change();
+    b.assign('stopped');
+    await b.sync();
+    t.notOk(cluster.service.tpm?.data);
+    const last = await a.change();
+    await a.sync();
+    await b.start();
+    t.same([b.content.equals(last), b.warnings.length], isRecorded ? [true, 0] : [false, 1]);
+  });
+}
+
+for (const [version, size, warning] of [
+  [4, 600, /^$/],
+  [4, 60_000, /keep that key/],
+  [3, 600, /finish the upgrade/],
+] as const) {
+  t.test(`add stores the state, or warns and starts the VM here: version ${version}, ${size} bytes`, async (t) => {
+    const { cluster, a } = await start(t, version);
+    delete cluster.state.services[sid];
+    await a.change(size);
+    const { command, warnings } = await planAdd(a.context, { sid });
+    t.match(warnings.filter((text) => text.includes('TPM state')).join(), warning);
+    cluster.commit(command);
+    const { nodeId, tpm } = cluster.service;
+    t.same([nodeId, tpm?.nodeId], [tpm?.data ? null : 1, version === 4 ? 1 : undefined]);
+  });
+}
+
+t.test('a node reads few files at once, and none during the sync of a VM that it does not own', async (t) => {
+  const { b } = await start(t);
+  const { definitions } = b.driver;
+  for (let count = 0; count < 6; count++) await definitions.sync({ ...b.resource, sid: `vm:${count}` });
+  t.equal(b.accesses, 0);
+  await Promise.all([definitions.tpm.poll(), definitions.tpm.poll()]);
+  t.equal(b.accesses, 4);
+  await definitions.tpm.poll();
+  t.equal(b.accesses, 6);
+});
+
+t.test("a guest's write does not invalidate the preview of an apply", async (t) => {
+  const digest = (data: string, comment: string) =>
+    digestOf({ type: 'batch', parts: [{ ...add(sid, { comment }), tpm: { id: 'a', data, nodeId: 1 } }] });
+  t.equal(digest('old', ''), digest('new', ''));
+  t.not(digest('old', ''), digest('old', 'edited'));
 });

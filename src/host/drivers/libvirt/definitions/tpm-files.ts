@@ -22,18 +22,22 @@ const sharedTypes = /^(nfs|cifs|smb|ceph|gfs|ocfs2|gpfs|lustre|fhgfs|acfs|fuse)/
 
 /**
  * swtpm does not flush its directory, so a power loss could leave this node with an older state than it has sent to the
- * cluster. The directory belongs to swtpm's user, whose links root must not follow.
+ * cluster. The directory belongs to swtpm's user, whose links root must not follow. `-e` is also false after an I/O
+ * error, so only a listing proves that a file is missing.
  */
-const get = `at=\${0%/*}; until [ -e "$at/" ]; do at=\${at%/*}; done
+const get = `next=$0; at=\${0%/*}; until [ -e "$at/" ]; do next=$at; at=\${at%/*}; done
 stat --file-system --format=%T "$at/"
-[ -e "$0" ] || exit 0
+if [ ! -e "$0" ]; then
+  listed=$(find "$at/" -mindepth 1 -maxdepth 1 -name "\${next##*/}")
+  [ -n "$listed" ] || exit 0
+fi
 dd if="$0" iflag=nofollow,nonblock,fullblock bs=1M count=1 status=none | base64 --wrap=0
 sync "$0" "$at"`;
 /** libvirt hands the files to swtpm's user at each start. Volatile state from an earlier run would not match the new file. */
 const put = `at=\${0%/*}; umask 066; mkdir -p "\${at%/*}"; umask 077
 base64 --decode >"$at.new"; sync "$at.new"; mkdir -p "$at"
 rm -f "\${0%.*}.volatilestate" "\${0%.*}.savestate"
-mv --no-target-directory "$at.new" "$0"; sync "$at"`;
+mv --backup="$1" --no-target-directory "$at.new" "$0"; sync "$at"`;
 const strictly = ['-e', '-o', 'pipefail', '-c'];
 
 /** The header, which is never encrypted, ends with the length of the file. A power loss can leave it short or zeroed. */
@@ -76,11 +80,11 @@ export class TpmFiles {
     return { bytes: Buffer.from(text, 'base64'), isShared: sharedTypes.test(type) };
   }
 
-  /** Replaces the file atomically. */
-  async write(id: string, bytes: Buffer): Promise<void> {
+  /** Replaces the file atomically. @param keepsOld first renames the old one to `NAME.~N~` */
+  async write(id: string, bytes: Buffer, keepsOld: boolean): Promise<void> {
     const end = await this.#run('tpm', {
       file: 'bash',
-      args: [...strictly, put, this.pathOf(id)],
+      args: [...strictly, put, this.pathOf(id), keepsOld ? 'numbered' : 'none'],
       environment: { PATH: process.env.PATH ?? '', LC_ALL: 'C' },
       input: bytes.toString('base64'),
       timeoutMs: writeMs,
