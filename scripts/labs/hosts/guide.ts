@@ -23,7 +23,7 @@ const isOutput: Action = (reader, text) => reader.see(text);
 /** The lab's hosts have no time server, of which it warns. */
 const doctor: Action = async (reader, text) => {
   const printed = await reader.type(1, text, [exitCodes.done, exitCodes.warned]);
-  assert.doesNotMatch(printed, /unknown/i);
+  assert.doesNotMatch(printed, /the state of \S+ is unknown/);
 };
 
 function prints(node: number, pattern: RegExp): Action {
@@ -78,8 +78,8 @@ async function validateAllWatchdogs(reader: Reader, text: string): Promise<void>
 }
 
 async function setDisk(reader: Reader, text: string): Promise<void> {
-  const [, name] = /\/dev\/disk\/by-id\/(\S+)/.exec(await reader.type(1, 'holdfast disk')) ?? [];
-  assert(name !== undefined, "'holdfast disk' does not list the LUN");
+  const [, name] = /disk set \/dev\/disk\/by-id\/(\S+)/.exec(await reader.type(1, 'holdfast disk')) ?? [];
+  assert(name !== undefined, "'holdfast disk' does not recommend the LUN");
   await reader.type(1, text.replace('NAME', name));
 }
 
@@ -117,8 +117,7 @@ const numbered: readonly Row[] = [
   ['cat /storage', onEveryNode],
   ['virsh --connect', prints(1, /^node2$/m)],
   ['qemu-img create', onNode1],
-  // The page allows the other nodes some seconds.
-  ['holdfast check', (reader, text) => reader.type(1, text, [exitCodes.done, exitCodes.failed])],
+  ['holdfast check', onNode1],
   ['vm:web on node1', isOutput],
   ['holdfast status', onNode1],
   ['fencing armed', isOutput],

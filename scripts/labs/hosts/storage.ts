@@ -16,6 +16,7 @@ export interface StorageOptions {
 const othersOf = (node: number) => nodes.filter((each) => each !== node);
 
 export function clusterOf(lab: HostLab, volumes: readonly Volume[]): StorageCluster {
+  const wereCut = new Set<number>();
   return {
     agents: lab,
     volumes,
@@ -23,11 +24,18 @@ export function clusterOf(lab: HostLab, volumes: readonly Volume[]): StorageClus
     patienceMs,
     shell: (node, script) => lab.shell(node, script),
     powerOff: (node) => lab.powerOff(node),
-    boot: (node) => lab.boot(node),
+    boot: async (node) => {
+      await lab.boot(node);
+      // A node that has booted without its storage may have given up its logins and mounts.
+      if (wereCut.delete(node)) await lab.shell(node, 'systemctl start open-iscsi.service remote-fs.target');
+    },
     reboot: (node) => lab.reboot(node),
     panic: (node) => lab.panic(node),
     isolate: (node) => lab.cut(node, othersOf(node)),
-    cutStorage: (cut) => lab.cut(storageServer, cut),
+    cutStorage: (cut) => {
+      for (const node of cut) wereCut.add(node);
+      return lab.cut(storageServer, cut);
+    },
     heal: () => lab.heal(),
   };
 }
