@@ -37,9 +37,11 @@ export async function carryOut(
   const result = await work().catch((error: unknown) =>
     isBug(error) ? Promise.reject(error) : afterError(operation, failure(error)),
   );
+  // The status shows the reason for a wait beside the resource.
+  const isWait = result.outcome === 'unclear' && result.waitMs !== undefined;
   return {
     ...result,
-    detail: `${operation} of ${sid}: ${result.detail}`,
+    detail: isWait ? result.detail : `${operation} of ${sid}: ${result.detail}`,
     durationMs: Math.round(performance.now() - startMs),
   };
 }

@@ -31,7 +31,7 @@ const waits = { outcome: 'unclear', waitMs: Number, detail: /a\.img is still loc
 t.test("a start waits for a failed node's lock, without asking libvirt", async (t) => {
   const { file, start, libvirt } = await node(t, version4);
   const expire = await holdLocks(t, file);
-  t.match(await start(), { ...waits, detail: /still locked.* 45 s/ });
+  t.match(await start(), { ...waits, detail: /^its disk .* still locked.* 45 s/ });
   t.notOk(libvirt.calls.includes('Create web'));
   await expire();
   t.match(await start(), { outcome: 'running' });
