@@ -18,7 +18,9 @@ async function beginnings(takesMs: number, findings: readonly Finding[] = []): P
   let nowMs = 0;
   const check = ({ sid }: ResourceDefinition) => {
     begun.push(nowMs / 1_000);
-    return new Promise((resolve) => ends.set(nowMs + takesMs, () => resolve(sid === 'ocf:a' ? findings : [])));
+    return new Promise<readonly Finding[]>((resolve) =>
+      ends.set(nowMs + takesMs, () => resolve(sid === 'ocf:a' ? findings : [])),
+    );
   };
   const checks = new Checks(new Map([['ocf', Object.assign(world().driver, { check })]]));
   for (; nowMs < 600_000; nowMs += 500) {

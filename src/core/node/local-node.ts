@@ -188,8 +188,8 @@ export interface ClusterPart {
     checkedMs: number;
     due: SelfReset | null;
     isResetting: boolean;
-    /** For each resource, the request of its first move since the reset became due. */
-    readonly firstMoves: Map<string, number>;
+    /** For each resource, the request of its first move since the reset became due, and its last progress. */
+    readonly firstMoves: Map<string, { readonly uid: number; readonly progress: string | null }>;
     /** When one of these moves was last seen in progress. */
     movedMs: number;
   };

@@ -44,7 +44,7 @@ export function healthBars(loads: Loads, state: ClusterState, rules: CompiledRul
  * `isToJoin`: the move would join colocated resources, which waits only while the resource itself might not work there.
  */
 export function healthDoubts(
-  loads: Loads,
+  loads: ReadonlyMap<number, Pick<NodeReport, 'supplies'>>,
   state: ClusterState,
   rules: CompiledRules,
   members: ReadonlyMap<number, unknown>,

@@ -5,15 +5,16 @@
 
 import { hasCaughtUp } from '../../log/replica.js';
 import { hastenMonitor, isFoundEnded } from '../../lrm/lrm.js';
+import { lacksStorage } from '../../manager/health/faults.js';
 import { newRound } from '../../manager/round.js';
-import { asksForReset, isEndHeeded } from '../../manager/unstoppable.js';
+import { asksForReset, isEndHeeded, type Presence } from '../../manager/unstoppable.js';
 import { notice } from '../../protocol/effects.js';
 import type { ClusterPart, Turn } from '../local-node.js';
 import { managerInput } from '../manager-turn.js';
 
 /**
  * Failed moves are retried for this long. The fault that keeps one resource from stopping, such as hung storage, often
- * keeps the others from moving. A first attempt is never cut short: it has the timeouts of its resource.
+ * keeps the others from moving. A first attempt has the timeouts of its resource, unless it has stalled without storage.
  */
 const movingMs = 120_000;
 /** The next queued move begins within this time after the last. */
@@ -52,7 +53,7 @@ export function resetIfUnstoppable({ node, cluster, nowMs, effects }: Turn): voi
     hastenMonitor(lrm, local);
     return;
   }
-  noteMoves(cluster, nowMs);
+  noteMoves(cluster, input, nowMs);
   const isPatient = nowMs - unstoppable.due.atMs < movingMs || nowMs - unstoppable.movedMs < moveGapMs;
   // The others are about to leave.
   if (isPatient && lrm.mine.some(({ state }) => state !== 'error')) return;
@@ -66,14 +67,18 @@ export function resetIfUnstoppable({ node, cluster, nowMs, effects }: Turn): voi
   unstoppable.isResetting = true;
 }
 
-function noteMoves({ lrm, unstoppable }: ClusterPart, nowMs: number): void {
+function noteMoves({ lrm, unstoppable }: ClusterPart, input: Presence, nowMs: number): void {
   const { firstMoves } = unstoppable;
-  for (const { sid, uid, state } of lrm.mine) {
+  for (const { sid, uid, state, nodeId } of lrm.mine) {
     const local = lrm.services.get(sid);
     if (local === undefined || (state !== 'migrate' && state !== 'relocate')) continue;
-    if (!firstMoves.has(sid)) firstMoves.set(sid, uid);
+    const first = firstMoves.get(sid) ?? { uid, progress: null };
+    firstMoves.set(sid, { uid: first.uid, progress: local.progress });
+    // libvirt hangs with the storage, and then this migration would hold up every VM here until its timeout.
+    const mayBeKilled = input.state.options.uselessNodes === 'all' && lacksStorage(input.loads, { sid, nodeId });
+    const isStalled = mayBeKilled && first.progress === local.progress;
     const operation = lrm.operations.get(local.operationId ?? 0)?.operation;
-    const isUnderWay = operation === 'stop' || (operation === 'migrate' && !local.isOutOfTime);
-    if (isUnderWay && firstMoves.get(sid) === uid) unstoppable.movedMs = nowMs;
+    const isUnderWay = operation === 'stop' || (operation === 'migrate' && !local.isOutOfTime && !isStalled);
+    if (isUnderWay && first.uid === uid) unstoppable.movedMs = nowMs;
   }
 }
