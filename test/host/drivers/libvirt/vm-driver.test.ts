@@ -1,4 +1,4 @@
-import { chmodSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -12,6 +12,7 @@ import { type CommandRunner, runProcess } from '../../../../src/host/os/process.
 import type { ResourceDefinition } from '../../../../src/ports/resource-driver.js';
 import { domainEvents, domainStates, FakeLibvirt } from '../../../fixtures/drivers/fake-libvirt.js';
 import { PrivateBus } from '../../../fixtures/drivers/private-bus.js';
+import { putIntoPath } from '../../../fixtures/host/fake-programs.js';
 import { holdLocks } from '../../../fixtures/host/storage-host.js';
 
 const definition = `<domain type='kvm'><name>100</name><uuid>11111111-2222-3333-4444-555555555555</uuid><memory unit='GiB'>2</memory><vcpu>4</vcpu></domain>`;
@@ -48,21 +49,6 @@ function vmOnDisk(t: Test) {
       ? { kind: 'timeout', survivors: [], stdout: '', stderr: '', truncated: false }
       : runProcess(request);
   return { directory, machine, disk, run };
-}
-
-/** Returns a function that puts a program on this process's PATH. */
-function putIntoPath(t: Test): (name: string, script: string) => void {
-  const directory = mkdtempSync(join(tmpdir(), 'holdfast-programs-'));
-  const { PATH } = process.env;
-  t.teardown(() => {
-    process.env.PATH = PATH;
-    rmSync(directory, { recursive: true });
-  });
-  process.env.PATH = `${directory}:${PATH}`;
-  return (name, script) => {
-    writeFileSync(join(directory, name), `#!/bin/sh\n${script}\n`);
-    chmodSync(join(directory, name), 0o755);
-  };
 }
 
 /** libvirt translates its errors into the language of its host. */
@@ -678,19 +664,6 @@ t.test('obstacles to migration are known before maintenance', async (t) => {
     ['note', { text: /^vm:100: it cannot be live-migrated, because it has snapshots: / }],
   ]);
   t.same(await findMoveProblems({ ...settings, sids: [] }, new Libvirt(bus)), [], 'there is nothing to move');
-});
-
-t.test('nodes with the same host UUID are reported, because libvirt refuses to migrate between them', async (t) => {
-  const { bus } = await start(t);
-  const uuids = 'case "$2" in *node2*) id=b;; *node[45]*) id=c;; *) id=a;; esac';
-  putIntoPath(t)('virsh', `${uuids}; printf '<capabilities>\\n<host>\\n  <uuid>%s</uuid>%9000s' $id ''`);
-  const found = (...nodes: string[]) =>
-    findMoveProblems({ migrateUri: 'qemu+ssh://{node}/system', nodes, sids: ['vm:gone'] }, new Libvirt(bus));
-  t.same(await found('node2', 'node4'), []);
-  t.match(await found('node2', 'node3', 'node4', 'node5'), [
-    ['warning', { text: /between this node and node3, .*same host UUID/, remedy: /host_uuid/ }],
-    ['warning', { text: /between node4 and node5,/ }],
-  ]);
 });
 
 t.test('libvirt events are passed on for managed VMs', async (t) => {
