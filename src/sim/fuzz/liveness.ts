@@ -207,6 +207,10 @@ function scattered(state: ClusterState, rules: RulesInForce, pleasOf: (sid: stri
                 .includes(each.sid)),
         ),
       );
+    // A strict rule for one of them binds them all. If that leaves no node, no move can satisfy the rules.
+    const isAllowed = ({ name }: NodeRecord): boolean =>
+      resources.every((sid) => rules.allowed.get(sid)?.every((names) => names.has(name)) ?? true);
+    if (!Object.values(state.nodes).some(isAllowed)) return [];
     if (
       places.size <= 1 ||
       !Object.values(state.nodes).some((node) => !rules.idleIds.includes(node.nodeId) && fitsOn(node))
