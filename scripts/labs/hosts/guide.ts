@@ -111,7 +111,7 @@ const numbered: readonly Row[] = [
   ['holdfast status', onNode1],
   ['quorum OK', isOutput],
   ['holdfast watchdog list', validateEachWatchdog],
-  ['holdfast status', prints(1, /protected/)],
+  ['holdfast status', prints(1, /^(?!.*not validated).*\nwatchdog [^\n]*i6300ESB/s)],
   ['mkdir -p /storage', onEveryNode],
   ['test -f', onEveryNode],
   ['cat /storage', onEveryNode],
