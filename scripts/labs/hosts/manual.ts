@@ -31,7 +31,7 @@ export function examplesOf(page: string): Example[] {
   return examples;
 }
 
-/** Splits a block into its commands. One goes on while a single quote or a `do` is open. */
+/** Splits a block into commands. An open single quote or `do` loop continues a command on the next line. */
 export function commandsOf(block: string): string[] {
   const commands: string[] = [];
   let command = '';

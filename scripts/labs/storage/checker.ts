@@ -29,7 +29,7 @@ export function violations(acks: readonly Ack[], disk: Buffer): Violation[] {
   const found: Violation[] = [];
   const add = (kind: Violation['kind'], number: number, clause: string) =>
     found.push({ kind, number, text: `record ${number} ${clause}` });
-  // The VM goes on only after a flush, so this also covers records whose acknowledgement did not arrive.
+  // The VM flushes each record before it writes the next, so this also covers lost acknowledgements.
   for (const [number, boot] of boots.entries()) {
     if (number > 0 && boot === null) add('lost-write', number, 'is missing or damaged');
   }

@@ -49,7 +49,7 @@ t.test('an inactive volume passes the check, is activated for a start, and deact
 });
 
 for (const [what, changed] of Object.entries({ 'created again': restored, moved: { ...first, extent: 9 } })) {
-  t.test(`a volume that another node has ${what} is mapped anew, and counts as the same disk`, async (t) => {
+  t.test(`a volume that another node has ${what} gets a fresh mapping, and counts as the same disk`, async (t) => {
     const lvm = lvmWith(t, first, first);
     const { driver, vm } = await node(t, lvm);
     const diskLocations = firstRecord(await driver.locateDisks(vm), { nodeId: 1, node: 'node1' });

@@ -67,7 +67,7 @@ export class Ceph {
     return user;
   }
 
-  /** Defines a user's secret anew on one node. With null, it has no value. */
+  /** Replaces a user's libvirt secret on one node. Null leaves the secret without a value. */
   async setSecret(node: number, { name, secret }: CephUser, key: string | null): Promise<void> {
     const usage = `<usage type='ceph'><name>client.${name}</name></usage>`;
     const script = [
