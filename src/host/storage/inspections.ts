@@ -64,6 +64,6 @@ export function isPlainPath(path: string): boolean {
 }
 
 /** Returns the last message of a program, to be shown and never parsed. */
-export function lastLineOf({ stderr }: ProcessOutput): string {
+export function lastLineOf({ stderr }: Pick<ProcessOutput, 'stderr'>): string {
   return stderr.trim().split('\n').at(-1)?.trim() ?? '';
 }

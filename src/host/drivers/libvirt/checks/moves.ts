@@ -4,6 +4,7 @@ import type { Problem } from '../../../../core/problem.js';
 import { problem } from '../../../../core/problem.js';
 import { list } from '../../../../core/text.js';
 import { type CommandRunner, runChild } from '../../../os/process.js';
+import { lastLineOf } from '../../../storage/inspections.js';
 import type { Libvirt } from '../libvirt.js';
 import { VmDriver } from '../vm-driver.js';
 
@@ -84,7 +85,7 @@ async function askHost(node: string, uri: string, run: CommandRunner): Promise<H
     keepBytes: 4 * 1024 * 1024,
   });
   if (end.kind === 'exit' && end.status === 0) return { node, uuid: /<host>\s*<uuid>([^<]+)/.exec(end.stdout)?.[1] };
-  const why = end.kind === 'timeout' ? 'no answer' : end.stderr.trim().split('\n').at(-1) || end.kind;
+  const why = end.kind === 'timeout' ? 'no answer' : lastLineOf(end) || end.kind;
   const remedy = `run 'virsh --connect ${uri} hostname' as root, and fix what it reports`;
   const what = `VMs cannot be live-migrated to ${node}, because its libvirt is unreachable (${why})`;
   return { node, failure: problem(what, remedy) };

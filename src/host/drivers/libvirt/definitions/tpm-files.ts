@@ -6,7 +6,7 @@
 import { stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { type CommandRunner, runChild } from '../../../os/process.js';
-import { Inspections } from '../../../storage/inspections.js';
+import { Inspections, lastLineOf } from '../../../storage/inspections.js';
 
 export interface TpmFile {
   /** Empty if there is no file. */
@@ -95,7 +95,7 @@ export class TpmFiles {
   }
 
   #failure(id: string, what: string, stderr = ''): Error {
-    const why = stderr.trim().split('\n').at(-1) || 'no answer';
+    const why = lastLineOf({ stderr }) || 'no answer';
     return new Error(`the TPM state in ${this.pathOf(id)} cannot be ${what} (${why}): check that file system`);
   }
 }
