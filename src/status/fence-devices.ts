@@ -1,12 +1,12 @@
 /** Describes the fence devices for the status and its warnings. */
 
-import type { Budget } from '../core/fencing/budget.js';
+import { type Budget, estimatedLeaseMs } from '../core/fencing/budget.js';
+import { neededSilenceMs } from '../core/fencing/takeover.js';
 import { pulseMs } from '../core/links/links.js';
 import { leastLimitMs } from '../core/manager/fence-devices.js';
 import { deviceProblems } from '../core/node/fence-devices/checks.js';
 import { requiredSilenceMs } from '../core/node/fence-devices/hearing.js';
 import type { ClusterPart, LocalNode } from '../core/node/local-node.js';
-import { budgetFor } from '../core/node/times.js';
 import type { Problem } from '../core/problem.js';
 import { problem } from '../core/problem.js';
 import { isSecret } from '../core/secrets.js';
@@ -97,18 +97,21 @@ export function fenceWarnings(devices: readonly FenceDeviceStatus[]): Problem[] 
 /** The power state is read twice, and the result must be committed. */
 const proofMs = 2_000;
 
-/** The budget and the silence are those in force, unless others are being considered. */
+/** The bound and the silence are those in force, unless others are being considered. */
 function powerTimes(
   node: LocalNode,
   cluster: ClusterPart,
-  { leaseMs, takeoverMs } = cluster.times.budget,
+  { fenceBoundMs }: Pick<Budget, 'fenceBoundMs'> = cluster.times.budget,
   silenceMs = requiredSilenceMs(node, cluster),
 ) {
   const [ringMs, waitMs] = [newRingMs(cluster), deviceWaitMs(cluster)];
   // With a quorum device, the silence counts only from its vote.
   const isFromVote = hasDevice(cluster.electorate);
   const powerOffMs = isFromVote ? ringMs + Math.max(silenceMs, waitMs) : Math.max(silenceMs, ringMs);
-  const [end, endMs] = waitMs > 0 ? (['takeover wait', takeoverMs] as const) : (['lease', leaseMs] as const);
+  const [end, endMs] =
+    waitMs > 0
+      ? (['takeover wait', neededSilenceMs(cluster.electorate, fenceBoundMs)] as const)
+      : (['lease', estimatedLeaseMs(cluster.times.budgetInput, fenceBoundMs)] as const);
   // The lease counts from the last grant, which may be a pulse older than the loss.
   const isTooLate = pulseMs + powerOffMs - (isFromVote ? ringMs : 0) > endMs - leastLimitMs;
   return { silenceMs, ringMs, waitMs, isFromVote, powerOffMs, end, endMs, isTooLate };
@@ -128,7 +131,7 @@ export function powerFencingMs(node: LocalNode, cluster: ClusterPart, record: No
   const levels = provingLevels(node.log.committed, record.nodeId, record.bootId);
   const failing = levels.length === 0 ? [] : failuresOf(cluster).map(({ id }) => id);
   if (!levels.some((devices) => devices.every(({ id }) => !failing.includes(id)))) return null;
-  const { powerOffMs, isTooLate } = powerTimes(node, cluster, budgetFor(cluster.times, record.fenceBoundMs));
+  const { powerOffMs, isTooLate } = powerTimes(node, cluster, record);
   return isTooLate && !record.unprotected ? null : powerOffMs + proofMs;
 }
 

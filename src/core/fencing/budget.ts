@@ -195,9 +195,22 @@ export function armedTimeoutS(
   { kappa, minTimeoutS, maxTimeoutS }: Pick<BudgetInput, 'kappa' | 'minTimeoutS' | 'maxTimeoutS'>,
   fenceBoundMs: number,
 ): number {
-  const wantedS = Math.floor(Math.min(targetEffectiveMs, fenceBoundMs / boundToEffective) / kappa / 1_000);
+  const wantedS = Math.floor(wantedEffectiveMs(fenceBoundMs) / kappa / 1_000);
   const upperS = maxTimeoutS > 0 ? maxTimeoutS : Number.POSITIVE_INFINITY;
   return Math.min(Math.max(wantedS, minTimeoutS, 1), upperS);
+}
+
+function wantedEffectiveMs(fenceBoundMs: number): number {
+  return Math.min(targetEffectiveMs, fenceBoundMs / boundToEffective);
+}
+
+/**
+ * Estimates the lease of any node with this registered bound. Its watchdog is taken to be like this node's, unless that
+ * is slower than the budget aims for: one slow watchdog must not shorten the time for power fencing of all nodes.
+ */
+export function estimatedLeaseMs(input: BudgetInput, fenceBoundMs: number): number {
+  const ownMs = armedTimeoutS(input, fenceBoundMs) * input.kappa * 1_000;
+  return fenceBoundMs - afterLeaseMs(Math.min(ownMs, wantedEffectiveMs(fenceBoundMs)));
 }
 
 // ---- output for operators ----

@@ -1,5 +1,6 @@
 /** Calls the manager at the right times, with its input. The decisions are in `core/manager`. */
 
+import { estimatedLeaseMs } from '../fencing/budget.js';
 import type { SilenceReport } from '../fencing/takeover.js';
 import { usableVersion } from '../log/compatibility.js';
 import { awaitsOverruled } from '../log/lineage.js';
@@ -20,7 +21,6 @@ import type { ClusterPart, LocalNode, Turn } from './local-node.js';
 import { memberIds, reportOf, roleOf } from './members.js';
 import type { CompiledRulesOf, Managing } from './memory.js';
 import { reportsNoDeviceVote } from './quorum-device/vote.js';
-import { budgetFor } from './times.js';
 
 /** The shortest time between two rounds. It is shorter after a commit, since one decision often waits for another. */
 const roundGapMs = 50;
@@ -137,7 +137,7 @@ export function managerInput(node: LocalNode, cluster: ClusterPart, nowMs: numbe
     withdrawn: withdrawnFrom(cluster),
     loads: loadsOf(cluster.peers, nowMs),
     serviceLoads: cluster.heartbeats.serviceLoads,
-    leaseMsOf: ({ fenceBoundMs }) => budgetFor(cluster.times, fenceBoundMs).leaseMs,
+    leaseMsOf: ({ fenceBoundMs }) => estimatedLeaseMs(cluster.times.budgetInput, fenceBoundMs),
     inRing: node.membership.quorum?.members ?? [],
     witnessIds: cluster.configuration.witnessIds ?? [],
     fenceSilenceMs: requiredSilenceMs(node, cluster),

@@ -4,7 +4,7 @@
  * others always wait long enough (§2.3).
  */
 
-import { afterLeaseMs, type Budget, type BudgetInput, deriveBudget } from '../fencing/budget.js';
+import { afterLeaseMs, type BudgetInput, deriveBudget } from '../fencing/budget.js';
 import { badPulses, countedPulses, pulseMs } from '../links/links.js';
 import { registeredBoundMs } from '../log/log.js';
 import { isLive } from '../log/membership.js';
@@ -39,11 +39,6 @@ export function budgetInputOf(node: LocalNode, configuration: Configuration, lac
     detectLinkMs: configuration.nodes.length > 2 ? badPulses * pulseMs : 0,
     lacksPulses,
   };
-}
-
-/** Estimates the budget of a node with this registered bound, assuming that its watchdog is like this node's. */
-export function budgetFor({ budget, budgetInput }: Readonly<Times>, fenceBoundMs: number): Budget {
-  return fenceBoundMs === budget.fenceBoundMs ? budget : deriveBudget({ ...budgetInput, fenceBoundMs });
 }
 
 /** Derives the budget again, and logs any new problems with it. */
