@@ -79,6 +79,8 @@ function noteMoves({ lrm, unstoppable }: ClusterPart, input: Presence, nowMs: nu
     const isStalled = mayBeKilled && first.progress === local.progress;
     const operation = lrm.operations.get(local.operationId ?? 0)?.operation;
     const isUnderWay = operation === 'stop' || (operation === 'migrate' && !local.isOutOfTime && !isStalled);
-    if (isUnderWay && first.uid === uid) unstoppable.movedMs = nowMs;
+    // Stalled migrations may hold all workers.
+    const awaitsWorker = !mayBeKilled && local.queuedSinceMs !== null;
+    if ((isUnderWay || awaitsWorker) && first.uid === uid) unstoppable.movedMs = nowMs;
   }
 }
