@@ -67,7 +67,7 @@ export class HostStartGuard implements StartGuard {
     }
     this.#attempt(this.#refused, () => this.#writeRefusals(byKey));
     this.#wantedList = [...byKey]
-      .map(([key, { sid, volumes = 'release' }]) => `${key} ${sid}${volumes === 'release' ? '' : ` ${volumes}`}\n`)
+      .map(([key, { sid, volumes }]) => `${key} ${sid}${volumes === undefined ? '' : ` ${volumes}`}\n`)
       .join('');
     if (this.#wantedList !== this.#storedList) this.#storing ??= this.#storeList();
   }

@@ -16,7 +16,7 @@ export interface StartRuling {
   readonly verdict: 'allow' | 'keep' | 'prepare' | 'refuse';
   /** For the refused caller: the cause, and after the last colon the remedy. */
   readonly refusal: string;
-  /** Only for a VM. An `ignored` one is not guarded, but must not start on a stale mapping either. Default: `release`. */
+  /** Only for a VM. An `ignored` one is not guarded, but must not start on a stale mapping either. Default: `keep`. */
   readonly volumes?: VolumePolicy | 'ignored';
 }
 

@@ -63,7 +63,7 @@ export function isPrivate({ kind }: DiskLocation, owner: DiskOwner): boolean {
  * - `release`: a VM's volumes are acquired for each start, and released afterwards.
  * - `keep`: they are not released. Another resource may have activated them, and would then count as failed; or not all
  *   are known to be shared.
- * - `local`: no other node uses them, so they cannot go stale.
+ * - `local`: no other node uses them, so they cannot go stale. An incoming migration is still checked.
  */
 export type VolumePolicy = 'release' | 'keep' | 'local';
 

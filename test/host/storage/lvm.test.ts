@@ -159,6 +159,8 @@ t.test('virsh start gets a fresh mapping, but only for a managed VM on its owner
   await rule({ verdict: 'allow', volumes: 'keep' });
   t.same([call('prepare'), call('release'), lvm.mapping], [null, null, restored]);
   await rule({ verdict: 'allow' });
+  t.same([call('release'), lvm.mapping], [null, restored], 'an older agent has written the list');
+  await rule({ verdict: 'allow', volumes: 'release' });
   t.same([call('release'), lvm.mapping], [null, null]);
   await rule();
   t.same([call('prepare'), lvm.mapping], [null, restored], "it still starts after 'holdfast remove'");
@@ -172,6 +174,13 @@ t.test('an incoming migration gets a fresh mapping, unless two nodes must not sh
   t.match(call('prepare'), /has a snapshot/);
   lvm.setMetadata(restored);
   t.same([call('prepare'), lvm.mapping], [null, restored]);
+});
+
+t.test('a thin volume, which counts as not shared, takes no incoming migration', async (t) => {
+  const { rule, call } = hookOn(lvmWith(t, thin, thin));
+  await rule({ verdict: 'refuse', volumes: 'local' });
+  call('migrate');
+  t.match(call('prepare'), /two nodes must not use it at once/);
 });
 
 t.test('the hook never activates a thin volume or one under lvmlockd, and gives up on a hung LVM', async (t) => {
@@ -197,7 +206,7 @@ t.test('the volume of a libvirt pool is refreshed, and stays active', async (t) 
   const lvm = lvmWith(t, restored, first);
   lvm.write('run/libvirt/storage/san.xml', '<target>\n  <path>/dev/vms</path>\n</target>\n');
   const { rule, call } = hookOn(lvm, vmWith("<source pool='san' volume='db'/>"));
-  await rule({ verdict: 'allow' });
+  await rule({ verdict: 'allow', volumes: 'release' });
   t.same([call('prepare'), call('release'), lvm.mapping], [null, null, restored]);
 });
 
@@ -215,7 +224,7 @@ t.test('snapshots are read again before a start, and a read-only origin is left 
   const origin = { ...first, attributes: 'owi-XXs---' };
   const lvm = lvmWith(t, origin, origin);
   const { rule, call } = hookOn(lvm);
-  await rule({ verdict: 'allow' });
+  await rule({ verdict: 'allow', volumes: 'release' });
   const reader = hookOn(lvm, vmWith("<source dev='/dev/vms/db'/>\n      <readonly/>"));
   reader.call('migrate');
   t.same(
@@ -230,8 +239,12 @@ t.test('a volume under pvmove starts only on the node that moves it', async (t) 
   const lvm = lvmWith(t, { ...first, attributes: '-wI-XX----' }, first);
   const { rule, call } = hookOn(lvm);
   await rule({ verdict: 'allow' });
+  const { driver, vm } = await node(t, lvm);
   t.match(call('prepare'), /pvmove --abort/);
+  t.match(await driver.check(vm), [{ text: /pvmove/ }], 'a mapping does not make it the mover');
   lvm.write('dev/mapper/vms-pvmove0');
+  lvm.map(null);
+  t.same(await driver.check(vm), [], 'the mover has released it');
   t.equal(call('prepare'), null);
 });
 

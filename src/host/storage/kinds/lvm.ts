@@ -4,6 +4,7 @@
  */
 
 import { existsSync } from 'node:fs';
+import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { type Problem, problem } from '../../../core/problem.js';
 import type { Finding } from '../../../ports/resource-driver.js';
@@ -156,7 +157,7 @@ class LvmVolume extends PathVolume {
       return problem(`${disk} lacks a physical volume`, connect);
     }
     if (isWritten && attributes[1] === 'r') return problem(`${disk} is read-only`, `run 'lvchange -prw ${this.label}'`);
-    if (/^..[A-Z]/.test(attributes) && !(await this.#isActive())) {
+    if (/^..[A-Z]/.test(attributes) && !(await this.#runsPvmove())) {
       return problem(`pvmove is moving ${disk}`, "wait for it, or if its node has failed, run 'pvmove --abort'");
     }
     const type = hasLockManager ? 'volume under lvmlockd' : exclusiveTypeOf(volume);
@@ -217,6 +218,13 @@ class LvmVolume extends PathVolume {
   /** A link outside /dev is not followed here, because its file system may hang. */
   async #isActive(): Promise<boolean> {
     return (await this.#stacks.of(this.label.startsWith('/dev/') ? this.label : this.path.real)) !== null;
+  }
+
+  async #runsPvmove(): Promise<boolean> {
+    const mappings = await readdir(join(this.host.root, 'dev/mapper')).catch(() => []);
+    return mappings
+      .map(parseMappedName)
+      .some((name) => name?.group === this.#name.group && /^pvmove/.test(name.volume));
   }
 
   async #isLocal({ devices }: LogicalVolume): Promise<boolean> {
