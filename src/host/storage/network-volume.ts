@@ -57,7 +57,7 @@ export abstract class NetworkKind implements StorageKind {
     this.host = host;
   }
 
-  protected abstract newVolume(disk: NetworkDisk): Volume;
+  protected abstract newVolume(disk: NetworkDisk): NetworkVolume;
 
   async volumeOf({ name }: InspectedPath): Promise<Volume | null> {
     const disk = networkDiskOf(name);
@@ -68,7 +68,16 @@ export abstract class NetworkKind implements StorageKind {
     const disk = networkDiskOf(name);
     if (disk?.options.driver !== this.driver) return null;
     const { place } = disk;
-    return { key: place, place, question: (read) => read(), newReader: () => new NetworkDiskReader(this.host) };
+    return { key: place, place, question: (read) => read(), newReader: () => this.#newReader() };
+  }
+
+  /** Each read has its own process, which is killed at its timeout. So there is nothing to open or close. */
+  #newReader(): StorageReader {
+    const read = async (name: string): Promise<Answer> => {
+      const disk = networkDiskOf(name);
+      return disk === null ? { kind: 'missing' } : this.newVolume(disk).read();
+    };
+    return { read, open: async () => undefined, close: () => undefined };
   }
 }
 
@@ -78,16 +87,16 @@ export abstract class NetworkVolume implements Volume {
   readonly isOpenedByQemu = true;
   readonly label: string;
   protected readonly disk: NetworkDisk;
-  readonly #host: StorageHost;
+  protected readonly host: StorageHost;
 
   constructor(disk: NetworkDisk, host: StorageHost, name: unknown) {
     this.label = `${disk.place}/${name}`;
     this.disk = disk;
-    this.#host = host;
+    this.host = host;
   }
 
-  /** Returns what a failure of qemu-io means for a VM that has the disk open already. */
-  protected abstract afterFailure(): Promise<ProbeResult>;
+  /** After a failure of qemu-io, returns true if the I/O of a VM that has the disk open already would hang. */
+  protected abstract isUnreachable(): Promise<boolean>;
 
   /** The definition names the server, so every node opens the same disk. */
   async identify(): Promise<null> {
@@ -95,10 +104,11 @@ export abstract class NetworkVolume implements Volume {
   }
 
   async check(_isWritten: boolean): Promise<readonly Finding[]> {
-    const opening = await open(this.disk, this.#host);
+    const opening = await this.#open();
     const cannot = `QEMU cannot open its disk ${this.label}`;
-    if ((await this.#resultOf(opening)) === 'hangs') throw new Error(`the disk ${this.label} does not answer`);
     switch (opening.kind) {
+      case 'hangs':
+        throw new Error(`the disk ${this.label} does not answer`);
       case 'no-driver':
         return [{ ...problem(`${cannot} without a driver`, 'install the package qemu-block-extra'), prevents: true }];
       case 'failed':
@@ -121,35 +131,15 @@ export abstract class NetworkVolume implements Volume {
   }
 
   async probe(): Promise<ProbeResult> {
-    return this.#resultOf(await open(this.disk, this.#host));
-  }
-
-  async #resultOf({ kind }: Opening): Promise<ProbeResult> {
+    const { kind } = await this.#open();
     if (kind === 'opened') return 'works';
-    if (kind === 'failed') return this.afterFailure();
     return kind === 'hangs' ? 'hangs' : 'unknown';
   }
 
-  async isLocked(): Promise<boolean> {
-    return false;
-  }
-}
-
-class NetworkDiskReader implements StorageReader {
-  readonly #host: StorageHost;
-
-  constructor(host: StorageHost) {
-    this.#host = host;
-  }
-
-  async open(): Promise<void> {
-    // Each read has its own process.
-  }
-
-  async read(name: string): Promise<Answer> {
-    const disk = networkDiskOf(name);
-    const opening = disk && (await open(disk, this.#host));
-    switch (opening?.kind) {
+  /** For the storage watch. */
+  async read(): Promise<Answer> {
+    const opening = await this.#open();
+    switch (opening.kind) {
       case 'opened':
         return { kind: 'read' };
       case 'hangs':
@@ -159,13 +149,18 @@ class NetworkDiskReader implements StorageReader {
         return { kind: 'failed', error: 'EIO', refusal: opening.message };
       case 'no-program':
         throw new Error('qemu-io cannot be run');
-      default:
+      case 'no-driver':
         // This says nothing about the storage, and `check` reports it.
         return { kind: 'missing' };
     }
   }
 
-  close(): void {
-    // A process that is still running is killed at its timeout.
+  async #open(): Promise<Opening> {
+    const opening = await open(this.disk, this.host);
+    return opening.kind === 'failed' && (await this.isUnreachable()) ? { kind: 'hangs' } : opening;
+  }
+
+  async isLocked(): Promise<boolean> {
+    return false;
   }
 }

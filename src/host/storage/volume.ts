@@ -36,6 +36,8 @@ export interface Volume {
   /** Returns what is unsafe or slow about the way it is set up, for a VM that writes to it. */
   remarks(): Promise<readonly Problem[]>;
   probe(): Promise<ProbeResult>;
+  /** True if this node is still sending the writes of a QEMU that has exited. Absent if `probe` would wait for them. */
+  hasWritesInFlight?(): Promise<boolean>;
   /** True if a QEMU, on any host, holds its write lock. False if that is unknown. */
   isLocked(): Promise<boolean>;
   /**

@@ -2,11 +2,10 @@
 
 import { problem } from '../../../core/problem.js';
 import type { Finding } from '../../../ports/resource-driver.js';
-import type { ProbeResult } from '../disk-reads.js';
 import type { NetworkDisk } from '../network-disks.js';
 import { NetworkKind, NetworkVolume } from '../network-volume.js';
 import { probeProgram } from '../path-volume.js';
-import type { StorageHost, Volume } from '../volume.js';
+import type { StorageHost } from '../volume.js';
 
 /** Ceph writes each test to its audit log, so an answer is kept. A corrected user is noticed sooner than a broken one. */
 const keptMs = { allowed: 600_000, denied: 30_000 };
@@ -16,7 +15,7 @@ export class RbdKind extends NetworkKind {
   /** By cluster and user. */
   readonly #answers = new Map<string, { readonly isDenied: boolean; readonly untilMs: number }>();
 
-  protected newVolume(disk: NetworkDisk): Volume {
+  protected newVolume(disk: NetworkDisk): NetworkVolume {
     return new RbdVolume(disk, this.host, () => this.#isBlocklistDenied(disk));
   }
 
@@ -46,8 +45,8 @@ class RbdVolume extends NetworkVolume {
   }
 
   /** librados waits out every outage, so Ceph has refused. A VM that has logged in before a key was changed keeps working. */
-  protected async afterFailure(): Promise<ProbeResult> {
-    return 'unknown';
+  protected async isUnreachable(): Promise<boolean> {
+    return false;
   }
 
   override async check(isWritten: boolean): Promise<readonly Finding[]> {

@@ -125,7 +125,7 @@ export class VmDisks {
 
   /**
    * Names the disks that the VM writes to and that do not work.
-   * @param doubt `unprobed` includes those that cannot be probed. `hung` also includes network disks: the connection of a
+   * @param doubt `unprobed` includes those that cannot be probed or have writes in flight. `hung` also includes network disks: the connection of a
    * QEMU that has hung may still retransmit writes, although a new one works
    */
   async silentDisks(domain: Domain, doubt: 'none' | 'unprobed' | 'hung'): Promise<string[]> {
@@ -133,6 +133,7 @@ export class VmDisks {
     const volumes = await this.#written(domain);
     const silent = await filterAsync(volumes, async (volume) => {
       if (doubt === 'hung' && volume.isOpenedByQemu) return true;
+      if (countsUnknown && (await volume.hasWritesInFlight?.())) return true;
       const result = await volume.probe();
       return result === 'unknown' ? countsUnknown : result !== 'works';
     });
