@@ -405,9 +405,15 @@ function afterStop(
     local.condition = 'running';
     local.isSpared = true;
     local.failure = outcome.detail;
-    notice(effects, 'service', 'info', `${local.sid} was not killed, because its storage has recovered`, {
-      sid: local.sid,
-    });
+    notice(
+      effects,
+      'service',
+      'info',
+      `${local.sid} was not killed, because a last probe did not confirm its storage fault`,
+      {
+        sid: local.sid,
+      },
+    );
     return;
   }
   local.retryMs = nowMs + retryMs;
