@@ -176,6 +176,8 @@ function emulationWords(): string[] {
   const bogomips = Number(/^bogomips\s*: (\S+)/m.exec(readFileSync('/proc/cpuinfo', 'utf8'))?.[1]);
   return [
     `tsc_early_khz=${Math.round(bogomips * 500)} tsc=reliable no_timer_check`,
+    // QEMU sometimes crashes a kernel that patches its own code, early in the boot. load-root restores Debian's defaults.
+    'oops=panic panic=1',
     // QEMU reuses the code that it has translated only at the same address.
     'nokaslr norandmaps',
     'systemd.default_device_timeout_sec=600 systemd.default_timeout_start_sec=600',
