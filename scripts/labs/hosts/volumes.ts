@@ -45,10 +45,15 @@ const kinds = {
     await createVolumeGroup(lab);
     return { ...logicalVolume(lab, 'db'), name: 'lvm' };
   },
+  lun: async (lab) => {
+    await applyOnNodes(lab, 'Logging in');
+    const source = recipe('Logging in', 'source').replace('WWID', await wwidOf(lab, 'plain'));
+    return { name: 'lun', type: 'block', source, ...onServer(lab, '/srv/luns/plain') };
+  },
   multipath: async (lab) => {
     await applyOnNodes(lab, 'Logging in');
     await applyOnNodes(lab, 'Multipath');
-    const wwid = (await lab.shell(1, `/lib/udev/scsi_id --whitelisted ${deviceOf('multipath')}`)).trim();
+    const wwid = await wwidOf(lab, 'multipath');
     const hasTwoPaths = `dmsetup deps /dev/disk/by-id/dm-uuid-mpath-${wwid} | grep '^2 '`;
     for (const node of nodes) await eventually(`two paths on node${node}`, () => lab.succeeds(node, hasTwoPaths));
     const source = recipe('Multipath', 'source').replace('WWID', wwid);
@@ -68,6 +73,10 @@ export async function prepareVolumes(lab: HostLab, names: readonly VolumeName[])
   const volumes: Volume[] = [];
   for (const name of names) volumes.push(await kinds[name](lab));
   return volumes;
+}
+
+async function wwidOf(lab: HostLab, lun: string): Promise<string> {
+  return (await lab.shell(1, `/lib/udev/scsi_id --whitelisted ${deviceOf(lun)}`)).trim();
 }
 
 async function nfsVolume(lab: HostLab, version: 3 | 4): Promise<Volume> {
