@@ -42,8 +42,10 @@ export class Reader {
       [/password \(.*: $/, bmcPassword],
       [/URL.*: $/, `http://192.0.2.10:${webhookPort}/`],
     ];
+    // A shared ssh connection without a terminal here gives the remote one no modes, so Ctrl-C would do nothing.
+    const script = `stty sane\nset -e\n${command}`;
     // Some commands wait for each node to boot.
-    const ssh = spawn('ssh', [...this.lab.sshOptions, '-tt', nameOf(node), `set -e\n${command}`], {
+    const ssh = spawn('ssh', [...this.lab.sshOptions, '-tt', nameOf(node), script], {
       timeout: 3 * patienceMs,
     });
     let printed = '';
