@@ -69,7 +69,8 @@ const entrySchema = z.object({
   /** Binary messages are arrays of bytes. */
   MESSAGE: z.string().catch('(not text)'),
   MESSAGE_ID: z.string().catch(''),
-  SYSLOG_IDENTIFIER: z.string().catch('kernel'),
+  SYSLOG_IDENTIFIER: z.string().catch(''),
+  _COMM: z.string().catch('unknown'),
   __REALTIME_TIMESTAMP: z.string().regex(/^\d{1,17}$/),
   _BOOT_ID: z.string().regex(/^[0-9a-f]{32}$/),
   _TRANSPORT: z.string().catch(''),
@@ -113,10 +114,10 @@ function entryOf(line: string): readonly JournalEntry[] {
   }
 }
 
-function lineOf({ SYSLOG_IDENTIFIER, MESSAGE, __REALTIME_TIMESTAMP }: JournalEntry): LogLine {
+function lineOf({ SYSLOG_IDENTIFIER, _COMM, MESSAGE, __REALTIME_TIMESTAMP }: JournalEntry): LogLine {
   return {
     atMs: Math.floor(Number(__REALTIME_TIMESTAMP) / 1_000),
-    text: oneLine(`${SYSLOG_IDENTIFIER}: ${MESSAGE}`),
+    text: oneLine(`${SYSLOG_IDENTIFIER || _COMM}: ${MESSAGE}`),
   };
 }
 

@@ -89,6 +89,11 @@ t.test('the journal shows a kernel panic, which programs cannot forge', async (t
   t.equal((await readLog(printing(entry({ MESSAGE })), bootId))?.panic, null);
 });
 
+t.test('a journal entry without an identifier is attributed to its program', async (t) => {
+  const log = await readLog(printing(entry({ SYSLOG_IDENTIFIER: undefined, _COMM: 'libvirtd' })), bootId);
+  t.equal(log?.lines[0]?.text, 'libvirtd: a line');
+});
+
 t.test('damaged and hostile journal entries', async (t) => {
   const damaged = ['GE": "the rest of a line"}', 'null', '[]', '{}', entry({ _BOOT_ID: 'short' })];
   t.equal(await readLog(printing(...damaged), bootId), null);
@@ -97,7 +102,7 @@ t.test('damaged and hostile journal entries', async (t) => {
     entry({ MESSAGE: `\u001b[2J\n${'long '.repeat(10_000)}` }),
   ];
   const log = await readLog(printing(...damaged, ...hostile), bootId);
-  t.equal(log?.lines[0]?.text, 'kernel: (not text)');
+  t.equal(log?.lines[0]?.text, 'unknown: (not text)');
   for (const { text } of log?.lines ?? []) t.ok(text.length <= resetLimits.textCharacters && !/\p{C}/u.test(text));
   const many = await readLog(printing(...Array.from({ length: 100 }, () => entry({}))), bootId);
   t.equal(many?.lines.length, resetLimits.logLines);
