@@ -8,6 +8,7 @@ import { runPlan } from '../../../src/sim/fuzz/run.js';
 const schedules = {
   'banned-set': 'colocated resources may run apart if a strict rule bans one of them from every node',
   'slow-watchdog-leader': 'a leader with a slow watchdog still powers off a lost node',
+  'slow-member-disk': 'with a quorum device, a commit may wait for a disk that is slow but works',
 };
 
 for (const [name, title] of Object.entries(schedules)) {

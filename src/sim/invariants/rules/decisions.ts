@@ -12,6 +12,8 @@ const probe: Command = { type: 'group-remove', name: 'probe' };
 const probeEveryMs = 10_000;
 /** A probe has succeeded if anything is committed within this time, or within the time that corosync needs for a new ring. */
 const answerMs = 4_000;
+/** With a quorum device, a commit also waits for the write of every member, unless that takes longer than this. */
+const slowestWriteMs = 5_000;
 /** More than a third of the probes in this time have to succeed. */
 const windowMs = 90_000;
 /** The agents need up to this time to notice that large packets are lost, and to make corosync use small ones. */
@@ -40,9 +42,11 @@ export class DecisionChecker {
 
   noteCommit(): void {
     const last = this.#probes.at(-1);
-    const { nowMs, times } = this.#world;
-    if (last !== undefined && nowMs - last.atMs <= Math.max(answerMs, times.tokenMs + times.consensusMs))
-      last.isAnswered = true;
+    if (last?.isAnswered !== false) return;
+    const { nowMs, times, nodes } = this.#world;
+    const writesMs = nodes.map(({ disk }) => disk.delayMs).filter((delayMs) => delayMs <= slowestWriteMs);
+    const writeMs = deviceMs(this.#world) > 0 ? Math.max(0, ...writesMs) : 0;
+    last.isAnswered = nowMs - last.atMs <= Math.max(answerMs + writeMs, times.tokenMs + times.consensusMs);
   }
 
   check(): void {
