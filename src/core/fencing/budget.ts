@@ -206,10 +206,13 @@ function wantedEffectiveMs(fenceBoundMs: number): number {
 
 /**
  * Estimates the lease of any node with this registered bound. Its watchdog is taken to be like this node's, unless that
- * is slower than the budget aims for: one slow watchdog must not shorten the time for power fencing of all nodes.
+ * is slower than the budget aims for: one slow watchdog must not shorten the time for power fencing of all nodes. A node
+ * that has one may therefore be powered off while it boots, and is then powered on again.
  */
 export function estimatedLeaseMs(input: BudgetInput, fenceBoundMs: number): number {
-  const ownMs = armedTimeoutS(input, fenceBoundMs) * input.kappa * 1_000;
+  // A stretched bound keeps the watchdog timeout of the configured one.
+  const configuredMs = fenceBoundMs === deriveBudget(input).fenceBoundMs ? input.fenceBoundMs : fenceBoundMs;
+  const ownMs = armedTimeoutS(input, configuredMs) * input.kappa * 1_000;
   return fenceBoundMs - afterLeaseMs(Math.min(ownMs, wantedEffectiveMs(fenceBoundMs)));
 }
 
