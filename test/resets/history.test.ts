@@ -32,7 +32,12 @@ async function newNode(): Promise<Node> {
   const journal: string[] = [];
   const run: Machine['run'] = async ({ args }) => {
     const asked = args[0] === '--boot=-1' ? journal.at(-1) : journal.find((id) => args[0] === `--boot=${id}`);
-    const entry = { _BOOT_ID: asked, __REALTIME_TIMESTAMP: `${aliveMs}000`, MESSAGE: 'a line' };
+    const entry = {
+      _BOOT_ID: asked,
+      __REALTIME_TIMESTAMP: `${aliveMs}000`,
+      SYSLOG_IDENTIFIER: 'kernel',
+      MESSAGE: 'a line',
+    };
     return { kind: 'exit', status: 0, stdout: JSON.stringify(entry), stderr: '', truncated: false };
   };
   const boot: Node['boot'] = async (bootId, notes = {}) => {
