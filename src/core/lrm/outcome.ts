@@ -405,15 +405,8 @@ function afterStop(
     local.condition = 'running';
     local.isSpared = true;
     local.failure = outcome.detail;
-    notice(
-      effects,
-      'service',
-      'info',
-      `${local.sid} was not killed, because a last probe did not confirm its storage fault`,
-      {
-        sid: local.sid,
-      },
-    );
+    const text = `${local.sid} was not killed, because a last probe did not confirm its storage fault`;
+    notice(effects, 'service', 'info', text, { sid: local.sid });
     return;
   }
   local.retryMs = nowMs + retryMs;

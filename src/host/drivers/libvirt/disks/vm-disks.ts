@@ -125,8 +125,8 @@ export class VmDisks {
 
   /**
    * Names the disks that the VM writes to and that do not work.
-   * @param doubt `unprobed` includes those that cannot be probed or have writes in flight. `hung` also includes network disks: the connection of a
-   * QEMU that has hung may still retransmit writes, although a new one works
+   * @param doubt `unprobed` includes those that cannot be probed or have writes in flight. `hung` also includes
+   * network disks: the connection of a QEMU that has hung may still retransmit writes, although a new one works
    */
   async silentDisks(domain: Domain, doubt: 'none' | 'unprobed' | 'hung'): Promise<string[]> {
     const countsUnknown = doubt !== 'none';
