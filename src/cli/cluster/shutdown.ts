@@ -10,7 +10,7 @@ import { type ChangeOptions, change, interruptibly } from '../kit/changes.js';
 import { type ExitCode, exitCodes, paintFor, printJson, warn, withProgress } from '../kit/output.js';
 import { renderPreview } from '../kit/preview.js';
 import { canAsk, isConfirmed } from '../kit/question.js';
-import { commit, polled, type WaitOptions } from '../nodes/waiting.js';
+import { commit, polled, type WaitOptions } from '../kit/waiting.js';
 
 export interface ClusterOptions extends WaitOptions {
   /** False: the command returns as soon as the request is committed. */

@@ -1,7 +1,6 @@
 /** `holdfast disk set`: prepares a heartbeat disk, makes it the cluster's, and waits until the nodes hear each other on it. */
 
 import { resolve } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { HoldfastError } from '../../core/errors.js';
 import { list } from '../../core/text.js';
 import type { NodeHeartbeatDisk, StatusReport } from '../../status/report.js';
@@ -9,17 +8,18 @@ import { AgentClient, type Change } from '../kit/agent-client.js';
 import { printAnswer } from '../kit/answers.js';
 import { type ChangeOptions, change, interruptibly, made } from '../kit/changes.js';
 import { type ExitCode, exitCodes, paintFor, printable, warn } from '../kit/output.js';
+import { polled } from '../kit/waiting.js';
 import { prepared } from './prepare.js';
 import { nodeLine } from './show.js';
 
 export interface SetSteps {
   readonly prepare: (path: string) => Promise<{ readonly warnings: readonly string[] }>;
-  /** A node that is not heard is reported after 12 s, and its report takes up to 10 s more. */
+  /** A node that is not heard is reported after 12 s, and its report takes up to 10 s more. The rest is for slow hosts. */
   readonly waitMs: number;
   readonly pollMs: number;
 }
 
-const realSteps: SetSteps = { prepare: prepared, waitMs: 40_000, pollMs: 500 };
+const realSteps: SetSteps = { prepare: prepared, waitMs: 60_000, pollMs: 500 };
 
 export function diskChange(path: string): Change {
   return {
@@ -59,13 +59,12 @@ export async function setDisk(typed: string, options: ChangeOptions, steps = rea
 
 /** Returns the status once all online nodes use the disk, or when the time is up. */
 async function settled(client: AgentClient, path: string, { waitMs, pollMs }: SetSteps): Promise<StatusReport> {
-  for (const startMs = performance.now(); ; await sleep(pollMs)) {
-    const status = await client.get('/v1/status');
+  const isDone = async (status: StatusReport): Promise<boolean> => {
     const isUp = ({ node }: NodeHeartbeatDisk): boolean =>
       status.nodes.some(({ name, state }) => name === node && (state === 'online' || state === 'maintenance'));
-    const isDone = status.pulseDisk?.nodes.filter(isUp).every((each) => each.path === path && each.state === 'ok');
-    if (isDone || performance.now() - startMs >= waitMs) return status;
-  }
+    return status.pulseDisk?.nodes.filter(isUp).every((each) => each.path === path && each.state === 'ok') === true;
+  };
+  return (await polled({ waitMs, lookMs: pollMs }, () => client.get('/v1/status'), isDone)).last;
 }
 
 function unusable(path: string, broken: readonly NodeHeartbeatDisk[]): HoldfastError {

@@ -23,6 +23,7 @@ async function run(
   nodes: readonly NodeHeartbeatDisk[],
   isReachedByMajority: boolean,
   warnings: string[] = [],
+  failingReads = 0,
 ) {
   const control = new FakeAgentControl();
   const socket = join(diskDirectory(t), 'socket');
@@ -38,7 +39,17 @@ async function run(
   await control.changes.mutate({ path: '/v1/options', name: '', body: { heartbeatDisk: '/old' } });
   control.report = { ...healthyReport, pulseDisk: { nodes, isReachedByMajority } };
   control.told = { ...control.told, warnings };
-  const steps = { prepare: async () => ({ warnings: [] }), waitMs: 20, pollMs: 5 };
+  const read = control.status.bind(control);
+  let left = 0;
+  control.status = () => {
+    if (left-- > 0) throw new Error('the agent is overloaded');
+    return read();
+  };
+  const prepare = async () => {
+    left = failingReads;
+    return { warnings: [] };
+  };
+  const steps = { prepare, waitMs: failingReads > 0 ? 30_000 : 20, pollMs: 5 };
   const ended = await withOutput(() =>
     setDisk('/new', { socket, json: false, dryRun: false, timeoutMs: 30_000 }, steps),
   ).catch((error: Error) => error);
@@ -70,4 +81,9 @@ t.test("it passes on the agent's warnings", async (t) => {
 t.test('it names the nodes whose holdfast.conf overrides the option', async (t) => {
   const nodes = [ok('node1'), { ...ok('node2'), path: '/own', state: 'other' }, ok('node3')] as const;
   t.match(await run(t, nodes, true), { ended: { exitCode: 1, stderr: /overrides this on node2/ } });
+});
+
+t.test('a poll that fails does not end the wait', async (t) => {
+  const { ended } = await run(t, ['node1', 'node2', 'node3'].map(ok), true, [], 3);
+  t.match(ended, { stdout: /the heartbeat disk is \/new/ });
 });

@@ -3,8 +3,8 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { ChangeAnswer } from '../../api/answers.js';
 import { type ErrorCode, HoldfastError } from '../../core/errors.js';
-import type { AgentClient, Change } from '../kit/agent-client.js';
-import type { ChangeOptions } from '../kit/changes.js';
+import type { AgentClient, Change } from './agent-client.js';
+import type { ChangeOptions } from './changes.js';
 
 export interface WaitOptions extends ChangeOptions {
   readonly waitMs: number;
