@@ -56,6 +56,10 @@ async function findInstalled(path: string, what: string, { packages }: AgentKind
 
 async function readMetaData(agent: string, { path }: ProgramFile): Promise<AgentMetaData> {
   const end = await callAgent(path, 'action="metadata"\n', metaDataLimitMs);
+  if (end.kind === 'timeout') {
+    const text = `${agent} has not listed its parameters within ${metaDataLimitMs / 1_000} s: check the load on this node`;
+    throw new HoldfastError('HF_AGENT', text);
+  }
   const refuse = (why: string) =>
     new HoldfastError(
       'HF_AGENT',

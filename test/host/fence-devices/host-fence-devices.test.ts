@@ -197,6 +197,8 @@ t.test('what keeps an agent from being called', async (t) => {
   t.match(await ask('fence_imm', 'off'), { problem: /fence_imm cannot be run on this node \(EACCES\): run/ });
   fake.program('fence_imm', 'echo oops');
   t.match(await ask('fence_imm', 'off'), { problem: /does not list its parameters \(text outside the root/ });
+  fake.program('fence_imm', 'exec sleep 60');
+  t.match(await ask('fence_imm', 'off'), { problem: /has not listed its parameters within 10 s: check the load/ });
   fake.program('fence_imm', 'exit 2');
   t.match(await ask('fence_imm', 'off'), {
     problem: /does not list its parameters \(exit status 2\): reinstall .* 'dpkg -S \S+\/fence_imm'/,
