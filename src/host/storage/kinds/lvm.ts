@@ -133,7 +133,7 @@ class LvmVolume extends PathVolume {
     const id = logicalVolumeId(groupUuid, mappedName);
     const type = exclusiveTypeOf(volume);
     if (type === null) return { ...describeDevice(mappedName, id, await this.#isLocal(volume)), inode: '' };
-    return { kind: 'local', storage: `the ${type} ${mappedName}, which only one node can use`, id, inode: '' };
+    return { kind: 'local', storage: `a ${type}, which only one node can use`, id, inode: '' };
   }
 
   override async check(isWritten: boolean): Promise<readonly Finding[]> {
@@ -173,7 +173,8 @@ class LvmVolume extends PathVolume {
     if (type !== null) {
       const what = volume.attributes.startsWith('V') ? 'its thin pool' : 'it';
       const cause = `its disk ${this.label} is a ${type}, and ${what} is corrupted if two nodes activate it`;
-      return [problem(cause, 'on a shared LUN, use a linear or striped volume')];
+      const remedy = 'on a shared LUN, use a linear or striped volume, or LVM-activate: see holdfast-storage(7)';
+      return [problem(cause, remedy)];
     }
     const cause = `its disk ${this.label} has an LVM snapshot, so it cannot be live-migrated`;
     return /^[oO]/.test(volume.attributes) ? [problem(cause, "remove the snapshot on the VM's node")] : [];
