@@ -1,8 +1,9 @@
 /** The measurements of `npm run bench`: speed of the simulator, duration of a recovery, and speed of the manager. */
 
 import { Foresight } from '../../src/core/explain/loss.js';
+import type { ManagerInput } from '../../src/core/manager/input.js';
+import { inOrder, newManagerMemory } from '../../src/core/manager/input.js';
 import { decide } from '../../src/core/manager/manager.js';
-import { inOrder, type ManagerInput, newManagerMemory } from '../../src/core/manager/round.js';
 import { compileRules } from '../../src/core/placement/compiled-rules.js';
 import type { Heartbeat, LrmResult } from '../../src/core/protocol/messages.js';
 import { apply } from '../../src/core/state/apply/apply.js';

@@ -1,6 +1,6 @@
 import { AssertionError, type ErrorCode, HoldfastError } from '../core/errors.js';
 import { whyTooNew } from '../core/log/compatibility.js';
-import type { ManagerInput } from '../core/manager/round.js';
+import type { ManagerInput } from '../core/manager/input.js';
 import { type LocalNode, type NodeEvent, type NodeOptions, newNode } from '../core/node/local-node.js';
 import { managerInput } from '../core/node/manager-turn.js';
 import { isIdleWitness } from '../core/node/members.js';

@@ -3,7 +3,7 @@
 import type { Checks } from '../agent/checks.js';
 import type { Decision } from '../agent/history.js';
 import { HoldfastError } from '../core/errors.js';
-import type { ManagerInput } from '../core/manager/round.js';
+import type { ManagerInput } from '../core/manager/input.js';
 import type { ClusterPart, LocalNode } from '../core/node/local-node.js';
 import { isWitness } from '../core/node/members.js';
 import { stallOf } from '../core/node/progress.js';

@@ -3,7 +3,7 @@
  * the first view after it, every node that is online has just booted. Only `holdfast cluster shutdown` announces one.
  */
 
-import { isWanted } from '../core/manager/round.js';
+import { isWanted } from '../core/manager/input.js';
 import { isShutDown } from '../core/state/cluster-shutdown.js';
 import { type ClusterState, type Command, provedDead, type ServiceRecord } from '../core/state/cluster-state.js';
 import type { Committed, Records } from './committed.js';

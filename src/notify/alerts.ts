@@ -14,7 +14,7 @@ import { isInquorate } from '../core/log/membership.js';
 import { leads } from '../core/log/replica.js';
 import { unseen } from '../core/lrm/report.js';
 import { healthFaults, lastingS } from '../core/manager/health/faults.js';
-import { isWanted } from '../core/manager/round.js';
+import { isWanted } from '../core/manager/input.js';
 import { sortedUnique } from '../core/names.js';
 import { protectionOf } from '../core/node/heartbeats.js';
 import type { LocalNode } from '../core/node/local-node.js';

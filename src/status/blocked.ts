@@ -1,7 +1,8 @@
 /** Describes the blocked resources: those that cannot leave a node that is being evacuated. */
 
 import { type BlockedResource, blockedResources, nodesToEmpty, sentenceOn } from '../core/explain/blocked.js';
-import { type ManagerInput, newRound, type Round } from '../core/manager/round.js';
+import type { ManagerInput } from '../core/manager/input.js';
+import { newRound, type Round } from '../core/manager/round.js';
 import type { LocalNode } from '../core/node/local-node.js';
 import { managerInput } from '../core/node/manager-turn.js';
 import { modeByPolicy } from '../core/node/shutdown/shutdown.js';

@@ -1,7 +1,8 @@
 /** Describes the shutdown or start of the whole cluster, for `holdfast cluster shutdown` and `start`, and for the warnings. */
 
 import { isPending } from '../core/manager/cluster-shutdown.js';
-import { answerOfHost, hostOf, isWanted, nameOf, newRound, type Round } from '../core/manager/round.js';
+import { isWanted } from '../core/manager/input.js';
+import { answerOfHost, hostOf, nameOf, newRound, type Round } from '../core/manager/round.js';
 import { awaitsItsNode, nodeWaitLeftMs } from '../core/manager/services/cluster-start.js';
 import type { ClusterPart, LocalNode } from '../core/node/local-node.js';
 import { managerInput } from '../core/node/manager-turn.js';

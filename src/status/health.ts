@@ -127,7 +127,8 @@ export function healthObstacles(
   return healthFaults(loads, 0).flatMap((fault) => {
     const isCertain = fault.kind !== 'silence' || fault.better.length > 0;
     if (!isCertain || fault.nodeId !== nodeId || !fault.sids.includes(sid)) return [];
-    return { sid, text: `its ${wordsForLack(fault)}`, prevents: fault.kind === 'storage' };
+    const { text, remedy } = wordsForLack(fault);
+    return { sid, text: `its ${text}: ${remedy}`, prevents: fault.kind === 'storage' };
   });
 }
 

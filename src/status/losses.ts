@@ -5,7 +5,7 @@
 
 import { type DisplacedService, Foresight, lossOf, stranded } from '../core/explain/loss.js';
 import { type Attendance, mayGoDown } from '../core/log/usable-votes.js';
-import type { ManagerInput } from '../core/manager/round.js';
+import type { ManagerInput } from '../core/manager/input.js';
 import { compareText } from '../core/names.js';
 import type { LocalNode } from '../core/node/local-node.js';
 import { managerInput } from '../core/node/manager-turn.js';

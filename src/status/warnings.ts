@@ -5,7 +5,7 @@ import { largePacketProblems } from '../core/links/large-packets.js';
 import { countedPulses, provenBadLinks } from '../core/links/links.js';
 import { forceQuorum } from '../core/log/forced-quorum.js';
 import { overdueMs } from '../core/lrm/queue.js';
-import { instabilityOf } from '../core/manager/round.js';
+import { instabilityOf } from '../core/manager/planner/nodes.js';
 import { heartbeatMs, protectionOf } from '../core/node/heartbeats.js';
 import type { ClusterPart, LocalNode } from '../core/node/local-node.js';
 import { memberIds, reportOf, roleOf } from '../core/node/members.js';

@@ -15,6 +15,9 @@ import {
   shownRule,
 } from '../../src/control/changes/policies.js';
 import { planAdd, planRemove, planSet, planStop } from '../../src/control/changes/resources.js';
+import { objectionIn } from '../../src/core/explain/preview.js';
+import type { ManagerInput } from '../../src/core/manager/input.js';
+import { inOrder } from '../../src/core/manager/input.js';
 import { compileRules } from '../../src/core/placement/compiled-rules.js';
 import type { LrmReport, Obstacle } from '../../src/core/protocol/messages.js';
 import { apply } from '../../src/core/state/apply/apply.js';
@@ -23,6 +26,8 @@ import type { Finding } from '../../src/ports/resource-driver.js';
 import { commandSchema } from '../../src/wire/schema.js';
 import { noFenceDevices } from '../fixtures/agent/no-fence-devices.js';
 import { add } from '../fixtures/core/add-resource.js';
+import { heartbeat } from '../fixtures/core/heartbeat.js';
+import { ManagerWorld } from '../fixtures/core/manager-world.js';
 import { serviceState } from '../fixtures/core/service-commands.js';
 
 const lrm: LrmReport = {
@@ -88,6 +93,20 @@ class Cluster {
   /** Unreachable nodes whose agents are still heard. */
   readonly living = new Set<number>();
 
+  #managerInput(): ManagerInput {
+    const online = Object.values(this.state.nodes).filter(({ state }) => state === 'online');
+    const node = { cpus: 0, memoryBytes: 0, usedCpus: 0, usedMemoryBytes: 0 };
+    const report = { sinceIndex: 0, node, otherGuests: 0, services: [] };
+    return {
+      ...new ManagerWorld(0).input(),
+      state: this.state,
+      rules: compileRules(ruleInput(this.state, this.context.nodeNames)),
+      order: inOrder(this.state),
+      members: new Map(online.map(({ nodeId }) => [nodeId, heartbeat(nodeId, this.lrms.get(nodeId))])),
+      loads: new Map([...this.obstacles].map(([nodeId, obstacles]) => [nodeId, { ...report, obstacles }])),
+    };
+  }
+
   get context(): ChangeContext {
     const check = async () => this.findings;
     const driver = { type: 'vm', validate: async () => undefined, check, run: unused, monitorIntervalMs: unused };
@@ -97,7 +116,7 @@ class Cluster {
       nodeNames: Object.values(this.state.nodes).map((node) => node.name),
       drivers,
       lrmOf: (nodeId) => this.lrms.get(nodeId) ?? null,
-      whyTooSmall: () => null,
+      objectionTo: (sid, nodeId) => objectionIn(this.#managerInput(), this.state, sid, nodeId),
       obstaclesOf: (nodeId, sid) => this.obstacles.get(nodeId)?.filter((each) => each.sid === sid) ?? [],
       livesOutside: (nodeId) => this.living.has(nodeId),
       isWitness: () => false,
@@ -182,7 +201,8 @@ t.test('a resource is not moved to a node that cannot run it', async (t) => {
   ]);
   t.throws(() => planMove(cluster.context, 'vm:100', 'node2', 'migrate'), {
     code: 'HF_CONFLICT',
-    message: 'vm:100 cannot be moved to node2: its disk is missing: mount it',
+    message:
+      'vm:100 cannot be moved to node2, because node2 cannot run it (its disk is missing: mount it): fix that on node2, or choose another node',
   });
   t.match(planMove(cluster.context, 'vm:100', 'node3', 'migrate'), {
     subject: 'vm:100',
@@ -233,13 +253,13 @@ t.test('a move is refused if the target cannot take the resource', async (t) => 
   refused('vm:101', 'node2', 'HF_NOT_FOUND', /did you mean vm:100\?/);
   refused('7', 'node2', 'HF_ARGUMENT', /7 could mean ct:7 or vm:7/);
   cluster.apply({ type: 'node-state', nodeId: 2, state: 'unknown' });
-  refused('vm:100', 'node2', 'HF_CONFLICT', /node2: that node is not online/);
+  refused('vm:100', 'node2', 'HF_CONFLICT', /because node2 is unreachable: bring back node2/);
   cluster.apply({ type: 'node-maintenance', nodeId: 3, enabled: true });
   refused('vm:100', 'node3', 'HF_CONFLICT', /in maintenance: .*'holdfast maintenance disable node3'/);
-  cluster.lrms.set(4, { ...lrm, mode: 'shutdown' });
-  refused('vm:100', 'node4', 'HF_CONFLICT', /that node is shutting down/);
+  cluster.lrms.set(4, { ...lrm, mode: 'shutdown', leaving: true });
+  refused('vm:100', 'node4', 'HF_CONFLICT', /node4 is shutting down/);
   cluster.lrms.set(4, { ...lrm, canRun: false });
-  refused('vm:100', 'node4', 'HF_CONFLICT', /is not allowed to run resources/);
+  refused('vm:100', 'node4', 'HF_CONFLICT', /may not run resources/);
   cluster.lrms.set(4, lrm);
   t.equal(planMove(cluster.context, 'vm:100', 'node4', 'migrate').subject, 'vm:100');
   cluster.apply({ type: 'disarm', mode: 'freeze' });
@@ -335,14 +355,10 @@ t.test(
       }
     };
     t.same(planMove(cluster.context, 'vm:1', 'node4', 'migrate').comigrated, ['vm:2']);
-    t.match(
-      refusal('vm:1', 'node2'),
-      /rule apart keeps it apart from vm:3, which is there: move vm:3 first/,
-      'because of vm:2',
-    );
+    t.match(refusal('vm:1', 'node2'), /rule apart keeps it apart from vm:3 on node2/, 'because of vm:2');
     cluster.apply({ type: 'resource-move', sid: 'vm:3', kind: 'migrate', nodeId: 4 });
-    t.match(refusal('vm:2', 'node4'), /vm:3, which is moving there/);
-    t.match(refusal('vm:4', 'node1'), /rule pin allows only node3, node4/);
+    t.match(refusal('vm:2', 'node4'), /apart from vm:3 on node4/);
+    t.match(refusal('vm:4', 'node1'), /rule pin allows only node3 and node4/);
     t.equal(refusal('vm:4', 'node4'), null);
     t.match(
       planMove(cluster.context, 'vm:5', 'node2', 'migrate').warnings.at(-1),
@@ -492,6 +508,6 @@ t.test('groups and rules can name a node whatever its name is', async (t) => {
   const { groups, rules } = cluster.state;
   t.same(Object.values(groups).map(shownGroup), [{ ...groups.g, nodes }]);
   t.match(Object.values(rules).map(shownRule), [{ nodes }]);
-  const { bundles } = compileRules(ruleInput(cluster.state, cluster.context.nodeNames));
-  t.same(bundles.get('vm:1')?.choice?.classes, [['fd77::3']]);
+  const { sets } = compileRules(ruleInput(cluster.state, cluster.context.nodeNames));
+  t.same(sets.get('vm:1')?.choice?.classes, [['fd77::3']]);
 });

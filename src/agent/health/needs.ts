@@ -12,9 +12,9 @@ export function runsOn({ state, running, nodeId }: ServiceRecord, selfId: number
 export function mayRunOn(
   { sid, nodeId, targetId }: ServiceRecord,
   self: { readonly nodeId: number; readonly name: string },
-  { bundles }: CompiledRules,
+  { sets }: CompiledRules,
 ): boolean {
-  const classes = bundles.get(sid)?.choice?.classes;
+  const classes = sets.get(sid)?.choice?.classes;
   return (
     nodeId === self.nodeId || targetId === self.nodeId || (classes?.some((names) => names.includes(self.name)) ?? true)
   );

@@ -2,12 +2,10 @@
 
 import { setImmediate } from 'node:timers/promises';
 import { type ErrorCode, HoldfastError } from '../../core/errors.js';
-import { type Preview, previewSteps } from '../../core/explain/preview.js';
+import { objectionIn, type Preview, previewSteps } from '../../core/explain/preview.js';
 import { mayGoDown } from '../../core/log/usable-votes.js';
-import { placementOf, servicesOf } from '../../core/manager/round.js';
 import { attendanceOf } from '../../core/node/attendance.js';
 import { livesOutside } from '../../core/node/heartbeat-disk/exchange.js';
-import { whyTooSmall } from '../../core/placement/reasons.js';
 import type { Problem } from '../../core/problem.js';
 import { tryOut } from '../../core/state/apply/apply.js';
 import type { ClusterState } from '../../core/state/cluster-state.js';
@@ -178,12 +176,7 @@ export class ClusterChanges {
       drivers: this.#drivers,
       lrmOf: (nodeId) => peers?.get(nodeId)?.heartbeat?.lrm ?? null,
       obstaclesOf: (nodeId, sid) => obstaclesOf(this.#agent, nodeId, sid),
-      whyTooSmall: (nodeId, sid) => {
-        const input = this.#agent.managerInput();
-        const context = input && placementOf(input, servicesOf(input));
-        const node = context?.node(nodeId);
-        return context && node ? whyTooSmall(context, sid, node) : null;
-      },
+      objectionTo: (sid, nodeId) => objectionIn(managerInputOf(this.#agent), state, sid, nodeId),
       livesOutside: (nodeId) => cluster !== null && livesOutside(cluster, nodeId, managerInputOf(this.#agent).nowMs),
       fenceDevices: this.#agent.fenceDevices,
       mayGoDown: (nodeIds) =>

@@ -4,7 +4,8 @@ import { HoldfastError } from '../../core/errors.js';
 import { consequenceOf } from '../../core/log/usable-votes.js';
 import { typeOf } from '../../core/names.js';
 import { compileRules } from '../../core/placement/compiled-rules.js';
-import type { Bundle } from '../../core/placement/rules.js';
+import type { ColocationSet } from '../../core/placement/rules.js';
+import { problem } from '../../core/problem.js';
 import type { ClusterState, NodeRecord, Order, ServiceRecord } from '../../core/state/cluster-state.js';
 import { mayRun, type ServiceState } from '../../core/state/service-states.js';
 import { list } from '../../core/text.js';
@@ -79,12 +80,8 @@ export function planMove(context: ChangeContext, sid: string, node: string, kind
   }
   refuseUnmovable(service);
   refuseTarget(context, service, target);
-  const bundle = compileRules(ruleInput(context.state, context.nodeNames)).bundles.get(service.sid);
-  if (bundle !== undefined) {
-    refuseByRule(service, bundle, target);
-    refuseMates(context, service, bundle, target);
-  }
-  const others = (bundle?.sids ?? []).filter((other) => other !== service.sid && !isOn(context, other, target));
+  const set = compileRules(ruleInput(context.state, context.nodeNames)).sets.get(service.sid);
+  const others = (set?.sids ?? []).filter((other) => other !== service.sid && !isOn(context, other, target));
   return {
     command: { type: 'resource-move', sid: service.sid, kind, nodeId: target.nodeId },
     subject: service.sid,
@@ -92,7 +89,7 @@ export function planMove(context: ChangeContext, sid: string, node: string, kind
       ...context.obstaclesOf(target.nodeId, service.sid).map(({ text }) => `on ${target.name}, ${text}`),
       ...liveWarnings(context, service, kind),
       ...(kind === 'migrate' && mayRun(service.state) ? [] : tpmWarnings(context, service, target.nodeId)),
-      ...returnWarnings(context, bundle, target),
+      ...returnWarnings(context, set, target),
     ],
     comigrated: others,
   };
@@ -130,62 +127,22 @@ function refuseUnmovable(service: ServiceRecord): void {
 }
 
 function refuseTarget(
-  { lrmOf, obstaclesOf, isWitness, whyTooSmall }: ChangeContext,
-  service: ServiceRecord,
+  { objectionTo }: ChangeContext,
+  { sid, nodeId, targetId }: ServiceRecord,
   target: NodeRecord,
 ): void {
-  const { sid, nodeId, targetId } = service;
   const { name } = target;
-  const refuse = (why: string) => new HoldfastError('HF_CONFLICT', `${sid} cannot be moved to ${name}: ${why}`);
   if ((targetId ?? nodeId) === target.nodeId) {
     const where = targetId === null ? 'is already on' : 'is already moving to';
     throw new HoldfastError('HF_EXISTS', `${sid} ${where} ${name}: nothing was changed`);
   }
-  if (isWitness(target.nodeId)) throw refuse('that node is a witness: choose another one');
-  if (target.state !== 'online' || target.fencedBootIds.includes(target.bootId)) {
-    throw refuse('that node is not online: choose another one, or wait until it is back');
-  }
-  if (target.maintenance) {
-    throw refuse(
-      `that node is in maintenance: choose another one, or run 'holdfast maintenance disable ${name}' first`,
-    );
-  }
-  const lrm = lrmOf(target.nodeId);
-  if (lrm !== null && lrm.mode !== 'active') throw refuse('that node is shutting down: choose another one');
-  if (lrm !== null && !lrm.canRun)
-    throw refuse("that node is not allowed to run resources: 'holdfast status' there says why");
-  const obstacle = obstaclesOf(target.nodeId, sid).find(({ prevents }) => prevents);
-  if (obstacle !== undefined) throw refuse(obstacle.text);
-  const tooSmall = whyTooSmall(target.nodeId, sid);
-  if (tooSmall !== null) throw refuse(`${tooSmall}: free up memory there, or run 'holdfast options overcommit=1'`);
-}
-
-function refuseByRule({ sid }: ServiceRecord, { choice }: Bundle, { name }: NodeRecord): void {
-  if (choice === null || !choice.strict || choice.classes.some((names) => names.includes(name))) return;
-  const allowed = choice.classes.flat().join(', ');
+  const objection = objectionTo(sid, target.nodeId);
+  if (objection === undefined) return;
+  const remedy = objection.remedy === undefined ? 'choose another node' : `${objection.remedy}, or choose another node`;
   throw new HoldfastError(
     'HF_CONFLICT',
-    `${sid} cannot be moved to ${name} because rule ${choice.ruleId} allows only ${allowed}: change the rule first`,
+    problem(`${sid} cannot be moved to ${name}, because ${objection.reason}`, remedy),
   );
-}
-
-/** Refuses the move if a resource with negative affinity is on the target, or moving there. */
-function refuseMates({ state }: ChangeContext, service: ServiceRecord, bundle: Bundle, target: NodeRecord): void {
-  for (const { ruleId, sids } of bundle.separations) {
-    const mate = sids
-      .filter((sid) => !bundle.sids.includes(sid))
-      .map((sid) => state.services[sid])
-      .find((other) => other !== undefined && occupies(other, target.nodeId));
-    if (mate === undefined) continue;
-    const where = mate.nodeId === target.nodeId ? 'is there' : 'is moving there';
-    const why = `rule ${ruleId} keeps it apart from ${mate.sid}, which ${where}`;
-    const text = `${service.sid} cannot be moved to ${target.name} because ${why}: move ${mate.sid} first`;
-    throw new HoldfastError('HF_CONFLICT', text);
-  }
-}
-
-function occupies({ state, nodeId, targetId, order }: ServiceRecord, node: number): boolean {
-  return (mayRun(state) && nodeId === node) || targetId === node || order?.nodeId === node;
 }
 
 function isOn({ state }: ChangeContext, sid: string, { nodeId }: NodeRecord): boolean {
@@ -200,11 +157,11 @@ function liveWarnings({ lrmOf }: ChangeContext, service: ServiceRecord, kind: st
 }
 
 /** Warns if a rule prefers other nodes, one of which is online, because the resource would fail back to it. */
-function returnWarnings({ state }: ChangeContext, bundle: Bundle | undefined, { name }: NodeRecord): string[] {
-  const choice = bundle?.choice ?? null;
+function returnWarnings({ state }: ChangeContext, set: ColocationSet | undefined, { name }: NodeRecord): string[] {
+  const choice = set?.choice ?? null;
   const online = new Set(Object.values(state.nodes).flatMap((node) => (node.state === 'online' ? node.name : [])));
   const classes = choice?.classes.map((names) => names.filter((each) => online.has(each))) ?? [];
   const best = classes.find((names) => names.length > 0) ?? [];
-  if (choice === null || bundle?.failback !== true || best.length === 0 || best.includes(name)) return [];
+  if (choice === null || set?.failback !== true || best.length === 0 || best.includes(name)) return [];
   return [`rule ${choice.ruleId} prefers ${best.join(', ')}, so the resource will fail back automatically`];
 }

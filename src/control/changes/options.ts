@@ -51,7 +51,18 @@ function mayDependOnDisk(node: LocalNode, cluster: ClusterPart, { nodeId, bootId
 }
 
 export function optionWarnings({ agent: { node }, state }: RowContext, changes: Partial<ClusterOptions>): string[] {
+  const options = { ...state.options, ...changes };
   const affectsBound = (changes.fenceBoundS ?? changes.fenceSilenceS ?? changes.heartbeatDisk) !== undefined;
-  if (!affectsBound || node.cluster === null) return [];
-  return textsOf(boundRisks(node, node.cluster, { ...state.options, ...changes }));
+  const ofBound = affectsBound && node.cluster !== null ? textsOf(boundRisks(node, node.cluster, options)) : [];
+  return [...ofBound, ...balancingWarnings(options, changes)];
+}
+
+function balancingWarnings(options: ClusterOptions, changes: Partial<ClusterOptions>): string[] {
+  const settings = [
+    ['autoRebalance', 'ha-auto-rebalance'],
+    ['rebalanceOnStart', 'ha-rebalance-on-start'],
+  ] as const;
+  return settings
+    .filter(([name]) => options[name] && options.scheduler === 'basic' && (changes[name] ?? changes.scheduler))
+    .map(([, typed]) => `${typed} has no effect with ha=basic: run 'holdfast options ha=static', or use ha=dynamic`);
 }

@@ -6,6 +6,7 @@
 import type { Checks } from '../../agent/checks.js';
 import type { Prospect } from '../../core/log/usable-votes.js';
 import { problemsOfChange } from '../../core/placement/compiled-rules.js';
+import type { Reason } from '../../core/placement/filters.js';
 import type { RuleInput } from '../../core/placement/rules.js';
 import type { LrmReport, Obstacle } from '../../core/protocol/messages.js';
 import { tryOut } from '../../core/state/apply/apply.js';
@@ -29,8 +30,8 @@ export interface ChangeContext {
   readonly fenceDevices: FenceDevices;
   /** Returns what becomes of the other nodes if these are powered off; null if this node cannot determine it. */
   readonly mayGoDown: (nodeIds: readonly number[]) => Prospect | null;
-  /** Returns how the memory limit keeps a resource off a node, as a clause; null if it does not. */
-  readonly whyTooSmall: (nodeId: number, sid: string) => string | null;
+  /** Returns why the planner would refuse to move the resource's set to that node. */
+  readonly objectionTo: (sid: string, nodeId: number) => Reason | undefined;
   readonly selfId: number | null;
   readonly isWitness: (nodeId: number) => boolean;
   readonly checks: Checks;

@@ -3,14 +3,27 @@
  * them. A resource that is already moving, or queued for a move, is not blocked.
  */
 
-import { type Cause, whyNoOtherNode } from '../manager/other-nodes.js';
-import { hostOf, isWanted, type ManagerInput, nameOf, type Round } from '../manager/round.js';
-import { pauseLeftMs } from '../manager/services/moves.js';
+import type { ManagerInput } from '../manager/input.js';
+import { isWanted } from '../manager/input.js';
+import { backOffLeftMs } from '../manager/planner/back-off.js';
+import { queryOf } from '../manager/planner/intents.js';
+import { hostOf, membersOf, nameOf, type Round } from '../manager/round.js';
+import { situationOf } from '../placement/query.js';
+import { whyStuck } from '../placement/reasons.js';
 import type { Problem } from '../problem.js';
 import { problem } from '../problem.js';
 import { isShutDown } from '../state/cluster-shutdown.js';
 import type { ServiceRecord } from '../state/cluster-state.js';
 import { lostRequirement } from '../state/dependencies.js';
+
+interface Cause {
+  /** A clause that could follow "because". */
+  readonly reason: string;
+  /** What the operator can do about it, as a clause. Absent if it resolves by itself. */
+  readonly remedy?: string | undefined;
+  /** A failed move is retried within this time. */
+  readonly retryInS?: number;
+}
 
 export interface BlockedResource extends Cause {
   readonly sid: string;
@@ -63,6 +76,10 @@ function causeOf(service: ServiceRecord, round: Round): Cause | null {
   }
 }
 
+function whyNoOtherNode(resource: ServiceRecord, { placement }: Round): Cause | null {
+  return whyStuck(situationOf(placement, queryOf({ cause: 'drain', resource })));
+}
+
 function whileDisarmed(phase: string): Cause {
   return { reason: `the cluster is ${phase}`, remedy: "run 'holdfast arm'" };
 }
@@ -71,10 +88,16 @@ function whyNotMoved(service: ServiceRecord, round: Round): Cause | null {
   // It is about to be stopped.
   if (!isWanted(service) || lostRequirement(round.input.state, service) !== null) return null;
   const cause = whyNoOtherNode(service, round);
+  const isBackingOff = (member: ServiceRecord): boolean =>
+    member.state === 'started' && backOffLeftMs(member, round.input) > 0;
+  const failed = [service, ...membersOf(service, round)].find(isBackingOff) ?? service;
   const isMoved = service.state === 'started' && hostOf(round, service)?.lrm.mode !== 'shutdown';
-  const leftMs = isMoved ? pauseLeftMs(service, round) : 0;
+  const leftMs = isMoved ? backOffLeftMs(failed, round.input) : 0;
   if (cause !== null || leftMs === 0) return cause;
-  return { reason: `its next move is delayed (${service.reason})`, retryInS: Math.ceil(leftMs / 1_000) };
+  return {
+    reason: `its next move is delayed (${failed === service ? '' : `${failed.sid}: `}${failed.reason})`,
+    retryInS: Math.ceil(leftMs / 1_000),
+  };
 }
 
 function whyErrorStays(service: ServiceRecord, round: Round): Cause | null {

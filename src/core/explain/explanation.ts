@@ -2,27 +2,25 @@
 
 import { untilTakeoverMs } from '../fencing/takeover.js';
 import { whatItLacks } from '../manager/health/evacuation.js';
-import {
-  asRequested,
-  hostOf,
-  isHalted,
-  isWanted,
-  type ManagerInput,
-  mayRunUnreachable,
-  nameOf,
-  newRound,
-  type Round,
-  wasEvacuated,
-} from '../manager/round.js';
+import type { ManagerInput } from '../manager/input.js';
+import { isHalted, isWanted, wasEvacuated } from '../manager/input.js';
+import type { Intent } from '../manager/planner/intents.js';
+import { isIntent, queryOf } from '../manager/planner/intents.js';
+import { selectFor, selectStart } from '../manager/planner/planner.js';
+import { asRequested, hostOf, mayRunUnreachable, nameOf, newRound, type Round } from '../manager/round.js';
 import { whyNotFound } from '../manager/services/adoption.js';
 import { awaitsItsNode } from '../manager/services/cluster-start.js';
 import { freezeLimitOf } from '../manager/services/freeze-limit.js';
+import { nextMove } from '../manager/services/moves.js';
 import { hasProbedFor } from '../manager/services/probes.js';
 import { whyStartWaits } from '../manager/services/requirements.js';
-import { selectStart } from '../manager/services/starts.js';
+import { startIntent } from '../manager/services/services.js';
 import { asksForReset, hadItsResets } from '../manager/unstoppable.js';
-import { type NodeSelection, selectNode } from '../placement/placement.js';
+import type { PlacementNode } from '../placement/context.js';
+import type { NodeSelection } from '../placement/placement.js';
+import { classOf, situationOf } from '../placement/query.js';
 import type { ConsideredNode } from '../placement/reasons.js';
+import { considerNodes } from '../placement/reasons.js';
 import type { HeldService } from '../protocol/messages.js';
 import { isShutDown, shutDownReason } from '../state/cluster-shutdown.js';
 import { isFenced, type ServiceRecord } from '../state/cluster-state.js';
@@ -48,14 +46,14 @@ export interface CandidateNode extends Pick<ConsideredNode, 'name' | 'suitabilit
 
 export function explain(input: ManagerInput, service: ServiceRecord): Explanation {
   const round = newRound(input);
-  const preference = seeksNode(service.state) ? 'best-score' : 'none';
-  const { sid, failedNodeIds } = service;
-  const selection = selectNode(round.placement, { sid, preference, failedNodeIds, explain: true });
+  const intent = intentOf(service, round);
+  const selection = selectFor(intent, round);
   const isPlaced = !seeksNode(service.state) && service.state !== 'stopped';
   // Without a view, every node would seem unreachable, even this one.
-  const considered = input.members.size === 0 ? [] : selection.considered;
+  const considered =
+    input.members.size === 0 ? [] : considerNodes(situationOf(round.placement, queryOf(intent)), selection.nodeId);
   return {
-    sid,
+    sid: service.sid,
     state: service.state,
     node: service.nodeId === null ? null : nameOf(round, service.nodeId),
     sentences: [...present(service, round), ...past(service, round), ...future(service, round, selection)],
@@ -66,6 +64,20 @@ export function explain(input: ManagerInput, service: ServiceRecord): Explanatio
       sentences,
     })),
   };
+}
+
+/** Returns what the planner is asked for the resource. One that may stay is compared with the nodes that could take it. */
+function intentOf(resource: ServiceRecord, round: Round): Intent {
+  if (resource.state !== 'started' && !isMoving(resource.state)) return startIntent(resource, round);
+  if (round.placement.node(resource.nodeId)?.unavailable != null) return { cause: 'drain', resource };
+  const step = resource.state === 'started' ? nextMove(resource, round) : null;
+  if (isIntent(step) && step.cause !== 'failback') return step;
+  // A failback rules out the current node and its equals, which is of no interest. Why it waits for a better one is.
+  const set = round.placement.setOf(resource.sid);
+  const isBetter = (node: PlacementNode): boolean =>
+    classOf(set, node) < classOf(set, { name: nameOf(round, resource.nodeId) });
+  const excludes = (node: PlacementNode) => (isIntent(step) && isBetter(node) ? (step.excludes?.(node) ?? null) : null);
+  return { cause: 'failback', resource, isSticky: true, excludes };
 }
 
 function present(service: ServiceRecord, round: Round): string[] {
@@ -239,11 +251,7 @@ function whyNotStarted(service: ServiceRecord, round: Round): string | null {
   if (strayOn !== undefined) return `it is already running on ${nameOf(round, strayOn)}, which is not protected yet`;
   const dependency = whyStartWaits(service, round);
   if (dependency !== null) return dependency;
-  const { nodeId: best, reason } = selectStart(service, round, {
-    sid: service.sid,
-    preference: 'best-score',
-    failedNodeIds: service.failedNodeIds,
-  });
+  const { nodeId: best, reason } = selectStart(startIntent(service, round), round);
   return best === null && electorate.nodes.length > 0 ? reason : null;
 }
 

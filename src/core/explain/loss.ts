@@ -3,7 +3,9 @@
  * with enough free memory. It runs placement as if the node were already unreachable.
  */
 
-import { compareSids, isWanted, type ManagerInput, placementOf, servicesOf } from '../manager/round.js';
+import type { ManagerInput } from '../manager/input.js';
+import { compareSids, isWanted, servicesOf } from '../manager/input.js';
+import { placementOf } from '../manager/planner/context.js';
 import type { PlacementContext } from '../placement/context.js';
 import { selectNode } from '../placement/placement.js';
 import type { ServiceRecord } from '../state/cluster-state.js';
@@ -42,7 +44,7 @@ export class Foresight {
     const placement = placementOf({ ...input, members }, services);
     const waiting = services.filter((service) => isDisplaced(service, nodeId));
     for (const { sid } of waiting) placement.release(sid);
-    const size = new Map(waiting.map(({ sid }) => [sid, placement.memoryOfBundleBytes(sid)]));
+    const size = new Map(waiting.map(({ sid }) => [sid, placement.memoryOfSetBytes(sid)]));
     const sizeOf = ({ sid }: ServiceRecord): number => size.get(sid) ?? 0;
     const priorityOf = prioritiesOf(waiting, input.state);
     // When memory is short, the manager places the largest ones first.
@@ -58,7 +60,7 @@ export class Foresight {
 
   step(): void {
     for (const { sid, requires } of this.#waiting.splice(0, servicesPerStep)) {
-      const query = { sid, preference: 'none', failedNodeIds: [] } as const;
+      const query = { sid, kind: 'start', urgency: 'down', isSticky: true } as const;
       const { nodeId, lacksMemory, reason } = selectNode(this.#placement, query);
       if (nodeId !== null) this.#placement.assign(sid, nodeId);
       this.#placed.set(sid, { sid, nodeId, lacksMemory, reason });

@@ -3,9 +3,13 @@
  * node carried out each request instantly.
  */
 
+import type { ManagerInput } from '../manager/input.js';
+import { compareSids, inOrder, isWanted, newManagerMemory } from '../manager/input.js';
 import { decide } from '../manager/manager.js';
-import { compareSids, inOrder, isWanted, type ManagerInput, newManagerMemory, newRound } from '../manager/round.js';
+import { newRound } from '../manager/round.js';
+import { objectionToRequest } from '../manager/services/moves.js';
 import { compileRules, ruleSentences } from '../placement/compiled-rules.js';
+import type { Reason } from '../placement/filters.js';
 import type { Heartbeat, LrmResult } from '../protocol/messages.js';
 import { apply } from '../state/apply/apply.js';
 import { type ClusterState, type Command, copyState, type ServiceRecord } from '../state/cluster-state.js';
@@ -108,6 +112,15 @@ function* playOut(
     yield;
   }
   return false;
+}
+
+/** Returns why the planner would refuse a requested move in this state, which need not be the committed one. */
+export function objectionIn(input: ManagerInput, state: ClusterState, sid: string, nodeId: number): Reason | undefined {
+  const { placement } = newRound(state === input.state ? input : inputFor(input, state));
+  // Moves that were requested earlier go first.
+  for (const { sid: other, order } of Object.values(state.services))
+    if (order !== null && other !== sid && placement.resource(other)?.occupies) placement.move(other, order.nodeId);
+  return objectionToRequest(placement, sid, nodeId);
 }
 
 /** Returns what the leader would know if every node had done what the state asks of it. */

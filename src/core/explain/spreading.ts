@@ -1,16 +1,19 @@
 /**
  * Rebalances the running resources on an operator's request, for instance after a node has returned. Automatic
- * balancing (`balance` in manager/services/moves.ts) makes one move at a time and needs measured loads. This plans all
+ * balancing (manager/balancing.ts) makes one move at a time and needs measured loads. This plans all
  * moves at once, and counts resources where their loads are unknown.
  */
 
-import { compareSids, hostOf, isWanted, type ManagerInput, movesLive, newRound, type Round } from '../manager/round.js';
+import type { ManagerInput } from '../manager/input.js';
+import { compareSids, isWanted, movesLive } from '../manager/input.js';
+import { hostOf, newRound, type Round } from '../manager/round.js';
 import { compareText } from '../names.js';
+import type { RunningSet } from '../placement/balancing.js';
+import { runningSets } from '../placement/balancing.js';
 import type { PlacementNode } from '../placement/context.js';
-import type { Bundle } from '../placement/rules.js';
-import { hasRoom, isOpen, type Situation, situationOf } from '../placement/situation.js';
+import { sizeOf } from '../placement/context.js';
+import { vetoOf } from '../placement/objections.js';
 import type { ServiceRecord } from '../state/cluster-state.js';
-import type { ServiceLoad } from '../state/load.js';
 
 export interface SpreadMove {
   /** A rule keeps the others on the same node as the first one, so they move too. */
@@ -31,14 +34,10 @@ export interface Spread {
   readonly nodes: readonly { readonly name: string; readonly before: number; readonly after: number }[];
 }
 
-/** Resources that move together. */
-interface Unit {
-  readonly sids: readonly string[];
-  readonly source: PlacementNode;
+interface Unit extends Omit<RunningSet, 'targets'> {
   readonly isLive: boolean;
   /** Why it must not move, as a clause; null if it may. */
   readonly obstacle: string | null;
-  readonly situation: Situation;
   /**
    * Its possible targets. Each planned move can only rule out more of them, so one that is ruled out is not checked
    * again.
@@ -67,10 +66,9 @@ export function planSpread(input: ManagerInput, interrupts: boolean): Spread {
   const counts = new Map(placement.available.map(({ nodeId }) => [nodeId, placement.usage.services(nodeId)]));
   const before = new Map(counts);
   const moved = new Map<Unit, SpreadMove>();
-  const isOpenNow = ({ situation }: Unit, node: PlacementNode) => isOpen(situation, node) && hasRoom(situation, node);
   while (moved.size < maxMoves) {
     const left = units.filter((unit) => unit.obstacle === null && !moved.has(unit));
-    const best = bestMove(left, placement.available, measure, isOpenNow);
+    const best = bestMove(left, placement.available, measure);
     if (best === null) break;
     const { unit, target } = best;
     moved.set(unit, describe(unit, target, measure));
@@ -113,42 +111,14 @@ function describe({ sids, source, isLive }: Unit, target: PlacementNode, { loads
 // ---- what could move ----
 
 function unitsOf(round: Round, interrupts: boolean): Unit[] {
-  const bundles = new Map<string, Bundle>();
-  for (const { sid } of round.services) {
-    const bundle = round.placement.bundle(sid);
-    bundles.set(bundle.sids[0] ?? sid, bundle);
-  }
-  const units = [...bundles.values()].flatMap((bundle) => unitOf(bundle, round, interrupts) ?? []);
-  const nameOf = ({ sids }: Unit): string => sids[0] ?? '';
-  return units.sort((a, b) => Number(b.isLive) - Number(a.isLive) || compareSids(nameOf(a), nameOf(b)));
-}
-
-/** Returns null unless the whole bundle runs on one node that could keep it. */
-function unitOf(bundle: Bundle, round: Round, interrupts: boolean): Unit | null {
-  const { placement, input } = round;
-  const services = bundle.sids.flatMap((sid) => {
-    const service = input.state.services[sid];
-    return service !== undefined && isWanted(service) ? [service] : [];
+  const units = runningSets(round.placement).flatMap((set): Unit[] => {
+    const members = set.sids.flatMap((sid) => round.input.state.services[sid] ?? []);
+    if (!members.every((member) => member.order === null && isWanted(member))) return [];
+    const isLive = members.every((member) => movesLive(member, hostOf(round, member)));
+    const obstacle = obstacleTo(members, isLive || interrupts);
+    return [{ ...set, sids: set.sids.toSorted(compareSids), targets: new Set(set.targets), isLive, obstacle }];
   });
-  const [first] = services;
-  const source = first?.nodeId == null ? null : placement.node(first.nodeId);
-  if (first === undefined || source === null || source.unavailable !== null) return null;
-  const isCalm = ({ state, running, order, nodeId }: ServiceRecord): boolean =>
-    state === 'started' && running && order === null && nodeId === source.nodeId;
-  if (!services.every(isCalm)) return null;
-  const isLive = services.every((service) => movesLive(service, hostOf(round, service)));
-  const query = { sid: first.sid, preference: 'none', failedNodeIds: first.failedNodeIds, withBundle: true } as const;
-  const situation = situationOf(placement, query);
-  // It would not stay on a node of another class.
-  const nodes = situation.classes.find((some) => some.includes(source)) ?? [];
-  return {
-    sids: services.map(({ sid }) => sid).sort(compareSids),
-    source,
-    isLive,
-    obstacle: obstacleTo(services, isLive || interrupts),
-    situation,
-    targets: new Set(nodes.filter((node) => node !== source)),
-  };
+  return units.sort((a, b) => Number(b.isLive) - Number(a.isLive) || compareSids(a.sids[0] ?? '', b.sids[0] ?? ''));
 }
 
 function obstacleTo(services: readonly ServiceRecord[], mayMove: boolean): string | null {
@@ -160,21 +130,14 @@ function obstacleTo(services: readonly ServiceRecord[], mayMove: boolean): strin
 
 function measureOf({ placement, input, services }: Round): Measure {
   const { usage, scheduling, available } = placement;
-  const loadOf = (sid: string): ServiceLoad | null => placement.service(sid)?.load ?? null;
   const running = services.filter(({ state }) => state === 'started');
-  const isKnown = running.every(({ sid }) => (loadOf(sid)?.maxMemoryBytes ?? 0) > 0);
+  const isKnown = running.every(({ sid }) => sizeOf(placement.resource(sid)) > 0);
   if (scheduling === 'basic' || !usage.known || !isKnown) {
     const loads = new Map(available.map(({ nodeId }) => [nodeId, usage.services(nodeId)]));
     return { unit: 'services', loads, margin: 0, weight: ({ sids }) => sids.length };
   }
   const share = (cpus: number, memoryBytes: number, { load }: PlacementNode): number =>
     (cpus / (load?.cpus ?? 1) + memoryBytes / (load?.memoryBytes ?? 1)) / 2;
-  const sum = (sids: readonly string[], of: (load: ServiceLoad) => number): number =>
-    sids.reduce(
-      (total, sid) => total + of(loadOf(sid) ?? { maxCpus: 0, maxMemoryBytes: 0, cpus: 0, memoryBytes: 0 }),
-      0,
-    );
-  const isMeasured = scheduling === 'dynamic';
   const loads = new Map(
     available.map((node) => {
       const used = usage.nodes.find(({ nodeId }) => nodeId === node.nodeId);
@@ -185,12 +148,7 @@ function measureOf({ placement, input, services }: Round): Measure {
     unit: 'load',
     loads,
     margin: input.state.options.autoRebalanceMargin,
-    weight: ({ sids }, node) =>
-      share(
-        sum(sids, (load) => (isMeasured ? load.cpus : load.maxCpus)),
-        sum(sids, (load) => (isMeasured ? load.memoryBytes : load.maxMemoryBytes)),
-        node,
-      ),
+    weight: ({ cpus, memoryBytes }, node) => share(cpus, memoryBytes, node),
   };
 }
 
@@ -218,7 +176,6 @@ function bestMove(
   units: readonly Unit[],
   available: readonly PlacementNode[],
   measure: Measure,
-  isOpenNow: (unit: Unit, node: PlacementNode) => boolean,
 ): { readonly unit: Unit; readonly target: PlacementNode } | null {
   const loadAt = ({ nodeId }: PlacementNode): number => measure.loads.get(nodeId) ?? 0;
   const emptiestFirst = [...available].sort((a, b) => loadAt(a) - loadAt(b) || compareText(a.name, b.name));
@@ -231,7 +188,7 @@ function bestMove(
         .filter(({ gain }) => gain > 0)
         .sort((a, b) => b.gain - a.gain);
       for (const { unit } of candidates) {
-        if (isOpenNow(unit, target)) return { unit, target };
+        if (vetoOf(unit.situation, target) === undefined) return { unit, target };
         unit.targets.delete(target);
       }
     }

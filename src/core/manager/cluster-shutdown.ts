@@ -7,7 +7,11 @@ import { type ClusterShutdown, shutDownReason, tookPart } from '../state/cluster
 import type { Command, ServiceRecord } from '../state/cluster-state.js';
 import { levelsBelow } from '../state/dependencies.js';
 import { needsFencing } from '../state/service-states.js';
-import { ageInViewMs, answerOfHost, hostOf, type ManagerInput, nodeOf, type Round, transition } from './round.js';
+import type { ManagerInput } from './input.js';
+import { ageInViewMs } from './input.js';
+import type { Step } from './planner/intents.js';
+import { isIntent } from './planner/intents.js';
+import { answerOfHost, hostOf, nodeOf, type Round, transition } from './round.js';
 import { decideInFull } from './services/services.js';
 
 /** A forced stop, and the commit of its result, take less than this. */
@@ -24,7 +28,8 @@ export function decideShutdown(round: Round, shutdown: ClusterShutdown): Command
   const ordered = { ...round, dependants: successorsOf(inTime(pending, shutdown, round), round) };
   for (const service of round.services) {
     const command = round.decided.has(service.sid) ? null : nextStop(service, ordered);
-    if (command !== null) round.commands.push(command);
+    // Nothing starts or moves any more.
+    if (command !== null && !isIntent(command)) round.commands.push(command);
   }
   if (shutdown.phase !== 'stopping') return round.commands;
   const { shutdownAgeMs = 0 } = round.input;
@@ -82,7 +87,7 @@ function successorsOf(pending: readonly ServiceRecord[], { input }: Round): Roun
   return successors;
 }
 
-function nextStop(service: ServiceRecord, round: Round): Command | null {
+function nextStop(service: ServiceRecord, round: Round): Step {
   const { sid, state, nodeId } = service;
   // These end in `started` or `recovery`, from where the resource is stopped when it is its turn.
   if (state === 'migrate' || state === 'fence') return decideInFull(service, round);
@@ -93,7 +98,8 @@ function nextStop(service: ServiceRecord, round: Round): Command | null {
   if (service.requested !== 'started' && service.requested !== 'stopped') return decideInFull(service, round);
   // A disabled resource is stopped, and keeps its node whatever happens to that.
   const command = decideInFull({ ...service, requested: 'disabled' }, round);
-  if (command?.type !== 'service-state' || state === 'request_stop' || service.removing) return command;
+  if (isIntent(command) || command?.type !== 'service-state' || state === 'request_stop' || service.removing)
+    return command;
   const isStop = command.state === 'request_stop' || (command.state === 'stopped' && state !== 'stopped');
   return isStop ? { ...command, reason: shutDownReason } : command;
 }

@@ -3,9 +3,9 @@
 import { type BugContext, contain } from '../protocol/bugs.js';
 import { type ClusterState, type Command, provedDead, type ServiceRecord } from '../state/cluster-state.js';
 import { needsFencing } from '../state/service-states.js';
+import type { ManagerInput } from './input.js';
 import { commandsPerRound, decide, letGo } from './manager.js';
 import { decideNodes } from './nodes.js';
-import type { ManagerInput } from './round.js';
 
 /** One for the resources that throw, one for each later step of a round, and one that succeeds. */
 const maxRounds = 7;

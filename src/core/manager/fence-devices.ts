@@ -8,7 +8,7 @@ import { isShutDown, tookPart } from '../state/cluster-shutdown.js';
 import { type NodeRecord, provedDead } from '../state/cluster-state.js';
 import { hasDevice, isQuorum } from '../state/electorate.js';
 import { provingLevels } from '../state/fence-devices.js';
-import type { ManagerInput } from './round.js';
+import type { ManagerInput } from './input.js';
 
 /** A device gets this long to power a node off or on. Some BMCs need 30 s or more; a slower one would never beat the watchdog. */
 export const powerLimitMs = 60_000;

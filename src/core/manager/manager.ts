@@ -3,37 +3,32 @@
  * committed state and the members' reports, and returns the next steps as commands for the log. The nodes act on a
  * command only when it is committed.
  *
- * A round decides about nodes (nodes.ts), then resources (services/services.ts), disarming (below) and degraded
- * nodes (health/evacuation.ts). With nothing else to do, it relieves overcommitted nodes (memory/shedding.ts) and
- * balances the load (services/moves.ts). While the whole cluster is shut down, cluster-shutdown.ts decides about resources.
+ * A round decides about nodes (nodes.ts), then resources (services/services.ts), disarming (below) and degraded nodes
+ * (health/evacuation.ts). With nothing else to do, it relieves overcommitted nodes (memory/shedding.ts) and balances
+ * the load (balancing.ts). All of these leave starts and moves to the planner (planner/planner.ts). While the whole
+ * cluster is shut down, cluster-shutdown.ts decides about resources.
  */
 
 import { bugLimits } from '../protocol/bugs.js';
 import type { Command, Disarm, ServiceRecord } from '../state/cluster-state.js';
-import { prioritiesOf, waitsFor } from '../state/dependencies.js';
+import { waitsFor } from '../state/dependencies.js';
 import { needsFencing, seeksNode } from '../state/service-states.js';
+import { balancingIntents } from './balancing.js';
 import { decideShutdown } from './cluster-shutdown.js';
-import { evacuateDegradedNodes } from './health/evacuation.js';
-import { bookRoom } from './memory/bookings.js';
+import { evacuationIntents } from './health/evacuation.js';
+import type { ManagerInput } from './input.js';
+import { isRestarting } from './input.js';
 import { limitsMemory } from './memory/limit.js';
-import { shedLoad } from './memory/shedding.js';
+import { sheddingIntents } from './memory/shedding.js';
 import { decideNodes } from './nodes.js';
-import {
-  answerOfHost,
-  bundleOf,
-  compareSids,
-  isRestarting,
-  type ManagerInput,
-  newRound,
-  nodeOf,
-  type Round,
-  transition,
-} from './round.js';
+import { forgetFailedTargets } from './planner/back-off.js';
+import type { Intent } from './planner/intents.js';
+import { isIntent } from './planner/intents.js';
+import { plan, selectStart } from './planner/planner.js';
+import { answerOfHost, decideOn, newRound, nodeOf, type Round, transition } from './round.js';
 import { finishStart } from './services/cluster-start.js';
 import { noteStableNodes } from './services/crashes.js';
-import { balance } from './services/moves.js';
-import { nextStep } from './services/services.js';
-import { selectStart } from './services/starts.js';
+import { nextStep, startIntent } from './services/services.js';
 
 /** The commands of a round must fit into one message. What is left over is decided in the next round. */
 export const commandsPerRound = 128;
@@ -42,6 +37,7 @@ export function decide(input: ManagerInput): Command[] {
   const nodes = decideNodes(input);
   // Decisions about resources depend on the committed states of the nodes, so these are committed first.
   if (nodes.length > 0) return nodes.slice(0, commandsPerRound);
+  forgetFailedTargets(input);
   const first = newRound(input);
   const { shutdown } = input.state;
   if (shutdown !== undefined && shutdown.phase !== 'starting')
@@ -50,11 +46,13 @@ export function decide(input: ManagerInput): Command[] {
   const disarming = decideDisarm(round);
   if (disarming !== null) return disarming;
   const { attempt = run } = input;
-  attempt('evacuation', () => evacuateDegradedNodes(round));
+  attempt('evacuation', () => plan(evacuationIntents(round), round));
   attempt('cluster start', () => round.commands.push(...finishStart(round)));
   // The loads mean little while nodes are still booting.
-  if (round.commands.length === 0 && shutdown === undefined) attempt('memory limit', () => shedLoad(round));
-  if (round.commands.length === 0 && shutdown === undefined) attempt('balancing', () => balance(round));
+  if (round.commands.length === 0 && shutdown === undefined)
+    attempt('memory limit', () => plan(sheddingIntents(round), round));
+  if (round.commands.length === 0 && shutdown === undefined)
+    attempt('balancing', () => plan(balancingIntents(round), round));
   attempt('crash counts', () => noteStableNodes(round));
   return round.commands.slice(0, commandsPerRound);
 }
@@ -75,57 +73,34 @@ function decideServices(round: Round): Round {
   return isShort(other) ? round : other;
 }
 
-/**
- * Decides first about running and stopping resources, because that may make room. Resources that need a node come next,
- * by priority: those that leave a node, then those that wait for one. Stopped ones come last.
- */
+/** Stopped resources come last, because those that should run get the best nodes. */
 function decideInOrder(round: Round, largestFirst: boolean): void {
   const { state } = round.input;
   const isLimited = limitsMemory(state);
-  const seeking = round.notable.filter(
-    (service) => seeksNode(service.state) || isRestarting(state, service, round.lost),
-  );
-  for (const service of seeking) bookRoom(service, round, false);
-  const leaving: ServiceRecord[] = [];
+  const intents: Intent[] = [];
   const stopped: ServiceRecord[] = [];
-  for (const service of round.services) {
-    if (seeksNode(service.state)) continue;
-    if (service.state === 'stopped') stopped.push(service);
-    else if (isLimited && round.placement.node(service.nodeId ?? 0)?.unavailable != null) leaving.push(service);
-    else decideOne(round, service);
+  for (const resource of round.services) {
+    if (resource.state === 'stopped') stopped.push(resource);
+    const intent = resource.state === 'stopped' ? null : decideOne(round, resource);
+    if (intent !== null) intents.push(intent);
+    else if (isLimited && (seeksNode(resource.state) || isRestarting(state, resource, round.lost)))
+      intents.push({ cause: 'reservation', resource });
   }
-  const priorityOf = prioritiesOf([...leaving, ...seeking], state);
-  // A base is placed first, so that its dependants can follow in the same round.
-  leaving.sort((a, b) => priorityOf(b) - priorityOf(a) || a.requires.length - b.requires.length);
-  for (const service of leaving) decideOne(round, service);
-  const size = new Map(seeking.map(({ sid }) => [sid, largestFirst ? round.placement.memoryOfBundleBytes(sid) : 0]));
-  const sizeOf = ({ sid }: ServiceRecord): number => size.get(sid) ?? 0;
-  const blocked = new Set(
-    seeking.filter((service) => service.requires.length > 0 && waitsFor(state, service) !== null),
-  );
-  const waits = (service: ServiceRecord): number => Number(blocked.has(service));
-  seeking.sort(
-    (a, b) =>
-      priorityOf(b) - priorityOf(a) || waits(a) - waits(b) || sizeOf(b) - sizeOf(a) || compareSids(a.sid, b.sid),
-  );
-  for (const service of seeking) {
-    if (service.state !== 'stopped') decideOne(round, service);
-    if (!isLimited) continue;
-    bookRoom(service, round, true);
-    for (const mate of bundleOf(service, round)) if (mate.requires.includes(service.sid)) bookRoom(mate, round, false);
-  }
-  for (const service of stopped) decideOne(round, service);
+  plan(intents, round, largestFirst);
+  for (const resource of stopped) decideOne(round, resource);
 }
 
-function decideOne(round: Round, service: ServiceRecord): void {
-  if (round.decided.has(service.sid)) return;
+/** Records the next command for the resource, or returns its intent. */
+function decideOne(round: Round, resource: ServiceRecord): Intent | null {
+  if (round.decided.has(resource.sid)) return null;
   const { attempt = run } = round.input;
-  attempt(service.sid, () => {
-    const command = nextStep(service, round);
-    if (command === null) return;
-    round.decided.add(service.sid);
-    round.commands.push(command);
+  let intent: Intent | null = null;
+  attempt(resource.sid, () => {
+    const step = nextStep(resource, round);
+    if (isIntent(step)) intent = step;
+    else if (step !== null) decideOn(round, resource.sid, step);
   });
+  return intent;
 }
 
 function run(_subject: string, decision: () => void): void {
@@ -181,8 +156,7 @@ function isUnderWay(service: ServiceRecord, round: Round): boolean {
       if (round.decided.has(service.sid)) return true;
       // What it waits for is under way itself, or may never start.
       if (waitsFor(round.input.state, service) !== null) return false;
-      const query = { sid: service.sid, preference: 'best-score', failedNodeIds: service.failedNodeIds } as const;
-      return service.requested === 'started' && selectStart(service, round, query).nodeId !== null;
+      return service.requested === 'started' && selectStart(startIntent(service, round), round).nodeId !== null;
     }
     case 'started':
       return !service.running && service.requested === 'started';

@@ -24,7 +24,7 @@ import {
 } from '../state/cluster-state.js';
 import { isVoter, nodeName } from '../state/electorate.js';
 import { powerFencingLimitMs, presenceOf } from './fence-devices.js';
-import type { ManagerInput } from './round.js';
+import type { ManagerInput } from './input.js';
 
 /** A node that was removed from corosync's node list is remembered for this long, as in Proxmox VE. */
 const forgetGoneMs = 3_600_000;

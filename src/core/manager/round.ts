@@ -3,13 +3,11 @@
  * resources that several decisions share.
  */
 
-import type { SilenceReport } from '../fencing/takeover.js';
+import { assert } from '../errors.js';
 import { typeOf } from '../names.js';
-import { type PlacedService, PlacementContext, type PlacementNode } from '../placement/context.js';
-import type { CompiledRules } from '../placement/rules.js';
-import type { DownService, Heartbeat, HeldService, LrmReport, LrmResult, NodeReport } from '../protocol/messages.js';
+import type { PlacementContext } from '../placement/context.js';
+import type { DownService, Heartbeat, HeldService, LrmReport, LrmResult } from '../protocol/messages.js';
 import {
-  type ClusterState,
   type Command,
   type NodeRecord,
   provedDead,
@@ -17,155 +15,13 @@ import {
   type ServiceRecord,
   unmanagedIsGone,
 } from '../state/cluster-state.js';
-import { type Findings, lostRequirement } from '../state/dependencies.js';
-import { type Electorate, nodeName, votesOf } from '../state/electorate.js';
-import { bytesPerMiB, type ServiceLoad } from '../state/load.js';
-import { mayRun, type ServiceState, seeksNode } from '../state/service-states.js';
-import { healthBars, healthDoubts } from './health/bars.js';
-import type { HealthFault } from './health/faults.js';
-import { poolsOf } from './memory/huge-pages.js';
-import { memoryLimits } from './memory/limit.js';
+import type { Findings } from '../state/dependencies.js';
+import { nodeName } from '../state/electorate.js';
+import { mayRun, type ServiceState } from '../state/service-states.js';
+import type { ManagerInput } from './input.js';
+import { servicesOf, wasEvacuated } from './input.js';
+import { placementOf } from './planner/context.js';
 import { asksForReset, nodeToReset, type Unstoppable } from './unstoppable.js';
-
-export interface ManagerInput {
-  readonly state: ClusterState;
-  readonly electorate: Electorate;
-  /** The newest protocol version whose features the manager may use (§7). */
-  readonly usableVersion: number;
-  readonly rules: CompiledRules;
-  /** The ids of all resources, in the order in which the manager processes them. */
-  readonly order: readonly string[];
-  /** The newest heartbeat of each member of the view, if it was sent in this view. */
-  readonly members: ReadonlyMap<number, Heartbeat>;
-  /**
-   * The heartbeats of members whose node id used to belong to another host, which may still be running resources. They
-   * count as absent, but a resource that was started there manually must not be started elsewhere.
-   */
-  readonly newcomers: ReadonlyMap<number, Heartbeat>;
-  /** Members of the view that have not sent a heartbeat in it yet. They are present, but their reports are unknown. */
-  readonly unheard: ReadonlySet<number>;
-  /** For each node outside the view, the time since each member's last grant to it. */
-  readonly silences: ReadonlyMap<number, readonly SilenceReport[]>;
-  /** The boots outside the view that have reported over the heartbeat disk that they run nothing. */
-  readonly withdrawn: ReadonlyMap<number, { readonly bootId: string; readonly commitIndex: number }>;
-  /** The last load report of each node. */
-  readonly loads: ReadonlyMap<number, NodeReport>;
-  /** The load of each resource, as last reported by its node. */
-  readonly serviceLoads: ReadonlyMap<string, ServiceLoad>;
-  /** A node that has been lost for longer than this has lost its lease, and cannot resume where it left off. */
-  readonly leaseMsOf: (node: NodeRecord) => number;
-  /** The nodes in corosync's ring. A node whose corosync is in the ring is alive, whatever its agent does. */
-  readonly inRing: readonly number[];
-  readonly witnessIds: readonly number[];
-  /** A node that no member has heard for this long may be powered off. */
-  readonly fenceSilenceMs: number;
-  /** For how long this node has known of the cluster's shutdown or start. Absent if there is none. */
-  readonly shutdownAgeMs?: number;
-  readonly nowMs: number;
-  readonly memory: ManagerMemory;
-  /** Makes the decision about one resource or topic, or skips it (containment.ts). If absent, an exception ends the round. */
-  readonly attempt?: (subject: string, decision: () => void) => void;
-}
-
-/**
- * Times that the manager measures on the leader's own clock. A new leader starts without them, so whatever depends on
- * them may happen later after a change of leader, but never earlier.
- */
-export interface ManagerMemory {
-  /** The leader to which these times belong; 0 without a view. */
-  leaderId: number;
-  /** Epoch of its current view. */
-  epoch: number;
-  /** The last index of the log with which that view began. */
-  baseIndex: number;
-  /** When each resource was first seen in its current state, which `uid` identifies. */
-  readonly since: Sightings;
-  /** The same within the current view, for waits that give its members time to report. */
-  readonly sinceInView: Sightings;
-  /** Since when the load has been out of balance; null while it is balanced. */
-  imbalancedSinceMs: number | null;
-  /** Since when the cluster's shutdown has had nothing left to stop; null while it has. */
-  settledSinceMs: number | null;
-  /** Since when each node has been missing from corosync's node list. */
-  readonly goneSinceMs: Map<number, number>;
-  /** Since when another node can use what a node cannot, keyed by both nodes and the missing storage or network. */
-  readonly lacksSinceMs: Map<string, number>;
-  /**
-   * The faults of the last round, by node and name, and those that have just ended, with the time when that was
-   * detected.
-   */
-  readonly recentFaults: Map<string, { readonly fault: HealthFault; endedMs: number | null }>;
-  /**
-   * Like `since`, for resources that were evacuated from a degraded node. It outlasts the view, or each reboot would
-   * prolong their hour.
-   */
-  readonly evacuatedSince: Sightings;
-  /** The same for resources in error, whose retry delay a new view must not prolong beyond the maximum. */
-  readonly failedSince: Sightings;
-  /** Since when each member has had no load report. */
-  readonly unmeasuredSinceMs: Map<number, number>;
-  /** When each node with crashes was first seen in its present boot. It outlasts the view. */
-  readonly upSince: Map<number, { readonly bootId: string; readonly atMs: number }>;
-  /** The number of resources that the last rounds have tried and failed to evacuate from degraded nodes. */
-  triedEvacuations: number;
-}
-
-type Sightings = Map<string, { readonly uid: number; readonly atMs: number }>;
-
-export function newManagerMemory(): ManagerMemory {
-  return {
-    leaderId: 0,
-    epoch: 0,
-    baseIndex: 0,
-    since: new Map(),
-    sinceInView: new Map(),
-    imbalancedSinceMs: null,
-    settledSinceMs: null,
-    goneSinceMs: new Map(),
-    lacksSinceMs: new Map(),
-    recentFaults: new Map(),
-    evacuatedSince: new Map(),
-    failedSince: new Map(),
-    unmeasuredSinceMs: new Map(),
-    upSince: new Map(),
-    triedEvacuations: 0,
-  };
-}
-
-export function beginView(memory: ManagerMemory, epoch: number, baseIndex = 0): void {
-  memory.epoch = epoch;
-  memory.baseIndex = baseIndex;
-  memory.sinceInView.clear();
-  memory.settledSinceMs = null;
-  memory.unmeasuredSinceMs.clear();
-}
-
-/** These timers outlast a view change as long as the leader stays. Otherwise one flapping node could postpone them for ever. */
-export function changeLeader(memory: ManagerMemory, leaderId: number): void {
-  memory.leaderId = leaderId;
-  memory.since.clear();
-  memory.imbalancedSinceMs = null;
-  memory.goneSinceMs.clear();
-  memory.lacksSinceMs.clear();
-  memory.recentFaults.clear();
-}
-
-/** Returns for how many milliseconds this leader has seen the resource in its current state. */
-export function ageMs(
-  memory: Pick<ManagerMemory, 'since'>,
-  service: { readonly sid: string; readonly uid: number },
-  nowMs: number,
-): number {
-  const seen = memory.since.get(service.sid);
-  if (seen?.uid === service.uid) return nowMs - seen.atMs;
-  memory.since.set(service.sid, { uid: service.uid, atMs: nowMs });
-  return 0;
-}
-
-/** The same within the current view. */
-export function ageInViewMs(memory: ManagerMemory, service: ServiceRecord, nowMs: number): number {
-  return ageMs({ since: memory.sinceInView }, service, nowMs);
-}
 
 export interface Round {
   readonly input: ManagerInput;
@@ -186,6 +42,8 @@ export interface Round {
   readonly decided: Set<string>;
   /** Resources for which this round has found no node with enough memory. */
   readonly withoutRoom: Set<string>;
+  /** The number of resources that are moving, including those that this round moves. */
+  moving: number;
   /** What this round has found not to fit on a rebooted node, by node id. See memory/reboot.ts. */
   readonly evicted: Map<number, ReadonlySet<string>>;
   /** The strays, each with the node on which it runs. */
@@ -238,6 +96,7 @@ export function newRound(input: ManagerInput): Round {
     isFencing: notable.some(({ state }) => state === 'fence'),
     decided: new Set(),
     withoutRoom: new Set(),
+    moving: notable.filter(({ state }) => state === 'migrate' || state === 'relocate').length,
     evicted: new Map(),
     strays: placesOf(input, ({ strays }) => strays),
     remains: placesOf(input, ({ remains }) => remains ?? []),
@@ -290,16 +149,6 @@ function bootingOf(
   return new Set(services.filter(isBooting).map(({ sid }) => sid));
 }
 
-/** With thousands of resources, this is ten times faster than `Object.values`. */
-export function servicesOf({ order, state }: ManagerInput): ServiceRecord[] {
-  const services: ServiceRecord[] = [];
-  for (const sid of order) {
-    const service = state.services[sid];
-    if (service !== undefined) services.push(service);
-  }
-  return services;
-}
-
 function calmBootsOf({ members, state }: ManagerInput): Map<number, string> {
   const boots = new Map<number, string>();
   for (const [nodeId, { bootId, lrm }] of members) {
@@ -332,204 +181,9 @@ function dependantsOf(services: readonly ServiceRecord[]): Map<string, string[]>
   return dependants;
 }
 
-// ---- placement ----
-
-/**
- * @param mayReset a node that cannot stop a resource is about to be reset, which requires all nodes to be present.
- * Otherwise it still takes what can run nowhere else.
- */
-export function placementOf(
-  input: ManagerInput,
-  services: readonly ServiceRecord[],
-  stuck: readonly ServiceRecord[] = services.filter(asksForReset),
-  mayReset = input.electorate.nodes.every(({ nodeId }) => input.members.has(nodeId)),
-): PlacementContext {
-  const lost: Findings = new Map();
-  const placedService = (service: ServiceRecord): PlacedService =>
-    placed(service, input, input.serviceLoads.get(service.sid));
-  return new PlacementContext({
-    rules: input.rules,
-    nodes: placementNodes(input, services, stuck, mayReset),
-    services: {
-      get: (sid) => {
-        const service = input.state.services[sid];
-        return service !== undefined && isPlaced(input.state, service, lost) ? placedService(service) : undefined;
-      },
-      forEach: (visit) => {
-        for (const service of services) if (isPlaced(input.state, service, lost)) visit(placedService(service));
-      },
-    },
-    scheduling: input.state.options.scheduler,
-  });
-}
-
-/** True if the resource has a node or will need one. One that cannot run must not claim room for its bundle. */
-function isPlaced(state: ClusterState, service: ServiceRecord, lost: Findings): boolean {
-  if (service.state === 'stopped') return isRestarting(state, service, lost);
-  return seeksNode(service.state) ? lostRequirement(state, service, lost) === null : service.state !== 'ignored';
-}
-
-/** True if it was stopped only because of a requirement, and is about to wait for a node again. */
-export function isRestarting(state: ClusterState, service: ServiceRecord, lost: Findings): boolean {
-  return (
-    service.state === 'stopped' &&
-    service.requires.length > 0 &&
-    state.shutdown === undefined &&
-    isWanted(service) &&
-    lostRequirement(state, service, lost) === null
-  );
-}
-
-/** True if each start selects the best node, wherever the resource was before. After a shutdown, each has its node. */
-export function spreadsStarts({ options, shutdown }: ClusterState): boolean {
-  return options.rebalanceOnStart && options.scheduler !== 'basic' && shutdown === undefined;
-}
-
-function placed(service: ServiceRecord, input: ManagerInput, measured: ServiceLoad | undefined): PlacedService {
-  const { sid, nodeId, state, running, cpus, memoryMiB } = service;
-  const stated = cpus > 0 || memoryMiB > 0;
-  const load: ServiceLoad | null =
-    measured === undefined && !stated
-      ? null
-      : {
-          maxCpus: cpus > 0 ? cpus : (measured?.maxCpus ?? 0),
-          maxMemoryBytes: memoryMiB > 0 ? memoryMiB * bytesPerMiB : (measured?.maxMemoryBytes ?? 0),
-          cpus: measured?.cpus ?? 0,
-          memoryBytes: measured?.memoryBytes ?? 0,
-        };
-  const occupies = mayRun(state);
-  // A resource that is moving or stopping has been running.
-  const hasRun = occupies && state !== 'started';
-  // Its node was lost during a live migration.
-  const mayHaveArrived = state === 'fence' && service.targetBootId !== null;
-  const measuredSince = input.loads.get(nodeId ?? 0)?.sinceIndex ?? 0;
-  return {
-    sid,
-    nodeId,
-    occupies,
-    expectedNodeId: state === 'request_start' ? expectedNode(service, input) : null,
-    targetNodeId: state === 'migrate' || state === 'relocate' || mayHaveArrived ? service.targetId : null,
-    running: running || hasRun,
-    measured: hasRun || (running && measuredSince >= service.uid),
-    originNodeId: service.maintenanceNodeId,
-    load,
-    balanced: input.state.options.autoRebalance && mayBeBalanced(service, input),
-  };
-}
-
-function mayBeBalanced(service: ServiceRecord, { members }: ManagerInput): boolean {
-  if (service.state !== 'started' || !service.running || !service.autoRebalance) return false;
-  return !wasEvacuated(service) && movesLive(service, members.get(service.nodeId ?? 0));
-}
-
-/**
- * Returns the node on which a waiting resource will most likely start: its previous one, or the only one that its rules
- * allow. It counts there already, so that resources that start before it do not take its place. Returns null if there
- * are several.
- */
-function expectedNode({ sid, nodeId }: ServiceRecord, { rules, state, members }: ManagerInput): number | null {
-  if (nodeId === null || spreadsStarts(state)) return null;
-  const allowed = rules.bundles.get(sid)?.choice?.classes.flat();
-  if (allowed === undefined || allowed.includes(state.nodes[nodeId]?.name ?? '')) return nodeId;
-  const present = [...members.keys()].filter((each) => allowed.includes(state.nodes[each]?.name ?? ''));
-  return present.length === 1 ? (present[0] ?? null) : null;
-}
-
-function placementNodes(
-  input: ManagerInput,
-  services: readonly ServiceRecord[],
-  stuck: readonly ServiceRecord[],
-  mayReset: boolean,
-): PlacementNode[] {
-  const stuckOn = new Map(stuck.map(({ nodeId, sid }) => [nodeId, sid]));
-  const loads = presentLoads(input);
-  const memoryLimitOf = memoryLimits(input, services);
-  const bars = healthBars(loads, input.state, input.rules);
-  const doubtAbout = healthDoubts(loads, input.state, input.rules, input.members);
-  // A VM that has lost its storage or network is no better off where it is.
-  const isOnDegradedNode = (sid: string): boolean =>
-    bars.get(input.state.services[sid]?.nodeId ?? 0)?.lacking.has(sid) === true;
-  return Object.values(input.state.nodes).map((record) => {
-    const report = input.loads.get(record.nodeId);
-    const stuckSid = stuckOn.get(record.nodeId);
-    const stuckReason = stuckSid === undefined || mayReset ? null : `that node cannot stop ${stuckSid}`;
-    const lastResort =
-      stuckReason === null
-        ? []
-        : services.flatMap(({ sid }) => (isOnDegradedNode(sid) ? [] : [[sid, stuckReason] as const]));
-    return {
-      nodeId: record.nodeId,
-      name: record.name,
-      unavailable: unavailability(record, input, mayReset ? stuckSid : undefined),
-      load: report?.node ?? null,
-      pools: poolsOf(input.state, record.nodeId, report),
-      ...memoryLimitOf(record.nodeId),
-      otherGuests: report?.otherGuests ?? 0,
-      barred: new Map([
-        ...(report?.obstacles.flatMap(({ sid, text, prevents }) => (prevents ? [[sid, text] as const] : [])) ?? []),
-        ...(bars.get(record.nodeId)?.barred ?? []),
-      ]),
-      lacking: new Map([...lastResort, ...(bars.get(record.nodeId)?.lacking ?? [])]),
-      doubtAbout: (sid) =>
-        instabilityOf(record) ?? doubtAbout(record.nodeId, sid, false) ?? (isOnDegradedNode(sid) ? stuckReason : null),
-      doubtAboutJoining: (sid) => doubtAbout(record.nodeId, sid, true),
-    };
-  });
-}
-
-/** One crash may be a one-off. services/crashes.ts resets the count. */
-export function instabilityOf({ name, crashes = 0 }: NodeRecord): string | null {
-  return crashes < 2 ? null : `${name} has crashed ${crashes} times, and has not been up for two hours since`;
-}
-
-/** Returns the load reports of the reachable nodes. */
-export function presentLoads({ loads, members }: ManagerInput): ReadonlyMap<number, NodeReport> {
-  return new Map([...loads].filter(([nodeId]) => members.has(nodeId)));
-}
-
-/**
- * True if the resource was evacuated from a degraded node within the last hour. health/evacuation.ts ends that hour.
- */
-export function wasEvacuated({ rescue }: ServiceRecord): boolean {
-  return rescue !== undefined;
-}
-
 /** Keeps that hour running through the next change of state, which would otherwise end it. */
 export function evacuationOf({ rescue }: ServiceRecord): Partial<ServiceMemo> {
   return rescue === undefined ? {} : { rescue };
-}
-
-/** True if the resource is paused on an I/O error, according to its node's last report. */
-export function isHalted({ loads }: ManagerInput, { sid, nodeId }: ServiceRecord): boolean {
-  return loads.get(nodeId ?? 0)?.supplies?.halted?.includes(sid) ?? false;
-}
-
-/**
- * Returns why the node cannot take resources now, as the rest of a sentence that begins with its name; null if it can.
- */
-function unavailability(
-  record: NodeRecord,
-  { members, state, witnessIds, electorate }: ManagerInput,
-  stuckSid: string | undefined,
-): string | null {
-  const heartbeat = members.get(record.nodeId);
-  if (record.state === 'gone') return 'is no longer part of the cluster';
-  if (witnessIds.includes(record.nodeId)) return 'is a witness';
-  if (heartbeat === undefined) return 'is unreachable';
-  if (record.state !== 'online' || record.bootId !== heartbeat.bootId) return 'is still joining the cluster';
-  // With an earlier log, such a node could get a lease from a quorum device, for which the forced votes do not wait.
-  if (electorate.isForced && votesOf(electorate, [record.nodeId]) === 0) return 'has no vote while quorum is forced';
-  if (record.maintenance) return 'is in maintenance';
-  if (record.power !== undefined) return 'is being power-cycled';
-  if (heartbeat.lrm.leaving) return 'is shutting down';
-  if (stuckSid !== undefined) return `cannot stop ${stuckSid}`;
-  if (state.disarm?.phase === 'disarmed') return 'is disarmed';
-  return heartbeat.lrm.canRun ? null : "may not run resources (see 'holdfast status' on that node)";
-}
-
-/** True if the resource's node can migrate it live. */
-export function movesLive({ sid }: ServiceRecord, host: Heartbeat | undefined): boolean {
-  return host?.lrm.migratesLive.includes(typeOf(sid)) ?? false;
 }
 
 // ---- nodes and resources ----
@@ -581,17 +235,46 @@ export function isProtected(nodeId: number, round: Round): boolean {
   return nodeOf(round, nodeId)?.state === 'online' && round.input.members.get(nodeId)?.lrm.active === true;
 }
 
-/** Returns the resources that rules keep on the same node, including this one. */
-export function bundleOf({ sid }: ServiceRecord, { placement, input }: Round): ServiceRecord[] {
-  return placement.bundle(sid).sids.flatMap((each) => input.state.services[each] ?? []);
+/** Returns the members of the resource's colocation set, including this one. */
+export function membersOf({ sid }: ServiceRecord, { placement, input }: Round): ServiceRecord[] {
+  return placement.setOf(sid).sids.flatMap((each) => input.state.services[each] ?? []);
 }
 
-/** True if the operator wants the resource to run. */
-export function isWanted(service: ServiceRecord): boolean {
-  return service.requested === 'started' && !service.removing;
+/** Returns the members that the resource requires: the lower parts of its stack, or what a rule keeps together with it. */
+export function basesOf({ sid, requires }: ServiceRecord, { input, placement }: Round): ServiceRecord[] {
+  if (requires.length === 0) return [];
+  const { sids } = placement.setOf(sid);
+  return requires.filter((each) => sids.includes(each)).flatMap((each) => input.state.services[each] ?? []);
+}
+
+/** True if the resource's node is being drained: for maintenance, a shutdown or a reset. */
+export function isDrained(resource: ServiceRecord, round: Round): boolean {
+  return isNodeLeaving(resource, round) || nodeOf(round, resource.nodeId)?.maintenance === true;
+}
+
+/** True if the resource's node is about to shut down, or to reset itself. */
+export function isNodeLeaving(resource: ServiceRecord, round: Round): boolean {
+  return round.toReset?.nodeId === resource.nodeId || hostOf(round, resource)?.lrm.leaving === true;
+}
+
+/** Returns the node to which the resource returns after maintenance: the first one that it had to leave. */
+export function originOf(resource: ServiceRecord, round: Round): number | null {
+  return resource.maintenanceNodeId ?? (isDrained(resource, round) ? resource.nodeId : null);
+}
+
+/** Forgets that node if the resource is back there. */
+export function forgetOrigin({ maintenanceNodeId }: ServiceRecord, nodeId: number | null): Partial<ServiceMemo> {
+  return maintenanceNodeId === nodeId ? { maintenanceNodeId: null } : {};
 }
 
 // ---- decisions ----
+
+/** Adds the one decision that a round makes about a resource. */
+export function decideOn(round: Round, sid: string, command: Command): void {
+  assert(!round.decided.has(sid), `${sid} is decided twice in one round`);
+  round.decided.add(sid);
+  round.commands.push(command);
+}
 
 /** In characters. A reason may name many nodes, and the log limits the length of a command. */
 const reasonLimit = 2_048;
@@ -640,16 +323,4 @@ export function ignore(service: ServiceRecord): Command {
 /** The reason for an action that the manager takes only on the operator's request. */
 export function asRequested({ requested, removing }: ServiceRecord): string {
   return removing ? 'it is being removed' : `the requested state is ${requested}`;
-}
-
-export function inOrder(state: ClusterState): string[] {
-  return Object.keys(state.services).sort(compareSids);
-}
-
-/** Sorts numbers by value and everything else alphabetically: `vm:101` comes before `vm:1000`. */
-export function compareSids(a: string, b: string): number {
-  const nameAt = a.indexOf(':') + 1;
-  const numbers = Number(a.slice(nameAt)) - Number(b.slice(nameAt));
-  if (Number.isFinite(numbers) && numbers !== 0 && b.startsWith(a.slice(0, nameAt))) return numbers;
-  return a < b ? -1 : a > b ? 1 : 0;
 }

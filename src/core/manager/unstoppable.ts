@@ -7,7 +7,7 @@
 
 import { mayGoDown } from '../log/usable-votes.js';
 import type { PlacementContext } from '../placement/context.js';
-import { selectNode } from '../placement/placement.js';
+import { otherNodeFor } from '../placement/placement.js';
 import type { Heartbeat, NodeReport } from '../protocol/messages.js';
 import { isShutDown } from '../state/cluster-shutdown.js';
 import { type ClusterState, isFenced, provedDead, type ServiceRecord } from '../state/cluster-state.js';
@@ -109,12 +109,7 @@ export function nodeToReset(
     // No other node would restart those guests.
     if ((loads.get(nodeId)?.otherGuests ?? 0) > 0) continue;
     if (!mayGoDown({ state, members, electorate }, [nodeId]).isSafe) continue;
-    const hasOtherPlace = ({ sid }: ServiceRecord): boolean => {
-      // The reset also kills those of its colocated resources that could not leave.
-      const withBundle = placement.mates(sid, placement.bundle(sid)).has(nodeId);
-      const place = selectNode(placement, { sid, preference: 'try-next', failedNodeIds: [nodeId], withBundle }).nodeId;
-      return place !== null && place !== nodeId;
-    };
+    const hasOtherPlace = ({ sid }: ServiceRecord): boolean => otherNodeFor(placement, sid) !== null;
     const found = stuck.find(
       (service) => service.nodeId === nodeId && !provedDead(state, nodeId, service.bootId) && hasOtherPlace(service),
     );

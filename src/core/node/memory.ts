@@ -8,7 +8,8 @@
 
 import { armedTimeoutS, type Budget, type BudgetInput, deriveBudget } from '../fencing/budget.js';
 import type { Standing } from '../lrm/standing.js';
-import { type ManagerMemory, newManagerMemory } from '../manager/round.js';
+import type { ManagerMemory } from '../manager/input.js';
+import { newManagerMemory } from '../manager/input.js';
 import type { CompiledRules } from '../placement/rules.js';
 import type { DurableRecord } from '../protocol/durable-record.js';
 import type { NodeReport } from '../protocol/messages.js';
@@ -120,7 +121,7 @@ export function newManaging(): Managing {
     memory: newManagerMemory(),
     lastRound: { atMs: 0, commitIndex: 0, reports: null },
     nodesCheckedMs: 0,
-    compiled: { state: null, key: '', rules: { bundles: new Map(), dropped: [], warnings: [] }, order: [] },
+    compiled: { state: null, key: '', rules: { sets: new Map(), dropped: [], warnings: [] }, order: [] },
   };
 }
 

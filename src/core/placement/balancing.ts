@@ -3,9 +3,11 @@
 import { compareText } from '../names.js';
 import type { ServiceLoad } from '../state/load.js';
 import type { ClusterOptions } from '../state/settings.js';
-import { headingFor, type PlacementContext, type PlacementNode } from './context.js';
-import type { Bundle } from './rules.js';
-import { isOpen, type Situation, situationOf } from './situation.js';
+import type { PlacedResource, PlacementContext, PlacementNode } from './context.js';
+import { vetoOf } from './objections.js';
+import type { Situation } from './query.js';
+import { situationOf } from './query.js';
+import type { ColocationSet } from './rules.js';
 import {
   closeness,
   cpuShare,
@@ -24,7 +26,7 @@ import {
 export type BalancingMethod = ClusterOptions['autoRebalanceMethod'];
 
 export interface BalancingMove {
-  /** All resources of a bundle, sorted. */
+  /** The members of one set. */
   readonly sids: readonly string[];
   readonly sourceNodeId: number;
   readonly targetNodeId: number;
@@ -57,80 +59,84 @@ export function findMove(context: PlacementContext, method: BalancingMethod, mar
   const candidate = all[index];
   const after = imbalances[index] ?? before;
   if (candidate === undefined || after >= before || (before - after) / before < margin) return null;
-  const { bundle, target } = candidate;
+  const { set, target } = candidate;
   return {
-    sids: bundle.sids,
-    sourceNodeId: bundle.source.nodeId,
+    sids: set.sids,
+    sourceNodeId: set.source.nodeId,
     targetNodeId: target.nodeId,
     imbalanceAfter: after,
-    reason: `its move from ${bundle.source.name} to ${target.name} lowers the imbalance from ${before.toFixed(2)} to ${after.toFixed(2)}`,
+    reason: `its move from ${set.source.name} to ${target.name} lowers the imbalance from ${before.toFixed(2)} to ${after.toFixed(2)}`,
   };
 }
 
-/** A bundle that may be moved, with its load. */
-interface MovableBundle {
+/** A set whose members all run on one available node, with its load. */
+export interface RunningSet {
   readonly sids: readonly string[];
   readonly source: PlacementNode;
-  /** The class of nodes that it is in. Balancing does not move it to another class. */
-  readonly nodes: readonly PlacementNode[];
+  /** The other nodes of its class. It would not stay on a node of another one. */
+  readonly targets: readonly PlacementNode[];
   readonly situation: Situation;
-  /** The current usage with `dynamic` scheduling, otherwise the upper limits. */
+  /** The current usage with `dynamic` scheduling, otherwise the upper limits. Unknown loads count as 0. */
   readonly cpus: number;
   readonly memoryBytes: number;
-  readonly maxMemoryBytes: number;
 }
 
 interface Candidate {
-  readonly bundle: MovableBundle;
+  readonly set: RunningSet;
   readonly target: PlacementNode;
   readonly sourceIndex: number;
   readonly targetIndex: number;
 }
 
 function somethingMoves(context: PlacementContext): boolean {
-  for (const service of context.allServices()) if (service.targetNodeId !== null) return true;
+  for (const resource of context.allResources()) if (resource.targetNodeId !== null) return true;
   return false;
 }
 
 function candidates(context: PlacementContext): Candidate[] {
   const indexOf = new Map(context.usage.nodes.map((node, index) => [node.nodeId, index]));
+  const movable = runningSets(context).filter(({ situation }) =>
+    situation.members.every(({ balanced, load }) => balanced && load !== null),
+  );
   const found: Candidate[] = [];
-  for (const bundle of movableBundles(context)) {
-    const sourceIndex = indexOf.get(bundle.source.nodeId) ?? 0;
-    for (const target of bundle.nodes) {
-      if (target === bundle.source || !isOpen(bundle.situation, target)) continue;
-      if ((context.usage.freeMemoryBytes(target.nodeId) ?? 0) < bundle.maxMemoryBytes) continue;
-      found.push({ bundle, target, sourceIndex, targetIndex: indexOf.get(target.nodeId) ?? 0 });
+  for (const set of movable.sort((a, b) => compareText(a.sids[0] ?? '', b.sids[0] ?? ''))) {
+    const sourceIndex = indexOf.get(set.source.nodeId) ?? 0;
+    for (const target of set.targets) {
+      if (vetoOf(set.situation, target) !== undefined) continue;
+      found.push({ set, target, sourceIndex, targetIndex: indexOf.get(target.nodeId) ?? 0 });
     }
   }
   return found;
 }
 
-function movableBundles(context: PlacementContext): MovableBundle[] {
-  const bundles = new Set<Bundle>();
-  for (const service of context.allServices()) if (service.balanced) bundles.add(context.bundle(service.sid));
-  const sorted = [...bundles].sort((a, b) => compareText(a.sids[0] ?? '', b.sids[0] ?? ''));
-  return sorted.flatMap((bundle) => movableBundle(context, bundle) ?? []);
+/** Returns the sets that automatic and requested balancing choose from. */
+export function runningSets(context: PlacementContext): RunningSet[] {
+  const seen = new Set<ColocationSet>();
+  return context.allResources().flatMap(({ sid }) => {
+    const set = context.setOf(sid);
+    return seen.has(set) || !seen.add(set) ? [] : (runningSet(context, sid) ?? []);
+  });
 }
 
-/** Returns null unless the whole bundle is on one available node, may be moved, and has a known load. */
-function movableBundle(context: PlacementContext, bundle: Bundle): MovableBundle | null {
-  const members = bundle.sids.flatMap((sid) => context.service(sid) ?? []);
-  const home = members[0] === undefined ? null : headingFor(members[0]);
-  if (members[0] === undefined || home === null) return null;
-  const loads = members.flatMap((service) => service.load ?? []);
-  if (loads.length < members.length) return null;
-  if (!members.every((service) => service.balanced && headingFor(service) === home)) return null;
-  const situation = situationOf(context, { sid: members[0].sid, preference: 'none', failedNodeIds: [] });
-  const nodes = situation.classes.find((some) => some.some((node) => node.nodeId === home)) ?? [];
-  const source = nodes.find((node) => node.nodeId === home);
-  if (source === undefined) return null;
-  const sum = (of: (load: ServiceLoad) => number): number => loads.reduce((total, load) => total + of(load), 0);
-  const maxMemoryBytes = sum((load) => load.maxMemoryBytes);
-  const dynamic = context.scheduling === 'dynamic';
-  const cpus = sum((load) => (dynamic ? load.cpus : load.maxCpus));
-  const memoryBytes = dynamic ? sum((load) => load.memoryBytes) : maxMemoryBytes;
-  return { sids: members.map(({ sid }) => sid), source, nodes, situation, cpus, memoryBytes, maxMemoryBytes };
+function runningSet(context: PlacementContext, sid: string): RunningSet | null {
+  const situation = situationOf(context, { sid, kind: 'move', urgency: 'optional' });
+  const { set, asker, members } = situation;
+  const source = context.node(asker.nodeId);
+  const nodes = context.classes(set.choice).find((some) => some.some((node) => node === source));
+  const runsThere = (member: PlacedResource): boolean =>
+    member.isActive && member.running && member.nodeId === asker.nodeId && member.targetNodeId === null;
+  if (source === null || nodes === undefined || !members.every(runsThere)) return null;
+  const sum = (of: (load: ServiceLoad) => number): number =>
+    members.reduce((total, { load }) => total + (load === null ? 0 : of(load)), 0);
+  const isDynamic = context.scheduling === 'dynamic';
+  return {
+    sids: members.map((member) => member.sid),
+    source,
+    targets: nodes.filter((node) => node !== source),
+    situation,
+    cpus: sum((load) => (isDynamic ? load.cpus : load.maxCpus)),
+    memoryBytes: sum((load) => (isDynamic ? load.memoryBytes : load.maxMemoryBytes)),
+  };
 }
 
 /**
@@ -140,11 +146,11 @@ function imbalancesAfter(nodes: readonly NodeUsage[], all: readonly Candidate[])
   const loads = nodes.map(loadOf);
   const mean = loads.reduce((sum, load) => sum + load, 0) / loads.length;
   const squares = loads.reduce((sum, load) => sum + (load - mean) ** 2, 0);
-  return Float64Array.from(all, ({ bundle, sourceIndex, targetIndex }) => {
+  return Float64Array.from(all, ({ set, sourceIndex, targetIndex }) => {
     const source = (loads[sourceIndex] ?? 0) - mean;
     const target = (loads[targetIndex] ?? 0) - mean;
-    const left = loadWith(nodes[sourceIndex], bundle, -1) - mean;
-    const joined = loadWith(nodes[targetIndex], bundle, 1) - mean;
+    const left = loadWith(nodes[sourceIndex], set, -1) - mean;
+    const joined = loadWith(nodes[targetIndex], set, 1) - mean;
     const shift = (left + joined - source - target) / loads.length;
     const variance = (squares + left ** 2 + joined ** 2 - source ** 2 - target ** 2) / loads.length - shift ** 2;
     return mean + shift <= 0 ? 0 : withoutNoise(Math.sqrt(Math.max(0, variance)) / (mean + shift));
@@ -160,9 +166,9 @@ function indexOfLeast(values: Float64Array): number {
 function nearestToIdeal(nodes: readonly NodeUsage[], all: readonly Candidate[]): number {
   const cpu = new Ratios(nodes, cpuShare);
   const memory = new Ratios(nodes, memoryShare);
-  const rows = all.map(({ bundle, sourceIndex, targetIndex }) => {
-    const source = changed(nodes[sourceIndex], bundle, -1);
-    const target = changed(nodes[targetIndex], bundle, 1);
+  const rows = all.map(({ set, sourceIndex, targetIndex }) => {
+    const source = changed(nodes[sourceIndex], set, -1);
+    const target = changed(nodes[targetIndex], set, 1);
     const [meanCpu, mostCpu] = cpu.meanAndMost(sourceIndex, cpuShare(source), targetIndex, cpuShare(target));
     const [meanMemory, mostMemory] = memory.meanAndMost(
       sourceIndex,
@@ -176,8 +182,8 @@ function nearestToIdeal(nodes: readonly NodeUsage[], all: readonly Candidate[]):
   return near.reduce((top, value, index) => (value > (near[top] ?? 0) ? index : top), 0);
 }
 
-/** Returns the usage of a node with or without the bundle. The figures may not match exactly, so it is at least 0. */
-function changed(node: NodeUsage | undefined, { cpus, memoryBytes }: MovableBundle, sign: -1 | 1): Shares {
+/** Returns the usage of a node with or without the set. The figures may not match exactly, so it is at least 0. */
+function changed(node: NodeUsage | undefined, { cpus, memoryBytes }: RunningSet, sign: -1 | 1): Shares {
   return {
     cpus: Math.max(0, (node?.cpus ?? 0) + sign * cpus),
     memoryBytes: Math.max(0, (node?.memoryBytes ?? 0) + sign * memoryBytes),
@@ -186,8 +192,8 @@ function changed(node: NodeUsage | undefined, { cpus, memoryBytes }: MovableBund
   };
 }
 
-function loadWith(node: NodeUsage | undefined, bundle: MovableBundle, sign: -1 | 1): number {
-  return loadOf(changed(node, bundle, sign));
+function loadWith(node: NodeUsage | undefined, set: RunningSet, sign: -1 | 1): number {
+  return loadOf(changed(node, set, sign));
 }
 
 function loadOf(node: Shares): number {

@@ -19,7 +19,8 @@ import {
   warnOfTooFewNodes,
 } from './rule-checks.js';
 import {
-  type Bundle,
+  type AntiAffinity,
+  type ColocationSet,
   type CompiledRules,
   enabledRules,
   isOfStack,
@@ -27,7 +28,6 @@ import {
   type RuleInput,
   type RuleNote,
   ruledAmong,
-  type Separation,
   type SortedRules,
   type TogetherSet,
   togetherSets,
@@ -37,22 +37,22 @@ import {
 export function compileRules(all: RuleInput): CompiledRules {
   const input = { ...all, services: ruledAmong(all.services, all.rules) };
   const { rules, sets, dropped } = consistentRules(enabledRules(input));
-  const grouped = bundlesOf(input, rules, sets);
-  const separated = rules.apart.map((rule) => separationOf(rule, grouped));
-  const impossible = separated.flatMap(({ separation, bundles }) => checkStrictlyApart(separation, bundles));
-  const kept = separated.filter(({ separation }) => !impossible.some((note) => note.ruleId === separation.ruleId));
+  const grouped = setsOf(input, rules, sets);
+  const separated = rules.apart.map((rule) => antiAffinityOf(rule, grouped));
+  const impossible = separated.flatMap(({ antiAffinity, sets }) => checkStrictlyApart(antiAffinity, sets));
+  const kept = separated.filter(({ antiAffinity }) => !impossible.some((note) => note.ruleId === antiAffinity.ruleId));
   return {
-    bundles: new Map([...withSeparations(grouped, kept)].filter(([, bundle]) => isBound(bundle))),
+    sets: new Map([...withAntiAffinities(grouped, kept)].filter(([, set]) => isBound(set))),
     dropped: sortedNotes([...dropped, ...impossible]),
     warnings: sortedNotes([
-      ...kept.flatMap(({ separation, bundles }) => warnOfTooFewNodes(separation, bundles, input.nodeNames)),
+      ...kept.flatMap(({ antiAffinity, sets }) => warnOfTooFewNodes(antiAffinity, sets, input.nodeNames)),
       ...warnOfNoNode(strictRules(rules.nodeAffinity, input.nodeNames), input.nodeNames),
     ]),
   };
 }
 
-function isBound({ sids, choice, separations, failback }: Bundle): boolean {
-  return sids.length > 1 || choice !== null || separations.length > 0 || !failback;
+function isBound({ sids, choice, antiAffinities, failback }: ColocationSet): boolean {
+  return sids.length > 1 || choice !== null || antiAffinities.length > 0 || !failback;
 }
 
 /** Drops the rules that contradict each other. The later checks rely on what the earlier ones have left. */
@@ -100,19 +100,23 @@ function without<R extends { readonly id: string }>(rules: readonly R[], notes: 
 }
 
 /**
- * Returns the bundle of every resource, still without separations. A bundle has the node rule of any of its resources.
+ * Returns the set of every resource, still without anti-affinity rules. A set has the node rule of any of its resources.
  */
-function bundlesOf(input: RuleInput, rules: SortedRules, sets: readonly TogetherSet[]): ReadonlyMap<string, Bundle> {
+function setsOf(
+  input: RuleInput,
+  rules: SortedRules,
+  sets: readonly TogetherSet[],
+): ReadonlyMap<string, ColocationSet> {
   const choices = rules.nodeAffinity.map((rule) => ({ rule, choice: nodeChoice(rule, input.nodeNames) }));
   const choiceOf = new Map(choices.flatMap(({ rule, choice }) => rule.resources.map((sid) => [sid, choice] as const)));
   const failsBack = failbackPerService(input);
   const inSet = new Set(sets.flatMap((set) => set.sids));
   const singles = input.services.filter(({ sid }) => !inSet.has(sid)).map(({ sid }) => ({ sids: [sid], ruleIds: [] }));
-  const bundles = [...sets, ...singles].map(({ sids, ruleIds }): Bundle => {
+  const all = [...sets, ...singles].map(({ sids, ruleIds }): ColocationSet => {
     const choice = sids.flatMap((sid) => choiceOf.get(sid) ?? [])[0] ?? null;
-    return { sids, ruleIds, choice, separations: [], failback: sids.every((sid) => failsBack.get(sid) ?? true) };
+    return { sids, ruleIds, choice, antiAffinities: [], failback: sids.every((sid) => failsBack.get(sid) ?? true) };
   });
-  return new Map(bundles.flatMap((bundle) => bundle.sids.map((sid) => [sid, bundle] as const)));
+  return new Map(all.flatMap((set) => set.sids.map((sid) => [sid, set] as const)));
 }
 
 function failbackPerService({ services, groups }: RuleInput): ReadonlyMap<string, boolean> {
@@ -122,26 +126,26 @@ function failbackPerService({ services, groups }: RuleInput): ReadonlyMap<string
   );
 }
 
-interface SeparatedBundles {
-  readonly separation: Separation;
-  readonly bundles: readonly Bundle[];
+interface SeparatedSets {
+  readonly antiAffinity: AntiAffinity;
+  readonly sets: readonly ColocationSet[];
 }
 
-function separationOf(rule: ResourceAffinityRule, grouped: ReadonlyMap<string, Bundle>): SeparatedBundles {
-  const bundles = [...new Set(rule.resources.flatMap((sid) => grouped.get(sid) ?? []))];
-  return { separation: { ruleId: rule.id, sids: bundles.flatMap((bundle) => bundle.sids) }, bundles };
+function antiAffinityOf(rule: ResourceAffinityRule, grouped: ReadonlyMap<string, ColocationSet>): SeparatedSets {
+  const sets = [...new Set(rule.resources.flatMap((sid) => grouped.get(sid) ?? []))];
+  return { antiAffinity: { ruleId: rule.id, sids: sets.flatMap((set) => set.sids) }, sets };
 }
 
-function withSeparations(
-  grouped: ReadonlyMap<string, Bundle>,
-  separated: readonly SeparatedBundles[],
-): ReadonlyMap<string, Bundle> {
+function withAntiAffinities(
+  grouped: ReadonlyMap<string, ColocationSet>,
+  separated: readonly SeparatedSets[],
+): ReadonlyMap<string, ColocationSet> {
   const result = new Map(grouped);
-  for (const { separation, bundles } of separated) {
-    for (const { sids } of bundles) {
-      const bundle = result.get(sids[0] ?? '');
-      if (bundle === undefined) continue;
-      const extended: Bundle = { ...bundle, separations: [...bundle.separations, separation] };
+  for (const { antiAffinity, sets } of separated) {
+    for (const { sids } of sets) {
+      const set = result.get(sids[0] ?? '');
+      if (set === undefined) continue;
+      const extended: ColocationSet = { ...set, antiAffinities: [...set.antiAffinities, antiAffinity] };
       for (const sid of sids) result.set(sid, extended);
     }
   }

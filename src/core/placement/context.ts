@@ -1,20 +1,22 @@
 /**
- * What placement knows in one manager round: which nodes are available, where each resource is or is moving to, and
- * what it uses. The manager adds each of its decisions (`assign`, `move`, `release`), so that the next one takes them
- * into account.
+ * What placement knows in one manager round: the condition of each node, where each resource is or is moving to, and
+ * what it uses. The planner adds each of its decisions (`assign`, `move`, `book`), so that the next one takes them into
+ * account.
  */
 
 import { compareText } from '../names.js';
 import type { NodeLoad, ServiceLoad } from '../state/load.js';
-import { type MemoryLack, type PlacementPool, Pools } from './pools.js';
-import type { Bundle, CompiledRules, NodeChoice, Separation } from './rules.js';
-import { type Presence, type Scheduling, Usage } from './usage.js';
+import type { MemoryLack, PlacementPool } from './pools.js';
+import { Pools } from './pools.js';
+import type { AntiAffinity, ColocationSet, CompiledRules, NodeChoice } from './rules.js';
+import type { Presence, Scheduling } from './usage.js';
+import { Usage } from './usage.js';
 
 export interface PlacementNode {
   readonly nodeId: number;
   readonly name: string;
-  /** Null if it can take resources now. Otherwise the reason, to follow its name: `is in maintenance`. */
-  readonly unavailable: string | null;
+  /** Null if it can take resources now. */
+  readonly unavailable: Unavailability | null;
   /** Null if unknown. */
   readonly load: NodeLoad | null;
   /**
@@ -26,28 +28,50 @@ export interface PlacementNode {
   readonly pools?: readonly PlacementPool[] | undefined;
   /** Guests on the node that Holdfast does not manage. */
   readonly otherGuests: number;
-  /** The resources that cannot start on the node, each with the reason. */
-  readonly barred: ReadonlyMap<string, string>;
-  /**
-   * The resources for which the node is the last resort, each with the reason. Usually it lacks storage or a network
-   * that another node has.
-   */
-  readonly lacking: ReadonlyMap<string, string>;
-  /** Says why a resource that runs elsewhere should move here only as a last resort; null if there is no objection. */
-  readonly doubtAbout: (sid: string) => string | null;
-  /** Says why a resource that can stay where it runs should not join its colocated resources here yet. */
-  readonly doubtAboutJoining?: (sid: string) => string | null;
+  /** What its preflight checks have found, by sid. */
+  readonly obstacles: ReadonlyMap<string, string>;
+  readonly faults: readonly NodeFault[];
+  /** True if it has yet to check the storage and networks that the resource may need. */
+  readonly isUnchecked: (sid: string) => boolean;
+  /** Says how often it has crashed, as a clause; null if it is stable. */
+  readonly instability: string | null;
+  /** A resource that it cannot stop. It will reset itself as soon as that is safe. */
+  readonly unstoppableSid: string | null;
+}
+
+export interface Unavailability {
+  /** Follows the node's name: `is in maintenance`. */
+  readonly reason: string;
+  /** Absent if it resolves by itself. */
+  readonly remedy?: string;
+  /** `maintenance`: nothing else is wrong with it. `idle`: it never runs resources. */
+  readonly kind?: 'maintenance' | 'idle';
+}
+
+/** Storage or a network that a node cannot use, or could not a few minutes ago. */
+export interface NodeFault {
+  readonly kind: 'storage' | 'network';
+  /** `new`: it may be over in a moment. */
+  readonly phase: 'lasting' | 'new' | 'past';
+  /** The resources that need it. */
+  readonly sids: ReadonlySet<string>;
+  /** Follows "its": `storage /srv is not responding`. */
+  readonly text: string;
+  readonly remedy: string;
 }
 
 /** A resource that runs or should run. Resources that are stopped and stay stopped are omitted. */
-export interface PlacedService {
+export interface PlacedResource {
   readonly sid: string;
   /** Its current or last node; null if it has never had one. */
   readonly nodeId: number | null;
   /** It may be running on that node. False while it waits for a node. */
   readonly occupies: boolean;
+  /** It is started or moving: not waiting, stopping, frozen, fenced or in error. */
+  readonly isActive: boolean;
+  readonly isStopping: boolean;
   /** The node on which it will most likely start. Its load counts there already. */
-  readonly expectedNodeId?: number | null;
+  readonly expectedNodeId: number | null;
   /** The node that it is moving to. */
   readonly targetNodeId: number | null;
   readonly running: boolean;
@@ -56,6 +80,10 @@ export interface PlacedService {
   /** The node that it left for maintenance, and to which it returns. */
   readonly originNodeId: number | null;
   readonly load: ServiceLoad | null;
+  /** The nodes on which it has failed to start. */
+  readonly failedNodeIds: readonly number[];
+  /** The targets of its failed live migrations, the latest last. */
+  readonly failedTargetIds: readonly number[];
   /** Automatic balancing may move it now. */
   readonly balanced: boolean;
 }
@@ -63,17 +91,17 @@ export interface PlacedService {
 export interface PlacementInput {
   readonly rules: CompiledRules;
   readonly nodes: readonly PlacementNode[];
-  readonly services: PlacedServices;
+  readonly resources: PlacedResources;
   readonly scheduling: Scheduling;
 }
 
 /** The resources by sid. The manager derives each one lazily, since it needs few out of thousands. */
-export interface PlacedServices {
-  get(sid: string): PlacedService | undefined;
-  forEach(visit: (service: PlacedService) => void): void;
+export interface PlacedResources {
+  get(sid: string): PlacedResource | undefined;
+  forEach(visit: (resource: PlacedResource) => void): void;
 }
 
-/** Resource counts, by node id. */
+/** Resource counts or bytes, by node id. */
 type Counts = Map<number, number>;
 
 const nothing: ReadonlyMap<number, number> = new Map();
@@ -92,32 +120,27 @@ export class PlacementContext {
   readonly usage: Usage;
   readonly scheduling: Scheduling;
   /** The cached results of room.ts, and its remaining step budget. */
-  readonly rivals = new Map<Bundle, readonly Bundle[]>();
+  readonly conflicts = new Map<ColocationSet, readonly ColocationSet[]>();
   stepsLeft = stepsOfRound;
   private readonly rules: CompiledRules;
   private readonly byId: ReadonlyMap<number, PlacementNode>;
-  private readonly given: PlacedServices;
+  private readonly given: PlacedResources;
   /** The resources that were queried or changed. */
-  private readonly known = new Map<string, PlacedService | null>();
+  private readonly known = new Map<string, PlacedResource | null>();
   private readonly classesOf = new Map<NodeChoice | null, readonly (readonly PlacementNode[])[]>();
-  /** The number of a bundle's resources that will be on each node once all moves are done. */
-  private readonly heading = new Map<Bundle, Counts>();
-  /** The number of resources of a bundle or separation on each node. A moving one counts on both nodes. */
-  private readonly present = new Map<Bundle | Separation, Counts>();
-  /** The number of resources of a bundle or separation that are expected to start on each node. */
-  private readonly expected = new Map<Bundle | Separation, Counts>();
-
-  /** The total size of the resources on each node, in bytes. A moving one counts on both nodes. */
+  /** The number of resources of a set or an anti-affinity rule on each node. A moving one counts on both nodes. */
+  private readonly present = new Map<ColocationSet | AntiAffinity, Counts>();
+  /** The same for those that are expected to start on each node. */
+  private readonly expected = new Map<ColocationSet | AntiAffinity, Counts>();
+  /** The total size of the resources on each node. A moving one counts on both nodes. */
   private readonly reserved: Counts = new Map();
-
   /** Memory reserved for resources that wait for their turn: the node of each, and the bytes on each node. */
   private readonly booked = new Map<string, number>();
   private readonly bookedBytes: Counts = new Map();
-
   /** How much of both is in huge pages, for the nodes that have some. */
   private readonly pools = new Map<number, Pools>();
 
-  constructor({ rules, nodes, services, scheduling }: PlacementInput) {
+  constructor({ rules, nodes, resources, scheduling }: PlacementInput) {
     this.rules = rules;
     this.scheduling = scheduling;
     this.nodes = [...nodes].sort((a, b) => compareText(a.name, b.name));
@@ -125,40 +148,40 @@ export class PlacementContext {
     this.byId = new Map(nodes.map((node) => [node.nodeId, node]));
     this.usage = new Usage(this.available, scheduling);
     for (const { nodeId, pools } of nodes) if (pools !== undefined) this.pools.set(nodeId, new Pools(pools));
-    this.given = services;
-    services.forEach((service) => {
-      this.count(service, 1);
+    this.given = resources;
+    resources.forEach((resource) => {
+      this.count(resource, 1);
     });
   }
 
-  node(nodeId: number): PlacementNode | null {
-    return this.byId.get(nodeId) ?? null;
+  node(nodeId: number | null): PlacementNode | null {
+    return this.byId.get(nodeId ?? 0) ?? null;
   }
 
-  service(sid: string): PlacedService | null {
-    let service = this.known.get(sid);
-    if (service !== undefined) return service;
-    service = this.given.get(sid) ?? null;
-    this.known.set(sid, service);
-    return service;
+  resource(sid: string): PlacedResource | null {
+    let resource = this.known.get(sid);
+    if (resource !== undefined) return resource;
+    resource = this.given.get(sid) ?? null;
+    this.known.set(sid, resource);
+    return resource;
   }
 
   /** All resources that were given to this context, in their current state. */
-  allServices(): PlacedService[] {
-    const all: PlacedService[] = [];
-    this.given.forEach((service) => {
-      all.push(this.known.get(service.sid) ?? service);
+  allResources(): PlacedResource[] {
+    const all: PlacedResource[] = [];
+    this.given.forEach((resource) => {
+      all.push(this.known.get(resource.sid) ?? resource);
     });
     return all;
   }
 
   /** True if no rule applies to the resource, and its node can keep it. */
   mayStay(sid: string, nodeId: number): boolean {
-    return !this.rules.bundles.has(sid) && this.byId.get(nodeId)?.unavailable === null;
+    return !this.rules.sets.has(sid) && this.byId.get(nodeId)?.unavailable === null;
   }
 
-  bundle(sid: string): Bundle {
-    return this.rules.bundles.get(sid) ?? { sids: [sid], ruleIds: [], choice: null, separations: [], failback: true };
+  setOf(sid: string): ColocationSet {
+    return this.rules.sets.get(sid) ?? { sids: [sid], ruleIds: [], choice: null, antiAffinities: [], failback: true };
   }
 
   /** Returns the available nodes of each class, without the classes that have none. */
@@ -171,67 +194,34 @@ export class PlacementContext {
     return classes;
   }
 
-  /** Returns how many other resources of the bundle each node has or will have. */
-  mates(sid: string, bundle: Bundle): ReadonlyMap<number, number> {
-    if (bundle.sids.length === 1) return nothing;
-    const own = this.service(sid);
-    const mates = new Map(this.heading.get(bundle));
-    const at = own === null ? null : headingFor(own);
-    if (at !== null) add(mates, at, -1);
-    // A running resource does not move to a node only because others are expected to start there.
-    if (own?.occupies) return mates;
-    for (const [nodeId, count] of this.expected.get(bundle) ?? []) add(mates, nodeId, count);
-    const awaited = own === null ? null : expectedAt(own);
-    if (awaited !== null) add(mates, awaited, -1);
-    return mates;
+  /** Returns how many members of a set with rules each node has. A moving one counts on both nodes. */
+  placesOf(set: ColocationSet): ReadonlyMap<number, number> {
+    return this.present.get(set) ?? nothing;
   }
 
-  /** Returns how many resources of a bundle with rules each node has. A moving one counts on both nodes. */
-  placesOf(bundle: Bundle): ReadonlyMap<number, number> {
-    return this.present.get(bundle) ?? nothing;
+  /** Returns a rule that keeps the set apart from a resource that is on the node, or is moving to or from it. */
+  conflictOn(set: ColocationSet, nodeId: number): AntiAffinity | undefined {
+    return ruleWithOthers(this.present, set, nodeId);
   }
 
-  /** True if a resource that a rule keeps apart from the bundle is on the node, or is moving to or from it. */
-  isKeptApart(bundle: Bundle, nodeId: number): boolean {
-    return hasOthers(this.present, bundle, nodeId);
+  /** The same for a resource that is only expected to start there. */
+  expectedConflictOn(set: ColocationSet, nodeId: number): AntiAffinity | undefined {
+    return ruleWithOthers(this.expected, set, nodeId);
+  }
+
+  /** Returns how much memory the resource's whole set may use. */
+  memoryOfSetBytes(sid: string): number {
+    return this.setOf(sid).sids.reduce((sum, each) => sum + sizeOf(this.resource(each)), 0);
   }
 
   /**
-   * True if such a resource is expected to start on the node. This resource must not wait for that, because the other
-   * one may be waiting for this one.
+   * Returns how much the node's huge pages can give to these resources, or the figures if they are too few.
+   * @param sid the resource that asks, see `spareBytes`
    */
-  isExpectedApart(bundle: Bundle, nodeId: number): boolean {
-    return hasOthers(this.expected, bundle, nodeId);
-  }
-
-  /** Returns how much memory the resource may use together with those that rules keep on the same node. */
-  memoryOfBundleBytes(sid: string): number {
-    return this.bundle(sid).sids.reduce((sum, each) => sum + (this.service(each)?.load?.maxMemoryBytes ?? 0), 0);
-  }
-
-  /** Returns how much more memory the node would need to run the whole bundle. Unknown figures count as 0. */
-  memoryNeededBytes(bundle: Bundle, nodeId: number, sid: string): number {
-    let bytes = 0;
-    for (const member of bundle.sids) {
-      const service = this.service(member);
-      const waits = service !== null && headingFor(service) !== nodeId;
-      if (waits || (member === sid && service === null)) bytes += service?.load?.maxMemoryBytes ?? 0;
-    }
-    return bytes;
-  }
-
-  /**
-   * Returns how much the node's huge pages can give to the resource, or the figures if they are too few.
-   * @param withBundle also to the rest of its bundle, as far as that is not there yet
-   */
-  hugePagesFor(nodeId: number, sid: string, withBundle: boolean): number | MemoryLack {
-    const pools = this.pools.get(nodeId);
-    if (pools === undefined) return 0;
-    const sizeOf = (each: string): number => {
-      const service = this.service(each);
-      return service === null || headingFor(service) === nodeId ? 0 : (service.load?.maxMemoryBytes ?? 0);
-    };
-    return pools.cover(withBundle ? this.bundle(sid).sids : [sid], sizeOf, this.booked.get(sid) !== nodeId);
+  hugePagesFor(nodeId: number, sid: string, resources: readonly PlacedResource[]): number | MemoryLack {
+    const bytesOf = (each: string): number => sizeOf(this.resource(each));
+    const sids = (): string[] => resources.map((each) => each.sid);
+    return this.pools.get(nodeId)?.cover(sids(), bytesOf, this.booked.get(sid) !== nodeId) ?? 0;
   }
 
   reservedBytes(nodeId: number): number {
@@ -243,7 +233,7 @@ export class PlacementContext {
    * Reservations give way to a resource that has one there itself, or two of them could wait for each other.
    * @param neededBytes a result of at least this may be only a lower bound
    */
-  spareBytes(nodeId: number, sid: string, neededBytes = Number.POSITIVE_INFINITY): number {
+  spareBytes(nodeId: number, sid: string, neededBytes: number): number {
     const bookedBytes = this.booked.get(sid) === nodeId ? 0 : (this.bookedBytes.get(nodeId) ?? 0);
     const takenBytes =
       this.reservedBytes(nodeId) + bookedBytes - (this.pools.get(nodeId)?.takenBytes(bookedBytes > 0) ?? 0);
@@ -257,7 +247,7 @@ export class PlacementContext {
 
   /** Reserves memory on the node for a resource that cannot start yet. Null cancels the reservation. */
   book(sid: string, nodeId: number | null): void {
-    const bytes = this.service(sid)?.load?.maxMemoryBytes ?? 0;
+    const bytes = sizeOf(this.resource(sid));
     const before = this.booked.get(sid);
     if (before !== undefined) {
       add(this.bookedBytes, before, -bytes);
@@ -279,7 +269,7 @@ export class PlacementContext {
   /** The resource will run on this node, and no longer occupies another one. */
   assign(sid: string, nodeId: number): void {
     this.book(sid, null);
-    this.change(sid, { nodeId, occupies: true, ...atRest });
+    this.change(sid, { nodeId, occupies: true, isActive: true, ...atRest });
   }
 
   /** The resource moves to this node. It counts on both nodes until it has arrived. */
@@ -289,19 +279,19 @@ export class PlacementContext {
 
   /** The resource no longer occupies any node. */
   release(sid: string): void {
-    this.change(sid, { occupies: false, ...atRest });
+    this.change(sid, { occupies: false, isActive: false, ...atRest });
   }
 
-  private change(sid: string, changes: Partial<PlacedService>): void {
-    const service = this.service(sid) ?? unplaced(sid);
-    this.count(service, -1);
-    const changed = { ...service, ...changes };
+  private change(sid: string, changes: Partial<PlacedResource>): void {
+    const resource = this.resource(sid) ?? unplaced(sid);
+    this.count(resource, -1);
+    const changed = { ...resource, ...changes };
     this.known.set(sid, changed);
     this.count(changed, 1);
   }
 
   private countLoad(
-    { sid, load }: PlacedService,
+    { sid, load }: PlacedResource,
     nodeId: number,
     presence: Presence,
     isReserved: boolean,
@@ -315,53 +305,55 @@ export class PlacementContext {
     this.usage.change(nodeId, added, presence, sign);
   }
 
-  private count(service: PlacedService, sign: 1 | -1): void {
-    const { nodeId, targetNodeId, occupies, running, measured } = service;
-    const awaited = expectedAt(service);
-    const countsAt = occupies ? nodeId : awaited;
-    if (countsAt !== null) this.countLoad(service, countsAt, measured ? 'measured' : 'starting', occupies, sign);
-    if (targetNodeId !== null) this.countLoad(service, targetNodeId, running ? 'arriving' : 'starting', true, sign);
-    const bundle = this.rules.bundles.get(service.sid);
-    if (bundle === undefined || (bundle.sids.length === 1 && bundle.separations.length === 0)) return;
-    const heading = headingFor(service);
-    if (heading !== null) add(countsOf(this.heading, bundle), heading, sign);
-    const groups = [bundle, ...bundle.separations];
-    for (const place of placesOf(service)) for (const group of groups) add(countsOf(this.present, group), place, sign);
-    if (awaited !== null) for (const group of groups) add(countsOf(this.expected, group), awaited, sign);
+  private count(resource: PlacedResource, sign: 1 | -1): void {
+    const { nodeId, targetNodeId, expectedNodeId, occupies, running, measured } = resource;
+    const countsAt = occupies ? nodeId : expectedNodeId;
+    if (countsAt !== null) this.countLoad(resource, countsAt, measured ? 'measured' : 'starting', occupies, sign);
+    if (targetNodeId !== null) this.countLoad(resource, targetNodeId, running ? 'arriving' : 'starting', true, sign);
+    const set = this.rules.sets.get(resource.sid);
+    if (set === undefined || (set.sids.length === 1 && set.antiAffinities.length === 0)) return;
+    for (const group of [set, ...set.antiAffinities]) {
+      if (occupies && nodeId !== null) add(countsOf(this.present, group), nodeId, sign);
+      if (targetNodeId !== null) add(countsOf(this.present, group), targetNodeId, sign);
+      if (expectedNodeId !== null) add(countsOf(this.expected, group), expectedNodeId, sign);
+    }
   }
 }
 
-/** True if the node has resources of a separation that are not in the bundle itself. */
-function hasOthers(counts: ReadonlyMap<Bundle | Separation, Counts>, bundle: Bundle, nodeId: number): boolean {
-  return bundle.separations.some((separation) => {
-    const all = counts.get(separation)?.get(nodeId) ?? 0;
-    return all > (counts.get(bundle)?.get(nodeId) ?? 0);
-  });
-}
-
-function expectedAt({ expectedNodeId }: PlacedService): number | null {
-  return expectedNodeId ?? null;
+/** Returns an anti-affinity rule of the set that has other resources on the node. */
+function ruleWithOthers(
+  counts: ReadonlyMap<ColocationSet | AntiAffinity, Counts>,
+  set: ColocationSet,
+  nodeId: number,
+): AntiAffinity | undefined {
+  return set.antiAffinities.find((rule) => (counts.get(rule)?.get(nodeId) ?? 0) > (counts.get(set)?.get(nodeId) ?? 0));
 }
 
 /** Returns the node on which the resource will be once its move is done, or null if that is not decided. */
-export function headingFor(service: PlacedService): number | null {
-  return service.targetNodeId ?? (service.occupies ? service.nodeId : null);
+export function headingFor(resource: PlacedResource): number | null {
+  return resource.targetNodeId ?? (resource.occupies ? resource.nodeId : null);
 }
 
-function placesOf({ nodeId, targetNodeId, occupies }: PlacedService): number[] {
-  const places = new Set([occupies ? nodeId : null, targetNodeId]);
-  return [...places].filter((place) => place !== null);
+/** True if the resource is on the node, or is moving to or from it. */
+export function isPresentOn(resource: PlacedResource | null, nodeId: number): boolean {
+  return resource !== null && (resource.targetNodeId === nodeId || (resource.occupies && resource.nodeId === nodeId));
 }
 
-function unplaced(sid: string): PlacedService {
+/** Returns how much memory the resource may use; 0 if that is unknown. */
+export function sizeOf(resource: PlacedResource | null): number {
+  return resource?.load?.maxMemoryBytes ?? 0;
+}
+
+export function unplaced(sid: string): PlacedResource {
+  const history = { originNodeId: null, failedNodeIds: [], failedTargetIds: [] };
   return {
     sid,
     nodeId: null,
     occupies: false,
-    targetNodeId: null,
-    running: false,
-    measured: false,
-    originNodeId: null,
+    isActive: false,
+    isStopping: false,
+    ...atRest,
+    ...history,
     load: null,
     balanced: false,
   };

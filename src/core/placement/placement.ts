@@ -1,169 +1,132 @@
 /**
- * Decides on which node a resource should run, and says why: see `selectNode`.
- *
- * Strict rules are never broken. If no preferred node can take the resource, the next class of nodes is tried. A node
- * without enough memory is selected only with `overcommit`, and only if there is no other. Ties are broken by name, so
- * that the result is deterministic.
+ * Selects the node for a colocation set, and says why. The filters rule nodes out, and of the rest, those with the
+ * mildest objections are scored. Ties are broken by name, so that the result is deterministic.
  */
 
+import { assert } from '../errors.js';
 import { compareText } from '../names.js';
-import type { PlacementContext, PlacementNode } from './context.js';
-import { type ConsideredNode, considerNodes, lackOfRoom, rulesKeep, whyNone, whyNoRoom } from './reasons.js';
+import type { PlacedResource, PlacementNode } from './context.js';
+import { headingFor, type PlacementContext } from './context.js';
+import { rulesKeep } from './filters.js';
+import type { Objection } from './objections.js';
+import { objectionsTo, penaltyOf } from './objections.js';
+import type { PlacementQuery, Situation } from './query.js';
+import { classOf, isOrigin, situationOf } from './query.js';
+import { whyNone } from './reasons.js';
 import { sparingNodes } from './room.js';
-import {
-  hasRoom,
-  holdingMate,
-  homeAmong,
-  isOpen,
-  lackOfMemory,
-  type PlacementQuery,
-  returnsTogether,
-  type Situation,
-  situationOf,
-} from './situation.js';
-import type { Scheduling } from './usage.js';
 
 export interface NodeSelection {
   readonly nodeId: number | null;
   /** The reason for this node, or for none, as a clause that could follow "because". */
   readonly reason: string;
-  /** No allowed node has enough free memory, so this one has too little as well, or there is none. */
+  /** This node has too little free memory, or there is none because of memory. */
   readonly lacksMemory: boolean;
-  /** Every node of the cluster, by name; empty unless requested. */
-  readonly considered: readonly ConsideredNode[];
 }
 
 interface Choice {
   readonly node: PlacementNode;
   readonly reason: string;
-  readonly lacksMemory?: boolean;
 }
 
 export function selectNode(context: PlacementContext, query: PlacementQuery): NodeSelection {
   const situation = situationOf(context, query);
-  // Some nodes are avoided at first (`isChoosy`), and used if there is no other.
-  const choice = choose(situationOf(context, query, true)) ?? choose(situation) ?? whereItFailed(context, query);
-  const noRoom = choice === null ? whyNoRoom(situation) : null;
+  const target = context.node(query.targetId ?? null);
+  const candidates =
+    query.targetId === undefined ? context.classes(situation.set.choice).flat() : target ? [target] : [];
+  const permitted = new Map<PlacementNode, readonly Objection[]>();
+  let lacksMemory = false;
+  for (const node of candidates) {
+    const objections = objectionsTo(situation, node, ({ forbids }) => forbids);
+    const veto = objections.find(({ forbids }) => forbids);
+    if (veto === undefined) permitted.set(node, objections);
+    lacksMemory ||= veto?.kind === 'memory';
+  }
+  const choice = choose(situation, mildest(situation, permitted));
+  if (choice === null) return { nodeId: null, lacksMemory, reason: whyNone(situation) };
+  const objections = permitted.get(choice.node) ?? [];
+  const [gravest] = objections;
   return {
-    nodeId: choice?.node.nodeId ?? null,
-    reason: choice?.reason ?? noRoom ?? whyNone(situation),
-    lacksMemory: choice?.lacksMemory ?? noRoom !== null,
-    considered: query.explain ? considerNodes(situation, choice?.node ?? null) : [],
+    nodeId: choice.node.nodeId,
+    reason: gravest === undefined ? choice.reason : `${choice.reason}; ${gravest.reason}, but no other node is better`,
+    lacksMemory: objections.some(({ kind }) => kind === 'free-memory'),
   };
 }
 
-function choose(situation: Situation): Choice | null {
-  if (holdingMate(situation) !== null) return null;
-  const choice = unmoved(situation) ?? settled(situation) ?? inBestClass(situation) ?? asLastResort(situation);
-  if (choice !== null && lackOfMemory(situation.context, situation.query.sid, choice.node) !== null) return null;
-  if (choice === null || choice.node === situation.current || hasRoom(situation, choice.node)) return choice;
-  return {
-    node: choice.node,
-    reason: `${choice.reason}; it ${lackOfRoom(situation, choice.node)}`,
-    lacksMemory: true,
-  };
+/** Returns the node on which the resource would start now, on this one if given; null if there is none. */
+export function nodeForStart(context: PlacementContext, sid: string, targetId?: number): number | null {
+  return selectNode(context, { sid, kind: 'start', urgency: 'down', isSticky: true, targetId }).nodeId;
 }
 
-/** A resource that must leave, and that no other node can take, tries a node where it failed to start before. */
-function whereItFailed(context: PlacementContext, query: PlacementQuery): Choice | null {
-  if (query.preference !== 'none' || query.failedNodeIds.length === 0) return null;
-  const choice = choose(situationOf(context, { ...query, failedNodeIds: [] }));
-  return (
-    choice && {
-      ...choice,
-      reason: `${choice.reason}; it has failed to start there, but no other node can take it`,
-    }
+/** Returns where the resource would run if its node were lost; null if there is no such node. */
+export function otherNodeFor(context: PlacementContext, sid: string): number | null {
+  const hostId = context.resource(sid)?.nodeId;
+  const excludes = ({ nodeId, name }: PlacementNode): string | null => (nodeId === hostId ? `it leaves ${name}` : null);
+  return selectNode(context, { sid, kind: 'start', urgency: 'down', excludes }).nodeId;
+}
+
+/** A set that runs apart gathers on one of its own nodes if it can, because that takes the fewest moves. */
+function mildest(situation: Situation, permitted: ReadonlyMap<PlacementNode, readonly Objection[]>): PlacementNode[] {
+  const { query, homes, asker } = situation;
+  const all = [...permitted.keys()];
+  const own =
+    query.urgency === 'joining' ? all.filter(({ nodeId }) => homes.has(nodeId) || nodeId === asker.nodeId) : [];
+  return least(own.length > 0 ? own : all, (node) => penaltyOf(permitted.get(node) ?? []));
+}
+
+function least(nodes: readonly PlacementNode[], rank: (node: PlacementNode) => number): PlacementNode[] {
+  const ranks = nodes.map(rank);
+  const lowest = Math.min(...ranks);
+  return nodes.filter((_, index) => ranks[index] === lowest);
+}
+
+function choose(situation: Situation, nodes: readonly PlacementNode[]): Choice | null {
+  const { set } = situation;
+  const settled = set.failback ? null : (joining(situation, nodes) ?? staying(situation, nodes));
+  if (settled !== null) return settled;
+  const preferred = least(nodes, (node) => classOf(set, node));
+  const origin = preferred.find(({ nodeId }) => isOrigin(situation, nodeId));
+  if (origin !== undefined) return { node: origin, reason: `it returns to ${origin.name} after maintenance` };
+  return joining(situation, preferred) ?? staying(situation, preferred) ?? best(situation, preferred);
+}
+
+/** Follows a member that is on its way. Otherwise chooses the node with the most members, and on a tie not its own. */
+function joining({ query, set, asker, members, homes }: Situation, nodes: readonly PlacementNode[]): Choice | null {
+  if (members.length === 1) return null;
+  const others = ({ nodeId }: PlacementNode): readonly PlacedResource[] =>
+    query.kind === 'move'
+      ? (homes.get(nodeId) ?? [])
+      : members.filter((each) => each !== asker && (headingFor(each) ?? each.expectedNodeId) === nodeId);
+  const isOwn = ({ nodeId }: PlacementNode): boolean => query.kind === 'move' && nodeId === asker.nodeId;
+  const awaited = least(
+    nodes.filter((node) => others(node).length > 0),
+    (node) => -Number(others(node).some(({ targetNodeId }) => targetNodeId !== null)),
   );
+  const [node] = least(awaited, (each) => -others(each).length - (isOwn(each) ? 0.5 : 0)).sort(byName);
+  return node ? { node, reason: `${rulesKeep(set.ruleIds)} it together with resources on ${node.name}` } : null;
 }
 
-/** The fast path: the resource is on a node of the best class, and no rule binds it to others. */
-function unmoved(situation: Situation): Choice | null {
-  const { query, current, mates, originNodeId, classes } = situation;
-  if (query.preference !== 'none' || current === null || originNodeId !== null || mates.size > 0) return null;
-  if (!classes[0]?.includes(current) || !isOpen(situation, current)) return null;
-  return staying(current);
-}
-
-/** A bundle that does not fail back stays where it is, and gathers on the node that has most of it. */
-function settled(situation: Situation): Choice | null {
-  const { query, bundle, classes, current } = situation;
-  if (bundle.failback) return null;
-  const home = homeAmong(situation, openNodes(situation, classes.flat()));
-  if (home !== null) return joining(situation, home);
-  if (query.preference !== 'none' || current === null || !isOpen(situation, current)) return null;
-  return { node: current, reason: `it was on ${current.name} before, and does not fail back automatically` };
-}
-
-/** Chooses from the best class that has a node with enough free memory. */
-function inBestClass(situation: Situation): Choice | null {
-  for (const nodes of situation.classes) {
-    const choice = among(situation, openNodes(situation, nodes), (node) => hasRoom(situation, node));
-    if (choice !== null) return choice;
-  }
-  return null;
-}
-
-/** No node has enough free memory: chooses the node that has the rest of the bundle, or one of the best class. */
-function asLastResort(situation: Situation): Choice | null {
-  const open = situation.classes.map((nodes) => openNodes(situation, nodes));
-  const home = homeAmong(situation, open.flat());
-  if (home !== null) return joining(situation, home);
-  const choice = best(situation, open.find((nodes) => nodes.length > 0) ?? []);
-  return choice && { node: choice.node, reason: `${choice.reason}; no allowed node has enough free memory` };
-}
-
-function openNodes(situation: Situation, nodes: readonly PlacementNode[]): PlacementNode[] {
-  return nodes.filter((node) => isOpen(situation, node));
-}
-
-/** Chooses from one class. Free memory does not matter on the node of its bundle, because it cannot run elsewhere. */
-function among(
-  situation: Situation,
-  open: readonly PlacementNode[],
-  fits: (node: PlacementNode) => boolean,
-): Choice | null {
-  const { query, current, originNodeId } = situation;
-  const origin = open.find((node) => node.nodeId === originNodeId);
-  if (origin !== undefined && fits(origin) && returnsTogether(situation)) {
-    return { node: origin, reason: `it returns to ${origin.name} after maintenance` };
-  }
-  const home = homeAmong(situation, open);
-  if (home !== null) return joining(situation, home);
-  if (query.preference === 'none' && current !== null && open.includes(current)) {
-    return staying(current);
-  }
-  return best(situation, open.filter(fits));
-}
-
-function staying(current: PlacementNode): Choice {
-  return { node: current, reason: `it was on ${current.name} before` };
-}
-
-function joining({ bundle }: Situation, home: PlacementNode): Choice {
-  return { node: home, reason: `${rulesKeep(bundle.ruleIds)} it together with resources on ${home.name}` };
+function staying({ query, set, asker }: Situation, nodes: readonly PlacementNode[]): Choice | null {
+  const node = query.isSticky ? nodes.find(({ nodeId }) => nodeId === asker.nodeId) : undefined;
+  const rest = set.failback ? '' : ', and does not fail back automatically';
+  return node ? { node, reason: `it was on ${node.name} before${rest}` } : null;
 }
 
 function best(situation: Situation, nodes: readonly PlacementNode[]): Choice | null {
+  const { context, set, asker, members } = situation;
   if (nodes.length === 0) return null;
-  const { context, query } = situation;
-  const service = context.service(query.sid);
-  const { by, byNode } = context.usage.scores(service?.load ?? null);
-  const score = (node: PlacementNode): number => byNode.get(node.nodeId) ?? 0;
-  const compare = (a: PlacementNode, b: PlacementNode): number => score(a) - score(b) || compareText(a.name, b.name);
-  const sparing = sparingNodes(situation, nodes);
-  const last = query.preference === 'try-next' ? sparing.find(({ nodeId }) => nodeId === service?.nodeId) : undefined;
-  const later = last === undefined ? [] : sparing.filter((node) => compare(node, last) > 0);
-  const candidates = later.length > 0 ? later : sparing;
-  if (candidates.length === 0) return null;
-  const node = candidates.reduce((first, other) => (compare(other, first) < 0 ? other : first));
-  return { node, reason: merit(situation, node, by) };
+  // The targets of failed migrations take turns.
+  const failedIds = members.flatMap(({ failedTargetIds }) => failedTargetIds);
+  const due = failedIds.length === 0 ? nodes : least(nodes, ({ nodeId }) => failedIds.lastIndexOf(nodeId));
+  const { by, byNode } = context.usage.scores(asker.load);
+  const [node] = least(sparingNodes(situation, due), ({ nodeId }) => byNode.get(nodeId) ?? 0).sort(byName);
+  assert(node !== undefined, 'scoring has dropped every node');
+  const count = context.usage.services(node.nodeId);
+  const merit =
+    by === 'basic' ? `${node.name} runs the fewest resources (${count})` : `${node.name} balances the load best`;
+  const rest = classOf(set, node) === 0 ? '' : `; no node that rule ${set.choice?.ruleId} prefers can take it`;
+  return { node, reason: merit + rest };
 }
 
-function merit({ context, bundle, query }: Situation, node: PlacementNode, by: Scheduling): string {
-  const services = context.usage.services(node.nodeId);
-  const lightest =
-    by === 'basic' ? `${node.name} runs the fewest resources (${services})` : `${node.name} balances the load best`;
-  const merit = query.preference === 'try-next' ? `${node.name} is the next node to try` : lightest;
-  const preferred = bundle.choice?.classes[0]?.includes(node.name) ?? true;
-  return preferred ? merit : `${merit}; no node that rule ${bundle.choice?.ruleId} prefers can take it`;
+function byName(a: PlacementNode, b: PlacementNode): number {
+  return compareText(a.name, b.name);
 }

@@ -7,53 +7,54 @@
  * stays as it is.
  */
 
-import { headingFor, type PlacementContext, type PlacementNode } from './context.js';
-import type { Bundle } from './rules.js';
-import { isOpen, type Situation, situationOf } from './situation.js';
+import type { PlacementContext, PlacementNode } from './context.js';
+import type { FilterKind } from './filters.js';
+import { lackOfFreeMemory, lackOfMemory } from './memory.js';
+import { vetoOf } from './objections.js';
+import type { Situation } from './query.js';
+import { situationOf } from './query.js';
+import type { ColocationSet } from './rules.js';
 
-/** Returns the bundles that a rule keeps apart from this one. */
-function rivalsOf(context: PlacementContext, bundle: Bundle): readonly Bundle[] {
-  const known = context.rivals.get(bundle);
+/** Returns the sets that a rule keeps apart from this one. */
+function conflictsOf(context: PlacementContext, set: ColocationSet): readonly ColocationSet[] {
+  const known = context.conflicts.get(set);
   if (known !== undefined) return known;
-  const rivals = new Set<Bundle>();
-  for (const { sids } of bundle.separations) for (const sid of sids) rivals.add(context.bundle(sid));
-  rivals.delete(bundle);
-  const found = [...rivals];
-  context.rivals.set(bundle, found);
+  const others = new Set<ColocationSet>();
+  for (const { sids } of set.antiAffinities) for (const sid of sids) others.add(context.setOf(sid));
+  others.delete(set);
+  const found = [...others];
+  context.conflicts.set(set, found);
   return found;
 }
 
-function nodesFor(context: PlacementContext, bundle: Bundle): readonly PlacementNode[] {
-  return context.classes(bundle.choice).flat();
+function nodesFor(context: PlacementContext, set: ColocationSet): readonly PlacementNode[] {
+  return context.classes(set.choice).flat();
 }
 
-/** Returns the nodes on which the resource leaves its rivals the most choice, if one of them has little. */
-export function sparingNodes(
-  { context, bundle }: Situation,
-  nodes: readonly PlacementNode[],
-): readonly PlacementNode[] {
-  if (nodes.length < 2 || bundle.separations.length === 0 || !takeSteps(context, bundle)) return nodes;
-  const rivals = rivalsOf(context, bundle);
-  // With more nodes than rivals, it always finds one.
-  const isShort = (rival: Bundle): boolean =>
-    takeSteps(context, rival) && rivalsOf(context, rival).length >= nodesFor(context, rival).length;
-  if (!rivals.some(isShort)) return nodes;
+/** Returns the nodes on which the resource leaves those that it is kept apart from the most choice, if one of them has little. */
+export function sparingNodes({ context, set }: Situation, nodes: readonly PlacementNode[]): readonly PlacementNode[] {
+  if (nodes.length < 2 || set.antiAffinities.length === 0 || !takeSteps(context, set)) return nodes;
+  const others = conflictsOf(context, set);
+  // With more nodes than conflicts, it always finds one.
+  const isShort = (other: ColocationSet): boolean =>
+    takeSteps(context, other) && conflictsOf(context, other).length >= nodesFor(context, other).length;
+  if (!others.some(isShort)) return nodes;
   const closed = nodes.map((node) => {
-    const isUsable = (rival: Bundle): boolean =>
-      nodesFor(context, rival).includes(node) && !context.isKeptApart(rival, node.nodeId);
-    return takeSteps(context, bundle) ? rivals.filter(isUsable).length : 0;
+    const isUsable = (other: ColocationSet): boolean =>
+      nodesFor(context, other).includes(node) && context.conflictOn(other, node.nodeId) === undefined;
+    return takeSteps(context, set) ? others.filter(isUsable).length : 0;
   });
   const least = Math.min(...closed);
   return nodes.filter((_, index) => closed[index] === least);
 }
 
 /**
- * Charges for one pass over everything that a bundle is kept apart from. Returns false if this round's budget is used
+ * Charges for one pass over everything that a set is kept apart from. Returns false if this round's budget is used
  * up.
  * @param reserve steps that are left for others
  */
-function takeSteps(context: PlacementContext, { separations }: Bundle, reserve = 0): boolean {
-  context.stepsLeft -= 1 + separations.reduce((sum, { sids }) => sum + sids.length, 0);
+function takeSteps(context: PlacementContext, { antiAffinities }: ColocationSet, reserve = 0): boolean {
+  context.stepsLeft -= 1 + antiAffinities.reduce((sum, { sids }) => sum + sids.length, 0);
   return context.stepsLeft > reserve;
 }
 
@@ -61,7 +62,7 @@ function takeSteps(context: PlacementContext, { separations }: Bundle, reserve =
 export type RoomMoves = ReadonlyMap<string, number>;
 
 /** A plan with more moves would be too disruptive. */
-const mostMoves = 6;
+const maxMoves = 6;
 /** Checking whether a resource finds a node costs this many steps. */
 const stepsForPlace = 300;
 /** The search for moves comes first, and leaves this many steps for the resources that start in the same round. */
@@ -79,73 +80,90 @@ export function findRoom(
   waiting: readonly string[],
   isMovable: (sid: string) => boolean,
 ): RoomMoves {
-  for (const bundle of new Set(waiting.map((sid) => context.bundle(sid)))) {
-    context.stepsLeft -= stepsForPlace + nodesFor(context, bundle).length * bundle.separations.length;
+  for (const set of new Set(waiting.map((sid) => context.setOf(sid)))) {
+    context.stepsLeft -= stepsForPlace + nodesFor(context, set).length * set.antiAffinities.length;
     if (context.stepsLeft <= stepsForStarts) break;
-    if (context.placesOf(bundle).size > 0 || hasPlace(context, bundle)) continue;
-    for (let limit = 1; limit <= mostMoves && context.stepsLeft > stepsForStarts; limit++) {
-      const moves = arrange({ context, isMovable, limit }, [bundle], new Map([[bundle, null]]));
+    if (context.placesOf(set).size > 0 || hasPlace(context, set)) continue;
+    for (let limit = 1; limit <= maxMoves && context.stepsLeft > stepsForStarts; limit++) {
+      const moves = arrange({ context, isMovable, limit }, [set], new Map([[set, null]]));
       if (moves !== null) return moves;
     }
   }
   return new Map();
 }
 
-/** True if a waiting bundle can only start on this node, now or when those in its way have left. */
-export function needsNode(context: PlacementContext, bundle: Bundle, nodeId: number): boolean {
-  if (hasPlace(context, bundle, nodeId)) return false;
-  const isUsable = nodesFor(context, bundle).some(
-    (node) => node.nodeId === nodeId && !node.barred.has(bundle.sids[0] ?? ''),
-  );
-  const stays = (sid: string): boolean => {
-    const service = context.service(sid);
-    return service !== null && headingFor(service) === nodeId;
-  };
-  return isUsable && !rivalsOf(context, bundle).some((rival) => rival.sids.some(stays));
+/** True if a waiting set can only start on this node, now or when those in its way have left. */
+export function needsNode(context: PlacementContext, set: ColocationSet, node: PlacementNode): boolean {
+  if (hasPlace(context, set, node)) return false;
+  const veto = vetoOf(situationIn(context, set), node);
+  return veto === undefined || (veto.kind === 'anti-affinity' && veto.remedy === undefined);
 }
 
-/** True if a resource of the bundle could start now, on a node other than this one. */
-function hasPlace(context: PlacementContext, bundle: Bundle, exceptNodeId: number | null = null): boolean {
-  const sid = bundle.sids[0] ?? '';
-  const situation = situationOf(context, { sid, preference: 'none', failedNodeIds: [] });
-  return nodesFor(context, bundle).some((node) => node.nodeId !== exceptNodeId && isOpen(situation, node));
+/** True if the set could start now, on a node other than this one. */
+function hasPlace(context: PlacementContext, set: ColocationSet, except: PlacementNode | null = null): boolean {
+  const situation = situationIn(context, set);
+  return nodesFor(context, set).some((node) => node !== except && vetoOf(situation, node) === undefined);
+}
+
+/** A set that runs gains nothing by making room, so it takes no risk for it. */
+function situationIn(context: PlacementContext, set: ColocationSet): Situation {
+  const sid = set.sids.find((each) => context.resource(each) !== null) ?? set.sids[0] ?? '';
+  const runs = context.placesOf(set).size > 0;
+  return situationOf(
+    context,
+    runs ? { sid, kind: 'move', urgency: 'optional' } : { sid, kind: 'start', urgency: 'down' },
+  );
 }
 
 interface Search {
   readonly context: PlacementContext;
   readonly isMovable: (sid: string) => boolean;
-  /** The maximum number of bundles that may move. */
+  /** The maximum number of sets that may move. */
   readonly limit: number;
 }
 
-/** The node of each bundle that the plan places; null: it leaves its node, and is about to get another one. */
-type Plan = ReadonlyMap<Bundle, number | null>;
+/** The node of each set that the plan places; null: it leaves its node, and is about to get another one. */
+type Plan = ReadonlyMap<ColocationSet, number | null>;
 
-/** Finds a node for all bundles in the queue. Those that are in the way join it. */
-function arrange(search: Search, queue: readonly Bundle[], plan: Plan): RoomMoves | null {
+/** Finds a node for all sets in the queue. Those that are in the way join it. */
+function arrange(search: Search, queue: readonly ColocationSet[], plan: Plan): RoomMoves | null {
   const { context, limit } = search;
-  const [bundle, ...rest] = queue;
-  if (bundle === undefined) return firstMoves(context, plan);
-  const here = context.placesOf(bundle);
-  for (const { nodeId, barred, doubtAbout } of nodesFor(context, bundle)) {
-    if (here.has(nodeId) || bundle.sids.some((sid) => barred.has(sid) || doubtAbout(sid) !== null)) continue;
-    if (!takeSteps(context, bundle, stepsForStarts)) return null;
-    const inTheWay = rivalsOf(context, bundle).filter((rival) => {
-      const planned = plan.get(rival);
-      return planned === undefined ? context.placesOf(rival).has(nodeId) : planned === nodeId;
+  const [set, ...rest] = queue;
+  if (set === undefined) return firstMoves(context, plan);
+  const here = context.placesOf(set);
+  const situation = situationIn(context, set);
+  for (const node of nodesFor(context, set)) {
+    const { nodeId } = node;
+    if (here.has(nodeId) || vetoOf(situation, node, solvedByLeaving) !== undefined) continue;
+    if (!takeSteps(context, set, stepsForStarts)) return null;
+    const inTheWay = conflictsOf(context, set).filter((other) => {
+      const planned = plan.get(other);
+      return planned === undefined ? context.placesOf(other).has(nodeId) : planned === nodeId;
     });
-    // The first bundle in the plan is started, not moved.
+    // The first set in the plan is started, not moved.
     if (plan.size - 1 + inTheWay.length > limit) continue;
-    if (inTheWay.some((rival) => plan.has(rival) || !canMove(search, rival))) continue;
-    const next = new Map([...plan, [bundle, nodeId] as const, ...inTheWay.map((rival) => [rival, null] as const)]);
+    if (inTheWay.some((other) => plan.has(other) || !canMove(search, other))) continue;
+    if (!fitsWithout(situation, node, inTheWay)) continue;
+    const next = new Map([...plan, [set, nodeId] as const, ...inTheWay.map((other) => [other, null] as const)]);
     const moves = arrange(search, [...rest, ...inTheWay], next);
     if (moves !== null) return moves;
   }
   return null;
 }
 
-function canMove({ context, isMovable }: Search, { sids }: Bundle): boolean {
-  return sids.every((sid) => context.service(sid) === null || isMovable(sid));
+/** The objections that may end when other sets leave the node. */
+const solvedByLeaving: readonly FilterKind[] = ['anti-affinity', 'memory', 'free-memory'];
+
+/** True if the set has the memory that the filters demand, once these others have left the node. */
+function fitsWithout(situation: Situation, node: PlacementNode, leaving: readonly ColocationSet[]): boolean {
+  const { context, query } = situation;
+  const freedBytes = leaving.reduce((sum, { sids: [sid = ''] }) => sum + context.memoryOfSetBytes(sid), 0);
+  const lacks = [lackOfMemory(situation, node), query.kind === 'move' ? lackOfFreeMemory(situation, node) : null];
+  return lacks.every((lack) => lack === null || lack.neededBytes <= lack.freeBytes + freedBytes);
+}
+
+function canMove({ context, isMovable }: Search, { sids }: ColocationSet): boolean {
+  return sids.every((sid) => context.resource(sid) === null || isMovable(sid));
 }
 
 /**
@@ -153,23 +171,23 @@ function canMove({ context, isMovable }: Search, { sids }: Bundle): boolean {
  * wait for each other.
  */
 function firstMoves(context: PlacementContext, plan: Plan): RoomMoves | null {
-  const left = new Set([...plan.keys()].filter((bundle) => context.placesOf(bundle).size > 0));
-  const isFree = (bundle: Bundle): boolean =>
-    !rivalsOf(context, bundle).some((rival) => {
-      const isThere = left.has(rival) || !plan.has(rival);
-      return isThere && context.placesOf(rival).has(plan.get(bundle) ?? 0);
+  const left = new Set([...plan.keys()].filter((set) => context.placesOf(set).size > 0));
+  const isFree = (set: ColocationSet): boolean =>
+    !conflictsOf(context, set).some((other) => {
+      const isThere = left.has(other) || !plan.has(other);
+      return isThere && context.placesOf(other).has(plan.get(set) ?? 0);
     });
-  let first: readonly Bundle[] | null = null;
+  let first: readonly ColocationSet[] | null = null;
   while (left.size > 0) {
     const free = [...left].filter(isFree);
     if (free.length === 0) return null;
     first ??= free;
-    for (const bundle of free) left.delete(bundle);
+    for (const set of free) left.delete(set);
   }
   const moves = new Map<string, number>();
-  for (const bundle of first ?? []) {
-    const nodeId = plan.get(bundle) ?? null;
-    for (const sid of bundle.sids) if (nodeId !== null && context.service(sid)?.occupies) moves.set(sid, nodeId);
+  for (const set of first ?? []) {
+    const nodeId = plan.get(set) ?? null;
+    for (const sid of set.sids) if (nodeId !== null && context.resource(sid)?.occupies) moves.set(sid, nodeId);
   }
   return moves;
 }

@@ -6,7 +6,7 @@
 import { sortedUnique } from '../names.js';
 import type { NodeAffinityRule, ResourceAffinityRule } from '../state/cluster-state.js';
 import { list } from '../text.js';
-import type { Bundle, RuleNote, Separation, TogetherSet } from './rules.js';
+import type { AntiAffinity, ColocationSet, RuleNote, TogetherSet } from './rules.js';
 
 /** A resource may be in one node-affinity rule only. */
 export function checkOneNodeRuleEach(rules: readonly NodeAffinityRule[]): RuleNote[] {
@@ -106,36 +106,36 @@ export function checkTogetherOrApart(sets: readonly TogetherSet[], apart: readon
  * Resources that are kept apart need a node each. This finds strict node-affinity rules that do not allow enough nodes
  * for that, even if every node that they name is in the cluster.
  */
-export function checkStrictlyApart(separation: Separation, bundles: readonly Bundle[]): RuleNote[] {
-  const strict = bundles.filter((bundle) => bundle.choice?.strict);
-  const possible = distinctNodes(strict.map((bundle) => bundle.choice?.classes.flat() ?? []));
+export function checkStrictlyApart(antiAffinity: AntiAffinity, sets: readonly ColocationSet[]): RuleNote[] {
+  const strict = sets.filter((set) => set.choice?.strict);
+  const possible = distinctNodes(strict.map((set) => set.choice?.classes.flat() ?? []));
   if (possible === strict.length) return [];
-  const nodeRules = sortedUnique(strict.flatMap((bundle) => bundle.choice?.ruleId ?? []));
+  const nodeRules = sortedUnique(strict.flatMap((set) => set.choice?.ruleId ?? []));
   const reason =
     `it keeps ${strict.length} resources apart that ${list(nodeRules)} ${nodeRules.length > 1 ? 'restrict' : 'restricts'} ` +
     `to certain nodes, on which only ${possible} of them can have a node of their own: ` +
     'allow more nodes, or remove resources from this rule';
-  return [{ ruleId: separation.ruleId, reason }];
+  return [{ ruleId: antiAffinity.ruleId, reason }];
 }
 
 /**
  * The cluster has too few nodes to run all resources of a keep-apart rule at the same time. The rule stays in force.
  */
 export function warnOfTooFewNodes(
-  separation: Separation,
-  bundles: readonly Bundle[],
+  antiAffinity: AntiAffinity,
+  sets: readonly ColocationSet[],
   nodeNames: readonly string[],
 ): RuleNote[] {
   const inCluster = new Set(nodeNames);
-  const accepted = bundles.map((bundle) =>
-    bundle.choice === null ? nodeNames : bundle.choice.classes.flat().filter((name) => inCluster.has(name)),
+  const accepted = sets.map((set) =>
+    set.choice === null ? nodeNames : set.choice.classes.flat().filter((name) => inCluster.has(name)),
   );
   const possible = distinctNodes(accepted);
-  if (possible === bundles.length) return [];
+  if (possible === sets.length) return [];
   const reason =
-    `it keeps ${bundles.length} resources apart, but only ${possible} of them can get a separate node, ` +
+    `it keeps ${sets.length} resources apart, but only ${possible} of them can get a separate node, ` +
     'so the others will wait: add nodes, or remove resources from the rule';
-  return [{ ruleId: separation.ruleId, reason }];
+  return [{ ruleId: antiAffinity.ruleId, reason }];
 }
 
 /** A strict rule allows no node that is in the cluster. */

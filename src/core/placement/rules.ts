@@ -26,37 +26,41 @@ export interface RuledService {
 
 export interface CompiledRules {
   /** By sid, without the resources to which no rule or group applies. */
-  readonly bundles: ReadonlyMap<string, Bundle>;
+  readonly sets: ReadonlyMap<string, ColocationSet>;
   /** Rules that are not in force, because they contradict another rule or cannot be satisfied. Sorted by rule. */
   readonly dropped: readonly RuleNote[];
   /** Rules that are in force but cannot be fully satisfied at present. Sorted by rule. */
   readonly warnings: readonly RuleNote[];
 }
 
-/** Resources that share a node. A resource that no rule keeps together with others is a bundle of its own. */
-export interface Bundle {
+/** Resources that share a node. A resource that no rule keeps together with others is a set of its own. */
+export interface ColocationSet {
   /** Sorted. */
   readonly sids: readonly string[];
   /** The rules that keep them together, sorted. */
   readonly ruleIds: readonly string[];
   /** Null: any node will do. */
   readonly choice: NodeChoice | null;
-  /** Rules that keep resources of this bundle apart from others. */
-  readonly separations: readonly Separation[];
+  /** Rules that keep resources of this set apart from others. */
+  readonly antiAffinities: readonly AntiAffinity[];
   /** Whether it fails back to a better node automatically. True only if that is true of all its resources. */
   readonly failback: boolean;
 }
 
-/** The nodes that a bundle may use. It runs on a node of the first class that has an available one. */
+/** The nodes that a set may use. It runs on a node of the first class that has an available one. */
 export interface NodeChoice {
   readonly ruleId: string;
+  /** The group that the rule stands for; null if an operator has written it as a rule. */
+  readonly group: string | null;
+  /** The resources that the rule names. */
+  readonly sids: readonly string[];
   /** Names of nodes, best class first. A node that is in no class is forbidden. */
   readonly classes: readonly (readonly string[])[];
   readonly strict: boolean;
 }
 
-/** A keep-apart rule. It also covers the resources that share a bundle with those that the rule names. */
-export interface Separation {
+/** A rule that keeps resources apart. It also covers the resources that share a set with those that the rule names. */
+export interface AntiAffinity {
   readonly ruleId: string;
   readonly sids: readonly string[];
 }
@@ -97,11 +101,14 @@ export function enabledRules({ rules, groups, services }: RuleInput): SortedRule
   };
 }
 
+type NodeRule = NodeAffinityRule & { readonly group?: string };
+
 /** A group counts as a node-affinity rule for its resources, except for those that such a rule names itself. */
-function ruleOfGroup(group: Group, services: RuleInput['services'], named: ReadonlySet<string>): NodeAffinityRule {
+function ruleOfGroup(group: Group, services: RuleInput['services'], named: ReadonlySet<string>): NodeRule {
   const members = services.filter((service) => service.group === group.name && !named.has(service.sid));
   return {
     id: `ha-group-${group.name}`,
+    group: group.name,
     type: 'node-affinity',
     resources: members.map((service) => service.sid),
     nodes: group.nodes,
@@ -160,7 +167,7 @@ export function togetherSets(rules: readonly ResourceAffinityRule[]): TogetherSe
  * Sorts the nodes into classes. The nodes of a positive rule form one class per priority; a negative rule wants all the
  * other nodes, in one class. Unless the rule is strict, the unwanted nodes are the last class.
  */
-export function nodeChoice(rule: NodeAffinityRule, nodeNames: readonly string[]): NodeChoice {
+export function nodeChoice(rule: NodeRule, nodeNames: readonly string[]): NodeChoice {
   const listed = new Map<string, number>();
   for (const { name: logged, priority } of rule.nodes) {
     const name = nodeNameInLog(logged);
@@ -171,7 +178,8 @@ export function nodeChoice(rule: NodeAffinityRule, nodeNames: readonly string[])
   const wanted = isPositive ? priorityClasses(listed) : [others];
   const unwanted = isPositive ? others : [...listed.keys()].sort(compareText);
   const classes = rule.strict ? wanted : [...wanted, unwanted];
-  return { ruleId: rule.id, classes: classes.filter((names) => names.length > 0), strict: rule.strict };
+  const { id: ruleId, group = null, resources: sids, strict } = rule;
+  return { ruleId, group, sids, classes: classes.filter((names) => names.length > 0), strict };
 }
 
 function priorityClasses(priorities: ReadonlyMap<string, number>): string[][] {

@@ -66,8 +66,8 @@ export function waitsFor(
 ): string | null {
   for (const sid of service.requires) {
     const other = state.services[sid];
-    if (other === undefined || !(other.state === 'started' && other.running))
-      return `it requires ${sid}, which is not running yet`;
+    const isRunning = other?.state === 'migrate' || (other?.state === 'started' && other.running);
+    if (!isRunning) return `it requires ${sid}, which is not running yet`;
   }
   for (const sid of service.after) {
     const other = state.services[sid];

@@ -1,7 +1,7 @@
 /** Tracks what fence devices do to the nodes of a simulated cluster. */
 
 import { powerFencingLimitMs } from '../../core/manager/fence-devices.js';
-import type { ManagerInput } from '../../core/manager/round.js';
+import type { ManagerInput } from '../../core/manager/input.js';
 import type { Command } from '../../core/state/cluster-state.js';
 import type { SimNode } from '../../sim/world/node.js';
 import type { World } from '../../sim/world/world.js';

@@ -54,7 +54,7 @@ class Cluster {
       drivers,
       lrmOf: () => null,
       obstaclesOf: () => [],
-      whyTooSmall: () => null,
+      objectionTo: () => undefined,
       livesOutside: () => false,
       isWitness: () => false,
       fenceDevices: noFenceDevices,

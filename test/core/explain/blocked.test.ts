@@ -63,7 +63,7 @@ t.test('a group is called a group, and a node that could take the resource is na
   world.run(maintenance(2), maintenance(3));
   t.same(blockedOn2(world), [
     'vm:1 cannot leave node2, because group web allows only node2 and node3, and node3 is in maintenance: ' +
-      'take node3 out of maintenance, or change the group, or stop vm:1',
+      "run 'holdfast maintenance disable node3', or change the group, or stop vm:1",
   ]);
 });
 
@@ -87,20 +87,15 @@ t.test('a resource that is kept together with one that may not leave says so', a
   t.match(blockedOn2(world), [/^vm:1 .* because rule db/, /because it is kept together with vm:1, for which rule db/]);
 });
 
-t.test(
-  'a resource follows another one that it is kept together with, whatever the check of its new node has found',
-  async (t) => {
-    const world = worldWith('vm:1');
-    start(world, 'vm:2');
-    world.run(rule(together('pair', 'vm:1', 'vm:2')));
-    bar(world, 'vm:1', 'its disk is missing: mount it', 1, 3);
-    world.answer = () => null;
-    world.run(maintenance(2));
-    world.round();
-    t.match(world.service('vm:2'), { state: 'migrate' });
-    t.same(blockedOn2(world), []);
-  },
-);
+t.test('a set stays if no other node can run one of its members, and each names that one', async (t) => {
+  const world = worldWith('vm:1');
+  start(world, 'vm:2');
+  world.run(rule(together('pair', 'vm:1', 'vm:2')));
+  bar(world, 'vm:1', 'its disk is missing: mount it', 1, 3);
+  world.run(maintenance(2));
+  t.same(world.round().length, 0);
+  t.match(blockedOn2(world), [/^vm:1 .* node1 cannot run it /, /^vm:2 .* node1 cannot run vm:1 /]);
+});
 
 t.test('a resource waits its turn while one that it is kept apart from leaves the other node', async (t) => {
   const world = worldWith('vm:1', 2);

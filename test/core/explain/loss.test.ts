@@ -55,7 +55,7 @@ t.test('a resource that no other node can take is reported, with the reason', as
   for (const [index, sid] of ['vm:1', 'vm:2', 'vm:3', 'vm:4'].entries()) start(world, sid, (index % 3) + 1);
   rule(restrict('db', ['vm:1'], 'node1'));
   t.match(lossOf(world.input(), 1), [
-    { sid: 'vm:1', nodeId: null, reason: 'rule db allows only node1, and no such node can take resources now' },
+    { sid: 'vm:1', nodeId: null, reason: 'rule db allows only node1, and node1 is unreachable' },
     { sid: 'vm:4', nodeId: 2 },
   ]);
   rule(apart('far', 'vm:2', 'vm:3', 'vm:4'));

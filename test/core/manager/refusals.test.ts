@@ -1,8 +1,9 @@
 /** The manager must never propose a command that is refused: it would propose it again and again, and the log would grow. */
 
 import t from 'tap';
+import type { ManagerInput } from '../../../src/core/manager/input.js';
+import { inOrder, newManagerMemory } from '../../../src/core/manager/input.js';
 import { decide } from '../../../src/core/manager/manager.js';
-import { inOrder, type ManagerInput, newManagerMemory } from '../../../src/core/manager/round.js';
 import { compileRules } from '../../../src/core/placement/compiled-rules.js';
 import type { Heartbeat, LrmMode, LrmReport, LrmResult } from '../../../src/core/protocol/messages.js';
 import { apply } from '../../../src/core/state/apply/apply.js';

@@ -1,14 +1,14 @@
 import t from 'tap';
 import { explain } from '../../../src/core/explain/explanation.js';
 import { newRound } from '../../../src/core/manager/round.js';
-import { PlacementContext } from '../../../src/core/placement/context.js';
+import { nodeForStart } from '../../../src/core/placement/placement.js';
 import { apply } from '../../../src/core/state/apply/apply.js';
 import { type Command, emptyState } from '../../../src/core/state/cluster-state.js';
 import { waitsFor } from '../../../src/core/state/dependencies.js';
 import type { ServiceState } from '../../../src/core/state/service-states.js';
 import { add } from '../../fixtures/core/add-resource.js';
 import { ManagerWorld, obliging } from '../../fixtures/core/manager-world.js';
-import { together } from '../../fixtures/core/placement-world.js';
+import { apart, world as placementWorld, together } from '../../fixtures/core/placement-world.js';
 import { nodeUp, serviceState } from '../../fixtures/core/service-commands.js';
 import { newWorld } from '../../fixtures/sim/simulated-cluster.js';
 
@@ -246,42 +246,16 @@ t.test('a resource does not wait for one that cannot start', async (t) => {
 // ---- placement ----
 
 t.test('a resource that will return to its node does not keep others away from there', async (t) => {
-  const apart = { ruleId: 'r1', sids: ['vm:1', 'vm:2'] };
-  const bundle = (sid: string) => ({ sids: [sid], ruleIds: [], choice: null, separations: [apart], failback: true });
-  const one = bundle('vm:1');
-  const bundles = new Map([
-    ['vm:1', one],
-    ['vm:2', bundle('vm:2')],
-  ]);
-  const waiting = {
-    occupies: false,
-    expectedNodeId: 1,
-    targetNodeId: null,
-    running: false,
-    measured: false,
-    originNodeId: null,
-  } as const;
-  const services = new Map(
-    ['vm:1', 'vm:2'].map((sid) => [sid, { sid, nodeId: 1, ...waiting, load: null, balanced: false }]),
-  );
-  const nodes = [
-    {
-      nodeId: 1,
-      name: 'a',
-      unavailable: null,
-      load: null,
-      otherGuests: 0,
-      barred: new Map(),
-      lacking: new Map(),
-      doubtAbout: () => null,
-    },
-  ];
-  const rules = { bundles, dropped: [], warnings: [] };
-  const context = new PlacementContext({ rules, nodes, services, scheduling: 'basic' });
+  const waiting = { nodeId: 1, occupies: false, expectedNodeId: 1 };
+  const context = placementWorld({
+    nodes: 1,
+    rules: [apart('r1', 'vm:1', 'vm:2')],
+    services: { 'vm:1': waiting, 'vm:2': waiting },
+  });
   t.equal(context.usage.services(1), 2, 'but its load counts');
-  t.equal(context.isKeptApart(one, 1), false);
+  t.equal(nodeForStart(context, 'vm:1'), 1);
   context.assign('vm:2', 1);
-  t.equal(context.isKeptApart(one, 1), true);
+  t.equal(nodeForStart(context, 'vm:1'), null);
 });
 
 // ---- explanations ----

@@ -100,13 +100,13 @@ for (const method of ['bruteforce', 'topsis'] as const) {
     t.match(findMove(cluster(rival, apartFromD), method, margin), { sids: ['b'], targetNodeId: 2 });
   });
 
-  t.test(`${method}: a bundle moves as a whole, or not at all`, async (t) => {
+  t.test(`${method}: a set moves as a whole, or not at all`, async (t) => {
     const rules = [together('k', 'a', 'b')];
     t.match(findMove(cluster(crowd, { rules }), method, margin)?.sids, ['a', 'b']);
     const fixed = { ...guest, nodeId: 1, balanced: false };
     const torn: Guests = { a: { ...guest, nodeId: 1 }, b: { ...guest, nodeId: 2 }, c: fixed, d: fixed };
     t.match(findMove(cluster(torn), method, 0)?.sids, ['a']);
-    t.equal(findMove(cluster(torn, { rules }), method, 0), null, 'the bundle is not on one node');
+    t.equal(findMove(cluster(torn, { rules }), method, 0), null, 'the set is not on one node');
     const still: Guests = {
       a: { ...guest, nodeId: 1 },
       b: { ...guest, nodeId: 1, balanced: false },
@@ -115,7 +115,7 @@ for (const method of ['bruteforce', 'topsis'] as const) {
     t.match(
       findMove(cluster(still, { rules }), method, margin)?.sids,
       ['c'],
-      'one resource of the bundle may not be moved',
+      'one resource of the set may not be moved',
     );
   });
 

@@ -1,8 +1,12 @@
 import assert from 'node:assert/strict';
 import t from 'tap';
-import type { PlacementContext } from '../../../src/core/placement/context.js';
+import type { PlacementContext, PlacementNode } from '../../../src/core/placement/context.js';
+import { evictionOf } from '../../../src/core/placement/objections.js';
 import { type NodeSelection, selectNode } from '../../../src/core/placement/placement.js';
-import type { Preference } from '../../../src/core/placement/situation.js';
+import type { PlacementQuery } from '../../../src/core/placement/query.js';
+import { situationOf } from '../../../src/core/placement/query.js';
+import type { ConsideredNode } from '../../../src/core/placement/reasons.js';
+import { considerNodes } from '../../../src/core/placement/reasons.js';
 import type { Rule } from '../../../src/core/state/cluster-state.js';
 import {
   apart,
@@ -15,12 +19,33 @@ import {
 } from '../../fixtures/core/placement-world.js';
 import fc from '../../fixtures/seeded-fast-check.js';
 
-function select(context: PlacementContext, sid: string, preference: Preference, failed: number[] = []): NodeSelection {
-  return selectNode(context, { sid, preference, failedNodeIds: failed });
+/** `none`: it stays if it may. `best-score`: it starts on the best node. `try-next`: it moves on after failed starts. */
+type Preference = 'none' | 'best-score' | 'try-next';
+
+function queryFor(context: PlacementContext, sid: string, preference: Preference, tried: number[]): PlacementQuery {
+  const resource = context.resource(sid);
+  if (preference === 'try-next') {
+    const excludes = ({ nodeId }: PlacementNode) => (tried.includes(nodeId) ? 'it was tried' : null);
+    return { sid, kind: resource?.occupies ? 'move' : 'start', urgency: 'down', excludes };
+  }
+  const host = resource?.occupies ? context.node(resource.nodeId) : null;
+  if (preference === 'best-score' || host === null)
+    return { sid, kind: 'start', urgency: 'down', isSticky: preference === 'none' };
+  const mayStay = host.unavailable === null && evictionOf(context, sid, host) === null;
+  return { sid, kind: 'move', urgency: mayStay ? 'optional' : 'must-leave', isSticky: true };
 }
 
-function nodeFor(context: PlacementContext, sid: string, preference: Preference, failed: number[] = []): number | null {
-  return select(context, sid, preference, failed).nodeId;
+function select(context: PlacementContext, sid: string, preference: Preference, tried: number[] = []): NodeSelection {
+  return selectNode(context, queryFor(context, sid, preference, tried));
+}
+
+function nodeFor(context: PlacementContext, sid: string, preference: Preference, tried: number[] = []): number | null {
+  return select(context, sid, preference, tried).nodeId;
+}
+
+function considered(context: PlacementContext, sid: string): ConsideredNode[] {
+  const query = queryFor(context, sid, 'none', []);
+  return considerNodes(situationOf(context, query), selectNode(context, query).nodeId);
 }
 
 /** Places one resource after the other, and adds each decision to the context. */
@@ -48,8 +73,7 @@ t.test('a resource does not go to a node that cannot start it, but stays where i
   const everywhere = world({ nodes: 2, barred: { 1: missing, 2: missing }, services: { x: waiting } });
   t.match(select(everywhere, 'x', 'best-score'), {
     nodeId: null,
-    reason:
-      'no node can start it (n1 and n2); for instance, it cannot start on n1, because its disk is missing: mount it',
+    reason: 'n1 cannot run it (its disk is missing: mount it) and n2 cannot run it (its disk is missing: mount it)',
   });
   const rules = [together('r', 'x', 'a')];
   const kept = world({ nodes: 3, rules, barred: { 2: missing }, services: { a: 2, x: waiting } });
@@ -118,7 +142,7 @@ t.test('a strict rule is never broken', async (t) => {
   });
   const { nodeId, reason } = select(context, 'x', 'best-score');
   t.equal(nodeId, null);
-  t.equal(reason, 'rule r allows only n1, and no such node can take resources now');
+  t.equal(reason, 'rule r allows only n1, and n1 is lost');
 });
 
 t.test('nodes of a negative rule are used last, or never if the rule is strict', async (t) => {
@@ -130,30 +154,30 @@ t.test('nodes of a negative rule are used last, or never if the rule is strict',
   t.equal(nodeFor(world({ nodes: 3, unavailable, rules: [never], services: { x: waiting } }), 'x', 'best-score'), null);
 });
 
-t.test('try-next takes the node with the next score after the current one, and starts over at the end', async (t) => {
-  const services = { a: 1, b: 1, c: 2, x: { nodeId: 2, occupies: false } };
-  const context = world({ nodes: 3, services });
-  t.equal(nodeFor(context, 'x', 'try-next'), 1, 'the order is n3, n2, n1, so n1 follows n2');
-  t.equal(nodeFor(context, 'x', 'try-next', [1]), 3, 'n1 has failed, so the first node follows n2');
-  t.equal(nodeFor(context, 'x', 'try-next', [2]), 3, 'the present node has failed, so the first node is next');
+t.test('after a failed start, the best of the other nodes is next', async (t) => {
+  const context = world({ nodes: 3, services: { a: 1, b: 1, c: 2, x: { nodeId: 2, running: false } } });
+  t.equal(nodeFor(context, 'x', 'try-next', [2]), 3);
+  t.equal(nodeFor(context, 'x', 'try-next', [2, 3]), 1);
 });
+
+const failedOn1 = (nodeId: number): ServiceSketch => ({ nodeId, failedNodeIds: [1] });
 
 t.test('a resource does not move to a node where it failed, and does not leave it either', async (t) => {
   const rules = [prefer('r', ['x'], 'n1')];
-  t.equal(nodeFor(world({ nodes: 2, rules, services: { x: 2 } }), 'x', 'none', [1]), 2);
-  t.equal(nodeFor(world({ nodes: 2, rules, services: { x: 1 } }), 'x', 'none', [1]), 1);
+  t.equal(nodeFor(world({ nodes: 2, rules, services: { x: failedOn1(2) } }), 'x', 'none'), 2);
+  t.equal(nodeFor(world({ nodes: 2, rules, services: { x: failedOn1(1) } }), 'x', 'none'), 1);
 });
 
 t.test('a resource that may not stay goes to a node where it failed only if there is no other', async (t) => {
-  const strict = world({ nodes: 3, rules: [restrict('r', ['x'], 'n1')], services: { x: 2 } });
-  const { nodeId, reason } = select(strict, 'x', 'none', [1]);
+  const services = { x: failedOn1(2) };
+  const { nodeId, reason } = select(world({ nodes: 3, rules: [restrict('r', ['x'], 'n1')], services }), 'x', 'none');
   t.equal(nodeId, 1);
-  t.match(reason, /^n1 .*; it has failed to start there, but no other node can take it$/);
-  const drained = (nodes: number) => world({ nodes, unavailable: { 2: 'is in maintenance' }, services: { x: 2 } });
-  t.equal(nodeFor(drained(3), 'x', 'none', [1]), 3);
-  t.equal(nodeFor(drained(2), 'x', 'none', [1]), 1);
-  const kept = world({ nodes: 2, rules: [apart('s', 'x', 'y')], services: { x: 2, y: 2 } });
-  t.equal(nodeFor(kept, 'x', 'none', [1]), 1);
+  t.match(reason, /^n1 .*; x has failed to start on n1, but no other node is better$/);
+  const drained = (nodes: number) => world({ nodes, unavailable: { 2: 'is in maintenance' }, services });
+  t.equal(nodeFor(drained(3), 'x', 'none'), 3);
+  t.equal(nodeFor(drained(2), 'x', 'none'), 1);
+  const kept = world({ nodes: 2, rules: [apart('s', 'x', 'y')], services: { ...services, y: 2 } });
+  t.equal(nodeFor(kept, 'x', 'none'), 1);
 });
 
 t.test(
@@ -175,31 +199,34 @@ t.test('with too few nodes to keep all resources apart, some of them wait', asyn
     services: { a: waiting, b: waiting, c: waiting },
   });
   t.same(placeAll(context, ['a', 'b', 'c']), [1, 2, null]);
-  t.match(select(context, 'c', 'best-score').reason, /\(n1 and n2\) has a resource that rule s keeps it apart from/);
+  t.match(
+    select(context, 'c', 'best-score').reason,
+    'rule s keeps it apart from a on n1 and rule s keeps it apart from b on n2',
+  );
 });
 
-t.test('a bundle gathers on the node that has most of it', async (t) => {
+t.test('a set gathers on the node that has most of it', async (t) => {
   const rules = [together('k', 'a', 'b', 'c')];
   const context = world({ nodes: 3, rules, services: { a: 1, b: 3, c: 3, d: 2 } });
   t.equal(nodeFor(context, 'a', 'none'), 3);
-  t.equal(nodeFor(context, 'b', 'none'), 1, 'n1 and n3 have one resource each, so the name decides');
+  t.equal(nodeFor(context, 'b', 'none'), 3, 'whichever member asks');
   context.move('a', 3);
   t.equal(nodeFor(context, 'b', 'none'), 3);
 });
 
-t.test('two resources of a bundle that are on different nodes end up together', async (t) => {
+t.test('two resources of a set that are on different nodes end up together', async (t) => {
   const context = world({ nodes: 2, rules: [together('k', 'a', 'b')], services: { a: 1, b: 2 } });
   t.equal(nodeFor(context, 'a', 'none'), 2);
   context.move('a', 2);
   t.equal(nodeFor(context, 'b', 'none'), 2);
 });
 
-t.test('a bundle without failback gathers too', async (t) => {
+t.test('a set without failback gathers too', async (t) => {
   const services = { a: { nodeId: 1, failback: false }, b: { nodeId: 2, failback: false } };
   t.equal(nodeFor(world({ nodes: 2, rules: [together('k', 'a', 'b')], services }), 'a', 'none'), 2);
 });
 
-t.test('the whole bundle moves to the nodes that one of its resources prefers', async (t) => {
+t.test('the whole set moves to the nodes that one of its resources prefers', async (t) => {
   const rules = [together('k', 'a', 'b'), prefer('p', ['b'], 'n2')];
   const context = world({ nodes: 3, rules, services: { a: 3, b: 3 } });
   t.equal(nodeFor(context, 'a', 'none'), 2);
@@ -207,7 +234,7 @@ t.test('the whole bundle moves to the nodes that one of its resources prefers', 
   t.equal(nodeFor(context, 'b', 'none'), 2);
 });
 
-t.test('a bundle is recovered on one node', async (t) => {
+t.test('a set is recovered on one node', async (t) => {
   const dead = { nodeId: 3, occupies: false };
   const services = { x: 1, a: dead, b: dead, c: dead };
   const rules = [together('k', 'a', 'b', 'c')];
@@ -215,14 +242,14 @@ t.test('a bundle is recovered on one node', async (t) => {
   t.same(placeAll(context, ['a', 'b', 'c']), [2, 2, 2]);
 });
 
-t.test('a resource that fails to start beside its running bundle cannot go anywhere else', async (t) => {
-  const rules = [together('k', 'a', 'b')];
-  const context = world({ nodes: 2, rules, services: { a: 1, b: { nodeId: 1, running: false } } });
-  const { nodeId, reason } = select(context, 'b', 'try-next', [1]);
-  t.equal(nodeId, null);
-  t.equal(reason, 'it is kept together with a, which runs on a node where it failed to start');
-  const neither = { nodeId: 1, running: false };
-  t.equal(nodeFor(world({ nodes: 2, rules, services: { a: neither, b: neither } }), 'b', 'try-next', [1]), 2);
+t.test('a set moves only to a node that suits every member that runs', async (t) => {
+  const barred = { 2: new Map([['b', 'its disk is missing']]) };
+  const sketch = { nodes: 3, unavailable: { 1: 'is in maintenance' }, rules: [together('k', 'a', 'b')], barred };
+  t.equal(nodeFor(world({ ...sketch, services: { a: 1, b: 1 } }), 'a', 'none'), 3);
+  t.equal(nodeFor(world({ ...sketch, nodes: 2, services: { a: 1, b: 1 } }), 'a', 'none'), null);
+  t.equal(nodeFor(world({ ...sketch, services: { a: 1, b: waiting } }), 'a', 'none'), 3);
+  const only = world({ ...sketch, nodes: 2, services: { a: 1, b: waiting } });
+  t.equal(nodeFor(only, 'a', 'none'), 2, 'a member that is down does not hold the others back');
 });
 
 t.test('a resource returns to the node that it left for maintenance', async (t) => {
@@ -232,7 +259,7 @@ t.test('a resource returns to the node that it left for maintenance', async (t) 
   t.equal(nodeFor(world({ nodes: 2, unavailable: { 1: 'is in maintenance' }, services }), 'a', 'none'), 2);
 });
 
-t.test('a bundle that left a node for maintenance returns together', async (t) => {
+t.test('a set that left a node for maintenance returns together', async (t) => {
   const away = { nodeId: 2, originNodeId: 1 };
   const rules = [together('k', 'a', 'b', 'c')];
   const context = world({ nodes: 3, rules, services: { a: away, b: away, c: away } });
@@ -241,7 +268,7 @@ t.test('a bundle that left a node for maintenance returns together', async (t) =
     context.move(sid, 1);
   }
   const mixed = world({ nodes: 3, rules, services: { a: away, b: away, c: 2 } });
-  t.equal(nodeFor(mixed, 'a', 'none'), 2, 'one resource of the bundle was never on the other node');
+  t.equal(nodeFor(mixed, 'a', 'none'), 2, 'one resource of the set was never on the other node');
 });
 
 t.test('a node without enough free memory is used only if there is no other, and the reason says so', async (t) => {
@@ -254,7 +281,7 @@ t.test('a node without enough free memory is used only if there is no other, and
   );
   const only = select(world({ ...sketch, unavailable: { 2: 'is lost' }, services }), 'x', 'best-score');
   t.equal(only.nodeId, 1);
-  t.match(only.reason, /no allowed node has enough free memory; it may need 6 GiB of memory, and n1 has 4 GiB free$/);
+  t.match(only.reason, /it may need 6 GiB of memory, and n1 has 4 GiB free, but no other node is better$/);
 });
 
 t.test('free memory matters more than a preferred node, and measured load counts', async (t) => {
@@ -268,7 +295,7 @@ t.test('free memory matters more than a preferred node, and measured load counts
   t.equal(nodeFor(world({ nodes: 2, rules, services }), 'x', 'best-score'), 1, 'unknown figures rule out no node');
 });
 
-t.test('a bundle is placed on a node with enough free memory for all of it', async (t) => {
+t.test('a set is placed on a node with enough free memory for all of it', async (t) => {
   const dead = { nodeId: 3, occupies: false, gib: 6 };
   const services = { y: { nodeId: 2, gib: 1 }, a: dead, b: dead };
   const context = world({
@@ -354,27 +381,26 @@ t.test('an explanation covers every node', async (t) => {
     nodes: 5,
     unavailable: { 4: 'is in maintenance' },
     rules: [restrict('r', ['x'], 'n1', 'n2', 'n3', 'n4'), apart('s', 'x', 'y')],
-    services: { y: 3, x: { nodeId: 1, originNodeId: 4 } },
+    services: { y: 3, x: { nodeId: 1, originNodeId: 4, failedNodeIds: [2] } },
   });
-  const selection = selectNode(context, { sid: 'x', preference: 'none', failedNodeIds: [2], explain: true });
-  t.equal(selection.nodeId, 1);
   t.same(
-    selection.considered.map(({ name, suitability, sentences }) => [name, suitability, ...sentences]),
+    considered(context, 'x').map(({ name, suitability, sentences }) => [name, suitability, ...sentences]),
     [
       ['n1', 'best', 'Rule r allows n1.', 'x is on n1 now.', 'n1 runs 1 resource.'],
-      ['n2', 'excluded', 'x failed to start on n2.', 'Rule r allows n2.', 'n2 runs 0 resources.'],
+      ['n2', 'excluded', 'x has failed to start on n2.', 'Rule r allows n2.', 'n2 runs 0 resources.'],
       ['n3', 'excluded', 'Rule s keeps it apart from y on n3.', 'Rule r allows n3.', 'n3 runs 1 resource.'],
       ['n4', 'excluded', 'n4 is in maintenance.', 'Rule r allows n4.', 'It returns to n4 after maintenance.'],
-      ['n5', 'excluded', 'Rule r does not allow n5.', 'n5 runs 0 resources.'],
+      ['n5', 'excluded', 'Rule r allows only n1, n2, n3 and n4.', 'n5 runs 0 resources.'],
     ],
   );
-  t.same(select(context, 'x', 'none').considered, [], 'no explanation unless it is requested');
 });
 
 t.test('an explanation names the resources that a rule keeps on another node', async (t) => {
   const context = world({ nodes: 2, rules: [together('k', 'a', 'b')], services: { a: 2, b: waiting } });
-  const { considered } = selectNode(context, { sid: 'b', preference: 'best-score', failedNodeIds: [], explain: true });
-  t.match(considered[0], { suitability: 'excluded', sentences: ['Rule k keeps it together with a on n2.'] });
+  t.match(considered(context, 'b')[0], {
+    suitability: 'excluded',
+    sentences: ['Rule k keeps it together with a on n2.'],
+  });
 });
 
 const sids = ['a', 'b', 'c', 'd', 'e'];
@@ -434,10 +460,10 @@ t.test('the chosen node is available and allowed, and no rule or failed start ex
         for (const sid of sids) {
           const nodeId = nodeFor(context, sid, sketch.preference, sketch.failed);
           if (nodeId === null) continue;
-          const bundle = context.bundle(sid);
+          const set = context.setOf(sid);
           assert.ok(!sketch.lost.includes(nodeId), 'lost');
-          assert.ok(bundle.choice === null || bundle.choice.classes.flat().includes(`n${nodeId}`), 'forbidden');
-          const rivals = bundle.separations.flatMap((one) => one.sids).filter((other) => !bundle.sids.includes(other));
+          assert.ok(set.choice === null || set.choice.classes.flat().includes(`n${nodeId}`), 'forbidden');
+          const rivals = set.antiAffinities.flatMap((one) => one.sids).filter((other) => !set.sids.includes(other));
           assert.ok(!rivals.some((other) => occupied(context, other) === nodeId), 'kept apart');
           assert.ok(sketch.preference !== 'try-next' || !sketch.failed.includes(nodeId), 'failed');
         }
@@ -448,11 +474,11 @@ t.test('the chosen node is available and allowed, and no rule or failed start ex
 });
 
 function occupied(context: PlacementContext, sid: string): number | null {
-  const service = context.service(sid);
+  const service = context.resource(sid);
   return service?.occupies ? service.nodeId : null;
 }
 
-t.test('bundles are placed on one node, and no resource waits that could run', async (t) => {
+t.test('sets are placed on one node, and no resource waits that could run', async (t) => {
   const check = (): void =>
     fc.assert(
       fc.property(anyWorld, (sketch) => {
@@ -460,13 +486,13 @@ t.test('bundles are placed on one node, and no resource waits that could run', a
         const context = made(fresh);
         placeAll(context, sids);
         for (const sid of sids) {
-          const bundle = context.bundle(sid);
-          const places = new Set(bundle.sids.flatMap((mate) => occupied(context, mate) ?? []));
-          assert.ok(places.size <= 1, `${bundle.sids} are on ${[...places]}`);
+          const set = context.setOf(sid);
+          const places = new Set(set.sids.flatMap((mate) => occupied(context, mate) ?? []));
+          assert.ok(places.size <= 1, `${set.sids} are on ${[...places]}`);
           if (occupied(context, sid) !== null) continue;
-          const usable = context.classes(bundle.choice).flat();
+          const usable = context.classes(set.choice).flat();
           assert.ok(
-            usable.every((node) => context.isKeptApart(bundle, node.nodeId)),
+            usable.every((node) => context.conflictOn(set, node.nodeId)),
             `${sid} waits without a reason`,
           );
         }

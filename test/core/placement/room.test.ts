@@ -1,6 +1,6 @@
 import t from 'tap';
 import type { PlacementContext } from '../../../src/core/placement/context.js';
-import { selectNode } from '../../../src/core/placement/placement.js';
+import { nodeForStart } from '../../../src/core/placement/placement.js';
 import { findRoom } from '../../../src/core/placement/room.js';
 import type { Rule } from '../../../src/core/state/cluster-state.js';
 import { apart, restrict, type ServiceSketch, together, world } from '../../fixtures/core/placement-world.js';
@@ -18,7 +18,7 @@ const groups = [1, 2, 3].map((group) => [1, 2, 3].map((i) => `g${group}-${i}`));
 
 function start(context: PlacementContext, sids: readonly string[]): (number | null)[] {
   return sids.map((sid) => {
-    const { nodeId } = selectNode(context, { sid, preference: 'none', failedNodeIds: [] });
+    const nodeId = nodeForStart(context, sid);
     if (nodeId !== null) context.assign(sid, nodeId);
     return nodeId;
   });

@@ -28,15 +28,15 @@ const group: Group = {
 };
 
 t.test('a rule sorts its nodes by priority, and the other nodes come last', async (t) => {
-  const { bundles } = compileRules(input([prefer('r', ['a'], 'n2:5', 'n3:9')], ['a', 'b'], 4));
-  t.same(bundles.get('a')?.choice?.classes, [['n3'], ['n2'], ['n1', 'n4']]);
-  t.notOk(bundles.has('b'), 'no rule is about it');
+  const { sets } = compileRules(input([prefer('r', ['a'], 'n2:5', 'n3:9')], ['a', 'b'], 4));
+  t.same(sets.get('a')?.choice?.classes, [['n3'], ['n2'], ['n1', 'n4']]);
+  t.notOk(sets.has('b'), 'no rule is about it');
 });
 
 t.test(
   'a strict rule excludes the other nodes, and a negative rule wants the nodes that it does not name',
   async (t) => {
-    const { bundles } = compileRules(
+    const { sets } = compileRules(
       input(
         [
           restrict('r', ['a'], 'n2:5', 'n3:9'),
@@ -46,40 +46,46 @@ t.test(
         ['a', 'b', 'c'],
       ),
     );
-    t.same(bundles.get('a')?.choice?.classes, [['n3'], ['n2']]);
-    t.same(bundles.get('b')?.choice?.classes, [['n3'], ['n1', 'n2']]);
-    t.same(bundles.get('c')?.choice?.classes, [['n1', 'n2']]);
+    t.same(sets.get('a')?.choice?.classes, [['n3'], ['n2']]);
+    t.same(sets.get('b')?.choice?.classes, [['n3'], ['n1', 'n2']]);
+    t.same(sets.get('c')?.choice?.classes, [['n1', 'n2']]);
   },
 );
 
 t.test('a group works like a rule for its members, except for those that an enabled rule names', async (t) => {
   const explicit = restrict('r', ['a'], 'n3');
-  const { bundles } = compileRules(input([explicit], ['a', 'b'], 3, [group]));
-  t.same(bundles.get('a')?.choice?.classes, [['n3']]);
-  t.same(bundles.get('b')?.choice, { ruleId: 'ha-group-web', classes: [['n1'], ['n2']], strict: true });
-  t.equal(bundles.get('b')?.failback, false, 'nofailback');
+  const { sets } = compileRules(input([explicit], ['a', 'b'], 3, [group]));
+  t.same(sets.get('a')?.choice?.classes, [['n3']]);
+  t.same(sets.get('b')?.choice, {
+    ruleId: 'ha-group-web',
+    group: 'web',
+    sids: ['b'],
+    classes: [['n1'], ['n2']],
+    strict: true,
+  });
+  t.equal(sets.get('b')?.failback, false, 'nofailback');
   const disabled = compileRules(input([{ ...explicit, disabled: true }], ['a', 'b'], 3, [group]));
-  t.equal(disabled.bundles.get('a')?.choice?.ruleId, 'ha-group-web');
+  t.equal(disabled.sets.get('a')?.choice?.ruleId, 'ha-group-web');
 });
 
 t.test('keep-together rules that share a resource join all their resources', async (t) => {
   const rules = [together('x', 'a', 'f'), together('y', 'b', 'g'), together('z', 'f', 'g')];
-  const { bundles } = compileRules(input(rules, ['a', 'b', 'c', 'f', 'g']));
-  t.same(bundles.get('b')?.sids, ['a', 'b', 'f', 'g']);
-  t.same(bundles.get('b')?.ruleIds, ['x', 'y', 'z']);
-  t.notOk(bundles.has('c'));
+  const { sets } = compileRules(input(rules, ['a', 'b', 'c', 'f', 'g']));
+  t.same(sets.get('b')?.sids, ['a', 'b', 'f', 'g']);
+  t.same(sets.get('b')?.ruleIds, ['x', 'y', 'z']);
+  t.notOk(sets.has('c'));
 });
 
-t.test('node rules and keep-apart rules of one resource apply to its whole bundle', async (t) => {
+t.test('node rules and keep-apart rules of one resource apply to its whole set', async (t) => {
   const rules = [together('x', 'a', 'b'), prefer('p', ['b'], 'n2'), apart('s', 'a', 'c')];
-  const { bundles, dropped } = compileRules(input(rules, ['a', 'b', 'c']));
+  const { sets, dropped } = compileRules(input(rules, ['a', 'b', 'c']));
   t.same(dropped, []);
-  t.equal(bundles.get('a')?.choice?.ruleId, 'p');
-  t.same(bundles.get('b')?.separations, [{ ruleId: 's', sids: ['a', 'b', 'c'] }]);
+  t.equal(sets.get('a')?.choice?.ruleId, 'p');
+  t.same(sets.get('b')?.antiAffinities, [{ ruleId: 's', sids: ['a', 'b', 'c'] }]);
 });
 
-t.test('a bundle fails back only if all its resources do', async (t) => {
-  const { bundles } = compileRules({
+t.test('a set fails back only if all its resources do', async (t) => {
+  const { sets } = compileRules({
     rules: [together('x', 'a', 'b')],
     groups: [],
     services: [
@@ -88,7 +94,7 @@ t.test('a bundle fails back only if all its resources do', async (t) => {
     ],
     nodeNames: names(2),
   });
-  t.equal(bundles.get('a')?.failback, false);
+  t.equal(sets.get('a')?.failback, false);
 });
 
 t.test('rules that contradict each other are not in force', async (t) => {
@@ -124,9 +130,9 @@ t.test('preferred nodes do not prevent resources from being kept apart', async (
 });
 
 t.test('a keep-apart rule with too few nodes stays in force, with a warning', async (t) => {
-  const { bundles, dropped, warnings } = compileRules(input([apart('s', 'a', 'b', 'c')], ['a', 'b', 'c'], 2));
+  const { sets, dropped, warnings } = compileRules(input([apart('s', 'a', 'b', 'c')], ['a', 'b', 'c'], 2));
   t.same(dropped, []);
-  t.equal(bundles.get('a')?.separations.length, 1);
+  t.equal(sets.get('a')?.antiAffinities.length, 1);
   t.match(warnings[0]?.reason, /only 2 of them can get a separate node, so the others will wait/);
 });
 
@@ -208,7 +214,7 @@ t.test('the order of rules and resources does not matter', async (t) => {
         const other = compileRules(input(otherRules, otherSids, 4));
         assert.deepEqual(other.dropped, one.dropped);
         assert.deepEqual(other.warnings, one.warnings);
-        for (const sid of sids) assert.deepEqual(other.bundles.get(sid), one.bundles.get(sid));
+        for (const sid of sids) assert.deepEqual(other.sets.get(sid), one.sets.get(sid));
       }),
       { numRuns: 300 },
     );
@@ -223,7 +229,7 @@ t.test('the rules that remain after the checks pass them again', async (t) => {
         const kept = rules.filter((rule) => !first.dropped.some((note) => note.ruleId === rule.id));
         const again = compileRules(input(kept, sids, 4));
         assert.deepEqual(again.dropped, []);
-        for (const sid of sids) assert.deepEqual(again.bundles.get(sid), first.bundles.get(sid));
+        for (const sid of sids) assert.deepEqual(again.sets.get(sid), first.sets.get(sid));
       }),
       { numRuns: 300 },
     );

@@ -4,22 +4,15 @@
  * begin only if the fault persists.
  */
 
-import { selectNode } from '../../placement/placement.js';
+import { situationOf } from '../../placement/query.js';
+import { whyStuck } from '../../placement/reasons.js';
 import type { EvacuationKind, ServiceRecord } from '../../state/cluster-state.js';
-import { whyNoOtherNode } from '../other-nodes.js';
-import {
-  ageMs,
-  hostOf,
-  isHalted,
-  isWanted,
-  type ManagerInput,
-  movesLive,
-  nameOf,
-  presentLoads,
-  type Round,
-  wasEvacuated,
-} from '../round.js';
-import { isPausing, matesBeside, moveTo } from '../services/moves.js';
+import type { ManagerInput } from '../input.js';
+import { ageMs, isHalted, movesLive, presentLoads, wasEvacuated } from '../input.js';
+import type { Intent } from '../planner/intents.js';
+import { queryOf } from '../planner/intents.js';
+import { hostOf, membersOf, nameOf, type Round } from '../round.js';
+import { isSteady } from '../services/moves.js';
 import { faultsToReport, type HealthFault, healthFaults, lastingS } from './faults.js';
 
 /** The protocol version that introduced the memo `rescue`. */
@@ -61,33 +54,22 @@ interface Departure {
   readonly rescue: EvacuationKind;
 }
 
-export function evacuateDegradedNodes(round: Round): void {
+export function evacuationIntents(round: Round): Intent[] {
   expireEvacuations(round);
-  const { state, unheard, memory } = round.input;
-  const { uselessNodes, maxWorkers } = state.options;
+  const { state, memory, usableVersion } = round.input;
   const lacks = lacksIn(round);
-  if (uselessNodes === 'tell' || state.disarm !== null || unheard.size > 0) return;
-  if (lacks.length === 0 || round.input.usableVersion < evacuationSince) return;
-  let moving = round.services.filter(({ state }) => state === 'migrate' || state === 'relocate').length;
-  const triedBefore = memory.triedEvacuations;
-  memory.triedEvacuations = 0;
-  let tried = 0;
-  for (const lack of lacks) {
-    // If no beacon was ever heard there, the bridge may be on a separate network.
-    if (lack.better.length === 0 || lack.lastsS === null || lack.lastsS < lastingS) continue;
-    for (const sid of lack.sids) {
-      const service = state.services[sid];
-      if (service?.nodeId !== lack.nodeId) continue;
-      const group = departuresWith(service, lacks, round);
-      // A group that is larger than the limit moves when nothing else does.
-      if (group === null || (moving > 0 && moving + group.length > maxWorkers)) continue;
-      if (tried >= triedBefore && leave(service, group, lacks, round)) moving += group.length;
-      else tried++;
-      if (tried < triedBefore + triesPerRound) continue;
-      memory.triedEvacuations = tried;
-      return;
-    }
-  }
+  if (state.options.uselessNodes === 'tell' || usableVersion < evacuationSince) return [];
+  // If no beacon was ever heard there, the bridge may be on a separate network.
+  const lasting = lacks.filter(({ better, lastsS }) => better.length > 0 && lastsS !== null && lastsS >= lastingS);
+  const affected = lasting.flatMap(({ sids, nodeId }) =>
+    sids.flatMap((sid) => (state.services[sid]?.nodeId === nodeId ? state.services[sid] : [])),
+  );
+  const from = memory.triedEvacuations < affected.length ? memory.triedEvacuations : 0;
+  memory.triedEvacuations = from + triesPerRound < affected.length ? from + triesPerRound : 0;
+  return affected.slice(from, from + triesPerRound).flatMap((resource) => {
+    const group = departuresWith(resource, lacks, round);
+    return group === null ? [] : leave(resource, group, lacks, round);
+  });
 }
 
 /** The end of the hour is recorded in the log, or the next leader would start it again. */
@@ -139,10 +121,10 @@ function justEnded(current: readonly HealthFault[], { memory, nowMs }: ManagerIn
  */
 function departuresWith(first: ServiceRecord, lacks: readonly Lack[], round: Round): Departure[] | null {
   const departures: Departure[] = [];
-  for (const service of [first, ...matesBeside(first, round)]) {
+  for (const service of setBeside(first, round)) {
     const own = lacks.filter(({ nodeId, users }) => nodeId === service.nodeId && users.has(service.sid));
     const way = wayOut(service, own, round);
-    if ('stays' in way || !isAtRest(service, round)) return null;
+    if ('stays' in way || !isSteady(service, round) || round.decided.has(service.sid)) return null;
     departures.push({ service, rescue: isStranded(service, own, round) ? 'kill' : way.rescue });
   }
   return departures;
@@ -159,10 +141,11 @@ function isStranded(service: ServiceRecord, own: readonly Lack[], { input }: Rou
   return failing.length > 0 && failing.every(({ surelyBetter }) => surelyBetter.length > 0);
 }
 
-function isAtRest(service: ServiceRecord, round: Round): boolean {
-  const { sid, state, running, nodeId, bootId, order } = service;
-  const isCalm = state === 'started' && running && order === null && round.calmBoots.get(nodeId ?? 0) === bootId;
-  return isCalm && isWanted(service) && !round.decided.has(sid) && !isPausing(service, round);
+/** Returns the resource, and the other members of its set that are started on its node. */
+function setBeside(resource: ServiceRecord, round: Round): ServiceRecord[] {
+  const isBeside = ({ sid, state, nodeId }: ServiceRecord): boolean =>
+    sid !== resource.sid && state === 'started' && nodeId === resource.nodeId;
+  return [resource, ...membersOf(resource, round).filter(isBeside)];
 }
 
 /**
@@ -194,8 +177,7 @@ function wayOut(
     : { stays: 'waits for the storage, because a live migration would freeze it' };
 }
 
-/** Moves the resource's group. Returns false if no node is suitable. */
-function leave(first: ServiceRecord, group: readonly Departure[], lacks: readonly Lack[], round: Round): boolean {
+function leave(first: ServiceRecord, group: readonly Departure[], lacks: readonly Lack[], round: Round): Intent {
   const concerned = lacks.filter(({ users }) => group.some(({ service }) => users.has(service.sid)));
   const here = concerned.filter(({ nodeId }) => nodeId === first.nodeId);
   const isKill = group.some(({ rescue }) => rescue === 'kill');
@@ -207,37 +189,21 @@ function leave(first: ServiceRecord, group: readonly Departure[], lacks: readonl
     here.every(
       ({ better, surelyBetter, noWorse }) => (isKill ? surelyBetter : better).includes(id) || noWorse?.includes(id),
     ) && !concerned.some((lack) => lack.nodeId === id && !isExplained(lack));
-  const targetId = targetOf(first, isFit, round);
-  if (targetId === null) return false;
-  const reason = `${loss(here, round)}, which ${nameOf(round, targetId)} still has`;
-  for (const { service, rescue } of group) {
-    const kind = rescue === 'kill' ? 'relocate' : 'migrate';
-    round.decided.add(service.sid);
-    round.commands.push(moveTo(service, round, targetId, reason, { kind, memo: { rescue } }));
-  }
-  return true;
-}
-
-/**
- * Returns a suitable node with room; null if there is none. A move may have failed because of its target, so the
- * targets take turns. A resource whose colocated resources have already left follows them.
- */
-function targetOf(
-  { sid, nodeId: hostId, failedMoves }: ServiceRecord,
-  isFit: (nodeId: number) => boolean,
-  { placement }: Round,
-): number | null {
-  const homes = [...placement.mates(sid, placement.bundle(sid)).keys()].filter((id) => id !== hostId);
-  const isTarget = (id: number): boolean => isFit(id) && (homes.length === 0 || homes.includes(id));
-  const unfit = placement.nodes.flatMap(({ nodeId }) => (isTarget(nodeId) ? [] : nodeId));
-  const targets: number[] = [];
-  while (targets.length <= failedMoves) {
-    const query = { sid, preference: 'try-next', failedNodeIds: [...unfit, ...targets], withBundle: true } as const;
-    const { nodeId, lacksMemory } = selectNode(placement, query);
-    if (nodeId === null || lacksMemory) break;
-    targets.push(nodeId);
-  }
-  return targets.length === 0 ? null : (targets[failedMoves % targets.length] ?? null);
+  const { placement } = round;
+  const homeIds = [...placement.placesOf(placement.setOf(first.sid)).keys()].filter((id) => id !== first.nodeId);
+  const rescueOf = ({ sid }: ServiceRecord): EvacuationKind =>
+    group.find(({ service }) => service.sid === sid)?.rescue ?? 'move';
+  return {
+    cause: 'evacuation',
+    resource: first,
+    excludes: ({ nodeId, name }) => {
+      if (!isFit(nodeId)) return `${name} has not been healthy for long enough`;
+      return homeIds.length === 0 || homeIds.includes(nodeId) ? null : 'it follows the members that have already left';
+    },
+    reason: (_, targetId) => `${loss(here, round)}, which ${nameOf(round, targetId)} still has`,
+    relocates: (member) => rescueOf(member) === 'kill',
+    memoOf: (member) => ({ rescue: rescueOf(member) }),
+  };
 }
 
 /** Such as `node1 has lost its storage /srv/nas`. */
@@ -262,12 +228,12 @@ export function whatItLacks(service: ServiceRecord, round: Round): string | null
     return `${what}, or is on a separate network, so ${service.sid} stays: move it with 'holdfast migrate'`;
   if (round.input.state.options.uselessNodes === 'tell')
     return `${what}, and ${service.sid} stays there, because the option on-degraded is 'warn'`;
-  for (const each of [service, ...matesBeside(service, round)]) {
+  for (const each of setBeside(service, round)) {
     const way = wayOut(each, faultsOf(each), round);
     const subject = each === service ? service.sid : `${service.sid} is kept together with ${each.sid}, which`;
     if ('stays' in way) return `${what}, and ${subject} ${way.stays}`;
   }
-  const cause = whyNoOtherNode(service, round);
+  const cause = whyStuck(situationOf(round.placement, queryOf({ cause: 'evacuation', resource: service })));
   if (cause !== null) return `${what}, and ${service.sid} stays there, because ${cause.reason}`;
   if (round.input.usableVersion < evacuationSince)
     return `${what}, and ${service.sid} stays there until all nodes are upgraded`;

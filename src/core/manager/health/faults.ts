@@ -40,6 +40,7 @@ export interface HealthFault {
 
 /** Something that a node can use again, but could not within the last minutes. */
 export interface RecentFault {
+  readonly kind: 'storage' | 'network';
   readonly name: string;
   readonly nodeId: number;
   readonly sids: readonly string[];
@@ -78,9 +79,10 @@ export function recentHealthFaults(loads: Loads): RecentFault[] {
   return [...byName<StorageHealth | BridgeHealth>(loads, storageOf), ...byName(loads, bridgesOf)].flatMap(
     ([name, seen]) => {
       const isProven = seen.some(({ health }) => health.sids.length === 0);
-      return seen.flatMap(({ nodeId, health: { isSuspect, sids } }) =>
-        isSuspect && isProven ? [{ name, nodeId, sids }] : [],
-      );
+      return seen.flatMap(({ nodeId, health }): RecentFault[] => {
+        const kind = 'place' in health ? 'storage' : 'network';
+        return health.isSuspect && isProven ? [{ kind, name, nodeId, sids: health.sids }] : [];
+      });
     },
   );
 }
@@ -91,12 +93,12 @@ export function lacksStorage(loads: Loads, { sid, nodeId }: { readonly sid: stri
   return storageOf(report ?? {}).some(([, { silentS, sids }]) => silentS > 0 && sids.includes(sid));
 }
 
-/** Returns the cause and the remedy, to follow "its". */
-export function wordsForLack({ kind, name, error }: Pick<HealthFault, 'kind' | 'name' | 'error'>): string {
-  if (kind !== 'storage') return `network ${name} is down: check the cable and the switch`;
+/** Returns the cause, to follow "its", and the remedy. */
+export function wordsForLack({ kind, name, error }: HealthFault): { readonly text: string; readonly remedy: string } {
+  if (kind !== 'storage') return { text: `network ${name} is down`, remedy: 'check the cable and the switch' };
   return error === readOnlyError
-    ? `storage ${name} is read-only: check the kernel log, and remount it`
-    : `storage ${name} is not responding: check the node's connection to it`;
+    ? { text: `storage ${name} is read-only`, remedy: 'check the kernel log, and remount it' }
+    : { text: `storage ${name} is not responding`, remedy: "check the node's connection to it" };
 }
 
 type Named<Health> = readonly (readonly [name: string, health: Health])[];

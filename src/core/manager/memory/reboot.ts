@@ -2,7 +2,8 @@
 
 import { provedDead, type ServiceRecord } from '../../state/cluster-state.js';
 import { allRequirementsOf, prioritiesOf } from '../../state/dependencies.js';
-import { isWanted, type Round } from '../round.js';
+import { isWanted } from '../input.js';
+import type { Round } from '../round.js';
 import { limitsMemory } from './limit.js';
 
 export function isEvicted({ sid }: ServiceRecord, nodeId: number, round: Round): boolean {
@@ -14,7 +15,7 @@ export function isEvicted({ sid }: ServiceRecord, nodeId: number, round: Round):
 
 /** The node keeps what fits: the highest priority first, and a requirement before its dependants. */
 function evictedFrom(nodeId: number, { input: { state }, notable, placement }: Round): Set<string> {
-  const sizeOf = ({ sid }: ServiceRecord): number => placement.service(sid)?.load?.maxMemoryBytes ?? 0;
+  const sizeOf = ({ sid }: ServiceRecord): number => placement.resource(sid)?.load?.maxMemoryBytes ?? 0;
   const hosted = notable.filter((service) => service.nodeId === nodeId);
   const frozen = hosted.filter((service) => service.state === 'freeze' && provedDead(state, nodeId, service.bootId));
   let freeBytes = (placement.node(nodeId)?.load?.memoryBytes ?? 0) - placement.reservedBytes(nodeId);

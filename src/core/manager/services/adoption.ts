@@ -9,7 +9,8 @@
 import { type Command, provedDead, type ServiceMemo, type ServiceRecord } from '../../state/cluster-state.js';
 import { tracksOwnership } from '../../state/needed-version.js';
 import { list } from '../../text.js';
-import { ageInViewMs, answerOfHost, hostOf, isProtected, isWanted, nameOf, type Round, transition } from '../round.js';
+import { ageInViewMs, isWanted } from '../input.js';
+import { answerOfHost, hostOf, isProtected, nameOf, type Round, transition } from '../round.js';
 
 /** The target of a migration reports the arrival within this time. Older agents never do. */
 const arrivalMs = 10_000;

@@ -6,7 +6,9 @@
 import type { Command, ServiceRecord } from '../../state/cluster-state.js';
 import { lostRequirement } from '../../state/dependencies.js';
 import { seeksNode } from '../../state/service-states.js';
-import { isWanted, type ManagerInput, type Round } from '../round.js';
+import type { ManagerInput } from '../input.js';
+import { isWanted } from '../input.js';
+import type { Round } from '../round.js';
 import { isKnownToBeStopped } from './probes.js';
 
 /** The start ends this long after the wait for the nodes, even if some resource never gets ready. */

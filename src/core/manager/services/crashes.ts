@@ -3,10 +3,11 @@
  * crashing.
  */
 
-import { selectNode } from '../../placement/placement.js';
-import { type Command, limits, type ServiceRecord } from '../../state/cluster-state.js';
-import { ageMs, nameOf, type Round } from '../round.js';
-import { isPausing, isRisky, matesBeside, moveAlong, moveTo } from './moves.js';
+import { limits, type ServiceRecord } from '../../state/cluster-state.js';
+import { ageMs } from '../input.js';
+import type { Intent } from '../planner/intents.js';
+import { nameOf, type Round } from '../round.js';
+import { nextMove } from './moves.js';
 
 /** A node that has been up for this long is stable again. */
 export const stableNodeMs = 2 * 3_600_000;
@@ -16,26 +17,24 @@ const nextTourMs = 3_600_000;
 /**
  * Moves a resource that has crashed as often as `maxCrashes` allows. Until it can move, its node keeps restarting it.
  */
-export function leaveAfterCrashes(service: ServiceRecord, round: Round): Command | null {
-  const { sid, nodeId, maxCrashes } = service;
-  const { memory, nowMs, state } = round.input;
+export function leaveAfterCrashes(resource: ServiceRecord, round: Round): Intent | null {
+  const { sid, nodeId, maxCrashes } = resource;
+  const { memory, nowMs } = round.input;
   const { crashes = 0, detail = '' } = round.down.get(sid) ?? {};
-  if (maxCrashes === 0 || crashes < maxCrashes || nodeId === null || state.disarm !== null) return null;
-  const mates = matesBeside(service, round);
-  if ([service, ...mates].some((each) => isPausing(each, round))) return null;
-  const earlier = ageMs(memory, service, nowMs) < nextTourMs ? service.failedNodeIds : [];
+  if (maxCrashes === 0 || crashes < maxCrashes || nodeId === null) return null;
+  const earlier = ageMs(memory, resource, nowMs) < nextTourMs ? resource.failedNodeIds : [];
   const failedNodeIds = [...earlier, nodeId].slice(-limits.failedNodesKept);
-  const selection = selectNode(round.placement, {
-    sid,
-    preference: 'try-next',
-    failedNodeIds,
-    withBundle: mates.length > 0,
-  });
-  if (selection.nodeId === null || selection.lacksMemory || isRisky(mates, round, selection.nodeId)) return null;
   const what = `keeps crashing on ${nameOf(round, nodeId)}`;
-  moveAlong(mates, round, selection.nodeId, `it is kept together with ${sid}, which ${what}`);
-  const reason = `it ${what} (${detail}); ${selection.reason}`;
-  return moveTo(service, round, selection.nodeId, reason, { kind: 'relocate', memo: { failedNodeIds } });
+  return {
+    cause: 'crashes',
+    resource,
+    excludes: (node) => (failedNodeIds.includes(node.nodeId) ? `${sid} has failed on ${node.name}` : null),
+    reason: (merit) => `it ${what} (${detail}); ${merit}`,
+    reasonOfOthers: `it is kept together with ${sid}, which ${what}`,
+    relocates: (member) => member.sid === sid,
+    memoOf: (member) => (member.sid === sid ? { failedNodeIds } : {}),
+    otherwise: () => nextMove(resource, round),
+  };
 }
 
 /**

@@ -7,27 +7,27 @@
  * requested to run.
  */
 
-import { selectNode } from '../../placement/placement.js';
+import type { PlacementNode } from '../../placement/context.js';
+import { nodeForStart, otherNodeFor } from '../../placement/placement.js';
 import type { LrmResult } from '../../protocol/messages.js';
 import { type Command, limits, provedDead, type ServiceRecord } from '../../state/cluster-state.js';
+import { ageInViewMs, ageMs, isWanted } from '../input.js';
+import type { Step } from '../planner/intents.js';
 import {
-  ageInViewMs,
-  ageMs,
   asRequested,
   evacuationOf,
   forget,
   hostOf,
   ignore,
   isToBeIgnored,
-  isWanted,
   mayRunUnreachable,
+  membersOf,
   nameOf,
   nodeOf,
   type Round,
   transition,
 } from '../round.js';
 import { endsByItself, hasEnded } from '../unstoppable.js';
-import { matesBeside, moveAlong } from './moves.js';
 
 /** Delay before a resource in `error` is retried. It grows with each failed start, up to the maximum. */
 const pausePerStartMs = 15_000;
@@ -36,43 +36,62 @@ const longestPauseMs = 180_000;
 /** A failed stop takes its full timeout again, so it is retried less often. */
 const stopPauseMs = 120_000;
 
+/** A member that has run for this long may be taken back to a node where it has failed to start. */
+const stableMs = 600_000;
+
 /**
  * The node has tried to start the resource as often as `maxRestart` allows (lrm/outcome.ts), and has given up. The next
  * node tries, as often as `maxRelocate` allows; if there is no other, the same node retries. After that the resource is
  * in `error`.
  */
-export function afterFailedStart(service: ServiceRecord, round: Round, { detail, permanent }: LrmResult): Command {
-  const { nodeId, maxRelocate } = service;
-  const strayOn = round.strays.get(service.sid);
+export function afterFailedStart(resource: ServiceRecord, round: Round, { detail, permanent }: LrmResult): Step {
+  const { sid, nodeId, maxRelocate } = resource;
+  const { memory, nowMs } = round.input;
+  const strayOn = round.strays.get(sid);
   // It is already running on a node that was unreachable when this one was selected, so no other node may try to start
   // it.
   if (strayOn !== undefined) {
     const reason = `${detail}; it was found running on ${nameOf(round, strayOn)}`;
-    return transition(service, 'request_stop', nodeId, reason);
+    return transition(resource, 'request_stop', nodeId, reason);
   }
-  const before = service.failedStarts === 0 ? [] : service.failedNodeIds;
-  const failedNodeIds = nodeId === null ? before : [...before, nodeId];
-  const failedStarts = service.failedStarts + 1;
-  const memo = { failedStarts, failedNodeIds: failedNodeIds.slice(-limits.failedNodesKept) };
-  const mates = matesBeside(service, round);
-  const query = { sid: service.sid, preference: 'try-next', failedNodeIds, withBundle: mates.length > 0 } as const;
-  const selection = selectNode(round.placement, query);
-  const isUntried = selection.nodeId !== null && !failedNodeIds.includes(selection.nodeId);
-  // A node that cannot run it at all says nothing about the others. After the first `error`, each round tries all nodes.
-  const isUnlimited = permanent || service.failedStarts > maxRelocate;
-  if (failedStarts > maxRelocate && !(isUnlimited && isUntried)) {
-    const tried = [...new Set(failedNodeIds)].map((id) => nameOf(round, id)).join(', ');
-    return transition(service, 'error', nodeId, `${detail}; tried on ${tried}`, { memo });
-  }
+  const members = membersOf(resource, round);
+  // If it moved on alone now, neither of the two could join the other on a node where it has failed.
+  if (members.some(({ targetId, state }) => targetId === nodeId && state !== 'fence')) return null;
+  const tried = [...(resource.failedStarts === 0 ? [] : resource.failedNodeIds), nodeId ?? 0];
+  // The search for a node goes on until the whole set runs, although this member has started in between.
+  const isSearching = members.some((member) => member.failedStarts > 0 && isWanted(member));
+  const failedNodeIds = (isSearching ? [...resource.failedNodeIds, nodeId ?? 0] : tried).slice(-limits.failedNodesKept);
+  const memo = { failedStarts: resource.failedStarts + 1, failedNodeIds };
   const name = nameOf(round, nodeId);
-  if (selection.nodeId === null || selection.nodeId === nodeId) {
-    const reason = `${detail}; no other node can take it, so ${name} retries`;
-    return transition(service, 'started', nodeId, reason, { memo });
-  }
-  round.placement.move(service.sid, selection.nodeId);
-  moveAlong(mates, round, selection.nodeId, `it is kept together with ${service.sid}, which fails to start on ${name}`);
-  const reason = `${detail}; ${selection.reason}`;
-  return transition(service, 'relocate', nodeId, reason, { targetId: selection.nodeId, memo });
+  const giveUp = (): Command => {
+    if (resource.failedStarts < maxRelocate) {
+      const reason = `${detail}; no other node can take it, so ${name} retries`;
+      return transition(resource, 'started', nodeId, reason, { memo });
+    }
+    const names = [...new Set(tried)].map((id) => nameOf(round, id)).join(', ');
+    return transition(resource, 'error', nodeId, `${detail}; tried on ${names}`, { memo });
+  };
+  // A node that cannot run it at all says nothing about the others. After the first `error`, each round tries all nodes.
+  if (resource.failedStarts === maxRelocate && !permanent) return giveUp();
+  // Two members that each fail on the node of the other must not stop each other in turn.
+  const hasJustFailed = (member: ServiceRecord, on: number): boolean =>
+    member.running && member.failedNodeIds.includes(on) && ageMs(memory, member, nowMs) < stableMs;
+  const excludes = (node: PlacementNode): string | null => {
+    const failed = tried.includes(node.nodeId)
+      ? resource
+      : members.find((member) => hasJustFailed(member, node.nodeId));
+    return failed === undefined ? null : `${failed.sid} has failed to start on ${node.name}`;
+  };
+  return {
+    cause: 'failed-start',
+    resource,
+    excludes,
+    reason: (merit) => `${detail}; ${merit}`,
+    reasonOfOthers: `it is kept together with ${sid}, which fails to start on ${name}`,
+    relocates: (member) => member.sid === sid,
+    memoOf: (member) => (member.sid === sid ? memo : {}),
+    otherwise: giveUp,
+  };
 }
 
 export function whileInError(service: ServiceRecord, round: Round): Command | null {
@@ -104,9 +123,8 @@ export function whileInError(service: ServiceRecord, round: Round): Command | nu
 function afterReset(service: ServiceRecord, round: Round): Command {
   const { sid, nodeId, stopFailed } = service;
   const failedNodeIds = stopFailed && nodeId !== null ? [nodeId] : [];
-  const query = { sid, preference: 'try-next', failedNodeIds } as const;
   const startsElsewhere = stopFailed && isWanted(service);
-  const nextId = startsElsewhere ? (selectNode(round.placement, query).nodeId ?? nodeId) : nodeId;
+  const nextId = startsElsewhere ? (otherNodeFor(round.placement, sid) ?? nodeId) : nodeId;
   const memo = { failedNodeIds, ...(startsElsewhere && evacuationOf(service)) };
   return transition(service, 'stopped', nextId, `${nameOf(round, nodeId)} was reset`, { memo });
 }
@@ -131,5 +149,5 @@ function isDueAgain(service: ServiceRecord, failedMs: number, round: Round): boo
     ageInViewMs(memory, service, nowMs) < (stopFailed ? stopPauseMs : startPauseMs) && failedMs < longestPauseMs;
   if (isPausing || state.disarm !== null) return false;
   if (stopFailed || !isWanted(service)) return true;
-  return selectNode(round.placement, { sid, preference: 'best-score', failedNodeIds: [] }).nodeId !== null;
+  return nodeForStart(round.placement, sid) !== null;
 }

@@ -4,11 +4,12 @@
  */
 
 import { typeOf } from '../../names.js';
-import { selectNode } from '../../placement/placement.js';
+import { nodeForStart } from '../../placement/placement.js';
 import type { ServiceRecord } from '../../state/cluster-state.js';
 import { firstFinding, waitsFor } from '../../state/dependencies.js';
 import { mayRun, seeksNode } from '../../state/service-states.js';
-import { ageMs, hostOf, nameOf, type Round } from '../round.js';
+import { ageMs } from '../input.js';
+import { hostOf, nameOf, type Round } from '../round.js';
 import { isYetToStart } from './cluster-start.js';
 import { isKnownToBeStopped } from './probes.js';
 
@@ -91,15 +92,5 @@ export function whyStartWaits(service: ServiceRecord, round: Round): string | nu
 
 function findsNoNode(service: ServiceRecord, { input, placement }: Round): boolean {
   if (!seeksNode(service.state) || ageMs(input.memory, service, input.nowMs) < noNodePatienceMs) return false;
-  return selectNode(placement, { sid: service.sid, preference: 'none', failedNodeIds: [] }).nodeId === null;
-}
-
-/**
- * Returns the resource's requirements on its own node: the lower parts of its stack, or what a rule keeps together with
- * it.
- */
-export function basesOf({ sid, requires }: ServiceRecord, { input, placement }: Round): ServiceRecord[] {
-  if (requires.length === 0) return [];
-  const { sids } = placement.bundle(sid);
-  return requires.filter((each) => sids.includes(each)).flatMap((each) => input.state.services[each] ?? []);
+  return nodeForStart(placement, service.sid) === null;
 }

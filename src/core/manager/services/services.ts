@@ -1,5 +1,5 @@
-import { typeOf } from '../../names.js';
-import { selectNode } from '../../placement/placement.js';
+import { assert } from '../../errors.js';
+import { nodeForStart } from '../../placement/placement.js';
 import { shutDownReason } from '../../state/cluster-shutdown.js';
 import {
   type Command,
@@ -11,44 +11,46 @@ import {
 import { lostRequirement } from '../../state/dependencies.js';
 import { forcedStopSince, managesWorkloads } from '../../state/needed-version.js';
 import { type ServiceState, seeksNode } from '../../state/service-states.js';
+import { ageInViewMs, ageMs, isWanted, spreadsStarts, wasEvacuated } from '../input.js';
 import { isEvicted } from '../memory/reboot.js';
+import { noteFailedTarget } from '../planner/back-off.js';
+import type { Intent, Step } from '../planner/intents.js';
+import { assignment } from '../planner/planner.js';
 import {
-  ageInViewMs,
-  ageMs,
   answerOfHost,
   answerOfTarget,
   asRequested,
-  bundleOf,
+  decideOn,
   evacuationOf,
   forget,
+  forgetOrigin,
   hostOf,
   ignore,
   isProtected,
   isToBeIgnored,
-  isWanted,
+  membersOf,
   nameOf,
   nodeOf,
+  originOf,
   type Round,
-  spreadsStarts,
   transition,
-  wasEvacuated,
 } from '../round.js';
 import { afterVanishing, awaitArrival, vanishedFrom, vanishingOf, whyNotFound } from './adoption.js';
 import { awaitsItsNode } from './cluster-start.js';
 import { leaveAfterCrashes } from './crashes.js';
 import { afterFailedStart, whileInError } from './failures.js';
 import { freezeLimitOf } from './freeze-limit.js';
-import { awaitsMate, carryOutOrder, dropOrder, moveTo, obstacleOn, originOf, settle } from './moves.js';
+import { dropOrder, nextMove, requestedMove, whyRequestIsVoid } from './moves.js';
 import { noResume, resumeAtArrival } from './pauses.js';
 import { hasProbedFor, isKnownToBeStopped } from './probes.js';
-import { basesOf, interruptedRequirement, whyStartWaits } from './requirements.js';
-import { selectStart } from './starts.js';
+import { interruptedRequirement } from './requirements.js';
 
 /**
  * Decides what happens next to one resource. state/service-states.ts lists all transitions and when they happen. Here,
- * a function for each state picks one of them, or returns null if the resource has to wait.
+ * a function for each state picks one of them, states an intent for the planner, or returns null if the resource has to
+ * wait.
  */
-const nextFrom: Readonly<Record<ServiceState, (service: ServiceRecord, round: Round) => Command | null>> = {
+const nextFrom: Readonly<Record<ServiceState, (service: ServiceRecord, round: Round) => Step>> = {
   request_start: whileSeekingNode,
   request_start_balance: whileSeekingNode,
   started: whileStarted,
@@ -63,11 +65,11 @@ const nextFrom: Readonly<Record<ServiceState, (service: ServiceRecord, round: Ro
   ignored: whileIgnored,
 };
 
-export function nextStep(service: ServiceRecord, round: Round): Command | null {
+export function nextStep(service: ServiceRecord, round: Round): Step {
   return keepsRunning(service, round) ? null : decideInFull(service, round);
 }
 
-export function decideInFull(service: ServiceRecord, round: Round): Command | null {
+export function decideInFull(service: ServiceRecord, round: Round): Step {
   return nextFrom[service.state](service, round) ?? dropImpossibleOrder(service);
 }
 
@@ -123,7 +125,7 @@ function resume(
 
 // ---- waiting to start ----
 
-function whileSeekingNode(service: ServiceRecord, round: Round): Command | null {
+function whileSeekingNode(service: ServiceRecord, round: Round): Step {
   if (service.removing) return forget(service, round);
   if (isToBeIgnored(service)) return ignore(service);
   if (!isWanted(service)) return transition(service, 'stopped', service.nodeId, asRequested(service));
@@ -139,30 +141,19 @@ function whileSeekingNode(service: ServiceRecord, round: Round): Command | null 
   }
   const found = takeOver(service, round);
   if (found !== undefined) return found;
-  if (whyStartWaits(service, round) !== null || whyNotFound(service, round) !== null) return null;
-  const hasFailed = service.failedNodeIds.length > 0;
-  const spreads = spreadsStarts(round.input.state) && service.state === 'request_start' && !hasFailed;
-  const preference = spreads ? 'best-score' : 'none';
-  const query = { sid: service.sid, preference, failedNodeIds: service.failedNodeIds } as const;
-  const selection = selectStart(service, round, query);
-  if (selection.nodeId === null) return null;
-  if (spreads && service.nodeId !== null && selection.nodeId !== service.nodeId) {
-    round.placement.assign(service.sid, selection.nodeId);
-    return transition(service, 'request_start_balance', selection.nodeId, selection.reason);
+  return whyNotFound(service, round) === null ? startIntent(service, round) : null;
+}
+
+/** Returns the intent of a resource that waits for a node. */
+export function startIntent(resource: ServiceRecord, { input, placement }: Round): Intent {
+  const { state, nodeId, failedNodeIds } = resource;
+  if (state === 'recovery' || state === 'fence') {
+    // If its node is back already, in a new boot, the resource can start there again.
+    const isSticky = placement.node(nodeId)?.unavailable === null;
+    return { cause: 'failover', resource, isSticky, reason: (merit) => `${resource.reason}; ${merit}` };
   }
-  return start(service, round, selection.nodeId, selection.reason);
-}
-
-function start(service: ServiceRecord, round: Round, nodeId: number, reason: string): Command {
-  round.placement.assign(service.sid, nodeId);
-  if (typeOf(service.sid) === 'vm') round.booting.add(service.sid);
-  const memo = { ...forgetOrigin(service, nodeId), ...evacuationOf(service) };
-  return transition(service, 'started', nodeId, reason, { memo });
-}
-
-/** Forgets the node that the resource left for maintenance, if the resource is back there. */
-function forgetOrigin({ maintenanceNodeId }: ServiceRecord, nodeId: number | null): Partial<ServiceMemo> {
-  return maintenanceNodeId === nodeId ? { maintenanceNodeId: null } : {};
+  const spreads = spreadsStarts(input.state) && state === 'request_start' && failedNodeIds.length === 0;
+  return { cause: 'start', resource, isSticky: !spreads };
 }
 
 /**
@@ -173,7 +164,7 @@ function takeOver(service: ServiceRecord, round: Round): Command | null | undefi
   const nodeId = round.strays.get(service.sid);
   if (nodeId === undefined) return undefined;
   if (!isProtected(nodeId, round)) return noteFound(service, nodeId, round);
-  return start(service, round, nodeId, `it was found running on ${nameOf(round, nodeId)}`);
+  return assignment(service, round, nodeId, `it was found running on ${nameOf(round, nodeId)}`);
 }
 
 /** Records in the log where a stray runs, in case its node is lost before it is protected. */
@@ -186,15 +177,15 @@ function noteFound(service: ServiceRecord, nodeId: number, round: Round): Comman
 
 // ---- started ----
 
-function whileStarted(service: ServiceRecord, round: Round): Command | null {
+function whileStarted(service: ServiceRecord, round: Round): Step {
   if (isLost(service, round)) return fence(service, round);
+  // The delays after a failure count from when the leader first sees it here.
+  if (service.failedMoves > 0 || service.failedNodeIds.length > 0)
+    ageMs(round.input.memory, service, round.input.nowMs);
   const answer = answerOfHost(round, service);
   const isEnding = hostOf(round, service)?.lrm.mode === 'shutdown';
   if (answer?.outcome === 'left' && !isToBeIgnored(service)) return afterVanishing(service, round);
-  if (answer?.outcome === 'error' && isWanted(service) && !isEnding) {
-    // If it moved on alone now, neither of the two could join the other on a node where it has failed.
-    return awaitsMate(service, round) ? null : afterFailedStart(service, round, answer);
-  }
+  if (answer?.outcome === 'error' && isWanted(service) && !isEnding) return afterFailedStart(service, round, answer);
   if (answer?.outcome === 'running' && !service.running) {
     return { type: 'service-running', sid: service.sid, uid: service.uid };
   }
@@ -207,9 +198,9 @@ function whileStarted(service: ServiceRecord, round: Round): Command | null {
     return transition(service, 'freeze', service.nodeId, `${nameOf(round, service.nodeId)} is restarting`);
   }
   if (isEnding) return handOver(service, round);
-  if (service.order !== null) return carryOutOrder(service, round);
+  if (service.order !== null) return requestedMove(service, service.order, round);
   if (!service.running) return giveUpOnNode(service, round);
-  return leaveAfterCrashes(service, round) ?? settle(service, round);
+  return leaveAfterCrashes(service, round) ?? nextMove(service, round);
 }
 
 /** Returns undefined if the resource should keep running, and null if its dependants have to be stopped first. */
@@ -220,13 +211,6 @@ function stopIfNeeded(service: ServiceRecord, round: Round): Command | null | un
   if (lasting !== null) return round.dependants.has(sid) ? null : transition(service, 'request_stop', nodeId, lasting);
   const reason = interruptedRequirement(service, round);
   if (reason === null) return undefined;
-  const base = basesOf(service, round).find((each) => each.state === 'relocate' && each.nodeId === nodeId);
-  if (base?.targetId != null && obstacleOn(service, round, base.targetId) === null) {
-    return moveTo(service, round, base.targetId, reason, {
-      kind: 'relocate',
-      memo: { maintenanceNodeId: base.maintenanceNodeId },
-    });
-  }
   return transition(service, 'request_stop', nodeId, reason, { memo: { maintenanceNodeId: originOf(service, round) } });
 }
 
@@ -239,18 +223,20 @@ function endsWithItsNode(service: ServiceRecord, round: Round): boolean {
  * Its node is shutting down and stops its resources, which other nodes start as soon as it has gone. If an operation
  * has failed there, that may take until the node is fenced, so the resources that can be stopped are moved away first.
  */
-function handOver(service: ServiceRecord, round: Round): Command | null {
-  const { sid, nodeId, failedNodeIds } = service;
+function handOver(service: ServiceRecord, round: Round): Step {
+  const { nodeId } = service;
   const ofHost = [...(round.answers.get(nodeId ?? 0)?.values() ?? [])];
   if (!ofHost.some(({ outcome }) => outcome === 'error')) return null;
-  const { nodeId: targetId, reason } = selectNode(round.placement, { sid, preference: 'best-score', failedNodeIds });
-  if (targetId !== null) {
-    const why = `${nameOf(round, nodeId)} is shutting down; ${reason}`;
-    return moveTo(service, round, targetId, why, { kind: 'relocate' });
-  }
-  // No other node can take it, but what is left of its failed start still has to be stopped.
   const hasFailed = answerOfHost(round, service)?.outcome === 'error';
-  return hasFailed ? transition(service, 'request_stop', nodeId, reason) : null;
+  return {
+    cause: 'hand-over',
+    resource: service,
+    reason: (merit) => `${nameOf(round, nodeId)} is shutting down; ${merit}`,
+    relocates: (member) => member.nodeId === nodeId,
+    memoOf: ({ maintenanceNodeId }) => ({ maintenanceNodeId }),
+    // What is left of its failed start still has to be stopped.
+    otherwise: (reason) => (hasFailed ? transition(service, 'request_stop', nodeId, reason) : null),
+  };
 }
 
 /** Stops a resource that its node has not started and can no longer start, so that another node can start it. */
@@ -260,7 +246,7 @@ function giveUpOnNode(service: ServiceRecord, round: Round): Command | null {
   if (host === undefined || host.lrm.canRun || node === null || node.unavailable === null) return null;
   // It may be running there after a failed move. The node reports that as soon as it sees the current request.
   if (answerOfHost(round, service) !== undefined || host.commitIndex < service.uid) return null;
-  return transition(service, 'request_stop', service.nodeId, `${node.name} ${node.unavailable}`);
+  return transition(service, 'request_stop', service.nodeId, `${node.name} ${node.unavailable.reason}`);
 }
 
 // ---- stopping, stopped ----
@@ -284,20 +270,14 @@ function whileStopped(service: ServiceRecord, round: Round): Command | null {
   if (isToBeIgnored(service)) return ignore(service);
   if (service.order !== null) {
     const { nodeId } = service.order;
-    const obstacle = obstacleToLeave(service, round) ?? obstacleOn(service, round, nodeId);
+    const obstacle = obstacleToLeave(service, round) ?? whyRequestIsVoid(service, nodeId, round);
     if (obstacle !== null) return dropOrder(service, obstacle);
     const reason = `a move was requested, so its next start is on ${nameOf(round, nodeId)}`;
     // Otherwise it would join them at their next start.
-    for (const mate of bundleOf(service, round)) {
-      if (
-        mate === service ||
-        mate.state !== 'stopped' ||
-        round.decided.has(mate.sid) ||
-        obstacleToLeave(mate, round) !== null
-      )
-        continue;
-      round.decided.add(mate.sid);
-      round.commands.push(transition(mate, 'stopped', nodeId, reason));
+    for (const member of membersOf(service, round)) {
+      if (member.sid === service.sid || member.state !== 'stopped' || round.decided.has(member.sid)) continue;
+      if (obstacleToLeave(member, round) === null)
+        decideOn(round, member.sid, transition(member, 'stopped', nodeId, reason));
     }
     return transition(service, 'stopped', nodeId, reason);
   }
@@ -340,7 +320,7 @@ function rehome(service: ServiceRecord, round: Round): Command | null {
   const dead = node?.fencedBootIds.includes(node.bootId) === true;
   // Resources that should run are placed first.
   if (!dead || service.bootId !== null || round.isFencing) return null;
-  const { nodeId } = selectNode(round.placement, { sid: service.sid, preference: 'best-score', failedNodeIds: [] });
+  const nodeId = nodeForStart(round.placement, service.sid);
   if (nodeId === null || nodeId === service.nodeId) return null;
   round.placement.assign(service.sid, nodeId);
   const reason = `${node.name} was fenced, so its next start is on ${nameOf(round, nodeId)}`;
@@ -373,7 +353,10 @@ function whileMigrating(service: ServiceRecord, round: Round): Command | null {
       },
     });
   }
-  if (answer?.outcome === 'running') return stay(service, round, answer.detail);
+  if (answer?.outcome === 'running') {
+    if (!isCalledBack(service)) noteFailedTarget(service, round.input);
+    return stay(service, round, answer.detail);
+  }
   // Only its node knows whether the move has begun. It gives up by itself if the target is not ready in time.
   return null;
 }
@@ -386,7 +369,7 @@ function stay(service: ServiceRecord, round: Round, detail: string): Command {
   return resume(service, service.nodeId, reason, { memo });
 }
 
-function whileRelocating(service: ServiceRecord, round: Round): Command | null {
+function whileRelocating(service: ServiceRecord, round: Round): Step {
   if (isLost(service, round)) return fence(service, round);
   const answer = answerOfHost(round, service);
   if (answer !== undefined && answer.outcome !== 'stopped') {
@@ -405,18 +388,17 @@ function whileRelocating(service: ServiceRecord, round: Round): Command | null {
     return transition(service, 'request_start', service.targetId, vanishedFrom(service, round), { memo });
   }
   const { targetId } = service;
-  const target = targetId === null ? null : round.placement.node(targetId);
-  const memo = evacuationOf(service);
-  // Minutes pass after a kill, in which the target may have become degraded too.
-  if (target === null || target.unavailable !== null || (wasEvacuated(service) && target.lacking.has(service.sid))) {
-    const reason = `its move to ${nameOf(round, targetId)} failed, because that node can no longer take it`;
-    return transition(service, 'request_start', service.nodeId, reason, { memo });
-  }
-  const isApart = basesOf(service, round).some(({ nodeId }) => nodeId !== targetId);
-  const waits =
-    whyStartWaits(service, round) ?? (isApart ? `a resource that it requires is not on ${target.name}` : null);
-  if (waits !== null) return transition(service, 'request_start', target.nodeId, waits, { memo });
-  return start(service, round, target.nodeId, service.reason);
+  assert(targetId !== null, `${service.sid} is relocated without a target`);
+  const nextId = round.placement.node(targetId)?.unavailable === null ? targetId : service.nodeId;
+  return {
+    cause: 'arrival',
+    resource: service,
+    targetId,
+    // Minutes pass after a kill, in which the target may have become degraded too.
+    ...(wasEvacuated(service) && { urgency: 'down' }),
+    reason: () => service.reason,
+    otherwise: (reason) => transition(service, 'request_start', nextId, reason, { memo: evacuationOf(service) }),
+  };
 }
 
 // ---- its node is lost ----
@@ -458,16 +440,12 @@ function whileFencingBoth(service: ServiceRecord, round: Round, hostDead: boolea
   });
 }
 
-function whileRecovering(service: ServiceRecord, round: Round): Command | null {
+function whileRecovering(service: ServiceRecord, round: Round): Step {
   if (service.removing) return forget(service, round);
   if (isToBeIgnored(service)) return ignore(service);
   if (round.input.state.disarm?.phase === 'disarmed') return null;
-  // If its node is back already, in a new boot, the resource can start there again.
-  const isBack = round.placement.node(service.nodeId ?? 0)?.unavailable === null;
-  const preference = isBack ? 'none' : 'best-score';
-  const query = { sid: service.sid, preference, failedNodeIds: service.failedNodeIds } as const;
   if (!isWanted(service)) {
-    const home = service.requested === 'stopped' ? selectNode(round.placement, query).nodeId : service.nodeId;
+    const home = service.requested === 'stopped' ? nodeForStart(round.placement, service.sid) : service.nodeId;
     return transition(service, 'stopped', home ?? service.nodeId, `${service.reason}; ${asRequested(service)}`);
   }
   const found = takeOver(service, round);
@@ -476,10 +454,7 @@ function whileRecovering(service: ServiceRecord, round: Round): Command | null {
   if (awaitsItsNode(service, round)) return transition(service, 'stopped', service.nodeId, shutDownReason);
   // Only `request_start` makes all nodes probe it.
   if (service.hasVanished) return transition(service, 'stopped', service.nodeId, vanishedFrom(service, round));
-  if (whyStartWaits(service, round) !== null || round.input.unheard.size > 0) return null;
-  if (awaitsProbe(service, round)) return null;
-  const { nodeId, reason } = selectStart(service, round, query);
-  return nodeId === null ? null : start(service, round, nodeId, `${service.reason}; ${reason}`);
+  return awaitsProbe(service, round) ? null : startIntent(service, round);
 }
 
 /** A failover waits this long for a probe. One hung driver must not keep the resource down on all nodes. */

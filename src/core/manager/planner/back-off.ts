@@ -1,0 +1,52 @@
+/** What follows from a failed move: a delay before the next one, and another target. */
+
+import { assert } from '../../errors.js';
+import type { ServiceRecord } from '../../state/cluster-state.js';
+import type { ManagerInput } from '../input.js';
+
+/** Delay before the manager retries a failed move. It doubles whenever a target fails again. */
+const firstDelayMs = 10_000;
+const longestDelayMs = 900_000;
+/** Enough for every node of the largest cluster to fail twice. */
+const maxFailedTargets = 128;
+const none: readonly number[] = [];
+
+/** Only the leader knows them. After a change of leader, a target may be tried once more. */
+export function failedTargetsOf({ memory: { failedTargets } }: ManagerInput, sid: string): readonly number[] {
+  return failedTargets.size === 0 ? none : (failedTargets.get(sid) ?? none);
+}
+
+/** Records that the resource's migration has failed. A round may be repeated, so this counts each failure once. */
+export function noteFailedTarget({ sid, targetId, failedMoves }: ServiceRecord, input: ManagerInput): void {
+  assert(targetId !== null, `${sid} has failed to migrate without a target`);
+  const earlier = failedTargetsOf(input, sid).slice(0, failedMoves);
+  input.memory.failedTargets.set(sid, [...earlier, targetId].slice(-maxFailedTargets));
+}
+
+/** Forgets them once the resource has moved, and the rest of its set has joined it. */
+export function forgetFailedTargets({ state, rules, memory }: ManagerInput): void {
+  for (const sid of memory.failedTargets.keys()) {
+    const resource = state.services[sid];
+    const isApart = (other: string): boolean =>
+      state.services[other]?.state === 'started' && state.services[other].nodeId !== resource?.nodeId;
+    const isOver =
+      resource?.failedMoves === 0 && resource.state === 'started' && !rules.sets.get(sid)?.sids.some(isApart);
+    if (resource === undefined || isOver) memory.failedTargets.delete(sid);
+  }
+}
+
+/** Returns the number of failed moves, in which the first failures of all targets count as one. */
+export function failedRounds({ sid, failedMoves }: ServiceRecord, input: ManagerInput): number {
+  return Math.max(Math.min(1, failedMoves), failedMoves - Math.max(0, new Set(failedTargetsOf(input, sid)).size - 1));
+}
+
+/**
+ * Returns the maximum time until a move is retried; 0 if none has failed. Only the leader knows when the delay began
+ * (`whileStarted`). This records nothing, because operators may ask at any time.
+ */
+export function backOffLeftMs(resource: ServiceRecord, input: ManagerInput): number {
+  if (resource.failedMoves === 0) return 0;
+  const seen = input.memory.since.get(resource.sid);
+  const waitedMs = seen?.uid === resource.uid ? input.nowMs - seen.atMs : 0;
+  return Math.max(0, Math.min(longestDelayMs, firstDelayMs * 2 ** (failedRounds(resource, input) - 1)) - waitedMs);
+}

@@ -1,0 +1,103 @@
+/** Describes the cluster's nodes to placement: what the log and their reports say about each. */
+
+import type { NodeFault, PlacementNode, Unavailability } from '../../placement/context.js';
+import type { NodeReport } from '../../protocol/messages.js';
+import type { NodeRecord, ServiceRecord } from '../../state/cluster-state.js';
+import { votesOf } from '../../state/electorate.js';
+import { healthFaults, lastingS, recentHealthFaults, wordsForLack } from '../health/faults.js';
+import type { ManagerInput } from '../input.js';
+import { presentLoads } from '../input.js';
+import { poolsOf } from '../memory/huge-pages.js';
+import { memoryLimits } from '../memory/limit.js';
+
+export function placementNodes(
+  input: ManagerInput,
+  resources: readonly ServiceRecord[],
+  stuck: readonly ServiceRecord[],
+  mayReset: boolean,
+): PlacementNode[] {
+  const stuckOn = new Map(stuck.map(({ nodeId, sid }) => [nodeId, sid]));
+  const loads = presentLoads(input);
+  const memoryLimitOf = memoryLimits(input, resources);
+  const faults = faultsByNode(loads);
+  const isMonitored = [...loads.values()].some(
+    ({ supplies }) => supplies !== undefined && supplies.storage.length + supplies.bridges.length > 0,
+  );
+  // After a restart of all agents, none reports storage that hangs, but a VM's definition shows that there may be some.
+  const mayNeedCheck = (sid: string): boolean => isMonitored || Boolean(input.state.services[sid]?.definition);
+  return Object.values(input.state.nodes).map((record) => {
+    const { nodeId, name } = record;
+    const report = input.loads.get(nodeId);
+    const stuckSid = stuckOn.get(nodeId) ?? null;
+    const isChecking = report === undefined || report.supplies?.isLooking === true;
+    return {
+      nodeId,
+      name,
+      unavailable: unavailability(record, input, mayReset ? stuckSid : null),
+      load: report?.node ?? null,
+      pools: poolsOf(input.state, nodeId, report),
+      ...memoryLimitOf(nodeId),
+      otherGuests: report?.otherGuests ?? 0,
+      obstacles: new Map(report?.obstacles.flatMap(({ sid, text, prevents }) => (prevents ? [[sid, text]] : []))),
+      faults: faults.get(nodeId) ?? [],
+      isUnchecked: (sid) => isChecking && mayNeedCheck(sid),
+      instability: instabilityOf(record),
+      unstoppableSid: mayReset ? null : stuckSid,
+    };
+  });
+}
+
+function faultsByNode(loads: ReadonlyMap<number, NodeReport>): Map<number, NodeFault[]> {
+  const all = new Map<number, NodeFault[]>();
+  const note = (nodeId: number, fault: NodeFault): void => void all.set(nodeId, [...(all.get(nodeId) ?? []), fault]);
+  for (const fault of healthFaults(loads, 0)) {
+    const { nodeId, better, lastsS, isSingledOut } = fault;
+    const kind = fault.kind === 'storage' ? 'storage' : 'network';
+    // A network that every node has lost must not prevent a start. A start on hung storage would block libvirt.
+    const isOwn = kind === 'storage' || better.length > 0;
+    if (!isOwn && !isSingledOut) continue;
+    const phase = isOwn && lastsS !== null && lastsS >= lastingS ? 'lasting' : 'new';
+    note(nodeId, { kind, phase, sids: new Set(fault.sids), ...wordsForLack(fault) });
+  }
+  for (const { kind, name, nodeId, sids } of recentHealthFaults(loads)) {
+    const remedy = 'wait until it has been healthy for ten minutes';
+    note(nodeId, { kind, phase: 'past', sids: new Set(sids), text: `${kind} ${name} has failed recently`, remedy });
+  }
+  return all;
+}
+
+/** One crash may be a one-off. services/crashes.ts resets the count. */
+export function instabilityOf({ name, crashes = 0 }: NodeRecord): string | null {
+  return crashes < 2 ? null : `${name} has crashed ${crashes} times, and has not been up for two hours since`;
+}
+
+/** Returns why the node cannot take resources now; null if it can. */
+function unavailability(record: NodeRecord, input: ManagerInput, stuckSid: string | null): Unavailability | null {
+  const { members, unheard, state, witnessIds, electorate } = input;
+  const { nodeId, name } = record;
+  const heartbeat = members.get(nodeId);
+  if (record.state === 'gone') return { reason: 'is no longer part of the cluster', kind: 'idle' };
+  if (witnessIds.includes(nodeId)) return { reason: 'is a witness', kind: 'idle' };
+  if (unheard.has(nodeId)) return { reason: 'has not reported yet' };
+  if (heartbeat === undefined) return { reason: 'is unreachable', remedy: `bring back ${name}` };
+  if (record.state !== 'online' || record.bootId !== heartbeat.bootId)
+    return { reason: 'is still joining the cluster' };
+  const { leaving, canRun } = heartbeat.lrm;
+  const remedy = `fix ${name}`;
+  // With an earlier log, such a node could get a lease from a quorum device, for which the forced votes do not wait.
+  if (electorate.isForced && votesOf(electorate, [nodeId]) === 0)
+    return { reason: 'has no vote while quorum is forced', remedy };
+  if (record.maintenance) {
+    const isWell = record.power === undefined && canRun && !leaving;
+    return {
+      reason: 'is in maintenance',
+      remedy: `run 'holdfast maintenance disable ${name}'`,
+      ...(isWell && { kind: 'maintenance' }),
+    };
+  }
+  if (record.power !== undefined) return { reason: 'is being power-cycled', remedy };
+  if (leaving) return { reason: 'is shutting down', remedy: `wait until ${name} is back` };
+  if (stuckSid !== null) return { reason: `cannot stop ${stuckSid}`, remedy };
+  if (state.disarm?.phase === 'disarmed') return { reason: 'is disarmed', remedy: "run 'holdfast arm'" };
+  return canRun ? null : { reason: "may not run resources (see 'holdfast status' on that node)", remedy };
+}

@@ -1,0 +1,213 @@
+/**
+ * Everything that can speak against a node, one row each. Every start and every move is checked against this table, and
+ * `explain`, dry runs and refusals print what it returns. See README.md.
+ */
+
+import { list } from '../text.js';
+import type { NodeFault, PlacedResource, PlacementNode } from './context.js';
+import { headingFor, isPresentOn } from './context.js';
+import { lackOfFreeMemory, lackOfMemory, lackText } from './memory.js';
+import type { Situation } from './query.js';
+import { classOf, isOrigin, type urgencies } from './query.js';
+
+/** What a filter has against a node. */
+export interface Reason {
+  /** A clause that names the node, and calls the resource that asks "it". */
+  readonly reason: string;
+  /** What the operator can do about it. Absent if it resolves by itself. */
+  readonly remedy?: string | undefined;
+}
+
+export interface Filter {
+  /**
+   * `set`: it is asked once. `member`: for each member that would have to run on the node, unless the set stays there.
+   * `newcomer`: only for members that are not on that node, and did not last run there.
+   */
+  readonly scope: 'set' | 'member' | 'newcomer';
+  /** It forbids the node up to this urgency. For more urgent queries, the node is a last resort. Null: it always is. */
+  readonly forbidsUpTo: (typeof urgencies)[number] | null;
+  /** It also forbids a node that an operator has chosen. */
+  readonly refusesRequest?: true;
+  /** A running resource has to leave a node that fails it. */
+  readonly evicts?: true;
+  readonly test: (situation: Situation, node: PlacementNode, member: PlacedResource) => Reason | null;
+}
+
+const always = { forbidsUpTo: 'down', refusesRequest: true } as const;
+
+/** The gravest comes first: of two last resorts, the one whose first objection stands lower is taken. */
+export const filters = {
+  'node-rule': { scope: 'set', ...always, evicts: true, test: nodeRule },
+  availability: { scope: 'set', ...always, test: availability },
+  'anti-affinity': { scope: 'set', ...always, evicts: true, test: antiAffinity },
+  cause: { scope: 'set', ...always, test: ({ query }, node) => because(query.excludes?.(node)) },
+  colocation: { scope: 'set', forbidsUpTo: 'down', test: colocation },
+  preflight: { scope: 'newcomer', ...always, test: preflight },
+  storage: { scope: 'member', ...always, test: fault('storage', 'lasting') },
+  network: { scope: 'member', forbidsUpTo: 'down', test: fault('network', 'lasting') },
+  memory: { scope: 'set', ...always, test: memoryLimit },
+  'pending-reset': { scope: 'member', forbidsUpTo: 'must-leave', test: pendingReset },
+  'failed-start': { scope: 'newcomer', forbidsUpTo: 'optional', test: failedStart },
+  'failed-migration': { scope: 'newcomer', forbidsUpTo: null, test: failedMigration },
+  'free-memory': { scope: 'set', forbidsUpTo: 'should-leave', test: freeMemory },
+  'new-storage-fault': {
+    scope: 'newcomer',
+    forbidsUpTo: 'should-leave',
+    refusesRequest: true,
+    test: fault('storage', 'new'),
+  },
+  'new-network-fault': { scope: 'newcomer', forbidsUpTo: 'should-leave', test: fault('network', 'new') },
+  unchecked: { scope: 'newcomer', forbidsUpTo: 'should-leave', test: unchecked },
+  'past-fault': { scope: 'newcomer', forbidsUpTo: 'optional', test: pastFault },
+  unstable: { scope: 'newcomer', forbidsUpTo: 'optional', test: unstable },
+  'expected-anti-affinity': { scope: 'set', forbidsUpTo: 'optional', test: expectedAntiAffinity },
+} as const satisfies Record<string, Filter>;
+
+export type FilterKind = keyof typeof filters;
+
+function because(reason: string | null | undefined, remedy?: string): Reason | null {
+  return reason === null || reason === undefined ? null : { reason, remedy };
+}
+
+function subject({ asker }: Situation, member: PlacedResource): string {
+  return member === asker ? 'it' : member.sid;
+}
+
+/** The beginning of a clause: `rule a keeps`, `rules a and b keep`. */
+export function rulesKeep(ruleIds: readonly string[]): string {
+  return ruleIds.length === 1 ? `rule ${ruleIds[0]} keeps` : `rules ${list(ruleIds)} keep`;
+}
+
+// ---- rules ----
+
+function nodeRule({ set, asker }: Situation, node: PlacementNode): Reason | null {
+  const { choice } = set;
+  if (choice === null || classOf(set, node) >= 0) return null;
+  const kind = choice.group === null ? 'rule' : 'group';
+  const limit = `${kind} ${choice.group ?? choice.ruleId} allows only ${list(choice.classes.flat()) || 'no node'}`;
+  const bound = choice.sids.includes(asker.sid) ? undefined : set.sids.find((sid) => choice.sids.includes(sid));
+  return because(
+    bound === undefined ? limit : `it is kept together with ${bound}, for which ${limit}`,
+    `change the ${kind}`,
+  );
+}
+
+function antiAffinity({ context, set }: Situation, { nodeId, name }: PlacementNode): Reason | null {
+  const rule = context.conflictOn(set, nodeId);
+  if (rule === undefined) return null;
+  const others = rule.sids.filter((sid) => context.setOf(sid) !== set && isPresentOn(context.resource(sid), nodeId));
+  const stays = (sid: string): boolean => {
+    const other = context.resource(sid);
+    return other !== null && headingFor(other) === nodeId && !other.isStopping;
+  };
+  const reason = `rule ${rule.ruleId} keeps it apart from ${list(others)} on ${name}`;
+  return because(reason, others.some(stays) ? 'change the rule' : undefined);
+}
+
+/** Waiting for the other resource would be wrong, because it may be waiting for this one. */
+function expectedAntiAffinity({ context, set, asker }: Situation, { nodeId, name }: PlacementNode): Reason | null {
+  const rule = isPresentOn(asker, nodeId) ? undefined : context.expectedConflictOn(set, nodeId);
+  return because(rule && `rule ${rule.ruleId} keeps it apart from a resource that is about to start on ${name}`);
+}
+
+/** A resource starts beside its set, unless it cannot, or the set is about to leave for this node. */
+function colocation(situation: Situation, node: PlacementNode): Reason | null {
+  const { context, query, set, asker, homes } = situation;
+  if (query.kind === 'move' || query.targetId !== undefined || homes.has(node.nodeId)) return null;
+  for (const [homeId, others] of homes) {
+    const home = context.node(homeId);
+    if (home?.unavailable !== null || classOf(set, home) < 0 || context.conflictOn(set, homeId)) continue;
+    if (query.excludes?.(home) || (asker.failedNodeIds.includes(homeId) && asker.nodeId !== homeId)) continue;
+    if (set.failback && (classOf(set, node) < classOf(set, home) || isOrigin(situation, node.nodeId))) continue;
+    const sids = list(others.map(({ sid }) => sid));
+    return because(`${rulesKeep(set.ruleIds)} it together with ${sids} on ${home.name}`, 'change the rule');
+  }
+  return null;
+}
+
+// ---- the node ----
+
+function availability({ query }: Situation, { name, unavailable }: PlacementNode): Reason | null {
+  // If the base of a stack cannot leave a node in maintenance, the stack runs there rather than nowhere.
+  if (unavailable === null || (query.isBesideBase && unavailable.kind === 'maintenance')) return null;
+  return because(`${name} ${unavailable.reason}`, unavailable.remedy);
+}
+
+function preflight(situation: Situation, { name, obstacles }: PlacementNode, member: PlacedResource): Reason | null {
+  const text = obstacles.get(member.sid);
+  return text === undefined
+    ? null
+    : because(`${name} cannot run ${subject(situation, member)} (${text})`, `fix that on ${name}`);
+}
+
+function faultOf({ faults }: PlacementNode, sid: string, phase: NodeFault['phase'], kind?: NodeFault['kind']) {
+  return faults.find((each) => each.phase === phase && each.kind === (kind ?? each.kind) && each.sids.has(sid));
+}
+
+function fault(kind: NodeFault['kind'], phase: NodeFault['phase']): Filter['test'] {
+  return (situation, node, member) => {
+    const found = faultOf(node, member.sid, phase, kind);
+    if (found === undefined) return null;
+    return because(`${node.name} cannot run ${subject(situation, member)} (its ${found.text})`, found.remedy);
+  };
+}
+
+function pastFault(_: Situation, node: PlacementNode, { sid, running }: PlacedResource): Reason | null {
+  const found = running ? faultOf(node, sid, 'past') : undefined;
+  return found === undefined ? null : because(`on ${node.name}, its ${found.text}`, found.remedy);
+}
+
+function unchecked(_: Situation, node: PlacementNode, { sid, running }: PlacedResource): Reason | null {
+  return running && node.isUnchecked(sid)
+    ? because(`${node.name} has not checked its VM storage and networks yet`)
+    : null;
+}
+
+/** A VM that has lost its storage or network is no better off where it is, so for that one this is only `unstable`. */
+function pendingReset({ context, members }: Situation, node: PlacementNode): Reason | null {
+  if (node.unstoppableSid === null) return null;
+  const isDegraded = ({ sid, nodeId }: PlacedResource): boolean => {
+    const host = context.node(nodeId);
+    return host !== null && faultOf(host, sid, 'lasting') !== undefined;
+  };
+  return members.some(isDegraded) ? null : unstoppable(node);
+}
+
+function unstoppable({ name, unstoppableSid }: PlacementNode): Reason | null {
+  return because(unstoppableSid && `${name} cannot stop ${unstoppableSid}`, `fix ${name}`);
+}
+
+function unstable(_: Situation, node: PlacementNode): Reason | null {
+  return because(node.instability) ?? unstoppable(node);
+}
+
+// ---- memory ----
+
+function memoryLimit(situation: Situation, node: PlacementNode): Reason | null {
+  const lack = lackOfMemory(situation, node);
+  if (lack === null) return null;
+  if (node.load === null) return because(`${node.name} has not reported its memory yet`);
+  return because(`it needs ${lackText(lack, node)} left`, "free memory there, or run 'holdfast options overcommit=1'");
+}
+
+function freeMemory(situation: Situation, node: PlacementNode): Reason | null {
+  const { query, asker, homes } = situation;
+  if (homes.has(node.nodeId) || (query.isSticky && asker.nodeId === node.nodeId)) return null;
+  const lack = lackOfFreeMemory(situation, node);
+  return lack && because(`it may need ${lackText(lack, node)} free`, 'free memory there');
+}
+
+// ---- earlier attempts ----
+
+function failedStart(_: Situation, { nodeId, name }: PlacementNode, member: PlacedResource): Reason | null {
+  return member.failedNodeIds.includes(nodeId) ? because(`${member.sid} has failed to start on ${name}`) : null;
+}
+
+/** An optional move has no better choice than to try again. A set that is half there gets a second attempt too. */
+function failedMigration({ query, homes }: Situation, node: PlacementNode, member: PlacedResource): Reason | null {
+  if (query.urgency === 'optional' || query.kind === 'start' || member.failedTargetIds.length === 0) return null;
+  const failures = member.failedTargetIds.filter((nodeId) => nodeId === node.nodeId).length;
+  return failures > Number(homes.has(node.nodeId))
+    ? because(`${member.sid} has failed to migrate to ${node.name}`)
+    : null;
+}
