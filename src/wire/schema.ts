@@ -365,6 +365,8 @@ const serviceRecord = z.strictObject({
   lastRun: z.exactOptional(z.strictObject({ nodeId: count, uid: count })),
   tpm: z.exactOptional(tpm),
   definedIndex: z.exactOptional(count),
+  isInterrupted: z.exactOptional(z.literal(true)),
+  removal: z.exactOptional(z.strictObject({ index: count, dependants: z.array(sid).max(limits.services) })),
   diskLocations: z.exactOptional(diskLocations),
 });
 

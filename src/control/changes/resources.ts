@@ -5,7 +5,7 @@ import { HoldfastError } from '../../core/errors.js';
 import { nearestName, typeOf } from '../../core/names.js';
 import { ruledAmong } from '../../core/placement/rules.js';
 import { textsOf } from '../../core/problem.js';
-import { refuseAddition } from '../../core/state/apply/resources.js';
+import { refuseAddition, removalOf } from '../../core/state/apply/resources.js';
 import { type Command, limits, type NodeRecord, type ServiceRecord } from '../../core/state/cluster-state.js';
 import { dependsOnOthers, isPrivate, type LocatedDisks } from '../../core/state/disk-locations.js';
 import { tracksOwnership } from '../../core/state/needed-version.js';
@@ -210,14 +210,20 @@ function remedyFor({ state }: ChangeContext, { sid, nodeId, stopFailed }: Servic
 }
 
 export function planRemove(context: ChangeContext, name: string, purge: boolean): PlannedChange {
-  const { sid } = serviceNamed(context.state, name);
+  const resource = serviceNamed(context.state, name);
+  const { sid } = resource;
   const ruled = Object.values(context.state.rules).filter((rule) => rule.resources.includes(sid));
   const named = ruled.map((rule) => rule.id).join(', ');
   const left =
     purge || ruled.length === 0
       ? []
       : [`${sid} is still named in these rules: ${named}. --purge removes it from them too`];
-  return planned(sid, { type: 'resource-remove', sid, purge }, left);
+  const others = Object.values(context.state.services).filter(({ removing }) => !removing);
+  const { dependants = [] } = (resource.removing ? undefined : removalOf(context.state, resource, others, 0)) ?? {};
+  const restarted = dependants.map(
+    (each) => `${each} runs on ${sid}, so it is stopped first, and then restarted without it`,
+  );
+  return planned(sid, { type: 'resource-remove', sid, purge }, [...left, ...restarted]);
 }
 
 /** @param timeoutS 0 forces the stop at once; null leaves the limit to the resource agent */

@@ -152,12 +152,15 @@ export function resourceTable(state: ClusterState, service: ServiceRecord, drive
   const driver = drivers.get(typeOf(sid));
   // TPM state is not exported, so a new cluster has to take it from that node.
   const node = nodeWithDisks(state, service) ?? (service.tpm && state.nodes[service.tpm.nodeId]?.name);
+  // It keeps requiring a removed resource only until that has stopped.
+  const requires = service.requires.filter((each) => state.services[each]?.removal === undefined);
+  const after = service.after.filter((each) => state.services[each]?.removal === undefined);
   const written = definition === '' ? undefined : driver?.definitionFormat?.write(literal(definition), hide);
   return {
     ...(agent !== '' && { agent }),
     ...(requested !== 'started' && { state: requested }),
     ...(node !== undefined && { node }),
-    ...settingsTable(service, defaultsFor(driver), hide),
+    ...settingsTable({ ...service, requires, after }, defaultsFor(driver), hide),
     ...(Object.keys(parameters).length > 0 && {
       parameters: parametersTable(parameters, splitList(secretParameters), hide),
     }),

@@ -4,17 +4,17 @@
  */
 
 import type { ManagerInput } from '../manager/input.js';
-import { isWanted } from '../manager/input.js';
+import { isWanted, movesLive } from '../manager/input.js';
 import { backOffLeftMs } from '../manager/planner/back-off.js';
 import { queryOf } from '../manager/planner/intents.js';
-import { hostOf, membersOf, nameOf, type Round } from '../manager/round.js';
+import { basesOf, hostOf, membersOf, nameOf, type Round } from '../manager/round.js';
 import { situationOf } from '../placement/query.js';
 import { whyStuck } from '../placement/reasons.js';
 import type { Problem } from '../problem.js';
 import { problem } from '../problem.js';
 import { isShutDown } from '../state/cluster-shutdown.js';
 import type { ServiceRecord } from '../state/cluster-state.js';
-import { lostRequirement } from '../state/dependencies.js';
+import { lacksOnlyIgnored, lostRequirement } from '../state/dependencies.js';
 
 interface Cause {
   /** A clause that could follow "because". */
@@ -85,8 +85,12 @@ function whileDisarmed(phase: string): Cause {
 }
 
 function whyNotMoved(service: ServiceRecord, round: Round): Cause | null {
+  const { state } = round.input;
+  const lost = lostRequirement(state, service);
   // It is about to be stopped.
-  if (!isWanted(service) || lostRequirement(round.input.state, service) !== null) return null;
+  if (!isWanted(service) || (lost !== null && !lacksOnlyIgnored(state, service))) return null;
+  if (lost !== null && (basesOf(service, round).length > 0 || !movesLive(service, hostOf(round, service))))
+    return { reason: lost, remedy: `have Holdfast manage that again, or stop ${service.sid}` };
   const cause = whyNoOtherNode(service, round);
   const isBackingOff = (member: ServiceRecord): boolean =>
     member.state === 'started' && backOffLeftMs(member, round.input) > 0;

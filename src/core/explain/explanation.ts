@@ -7,13 +7,13 @@ import { isHalted, isWanted, wasEvacuated } from '../manager/input.js';
 import type { Intent } from '../manager/planner/intents.js';
 import { isIntent, queryOf } from '../manager/planner/intents.js';
 import { selectFor, selectStart } from '../manager/planner/planner.js';
-import { asRequested, hostOf, mayRunUnreachable, nameOf, newRound, type Round } from '../manager/round.js';
+import { howToProve, whyStartWaits, whyUnknown } from '../manager/planner/start-gate.js';
+import { asRequested, hostOf, nameOf, newRound, type Round } from '../manager/round.js';
 import { whyNotFound } from '../manager/services/adoption.js';
 import { awaitsItsNode } from '../manager/services/cluster-start.js';
 import { freezeLimitOf } from '../manager/services/freeze-limit.js';
 import { nextMove } from '../manager/services/moves.js';
-import { hasProbedFor } from '../manager/services/probes.js';
-import { whyStartWaits } from '../manager/services/requirements.js';
+import { isKnownToBeStopped } from '../manager/services/probes.js';
 import { startIntent } from '../manager/services/services.js';
 import { asksForReset, hadItsResets } from '../manager/unstoppable.js';
 import type { PlacementNode } from '../placement/context.js';
@@ -91,7 +91,9 @@ function present(service: ServiceRecord, round: Round): string[] {
     blocked && `${sentenceOn({ sid: 'It', ...blocked }, nameOf(round, service.nodeId)).text}.`,
     `Reason in log entry ${uid}: ${reason}.`,
     waiting === null || (isMoving(state) && !round.held.has(service.sid)) ? null : `It is waiting because ${waiting}.`,
-    lost === null || lost === waiting ? null : `It cannot run now because ${lost}.`,
+    lost === null || lost === waiting
+      ? null
+      : `It cannot ${state === 'started' ? 'be started' : 'run'} now because ${lost}.`,
     requested === 'started' || reason === asRequested(service) ? null : `The requested state is ${requested}.`,
   ];
   return lines.filter((line) => line !== null);
@@ -237,32 +239,16 @@ export function whyHeld({ by, role }: HeldService): string {
 }
 
 function whyNotStarted(service: ServiceRecord, round: Round): string | null {
-  const { state, members, unheard, electorate } = round.input;
+  const { state, unheard, electorate } = round.input;
   if (state.disarm !== null) return `the cluster is ${state.disarm.phase}`;
   if (unheard.size > 0) return 'some nodes have not reported yet';
-  const probing = [...members].filter(([, { lrm }]) => !hasProbedFor(lrm, service));
-  if (probing.length > 0) {
-    const names = probing.map(([nodeId]) => nameOf(round, nodeId)).join(', ');
-    return `it is not known yet whether it is already running on ${names}`;
-  }
-  const unknown = whyUnknown(service, round);
-  if (unknown !== null) return unknown;
   const strayOn = round.strays.get(service.sid);
-  if (strayOn !== undefined) return `it is already running on ${nameOf(round, strayOn)}, which is not protected yet`;
+  if (strayOn !== undefined && isKnownToBeStopped(service, round))
+    return `it is already running on ${nameOf(round, strayOn)}, which is not protected yet`;
   const dependency = whyStartWaits(service, round);
   if (dependency !== null) return dependency;
   const { nodeId: best, reason } = selectStart(startIntent(service, round), round);
   return best === null && electorate.nodes.length > 0 ? reason : null;
-}
-
-function whyUnknown(service: ServiceRecord, round: Round): string | null {
-  if (!mayRunUnreachable(service, round)) return null;
-  const name = nameOf(round, service.nodeId);
-  return `it may still be running on ${name}, where it was unmanaged: ${howToProve(name)}`;
-}
-
-function howToProve(name: string): string {
-  return `bring ${name} back, or power it off and run 'holdfast confirm-off ${name}'`;
 }
 
 function whyNotFenced(service: ServiceRecord, round: Round): string {

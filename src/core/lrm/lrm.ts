@@ -376,7 +376,7 @@ function forgetUnmanaged(lrm: Lrm, { services }: ClusterState): void {
 
 function followService(lrm: Lrm, service: ServiceRecord, since: readonly Entry[] | null): void {
   lrm.newestIndex = Math.max(lrm.newestIndex, service.addedIndex);
-  if (service.state === 'request_start') lrm.newestStartIndex = Math.max(lrm.newestStartIndex, service.uid);
+  if (needsProbes(service)) lrm.newestStartIndex = Math.max(lrm.newestStartIndex, service.uid);
   for (const sid of service.requires)
     lrm.dependants.set(sid, (lrm.dependants.get(sid) ?? new Set<string>()).add(service.sid));
   if (lrm.isWitness && !lrm.services.has(service.sid) && !mayBeHere(lrm, service)) return;
@@ -413,9 +413,20 @@ function followService(lrm: Lrm, service: ServiceRecord, since: readonly Entry[]
   // here.
   const isLeftOpen = known.condition === 'broken' && !isMine(lrm, service);
   // It may have been started manually since the last probe, or moved to another node.
-  if (moves || isLeftOpen || service.state === 'request_start' || isDueToResume(lrm, service)) pollAgain(lrm, known);
+  const isStarting = needsProbes(service) && !(service.state === 'recovery' && hasReleased(lrm));
+  if (moves || isLeftOpen || isStarting || isDueToResume(lrm, service)) pollAgain(lrm, known);
   // It may have arrived since this node saw it stopped.
   if (moves && known.lastKnown === 'stopped') known.lastKnown = null;
+}
+
+/** True in the states in which every node probes the resource before one of them starts it. */
+export function needsProbes({ state }: ServiceRecord): boolean {
+  return state === 'request_start' || state === 'recovery';
+}
+
+/** A probe would retract this node's report that it runs nothing, which is what has caused the failover. */
+function hasReleased({ state, selfId, bootId }: Lrm): boolean {
+  return state?.nodes[selfId]?.releasedBootId === bootId;
 }
 
 /** True from the start of a move to this node until the log says that the resource runs here. */

@@ -165,6 +165,7 @@ function isReady(lrm: Lrm, sid: string, { crashedMs }: LocalService): boolean {
   if (required?.state !== 'started') return required?.state === 'migrate';
   const local = isMine(lrm, required) ? lrm.services.get(sid) : undefined;
   if (local === undefined) return required.running;
+  if (lrm.operations.get(local.operationId ?? 0)?.operation === 'stop') return false;
   // A dependant often crashes because its requirement has failed, which only the next monitor reveals.
   const isChecked = crashedMs === null || local.checkedMs >= crashedMs;
   return local.condition === 'running' && isChecked && !local.isWarmingUp && failedRequirement(lrm, required) === null;

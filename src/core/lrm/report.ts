@@ -14,6 +14,7 @@ import {
   type LocalService,
   type Lrm,
   mayBeHere,
+  needsProbes,
 } from './lrm.js';
 import { rightsOf, type Standing } from './standing.js';
 
@@ -83,7 +84,7 @@ export function reprobedThroughOf({ state, unknown, newestStartIndex }: Lrm): nu
   let through = newestStartIndex;
   for (const sid of unknown) {
     const service = state?.services[sid];
-    if (service?.state === 'request_start') through = Math.min(through, service.uid - 1);
+    if (service !== undefined && needsProbes(service)) through = Math.min(through, service.uid - 1);
   }
   return through;
 }

@@ -90,8 +90,11 @@ export interface ManagerMemory {
   readonly unmeasuredSinceMs: Map<number, number>;
   /** When each node with crashes was first seen in its present boot. It outlasts the view. */
   readonly upSince: Map<number, { readonly bootId: string; readonly atMs: number }>;
-  /** The targets of each resource's failed live migrations, the latest last. */
-  readonly failedTargets: Map<string, readonly number[]>;
+  /** The targets of each resource's failed live migrations, the latest last, with its `uid` and its time. */
+  readonly failedTargets: Map<
+    string,
+    { readonly nodeIds: readonly number[]; readonly uid: number; readonly atMs: number }
+  >;
   /** Where the next round continues, if there are more evacuations than one round can try. */
   triedEvacuations: number;
 }

@@ -54,8 +54,8 @@ export interface Round {
   readonly probedThrough: number;
   /** All members have probed again every resource whose start was requested up to this log index. */
   readonly lookedThrough: number;
-  /** The reports of all members, and of those that are about to become members. */
-  readonly reports: readonly LrmReport[];
+  /** By log index, a resource that this entry has removed, and that is not gone yet. */
+  readonly removals: ReadonlyMap<number, ServiceRecord>;
   /** The members' answers to the manager's requests, by node and resource. */
   readonly answers: ReadonlyMap<number, ReadonlyMap<string, LrmResult>>;
   /** For each required resource, the resources that require it and may still be running. */
@@ -100,7 +100,7 @@ export function newRound(input: ManagerInput): Round {
     evicted: new Map(),
     strays: placesOf(input, ({ strays }) => strays),
     remains: placesOf(input, ({ remains }) => remains ?? []),
-    reports,
+    removals: new Map(notable.flatMap((service) => (service.removal ? [[service.removal.index, service]] : []))),
     probedThrough: Math.min(...reports.map((lrm) => lrm.probedThrough)),
     lookedThrough: Math.min(...reports.map((lrm) => lrm.lookedThrough ?? Number.POSITIVE_INFINITY)),
     answers: new Map(
@@ -120,7 +120,7 @@ export function newRound(input: ManagerInput): Round {
 }
 
 function isNotable(service: ServiceRecord): boolean {
-  return service.state !== 'started' || service.requires.length > 0 || wasEvacuated(service);
+  return service.state !== 'started' || service.requires.length > 0 || wasEvacuated(service) || service.removing;
 }
 
 /** A report about a resource that the node no longer owns is stale. */

@@ -6,7 +6,7 @@ import type { ClusterOptions } from '../state/settings.js';
 import type { PlacedResource, PlacementContext, PlacementNode } from './context.js';
 import { vetoOf } from './objections.js';
 import type { Situation } from './query.js';
-import { situationOf } from './query.js';
+import { situationOf, turnOf } from './query.js';
 import type { ColocationSet } from './rules.js';
 import {
   closeness,
@@ -101,8 +101,10 @@ function candidates(context: PlacementContext): Candidate[] {
   const found: Candidate[] = [];
   for (const set of movable.sort((a, b) => compareText(a.sids[0] ?? '', b.sids[0] ?? ''))) {
     const sourceIndex = indexOf.get(set.source.nodeId) ?? 0;
-    for (const target of set.targets) {
-      if (vetoOf(set.situation, target) !== undefined) continue;
+    const permitted = set.targets.filter((target) => vetoOf(set.situation, target) === undefined);
+    const turn = Math.min(...permitted.map((target) => turnOf(set.situation, target)));
+    for (const target of permitted) {
+      if (turnOf(set.situation, target) > turn) continue;
       found.push({ set, target, sourceIndex, targetIndex: indexOf.get(target.nodeId) ?? 0 });
     }
   }

@@ -93,11 +93,11 @@ function isConcerned(
 
 /**
  * Returns how urgent the query is for one member; null if nothing about that member forbids the node. One that is not
- * moved must not keep the others down, and one that is down may always try its own node.
+ * moved must not keep the others down or on a bad node, and one that is down may always try its own node.
  */
 function urgencyOf({ query, asker }: Situation, { nodeId }: PlacementNode, member: PlacedResource): Urgency | null {
   if (member === asker) return !member.occupies && member.nodeId === nodeId ? null : query.urgency;
-  if (query.kind === 'start' || !member.isActive) return null;
+  if (query.kind === 'start' || (!member.isActive && query.urgency !== 'optional')) return null;
   return query.urgency === 'down' ? 'should-leave' : query.urgency;
 }
 

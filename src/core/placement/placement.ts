@@ -11,7 +11,7 @@ import { rulesKeep } from './filters.js';
 import type { Objection } from './objections.js';
 import { objectionsTo, penaltyOf } from './objections.js';
 import type { PlacementQuery, Situation } from './query.js';
-import { classOf, isOrigin, situationOf } from './query.js';
+import { classOf, isOrigin, situationOf, turnOf } from './query.js';
 import { whyNone } from './reasons.js';
 import { sparingNodes } from './room.js';
 
@@ -64,12 +64,14 @@ export function otherNodeFor(context: PlacementContext, sid: string): number | n
   return selectNode(context, { sid, kind: 'start', urgency: 'down', excludes }).nodeId;
 }
 
-/** A set that runs apart gathers on one of its own nodes if it can, because that takes the fewest moves. */
+/** A set that runs apart gathers on one of its own nodes, which takes the fewest moves, unless that has kept failing. */
 function mildest(situation: Situation, permitted: ReadonlyMap<PlacementNode, readonly Objection[]>): PlacementNode[] {
   const { query, homes, asker } = situation;
   const all = [...permitted.keys()];
-  const own =
-    query.urgency === 'joining' ? all.filter(({ nodeId }) => homes.has(nodeId) || nodeId === asker.nodeId) : [];
+  const isOwn = (node: PlacementNode): boolean =>
+    (homes.has(node.nodeId) || node.nodeId === asker.nodeId) &&
+    !permitted.get(node)?.some(({ kind }) => kind === 'failed-migration');
+  const own = query.urgency === 'joining' ? all.filter(isOwn) : [];
   return least(own.length > 0 ? own : all, (node) => penaltyOf(permitted.get(node) ?? []));
 }
 
@@ -112,11 +114,9 @@ function staying({ query, set, asker }: Situation, nodes: readonly PlacementNode
 }
 
 function best(situation: Situation, nodes: readonly PlacementNode[]): Choice | null {
-  const { context, set, asker, members } = situation;
+  const { context, set, asker } = situation;
   if (nodes.length === 0) return null;
-  // The targets of failed migrations take turns.
-  const failedIds = members.flatMap(({ failedTargetIds }) => failedTargetIds);
-  const due = failedIds.length === 0 ? nodes : least(nodes, ({ nodeId }) => failedIds.lastIndexOf(nodeId));
+  const due = least(nodes, (node) => turnOf(situation, node));
   const { by, byNode } = context.usage.scores(asker.load);
   const [node] = least(sparingNodes(situation, due), ({ nodeId }) => byNode.get(nodeId) ?? 0).sort(byName);
   assert(node !== undefined, 'scoring has dropped every node');

@@ -70,3 +70,8 @@ export function isOrigin({ asker, members }: Situation, nodeId: number): boolean
     member.originNodeId === nodeId || (headingFor(member) ?? nodeId) === nodeId;
   return asker.originNodeId === nodeId && members.every(returns);
 }
+
+/** The targets of failed migrations take turns. Returns -1 if none has failed there, and the most for the latest failure. */
+export function turnOf({ members }: Situation, { nodeId }: PlacementNode): number {
+  return members.reduce((turn, { failedTargetIds }) => Math.max(turn, failedTargetIds.lastIndexOf(nodeId)), -1);
+}

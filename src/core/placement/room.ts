@@ -12,7 +12,7 @@ import type { FilterKind } from './filters.js';
 import { lackOfFreeMemory, lackOfMemory } from './memory.js';
 import { vetoOf } from './objections.js';
 import type { Situation } from './query.js';
-import { situationOf } from './query.js';
+import { situationOf, turnOf } from './query.js';
 import type { ColocationSet } from './rules.js';
 
 /** Returns the sets that a rule keeps apart from this one. */
@@ -132,7 +132,7 @@ function arrange(search: Search, queue: readonly ColocationSet[], plan: Plan): R
   if (set === undefined) return firstMoves(context, plan);
   const here = context.placesOf(set);
   const situation = situationIn(context, set);
-  for (const node of nodesFor(context, set)) {
+  for (const node of nodesFor(context, set).toSorted((a, b) => turnOf(situation, a) - turnOf(situation, b))) {
     const { nodeId } = node;
     if (here.has(nodeId) || vetoOf(situation, node, solvedByLeaving) !== undefined) continue;
     if (!takeSteps(context, set, stepsForStarts)) return null;

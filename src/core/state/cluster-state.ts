@@ -196,6 +196,20 @@ export interface ServiceRecord extends ResourceSettings, ServiceMemo {
   readonly definedIndex?: number;
   /** A secret. Absent until a node is known to have it. */
   readonly tpm?: StoredTpm;
+  /**
+   * Holdfast has stopped it although it should run, and no operator has asked for anything since. So the log knows where
+   * it ran, and its restart does not wait for probes for ever. Absent if not.
+   */
+  readonly isInterrupted?: true;
+  /** Absent unless it was removed while it may have been running. */
+  readonly removal?: Removal;
+}
+
+export interface Removal {
+  /** Log index of the removal. What the same entry has added may replace the resource, and waits until it is gone. */
+  readonly index: number;
+  /** The resources that were started on it. They keep requiring it until it is gone, so that they stop first. */
+  readonly dependants: readonly string[];
 }
 
 /** A change of a definition that an agent has found on its node. */

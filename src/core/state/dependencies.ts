@@ -103,6 +103,16 @@ export function lostRequirement(
   return null;
 }
 
+/** True if nothing keeps the resource from running but requirements that an operator has left unmanaged. */
+export function lacksOnlyIgnored(state: ClusterState, { requires }: ServiceRecord): boolean {
+  const isIgnored = (sid: string): boolean =>
+    state.services[sid]?.requested === 'ignored' && !state.services[sid].removing;
+  const known: Findings = new Map();
+  return requires.every(
+    (sid) => firstFinding(state, sid, (each) => (isIgnored(each) ? null : obstacleTo(state, each)), known) === null,
+  );
+}
+
 /** Results of `firstFinding`, by sid. They are valid for one test, and only until the state changes. */
 export type Findings = Map<string, string | null>;
 
@@ -134,7 +144,9 @@ export function firstFinding(
 function obstacleTo(state: ClusterState, sid: string): string | null {
   const service = state.services[sid];
   if (service === undefined) return `it requires ${sid}, which does not exist`;
-  if (service.removing || service.requested !== 'started') return `it requires ${sid}, which is not requested to run`;
+  if (service.removing) return `it requires ${sid}, which is being removed`;
+  if (service.requested === 'ignored') return `it requires ${sid}, which is not managed`;
+  if (service.requested !== 'started') return `it requires ${sid}, which is not requested to run`;
   return service.state === 'error' ? `it requires ${sid}, which is in the error state` : null;
 }
 

@@ -88,6 +88,13 @@ export function storesTpm({ clusterVersion = 0 }: ClusterState): boolean {
   return clusterVersion >= tpmNeed.version;
 }
 
+/** The version that introduced `isInterrupted` and `removal` in a `ServiceRecord`, and probes before each failover. */
+export const startGateSince = 4;
+
+export function hasStartGate({ clusterVersion = 0 }: ClusterState): boolean {
+  return clusterVersion >= startGateSince;
+}
+
 /** The version that introduced `isToResume` in a `ServiceRecord`. */
 export const resumeSince = 3;
 

@@ -11,33 +11,32 @@ const longestDelayMs = 900_000;
 const maxFailedTargets = 128;
 const none: readonly number[] = [];
 
+/** The cause of a failure is assumed to last for this long, even if the resource has moved elsewhere since. */
+const rememberedMs = 3_600_000;
+
 /** Only the leader knows them. After a change of leader, a target may be tried once more. */
 export function failedTargetsOf({ memory: { failedTargets } }: ManagerInput, sid: string): readonly number[] {
-  return failedTargets.size === 0 ? none : (failedTargets.get(sid) ?? none);
+  return failedTargets.size === 0 ? none : (failedTargets.get(sid)?.nodeIds ?? none);
 }
 
 /** Records that the resource's migration has failed. A round may be repeated, so this counts each failure once. */
-export function noteFailedTarget({ sid, targetId, failedMoves }: ServiceRecord, input: ManagerInput): void {
+export function noteFailedTarget({ sid, uid, targetId }: ServiceRecord, input: ManagerInput): void {
   assert(targetId !== null, `${sid} has failed to migrate without a target`);
-  const earlier = failedTargetsOf(input, sid).slice(0, failedMoves);
-  input.memory.failedTargets.set(sid, [...earlier, targetId].slice(-maxFailedTargets));
+  const { failedTargets } = input.memory;
+  if (failedTargets.get(sid)?.uid === uid) return;
+  const nodeIds = [...failedTargetsOf(input, sid), targetId].slice(-maxFailedTargets);
+  failedTargets.set(sid, { nodeIds, uid, atMs: input.nowMs });
 }
 
-/** Forgets them once the resource has moved, and the rest of its set has joined it. */
-export function forgetFailedTargets({ state, rules, memory }: ManagerInput): void {
-  for (const sid of memory.failedTargets.keys()) {
-    const resource = state.services[sid];
-    const isApart = (other: string): boolean =>
-      state.services[other]?.state === 'started' && state.services[other].nodeId !== resource?.nodeId;
-    const isOver =
-      resource?.failedMoves === 0 && resource.state === 'started' && !rules.sets.get(sid)?.sids.some(isApart);
-    if (resource === undefined || isOver) memory.failedTargets.delete(sid);
-  }
+export function forgetFailedTargets({ state, memory: { failedTargets }, nowMs }: ManagerInput): void {
+  for (const [sid, { atMs }] of failedTargets)
+    if (nowMs - atMs >= rememberedMs || state.services[sid] === undefined) failedTargets.delete(sid);
 }
 
-/** Returns the number of failed moves, in which the first failures of all targets count as one. */
+/** Returns the number of consecutive failed moves, in which the first failures of all targets count as one. */
 export function failedRounds({ sid, failedMoves }: ServiceRecord, input: ManagerInput): number {
-  return Math.max(Math.min(1, failedMoves), failedMoves - Math.max(0, new Set(failedTargetsOf(input, sid)).size - 1));
+  const targets = new Set(failedTargetsOf(input, sid).slice(-failedMoves));
+  return failedMoves === 0 ? 0 : failedMoves - Math.max(0, targets.size - 1);
 }
 
 /**

@@ -9,7 +9,7 @@ import type { NodeSelection } from '../../placement/placement.js';
 import { selectNode } from '../../placement/placement.js';
 import type { Urgency } from '../../placement/query.js';
 import type { Command, ServiceRecord } from '../../state/cluster-state.js';
-import { allRequirementsOf, prioritiesOf, waitsFor } from '../../state/dependencies.js';
+import { allRequirementsOf, lostRequirement, prioritiesOf, waitsFor } from '../../state/dependencies.js';
 import { seeksNode } from '../../state/service-states.js';
 import { isWanted, movesLive } from '../input.js';
 import { limitsMemory } from '../memory/limit.js';
@@ -27,11 +27,11 @@ import {
   transition,
 } from '../round.js';
 import { resumeAtDeparture } from '../services/pauses.js';
-import { whyStartWaits } from '../services/requirements.js';
 import { backOffLeftMs } from './back-off.js';
 import type { Cause, Intent, Step } from './intents.js';
 import { causes, isIntent, queryOf } from './intents.js';
 import { reserveMemory } from './reservations.js';
+import { whyStartWaits } from './start-gate.js';
 
 const byUrgency: readonly Urgency[] = ['down', 'requested', 'must-leave', 'should-leave', 'joining', 'optional'];
 
@@ -139,6 +139,8 @@ function planMove(intent: Intent, round: Round): Step {
   // The other members have their own intents to come here.
   if (targetId === resource.nodeId) return null;
   const movers = moversOf(intent, members, targetId, round);
+  const lost = movers.has(resource) ? null : lostRequirement(round.input.state, resource, round.lost);
+  if (lost !== null) return intent.otherwise?.(lost) ?? null;
   // A set that is larger than the limit moves when nothing else does.
   const isOverLimit = round.moving > 0 && round.moving + movers.size > round.input.state.options.maxWorkers;
   if (cause.limit === 'workers' && isOverLimit) return null;
@@ -198,7 +200,10 @@ function moversOf(
     if (member.running && bases.some(staysBehind)) continue;
     const isInterrupted = bases.some((base) => !(movers.get(base) ?? base.state !== 'relocate'));
     const canMigrate = member.running && !isInterrupted && movesLive(member, hostOf(round, member));
-    movers.set(member, canMigrate && !intent.relocates?.(member, targetId));
+    const isLive = canMigrate && !intent.relocates?.(member, targetId);
+    // Without its requirement, it could not be started again.
+    if (isLive || !member.running || lostRequirement(round.input.state, member, round.lost) === null)
+      movers.set(member, isLive);
   }
   const scouts = [...movers].filter(
     ([member, isLive]) => isLive && member.failedMoves > 0 && member.requires.length === 0,

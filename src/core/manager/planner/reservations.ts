@@ -11,7 +11,7 @@ import { ageMs, isWanted } from '../input.js';
 import { limitsMemory } from '../memory/limit.js';
 import type { Round } from '../round.js';
 import { basesOf, mayRunUnreachable } from '../round.js';
-import { whyStartWaits } from '../services/requirements.js';
+import { whyStartWaits } from './start-gate.js';
 
 /** A resource keeps its memory this long while it waits for probes. That may never end, and must not keep others down. */
 const probingMs = 60_000;

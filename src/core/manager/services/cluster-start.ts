@@ -5,6 +5,7 @@
 
 import type { Command, ServiceRecord } from '../../state/cluster-state.js';
 import { lostRequirement } from '../../state/dependencies.js';
+import { votesOf } from '../../state/electorate.js';
 import { seeksNode } from '../../state/service-states.js';
 import type { ManagerInput } from '../input.js';
 import { isWanted } from '../input.js';
@@ -23,6 +24,8 @@ export function nodeWaitLeftMs({ state: { shutdown }, shutdownAgeMs = 0 }: Manag
 export function awaitsItsNode({ nodeId }: ServiceRecord, { input }: Round): boolean {
   const node = input.state.nodes[nodeId ?? 0];
   if (node === undefined || node.maintenance || node.state === 'gone' || nodeWaitLeftMs(input) === 0) return false;
+  // An operator has confirmed that it is off.
+  if (input.electorate.isForced && votesOf(input.electorate, [node.nodeId]) === 0) return false;
   // Its agent may be up before it can run anything, and one that is powering off will be back.
   const member = input.members.get(node.nodeId);
   if (member !== undefined) return !member.lrm.canRun && !input.witnessIds.includes(node.nodeId);

@@ -96,7 +96,8 @@ export function afterFailedStart(resource: ServiceRecord, round: Round, { detail
 
 export function whileInError(service: ServiceRecord, round: Round): Command | null {
   if (isToBeIgnored(service)) return ignore(service);
-  if (service.removing && service.stopFailed && !mayRunUnreachable(service, round)) return forget(service, round);
+  const isAbandoned = service.removing && service.stopFailed && !mayRunUnreachable(service, round);
+  if (isAbandoned && !isReplaced(service, round)) return forget(service, round);
   const isCleared = service.requested === 'disabled' || service.removing;
   const { retryErrors } = round.input.state.options;
   if ((isCleared || retryErrors) && provedDead(round.input.state, service.nodeId, service.bootId)) {
@@ -114,6 +115,11 @@ export function whileInError(service: ServiceRecord, round: Round): Command | nu
   // If it cannot be stopped although its storage is back, it is treated like any other resource.
   const rescue = endsByItself(service, round.input.loads) ? {} : evacuationOf(service);
   return transition(service, 'request_stop', service.nodeId, reason, { memo: { failedNodeIds: [], ...rescue } });
+}
+
+/** True if a resource that may be the same program under another name is waiting for this one to stop. */
+function isReplaced({ removal }: ServiceRecord, { services }: Round): boolean {
+  return removal !== undefined && services.some((other) => other.addedIndex === removal.index && isWanted(other));
 }
 
 /**

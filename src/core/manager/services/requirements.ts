@@ -74,7 +74,7 @@ function interruptionOf(required: ServiceRecord, isLocal: boolean, round: Round)
 }
 
 /** Returns why the resource must not be started yet, as a clause that could follow "because"; null if it may be. */
-export function whyStartWaits(service: ServiceRecord, round: Round): string | null {
+export function whyOrderWaits(service: ServiceRecord, round: Round): string | null {
   const { state } = round.input;
   const waits =
     waitsFor(state, service, (other) => findsNoNode(other, round)) ?? interruptedRequirement(service, round);

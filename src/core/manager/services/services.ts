@@ -8,10 +8,10 @@ import {
   type ServiceMemo,
   type ServiceRecord,
 } from '../../state/cluster-state.js';
-import { lostRequirement } from '../../state/dependencies.js';
+import { lacksOnlyIgnored, lostRequirement } from '../../state/dependencies.js';
 import { forcedStopSince, managesWorkloads } from '../../state/needed-version.js';
 import { type ServiceState, seeksNode } from '../../state/service-states.js';
-import { ageInViewMs, ageMs, isWanted, spreadsStarts, wasEvacuated } from '../input.js';
+import { ageMs, isWanted, spreadsStarts, wasEvacuated } from '../input.js';
 import { isEvicted } from '../memory/reboot.js';
 import { noteFailedTarget } from '../planner/back-off.js';
 import type { Intent, Step } from '../planner/intents.js';
@@ -26,6 +26,7 @@ import {
   forgetOrigin,
   hostOf,
   ignore,
+  isNodeLeaving,
   isProtected,
   isToBeIgnored,
   membersOf,
@@ -35,14 +36,14 @@ import {
   type Round,
   transition,
 } from '../round.js';
-import { afterVanishing, awaitArrival, vanishedFrom, vanishingOf, whyNotFound } from './adoption.js';
+import { afterVanishing, awaitArrival, vanishedFrom, vanishingOf } from './adoption.js';
 import { awaitsItsNode } from './cluster-start.js';
 import { leaveAfterCrashes } from './crashes.js';
 import { afterFailedStart, whileInError } from './failures.js';
 import { freezeLimitOf } from './freeze-limit.js';
 import { dropOrder, nextMove, requestedMove, whyRequestIsVoid } from './moves.js';
 import { noResume, resumeAtArrival } from './pauses.js';
-import { hasProbedFor, isKnownToBeStopped } from './probes.js';
+import { isKnownToBeStopped } from './probes.js';
 import { interruptedRequirement } from './requirements.js';
 
 /**
@@ -141,7 +142,7 @@ function whileSeekingNode(service: ServiceRecord, round: Round): Step {
   }
   const found = takeOver(service, round);
   if (found !== undefined) return found;
-  return whyNotFound(service, round) === null ? startIntent(service, round) : null;
+  return startIntent(service, round);
 }
 
 /** Returns the intent of a resource that waits for a node. */
@@ -208,10 +209,19 @@ function stopIfNeeded(service: ServiceRecord, round: Round): Command | null | un
   const { sid, nodeId } = service;
   const lasting = isWanted(service) ? lostRequirement(round.input.state, service, round.lost) : asRequested(service);
   // An agent before cluster version 3 stops in any order.
-  if (lasting !== null) return round.dependants.has(sid) ? null : transition(service, 'request_stop', nodeId, lasting);
+  if (lasting !== null && !runsOnIgnored(service, round))
+    return round.dependants.has(sid) ? null : transition(service, 'request_stop', nodeId, lasting);
   const reason = interruptedRequirement(service, round);
   if (reason === null) return undefined;
   return transition(service, 'request_stop', nodeId, reason, { memo: { maintenanceNodeId: originOf(service, round) } });
+}
+
+/** An operator ignores a requirement to work on it by hand. Its dependants keep running, but are not started again. */
+function runsOnIgnored(resource: ServiceRecord, round: Round): boolean {
+  const { sid } = resource;
+  const needsStart =
+    round.down.has(sid) || round.held.get(sid)?.role === 'requirement' || isNodeLeaving(resource, round);
+  return isWanted(resource) && !needsStart && lacksOnlyIgnored(round.input.state, resource);
 }
 
 /** True if its node is shutting down. What cannot be stopped there dies with the node, and is recovered after that. */
@@ -454,19 +464,7 @@ function whileRecovering(service: ServiceRecord, round: Round): Step {
   if (awaitsItsNode(service, round)) return transition(service, 'stopped', service.nodeId, shutDownReason);
   // Only `request_start` makes all nodes probe it.
   if (service.hasVanished) return transition(service, 'stopped', service.nodeId, vanishedFrom(service, round));
-  return awaitsProbe(service, round) ? null : startIntent(service, round);
-}
-
-/** A failover waits this long for a probe. One hung driver must not keep the resource down on all nodes. */
-const probeWaitMs = 10_000;
-
-/**
- * True while a member does not know whether the resource is running there, as after it has joined the view. The other
- * members have probed it long before, so an ordinary failover does not wait.
- */
-function awaitsProbe(service: ServiceRecord, { reports, input }: Round): boolean {
-  if (reports.every((report) => hasProbedFor(report, service))) return false;
-  return ageInViewMs(input.memory, service, input.nowMs) < probeWaitMs;
+  return startIntent(service, round);
 }
 
 // ---- left alone ----

@@ -95,7 +95,7 @@ function dispatch(state: ClusterState, command: Command, index: number): ApplyRe
     case 'resource-set':
       return setResource(state, command, index);
     case 'resource-remove':
-      return removeResource(state, command);
+      return removeResource(state, command, index);
     case 'resource-stop':
       return stopResource(state, command);
     case 'resource-move':

@@ -19,7 +19,7 @@ import {
 import { firstCycle } from '../dependencies.js';
 import { removeDevice, setDevice } from './fence-devices.js';
 import { noSuchGroup, setChannels, setOptions } from './policies.js';
-import { alreadyExists, changedResource, newResource, noSuchResource, waitsForItself } from './resources.js';
+import { alreadyExists, changedResource, newResource, noSuchResource, removalOf, waitsForItself } from './resources.js';
 
 export function applyBatch(state: ClusterState, parts: readonly BatchPart[], index: number): ApplyResult {
   const draft = copyState(state);
@@ -27,7 +27,11 @@ export function applyBatch(state: ClusterState, parts: readonly BatchPart[], ind
     const result = applyPart(draft, part, index);
     if (!result.ok) return result;
   }
-  const refusal = refuseCounts(draft) ?? refuseGrowth(state, draft) ?? refuseReferences(state, draft);
+  const refusal =
+    refuseCounts(draft) ??
+    refuseGrowth(state, draft) ??
+    refuseReferences(state, draft) ??
+    orderRemovals(state, draft, parts, index);
   if (refusal !== null) return refusal;
   for (const field of ['fenceDevices', 'channels'] as const) if (draft[field] === undefined) delete state[field];
   Object.assign(state, draft);
@@ -74,6 +78,38 @@ export function applyPart(state: ClusterState, part: BatchPart, index: number): 
     case 'fence-device-remove':
       return removeDevice(state, part.id);
   }
+}
+
+/** Records what has to wait for each removed resource, and what that has to wait for. */
+function orderRemovals(
+  before: ClusterState,
+  after: ClusterState,
+  parts: readonly BatchPart[],
+  index: number,
+): ApplyResult | null {
+  const sids = parts.flatMap((part) => (part.type === 'resource-remove' ? part.sid : []));
+  if (sids.length === 0) return null;
+  const remaining = Object.values(before.services).filter(
+    ({ sid, requires }) => requires.length > 0 && after.services[sid]?.removing === false,
+  );
+  for (const sid of sids) {
+    const [old, removed] = [before.services[sid], after.services[sid]];
+    const removal = old?.removing === false ? removalOf(before, old, remaining, index) : undefined;
+    if (removed === undefined || removal === undefined) continue;
+    after.services[sid] = { ...removed, removal };
+    for (const dependant of removal.dependants.flatMap((each) => after.services[each] ?? [])) {
+      const requires = [...new Set([...dependant.requires, sid])];
+      if (requires.length > limits.dependencies) return stopFirst(dependant.sid, sid);
+      after.services[dependant.sid] = { ...dependant, requires };
+    }
+  }
+  const cycle = firstCycle(after);
+  const at = cycle?.findLastIndex((sid) => sids.includes(sid)) ?? 0;
+  return cycle === null ? null : stopFirst(cycle[at - 1] ?? '', cycle[at] ?? '');
+}
+
+function stopFirst(dependant: string, sid: string): ApplyResult {
+  return refuse('HF_CONFLICT', `${sid} cannot be replaced while ${dependant} runs on it: stop ${dependant} first`);
 }
 
 function refuseCounts(state: ClusterState): ApplyResult | null {

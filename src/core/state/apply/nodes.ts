@@ -15,7 +15,7 @@ import {
 } from '../cluster-state.js';
 import type { Electorate } from '../electorate.js';
 import { devicesOf } from '../fence-devices.js';
-import { managesWorkloads } from '../needed-version.js';
+import { hasStartGate, managesWorkloads } from '../needed-version.js';
 import { mayRun, needsFencing } from '../service-states.js';
 import { noteReturn } from './cluster-shutdown.js';
 import { powerCycleInProgress, removeDevice } from './fence-devices.js';
@@ -112,6 +112,9 @@ export function fenceNode(state: ClusterState, command: Command & { type: 'node-
     fencedBootIds,
     ...(isCrash && { crashes: (node.crashes ?? 0) + 1 }),
   };
+  // The start of the cluster does not wait for a node that is confirmed to be off.
+  if (proof === 'operator' && state.shutdown?.phase === 'starting' && hasStartGate(state))
+    state.shutdown = { ...state.shutdown, boots: state.shutdown.boots.filter((each) => each.nodeId !== nodeId) };
   for (const service of Object.values(state.services)) {
     if (service.nodeId === nodeId && service.bootId === bootId && needsFencing(service.state)) {
       // The new uid makes the target of a move check again, because the resource may have arrived since its last

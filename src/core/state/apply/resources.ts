@@ -1,5 +1,6 @@
 /** Commands about resources: their settings, their requested state, and moves. */
 
+import type { Removal } from '../cluster-state.js';
 import {
   type ApplyResult,
   type ClusterState,
@@ -13,7 +14,7 @@ import {
   sizeOfResource,
 } from '../cluster-state.js';
 import { cycleThrough } from '../dependencies.js';
-import { managesWorkloads } from '../needed-version.js';
+import { hasStartGate, managesWorkloads } from '../needed-version.js';
 import { mayRun } from '../service-states.js';
 import { type ResourceSettings, settingDefaults } from '../settings.js';
 import { noSuchNode } from './nodes.js';
@@ -48,6 +49,16 @@ const blank: ServiceRecord = {
   addedIndex: 0,
   ...settingDefaults,
 };
+
+type Flag = 'rescue' | 'hasVanished' | 'isToResume' | 'wasForced' | 'isInterrupted' | 'removal';
+
+/** Copies the record only if it has such a field. V8 gives each such copy its own hidden class, which slows down every round. */
+export function without(service: ServiceRecord, names: readonly Flag[]): ServiceRecord {
+  if (names.every((name) => service[name] === undefined)) return service;
+  const copy = { ...service };
+  for (const name of names) delete copy[name];
+  return copy;
+}
 
 export function noSuchResource(sid: string): ApplyResult {
   return refuse('HF_NOT_FOUND', `there is no resource ${sid}: 'holdfast status' lists them`);
@@ -162,7 +173,7 @@ export function changedResource(
     return refuse('HF_ARGUMENT', `${sid} may have at most ${limits.parameters} parameters: remove some with --unset`);
   }
   return {
-    ...service,
+    ...(changes.requested === undefined && !changesIdentity ? service : without(service, ['isInterrupted'])),
     ...changes,
     parameters: Object.fromEntries(kept),
     // An edit is not an operator's request, so it leaves a stop as it is.
@@ -175,7 +186,11 @@ export function changedResource(
   };
 }
 
-export function removeResource(state: ClusterState, command: Command & { type: 'resource-remove' }): ApplyResult {
+export function removeResource(
+  state: ClusterState,
+  command: Command & { type: 'resource-remove' },
+  index: number,
+): ApplyResult {
   const { sid, purge } = command;
   const service = state.services[sid];
   if (service === undefined) return noSuchResource(sid);
@@ -188,16 +203,48 @@ export function removeResource(state: ClusterState, command: Command & { type: '
   if (first !== undefined && !purge) {
     return refuse('HF_CONFLICT', `${first.sid} depends on ${sid}: change it first, or remove ${sid} with --purge`);
   }
-  for (const dependant of dependants) {
-    state.services[dependant.sid] = {
-      ...dependant,
-      requires: dependant.requires.filter((other) => other !== sid),
-      after: dependant.after.filter((other) => other !== sid),
-    };
-  }
+  const removal = service.removing ? undefined : removalOf(state, service, dependants, index);
+  for (const dependant of dependants)
+    if (!removal?.dependants.includes(dependant.sid)) dropDependency(state, dependant, sid);
   if (purge) purgeFromRules(state, sid);
-  state.services[sid] = { ...service, removing: true, stopFailed: false };
+  // A second removal gives up the order. That is the way out if something cannot be stopped.
+  releaseDependants(state, service);
+  state.services[sid] = {
+    ...without(service, ['removal']),
+    removing: true,
+    stopFailed: false,
+    ...(removal && { removal }),
+  };
   return done;
+}
+
+/** @param others the resources that may have required it until now */
+export function removalOf(
+  state: ClusterState,
+  { sid, state: now, requested }: ServiceRecord,
+  others: readonly ServiceRecord[],
+  index: number,
+): Removal | undefined {
+  if (!hasStartGate(state) || !mayRun(now) || requested === 'ignored') return undefined;
+  return {
+    index,
+    dependants: others.flatMap((other) => (mayRun(other.state) && other.requires.includes(sid) ? other.sid : [])),
+  };
+}
+
+function releaseDependants(state: ClusterState, { sid, removal }: ServiceRecord): void {
+  for (const each of removal?.dependants ?? []) {
+    const dependant = state.services[each];
+    if (dependant !== undefined) dropDependency(state, dependant, sid);
+  }
+}
+
+function dropDependency({ services }: ClusterState, dependant: ServiceRecord, sid: string): void {
+  const [requires, after] = [
+    dependant.requires.filter((other) => other !== sid),
+    dependant.after.filter((other) => other !== sid),
+  ];
+  services[dependant.sid] = { ...dependant, requires, after };
 }
 
 /** Also removes the rules that have no resource left. */
@@ -220,7 +267,12 @@ export function stopResource(state: ClusterState, command: Command & { type: 're
       `${sid} is ignored, so Holdfast does not stop it: manage it again with 'holdfast set ${sid} --state started'`,
     );
   }
-  state.services[sid] = { ...service, requested: 'stopped', stopTimeoutS: timeoutS, stopFailed: false };
+  state.services[sid] = {
+    ...without(service, ['isInterrupted']),
+    requested: 'stopped',
+    stopTimeoutS: timeoutS,
+    stopFailed: false,
+  };
   return done;
 }
 
@@ -251,6 +303,7 @@ export function forgetService(state: ClusterState, sid: string, expectUid: numbe
   if (service.uid !== expectUid || !service.removing || (mayRun(service.state) && !isGivenUp)) {
     return refuse('HF_CONFLICT', `${sid} is not stopped yet`);
   }
+  releaseDependants(state, service);
   delete state.services[sid];
   return done;
 }

@@ -17,10 +17,10 @@ import {
   sizeOfResource,
   unmanagedIsGone,
 } from '../cluster-state.js';
-import { managesWorkloads, tracksOwnership } from '../needed-version.js';
+import { hasStartGate, managesWorkloads, tracksOwnership } from '../needed-version.js';
 import { isTransition, mayRun } from '../service-states.js';
 import { tpmClaimUidOf, tpmSourceOf } from '../tpm.js';
-import { noSuchResource } from './resources.js';
+import { noSuchResource, without } from './resources.js';
 
 type Move = Command & { type: 'service-state' };
 
@@ -44,7 +44,8 @@ export function moveService(state: ClusterState, command: Move, index: number): 
   const { hasVanished, isToResume: wasToResume } = service;
   const { isToResume = wasToResume, ...memo } = command.memo;
   state.services[command.sid] = {
-    ...without(service, ['rescue', 'hasVanished', 'isToResume', 'wasForced']),
+    ...without(service, ['rescue', 'hasVanished', 'isToResume', 'wasForced', 'isInterrupted']),
+    ...(isInterruption(state, service, command) && { isInterrupted: true }),
     ...(hasVanished && !endsSearch(service, command) && { hasVanished }),
     ...(isToResume && !isLeftToOperator(service, command) && { isToResume }),
     ...memo,
@@ -64,14 +65,10 @@ export function moveService(state: ClusterState, command: Move, index: number): 
   return done;
 }
 
-type Flag = 'rescue' | 'hasVanished' | 'isToResume' | 'wasForced';
-
-/** Copies the record only if it has such a field. V8 gives each such copy its own hidden class, which slows down every round. */
-function without(service: ServiceRecord, names: readonly Flag[]): ServiceRecord {
-  if (names.every((name) => service[name] === undefined)) return service;
-  const copy = { ...service };
-  for (const name of names) delete copy[name];
-  return copy;
+function isInterruption(state: ClusterState, before: ServiceRecord, { state: next }: Move): boolean {
+  const isDown = next === 'stopped' || next === 'request_start' || next === 'request_start_balance';
+  const hasRun = mayRun(before.state) || before.state === 'recovery' || before.isInterrupted === true;
+  return isDown && hasRun && before.requested === 'started' && hasStartGate(state);
 }
 
 function endsSearch({ state, requested }: ServiceRecord, command: Move): boolean {

@@ -1,0 +1,47 @@
+/** The one gate before every start that the manager assigns, whatever its cause. */
+
+import type { ServiceRecord } from '../../state/cluster-state.js';
+import { list } from '../../text.js';
+import type { Round } from '../round.js';
+import { mayRunUnreachable, nameOf } from '../round.js';
+import { whyNotFound } from '../services/adoption.js';
+import { awaitedProbes } from '../services/probes.js';
+import { whyOrderWaits } from '../services/requirements.js';
+
+type Check = (resource: ServiceRecord, round: Round) => string | null;
+
+const checks: readonly Check[] = [whyUnprobed, whyUnknown, whyNotFound, whyNotReplaced, whyOrderWaits];
+
+/** Returns why the resource must not be started yet, as a clause that could follow "because"; null if it may be. */
+export function whyStartWaits(resource: ServiceRecord, round: Round): string | null {
+  for (const check of checks) {
+    const reason = check(resource, round);
+    if (reason !== null) return reason;
+  }
+  return null;
+}
+
+/** A relocated resource ran on its node until a moment ago, and every second of waiting is downtime. */
+function whyUnprobed(resource: ServiceRecord, round: Round): string | null {
+  const names = resource.state === 'relocate' ? [] : awaitedProbes(resource, round).map((id) => nameOf(round, id));
+  return names.length === 0 ? null : `it is not known yet whether it is already running on ${list(names)}`;
+}
+
+export function whyUnknown(resource: ServiceRecord, round: Round): string | null {
+  if (!mayRunUnreachable(resource, round)) return null;
+  const name = nameOf(round, resource.nodeId);
+  return `it may still be running on ${name}, where it was unmanaged: ${howToProve(name)}`;
+}
+
+export function howToProve(name: string): string {
+  return `bring ${name} back, or power it off and run 'holdfast confirm-off ${name}'`;
+}
+
+/** A renamed resource is the same program, and no probe need notice that. */
+function whyNotReplaced({ addedIndex }: ServiceRecord, { removals }: Round): string | null {
+  const removed = removals.get(addedIndex);
+  if (removed === undefined) return null;
+  const { sid, stopFailed } = removed;
+  const remedy = stopFailed ? `: stop that manually, and run 'holdfast remove ${sid}' again` : '';
+  return `it may replace ${sid}, which was removed by the same change and has not stopped yet${remedy}`;
+}
