@@ -2,7 +2,8 @@
 
 import { ClusterChanges } from '../../src/control/changes/cluster-changes.js';
 import { parseMutation } from '../../src/control/changes/table.js';
-import { follow, noteCondition } from '../../src/core/lrm/lrm.js';
+import { follow } from '../../src/core/lrm/follow.js';
+import { observe } from '../../src/core/lrm/lrm.js';
 import { newResource } from '../../src/core/state/apply/resources.js';
 import type { ServiceRecord } from '../../src/core/state/cluster-state.js';
 import type { ResourceDriver } from '../../src/ports/resource-driver.js';
@@ -49,16 +50,18 @@ export async function additionMs(services: number): Promise<number> {
   const leader = world.leader()?.agent;
   if (leader == null) throw new Error('the cluster of the benchmark has no leader');
   const followers = world.nodes.flatMap(({ agent }) => (agent === null || agent === leader ? [] : agent));
-  const followersS = meter(followers);
   const changes = new ClusterChanges(leader, new Map([['vm', newDriver()]]));
-  const beforeS = cpuS();
-  for (let i = 0; i < additions; i++) {
-    const sid = sidOf(services + i);
+  const add = async (sid: string): Promise<void> => {
     const answer = changes.mutate(parseMutation('/v1/resources', '', { sid }));
     const runs = world.runUntil(() => world.state.services[sid]?.running === true, world.nowMs + 60_000);
     const [, isRunning] = await Promise.all([answer, runs]);
     if (!isRunning) throw new Error(`${sid} does not run`);
-  }
+  };
+  // `populate` has bypassed the log, so the first addition builds the indexes that commits keep current.
+  await add(sidOf(services + additions));
+  const followersS = meter(followers);
+  const beforeS = cpuS();
+  for (let i = 0; i < additions; i++) await add(sidOf(services + i));
   return ((cpuS() - beforeS - followersS()) * 1_000) / additions;
 }
 
@@ -76,10 +79,9 @@ function populate({ nodes, state }: World, services: number): void {
     const { log } = agent.node;
     log.committed = { ...log.committed, services: Object.fromEntries(records.map((each) => [each.sid, each])) };
     follow(lrm, log.committed, log.record.commitIndex);
-    for (const local of lrm.services.values()) {
-      local.condition = local.service.nodeId === lrm.selfId ? 'running' : 'stopped';
+    for (const local of lrm.resources.values()) {
+      observe(lrm, local, local.record.nodeId === lrm.selfId ? 'seen-running' : 'ended');
       local.nextMonitorMs = clock.bootMs() + monitorIntervalMs;
-      noteCondition(lrm, local);
     }
   }
 }

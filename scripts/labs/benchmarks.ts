@@ -2,10 +2,10 @@
 
 import { Foresight } from '../../src/core/explain/loss.js';
 import type { ManagerInput } from '../../src/core/manager/input.js';
-import { inOrder, newManagerMemory } from '../../src/core/manager/input.js';
+import { newManagerMemory } from '../../src/core/manager/input.js';
 import { decide } from '../../src/core/manager/manager.js';
-import { compileRules } from '../../src/core/placement/compiled-rules.js';
-import type { Heartbeat, LrmResult } from '../../src/core/protocol/messages.js';
+import { ResourceIndex } from '../../src/core/manager/resource-index.js';
+import type { Entry, Heartbeat, LrmResult } from '../../src/core/protocol/messages.js';
 import { apply } from '../../src/core/state/apply/apply.js';
 import { type ClusterState, type Command, emptyState } from '../../src/core/state/cluster-state.js';
 import { type ResourceSettings, settingDefaults } from '../../src/core/state/settings.js';
@@ -140,7 +140,7 @@ export function managerRounds(nodes: number, services: number): ManagerFigures {
 export function foresights(nodes: number, services: number): readonly number[] {
   const world = managerWorld(nodes, services);
   settle(world, () => undefined);
-  const input = inputOf(world, newManagerMemory());
+  const input = { ...inputOf(world, newManagerMemory()), ...followed(world) };
   const times: number[] = [];
   const timed = <Result>(work: () => Result): Result => {
     const before = performance.now();
@@ -160,12 +160,21 @@ interface ManagerWorld {
   readonly nodes: number;
   absent: number | null;
   index: number;
-  /** They are compiled only once, as in the agent, because no configuration changes. */
-  compiled: Pick<ManagerInput, 'rules' | 'order'> | null;
+  /** It is kept between rounds, as in the agent. */
+  readonly resources: ResourceIndex;
+  /** The entries that it has not seen yet. */
+  readonly unseen: Entry[];
 }
 
 function managerWorld(nodes: number, services: number): ManagerWorld {
-  const world: ManagerWorld = { state: emptyState(), nodes, absent: null, index: 0, compiled: null };
+  const world: ManagerWorld = {
+    state: emptyState(),
+    nodes,
+    absent: null,
+    index: 0,
+    resources: new ResourceIndex(),
+    unseen: [],
+  };
   for (let nodeId = 1; nodeId <= nodes; nodeId++) {
     run(world, { type: 'node-up', nodeId, name: `node${nodeId}`, bootId: `b${nodeId}`, fenceBoundMs: 60_000 });
   }
@@ -188,6 +197,7 @@ function newService(sid: string, nodeId: number, index: number): ClusterState['s
 
 function run(world: ManagerWorld, command: Command): void {
   apply(world.state, command, ++world.index);
+  world.unseen.push({ index: world.index, epoch: 1, wallMs: 0, command, origin: null });
 }
 
 /**
@@ -199,12 +209,17 @@ function settle(world: ManagerWorld, tell: (ms: number) => void): void {
   for (let round = 0; round < 1_000; round++) {
     const input = inputOf(world, memory);
     const before = performance.now();
-    const commands = decide(input);
+    const commands = decide({ ...input, ...followed(world) });
     tell(performance.now() - before);
     if (commands.length === 0) return;
     for (const command of commands) run(world, command);
   }
   throw new Error('the manager still decides something after 1000 rounds');
+}
+
+function followed({ state, index, resources, unseen }: ManagerWorld): Pick<ManagerInput, 'index' | 'rules'> {
+  resources.follow(state, index, unseen.splice(0));
+  return { index: resources, rules: resources.rules };
 }
 
 const gib = 1024 ** 3;
@@ -215,21 +230,13 @@ function inputOf(world: ManagerWorld, memory: ManagerInput['memory']): ManagerIn
   const present = ids.filter((nodeId) => nodeId !== absent);
   const results = resultsOf(state);
   const takeoverMs = 1_000_000;
-  world.compiled ??= {
-    rules: compileRules({
-      rules: [],
-      groups: [],
-      services: Object.values(state.services),
-      nodeNames: ids.map((nodeId) => `node${nodeId}`),
-    }),
-    order: inOrder(state),
-  };
   return {
     state,
     electorate: {
       ...{ nodes: ids.map((nodeId) => ({ nodeId, name: `node${nodeId}`, votes: 1 })), expectedVotes: ids.length },
     },
-    ...world.compiled,
+    index: world.resources,
+    rules: world.resources.rules,
     members: new Map(present.map((nodeId) => [nodeId, heartbeatOf(nodeId, results.get(nodeId) ?? [])])),
     newcomers: new Map(),
     usableVersion: protocolVersion,

@@ -1,5 +1,6 @@
 /** Builds the `NodeReport` that this node sends with its heartbeats, and decides when the next one is due. */
 
+import { awakeOf } from '../core/lrm/lrm.js';
 import { asksForReset } from '../core/manager/unstoppable.js';
 import { deviceProblems } from '../core/node/fence-devices/checks.js';
 import type { ClusterPart, LocalNode } from '../core/node/local-node.js';
@@ -106,7 +107,7 @@ export class NodeReporter {
     const last = cluster?.heartbeats.report;
     if (loads === null || !cluster || !last || clock.bootMs() - this.#recountedMs < recountMs) return null;
     this.#recountedMs = clock.bootMs();
-    if (!cluster.lrm.mine.some(asksForReset)) return null;
+    if (!awakeOf(cluster.lrm).some(asksForReset)) return null;
     try {
       const otherGuests = loads.otherGuests(guestsOf(cluster.lrm));
       return otherGuests === last.otherGuests ? null : { ...last, otherGuests };
@@ -139,7 +140,7 @@ export class NodeReporter {
       const node = meter.node();
       // The meter has no figures yet, so the next tick retries.
       if (node === null) return null;
-      const services = meter.services(lrm.mine);
+      const services = meter.services([...lrm.mine.values()]);
       this.#measurement = {
         sinceIndex: this.#measuredIndex,
         node,
@@ -160,5 +161,5 @@ export class NodeReporter {
 
 /** A VM that is migrating here already has a process. */
 function guestsOf({ mine, incoming }: ClusterPart['lrm']): readonly ServiceRecord[] {
-  return [...mine, ...incoming];
+  return [...mine.values(), ...incoming];
 }

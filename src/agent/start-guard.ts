@@ -9,6 +9,7 @@
 import { committedAfter, type Log } from '../core/log/log.js';
 import { isMine, type Lrm } from '../core/lrm/lrm.js';
 import { rightsOf } from '../core/lrm/standing.js';
+import { isRunning } from '../core/lrm/states.js';
 import type { LocalNode } from '../core/node/local-node.js';
 import { isEnding } from '../core/node/shutdown/shutdown.js';
 import type { Effect } from '../core/protocol/effects.js';
@@ -27,8 +28,8 @@ export class StartRulings {
   readonly #guard: StartGuard;
   /** By sid. With thousands of resources, making all of them again after each commit would take most of the CPU time. */
   readonly #rulings = new Map<string, StartRuling>();
-  /** The resources that are not refused, although the LRM does not count them as this node's. */
-  readonly #leaving = new Set<string>();
+  /** This node's resources that are not allowed, and those of other nodes that are not refused. */
+  readonly #unsettled = new Set<string>();
   /** What the rulings were made from. The LRM replaces `idle` whenever anything in it changes. */
   #basis: { state: ClusterState; index: number; idle: Lrm['idle']; isGivingUp: boolean } | null = null;
   #repeatAtMs = 0;
@@ -54,8 +55,9 @@ export class StartRulings {
     };
     const before = this.#basis;
     this.#basis = basis;
-    const isContinued = before?.state === committed && nowMs < this.#repeatAtMs;
-    const isSameLrm = basis.idle !== null && basis.idle === before?.idle && basis.isGivingUp === before.isGivingUp;
+    const isContinued =
+      before?.state === committed && basis.isGivingUp === before.isGivingUp && nowMs < this.#repeatAtMs;
+    const isSameLrm = basis.idle !== null && basis.idle === before?.idle;
     const starts = effects.filter((effect) => effect.type === 'operate').filter((each) => each.operation === 'start');
     if (isContinued && isSameLrm && basis.index === before.index && starts.length === 0) return;
     const commanded = isContinued ? commandedAfter(node.log, before.index) : null;
@@ -69,26 +71,29 @@ export class StartRulings {
     for (const { service } of starts) this.#guard.admitOwnStart(service.sid);
   }
 
-  /** Without a commit, only the verdict on a resource that is here, or has just been, can change. */
+  /** Without a commit, the verdict on a resource that simply runs here, or belongs elsewhere, stays the same. */
   #withNewVerdict(node: LocalNode): string[] {
     const { services } = node.log.committed;
     const isNew = (service: ServiceRecord): boolean =>
       verdictOf(node, service) !== this.#rulings.get(service.sid)?.verdict;
-    const leaving = [...this.#leaving].flatMap((sid) => services[sid] ?? []);
-    return [...leaving.filter(isNew), ...(node.cluster?.lrm.mine ?? []).filter(isNew)].map(({ sid }) => sid);
+    const sids = [...this.#unsettled, ...(node.cluster?.lrm.awake ?? [])];
+    return sids
+      .flatMap((sid) => services[sid] ?? [])
+      .filter(isNew)
+      .map(({ sid }) => sid);
   }
 
   #ruleOnAll(node: LocalNode, nowMs: number): void {
     this.#repeatAtMs = nowMs + repeatMs;
     this.#rulings.clear();
-    this.#leaving.clear();
+    this.#unsettled.clear();
     for (const sid of Object.keys(node.log.committed.services)) this.#ruleOn(node, sid);
   }
 
   #ruleOn(node: LocalNode, sid: string): void {
     const { committed } = node.log;
     const service = committed.services[sid];
-    this.#leaving.delete(sid);
+    this.#unsettled.delete(sid);
     if (service === undefined || service.state === 'ignored') {
       const { definition = '' } = service ?? {};
       if (definition === '') this.#rulings.delete(sid);
@@ -99,7 +104,7 @@ export class StartRulings {
     const refusal = refusalOf(service, committed, node.options.bootId);
     const volumes = service.definition !== '' && { volumes: volumePolicyOf(service) };
     this.#rulings.set(sid, { sid, definition: service.definition, verdict, refusal, ...volumes });
-    if (verdict !== 'refuse' && !(node.cluster && isMine(node.cluster.lrm, service))) this.#leaving.add(sid);
+    if (verdict !== (node.cluster && isMine(node.cluster.lrm, service) ? 'allow' : 'refuse')) this.#unsettled.add(sid);
   }
 }
 
@@ -118,14 +123,14 @@ function isGivingUp(node: LocalNode): boolean {
 
 function verdictOf(node: LocalNode, service: ServiceRecord): StartRuling['verdict'] {
   const { cluster, options } = node;
-  const local = cluster?.lrm.services.get(service.sid);
+  const local = cluster?.lrm.resources.get(service.sid);
   const operation = local?.operationId == null ? null : cluster?.lrm.operations.get(local.operationId)?.operation;
   if (operation === 'start') return service.definition === '' ? 'allow' : 'prepare';
   const isToRunHere = service.bootId === options.bootId && (service.state === 'started' || service.state === 'freeze');
   if (!isToRunHere || isGivingUp(node) || operation === 'stop' || operation === 'migrate') return 'refuse';
-  if (local?.condition === 'running') return 'allow';
+  if (local !== undefined && isRunning(local)) return 'allow';
   // After a failure, the manager may assign it to another node without asking for a stop.
-  return local === undefined || local.failure === null ? 'keep' : 'refuse';
+  return local === undefined || local.request.failure === null ? 'keep' : 'refuse';
 }
 
 function refusalOf({ sid, state, nodeId, bootId }: ServiceRecord, { nodes }: ClusterState, ownBootId: string): string {

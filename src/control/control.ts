@@ -96,7 +96,7 @@ export interface AgentControl {
   readonly isCurrent: boolean;
   readonly reports: NodeReports;
   readonly changes: Pick<ClusterChanges, 'mutate' | 'preview' | 'previewAll' | 'rehearse'>;
-  readonly configuration: Pick<Configuration, keyof Configuration>;
+  readonly configuration: Pick<Configuration, 'export' | 'preview' | 'apply'>;
   /** @throws HF_CONFLICT unless this is a Proxmox VE host */
   proxmox(): ProxmoxControl;
   /** @throws HF_NOT_FOUND */

@@ -147,3 +147,14 @@ export function sortedUnique(texts: readonly string[]): string[] {
 }
 
 export const maxListed = 4;
+
+/** Sorts by type, and then numbers by value before everything else alphabetically: `vm:101` comes before `vm:1000`. */
+export function compareSids(a: string, b: string): number {
+  const nameAt = a.indexOf(':') + 1;
+  if (!b.startsWith(a.slice(0, nameAt))) return compareText(a, b);
+  const numberOf = (sid: string): number => {
+    const number = Number(sid.slice(nameAt));
+    return Number.isFinite(number) ? number : Number.MAX_VALUE;
+  };
+  return Math.sign(numberOf(a) - numberOf(b)) || compareText(a, b);
+}

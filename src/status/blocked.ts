@@ -2,6 +2,7 @@
 
 import { type BlockedResource, blockedResources, nodesToEmpty, sentenceOn } from '../core/explain/blocked.js';
 import type { ManagerInput } from '../core/manager/input.js';
+import { indexed } from '../core/manager/resource-index.js';
 import { newRound, type Round } from '../core/manager/round.js';
 import type { LocalNode } from '../core/node/local-node.js';
 import { managerInput } from '../core/node/manager-turn.js';
@@ -33,7 +34,7 @@ export function blockedIn(
  */
 export function warningsAfter(input: ManagerInput, command: Command & { readonly type: 'node-maintenance' }): string[] {
   const { after } = tryOut(input.state, command);
-  const staying = blockedResources(newRound({ ...input, state: after })).get(command.nodeId) ?? [];
+  const staying = blockedResources(newRound({ ...input, state: after, ...indexed(after) })).get(command.nodeId) ?? [];
   return textsOf(blockedProblems(after.nodes[command.nodeId]?.name ?? '', staying));
 }
 

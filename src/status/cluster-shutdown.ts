@@ -1,7 +1,7 @@
 /** Describes the shutdown or start of the whole cluster, for `holdfast cluster shutdown` and `start`, and for the warnings. */
 
 import { isPending } from '../core/manager/cluster-shutdown.js';
-import { isWanted } from '../core/manager/input.js';
+import { isWanted, servicesOf } from '../core/manager/input.js';
 import { answerOfHost, hostOf, nameOf, newRound, type Round } from '../core/manager/round.js';
 import { awaitsItsNode, nodeWaitLeftMs } from '../core/manager/services/cluster-start.js';
 import type { ClusterPart, LocalNode } from '../core/node/local-node.js';
@@ -51,13 +51,13 @@ export function shutdownWarnings(node: LocalNode, cluster: ClusterPart, nowMs: n
 function factsOf(round: Round, { progress }: ClusterPart): Facts {
   const { state, members } = round.input;
   const { shutdown } = state;
-  const wanted = round.services.filter(isWanted);
+  const wanted = servicesOf(round.input).filter(isWanted);
   const isUp = ({ state, running }: ServiceRecord): boolean => state === 'migrate' || (state === 'started' && running);
   const awaited = wanted.filter((service) => !isUp(service) && awaitsItsNode(service, round));
   return {
     phase: shutdown?.phase ?? 'running',
     settings: shutdown === undefined ? null : settingsOf(shutdown),
-    running: round.services
+    running: servicesOf(round.input)
       .filter((service) => mayRun(service.state) && !provedDead(state, service.nodeId, service.bootId))
       .map((service) => ({ sid: service.sid, node: nameOf(round, service.nodeId), problem: whyStuck(service, round) })),
     forcedOff: wanted.flatMap(({ sid, wasForced }) => (wasForced ? sid : [])),

@@ -103,6 +103,10 @@ function none(why: Problem): BoundAdvice {
   return { boundMs: null, failoverMs: null, costs: [], ...why };
 }
 
+/** The agents need up to this long to see which end of a link loses packets. */
+const lossSeenMs = 20_000;
+const lossyLink = 'a healthy node may be reset if another one loses packets, before the agents can tell which it is';
+
 function advice(node: LocalNode, input: BudgetInput, budget: Budget): BoundAdvice {
   const { options, log } = node;
   const { fenceBoundMs: boundMs, takeoverMs: failoverMs, leaseMs } = budget;
@@ -112,6 +116,7 @@ function advice(node: LocalNode, input: BudgetInput, budget: Budget): BoundAdvic
     `a node is reset if its agent hangs for ${s(leaseMs - echoAgeMs)}, or is not back within ${s(cleanMs)} of a restart or ${s(crashMs)} of a crash`,
     `all nodes with resources are reset if the network and the heartbeat disk fail together for ${s(leaseMs - echoAgeMs)}`,
     ...(log.committed.options.isolated === 'keep' ? [] : [isolation]),
+    ...(leaseMs < 2 * lossSeenMs ? [lossyLink] : []),
   ];
   const set = `run 'holdfast options fence-bound=${boundMs / 1_000}'`;
   const remedy =

@@ -56,7 +56,7 @@ export class LossForecast {
       return;
     }
     const input = managerInput(node, cluster, nowMs);
-    if (input.order.length <= servicesAtOnce) {
+    if (input.index.order.length <= servicesAtOnce) {
       for (const nodeId of members) this.#losses.set(nodeId, summaryOf(lossOf(input, nodeId)));
       return;
     }
@@ -64,7 +64,7 @@ export class LossForecast {
     const [next, ...later] = left.length > 0 ? left : members;
     if (next !== undefined) this.#foresight = new Foresight(input, next);
     this.#waiting = later;
-    if (later.length > 0) this.#dueMs = nowMs + input.order.length * pausePerServiceMs;
+    if (later.length > 0) this.#dueMs = nowMs + input.index.order.length * pausePerServiceMs;
   }
 
   #step(foresight: Foresight): void {

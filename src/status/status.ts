@@ -9,7 +9,9 @@ import { untilTakeoverMs } from '../core/fencing/takeover.js';
 import { largePacketProblems } from '../core/links/large-packets.js';
 import { protocolOf } from '../core/log/compatibility.js';
 import { isLive, isQuorate, loadsOf } from '../core/log/membership.js';
-import { isMine, type LocalService } from '../core/lrm/lrm.js';
+import type { LocalResource } from '../core/lrm/local-resource.js';
+import { isMine } from '../core/lrm/lrm.js';
+import { conditionOf, isRunning } from '../core/lrm/states.js';
 import { newRound, type Round } from '../core/manager/round.js';
 import { isIsolated } from '../core/node/heartbeat-disk/isolation.js';
 import type { ClusterPart, LocalNode } from '../core/node/local-node.js';
@@ -301,8 +303,8 @@ function serviceStatus(cluster: ClusterPart | null, service: ServiceRecord, deta
 }
 
 /** Returns what the LRM of this node knows about the resource, if the resource is here. */
-function localServiceOf(cluster: ClusterPart | null, service: ServiceRecord): LocalService | undefined {
-  return cluster !== null && isMine(cluster.lrm, service) ? cluster.lrm.services.get(service.sid) : undefined;
+function localServiceOf(cluster: ClusterPart | null, service: ServiceRecord): LocalResource | undefined {
+  return cluster !== null && isMine(cluster.lrm, service) ? cluster.lrm.resources.get(service.sid) : undefined;
 }
 
 /**
@@ -353,8 +355,8 @@ function serviceDetail(
     case 'started': {
       if (hasRebooted(cluster, service)) return 'not running, because its node has rebooted';
       const local = localServiceOf(cluster, service);
-      if (local?.condition === 'broken' && local.detail !== '') return `starting: ${local.detail}`;
-      if (local?.startFailure && local.condition !== 'running') return `starting: ${local.startFailure}`;
+      if (local && conditionOf(local) === 'broken' && local.detail !== '') return `starting: ${local.detail}`;
+      if (local?.request.startFailure && !isRunning(local)) return `starting: ${local.request.startFailure}`;
       const ended = reported(cluster, service, 'down');
       const isHandedOver = cluster !== null && service.nodeId === cluster.selfId && isIsolated(cluster);
       if (ended !== undefined) return isHandedOver ? 'stopped, because this node is isolated' : `restarting: ${ended}`;

@@ -17,7 +17,7 @@ import {
 import { planAdd, planRemove, planSet, planStop } from '../../src/control/changes/resources.js';
 import { objectionIn } from '../../src/core/explain/preview.js';
 import type { ManagerInput } from '../../src/core/manager/input.js';
-import { inOrder } from '../../src/core/manager/input.js';
+import { indexed } from '../../src/core/manager/resource-index.js';
 import { compileRules } from '../../src/core/placement/compiled-rules.js';
 import type { LrmReport, Obstacle } from '../../src/core/protocol/messages.js';
 import { apply } from '../../src/core/state/apply/apply.js';
@@ -101,7 +101,7 @@ class Cluster {
       ...new ManagerWorld(0).input(),
       state: this.state,
       rules: compileRules(ruleInput(this.state, this.context.nodeNames)),
-      order: inOrder(this.state),
+      index: indexed(this.state).index,
       members: new Map(online.map(({ nodeId }) => [nodeId, heartbeat(nodeId, this.lrms.get(nodeId))])),
       loads: new Map([...this.obstacles].map(([nodeId, obstacles]) => [nodeId, { ...report, obstacles }])),
     };

@@ -110,7 +110,7 @@ t.test('agents that cannot continue hand over their watchdogs, so their successo
 
 t.test('the status answers although the placement code throws', async (t) => {
   const world = await clusterAtHome(1, 3, { hasPulseDisk: false });
-  Object.defineProperty(world.node(3).agent?.node.cluster?.manager, 'compiled', { value: null });
+  Object.defineProperty(world.node(3).agent?.node.cluster?.manager, 'index', { value: null });
   t.equal(statusOf(world.node(3)).services.length, 3);
   t.match(aboutAgents(world), [{ text: 'this status is incomplete because of a bug' }]);
 });

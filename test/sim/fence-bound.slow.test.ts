@@ -139,7 +139,7 @@ t.test(
 t.test('the shortest safe bound is recommended only with a working heartbeat disk', async (t) => {
   const adviceIn = (world: World) => controlOf(world.node(1)).reports.timing().shortestBound;
   const world = await cluster(1);
-  t.match(adviceIn(world), { boundMs: 14_000, failoverMs: 15_015, remedy: /fence-bound=14/, costs: { length: 3 } });
+  t.match(adviceIn(world), { boundMs: 14_000, failoverMs: 15_015, remedy: /fence-bound=14/, costs: { length: 4 } });
   t.equal(statusOf(world.node(1)).shorterBound?.boundMs, 14_000);
   await setBound(world, 14);
   t.equal(statusOf(world.node(1)).shorterBound, undefined);

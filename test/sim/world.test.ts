@@ -516,7 +516,7 @@ t.test('the probe of a restarted agent waits for a slow start that its predecess
   world.request('node2', { ...add('vm:1'), nodeId: 1 }).catch(() => undefined);
   await world.runFor(2_000);
   node.killAgent(100);
-  const condition = () => node.agent?.node.cluster?.lrm.services.get('vm:1')?.condition;
+  const condition = () => node.agent?.node.cluster?.lrm.resources.get('vm:1')?.state;
   await world.runFor(10_000);
   t.equal(condition(), 'unknown');
   await world.runFor(15_000);

@@ -1,8 +1,7 @@
 /** `holdfast status`: shows the cluster, or only some of its resources. */
 
 import { HoldfastError } from '../../core/errors.js';
-import { compareSids } from '../../core/manager/input.js';
-import { compareText, nearestName } from '../../core/names.js';
+import { compareSids, compareText, nearestName } from '../../core/names.js';
 import { type ServiceState, serviceStates } from '../../core/state/service-states.js';
 import type { ServiceStatus, StatusReport } from '../../status/report.js';
 import { AgentClient, type CommonOptions } from '../kit/agent-client.js';

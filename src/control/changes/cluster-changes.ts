@@ -77,14 +77,19 @@ export class ClusterChanges {
    * @param user who requests it, for the log
    */
   async mutate(mutation: Mutation, user?: string): Promise<Committed> {
-    if (mutation.path !== '/v1/force-quorum') refuseIfClosed(this.#agent);
-    const { command, then, warnings, ...answer } = await this.#plan(mutation, this.#state, true);
+    const { command, then, warnings, ...answer } = await this.plan(mutation);
     const staying = command.type === 'node-maintenance' ? warningsAfter(managerInputOf(this.#agent), command) : [];
     if (answer.unchanged) return { index: this.#agent.node.log.record.commitIndex, ...answer, warnings };
     const by = user ?? null;
     const first = await this.#agent.request(command, by);
     const index = then === undefined ? first : await finishRetry(this.#agent, answer.subject, then, by);
     return { index, ...answer, warnings: distinct([...warnings, ...staying]) };
+  }
+
+  /** Checks a change that is about to be made, and returns its command. */
+  async plan(mutation: Mutation): Promise<PlannedChange> {
+    if (mutation.path !== '/v1/force-quorum') refuseIfClosed(this.#agent);
+    return this.#plan(mutation, this.#state, true);
   }
 
   /** Returns the effect of a change, without making it. Rejects if the change would be refused. */

@@ -11,7 +11,7 @@ import { planned } from '../changes/planned-change.js';
 import { type ControlledAgent, managerInputOf, refuseIfClosed } from '../controlled-agent.js';
 import { boolean } from '../fields.js';
 import { fixFindings } from '../fixes.js';
-import { unhurried } from '../unhurried.js';
+import { newPause, unhurried } from '../unhurried.js';
 import { type Difference, differenceSteps } from './differences.js';
 import { type DocumentError, DocumentErrors, pathText } from './document.js';
 import { type Drivers, type Exported, exportSteps } from './export.js';
@@ -51,8 +51,10 @@ export class Configuration {
   readonly #agent: ControlledAgent;
   readonly #drivers: Drivers;
   readonly #changes: ClusterChanges;
+  readonly #newPause: typeof newPause;
 
-  constructor(agent: ControlledAgent, drivers: Drivers, changes: ClusterChanges) {
+  constructor(agent: ControlledAgent, drivers: Drivers, changes: ClusterChanges, pauses = newPause) {
+    this.#newPause = pauses;
     this.#agent = agent;
     this.#drivers = drivers;
     this.#changes = changes;
@@ -65,7 +67,7 @@ export class Configuration {
       const text = 'this node has not received the configuration of the cluster yet: export it on another node';
       throw new HoldfastError('HF_NO_QUORUM', text);
     }
-    return unhurried(exportSteps(copyState(committed), this.#drivers));
+    return this.#unhurried(exportSteps(copyState(committed), this.#drivers));
   }
 
   /** Rejects with HF_NO_QUORUM. */
@@ -74,7 +76,7 @@ export class Configuration {
     if (errors.length > 0) return { ...unchanged, unlisted: [], errors };
     const { unlisted } = plan;
     if (plan.parts.length === 0) return { ...unchanged, unlisted, errors };
-    const { moves, unplaced, staying, ...preview } = await unhurried(
+    const { moves, unplaced, staying, ...preview } = await this.#unhurried(
       previewSteps(managerInputOf(this.#agent), [[command]]),
     );
     const fixes = await fixFindings(plan.fixes, { fix: true, isReal: false });
@@ -111,18 +113,28 @@ export class Configuration {
     return { changed: true, differences, warnings: [...new Set([...fixes, ...plan.warnings])] };
   }
 
+  /** Returns the command that `apply` would submit; null if there is none, or the document has errors. */
+  async commandFor(request: ApplyRequest): Promise<Command | null> {
+    const { plan, errors, command } = await this.#plan(request);
+    return errors.length > 0 || plan.parts.length === 0 ? null : command;
+  }
+
+  #unhurried<Result>(work: Generator<undefined, Result>): Promise<Result> {
+    return unhurried(work, this.#newPause());
+  }
+
   async #plan({ configuration, secrets: given, prune, fix }: ApplyRequest) {
     refuseIfClosed(this.#agent);
     // The live state keeps changing while this waits for drivers.
     const before = copyState(this.#agent.node.log.committed);
-    const { secrets: stored } = await unhurried(exportSteps(before, this.#drivers));
+    const { secrets: stored } = await this.#unhurried(exportSteps(before, this.#drivers));
     const secrets = new Map(Object.entries({ ...stored, ...given }));
     const errors = new DocumentErrors();
-    const wanted = await unhurried(
+    const wanted = await this.#unhurried(
       readSteps(configuration, (text) => resolved(text, (name) => secrets.get(name)), errors),
     );
     const veto = (command: Command) => this.#changes.vetoOf(planned('', command), before);
-    const plan = new Plan(this.#changes.contextFor(before), { prune, fix, veto }, errors);
+    const plan = new Plan(this.#changes.contextFor(before), { prune, fix, veto, newPause: this.#newPause }, errors);
     if (errors.all.length === 0) await plan.make(wanted);
     const { parts, after, summaries } = plan;
     const command: Command = { type: 'batch', parts };
@@ -131,7 +143,7 @@ export class Configuration {
       if (tooNew !== null) throw new HoldfastError('HF_CONFLICT', tooNew);
       errors.attempt([], () => throwIfRefused(tryOut(before, command).result));
     }
-    const differences = await unhurried(differenceSteps({ before, after, parts, summaries }, this.#drivers));
+    const differences = await this.#unhurried(differenceSteps({ before, after, parts, summaries }, this.#drivers));
     return { plan, errors: errors.all, command, differences, before };
   }
 }

@@ -24,7 +24,7 @@ import { optionWarnings, refuseHarmfulOptions } from '../changes/options.js';
 import type { RowContext } from '../changes/planned-change.js';
 import { newGroup, newRule, unknownNodes } from '../changes/policies.js';
 import { driverOf } from '../changes/resources.js';
-import { newPause } from '../unhurried.js';
+import type { newPause } from '../unhurried.js';
 import { type DocumentErrors, KeyError, type Path } from './document.js';
 import { AgentFacts, isSame, type PlannedResource, planResource } from './plan-resource.js';
 import type { Wanted, WantedResource } from './read.js';
@@ -37,6 +37,7 @@ export interface PlanOptions {
   readonly fix: boolean;
   /** Returns why a part is not Holdfast's to make; null if it is. */
   readonly veto: (part: BatchPart) => Problem | null;
+  readonly newPause: typeof newPause;
 }
 
 /** Drivers ask systemd or libvirt about each resource, so several are planned at a time. */
@@ -163,7 +164,7 @@ export class Plan {
     );
     const resources = [...withStacks(listed, remaining, this.#errors).values()];
     const agents = new AgentFacts();
-    const pause = newPause();
+    const pause = this.#options.newPause();
     for (let at = 0; at < resources.length; at += concurrency) {
       const slice = resources.slice(at, at + concurrency);
       const results = await Promise.allSettled(slice.map((each) => planResource(this.#context, each, agents)));

@@ -4,7 +4,7 @@
  */
 
 import type { ManagerInput } from '../manager/input.js';
-import { isWanted, movesLive } from '../manager/input.js';
+import { isWanted, movesLive, servicesOf } from '../manager/input.js';
 import { backOffLeftMs } from '../manager/planner/back-off.js';
 import { queryOf } from '../manager/planner/intents.js';
 import { basesOf, hostOf, membersOf, nameOf, type Round } from '../manager/round.js';
@@ -40,7 +40,7 @@ export function nodesToEmpty({ members, state }: Pick<ManagerInput, 'members' | 
 export function blockedResources(round: Round): ReadonlyMap<number, readonly BlockedResource[]> {
   const blocked = new Map<number, BlockedResource[]>(nodesToEmpty(round.input).map((nodeId) => [nodeId, []]));
   if (blocked.size === 0) return blocked;
-  for (const service of round.services) {
+  for (const service of servicesOf(round.input)) {
     const ofNode = service.nodeId === null ? undefined : blocked.get(service.nodeId);
     const cause = ofNode === undefined ? null : causeOf(service, round);
     if (cause !== null) ofNode?.push({ sid: service.sid, ...cause });

@@ -4,8 +4,9 @@
  */
 
 import type { ManagerInput } from '../manager/input.js';
-import { compareSids, isWanted, servicesOf } from '../manager/input.js';
+import { isWanted, servicesOf } from '../manager/input.js';
 import { placementOf } from '../manager/planner/context.js';
+import { compareSids } from '../names.js';
 import type { PlacementContext } from '../placement/context.js';
 import { selectNode } from '../placement/placement.js';
 import type { ServiceRecord } from '../state/cluster-state.js';
@@ -41,7 +42,7 @@ export class Foresight {
     const members = new Map(input.members);
     members.delete(nodeId);
     const services = servicesOf(input);
-    const placement = placementOf({ ...input, members }, services);
+    const placement = placementOf({ ...input, members });
     const waiting = services.filter((service) => isDisplaced(service, nodeId));
     for (const { sid } of waiting) placement.release(sid);
     const size = new Map(waiting.map(({ sid }) => [sid, placement.memoryOfSetBytes(sid)]));

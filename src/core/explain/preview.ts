@@ -4,11 +4,13 @@
  */
 
 import type { ManagerInput } from '../manager/input.js';
-import { compareSids, inOrder, isWanted, newManagerMemory } from '../manager/input.js';
+import { isWanted, newManagerMemory } from '../manager/input.js';
 import { decide } from '../manager/manager.js';
+import { indexed } from '../manager/resource-index.js';
 import { newRound } from '../manager/round.js';
 import { objectionToRequest } from '../manager/services/moves.js';
-import { compileRules, ruleSentences } from '../placement/compiled-rules.js';
+import { compareSids } from '../names.js';
+import { ruleSentences } from '../placement/compiled-rules.js';
 import type { Reason } from '../placement/filters.js';
 import type { Heartbeat, LrmResult } from '../protocol/messages.js';
 import { apply } from '../state/apply/apply.js';
@@ -62,7 +64,8 @@ export function* previewSteps(
   steps: readonly (readonly Command[])[],
 ): Generator<undefined, Preview> {
   // The live state keeps changing while the generator is suspended.
-  const input = { ...present, state: copyState(present.state) };
+  const before = copyState(present.state);
+  const input = { ...present, state: before, ...indexed(before) };
   const state = copyState(input.state);
   const moves: PreviewedMove[] = [];
   const nextIndex = counter(state);
@@ -143,14 +146,8 @@ function inputFor(input: ManagerInput, state: ClusterState): ManagerInput {
   return {
     ...input,
     state,
-    rules: compileRules({
-      rules: Object.values(state.rules),
-      groups: Object.values(state.groups),
-      services: Object.values(state.services),
-      nodeNames: Object.values(state.nodes).map((node) => node.name),
-    }),
+    ...indexed(state),
     members: new Map([...input.members].map(([nodeId, heartbeat]) => [nodeId, heartbeatOf(nodeId, heartbeat)])),
-    order: inOrder(state),
     memory: newManagerMemory(),
   };
 }

@@ -5,9 +5,9 @@
  */
 
 import type { ManagerInput } from '../manager/input.js';
-import { compareSids, isWanted, movesLive } from '../manager/input.js';
+import { isWanted, movesLive, servicesOf } from '../manager/input.js';
 import { hostOf, newRound, type Round } from '../manager/round.js';
-import { compareText } from '../names.js';
+import { compareSids, compareText } from '../names.js';
 import type { RunningSet } from '../placement/balancing.js';
 import { runningSets } from '../placement/balancing.js';
 import type { PlacementNode } from '../placement/context.js';
@@ -128,7 +128,8 @@ function obstacleTo(services: readonly ServiceRecord[], mayMove: boolean): strin
 
 // ---- what a move is worth ----
 
-function measureOf({ placement, input, services }: Round): Measure {
+function measureOf({ placement, input }: Round): Measure {
+  const services = servicesOf(input);
   const { usage, scheduling, available } = placement;
   const running = services.filter(({ state }) => state === 'started');
   const isKnown = running.every(({ sid }) => sizeOf(placement.resource(sid)) > 0);

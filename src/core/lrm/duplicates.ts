@@ -18,10 +18,12 @@ import type { LrmReport } from '../protocol/messages.js';
 import type { ClusterState, ServiceRecord } from '../state/cluster-state.js';
 import type { Sighting, Stray } from './duplicate-memory.js';
 import type { OperationOutcome } from './evidence.js';
-import { isIncoming, isMine, type LocalService, type Lrm, noteChange, type Permission } from './lrm.js';
+import type { LocalResource } from './local-resource.js';
+import { isIncoming, isMine, type Lrm, noteChange, observe, type Permission } from './lrm.js';
 import { begin } from './reconcile.js';
 import { strays } from './report.js';
 import { rightsOf } from './standing.js';
+import { conditionOf, isRunning, isStopped, seenRunning } from './states.js';
 
 /** The value of `duplicate` in the detail of a notice. Alerts follow these. */
 export type DuplicateUpdate = 'found' | 'proved' | 'stopped' | 'gone' | 'assigned';
@@ -50,11 +52,11 @@ export function hearOfDuplicates(lrm: Lrm, peers: readonly PeerReport[], { stand
   const ended = new Set(rivals.keys());
   for (const { nodeId, incarnation, report } of peers) {
     for (const { sid, uid, sighting } of report.copies ?? []) {
-      const service = lrm.state?.services[sid];
-      if (sighting === undefined || service?.state !== 'started' || service.uid !== uid) continue;
+      const resource = lrm.state?.services[sid];
+      if (sighting === undefined || resource?.state !== 'started' || resource.uid !== uid) continue;
       const key = `${sid} ${incarnation} ${sighting}`;
       // A node that stops everything cannot vouch for its copy.
-      if (rightsOf[standing].stopsAll || !isMine(lrm, service) || ended.delete(key)) continue;
+      if (rightsOf[standing].stopsAll || !isMine(lrm, resource) || ended.delete(key)) continue;
       rivals.set(key, { sid, nodeId, sighting, firstOperationId: lrm.nextOperationId, runsHere: null });
       noteChange(lrm);
     }
@@ -76,9 +78,9 @@ export function handleDuplicates(lrm: Lrm, permission: Permission, nowMs: number
   // A node whose log may be outdated cannot tell whose resource it sees.
   if (state === null || !rightsOf[permission.standing].isCurrent) return;
   for (const { sid, runsHere } of duplicates.rivals.values()) {
-    const local = lrm.services.get(sid);
-    if (runsHere !== null || local?.condition !== 'running' || local.operationId !== null) continue;
-    begin(lrm, local, state.services[sid] ?? local.service, 'monitor', effects);
+    const local = lrm.resources.get(sid);
+    if (runsHere !== null || local === undefined || !isRunning(local) || local.operationId !== null) continue;
+    begin(lrm, local, state.services[sid] ?? local.record, 'monitor', effects);
   }
   if (duplicates.revision !== lrm.revision) {
     duplicates.revision = lrm.revision;
@@ -86,7 +88,7 @@ export function handleDuplicates(lrm: Lrm, permission: Permission, nowMs: number
   }
   for (const [sid, stray] of duplicates.strays) followStray(lrm, state, sid, stray, nowMs, effects);
   for (const sid of duplicates.changed) {
-    const local = lrm.services.get(sid);
+    const local = lrm.resources.get(sid);
     if (local === undefined || !isForeign(lrm, state.services[sid])) duplicates.changed.delete(sid);
     else if (nowMs >= local.checkedMs + changeGapMs && hasWorker(lrm, state, sid)) probe(lrm, state, sid, effects);
   }
@@ -94,16 +96,16 @@ export function handleDuplicates(lrm: Lrm, permission: Permission, nowMs: number
 }
 
 /** In any state, the manager has to know of a copy here before it starts the resource. */
-function isForeign(lrm: Lrm, service: ServiceRecord | undefined): boolean {
-  if (service === undefined || lrm.state?.disarm?.phase === 'disarmed') return false;
-  return !isMine(lrm, service) && !isIncoming(lrm, service);
+function isForeign(lrm: Lrm, resource: ServiceRecord | undefined): boolean {
+  if (resource === undefined || lrm.state?.disarm?.phase === 'disarmed') return false;
+  return !isMine(lrm, resource) && !isIncoming(lrm, resource);
 }
 
 /** True if the log assigns the resource to another node, which runs it or was lost with it. */
-function isElsewhere(lrm: Lrm, service: ServiceRecord | undefined): boolean {
-  if (service === undefined || lrm.state?.disarm?.phase === 'disarmed') return false;
-  const isHeld = service.state === 'started' || service.state === 'fence';
-  return isHeld && service.nodeId !== lrm.selfId && service.targetId !== lrm.selfId;
+function isElsewhere(lrm: Lrm, resource: ServiceRecord | undefined): boolean {
+  if (resource === undefined || lrm.state?.disarm?.phase === 'disarmed') return false;
+  const isHeld = resource.state === 'started' || resource.state === 'fence';
+  return isHeld && resource.nodeId !== lrm.selfId && resource.targetId !== lrm.selfId;
 }
 
 function strayOf({ duplicates }: Lrm, sid: string): Stray {
@@ -115,16 +117,16 @@ function strayOf({ duplicates }: Lrm, sid: string): Stray {
 }
 
 function followStray(lrm: Lrm, state: ClusterState, sid: string, stray: Stray, nowMs: number, effects: Effect[]): void {
-  const local = lrm.services.get(sid);
-  const service = state.services[sid];
-  if (local === undefined || service === undefined || service.state === 'ignored' || local.condition === 'stopped') {
+  const local = lrm.resources.get(sid);
+  const resource = state.services[sid];
+  if (local === undefined || resource === undefined || resource.state === 'ignored' || isStopped(local)) {
     forget(lrm, sid, 'gone', effects);
     return;
   }
-  if (isMine(lrm, service)) forget(lrm, sid, 'assigned', effects);
-  if (isMine(lrm, service) || isIncoming(lrm, service) || local.operationId !== null) return;
-  const isHeld = isElsewhere(lrm, service);
-  if (stray.sighting !== null && !(isHeld && isCurrent(stray.sighting, service, nowMs))) {
+  if (isMine(lrm, resource)) forget(lrm, sid, 'assigned', effects);
+  if (isMine(lrm, resource) || isIncoming(lrm, resource) || local.operationId !== null) return;
+  const isHeld = isElsewhere(lrm, resource);
+  if (stray.sighting !== null && !(isHeld && isCurrent(stray.sighting, resource, nowMs))) {
     stray.sighting = null;
     stray.nextProbeMs = 0;
     noteChange(lrm);
@@ -132,9 +134,9 @@ function followStray(lrm: Lrm, state: ClusterState, sid: string, stray: Stray, n
   if (stray.sighting?.phase === 'proved') {
     // Another attempt needs another confirmation.
     stray.sighting = null;
-    lrm.duplicates.operations.set(lrm.nextOperationId, service.uid);
+    lrm.duplicates.operations.set(lrm.nextOperationId, resource.uid);
     // A forced stop, because a guest that shuts down cleanly writes more to the shared disk.
-    begin(lrm, local, service, 'stop', effects, 0);
+    begin(lrm, local, resource, 'stop', effects, 0);
     noteChange(lrm);
     return;
   }
@@ -142,8 +144,8 @@ function followStray(lrm: Lrm, state: ClusterState, sid: string, stray: Stray, n
   if (isDue && (isHeld || stray.isReported)) probe(lrm, state, sid, effects);
 }
 
-function isCurrent({ uid, atMs }: Sighting, service: ServiceRecord, nowMs: number): boolean {
-  return uid === service.uid && nowMs - atMs < sightingMs;
+function isCurrent({ uid, atMs }: Sighting, resource: ServiceRecord, nowMs: number): boolean {
+  return uid === resource.uid && nowMs - atMs < sightingMs;
 }
 
 function probeInBackground(lrm: Lrm, state: ClusterState, nowMs: number, effects: Effect[]): void {
@@ -154,7 +156,7 @@ function probeInBackground(lrm: Lrm, state: ClusterState, nowMs: number, effects
   duplicates.nextProbeMs = nowMs + backgroundGapMs;
   if (duplicates.round.length === 0 && nowMs >= duplicates.nextRoundMs) {
     duplicates.nextRoundMs = nowMs + roundMs;
-    duplicates.round = [...lrm.services.keys()].reverse();
+    duplicates.round = [...lrm.resources.keys()].reverse();
   }
   for (let sid = duplicates.round.pop(); sid !== undefined; sid = duplicates.round.pop()) {
     if (!isElsewhere(lrm, state.services[sid])) continue;
@@ -175,13 +177,13 @@ function hasWorker({ operations }: Lrm, { options }: ClusterState, sid: string):
 
 /** `reconcile` monitors a resource whose condition is unknown. */
 function probe(lrm: Lrm, { services }: ClusterState, sid: string, effects: Effect[]): void {
-  const local = lrm.services.get(sid);
-  const service = services[sid];
-  if (local === undefined || service === undefined) return;
-  if (local.operationId !== null || local.condition === 'unknown') return;
+  const local = lrm.resources.get(sid);
+  const resource = services[sid];
+  if (local === undefined || resource === undefined) return;
+  if (local.operationId !== null || conditionOf(local) === 'unknown') return;
   lrm.duplicates.changed.delete(sid);
-  lrm.duplicates.operations.set(lrm.nextOperationId, service.uid);
-  begin(lrm, local, service, 'monitor', effects);
+  lrm.duplicates.operations.set(lrm.nextOperationId, resource.uid);
+  begin(lrm, local, resource, 'monitor', effects);
 }
 
 // ---- results ----
@@ -189,7 +191,7 @@ function probe(lrm: Lrm, { services }: ClusterState, sid: string, effects: Effec
 /** Handles the result of any monitor operation, which may answer the sightings of other nodes. */
 export function answerRivals(
   lrm: Lrm,
-  local: LocalService,
+  local: LocalResource,
   result: OperationOutcome,
   nowMs: number,
   effects: Effect[],
@@ -212,18 +214,19 @@ export function answerRivals(
  */
 function checkMonitorIsLocal(
   lrm: Lrm,
-  { sid, service, condition }: LocalService,
+  local: LocalResource,
   { outcome, monitorIntervalMs }: OperationOutcome,
   nowMs: number,
   effects: Effect[],
 ): void {
+  const { sid } = local;
   const { confirmedMs, notNodeLocal } = lrm.duplicates;
   const atMs = confirmedMs.get(sid);
   if (atMs === undefined) return;
   const isRecent = nowMs - atMs <= sightingMs + 2 * monitorIntervalMs;
-  const hasEnded = condition === 'running' && (outcome === 'stopped' || outcome === 'failed');
+  const hasEnded = isRunning(local) && (outcome === 'stopped' || outcome === 'failed');
   if (!isRecent || hasEnded) confirmedMs.delete(sid);
-  if (!isRecent || !hasEnded || !isMine(lrm, service) || notNodeLocal.has(sid)) return;
+  if (!isRecent || !hasEnded || !isMine(lrm, local.record) || notNodeLocal.has(sid)) return;
   notNodeLocal.add(sid);
   const text = `${sid} stopped here when its copy on another node was stopped, so further copies are only reported: make its resource agent monitor only the local node`;
   notice(effects, 'service', 'error', text, { sid });
@@ -235,24 +238,26 @@ function checkMonitorIsLocal(
  */
 export function afterProbe(
   lrm: Lrm,
-  local: LocalService,
+  local: LocalResource,
   uid: number,
-  { operationId, outcome }: OperationOutcome,
+  result: OperationOutcome,
   nowMs: number,
   effects: Effect[],
 ): void {
   const { sid } = local;
-  if (outcome === 'running' && local.condition !== 'running') local.runningSinceMs = nowMs;
-  if (outcome === 'running' || outcome === 'stopped') local.condition = outcome;
-  else if (outcome === 'failed' && local.condition === 'running') local.condition = 'broken';
+  const { operationId, outcome } = result;
+  if (outcome === 'running' && !isRunning(local)) local.runningSinceMs = nowMs;
+  if (result.outcome === 'running') observe(lrm, local, seenRunning(result));
+  else if (outcome === 'stopped') observe(lrm, local, 'ended');
+  else if (outcome === 'failed' && isRunning(local)) observe(lrm, local, 'left-over');
   const stray = outcome === 'running' ? strayOf(lrm, sid) : lrm.duplicates.strays.get(sid);
   if (stray === undefined) return;
   noteChange(lrm);
   stray.nextProbeMs = nowMs + strayIntervalMs;
   // Whatever a failed stop has left of a second copy has to be stopped too.
   const isSeen = outcome === 'running' || (outcome === 'failed' && stray.isDuplicate);
-  const service = lrm.state?.services[sid];
-  if (!isSeen || service?.uid !== uid || !isElsewhere(lrm, service)) {
+  const resource = lrm.state?.services[sid];
+  if (!isSeen || resource?.uid !== uid || !isElsewhere(lrm, resource)) {
     stray.sighting = null;
     if (isSeen) return;
     if (outcome === 'stopped' || outcome === 'failed')
@@ -271,7 +276,7 @@ export function afterProbe(
 /** Handles the result of stopping a second copy. It does not answer any request from the manager. */
 export function afterDuplicateStop(
   lrm: Lrm,
-  local: LocalService,
+  local: LocalResource,
   result: OperationOutcome,
   nowMs: number,
   effects: Effect[],
@@ -280,11 +285,11 @@ export function afterDuplicateStop(
   const stray = strayOf(lrm, sid);
   noteChange(lrm);
   if (result.outcome === 'stopped') {
-    local.condition = 'stopped';
+    observe(lrm, local, 'ended');
     forget(lrm, sid, 'stopped', effects);
     return;
   }
-  if (result.outcome === 'killed') local.condition = 'broken';
+  if (result.outcome === 'killed') observe(lrm, local, 'left-over');
   stray.nextProbeMs = nowMs + (result.outcome === 'killed' ? result.waitMs : strayIntervalMs);
   if (stray.failure === result.detail) return;
   stray.failure = result.detail;

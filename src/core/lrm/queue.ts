@@ -7,15 +7,17 @@
 import { typeOf } from '../names.js';
 import type { Operation } from '../protocol/effects.js';
 import type { ServiceRecord } from '../state/cluster-state.js';
-import type { LocalService, Lrm } from './lrm.js';
+import type { LocalResource } from './local-resource.js';
+import type { Lrm } from './lrm.js';
+import { conditionOf, isRunning } from './states.js';
 
 /** The kinds of operations, most urgent first. A probe is a monitor of a resource whose condition is unknown. */
 const ranks = { stop: 0, start: 1, migrate: 2, failoverProbe: 3, probe: 4, monitor: 5 } as const;
 type Kind = keyof typeof ranks;
 
 export interface DueOperation {
-  readonly local: LocalService;
-  readonly service: ServiceRecord;
+  readonly local: LocalResource;
+  readonly resource: ServiceRecord;
   readonly operation: Operation;
 }
 
@@ -38,7 +40,7 @@ const isolatedWorkers = 32;
 
 /** @param isHurried the node has no time to stop its resources one by one */
 export function admit(
-  { operations, services }: Lrm,
+  { operations, resources }: Lrm,
   due: DueOperation[],
   maxWorkers: number,
   isHurried: boolean,
@@ -49,11 +51,12 @@ export function admit(
   let nextMs = Number.POSITIVE_INFINITY;
   if (due.length === 0) return { admitted, overdue, nextMs };
   const busy = new Map<string, Kind[]>();
-  for (const { sid, operation } of operations.values()) workersOf(busy, sid).push(kindOf(operation, services.get(sid)));
+  for (const { sid, operation } of operations.values())
+    workersOf(busy, sid).push(kindOf(operation, resources.get(sid)));
   for (const { local } of due) local.queuedSinceMs ??= nowMs;
   const overdueAtMs = ({ local }: DueOperation): number => (local.queuedSinceMs ?? nowMs) + overdueMs;
   const rank = ({ operation, local }: DueOperation): number => ranks[kindOf(operation, local)];
-  const priority = ({ operation, service }: DueOperation): number => (operation === 'monitor' ? 0 : service.priority);
+  const priority = ({ operation, resource }: DueOperation): number => (operation === 'monitor' ? 0 : resource.priority);
   due.sort((a, b) => rank(a) - rank(b) || priority(b) - priority(a) || overdueAtMs(a) - overdueAtMs(b));
   for (const each of due) {
     const { local } = each;
@@ -61,12 +64,12 @@ export function admit(
     const workers = workersOf(busy, local.sid);
     const isOverdue = nowMs >= overdueAtMs(each);
     const getsExtra = (isOverdue && !workers.includes(kind)) || (isHurried && kind === 'stop');
-    const limit = isHurried && local.condition === 'unknown' ? Math.max(maxWorkers, isolatedWorkers) : maxWorkers;
+    const limit = isHurried && conditionOf(local) === 'unknown' ? Math.max(maxWorkers, isolatedWorkers) : maxWorkers;
     if (workers.length < limit || getsExtra) {
       workers.push(kind);
       admitted.push(each);
     } else if (!isOverdue) nextMs = Math.min(nextMs, overdueAtMs(each));
-    else if (kind === 'monitor' && local.condition === 'running') overdue++;
+    else if (kind === 'monitor' && isRunning(local)) overdue++;
   }
   return { admitted, overdue, nextMs };
 }
@@ -78,8 +81,9 @@ function workersOf(busy: Map<string, Kind[]>, sid: string): Kind[] {
   return workers;
 }
 
-function kindOf(operation: Operation, local: LocalService | undefined): Kind {
-  if (operation !== 'monitor' || local?.condition !== 'unknown') return operation;
+function kindOf(operation: Operation, local: LocalResource | undefined): Kind {
+  if (operation !== 'monitor' || local === undefined) return operation;
   // A failover waits for these probes, and only for a while.
-  return local.service.state === 'recovery' ? 'failoverProbe' : 'probe';
+  if (local.record.state === 'recovery') return 'failoverProbe';
+  return conditionOf(local) === 'unknown' || local.record.state === 'request_start' ? 'probe' : 'monitor';
 }

@@ -3,20 +3,16 @@
  * LRM.
  */
 
+import { compareText } from '../names.js';
 import type { DownService, HeldService, Looking, LrmReport, LrmResult } from '../protocol/messages.js';
 import { isToBeKilled, limits, type ServiceRecord } from '../state/cluster-state.js';
-import {
-  isFoundEnded,
-  isIncoming,
-  isInDoubt,
-  isMine,
-  isSettled,
-  type LocalService,
-  type Lrm,
-  mayBeHere,
-  needsProbes,
-} from './lrm.js';
+import type { LocalResource } from './local-resource.js';
+import { isFoundEnded, isInDoubt } from './local-resource.js';
+import { awakeOf, isIncoming, isMine, type Lrm, mayBeHere, needsProbes } from './lrm.js';
+import { isUnanswered } from './request.js';
 import { rightsOf, type Standing } from './standing.js';
+import type { Condition } from './states.js';
+import { conditionOf, hasVanished, isActive, isDown, isRunning, isWarmingUp } from './states.js';
 
 /**
  * Returns a number that increases whenever there is something new to report. Progress through the pending probes does
@@ -25,7 +21,7 @@ import { rightsOf, type Standing } from './standing.js';
 export function revisionOf(lrm: Lrm): number {
   lrm.answers ??= answersOf(lrm);
   const { answers } = lrm;
-  const isProbing = lrm.unknown.size > 0;
+  const isProbing = lrm.unknown.size + lrm.unconfirmed.size > 0;
   const probedThrough = isProbing ? lrm.reported.probedThrough : lrm.newestIndex;
   const lookedThrough = isProbing ? lrm.reported.lookedThrough : lrm.newestStartIndex;
   const { reported } = lrm;
@@ -39,18 +35,18 @@ export function revisionOf(lrm: Lrm): number {
 export function needsProtection(lrm: Lrm): boolean {
   for (const { operation } of lrm.operations.values()) if (operation !== 'monitor') return true;
   if (lrm.state?.disarm?.phase === 'disarmed') return false;
-  if (lrm.mine.length > 0 || lrm.incoming.length > 0) return true;
+  if (lrm.mine.size > 0 || lrm.incoming.length > 0) return true;
   for (const sid of lrm.present) {
-    const local = lrm.services.get(sid);
+    const local = lrm.resources.get(sid);
     // The manager assigns a stray to this node only when the node is protected.
-    if (local !== undefined && (local.condition === 'running' || mayBeLeftOver(lrm, local))) return true;
+    if (local !== undefined && (isRunning(local) || mayBeLeftOver(lrm, local))) return true;
   }
   return false;
 }
 
 /** True if the resource was left running here while it was ignored, and every probe has failed since. */
-function mayBeLeftOver(lrm: Lrm, { service, lastKnown, checkedMs }: LocalService): boolean {
-  return lastKnown === null && checkedMs > 0 && mayBeHere(lrm, service);
+function mayBeLeftOver(lrm: Lrm, { record, lastKnown, checkedMs }: LocalResource): boolean {
+  return lastKnown === null && checkedMs > 0 && mayBeHere(lrm, record);
 }
 
 /**
@@ -65,71 +61,60 @@ export function allStopped({ operations, incoming, present }: Lrm, areMovesOver 
 }
 
 /** True if a managed resource is known to be running here, whoever started it. */
-export function isSomethingRunning({ services, present }: Lrm): boolean {
-  return [...present].some((sid) => ['running', 'broken'].includes(services.get(sid)?.condition ?? 'stopped'));
+export function isSomethingRunning({ resources, present }: Lrm): boolean {
+  return [...present].some((sid) => isActive(resources.get(sid) ?? { state: 'stopped' }));
 }
 
 /** This node knows for every managed resource that was added up to this log index whether it runs here. */
 export function probedThroughOf({ state, unknown, newestIndex }: Lrm): number {
   let through = newestIndex;
   for (const sid of unknown) {
-    const service = state?.services[sid];
-    if (service !== undefined) through = Math.min(through, service.addedIndex - 1);
+    const resource = state?.services[sid];
+    if (resource !== undefined) through = Math.min(through, resource.addedIndex - 1);
   }
   return through;
 }
 
 /** This node has probed again every resource whose start was requested up to this log index. */
-export function reprobedThroughOf({ state, unknown, newestStartIndex }: Lrm): number {
+export function reprobedThroughOf({ state, unknown, unconfirmed, newestStartIndex }: Lrm): number {
   let through = newestStartIndex;
-  for (const sid of unknown) {
-    const service = state?.services[sid];
-    if (service !== undefined && needsProbes(service)) through = Math.min(through, service.uid - 1);
+  for (const sid of [...unknown, ...unconfirmed.keys()]) {
+    const resource = state?.services[sid];
+    if (resource !== undefined && needsProbes(resource)) through = Math.min(through, resource.uid - 1);
   }
   return through;
 }
 
 /** Returns the pending probes; null if there are none, or too many for a heartbeat. */
-export function probingOf({ unknown, newestIndex, newestStartIndex }: Lrm): Looking | null {
-  if (unknown.size === 0 || unknown.size > limits.probesListed) return null;
-  return { sids: [...unknown], addedIndex: newestIndex, startIndex: newestStartIndex };
+export function probingOf({ unknown, unconfirmed, newestIndex, newestStartIndex }: Lrm): Looking | null {
+  const count = unknown.size + unconfirmed.size;
+  if (count === 0 || count > limits.probesListed) return null;
+  return { sids: [...unknown, ...unconfirmed.keys()], addedIndex: newestIndex, startIndex: newestStartIndex };
 }
 
 /** Returns what this node has to say about single resources. */
 export function newsOf(lrm: Lrm, standing: Standing) {
-  // Nearly all of them simply run, and one pass is enough to rule those out.
-  const notable: ServiceRecord[] = [];
-  let ownCopies = 0;
-  for (const service of lrm.mine) {
-    const local = lrm.services.get(service.sid);
-    if (local?.condition === 'running' || local?.condition === 'broken') ownCopies++;
-    if (local !== undefined && !simplyRuns(local, service)) notable.push(service);
-  }
-  const hasForeign = lrm.present.size - lrm.unknown.size !== ownCopies;
+  const notable = awakeOf(lrm).sort((a, b) => compareText(a.sid, b.sid));
   return {
     results: results(lrm, standing, notable),
-    strays: hasForeign ? strays(lrm) : [],
-    remains: hasForeign ? foreign(lrm, 'broken') : [],
+    strays: strays(lrm),
+    remains: foreign(lrm, 'broken'),
     unseen: unseen(lrm, notable),
     down: down(lrm, notable),
     delays: delaysOf(lrm, notable),
   };
 }
 
-function simplyRuns(local: LocalService, service: ServiceRecord): boolean {
-  const isDelayed = local.hold !== null || local.storageWait !== null || local.isWarmingUp || local.isOutOfTime;
-  return isSettled(local, service) && local.failure === null && !isInDoubt(local) && !isDelayed;
-}
-
 /** The same as `newsOf` without its shortcuts. The simulator compares the two. */
 export function newsInFull(lrm: Lrm, standing: Standing): ReturnType<typeof newsOf> {
+  const all = [...lrm.mine.values()].sort((a, b) => compareText(a.sid, b.sid));
   return {
-    results: results(lrm, standing),
-    strays: strays(lrm),
-    remains: foreign(lrm, 'broken'),
-    unseen: unseen(lrm),
-    down: down(lrm, lrm.mine),
-    delays: delaysOf(lrm, lrm.mine),
+    results: results(lrm, standing, all),
+    strays: foreign(lrm, 'running', lrm.present),
+    remains: foreign(lrm, 'broken', lrm.present),
+    unseen: unseen(lrm, all),
+    down: down(lrm, all),
+    delays: delaysOf(lrm, all),
   };
 }
 
@@ -156,11 +141,13 @@ function delaysOf(
   const outOfTime: string[] = [];
   const storageWaits: { sid: string; detail: string }[] = [];
   for (const { sid } of among) {
-    const local = lrm.services.get(sid);
-    if (local?.hold != null) held.push({ sid, by: local.hold.sid, role: local.hold.role });
-    if (local?.isWarmingUp) warmingUp.push(sid);
-    if (local?.isOutOfTime) outOfTime.push(sid);
-    if (local?.storageWait != null) storageWaits.push({ sid, detail: local.storageWait });
+    const local = lrm.resources.get(sid);
+    if (local === undefined) continue;
+    const { blocker, storageWait } = local.request;
+    if (blocker !== null) held.push({ sid, by: blocker.sid, role: blocker.role });
+    if (isWarmingUp(local)) warmingUp.push(sid);
+    if (local.moveDeadline === 'passed') outOfTime.push(sid);
+    if (storageWait !== null) storageWaits.push({ sid, detail: storageWait });
   }
   return {
     ...(held.length > 0 && { held }),
@@ -189,76 +176,83 @@ export function duplicatesOf({ duplicates }: Lrm): Pick<LrmReport, 'copies' | 'c
 }
 
 /** Returns the answers to the manager's current requests, except those that are already in the committed state. */
-export function results(lrm: Lrm, standing: Standing, among = lrm.mine): LrmResult[] {
+export function results(lrm: Lrm, standing: Standing, among = awakeOf(lrm)): LrmResult[] {
   const all: LrmResult[] = [];
-  for (const service of among) {
-    const local = lrm.services.get(service.sid);
-    const outcome = local === undefined || local.uid !== service.uid ? null : answerAsHost(local, service);
+  for (const resource of among) {
+    const local = lrm.resources.get(resource.sid);
+    const outcome = local === undefined || local.request.uid !== resource.uid ? null : answerAsHost(local, resource);
     if (local !== undefined && outcome !== null) all.push(resultOf(local, outcome));
   }
-  for (const service of lrm.incoming) {
-    const local = lrm.services.get(service.sid);
-    const outcome = local === undefined || local.uid !== service.uid ? null : answerAsTarget(local, service, standing);
+  for (const resource of lrm.incoming) {
+    const local = lrm.resources.get(resource.sid);
+    const outcome =
+      local === undefined || local.request.uid !== resource.uid ? null : answerAsTarget(local, resource, standing);
     if (local !== undefined && outcome !== null) all.push(resultOf(local, outcome));
   }
   return all;
 }
 
-function resultOf(local: LocalService, outcome: LrmResult['outcome']): LrmResult {
-  const result = { sid: local.sid, uid: local.uid, outcome, detail: local.failure ?? local.progress ?? local.detail };
-  if ((outcome === 'left' || outcome === 'stopped') && local.hasVanished) return { ...result, hasVanished: true };
-  if (outcome === 'stopped' && local.wasForced) return { ...result, wasForced: true };
-  if (outcome === 'ready' && local.condition === 'running') return { ...result, hasArrived: true };
-  if (outcome === 'left' && local.hasLeftPaused !== null) {
-    return { ...result, isWitnessed: true, ...(local.hasLeftPaused && { isHalted: true }) };
-  }
-  return local.isUnable ? { ...result, permanent: true } : result;
+function resultOf(local: LocalResource, outcome: LrmResult['outcome']): LrmResult {
+  const { uid, phase, failure, ending } = local.request;
+  const result = { sid: local.sid, uid, outcome, detail: failure ?? local.progress ?? local.detail };
+  if ((outcome === 'left' || outcome === 'stopped') && hasVanished(local)) return { ...result, hasVanished: true };
+  if (outcome === 'stopped' && ending.wasForced) return { ...result, wasForced: true };
+  if (outcome === 'ready' && isRunning(local)) return { ...result, hasArrived: true };
+  if (outcome === 'left' && ending.isWitnessed) return { ...result, ...ending };
+  return phase === 'unable' ? { ...result, permanent: true } : result;
 }
 
-function answerAsHost(local: LocalService, service: ServiceRecord): LrmResult['outcome'] | null {
-  switch (service.state) {
+function answerAsHost(local: LocalResource, resource: ServiceRecord): LrmResult['outcome'] | null {
+  const { phase, failure } = local.request;
+  const condition = conditionOf(local);
+  switch (resource.state) {
     case 'started':
-      if (local.hasVanished) return local.condition === 'stopped' ? 'left' : null;
-      if (local.failure !== null) return 'error';
-      return local.condition === 'running' && local.operationId === null && !service.running ? 'running' : null;
+      if (hasVanished(local)) return local.state === 'vanished' ? 'left' : null;
+      if (failure !== null) return 'error';
+      return condition === 'running' && local.operationId === null && !resource.running ? 'running' : null;
     case 'request_stop':
-      if (local.failure !== null) return 'error';
-      return local.done ? 'stopped' : null;
+      if (phase === 'pending') return null;
+      return phase === 'done' ? 'stopped' : 'error';
     case 'relocate':
-      if (local.failure === null) return local.done ? 'stopped' : null;
+      if (failure === null) return phase === 'done' ? 'stopped' : null;
       // It may die at any moment, so it cannot simply keep running here.
-      if (isToBeKilled(service) && !local.isSpared) return 'error';
+      if (isToBeKilled(resource) && phase !== 'spared') return 'error';
       // It could not be stopped. If it still runs, it has stayed. It may also have stopped a moment later.
-      if (local.condition === 'unknown') return local.isUnanswered ? 'error' : null;
-      return local.condition === 'broken' ? 'error' : local.condition;
+      if (condition === 'unknown') return isUnanswered(local.request) ? 'error' : null;
+      return condition === 'broken' ? 'error' : condition;
     case 'migrate':
       if (local.operationId !== null) return local.progress === null ? null : 'moving';
-      if (local.condition === 'stopped') return 'left';
+      if (condition === 'stopped') return 'left';
       // It was broken before it could leave, and could not be stopped, so it has stayed.
-      if (local.condition === 'broken' && local.failure !== null) return 'running';
-      return local.done && local.condition === 'running' ? 'running' : null;
+      if (condition === 'broken' && failure !== null) return 'running';
+      return phase !== 'pending' && condition === 'running' ? 'running' : null;
     case 'fence':
-      if (service.targetBootId === null) return null;
+      if (resource.targetBootId === null) return null;
       // It could not be stopped, so it has stayed.
-      if (local.condition === 'broken' && local.failure !== null) return 'running';
+      if (condition === 'broken' && failure !== null) return 'running';
       return whatIsSeen(local);
     case 'error':
       // It has ended since its stop failed, so this node need not be reset for it.
-      return isFoundEnded(local, service) ? 'stopped' : null;
+      return isFoundEnded(local, resource) ? 'stopped' : null;
     default:
       return null;
   }
 }
 
-function answerAsTarget(local: LocalService, service: ServiceRecord, standing: Standing): LrmResult['outcome'] | null {
-  if (service.state === 'migrate') return rightsOf[standing].starts === 'all' ? 'ready' : null;
+function answerAsTarget(
+  local: LocalResource,
+  resource: ServiceRecord,
+  standing: Standing,
+): LrmResult['outcome'] | null {
+  if (resource.state === 'migrate') return rightsOf[standing].starts === 'all' ? 'ready' : null;
   // It has arrived, and fails here. Once it is assigned to this node, it is restarted.
-  return local.condition === 'broken' ? 'running' : whatIsSeen(local);
+  return conditionOf(local) === 'broken' ? 'running' : whatIsSeen(local);
 }
 
-function whatIsSeen(local: LocalService): LrmResult['outcome'] | null {
+function whatIsSeen(local: LocalResource): LrmResult['outcome'] | null {
   if (local.operationId !== null) return null;
-  return local.condition === 'running' || local.condition === 'stopped' ? local.condition : null;
+  const condition = conditionOf(local);
+  return condition === 'running' || condition === 'stopped' ? condition : null;
 }
 
 /** Returns the ids of the resources that run here but are not assigned to this node. */
@@ -267,9 +261,9 @@ export function strays(lrm: Lrm): string[] {
 }
 
 /** Returns this node's resources that can be neither monitored nor stopped now, with the reason. */
-export function unseen(lrm: Lrm, among = lrm.mine): { readonly sid: string; readonly detail: string }[] {
+export function unseen(lrm: Lrm, among = awakeOf(lrm)): { readonly sid: string; readonly detail: string }[] {
   return among.flatMap(({ sid }) => {
-    const local = lrm.services.get(sid);
+    const local = lrm.resources.get(sid);
     return local === undefined || !isInDoubt(local) ? [] : [{ sid, detail: local.detail }];
   });
 }
@@ -279,21 +273,21 @@ export function unseen(lrm: Lrm, among = lrm.mine): { readonly sid: string; read
  */
 function down(lrm: Lrm, among: readonly ServiceRecord[]): DownService[] {
   return among.flatMap(({ sid, state, running }) => {
-    const local = state === 'started' && running ? lrm.services.get(sid) : undefined;
-    const isDown = local?.condition === 'stopped' || local?.condition === 'broken';
-    return isDown && !local.hasVanished
-      ? [{ sid, detail: local.detail, ...(local.hasFailedToRun && { crashes: local.restarts }) }]
-      : [];
+    const local = state === 'started' && running ? lrm.resources.get(sid) : undefined;
+    if (local === undefined || !isDown(local)) return [];
+    const hasCrashed = local.state === 'crashed' || local.state === 'failed';
+    return [{ sid, detail: local.detail, ...(hasCrashed && { crashes: local.restarts }) }];
   });
 }
 
 /** Returns the ids of the resources that are in this condition here, but are not assigned to this node. */
-function foreign(lrm: Lrm, condition: LocalService['condition']): string[] {
+function foreign(lrm: Lrm, condition: Condition, among = lrm.foreign): string[] {
   const found: string[] = [];
-  for (const sid of lrm.present) {
-    if (lrm.services.get(sid)?.condition !== condition) continue;
-    const service = lrm.state?.services[sid];
-    if (service !== undefined && !isMine(lrm, service) && !isIncoming(lrm, service)) found.push(sid);
+  for (const sid of among) {
+    const local = lrm.resources.get(sid);
+    if (local === undefined || conditionOf(local) !== condition) continue;
+    const resource = lrm.state?.services[sid];
+    if (resource !== undefined && !isMine(lrm, resource) && !isIncoming(lrm, resource)) found.push(sid);
   }
-  return found;
+  return found.sort(compareText);
 }

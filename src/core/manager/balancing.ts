@@ -32,8 +32,8 @@ function areLoadsCurrent({ input, placement }: Round): boolean {
   });
 }
 
-function isAnythingUnderWay({ services }: Round): boolean {
-  return services.some(({ state, running }) =>
+function isAnythingUnderWay({ pending }: Round): boolean {
+  return pending.some(({ state, running }) =>
     state === 'started' ? !running : seeksNode(state) || needsFencing(state),
   );
 }

@@ -8,11 +8,11 @@ import type { Command, ServiceRecord } from '../state/cluster-state.js';
 import { levelsBelow } from '../state/dependencies.js';
 import { needsFencing } from '../state/service-states.js';
 import type { ManagerInput } from './input.js';
-import { ageInViewMs } from './input.js';
+import { ageInViewMs, servicesOf } from './input.js';
 import type { Step } from './planner/intents.js';
 import { isIntent } from './planner/intents.js';
-import { answerOfHost, hostOf, nodeOf, type Round, transition } from './round.js';
-import { decideInFull } from './services/services.js';
+import { answerOfHost, awaitsDependants, hostOf, nodeOf, type Round, transition } from './round.js';
+import { nextStep } from './services/services.js';
 
 /** A forced stop, and the commit of its result, take less than this. */
 export const pastDeadlineMs = 10_000;
@@ -24,9 +24,10 @@ const releaseMs = 30_000;
 export function decideShutdown(round: Round, shutdown: ClusterShutdown): Command[] {
   if (shutdown.autoStart && hasPowerReturned(round.input))
     return [{ type: 'cluster-start', nodeWaitS: shutdown.nodeWaitS }];
-  const pending = round.services.filter((service) => isPending(service, round));
-  const ordered = { ...round, dependants: successorsOf(inTime(pending, shutdown, round), round) };
-  for (const service of round.services) {
+  const all = servicesOf(round.input);
+  const pending = all.filter((service) => isPending(service, round));
+  const ordered = { ...round, dependantsOf: successorsOf(inTime(pending, shutdown, round), round) };
+  for (const service of all) {
     const command = round.decided.has(service.sid) ? null : nextStop(service, ordered);
     // Nothing starts or moves any more.
     if (command !== null && !isIntent(command)) round.commands.push(command);
@@ -62,42 +63,44 @@ export function isPending(service: ServiceRecord, round: Round): boolean {
 }
 
 /** Returns those that have not used up their share of the deadline. A stop that hangs cannot be forced. */
-function inTime(pending: readonly ServiceRecord[], { deadlineS }: ClusterShutdown, { input, services }: Round) {
+function inTime(pending: readonly ServiceRecord[], { deadlineS }: ClusterShutdown, { input }: Round) {
   if (deadlineS === null) return pending;
   const { state, shutdownAgeMs = 0 } = input;
-  const below = levelsBelow(state, services);
+  const below = levelsBelow(state, servicesOf(input));
   const levels = 1 + Math.max(0, ...below.values());
   const endMs = ({ sid }: ServiceRecord): number => (1 - (below.get(sid) ?? 0) / levels) * deadlineS * 1_000;
   return pending.filter((service) => shutdownAgeMs < endMs(service) + forcingMs);
 }
 
 /** Returns, for each resource, a pending one that has to stop before it. */
-function successorsOf(pending: readonly ServiceRecord[], { input }: Round): Round['dependants'] {
-  const successors = new Map<string, string[]>();
+function successorsOf(pending: readonly ServiceRecord[], { input }: Round): Round['dependantsOf'] {
+  const successors = new Map<string, ServiceRecord[]>();
   // The loop also visits what it adds, each resource once.
-  const open = pending.map((service) => ({ service, awaitedSid: service.sid }));
-  for (const { service, awaitedSid } of open) {
+  const open = pending.map((service) => ({ service, awaited: service }));
+  for (const { service, awaited } of open) {
     for (const sid of [...service.requires, ...service.after]) {
       const predecessor = input.state.services[sid];
       if (predecessor === undefined || successors.has(sid)) continue;
-      successors.set(sid, [awaitedSid]);
-      open.push({ service: predecessor, awaitedSid });
+      successors.set(sid, [awaited]);
+      open.push({ service: predecessor, awaited });
     }
   }
-  return successors;
+  return (sid) => successors.get(sid) ?? [];
 }
 
 function nextStop(service: ServiceRecord, round: Round): Step {
-  const { sid, state, nodeId } = service;
+  const { state, nodeId } = service;
   // These end in `started` or `recovery`, from where the resource is stopped when it is its turn.
-  if (state === 'migrate' || state === 'fence') return decideInFull(service, round);
+  if (state === 'migrate' || state === 'fence') return nextStep(service, round);
   if (state === 'freeze') {
     const isBack = round.input.members.has(nodeId ?? 0) && nodeOf(round, nodeId)?.state === 'online';
-    return isBack && !round.dependants.has(sid) ? transition(service, 'request_stop', nodeId, shutDownReason) : null;
+    return isBack && !awaitsDependants(service, round)
+      ? transition(service, 'request_stop', nodeId, shutDownReason)
+      : null;
   }
-  if (service.requested !== 'started' && service.requested !== 'stopped') return decideInFull(service, round);
+  if (service.requested !== 'started' && service.requested !== 'stopped') return nextStep(service, round);
   // A disabled resource is stopped, and keeps its node whatever happens to that.
-  const command = decideInFull({ ...service, requested: 'disabled' }, round);
+  const command = nextStep({ ...service, requested: 'disabled' }, round);
   if (isIntent(command) || command?.type !== 'service-state' || state === 'request_stop' || service.removing)
     return command;
   const isStop = command.state === 'request_stop' || (command.state === 'stopped' && state !== 'stopped');
@@ -105,12 +108,12 @@ function nextStop(service: ServiceRecord, round: Round): Step {
 }
 
 /** True once nothing is left to stop, and the members have released their watchdogs or cannot. */
-function areNodesReady(isSettled: boolean, { index }: ClusterShutdown, { input, services }: Round): boolean {
+function areNodesReady(isSettled: boolean, { index }: ClusterShutdown, { input }: Round): boolean {
   const { memory, members, unheard, nowMs } = input;
   memory.settledSinceMs = isSettled && unheard.size === 0 ? (memory.settledSinceMs ?? nowMs) : null;
   if (memory.settledSinceMs === null) return false;
   const stuckIds = new Set(
-    services.flatMap((each) => (each.stopFailed || needsFencing(each.state) ? each.nodeId : [])),
+    servicesOf(input).flatMap((each) => (each.stopFailed || needsFencing(each.state) ? each.nodeId : [])),
   );
   const areReleased = [...members].every(
     ([nodeId, { lrm, commitIndex }]) => commitIndex >= index && (stuckIds.has(nodeId) || (lrm.empty && !lrm.active)),

@@ -10,6 +10,7 @@ import { lostRequirement } from '../state/dependencies.js';
 import type { Electorate } from '../state/electorate.js';
 import type { ServiceLoad } from '../state/load.js';
 import type { HealthFault } from './health/faults.js';
+import type { ResourceIndex } from './resource-index.js';
 
 export interface ManagerInput {
   readonly state: ClusterState;
@@ -17,8 +18,7 @@ export interface ManagerInput {
   /** The newest protocol version whose features the manager may use (§7). */
   readonly usableVersion: number;
   readonly rules: CompiledRules;
-  /** The ids of all resources, in the order in which the manager processes them. */
-  readonly order: readonly string[];
+  readonly index: ResourceIndex;
   /** The newest heartbeat of each member of the view, if it was sent in this view. */
   readonly members: ReadonlyMap<number, Heartbeat>;
   /**
@@ -97,9 +97,21 @@ export interface ManagerMemory {
   >;
   /** Where the next round continues, if there are more evacuations than one round can try. */
   triedEvacuations: number;
+  /** Null before the first round. */
+  agenda: LastAgenda | null;
 }
 
 type Sightings = Map<string, { readonly uid: number; readonly atMs: number }>;
+
+/** What the last round has left for the next one. See agenda.ts. */
+export interface LastAgenda {
+  /** The resources that had a next step or a report. */
+  readonly awake: ReadonlySet<string>;
+  /** What held for the whole cluster. */
+  readonly circumstances: string;
+  /** When all resources were last visited. */
+  readonly fullPassMs: number;
+}
 
 export function newManagerMemory(): ManagerMemory {
   return {
@@ -119,6 +131,7 @@ export function newManagerMemory(): ManagerMemory {
     upSince: new Map(),
     failedTargets: new Map(),
     triedEvacuations: 0,
+    agenda: null,
   };
 }
 
@@ -159,13 +172,18 @@ export function ageInViewMs(memory: ManagerMemory, service: ServiceRecord, nowMs
 }
 
 /** With thousands of resources, this is ten times faster than `Object.values`. */
-export function servicesOf({ order, state }: ManagerInput): ServiceRecord[] {
+export function servicesOf({ index: { order }, state }: ManagerInput): ServiceRecord[] {
   const services: ServiceRecord[] = [];
   for (const sid of order) {
     const service = state.services[sid];
     if (service !== undefined) services.push(service);
   }
   return services;
+}
+
+/** Returns the resources that are not at rest. */
+export function pendingOf({ index, state }: ManagerInput): ServiceRecord[] {
+  return index.sorted(state, index.pending);
 }
 
 /** Returns the load reports of the reachable nodes. */
@@ -208,16 +226,4 @@ export function isHalted({ loads }: ManagerInput, { sid, nodeId }: ServiceRecord
 /** True if the resource's node can migrate it live. */
 export function movesLive({ sid }: ServiceRecord, host: Heartbeat | undefined): boolean {
   return host?.lrm.migratesLive.includes(typeOf(sid)) ?? false;
-}
-
-export function inOrder(state: ClusterState): string[] {
-  return Object.keys(state.services).sort(compareSids);
-}
-
-/** Sorts numbers by value and everything else alphabetically: `vm:101` comes before `vm:1000`. */
-export function compareSids(a: string, b: string): number {
-  const nameAt = a.indexOf(':') + 1;
-  const numbers = Number(a.slice(nameAt)) - Number(b.slice(nameAt));
-  if (Number.isFinite(numbers) && numbers !== 0 && b.startsWith(a.slice(0, nameAt))) return numbers;
-  return a < b ? -1 : a > b ? 1 : 0;
 }

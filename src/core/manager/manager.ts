@@ -3,7 +3,7 @@
  * committed state and the members' reports, and returns the next steps as commands for the log. The nodes act on a
  * command only when it is committed.
  *
- * A round decides about nodes (nodes.ts), then resources (services/services.ts), disarming (below) and degraded nodes
+ * A round decides about nodes (nodes.ts), then the resources on its agenda (agenda.ts, services/services.ts), disarming (below) and degraded nodes
  * (health/evacuation.ts). With nothing else to do, it relieves overcommitted nodes (memory/shedding.ts) and balances
  * the load (balancing.ts). All of these leave starts and moves to the planner (planner/planner.ts). While the whole
  * cluster is shut down, cluster-shutdown.ts decides about resources.
@@ -13,11 +13,12 @@ import { bugLimits } from '../protocol/bugs.js';
 import type { Command, Disarm, ServiceRecord } from '../state/cluster-state.js';
 import { waitsFor } from '../state/dependencies.js';
 import { needsFencing, seeksNode } from '../state/service-states.js';
+import { agendaOf, closeAgenda } from './agenda.js';
 import { balancingIntents } from './balancing.js';
 import { decideShutdown } from './cluster-shutdown.js';
 import { evacuationIntents } from './health/evacuation.js';
 import type { ManagerInput } from './input.js';
-import { isRestarting } from './input.js';
+import { isRestarting, servicesOf } from './input.js';
 import { limitsMemory } from './memory/limit.js';
 import { sheddingIntents } from './memory/shedding.js';
 import { decideNodes } from './nodes.js';
@@ -25,7 +26,7 @@ import { forgetFailedTargets } from './planner/back-off.js';
 import type { Intent } from './planner/intents.js';
 import { isIntent } from './planner/intents.js';
 import { plan, selectStart } from './planner/planner.js';
-import { answerOfHost, decideOn, newRound, nodeOf, type Round, transition } from './round.js';
+import { answerOfHost, decideOn, isStopBlocked, newRound, nodeOf, type Round, transition } from './round.js';
 import { finishStart } from './services/cluster-start.js';
 import { noteStableNodes } from './services/crashes.js';
 import { nextStep, startIntent } from './services/services.js';
@@ -42,7 +43,8 @@ export function decide(input: ManagerInput): Command[] {
   const { shutdown } = input.state;
   if (shutdown !== undefined && shutdown.phase !== 'starting')
     return decideShutdown(first, shutdown).slice(0, commandsPerRound);
-  const round = decideServices(first);
+  const round = decideResources(first, agendaOf(first));
+  closeAgenda(round);
   const disarming = decideDisarm(round);
   if (disarming !== null) return disarming;
   const { attempt = run } = input;
@@ -61,25 +63,25 @@ export function decide(input: ManagerInput): Command[] {
  * Resources are placed in the order of their ids, so a small one may take the room that a large one needs. If memory
  * runs short because of that, the round is repeated with the largest resources first. Returns the round that counts.
  */
-function decideServices(round: Round): Round {
+function decideResources(round: Round, agenda: readonly ServiceRecord[]): Round {
   const lackBeforeBytes = round.placement.usage.lackingMemoryBytes();
-  decideInOrder(round, false);
+  decideInOrder(round, agenda, false);
   const isShort = (each: Round): boolean =>
     each.placement.usage.lackingMemoryBytes() > lackBeforeBytes ||
     (each.commands.length > 0 && each.withoutRoom.size > 0);
   if (!isShort(round)) return round;
   const other = newRound(round.input);
-  decideInOrder(other, true);
+  decideInOrder(other, agenda, true);
   return isShort(other) ? round : other;
 }
 
 /** Stopped resources come last, because those that should run get the best nodes. */
-function decideInOrder(round: Round, largestFirst: boolean): void {
+function decideInOrder(round: Round, agenda: readonly ServiceRecord[], largestFirst: boolean): void {
   const { state } = round.input;
   const isLimited = limitsMemory(state);
   const intents: Intent[] = [];
   const stopped: ServiceRecord[] = [];
-  for (const resource of round.services) {
+  for (const resource of agenda) {
     if (resource.state === 'stopped') stopped.push(resource);
     const intent = resource.state === 'stopped' ? null : decideOne(round, resource);
     if (intent !== null) intents.push(intent);
@@ -92,13 +94,15 @@ function decideInOrder(round: Round, largestFirst: boolean): void {
 
 /** Records the next command for the resource, or returns its intent. */
 function decideOne(round: Round, resource: ServiceRecord): Intent | null {
+  round.awake.add(resource.sid);
   if (round.decided.has(resource.sid)) return null;
   const { attempt = run } = round.input;
   let intent: Intent | null = null;
   attempt(resource.sid, () => {
     const step = nextStep(resource, round);
     if (isIntent(step)) intent = step;
-    else if (step !== null) decideOn(round, resource.sid, step);
+    else if (step === null) round.awake.delete(resource.sid);
+    else decideOn(round, resource.sid, step);
   });
   return intent;
 }
@@ -117,8 +121,8 @@ function run(_subject: string, decision: () => void): void {
 function decideDisarm(round: Round): Command[] | null {
   const { disarm } = round.input.state;
   if (disarm === null || disarm.phase === 'disarmed') return null;
-  if (round.services.some((service) => isUnderWay(service, round))) return null;
-  return letGo(round.services, disarm);
+  const all = servicesOf(round.input);
+  return all.some((resource) => isUnderWay(resource, round)) ? null : letGo(all, disarm);
 }
 
 /** Returns the last two steps of disarming. */
@@ -151,7 +155,7 @@ function isUnderWay(service: ServiceRecord, round: Round): boolean {
     case 'relocate':
       return true;
     case 'request_stop':
-      return answerOfHost(round, service)?.outcome !== 'error' && !isBlocked(service, round);
+      return answerOfHost(round, service)?.outcome !== 'error' && !isStopBlocked(service, round);
     case 'recovery': {
       if (round.decided.has(service.sid)) return true;
       // What it waits for is under way itself, or may never start.
@@ -170,9 +174,4 @@ function isHeldByBug({ sid, nodeId }: ServiceRecord, { input }: Round): boolean 
   const bugs = input.members.get(nodeId ?? 0)?.bugs ?? [];
   const sids = bugs.flatMap(({ part, subject }) => (part === 'driver' ? subject : []));
   return sids.includes(sid) || sids.length >= bugLimits.perPart || bugs.some(({ part }) => part === 'lrm');
-}
-
-/** True if its stop waits for a dependant that cannot be stopped. */
-function isBlocked({ sid }: ServiceRecord, { held, input }: Round): boolean {
-  return input.state.services[held.get(sid)?.by ?? '']?.stopFailed === true;
 }

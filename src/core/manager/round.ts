@@ -17,18 +17,19 @@ import {
 } from '../state/cluster-state.js';
 import type { Findings } from '../state/dependencies.js';
 import { nodeName } from '../state/electorate.js';
-import { mayRun, type ServiceState } from '../state/service-states.js';
+import type { ServiceState } from '../state/service-states.js';
+import { awaitedDependant, isStoppable } from '../state/stop-order.js';
 import type { ManagerInput } from './input.js';
-import { servicesOf, wasEvacuated } from './input.js';
+import { pendingOf, servicesOf } from './input.js';
 import { placementOf } from './planner/context.js';
 import { asksForReset, nodeToReset, type Unstoppable } from './unstoppable.js';
 
 export interface Round {
   readonly input: ManagerInput;
-  /** All resources, in the order in which the manager processes them. */
-  readonly services: readonly ServiceRecord[];
-  /** The same without those that simply run. Each pass over thousands of records takes a millisecond. */
-  readonly notable: readonly ServiceRecord[];
+  /** The resources that are not at rest, in the order in which the manager processes them. */
+  readonly pending: readonly ServiceRecord[];
+  /** Resources that have had a next step, or whose decision was skipped. See agenda.ts. */
+  readonly awake: Set<string>;
   /** Tracks the decisions of this round, so that each one takes the earlier ones into account. */
   readonly placement: PlacementContext;
   readonly commands: Command[];
@@ -58,8 +59,8 @@ export interface Round {
   readonly removals: ReadonlyMap<number, ServiceRecord>;
   /** The members' answers to the manager's requests, by node and resource. */
   readonly answers: ReadonlyMap<number, ReadonlyMap<string, LrmResult>>;
-  /** For each required resource, the resources that require it and may still be running. */
-  readonly dependants: ReadonlyMap<string, readonly string[]>;
+  /** Returns the resources that stop before this one. */
+  readonly dependantsOf: (sid: string) => readonly ServiceRecord[];
   /** What the nodes report about the resources that are assigned to them, by sid. See `LrmReport`. */
   readonly down: ReadonlyMap<string, DownService>;
   readonly held: ReadonlyMap<string, HeldService>;
@@ -74,33 +75,32 @@ export interface Round {
 }
 
 export function newRound(input: ManagerInput): Round {
-  const services = servicesOf(input);
+  const { index, state } = input;
   const reports = [...input.members.values(), ...input.newcomers.values()].map(({ lrm }) => lrm);
-  const notable = services.filter(isNotable);
-  const stuck = notable.filter(asksForReset);
-  const withoutStuckNodes = placementOf(input, services, stuck);
-  const toReset = stuck.length > 0 ? nodeToReset(input, services, withoutStuckNodes) : null;
-  const isResetBlocked = toReset === null && stuck.length > 0;
-  const placement = isResetBlocked ? placementOf(input, services, stuck, false) : withoutStuckNodes;
+  const pending = pendingOf(input);
+  const isStuck = pending.some(asksForReset);
+  const withoutStuckNodes = placementOf(input, pending);
+  const toReset = isStuck ? nodeToReset(input, servicesOf(input), withoutStuckNodes) : null;
+  const placement = isStuck && toReset === null ? placementOf(input, pending, false) : withoutStuckNodes;
   const calmBoots = calmBootsOf(input);
   if (toReset !== null) calmBoots.delete(toReset.nodeId);
   const warmingUp = reportedByHosts(input, (lrm) => lrm.warmingUp);
   return {
     input,
-    services,
-    notable,
+    pending,
+    awake: new Set(),
     placement,
     toReset,
     commands: [],
     calmBoots,
-    isFencing: notable.some(({ state }) => state === 'fence'),
+    isFencing: pending.some(({ state }) => state === 'fence'),
     decided: new Set(),
     withoutRoom: new Set(),
-    moving: notable.filter(({ state }) => state === 'migrate' || state === 'relocate').length,
+    moving: pending.filter(({ state }) => state === 'migrate' || state === 'relocate').length,
     evicted: new Map(),
     strays: placesOf(input, ({ strays }) => strays),
     remains: placesOf(input, ({ remains }) => remains ?? []),
-    removals: new Map(notable.flatMap((service) => (service.removal ? [[service.removal.index, service]] : []))),
+    removals: new Map(pending.flatMap((service) => (service.removal ? [[service.removal.index, service]] : []))),
     probedThrough: Math.min(...reports.map((lrm) => lrm.probedThrough)),
     lookedThrough: Math.min(...reports.map((lrm) => lrm.lookedThrough ?? Number.POSITIVE_INFINITY)),
     answers: new Map(
@@ -109,18 +109,15 @@ export function newRound(input: ManagerInput): Round {
         new Map(lrm.results.map((result) => [result.sid, result])),
       ]),
     ),
-    dependants: dependantsOf(notable),
+    dependantsOf: (sid) =>
+      [...index.dependantsOf(sid)].flatMap((each) => state.services[each] ?? []).filter(isStoppable),
     down: reportedByHosts(input, ({ down }) => down),
     held: reportedByHosts(input, ({ held }) => held),
     warmingUp,
-    booting: bootingOf(input, services, warmingUp),
+    booting: bootingOf(input, pending, warmingUp),
     lost: new Map(),
     interrupted: new Map(),
   };
-}
-
-function isNotable(service: ServiceRecord): boolean {
-  return service.state !== 'started' || service.requires.length > 0 || wasEvacuated(service) || service.removing;
 }
 
 /** A report about a resource that the node no longer owns is stale. */
@@ -140,13 +137,14 @@ function reportedByHosts<Item extends string | { readonly sid: string }>(
 
 function bootingOf(
   { state, members }: ManagerInput,
-  services: readonly ServiceRecord[],
+  pending: readonly ServiceRecord[],
   warmingUp: Round['warmingUp'],
 ): Set<string> {
   if (state.options.maxBooting === 0) return new Set();
   const isBooting = ({ sid, state, running, nodeId }: ServiceRecord): boolean =>
     state === 'started' && (!running || warmingUp.has(sid)) && typeOf(sid) === 'vm' && members.has(nodeId ?? 0);
-  return new Set(services.filter(isBooting).map(({ sid }) => sid));
+  const started = [...warmingUp.keys()].flatMap((sid) => state.services[sid] ?? []);
+  return new Set([...pending, ...started].filter(isBooting).map(({ sid }) => sid));
 }
 
 function calmBootsOf({ members, state }: ManagerInput): Map<number, string> {
@@ -169,16 +167,6 @@ function placesOf(
     for (const sid of listed(lrm)) if (!places.has(sid)) places.set(sid, nodeId);
   }
   return places;
-}
-
-function dependantsOf(services: readonly ServiceRecord[]): Map<string, string[]> {
-  const dependants = new Map<string, string[]>();
-  for (const { sid, state, requires } of services) {
-    if (requires.length === 0 || !mayRun(state)) continue;
-    if (state === 'error' || state === 'fence' || state === 'freeze') continue;
-    for (const required of requires) if (!dependants.get(required)?.push(sid)) dependants.set(required, [sid]);
-  }
-  return dependants;
 }
 
 /** Keeps that hour running through the next change of state, which would otherwise end it. */
@@ -265,6 +253,17 @@ export function originOf(resource: ServiceRecord, round: Round): number | null {
 /** Forgets that node if the resource is back there. */
 export function forgetOrigin({ maintenanceNodeId }: ServiceRecord, nodeId: number | null): Partial<ServiceMemo> {
   return maintenanceNodeId === nodeId ? { maintenanceNodeId: null } : {};
+}
+
+/** True if the resource's stop has to wait. The manager itself stops these dependants, on whichever node they are. */
+export function awaitsDependants({ sid }: ServiceRecord, round: Round): boolean {
+  const dependants = round.dependantsOf(sid).map((record) => ({ record, activity: 'active' as const }));
+  return awaitedDependant('request', dependants, 0) !== undefined;
+}
+
+/** True if its stop waits for a dependant that cannot be stopped. */
+export function isStopBlocked({ sid }: ServiceRecord, { held, input }: Round): boolean {
+  return input.state.services[held.get(sid)?.by ?? '']?.stopFailed === true;
 }
 
 // ---- decisions ----

@@ -11,6 +11,7 @@ import { proveHold } from '../log/quorum-hold.js';
 import { onRepeated } from '../log/replication.js';
 import { resyncFieldsOf } from '../log/resync.js';
 import { delayedEpoch } from '../log/saving.js';
+import { awakeOf } from '../lrm/lrm.js';
 import { duplicatesOf, newsOf, probedThroughOf, probingOf, reprobedThroughOf, revisionOf } from '../lrm/report.js';
 import { reportsOfBugs } from '../protocol/bugs.js';
 import type { Heartbeat, LrmReport, NodeReport } from '../protocol/messages.js';
@@ -271,7 +272,7 @@ export function isRepetition(cluster: ClusterPart, event: NodeEvent, nowMs: numb
 function isForLeader({ replica, lrm }: ClusterPart, fromId: number): boolean {
   const { view, leadership } = replica;
   const follows = view !== null && leadership === null && fromId !== view.leaderId;
-  return follows && !lrm.mine.some(({ state }) => state === 'migrate');
+  return follows && !awakeOf(lrm).some(({ state }) => state === 'migrate');
 }
 
 /**

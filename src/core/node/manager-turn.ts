@@ -4,14 +4,14 @@ import { estimatedLeaseMs } from '../fencing/budget.js';
 import type { SilenceReport } from '../fencing/takeover.js';
 import { usableVersion } from '../log/compatibility.js';
 import { awaitsOverruled } from '../log/lineage.js';
+import { committedAfter } from '../log/log.js';
 import { loadsOf } from '../log/membership.js';
 import { isSettledLeader } from '../log/replica.js';
 import { propose } from '../log/replication.js';
 import { decideContained, disarmDespite } from '../manager/containment.js';
 import type { ManagerInput } from '../manager/input.js';
-import { beginView, changeLeader, inOrder } from '../manager/input.js';
+import { beginView, changeLeader } from '../manager/input.js';
 import { decideNodes } from '../manager/nodes.js';
-import { compileRules } from '../placement/compiled-rules.js';
 import { hasThrown } from '../protocol/bugs.js';
 import type { Heartbeat } from '../protocol/messages.js';
 import type { Command } from '../state/cluster-state.js';
@@ -20,13 +20,13 @@ import { withdrawnFrom } from './heartbeat-disk/isolation.js';
 import { awaitedNodes } from './heartbeats.js';
 import type { ClusterPart, LocalNode, Turn } from './local-node.js';
 import { memberIds, reportOf, roleOf } from './members.js';
-import type { CompiledRulesOf, Managing } from './memory.js';
+import type { Managing } from './memory.js';
 import { reportsNoDeviceVote } from './quorum-device/vote.js';
 
 /** The shortest time between two rounds. It is shorter after a commit, since one decision often waits for another. */
 const roundGapMs = 50;
 const roundGapAfterCommitMs = 5;
-/** A round takes up to 2 µs for each resource. With this gap, the manager uses at most about a tenth of a core. */
+/** A round takes up to 2 µs for each pending resource. With this gap, the manager uses at most about a tenth of a core. */
 const roundGapPerServiceMs = 0.015;
 /** Some decisions become due by time alone, such as the next attempt after a failed move. They may be this late. */
 const idleGapMs = 5_000;
@@ -34,7 +34,7 @@ const idleGapMs = 5_000;
 /**
  * Runs the manager if this node leads. It is called after every event.
  *
- * A round takes up to 0.1 s in a cluster with 10 000 resources. So it is skipped if the last round decided nothing,
+ * A round that fails over 10 000 resources takes up to 0.1 s. So it is skipped if the last round decided nothing,
  * nothing was committed since, and the members report the same.
  */
 export function manage(turn: Turn): void {
@@ -77,8 +77,8 @@ function isFencingDue({ node, cluster, nowMs }: Turn): boolean {
   return decideNodes(managerInput(node, cluster, nowMs)).length > 0;
 }
 
-function roundGapOf({ compiled }: Managing, hasCommit: boolean): number {
-  return Math.max(hasCommit ? roundGapAfterCommitMs : roundGapMs, compiled.order.length * roundGapPerServiceMs);
+function roundGapOf({ index }: Managing, hasCommit: boolean): number {
+  return Math.max(hasCommit ? roundGapAfterCommitMs : roundGapMs, index.pending.size * roundGapPerServiceMs);
 }
 
 /**
@@ -124,13 +124,16 @@ export function managerInput(node: LocalNode, cluster: ClusterPart, nowMs: numbe
       silences.set(report.nodeId, reports);
     }
   }
-  const { memory } = cluster.manager;
+  const { memory, index } = cluster.manager;
+  const { committed, record } = node.log;
+  index.follow(committed, record.commitIndex, committedAfter(record, index.logIndex));
   if (memory.epoch !== (view?.epoch ?? 0)) beginView(memory, view?.epoch ?? 0, view?.baseIndex);
   return {
     state: node.log.committed,
     electorate: cluster.electorate,
     usableVersion: usableVersion(cluster.replica, cluster.peers),
-    ...compiled(node, cluster.manager),
+    index,
+    rules: index.rules,
     members,
     newcomers,
     unheard,
@@ -146,26 +149,4 @@ export function managerInput(node: LocalNode, cluster: ClusterPart, nowMs: numbe
     nowMs,
     memory,
   };
-}
-
-/**
- * Returns the compiled rules. They are recompiled only when rules, resources or nodes have changed. Compiling them in
- * every round costs the simulator 8 % of its time, with no rules and six resources.
- */
-function compiled({ log }: LocalNode, manager: Managing): Pick<CompiledRulesOf, 'rules' | 'order'> {
-  const { committed } = log;
-  const nodeNames = Object.values(committed.nodes).map((record) => record.name);
-  const key = `${committed.configurationIndex} ${nodeNames.join(' ')}`;
-  if (manager.compiled.state !== committed || manager.compiled.key !== key) {
-    // Listing thousands of keys takes most of this time, so it is done once.
-    const order = inOrder(committed);
-    const rules = compileRules({
-      rules: Object.values(committed.rules),
-      groups: Object.values(committed.groups),
-      services: order.map((sid) => committed.services[sid]).filter((service) => service !== undefined),
-      nodeNames,
-    });
-    manager.compiled = { state: committed, key, rules, order };
-  }
-  return { rules: manager.compiled.rules, order: manager.compiled.order };
 }

@@ -32,7 +32,7 @@ export function isWitness(
 
 /** True if this node is a witness, and nothing is left on it from before it became one. */
 export function isIdleWitness({ lrm }: Pick<ClusterPart, 'lrm'>): boolean {
-  return lrm.isWitness && lrm.mine.length === 0;
+  return lrm.isWitness && lrm.mine.size === 0;
 }
 
 export function memberIds({ replica }: Pick<Known, 'replica'>): number[] {

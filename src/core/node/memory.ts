@@ -10,10 +10,9 @@ import { armedTimeoutS, type Budget, type BudgetInput, deriveBudget } from '../f
 import type { Standing } from '../lrm/standing.js';
 import type { ManagerMemory } from '../manager/input.js';
 import { newManagerMemory } from '../manager/input.js';
-import type { CompiledRules } from '../placement/rules.js';
+import { ResourceIndex } from '../manager/resource-index.js';
 import type { DurableRecord } from '../protocol/durable-record.js';
 import type { NodeReport } from '../protocol/messages.js';
-import type { ClusterState } from '../state/cluster-state.js';
 import type { ServiceLoad } from '../state/load.js';
 
 /** Owned by heartbeats.ts. */
@@ -98,7 +97,7 @@ export interface Managing {
   lastRound: ManagerRound;
   /** When the leader last checked between two rounds whether a decision about a lost node is due. */
   nodesCheckedMs: number;
-  compiled: CompiledRulesOf;
+  readonly index: ResourceIndex;
 }
 
 export interface ManagerRound {
@@ -108,20 +107,12 @@ export interface ManagerRound {
   readonly reports: string | null;
 }
 
-/** The rules in a form that placement can use, and the state that they were compiled from. */
-export interface CompiledRulesOf {
-  readonly state: ClusterState | null;
-  readonly key: string;
-  readonly rules: CompiledRules;
-  readonly order: readonly string[];
-}
-
 export function newManaging(): Managing {
   return {
     memory: newManagerMemory(),
     lastRound: { atMs: 0, commitIndex: 0, reports: null },
     nodesCheckedMs: 0,
-    compiled: { state: null, key: '', rules: { sets: new Map(), dropped: [], warnings: [] }, order: [] },
+    index: new ResourceIndex(),
   };
 }
 

@@ -9,6 +9,7 @@ import type { NodeLoad, ServiceLoad } from '../state/load.js';
 import type { MemoryLack, PlacementPool } from './pools.js';
 import { Pools } from './pools.js';
 import type { AntiAffinity, ColocationSet, CompiledRules, NodeChoice } from './rules.js';
+import type { Tally } from './tallies.js';
 import type { Presence, Scheduling } from './usage.js';
 import { Usage } from './usage.js';
 
@@ -99,10 +100,19 @@ export interface PlacementInput {
 export interface PlacedResources {
   get(sid: string): PlacedResource | undefined;
   forEach(visit: (resource: PlacedResource) => void): void;
+  /** Most of them, already added up for each node, and the others. */
+  readonly counted?: { readonly tallies: ReadonlyMap<number, Tally>; readonly others: readonly PlacedResource[] };
 }
 
 /** Resource counts or bytes, by node id. */
 type Counts = Map<number, number>;
+
+interface Places {
+  /** A moving resource counts on both nodes. */
+  readonly present: Counts;
+  /** Those that are expected to start on each node. */
+  readonly expected: Counts;
+}
 
 const nothing: ReadonlyMap<number, number> = new Map();
 
@@ -128,10 +138,8 @@ export class PlacementContext {
   /** The resources that were queried or changed. */
   private readonly known = new Map<string, PlacedResource | null>();
   private readonly classesOf = new Map<NodeChoice | null, readonly (readonly PlacementNode[])[]>();
-  /** The number of resources of a set or an anti-affinity rule on each node. A moving one counts on both nodes. */
-  private readonly present = new Map<ColocationSet | AntiAffinity, Counts>();
-  /** The same for those that are expected to start on each node. */
-  private readonly expected = new Map<ColocationSet | AntiAffinity, Counts>();
+  /** Where the resources of each set and anti-affinity rule are, from the first query about it on. */
+  private readonly places = new Map<ColocationSet | AntiAffinity, Places>();
   /** The total size of the resources on each node. A moving one counts on both nodes. */
   private readonly reserved: Counts = new Map();
   /** Memory reserved for resources that wait for their turn: the node of each, and the bytes on each node. */
@@ -149,9 +157,8 @@ export class PlacementContext {
     this.usage = new Usage(this.available, scheduling);
     for (const { nodeId, pools } of nodes) if (pools !== undefined) this.pools.set(nodeId, new Pools(pools));
     this.given = resources;
-    resources.forEach((resource) => {
-      this.count(resource, 1);
-    });
+    for (const [nodeId, tally] of resources.counted?.tallies ?? []) this.countTally(nodeId, tally);
+    for (const resource of resources.counted?.others ?? this.allResources()) this.count(resource, 1);
   }
 
   node(nodeId: number | null): PlacementNode | null {
@@ -175,11 +182,6 @@ export class PlacementContext {
     return all;
   }
 
-  /** True if no rule applies to the resource, and its node can keep it. */
-  mayStay(sid: string, nodeId: number): boolean {
-    return !this.rules.sets.has(sid) && this.byId.get(nodeId)?.unavailable === null;
-  }
-
   setOf(sid: string): ColocationSet {
     return this.rules.sets.get(sid) ?? { sids: [sid], ruleIds: [], choice: null, antiAffinities: [], failback: true };
   }
@@ -196,17 +198,17 @@ export class PlacementContext {
 
   /** Returns how many members of a set with rules each node has. A moving one counts on both nodes. */
   placesOf(set: ColocationSet): ReadonlyMap<number, number> {
-    return this.present.get(set) ?? nothing;
+    return set.sids.length === 1 && set.antiAffinities.length === 0 ? nothing : this.placesIn(set).present;
   }
 
   /** Returns a rule that keeps the set apart from a resource that is on the node, or is moving to or from it. */
   conflictOn(set: ColocationSet, nodeId: number): AntiAffinity | undefined {
-    return ruleWithOthers(this.present, set, nodeId);
+    return this.ruleWithOthers('present', set, nodeId);
   }
 
   /** The same for a resource that is only expected to start there. */
   expectedConflictOn(set: ColocationSet, nodeId: number): AntiAffinity | undefined {
-    return ruleWithOthers(this.expected, set, nodeId);
+    return this.ruleWithOthers('expected', set, nodeId);
   }
 
   /** Returns how much memory the resource's whole set may use. */
@@ -282,6 +284,32 @@ export class PlacementContext {
     this.change(sid, { occupies: false, isActive: false, ...atRest });
   }
 
+  /** Returns an anti-affinity rule of the set that has other resources on the node. */
+  private ruleWithOthers(which: keyof Places, set: ColocationSet, nodeId: number): AntiAffinity | undefined {
+    const countOf = (group: ColocationSet | AntiAffinity): number => this.placesIn(group)[which].get(nodeId) ?? 0;
+    return set.antiAffinities.find((rule) => countOf(rule) > countOf(set));
+  }
+
+  private placesIn(group: ColocationSet | AntiAffinity): Places {
+    const known = this.places.get(group);
+    if (known !== undefined) return known;
+    const places: Places = { present: new Map(), expected: new Map() };
+    for (const { sids } of new Set(group.sids.map((sid) => this.setOf(sid))))
+      for (const member of sids.flatMap((sid) => this.resource(sid) ?? [])) countPlace(places, member, 1);
+    this.places.set(group, places);
+    return places;
+  }
+
+  private countTally(nodeId: number, tally: Tally): void {
+    if (!this.pools.has(nodeId)) {
+      add(this.reserved, nodeId, tally.all.memoryBytes);
+      this.usage.addTally(nodeId, tally);
+      return;
+    }
+    for (const each of tally.resources.values())
+      this.countLoad(each, nodeId, each.measured ? 'measured' : 'starting', true, 1);
+  }
+
   private change(sid: string, changes: Partial<PlacedResource>): void {
     const resource = this.resource(sid) ?? unplaced(sid);
     this.count(resource, -1);
@@ -291,7 +319,7 @@ export class PlacementContext {
   }
 
   private countLoad(
-    { sid, load }: PlacedResource,
+    { sid, load }: Pick<PlacedResource, 'sid' | 'load'>,
     nodeId: number,
     presence: Presence,
     isReserved: boolean,
@@ -311,22 +339,18 @@ export class PlacementContext {
     if (countsAt !== null) this.countLoad(resource, countsAt, measured ? 'measured' : 'starting', occupies, sign);
     if (targetNodeId !== null) this.countLoad(resource, targetNodeId, running ? 'arriving' : 'starting', true, sign);
     const set = this.rules.sets.get(resource.sid);
-    if (set === undefined || (set.sids.length === 1 && set.antiAffinities.length === 0)) return;
-    for (const group of [set, ...set.antiAffinities]) {
-      if (occupies && nodeId !== null) add(countsOf(this.present, group), nodeId, sign);
-      if (targetNodeId !== null) add(countsOf(this.present, group), targetNodeId, sign);
-      if (expectedNodeId !== null) add(countsOf(this.expected, group), expectedNodeId, sign);
+    for (const group of set === undefined ? [] : [set, ...set.antiAffinities]) {
+      const places = this.places.get(group);
+      if (places !== undefined) countPlace(places, resource, sign);
     }
   }
 }
 
-/** Returns an anti-affinity rule of the set that has other resources on the node. */
-function ruleWithOthers(
-  counts: ReadonlyMap<ColocationSet | AntiAffinity, Counts>,
-  set: ColocationSet,
-  nodeId: number,
-): AntiAffinity | undefined {
-  return set.antiAffinities.find((rule) => (counts.get(rule)?.get(nodeId) ?? 0) > (counts.get(set)?.get(nodeId) ?? 0));
+function countPlace({ present, expected }: Places, resource: PlacedResource, sign: 1 | -1): void {
+  const { nodeId, targetNodeId, expectedNodeId, occupies } = resource;
+  if (occupies && nodeId !== null) add(present, nodeId, sign);
+  if (targetNodeId !== null) add(present, targetNodeId, sign);
+  if (expectedNodeId !== null) add(expected, expectedNodeId, sign);
 }
 
 /** Returns the node on which the resource will be once its move is done, or null if that is not decided. */
@@ -357,14 +381,6 @@ export function unplaced(sid: string): PlacedResource {
     load: null,
     balanced: false,
   };
-}
-
-function countsOf<K>(counts: Map<K, Counts>, key: K): Counts {
-  const known = counts.get(key);
-  if (known !== undefined) return known;
-  const fresh: Counts = new Map();
-  counts.set(key, fresh);
-  return fresh;
 }
 
 function add(counts: Counts, nodeId: number, difference: number): void {

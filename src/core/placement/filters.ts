@@ -48,7 +48,6 @@ export const filters = {
   memory: { scope: 'set', ...always, test: memoryLimit },
   'pending-reset': { scope: 'member', forbidsUpTo: 'must-leave', test: pendingReset },
   'failed-start': { scope: 'newcomer', forbidsUpTo: 'optional', test: failedStart },
-  'failed-migration': { scope: 'newcomer', forbidsUpTo: null, test: failedMigration },
   'free-memory': { scope: 'set', forbidsUpTo: 'should-leave', test: freeMemory },
   'new-storage-fault': {
     scope: 'newcomer',
@@ -58,6 +57,7 @@ export const filters = {
   },
   'new-network-fault': { scope: 'newcomer', forbidsUpTo: 'should-leave', test: fault('network', 'new') },
   unchecked: { scope: 'newcomer', forbidsUpTo: 'should-leave', test: unchecked },
+  'failed-migration': { scope: 'newcomer', forbidsUpTo: null, test: failedMigration },
   'past-fault': { scope: 'newcomer', forbidsUpTo: 'optional', test: pastFault },
   unstable: { scope: 'newcomer', forbidsUpTo: 'optional', test: unstable },
   'expected-anti-affinity': { scope: 'set', forbidsUpTo: 'optional', test: expectedAntiAffinity },
@@ -205,7 +205,8 @@ function failedStart(_: Situation, { nodeId, name }: PlacementNode, member: Plac
 
 /** An optional move has no better choice than to try again. A set that is half there gets a second attempt too. */
 function failedMigration({ query, homes }: Situation, node: PlacementNode, member: PlacedResource): Reason | null {
-  if (query.urgency === 'optional' || query.kind === 'start' || member.failedTargetIds.length === 0) return null;
+  if (query.urgency === 'optional' || query.kind === 'start' || query.isOffline || member.failedTargetIds.length === 0)
+    return null;
   const failures = member.failedTargetIds.filter((nodeId) => nodeId === node.nodeId).length;
   return failures > Number(homes.has(node.nodeId))
     ? because(`${member.sid} has failed to migrate to ${node.name}`)

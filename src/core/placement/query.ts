@@ -26,6 +26,8 @@ export interface PlacementQuery {
   readonly isSticky?: boolean;
   /** Only this node is considered. */
   readonly targetId?: number | undefined;
+  /** It is stopped for the move, so its failed live migrations say nothing about a node. */
+  readonly isOffline?: boolean;
   /** It requires a member on that node. */
   readonly isBesideBase?: boolean;
   /** Returns why the cause of the move rules the node out, as a clause; null if it does not. */
@@ -72,6 +74,7 @@ export function isOrigin({ asker, members }: Situation, nodeId: number): boolean
 }
 
 /** The targets of failed migrations take turns. Returns -1 if none has failed there, and the most for the latest failure. */
-export function turnOf({ members }: Situation, { nodeId }: PlacementNode): number {
+export function turnOf({ query, members }: Situation, { nodeId }: PlacementNode): number {
+  if (query.isOffline) return -1;
   return members.reduce((turn, { failedTargetIds }) => Math.max(turn, failedTargetIds.lastIndexOf(nodeId)), -1);
 }

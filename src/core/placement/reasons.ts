@@ -77,7 +77,10 @@ function summaryOf(vetoes: readonly Objection[]): string {
 
 /** Returns why no node can take the set, as a clause that could follow "because". */
 export function whyNone(situation: Situation): string {
-  return summaryOf(vetoesOf(situation) ?? []);
+  const vetoes = vetoesOf(situation) ?? [];
+  const isFreeStart = situation.query.kind === 'start' && situation.query.targetId === undefined;
+  const allowsNone = isFreeStart && vetoes.length > 0 && vetoes.every(({ kind }) => kind === 'node-rule');
+  return summaryOf(vetoes) + (allowsNone ? ', and no such node can take resources now' : '');
 }
 
 /** Returns why the set cannot leave its node; null if it can, or will be able to in a moment. */

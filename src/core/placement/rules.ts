@@ -81,7 +81,12 @@ export interface SortedRules {
 /** Returns the resources that have an effect on the compiled rules. Most have none. */
 export function ruledAmong(services: readonly RuledService[], rules: readonly Rule[]): RuledService[] {
   const named = new Set(rules.flatMap(({ resources }) => resources));
-  return services.filter(({ sid, group, failback, stack }) => group !== null || !failback || stack || named.has(sid));
+  return services.filter((resource) => hasOwnRules(resource) || named.has(resource.sid));
+}
+
+/** True if its settings imply rules. */
+export function hasOwnRules({ group, failback, stack }: RuledService): boolean {
+  return group !== null || !failback || Boolean(stack);
 }
 
 /** Returns the enabled rules, and the groups and stacks as rules, sorted by id. They name only resources that exist. */

@@ -7,6 +7,7 @@
 
 import type { NodeLoad, ServiceLoad } from '../state/load.js';
 import type { ClusterOptions } from '../state/settings.js';
+import type { Tally } from './tallies.js';
 
 /**
  * How nodes are compared. `basic`: by the number of resources. `static`: by the resources' maximum CPUs and memory.
@@ -76,6 +77,16 @@ export class Usage {
     const asMeasured = presence === 'arriving' && this.scheduling !== 'static';
     node.cpus += sign * (asMeasured ? load.cpus : maxCpusOn(node, load));
     node.memoryBytes += sign * (asMeasured ? load.memoryBytes : load.maxMemoryBytes);
+  }
+
+  /** Adds all resources of a tally to a node. */
+  addTally(nodeId: number, { resources, all, unmeasured }: Tally): void {
+    const node = this.byId.get(nodeId);
+    if (node === undefined) return;
+    const { cpus, unlimited, memoryBytes } = this.scheduling === 'static' ? all : unmeasured;
+    node.services += resources.size;
+    node.cpus += cpus + unlimited * node.maxCpus;
+    node.memoryBytes += memoryBytes;
   }
 
   /** Returns null if unknown. Negative if the resources may use more than the node has. */

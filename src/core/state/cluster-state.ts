@@ -236,6 +236,11 @@ export function isCalledBack({ state, order, nodeId }: ServiceRecord): boolean {
   return state === 'migrate' && order !== null && order.nodeId === nodeId;
 }
 
+/** True if the log knows where the resource last ran, so that one hung driver must not keep it down on all nodes. */
+export function hasBoundedProbeWait({ state, isInterrupted, hasVanished }: ServiceRecord): boolean {
+  return (state === 'recovery' || isInterrupted === true) && !hasVanished;
+}
+
 /** Says on which nodes resources may run or should run. */
 export interface NodeAffinityRule {
   readonly id: string;
@@ -624,9 +629,44 @@ const tooLarge = refuse(
   `definitions, TPM states, parameters, comments, rules and groups together may not exceed ${limits.settingsSize} characters: shorten or remove some`,
 );
 
-function sizeOfSettings({ services, rules, groups, fenceDevices = {} }: ClusterState): number {
-  let size = 0;
-  for (const service of Object.values(services)) size += sizeOfResource(service);
+interface Totals {
+  count: number;
+  size: number;
+}
+
+/** Counting all resources for each addition would make it slower the more there are. `apply` keeps these current. */
+const knownTotals = new WeakMap<ClusterState['services'], Totals>();
+
+export function totalsOf({ services }: ClusterState): Readonly<Totals> {
+  let totals = knownTotals.get(services);
+  // Replicas have to agree on every refusal, so none may depend on what was counted earlier.
+  if (totals === undefined || totals.count > 0.9 * limits.services || totals.size > 0.5 * limits.settingsSize) {
+    const all = Object.values(services);
+    totals = { count: all.length, size: all.reduce((sum, resource) => sum + sizeOfResource(resource), 0) };
+    knownTotals.set(services, totals);
+  }
+  return totals;
+}
+
+/** @param sid the only resource that the change touches; null if it may be any */
+export function keepingTotals<Result>({ services }: ClusterState, sid: string | null, change: () => Result): Result {
+  const before = sid === null ? undefined : services[sid];
+  try {
+    return change();
+  } finally {
+    const totals = knownTotals.get(services);
+    const after = sid === null ? undefined : services[sid];
+    if (totals === undefined || after === undefined) knownTotals.delete(services);
+    else {
+      totals.count += Number(before === undefined);
+      totals.size += sizeOfResource(after) - (before === undefined ? 0 : sizeOfResource(before));
+    }
+  }
+}
+
+function sizeOfSettings(state: ClusterState): number {
+  const { rules, groups, fenceDevices = {} } = state;
+  let { size } = totalsOf(state);
   for (const rule of Object.values(rules)) size += sizeOfRule(rule);
   for (const group of Object.values(groups)) size += sizeOfGroup(group);
   for (const { parameters } of Object.values(fenceDevices)) size += sizeOfParameters(parameters);

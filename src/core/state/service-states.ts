@@ -63,6 +63,7 @@ const transitions: Readonly<Record<ServiceState, readonly ServiceState[]>> = {
   ],
   request_stop: [
     'stopped', // its node has stopped it
+    'started', // the stop waits for a dependant that cannot be stopped, and is no longer needed
     'error', // the stop failed
     'fence', // its node is lost
     'freeze', // the cluster is disarmed

@@ -3,7 +3,8 @@
 import { describe } from '../../agent/sentences.js';
 import { untilTakeoverMs } from '../../core/fencing/takeover.js';
 import type { ManagerInput } from '../../core/manager/input.js';
-import { compareSids, newManagerMemory } from '../../core/manager/input.js';
+import { newManagerMemory } from '../../core/manager/input.js';
+import { compareSids } from '../../core/names.js';
 import { managerInput } from '../../core/node/manager-turn.js';
 import type { Entry } from '../../core/protocol/messages.js';
 import { holdersOf, provedDead } from '../../core/state/cluster-state.js';

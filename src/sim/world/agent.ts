@@ -5,11 +5,16 @@ import { Agent, type AgentPorts } from '../../agent/agent.js';
 import type { AgentLog } from '../../agent/event-log.js';
 import { isSettledLeader } from '../../core/log/replica.js';
 import { propose } from '../../core/log/replication.js';
-import { follow, type Lrm, monitorGapMs } from '../../core/lrm/lrm.js';
+import { follow } from '../../core/lrm/follow.js';
+import { type Lrm, monitorGapMs } from '../../core/lrm/lrm.js';
 import { reconcile } from '../../core/lrm/reconcile.js';
 import { answersOf, newsInFull, newsOf } from '../../core/lrm/report.js';
+import { agendaOf } from '../../core/manager/agenda.js';
+import { servicesOf } from '../../core/manager/input.js';
+import { indexed } from '../../core/manager/resource-index.js';
+import type { Round } from '../../core/manager/round.js';
 import { newRound } from '../../core/manager/round.js';
-import { decideInFull, keepsRunning } from '../../core/manager/services/services.js';
+import { nextStep } from '../../core/manager/services/services.js';
 import {
   type ClusterPart,
   isLrmBroken,
@@ -85,7 +90,7 @@ export class HostedAgent extends Agent {
       this.#watch.onMember();
     }
     const mayChange = event.type === 'outcome' || log.record.commitIndex !== this.#checkedIndex;
-    if (cluster !== null && mayChange && cluster.lrm.services.size <= mostDerived) {
+    if (cluster !== null && mayChange && cluster.lrm.resources.size <= mostDerived) {
       this.#checkedIndex = log.record.commitIndex;
       if (++this.#events % deriveEvery === 0) {
         // A broken LRM is given up, and no longer follows the log.
@@ -127,20 +132,25 @@ export class HostedAgent extends Agent {
       isDraining,
     };
     // A resource may be monitored a little later.
-    reconcile({ ...structuredClone(lrm), idle: null }, permission, nowMs - monitorGapMs, due);
+    reconcile({ ...structuredClone(lrm), idle: null, nextRoutine: null }, permission, nowMs - monitorGapMs, due);
     if (due.length > 0) this.#watch.onStale('the time of its next operation');
   }
 
-  /**
-   * Checks the manager's shortcut, which skips resources in a steady state: a full decision must find nothing to do
-   * either.
-   */
+  /** Checks the manager's index against a new one, and its agenda against a full pass. */
   #checkShortcuts(cluster: ClusterPart): void {
-    const input = managerInput(this.node, cluster, this.#nowMs());
-    const round = newRound({ ...input, memory: structuredClone(input.memory) });
-    for (const service of round.services) {
-      if (!keepsRunning(service, round) || decideInFull(service, round) === null) continue;
-      this.#watch.onStale(`the conclusion that ${service.sid} is in a steady state`);
+    const kept = managerInput(this.node, cluster, this.#nowMs());
+    const input = { ...kept, memory: structuredClone(kept.memory) };
+    const round = newRound(input);
+    const anew = newRound({ ...input, ...indexed(input.state) });
+    const partsOf = ({ input: { index }, placement: { usage } }: Round) => {
+      const loads = usage.nodes.map(({ cpus, ...rest }) => ({ ...rest, cpus: cpus.toFixed(6) }));
+      return [index.order, index.rules, index.pending, index.resting, loads];
+    };
+    if (!isDeepStrictEqual(partsOf(round), partsOf(anew))) this.#watch.onStale("the manager's index of the resources");
+    const agenda = new Set(agendaOf(round));
+    for (const resource of servicesOf(input)) {
+      if (!agenda.has(resource) && nextStep(resource, anew) !== null)
+        this.#watch.onStale(`the conclusion that ${resource.sid} is at rest`);
     }
   }
 

@@ -1,12 +1,7 @@
 import t from 'tap';
-import {
-  follow,
-  type LocalService,
-  type Lrm,
-  newLrm,
-  noteCondition,
-  type Permission,
-} from '../../../src/core/lrm/lrm.js';
+import { follow } from '../../../src/core/lrm/follow.js';
+import type { LocalResource } from '../../../src/core/lrm/local-resource.js';
+import { type Lrm, newLrm, observe, type Permission } from '../../../src/core/lrm/lrm.js';
 import { type OperationOutcome, onChanged, onOutcome } from '../../../src/core/lrm/outcome.js';
 import { reconcile } from '../../../src/core/lrm/reconcile.js';
 import {
@@ -17,6 +12,7 @@ import {
   results,
   revisionOf,
 } from '../../../src/core/lrm/report.js';
+import { giveUp } from '../../../src/core/lrm/request.js';
 import type { Effect } from '../../../src/core/protocol/effects.js';
 import { apply } from '../../../src/core/state/apply/apply.js';
 import { type ClusterState, emptyState } from '../../../src/core/state/cluster-state.js';
@@ -73,7 +69,7 @@ t.test('a resource is left alone while its condition cannot be determined', asyn
   t.strictSame(tick(23_000), ['monitor']);
   finish('stopped', '', 23_100);
   t.strictSame(tick(23_200), ['start']);
-  t.ok(lrm.services.has('ocf:a'));
+  t.ok(lrm.resources.has('ocf:a'));
 });
 
 t.test('a start that fails after the manager has requested a stop does not count as a failed stop', async (t) => {
@@ -140,7 +136,7 @@ t.test('monitoring a healthy resource does not change the report to the leader',
   };
   tick(0);
   t.ok(isNew(() => finish('running', '', 100)));
-  const [service] = lrm.mine;
+  const [service] = lrm.mine.values();
   if (service === undefined) throw new Error('no service');
   state.services['ocf:a'] = { ...service, running: true };
   lrm.index = -1;
@@ -177,7 +173,7 @@ t.test('a resource is stopped with its node as soon as its monitor has finished'
   const { lrm, tick, finish, state } = world(true);
   tick(0);
   finish('running', '', 100);
-  const [service] = lrm.mine;
+  const [service] = lrm.mine.values();
   if (service === undefined) throw new Error('no service');
   state.services['ocf:a'] = { ...service, running: true };
   lrm.index = -1;
@@ -290,21 +286,20 @@ t.test('a long message of a resource agent is shortened to fit into the log', as
 });
 
 /** ocf:a is on its way from node 1 to node 2. Returns the LRM of one of them. */
-function lrmDuringMove(nodeId: 1 | 2): { readonly lrm: Lrm; readonly local: LocalService } {
+function lrmDuringMove(nodeId: 1 | 2): { readonly lrm: Lrm; readonly local: LocalResource } {
   const state = stateWith(true);
   apply(state, nodeUp(2), 4);
   apply(state, serviceState(state, 'ocf:a', 'migrate', 1, 2), 5);
   const lrm = newLrm(nodeId, `b${nodeId}`);
   follow(lrm, state, 5);
-  const local = lrm.services.get('ocf:a');
+  const local = lrm.resources.get('ocf:a');
   if (local === undefined) throw new Error('the LRM does not know the resource');
   return { lrm, local };
 }
 
 t.test('the target of a move does not count as empty', async (t) => {
   const { lrm, local } = lrmDuringMove(2);
-  local.condition = 'stopped';
-  noteCondition(lrm, local);
+  observe(lrm, local, 'ended');
   t.notOk(allStopped(lrm));
   lrm.incoming = [];
   t.ok(allStopped(lrm));
@@ -312,9 +307,9 @@ t.test('the target of a move does not count as empty', async (t) => {
 
 t.test('a broken resource that can neither move nor stop is reported to have stayed', async (t) => {
   const { lrm, local } = lrmDuringMove(1);
-  local.condition = 'broken';
+  observe(lrm, local, 'left-over');
   t.same(results(lrm, 'active'), [], 'not before a stop was tried');
-  local.failure = 'stop failed: it hangs';
+  giveUp(local.request, 'stop-failed', 'stop failed: it hangs');
   t.match(results(lrm, 'active'), [{ sid: 'ocf:a', outcome: 'running', detail: 'stop failed: it hangs' }]);
 });
 
@@ -403,10 +398,7 @@ t.test('an isolated node stops everything at once, and by force before its lease
   for (const [i, sid] of sids.entries()) apply(state, add(sid), 2 + i);
   for (const [i, sid] of sids.entries()) apply(state, serviceState(state, sid, 'started', 1), 10 + i);
   follow(lrm, state, 20);
-  for (const local of lrm.services.values()) {
-    local.condition = 'running';
-    noteCondition(lrm, local);
-  }
+  for (const local of lrm.resources.values()) observe(lrm, local, 'seen-running');
   const effects: Effect[] = [];
   reconcile(lrm, { ...permission, standing: 'isolated', forcedStopMs: 17_000 }, 1_000, effects);
   const stops = effects.flatMap((effect) => (effect.type === 'operate' ? [effect] : []));
@@ -488,5 +480,5 @@ t.test('a resource that has shut down for a reboot is started at once, however o
     t.strictSame(tick(nowMs + 100), ['start']);
     finish('running', '', nowMs + 200);
   }
-  t.has(lrm.services.get('ocf:a'), { restarts: 0, crashedMs: null });
+  t.has(lrm.resources.get('ocf:a'), { restarts: 0, crashedMs: null });
 });

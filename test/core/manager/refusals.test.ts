@@ -2,8 +2,9 @@
 
 import t from 'tap';
 import type { ManagerInput } from '../../../src/core/manager/input.js';
-import { inOrder, newManagerMemory } from '../../../src/core/manager/input.js';
+import { newManagerMemory } from '../../../src/core/manager/input.js';
 import { decide } from '../../../src/core/manager/manager.js';
+import { indexed } from '../../../src/core/manager/resource-index.js';
 import { compileRules } from '../../../src/core/placement/compiled-rules.js';
 import type { Heartbeat, LrmMode, LrmReport, LrmResult } from '../../../src/core/protocol/messages.js';
 import { apply } from '../../../src/core/state/apply/apply.js';
@@ -91,7 +92,7 @@ class ArbitraryCluster {
         nodeNames: Object.values(state.nodes).map(({ name }) => name),
       }),
       members,
-      order: inOrder(state),
+      index: indexed(state).index,
       newcomers: new Map(),
       usableVersion: protocolVersion,
       withdrawn: new Map(),

@@ -63,11 +63,11 @@ t.test('a hung probe delays a failover by 15 s at most', async (t) => {
   t.same(idsOf(world.where('vm:1')), [2]);
 });
 
-t.test('an ordinary failover waits for no probe', async (t) => {
+t.test('an ordinary failover waits for one probe, which all nodes make at once', async (t) => {
   const world = await cluster();
   world.node(1).powerOff();
   const waitedMs = await recoveryMs(world);
-  t.ok(waitedMs < 200, `${waitedMs} ms`);
+  t.ok(waitedMs >= 2_000 && waitedMs < 2_500, `${waitedMs} ms`);
 });
 
 t.test('a restarted agent stays in a view that begins before it has heard of its quorum', async (t) => {

@@ -124,7 +124,7 @@ t.test('a stale copy cannot be started by hand on a new owner while the agent pr
   const answer = libvirt.answer.bind(libvirt);
   let attempts = 0;
   libvirt.answer = (call) => {
-    if (world.node(3).agent?.node.cluster?.lrm.mine.length === 1 && attempts++ === 0) {
+    if (world.node(3).agent?.node.cluster?.lrm.mine.size === 1 && attempts++ === 0) {
       libvirt.define(xmlOf('web', uuid, 65_536));
       void hosts.virsh(3, 'start', uuid);
     }

@@ -133,7 +133,10 @@ t.test('an isolated node also refuses a resource that it had no need to stop', a
   await request(world, { type: 'resource-set', sid: 'vm:3', changes: { maxCrashes: 0 }, unset: [] });
   const pausesLong = () => {
     if (node.running.has('vm:3') && !node.isBusyWith('vm:3')) node.setRunning('vm:3', false);
-    return (node.agent?.node.cluster?.lrm.services.get('vm:3')?.retryMs ?? 0) > node.clock.bootMs() + 30_000;
+    return (
+      (node.agent?.node.cluster?.lrm.resources.get('vm:3')?.request.backOff?.untilMs ?? 0) >
+      node.clock.bootMs() + 30_000
+    );
   };
   t.ok(await world.runUntil(pausesLong, world.nowMs + 600_000), 'it has crashed so often that its restart is delayed');
   t.same(guards.allowedOn(world, 'vm:3'), [3]);

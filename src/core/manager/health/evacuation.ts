@@ -64,19 +64,20 @@ export function evacuationIntents(round: Round): Intent[] {
   const affected = lasting.flatMap(({ sids, nodeId }) =>
     sids.flatMap((sid) => (state.services[sid]?.nodeId === nodeId ? state.services[sid] : [])),
   );
-  const from = memory.triedEvacuations < affected.length ? memory.triedEvacuations : 0;
-  memory.triedEvacuations = from + triesPerRound < affected.length ? from + triesPerRound : 0;
-  return affected.slice(from, from + triesPerRound).flatMap((resource) => {
+  const leaving = affected.flatMap((resource) => {
     const group = departuresWith(resource, lacks, round);
-    return group === null ? [] : leave(resource, group, lacks, round);
+    return group === null ? [] : { resource, group };
   });
+  const from = memory.triedEvacuations < leaving.length ? memory.triedEvacuations : 0;
+  memory.triedEvacuations = from + triesPerRound < leaving.length ? from + triesPerRound : 0;
+  return leaving.slice(from, from + triesPerRound).map(({ resource, group }) => leave(resource, group, lacks, round));
 }
 
 /** The end of the hour is recorded in the log, or the next leader would start it again. */
-function expireEvacuations({ notable, input, decided, commands }: Round): void {
+function expireEvacuations({ pending, input, decided, commands }: Round): void {
   const since = input.memory.evacuatedSince;
   for (const sid of since.keys()) if (input.state.services[sid]?.rescue === undefined) since.delete(sid);
-  for (const service of notable) {
+  for (const service of pending) {
     if (!wasEvacuated(service) || service.state !== 'started' || decided.has(service.sid)) continue;
     if (ageMs({ since }, service, input.nowMs) < staysMs) continue;
     commands.push({ type: 'service-rescue-expired', sid: service.sid, expectUid: service.uid });

@@ -1,5 +1,5 @@
 /**
- * Memory as a limit: how much of it a node has for managed resources. `lackOfMemory` in placement/situation.ts enforces
+ * Memory as a limit: how much of it a node has for managed resources. `lackOfMemory` in placement/memory.ts enforces
  * that.
  */
 
@@ -30,7 +30,7 @@ const loadWaitMs = 25_000;
 /** Returns the limit of each node. Most rounds place nothing, so the figures are computed lazily. */
 export function memoryLimits(
   input: Measurements,
-  services: readonly ServiceRecord[],
+  resources: () => readonly ServiceRecord[],
 ): (nodeId: number) => Pick<PlacementNode, 'usableBytes'> {
   const { state, loads, members, memory, nowMs } = input;
   let hosted: Map<number | null, ServiceRecord[]> | undefined;
@@ -49,7 +49,7 @@ export function memoryLimits(
       usableBytes: (enoughBytes) => {
         const unusedBytes = report.node.memoryBytes - report.node.usedMemoryBytes;
         if (unusedBytes >= enoughBytes && heartbeat.lrm.strays.length === 0) return unusedBytes;
-        hosted ??= byNode(services);
+        hosted ??= byNode(resources());
         usable ??= usableBytes(state, report, hosted.get(nodeId) ?? [], heartbeat.lrm.strays);
         return usable;
       },

@@ -2,7 +2,7 @@
 
 import { provedDead, type ServiceRecord } from '../../state/cluster-state.js';
 import { allRequirementsOf, prioritiesOf } from '../../state/dependencies.js';
-import { isWanted } from '../input.js';
+import { isWanted, servicesOf } from '../input.js';
 import type { Round } from '../round.js';
 import { limitsMemory } from './limit.js';
 
@@ -14,13 +14,14 @@ export function isEvicted({ sid }: ServiceRecord, nodeId: number, round: Round):
 }
 
 /** The node keeps what fits: the highest priority first, and a requirement before its dependants. */
-function evictedFrom(nodeId: number, { input: { state }, notable, placement }: Round): Set<string> {
+function evictedFrom(nodeId: number, { input, pending, placement }: Round): Set<string> {
+  const { state } = input;
   const sizeOf = ({ sid }: ServiceRecord): number => placement.resource(sid)?.load?.maxMemoryBytes ?? 0;
-  const hosted = notable.filter((service) => service.nodeId === nodeId);
+  const hosted = pending.filter((service) => service.nodeId === nodeId);
   const frozen = hosted.filter((service) => service.state === 'freeze' && provedDead(state, nodeId, service.bootId));
   let freeBytes = (placement.node(nodeId)?.load?.memoryBytes ?? 0) - placement.reservedBytes(nodeId);
   for (const service of frozen) freeBytes += sizeOf(service);
-  const priorityOf = prioritiesOf(notable.filter(isWanted), state);
+  const priorityOf = prioritiesOf(servicesOf(input).filter(isWanted), state);
   const depthOf = (service: ServiceRecord): number => allRequirementsOf(state, service).length;
   const wanted = frozen.filter(isWanted).sort((a, b) => priorityOf(b) - priorityOf(a) || depthOf(a) - depthOf(b));
   const evicted = new Set<string>();

@@ -2,7 +2,7 @@
 
 import type { PlacementNode } from '../../placement/context.js';
 import type { ServiceRecord } from '../../state/cluster-state.js';
-import { movesLive } from '../input.js';
+import { movesLive, servicesOf } from '../input.js';
 import type { Intent } from '../planner/intents.js';
 import type { Round } from '../round.js';
 import { hostOf, membersOf, nameOf } from '../round.js';
@@ -14,14 +14,14 @@ const maxTries = 16;
 
 /** Returns the sets that could leave, the best first: those that can migrate live, and then the lowest priority. */
 export function sheddingIntents(round: Round): Intent[] {
-  const { input, placement, services } = round;
+  const { input, placement } = round;
   if (!limitsMemory(input.state)) return [];
   const sizeOfSet = ({ sid }: ServiceRecord): number => placement.memoryOfSetBytes(sid);
   const isMovable = (resource: ServiceRecord): boolean => isSteady(resource, round) && sizeOfSet(resource) > 0;
   const isLive = (resource: ServiceRecord): number => Number(movesLive(resource, hostOf(round, resource)));
   const overfull = placement.available.filter(({ nodeId }) => placement.isOverfull(nodeId));
   const candidates = overfull.flatMap(({ nodeId }) =>
-    services
+    servicesOf(input)
       .filter((resource) => resource.nodeId === nodeId && isMovable(resource))
       .sort((a, b) => isLive(b) - isLive(a) || a.priority - b.priority || sizeOfSet(a) - sizeOfSet(b))
       .slice(0, maxTries),
@@ -31,7 +31,11 @@ export function sheddingIntents(round: Round): Intent[] {
   const cramped = waiting.flatMap((resource) => membersOf(resource, round).find(isMovable) ?? []).slice(0, maxTries);
   return [...candidates, ...cramped].map((resource) => {
     const reason = `${nameOf(round, resource.nodeId)} has too little memory for its resources`;
-    const excludes = ({ nodeId }: PlacementNode): string | null => (nodeId === resource.nodeId ? reason : null);
+    const excludes = ({ nodeId, name }: PlacementNode): string | null => {
+      // It could not come back if it failed there again.
+      const failed = membersOf(resource, round).find(({ failedNodeIds }) => failedNodeIds.includes(nodeId));
+      return nodeId === resource.nodeId ? reason : failed ? `${failed.sid} has failed to start on ${name}` : null;
+    };
     return { cause: 'shedding', resource, reason: () => reason, excludes };
   });
 }

@@ -2,6 +2,7 @@
 
 import type { PlacedResource } from '../../placement/context.js';
 import { PlacementContext } from '../../placement/context.js';
+import type { Tally } from '../../placement/tallies.js';
 import type { ClusterState, ServiceRecord } from '../../state/cluster-state.js';
 import type { Findings } from '../../state/dependencies.js';
 import { lostRequirement } from '../../state/dependencies.js';
@@ -9,7 +10,8 @@ import type { ServiceLoad } from '../../state/load.js';
 import { bytesPerMiB } from '../../state/load.js';
 import { mayRun, seeksNode } from '../../state/service-states.js';
 import type { ManagerInput } from '../input.js';
-import { isRestarting, movesLive, spreadsStarts, wasEvacuated } from '../input.js';
+import { isRestarting, movesLive, pendingOf, servicesOf, spreadsStarts, wasEvacuated } from '../input.js';
+import { isAtRest } from '../resource-index.js';
 import { asksForReset } from '../unstoppable.js';
 import { backOffLeftMs, failedTargetsOf } from './back-off.js';
 import { placementNodes } from './nodes.js';
@@ -20,27 +22,52 @@ import { placementNodes } from './nodes.js';
  */
 export function placementOf(
   input: ManagerInput,
-  services: readonly ServiceRecord[],
-  stuck: readonly ServiceRecord[] = services.filter(asksForReset),
+  pending: readonly ServiceRecord[] = pendingOf(input),
   mayReset = input.electorate.nodes.every(({ nodeId }) => input.members.has(nodeId)),
 ): PlacementContext {
+  const { state } = input;
   const lost: Findings = new Map();
-  const placedResource = (resource: ServiceRecord): PlacedResource =>
-    placed(resource, input, input.serviceLoads.get(resource.sid));
+  const isIncluded = (resource: ServiceRecord): boolean => isPlaced(state, resource, lost);
+  const others = pending.filter(isIncluded).map((resource) => placed(resource, input));
   return new PlacementContext({
     rules: input.rules,
-    nodes: placementNodes(input, services, stuck, mayReset),
+    nodes: placementNodes(input, pending.filter(asksForReset), mayReset),
     resources: {
       get: (sid) => {
-        const resource = input.state.services[sid];
-        return resource !== undefined && isPlaced(input.state, resource, lost) ? placedResource(resource) : undefined;
+        const resource = state.services[sid];
+        return resource !== undefined && isIncluded(resource) ? placed(resource, input) : undefined;
       },
       forEach: (visit) => {
-        for (const resource of services) if (isPlaced(input.state, resource, lost)) visit(placedResource(resource));
+        for (const resource of servicesOf(input)) if (isIncluded(resource)) visit(placed(resource, input));
       },
+      counted: { tallies: talliesOf(input), others },
     },
-    scheduling: input.state.options.scheduler,
+    scheduling: state.options.scheduler,
   });
+}
+
+/** Counts again the resources at rest whose record has changed, or whose node has sent a new report. */
+export function talliesOf(input: ManagerInput): ReadonlyMap<number, Tally> {
+  const { index, state, loads } = input;
+  const { tallies, untallied } = index;
+  for (const nodeId of new Set([...loads.keys(), ...tallies.sources.keys()])) {
+    const reported = loads.get(nodeId)?.services;
+    if (reported === tallies.sources.get(nodeId)) continue;
+    tallies.sources.set(nodeId, reported);
+    for (const sid of tallies.byNode.get(nodeId)?.resources.keys() ?? []) untallied.add(sid);
+    for (const { sid } of reported ?? []) untallied.add(sid);
+  }
+  for (const sid of untallied) {
+    const resource = state.services[sid];
+    const nodeId = resource?.state === 'started' && isAtRest(resource) ? resource.nodeId : null;
+    const isCounted = resource !== undefined && nodeId !== null;
+    tallies.set(
+      sid,
+      isCounted ? { sid, nodeId, load: loadOf(resource, input), measured: isMeasured(resource, input) } : null,
+    );
+  }
+  untallied.clear();
+  return tallies.byNode;
 }
 
 /** True if the resource has a node or will need one. One that cannot run must not claim memory for its set. */
@@ -49,24 +76,28 @@ function isPlaced(state: ClusterState, resource: ServiceRecord, lost: Findings):
   return seeksNode(resource.state) ? lostRequirement(state, resource, lost) === null : resource.state !== 'ignored';
 }
 
-function placed(resource: ServiceRecord, input: ManagerInput, measured: ServiceLoad | undefined): PlacedResource {
-  const { sid, nodeId, state, running, cpus, memoryMiB } = resource;
-  const stated = cpus > 0 || memoryMiB > 0;
-  const load: ServiceLoad | null =
-    measured === undefined && !stated
-      ? null
-      : {
-          maxCpus: cpus > 0 ? cpus : (measured?.maxCpus ?? 0),
-          maxMemoryBytes: memoryMiB > 0 ? memoryMiB * bytesPerMiB : (measured?.maxMemoryBytes ?? 0),
-          cpus: measured?.cpus ?? 0,
-          memoryBytes: measured?.memoryBytes ?? 0,
-        };
+function loadOf({ sid, cpus, memoryMiB }: ServiceRecord, { serviceLoads }: ManagerInput): ServiceLoad | null {
+  const measured = serviceLoads.get(sid);
+  if (cpus === 0 && memoryMiB === 0) return measured ?? null;
+  return {
+    maxCpus: cpus > 0 ? cpus : (measured?.maxCpus ?? 0),
+    maxMemoryBytes: memoryMiB > 0 ? memoryMiB * bytesPerMiB : (measured?.maxMemoryBytes ?? 0),
+    cpus: measured?.cpus ?? 0,
+    memoryBytes: measured?.memoryBytes ?? 0,
+  };
+}
+
+function isMeasured({ running, nodeId, uid }: ServiceRecord, { loads }: ManagerInput): boolean {
+  return running && (loads.get(nodeId ?? 0)?.sinceIndex ?? 0) >= uid;
+}
+
+function placed(resource: ServiceRecord, input: ManagerInput): PlacedResource {
+  const { sid, nodeId, state, running } = resource;
   const occupies = mayRun(state);
   // A resource that is moving or stopping has been running.
   const hasRun = occupies && state !== 'started';
   // Its node was lost during a live migration.
   const mayHaveArrived = state === 'fence' && resource.targetBootId !== null;
-  const measuredSince = input.loads.get(nodeId ?? 0)?.sinceIndex ?? 0;
   return {
     sid,
     nodeId,
@@ -76,9 +107,9 @@ function placed(resource: ServiceRecord, input: ManagerInput, measured: ServiceL
     expectedNodeId: state === 'request_start' ? expectedNode(resource, input) : null,
     targetNodeId: state === 'migrate' || state === 'relocate' || mayHaveArrived ? resource.targetId : null,
     running: running || hasRun,
-    measured: hasRun || (running && measuredSince >= resource.uid),
+    measured: hasRun || isMeasured(resource, input),
     originNodeId: resource.maintenanceNodeId,
-    load,
+    load: loadOf(resource, input),
     failedNodeIds: resource.failedNodeIds,
     failedTargetIds: failedTargetsOf(input, sid),
     balanced: input.state.options.autoRebalance && mayBeBalanced(resource, input),

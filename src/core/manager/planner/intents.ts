@@ -38,7 +38,7 @@ export const causes = {
   crashes: move('should-leave'),
   shedding: { ...move('should-leave'), limit: 'one' },
   gathering: { ...move('joining'), scouts: true },
-  room: { ...move('optional'), limit: 'one' },
+  room: { ...move('optional'), scouts: true, limit: 'one' },
   failback: { ...move('optional'), scouts: true },
   balancing: { ...move('optional'), limit: 'one' },
 } as const satisfies Record<string, Cause>;
@@ -64,21 +64,16 @@ export function isIntent(step: Step): step is Intent {
   return step !== null && 'cause' in step;
 }
 
-export function queryOf({
-  cause,
-  resource,
-  urgency,
-  isSticky,
-  targetId,
-  isBesideBase,
-  excludes,
-}: Intent): PlacementQuery {
+export function queryOf(intent: Intent): PlacementQuery {
+  const { cause, resource, urgency = causes[cause].urgency, targetId, excludes } = intent;
+  const { isSticky = false, isBesideBase = false, isOffline = false } = intent;
   return {
     sid: resource.sid,
     kind: causes[cause].kind,
-    urgency: urgency ?? causes[cause].urgency,
-    isSticky: isSticky === true,
-    isBesideBase: isBesideBase === true,
+    urgency,
+    isSticky,
+    isBesideBase,
+    isOffline,
     targetId,
     excludes,
   };

@@ -6,19 +6,18 @@ import type { NodeRecord, ServiceRecord } from '../../state/cluster-state.js';
 import { votesOf } from '../../state/electorate.js';
 import { healthFaults, lastingS, recentHealthFaults, wordsForLack } from '../health/faults.js';
 import type { ManagerInput } from '../input.js';
-import { presentLoads } from '../input.js';
+import { presentLoads, servicesOf } from '../input.js';
 import { poolsOf } from '../memory/huge-pages.js';
 import { memoryLimits } from '../memory/limit.js';
 
 export function placementNodes(
   input: ManagerInput,
-  resources: readonly ServiceRecord[],
   stuck: readonly ServiceRecord[],
   mayReset: boolean,
 ): PlacementNode[] {
   const stuckOn = new Map(stuck.map(({ nodeId, sid }) => [nodeId, sid]));
   const loads = presentLoads(input);
-  const memoryLimitOf = memoryLimits(input, resources);
+  const memoryLimitOf = memoryLimits(input, () => servicesOf(input));
   const faults = faultsByNode(loads);
   const isMonitored = [...loads.values()].some(
     ({ supplies }) => supplies !== undefined && supplies.storage.length + supplies.bridges.length > 0,

@@ -42,6 +42,11 @@ export function plan(intents: readonly Intent[], round: Round, largestFirst = fa
     intents.map(({ resource }) => resource),
     state,
   );
+  const movingSets = new Set(
+    intents.flatMap(({ cause, resource }) =>
+      causes[cause].kind === 'move' ? round.placement.setOf(resource.sid) : [],
+    ),
+  );
   const ranked = intents.map((intent) => {
     const { cause, resource } = intent;
     const row: Cause = causes[cause];
@@ -49,7 +54,9 @@ export function plan(intents: readonly Intent[], round: Round, largestFirst = fa
     if (isStart) reserveMemory(resource, round, false);
     const waits = isStart && resource.requires.length > 0 && waitsFor(state, resource) !== null;
     const size = largestFirst ? round.placement.memoryOfSetBytes(resource.sid) : 0;
-    const urgency = isStart ? 0 : byUrgency.indexOf(row.urgency);
+    // A start must not join a base that is about to leave.
+    const isLast = isStart && basesOf(resource, round).some(({ sid }) => movingSets.has(round.placement.setOf(sid)));
+    const urgency = isLast ? byUrgency.length : isStart ? 0 : byUrgency.indexOf(row.urgency);
     // Only one of these is carried out, and their cause has chosen the order.
     const priority = row.limit === 'one' ? 0 : priorityOf(resource);
     return { intent, urgency, priority, waits: Number(waits), size };
@@ -139,6 +146,9 @@ function planMove(intent: Intent, round: Round): Step {
   // The other members have their own intents to come here.
   if (targetId === resource.nodeId) return null;
   const movers = moversOf(intent, members, targetId, round);
+  const hasGivenUpMigrating =
+    intent.cause === 'drain' && resource.failedMoves > 0 && ![...movers.values()].includes(true);
+  if (hasGivenUpMigrating && !intent.isOffline) return { ...intent, isOffline: true, relocates: () => true };
   const lost = movers.has(resource) ? null : lostRequirement(round.input.state, resource, round.lost);
   if (lost !== null) return intent.otherwise?.(lost) ?? null;
   // A set that is larger than the limit moves when nothing else does.
@@ -167,7 +177,8 @@ function planMove(intent: Intent, round: Round): Step {
 function mustWait({ backsOff, scouts, urgency }: Cause, members: readonly ServiceRecord[], round: Round): boolean {
   if (!backsOff || members.some((member) => isOutOfTime(member, round))) return false;
   return members.some((member) => {
-    if (member.state === 'migrate') return scouts && member.failedMoves > 0;
+    const isMoving = member.state !== 'relocate' && round.placement.resource(member.sid)?.targetNodeId != null;
+    if (isMoving) return scouts && member.failedMoves > 0;
     if (member.state !== 'started') return false;
     // One that is still starting would be left behind.
     if (!member.running && urgency !== 'must-leave' && urgency !== 'joining') return true;
@@ -206,7 +217,7 @@ function moversOf(
       movers.set(member, isLive);
   }
   const scouts = [...movers].filter(
-    ([member, isLive]) => isLive && member.failedMoves > 0 && member.requires.length === 0,
+    ([member, isLive]) => isLive && member.failedMoves > 0 && basesOf(member, round).length === 0,
   );
   return cause.scouts && scouts.length > 0 ? new Map(scouts) : movers;
 }

@@ -11,7 +11,7 @@ import { ageMs, isWanted } from '../input.js';
 import { limitsMemory } from '../memory/limit.js';
 import type { Round } from '../round.js';
 import { basesOf, mayRunUnreachable } from '../round.js';
-import { whyStartWaits } from './start-gate.js';
+import { whyOrderWaits } from '../services/requirements.js';
 
 /** A resource keeps its memory this long while it waits for probes. That may never end, and must not keep others down. */
 const probingMs = 60_000;
@@ -47,5 +47,5 @@ function claimOf(resource: ServiceRecord, round: Round, isItsTurn: boolean): num
   if (bases.length > 0) return bases.flatMap((base) => headingFor(base) ?? [])[0] ?? null;
   if (!isItsTurn) return resource.requires.length > 0 ? resource.nodeId : null;
   const isNext = ageMs(input.memory, resource, input.nowMs) < probingMs && !mayRunUnreachable(resource, round);
-  return isNext || whyStartWaits(resource, round) !== null ? undefined : null;
+  return isNext || whyOrderWaits(resource, round) !== null ? undefined : null;
 }

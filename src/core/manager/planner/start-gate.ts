@@ -1,6 +1,8 @@
 /** The one gate before every start that the manager assigns, whatever its cause. */
 
 import type { ServiceRecord } from '../../state/cluster-state.js';
+import { hasStartGate } from '../../state/needed-version.js';
+import { mayRun } from '../../state/service-states.js';
 import { list } from '../../text.js';
 import type { Round } from '../round.js';
 import { mayRunUnreachable, nameOf } from '../round.js';
@@ -38,10 +40,16 @@ export function howToProve(name: string): string {
 }
 
 /** A renamed resource is the same program, and no probe need notice that. */
-function whyNotReplaced({ addedIndex }: ServiceRecord, { removals }: Round): string | null {
-  const removed = removals.get(addedIndex);
+function whyNotReplaced({ addedIndex, uid }: ServiceRecord, round: Round): string | null {
+  // An older log does not say which entry has removed a resource, so a new one waits for all removals.
+  const mayReplaceAny = uid === addedIndex && !hasStartGate(round.input.state);
+  const removed = mayReplaceAny
+    ? round.pending.find(({ removing, state }) => removing && mayRun(state))
+    : round.removals.get(addedIndex);
   if (removed === undefined) return null;
-  const { sid, stopFailed } = removed;
-  const remedy = stopFailed ? `: stop that manually, and run 'holdfast remove ${sid}' again` : '';
-  return `it may replace ${sid}, which was removed by the same change and has not stopped yet${remedy}`;
+  const { sid, stopFailed, nodeId } = removed;
+  const isAway = !round.input.members.has(nodeId ?? 0);
+  const manually = stopFailed ? `: stop that manually, and run 'holdfast remove ${sid} --purge'` : '';
+  const remedy = isAway ? `: ${howToProve(nameOf(round, nodeId))}` : manually;
+  return `it may replace ${sid}, which was removed and has not stopped yet${remedy}`;
 }

@@ -8,7 +8,7 @@ import { lostRequirement } from '../../state/dependencies.js';
 import { votesOf } from '../../state/electorate.js';
 import { seeksNode } from '../../state/service-states.js';
 import type { ManagerInput } from '../input.js';
-import { isWanted } from '../input.js';
+import { isWanted, servicesOf } from '../input.js';
 import type { Round } from '../round.js';
 import { isKnownToBeStopped } from './probes.js';
 
@@ -50,6 +50,6 @@ export function finishStart(round: Round): Command[] {
     return service.state === 'started' && (!service.running || round.warmingUp.has(service.sid));
   };
   const isOverdue = shutdownAgeMs >= shutdown.nodeWaitS * 1_000 + longestStartMs;
-  const isOver = isOverdue || (unheard.size === 0 && !round.services.some(isBusy));
+  const isOver = isOverdue || (unheard.size === 0 && !servicesOf(round.input).some(isBusy));
   return isOver ? [{ type: 'cluster-started', expectIndex: shutdown.index }] : [];
 }

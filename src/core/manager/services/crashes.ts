@@ -41,11 +41,12 @@ export function leaveAfterCrashes(resource: ServiceRecord, round: Round): Intent
  * Resets the crash count of nodes that have been up for long enough. In a cluster without resources, watchdogs are
  * validated without maintenance, and those resets are no crashes.
  */
-export function noteStableNodes({ input: { state, members, memory, nowMs }, services, commands }: Round): void {
+export function noteStableNodes({ input: { state, index, members, memory, nowMs }, commands }: Round): void {
   for (const [nodeId, { bootId }] of members) {
     if (state.nodes[nodeId]?.crashes === undefined) continue;
     const seen = memory.upSince.get(nodeId);
     if (seen?.bootId !== bootId) memory.upSince.set(nodeId, { bootId, atMs: nowMs });
-    else if (nowMs - seen.atMs >= stableNodeMs || services.length === 0) commands.push({ type: 'node-stable', nodeId });
+    else if (nowMs - seen.atMs >= stableNodeMs || index.order.length === 0)
+      commands.push({ type: 'node-stable', nodeId });
   }
 }

@@ -118,8 +118,8 @@ export function whileInError(service: ServiceRecord, round: Round): Command | nu
 }
 
 /** True if a resource that may be the same program under another name is waiting for this one to stop. */
-function isReplaced({ removal }: ServiceRecord, { services }: Round): boolean {
-  return removal !== undefined && services.some((other) => other.addedIndex === removal.index && isWanted(other));
+function isReplaced({ removal }: ServiceRecord, { pending }: Round): boolean {
+  return removal !== undefined && pending.some((other) => other.addedIndex === removal.index && isWanted(other));
 }
 
 /**

@@ -3,6 +3,7 @@
 import type { PlacementContext, PlacementNode } from '../../placement/context.js';
 import type { Reason } from '../../placement/filters.js';
 import { evictionOf, vetoOf } from '../../placement/objections.js';
+import { nodeForStart } from '../../placement/placement.js';
 import { classOf, isOrigin, situationOf } from '../../placement/query.js';
 import type { RoomMoves } from '../../placement/room.js';
 import { findRoom, needsNode } from '../../placement/room.js';
@@ -203,18 +204,20 @@ function roomOf(round: Round): Room {
 }
 
 function findRoomIn(round: Round): Room {
-  const { input, placement, notable } = round;
+  const { input, placement, pending } = round;
   const isWaiting = (resource: ServiceRecord): boolean =>
     seeksNode(resource.state) &&
     isWanted(resource) &&
     placement.setOf(resource.sid).antiAffinities.length > 0 &&
     waitsFor(input.state, resource) === null;
-  const waiting = notable
+  const waiting = pending
     .filter(isWaiting)
     .sort((a, b) => b.priority - a.priority)
     .map(({ sid }) => sid);
   // The move in progress may be all that is needed.
   const isDue = waiting.length > 0 && round.moving === 0;
+  // Its old node may be just the one to which another resource has to move.
+  if (isDue) for (const sid of waiting) if (nodeForStart(placement, sid) === null) placement.expectNowhere(sid);
   return {
     waiting,
     moves: isDue ? findRoom(placement, waiting, (sid) => isSteady(input.state.services[sid], round)) : new Map(),

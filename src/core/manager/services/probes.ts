@@ -1,24 +1,22 @@
 /** Whether the nodes have made sure that a resource is not running. It may have been started manually since it stopped. */
 
 import type { LrmReport } from '../../protocol/messages.js';
-import type { ServiceRecord } from '../../state/cluster-state.js';
+import { hasBoundedProbeWait, type ServiceRecord } from '../../state/cluster-state.js';
 import { startGateSince } from '../../state/needed-version.js';
 import { ageInViewMs } from '../input.js';
 import type { Round } from '../round.js';
 import { mayRunUnreachable } from '../round.js';
 
-/** One hung driver must not keep a resource down on all nodes, if the log knows where it last ran. */
 const probeWaitMs = 10_000;
 
 /** Returns the nodes whose probe of the resource is still awaited. */
 export function awaitedProbes(resource: ServiceRecord, round: Round): number[] {
   const { input, probedThrough, lookedThrough } = round;
-  const { state, addedIndex, uid, isInterrupted, hasVanished } = resource;
+  const { state, addedIndex, uid } = resource;
   // Older agents do not probe again for a failover.
   const isFresh = state === 'request_start' || (state === 'recovery' && input.usableVersion >= startGateSince);
   if (probedThrough >= addedIndex && (!isFresh || lookedThrough >= uid)) return [];
-  const isBounded = (state === 'recovery' || isInterrupted) && !hasVanished;
-  if (isBounded && ageInViewMs(input.memory, resource, input.nowMs) >= probeWaitMs) return [];
+  if (hasBoundedProbeWait(resource) && ageInViewMs(input.memory, resource, input.nowMs) >= probeWaitMs) return [];
   const nodes = [...input.members, ...input.newcomers];
   return nodes.flatMap(([nodeId, { lrm }]) => (hasProbed(lrm, resource, isFresh) ? [] : nodeId));
 }

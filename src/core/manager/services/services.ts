@@ -8,8 +8,8 @@ import {
   type ServiceMemo,
   type ServiceRecord,
 } from '../../state/cluster-state.js';
-import { lacksOnlyIgnored, lostRequirement } from '../../state/dependencies.js';
-import { forcedStopSince, managesWorkloads } from '../../state/needed-version.js';
+import { allRequirementsOf, lacksOnlyIgnored, lostRequirement } from '../../state/dependencies.js';
+import { forcedStopSince, hasStartGate, managesWorkloads } from '../../state/needed-version.js';
 import { type ServiceState, seeksNode } from '../../state/service-states.js';
 import { ageMs, isWanted, spreadsStarts, wasEvacuated } from '../input.js';
 import { isEvicted } from '../memory/reboot.js';
@@ -20,6 +20,7 @@ import {
   answerOfHost,
   answerOfTarget,
   asRequested,
+  awaitsDependants,
   decideOn,
   evacuationOf,
   forget,
@@ -28,6 +29,7 @@ import {
   ignore,
   isNodeLeaving,
   isProtected,
+  isStopBlocked,
   isToBeIgnored,
   membersOf,
   nameOf,
@@ -41,7 +43,7 @@ import { awaitsItsNode } from './cluster-start.js';
 import { leaveAfterCrashes } from './crashes.js';
 import { afterFailedStart, whileInError } from './failures.js';
 import { freezeLimitOf } from './freeze-limit.js';
-import { dropOrder, nextMove, requestedMove, whyRequestIsVoid } from './moves.js';
+import { dropOrder, nextMove, objectionToRequest, requestedMove, whyRequestIsVoid } from './moves.js';
 import { noResume, resumeAtArrival } from './pauses.js';
 import { isKnownToBeStopped } from './probes.js';
 import { interruptedRequirement } from './requirements.js';
@@ -67,25 +69,7 @@ const nextFrom: Readonly<Record<ServiceState, (service: ServiceRecord, round: Ro
 };
 
 export function nextStep(service: ServiceRecord, round: Round): Step {
-  return keepsRunning(service, round) ? null : decideInFull(service, round);
-}
-
-export function decideInFull(service: ServiceRecord, round: Round): Step {
   return nextFrom[service.state](service, round) ?? dropImpossibleOrder(service);
-}
-
-/**
- * True if the resource runs as requested, and nothing calls for a change. That holds for most resources most of the
- * time, and `decideInFull` would take much longer to find the same.
- */
-export function keepsRunning(service: ServiceRecord, { calmBoots, answers, placement, down }: Round): boolean {
-  const { sid, state, running, nodeId, bootId, order, requires, maintenanceNodeId, failedMoves } = service;
-  if (state !== 'started' || !running || nodeId === null || bootId === null || calmBoots.get(nodeId) !== bootId)
-    return false;
-  // After a failed move, `decideInFull` has to record since when the resource has stayed.
-  if (failedMoves > 0 || down.has(sid)) return false;
-  const isBusy = order !== null || requires.length > 0 || maintenanceNodeId !== null || !isWanted(service);
-  return !isBusy && answers.get(nodeId)?.has(sid) !== true && placement.mayStay(sid, nodeId);
 }
 
 /**
@@ -206,11 +190,11 @@ function whileStarted(service: ServiceRecord, round: Round): Step {
 
 /** Returns undefined if the resource should keep running, and null if its dependants have to be stopped first. */
 function stopIfNeeded(service: ServiceRecord, round: Round): Command | null | undefined {
-  const { sid, nodeId } = service;
+  const { nodeId } = service;
   const lasting = isWanted(service) ? lostRequirement(round.input.state, service, round.lost) : asRequested(service);
   // An agent before cluster version 3 stops in any order.
   if (lasting !== null && !runsOnIgnored(service, round))
-    return round.dependants.has(sid) ? null : transition(service, 'request_stop', nodeId, lasting);
+    return awaitsDependants(service, round) ? null : transition(service, 'request_stop', nodeId, lasting);
   const reason = interruptedRequirement(service, round);
   if (reason === null) return undefined;
   return transition(service, 'request_stop', nodeId, reason, { memo: { maintenanceNodeId: originOf(service, round) } });
@@ -218,10 +202,12 @@ function stopIfNeeded(service: ServiceRecord, round: Round): Command | null | un
 
 /** An operator ignores a requirement to work on it by hand. Its dependants keep running, but are not started again. */
 function runsOnIgnored(resource: ServiceRecord, round: Round): boolean {
-  const { sid } = resource;
-  const needsStart =
-    round.down.has(sid) || round.held.get(sid)?.role === 'requirement' || isNodeLeaving(resource, round);
-  return isWanted(resource) && !needsStart && lacksOnlyIgnored(round.input.state, resource);
+  const { state } = round.input;
+  if (!isWanted(resource) || !lacksOnlyIgnored(state, resource)) return false;
+  if (round.down.has(resource.sid) || round.held.get(resource.sid)?.role === 'requirement') return false;
+  // What has to leave its node waits for its dependants.
+  const mustLeave = (each: ServiceRecord): boolean => each.state === 'started' && isNodeLeaving(each, round);
+  return ![resource, ...allRequirementsOf(state, resource)].some(mustLeave);
 }
 
 /** True if its node is shutting down. What cannot be stopped there dies with the node, and is recovered after that. */
@@ -272,7 +258,17 @@ function whileStopping(service: ServiceRecord, round: Round): Command | null {
   }
   if (answer?.outcome === 'stopped') return transition(service, 'stopped', service.nodeId, service.reason, { memo });
   const failed = answer?.outcome === 'error' && !endsWithItsNode(service, round);
-  return failed ? transition(service, 'error', service.nodeId, answer.detail, { memo }) : null;
+  if (failed) return transition(service, 'error', service.nodeId, answer.detail, { memo });
+  const isVoid = isStopBlocked(service, round) && hasStartGate(round.input.state) && mayKeepRunning(service, round);
+  return isVoid ? transition(service, 'started', service.nodeId, 'its stop is no longer needed') : null;
+}
+
+function mayKeepRunning(resource: ServiceRecord, round: Round): boolean {
+  return (
+    isWanted(resource) &&
+    round.calmBoots.get(resource.nodeId ?? 0) === resource.bootId &&
+    stopIfNeeded(resource, round) === undefined
+  );
 }
 
 function whileStopped(service: ServiceRecord, round: Round): Command | null {
@@ -399,7 +395,6 @@ function whileRelocating(service: ServiceRecord, round: Round): Step {
   }
   const { targetId } = service;
   assert(targetId !== null, `${service.sid} is relocated without a target`);
-  const nextId = round.placement.node(targetId)?.unavailable === null ? targetId : service.nodeId;
   return {
     cause: 'arrival',
     resource: service,
@@ -407,7 +402,10 @@ function whileRelocating(service: ServiceRecord, round: Round): Step {
     // Minutes pass after a kill, in which the target may have become degraded too.
     ...(wasEvacuated(service) && { urgency: 'down' }),
     reason: () => service.reason,
-    otherwise: (reason) => transition(service, 'request_start', nextId, reason, { memo: evacuationOf(service) }),
+    otherwise: (reason) => {
+      const nextId = objectionToRequest(round.placement, service.sid, targetId) ? service.nodeId : targetId;
+      return transition(service, 'request_start', nextId, reason, { memo: evacuationOf(service) });
+    },
   };
 }
 
@@ -473,8 +471,8 @@ function whileFrozen(service: ServiceRecord, round: Round): Command | null {
   const { state, memory, nowMs, members } = round.input;
   if (state.disarm !== null) return null;
   // Its node is shutting down, and has not stopped it yet. Its requirements wait for that.
-  const lost =
-    hostOf(round, service) && (lostRequirement(state, service, round.lost) ?? interruptedRequirement(service, round));
+  const lacking = runsOnIgnored(service, round) ? null : lostRequirement(state, service, round.lost);
+  const lost = hostOf(round, service) && (lacking ?? interruptedRequirement(service, round));
   if (lost) return transition(service, 'request_stop', service.nodeId, lost);
   const strayOn = round.strays.get(service.sid);
   // It was migrated just before its node went down. That node must not start it when it is back.

@@ -2,6 +2,8 @@
 
 import { slowRenewalMs } from '../../fencing/lease.js';
 import { hasCaughtUp } from '../../log/replica.js';
+import { awakeOf } from '../../lrm/lrm.js';
+import { isRunning, isStopped } from '../../lrm/states.js';
 import { provedDead, type ServiceRecord } from '../../state/cluster-state.js';
 import { type ClusterPart, hasHeartbeatDisk, type LocalNode } from '../local-node.js';
 import { isHolder } from '../members.js';
@@ -51,10 +53,10 @@ export function isKeptByOption(node: LocalNode, cluster: ClusterPart, nodeId: nu
  */
 export function cannotRestart({ replica, lrm, isolation }: ClusterPart): boolean {
   const isDown = ({ sid, state }: ServiceRecord): boolean => {
-    const local = lrm.services.get(sid);
-    if (state !== 'started' || local === undefined || local.condition === 'running') return false;
+    const local = lrm.resources.get(sid);
+    if (state !== 'started' || local === undefined || isRunning(local)) return false;
     if (isolation.phase !== 'none') return true;
-    return local.failure !== null || (local.condition === 'stopped' && local.runningSinceMs === 0);
+    return local.request.failure !== null || (isStopped(local) && local.runningSinceMs === 0);
   };
-  return !hasCaughtUp(replica) && lrm.mine.some(isDown);
+  return !hasCaughtUp(replica) && awakeOf(lrm).some(isDown);
 }

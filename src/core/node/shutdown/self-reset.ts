@@ -4,7 +4,8 @@
  */
 
 import { hasCaughtUp } from '../../log/replica.js';
-import { hastenMonitor, isFoundEnded } from '../../lrm/lrm.js';
+import { isFoundEnded } from '../../lrm/local-resource.js';
+import { awakeOf, hastenMonitor, operationOf } from '../../lrm/lrm.js';
 import { lacksStorage } from '../../manager/health/faults.js';
 import { newRound } from '../../manager/round.js';
 import { asksForReset, isEndHeeded, type Presence } from '../../manager/unstoppable.js';
@@ -29,7 +30,7 @@ export function resetIfUnstoppable({ node, cluster, nowMs, effects }: Turn): voi
   const isCheckDue = (cluster.heartbeats.heardMs.get(selfId) ?? 0) - unstoppable.checkedMs >= checkGapMs;
   if (isCheckDue) unstoppable.checkedMs = nowMs;
   else if (unstoppable.due === null) return;
-  const isStuck = hasCaughtUp(cluster.replica) && node.shutdown === null && lrm.mine.some(asksForReset);
+  const isStuck = hasCaughtUp(cluster.replica) && node.shutdown === null && awakeOf(lrm).some(asksForReset);
   if (!isStuck) {
     unstoppable.due = null;
     return;
@@ -37,7 +38,7 @@ export function resetIfUnstoppable({ node, cluster, nowMs, effects }: Turn): voi
   if (unstoppable.isResetting || !isCheckDue) return;
   const input = managerInput(node, cluster, nowMs);
   const next = newRound(input).toReset;
-  const [local, service] = [lrm.services.get(next?.sid ?? ''), input.state.services[next?.sid ?? '']];
+  const [local, service] = [lrm.resources.get(next?.sid ?? ''), input.state.services[next?.sid ?? '']];
   // The round knows only what corosync has delivered, and this node may know better.
   const isOver =
     local === undefined || service === undefined || (isFoundEnded(local, service) && isEndHeeded(input.members));
@@ -56,8 +57,8 @@ export function resetIfUnstoppable({ node, cluster, nowMs, effects }: Turn): voi
   noteMoves(cluster, input, nowMs);
   const isPatient = nowMs - unstoppable.due.atMs < movingMs || nowMs - unstoppable.movedMs < moveGapMs;
   // The others are about to leave.
-  if (isPatient && lrm.mine.some(({ state }) => state !== 'error')) return;
-  if (local.recheckedMs === null || nowMs - local.recheckedMs > recheckMs) {
+  if (isPatient && [...lrm.mine.values()].some(({ state }) => state !== 'error')) return;
+  if (local.request.recheck === null || nowMs - local.request.recheck.atMs > recheckMs) {
     hastenMonitor(lrm, local);
     return;
   }
@@ -69,16 +70,17 @@ export function resetIfUnstoppable({ node, cluster, nowMs, effects }: Turn): voi
 
 function noteMoves({ lrm, unstoppable }: ClusterPart, input: Presence, nowMs: number): void {
   const { firstMoves } = unstoppable;
-  for (const { sid, uid, state, nodeId } of lrm.mine) {
-    const local = lrm.services.get(sid);
+  for (const { sid, uid, state, nodeId } of lrm.mine.values()) {
+    const local = lrm.resources.get(sid);
     if (local === undefined || (state !== 'migrate' && state !== 'relocate')) continue;
     const first = firstMoves.get(sid) ?? { uid, progress: null };
     firstMoves.set(sid, { uid: first.uid, progress: local.progress });
     // libvirt hangs with the storage, and then this migration would hold up every VM here until its timeout.
     const mayBeKilled = input.state.options.uselessNodes === 'all' && lacksStorage(input.loads, { sid, nodeId });
     const isStalled = mayBeKilled && first.progress === local.progress;
-    const operation = lrm.operations.get(local.operationId ?? 0)?.operation;
-    const isUnderWay = operation === 'stop' || (operation === 'migrate' && !local.isOutOfTime && !isStalled);
+    const operation = operationOf(lrm, local);
+    const isUnderWay =
+      operation === 'stop' || (operation === 'migrate' && local.moveDeadline !== 'passed' && !isStalled);
     // Stalled migrations may hold all workers.
     const awaitsWorker = !mayBeKilled && local.queuedSinceMs !== null;
     if ((isUnderWay || awaitsWorker) && first.uid === uid) unstoppable.movedMs = nowMs;

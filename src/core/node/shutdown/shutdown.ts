@@ -13,7 +13,8 @@
  */
 
 import { isCounting, releaseWatchdog } from '../../fencing/watchdog-control.js';
-import type { LocalService } from '../../lrm/lrm.js';
+import type { LocalResource } from '../../lrm/local-resource.js';
+import { cannotStop } from '../../lrm/local-resource.js';
 import { allStopped, needsProtection } from '../../lrm/report.js';
 import { type Effect, notice } from '../../protocol/effects.js';
 import type { LrmMode } from '../../protocol/messages.js';
@@ -123,10 +124,10 @@ export function stopsAll(node: LocalNode, cluster: ClusterPart, nowMs: number): 
   const mode = lrmMode(node, cluster);
   if (mode === 'shutdown') return true;
   // Otherwise the manager first moves away what can be moved, and freezes the rest so that no other node starts it.
-  const { mine, services } = cluster.lrm;
+  const { mine, resources } = cluster.lrm;
   const isLeftHere = ({ sid, state }: ServiceRecord): boolean =>
-    state === 'freeze' || state === 'error' || isUnstoppable(services.get(sid));
-  return mine.length > 0 && mine.every(isLeftHere);
+    state === 'freeze' || state === 'error' || isUnstoppable(resources.get(sid));
+  return mine.size > 0 && [...mine.values()].every(isLeftHere);
 }
 
 /**
@@ -136,7 +137,9 @@ export function stopsAll(node: LocalNode, cluster: ClusterPart, nowMs: number): 
 export function isReleased(node: LocalNode, cluster: ClusterPart): boolean {
   if (!isLeaving(node) || !runsNothing(node)) return false;
   const mode = lrmMode(node, cluster);
-  const waits = cluster.lrm.mine.some((service) => service.state !== 'freeze' && service.state !== 'error');
+  const waits = [...cluster.lrm.mine.values()].some(
+    (service) => service.state !== 'freeze' && service.state !== 'error',
+  );
   return mode === 'shutdown' || !waits;
 }
 
@@ -153,8 +156,8 @@ function awaitsOthers(node: LocalNode, cluster: ClusterPart): boolean {
   return others.some((nodeId, i) => nodes[nodeId]?.releasedBootId !== heartbeats[i]?.bootId);
 }
 
-function isUnstoppable(local: LocalService | undefined): boolean {
-  return local !== undefined && local.failure !== null && local.condition !== 'stopped' && local.operationId === null;
+function isUnstoppable(local: LocalResource | undefined): boolean {
+  return local !== undefined && cannotStop(local) && local.operationId === null;
 }
 
 /**
@@ -163,10 +166,10 @@ function isUnstoppable(local: LocalService | undefined): boolean {
  */
 function isStuck(node: LocalNode, cluster: ClusterPart, shutdown: Shutdown, nowMs: number): boolean {
   const { lrm } = cluster;
-  if (!stopsAll(node, cluster, nowMs) || ![...lrm.services.values()].some(isUnstoppable)) return false;
+  if (!stopsAll(node, cluster, nowMs) || ![...lrm.resources.values()].some(isUnstoppable)) return false;
   if (lrm.operations.size > 0) return nowMs - shutdown.sinceMs >= longestStayMs;
   shutdown.stuckSinceMs ??= nowMs;
-  const isTaken = lrm.mine.every(({ sid }) => isUnstoppable(lrm.services.get(sid)));
+  const isTaken = [...lrm.mine.keys()].every((sid) => isUnstoppable(lrm.resources.get(sid)));
   const handsOver = lrmMode(node, cluster) === 'shutdown' && !isAlone(node, nowMs);
   return isTaken || !handsOver || nowMs - shutdown.stuckSinceMs >= handOverMs;
 }

@@ -3,7 +3,7 @@
  * result depends on nothing but the arguments of `apply`, so the same log gives the same state on every node.
  */
 
-import { type ApplyResult, type ClusterState, type Command, done } from '../cluster-state.js';
+import { type ApplyResult, type ClusterState, type Command, done, keepingTotals } from '../cluster-state.js';
 import { applyBatch } from './batch.js';
 import { beginShutdown, beginStart, finishShutdown, finishStart } from './cluster-shutdown.js';
 import { markDevices, removeDevice, setDevice, stepPower } from './fence-devices.js';
@@ -43,7 +43,9 @@ import {
 import { expireEvacuation, markRunning, moveService, noteFound, recordDisks, recordTpm } from './services.js';
 
 export function apply(state: ClusterState, command: Command, index: number): ApplyResult {
-  const result = dispatch(state, command, index);
+  // A removal also changes the resources that name the removed one.
+  const sid = 'sid' in command && command.type !== 'resource-remove' ? command.sid : null;
+  const result = keepingTotals(state, sid, () => dispatch(state, command, index));
   if (result.ok && configurationCommands.has(command.type)) state.configurationIndex = index;
   if (result.ok && placementCommands.has(command.type)) state.placedIndex = index;
   return result;

@@ -11,6 +11,7 @@ import {
   type ClusterState,
   copyState,
   done,
+  keepingTotals,
   limits,
   refuse,
   refuseGrowth,
@@ -31,7 +32,7 @@ export function applyBatch(state: ClusterState, parts: readonly BatchPart[], ind
     refuseCounts(draft) ??
     refuseGrowth(state, draft) ??
     refuseReferences(state, draft) ??
-    orderRemovals(state, draft, parts, index);
+    keepingTotals(draft, null, () => orderRemovals(state, draft, parts, index));
   if (refusal !== null) return refusal;
   for (const field of ['fenceDevices', 'channels'] as const) if (draft[field] === undefined) delete state[field];
   Object.assign(state, draft);
@@ -40,6 +41,10 @@ export function applyBatch(state: ClusterState, parts: readonly BatchPart[], ind
 
 /** Applies one part, without the checks that need the whole batch. */
 export function applyPart(state: ClusterState, part: BatchPart, index: number): ApplyResult {
+  return keepingTotals(state, null, () => dispatch(state, part, index));
+}
+
+function dispatch(state: ClusterState, part: BatchPart, index: number): ApplyResult {
   switch (part.type) {
     case 'resource-add':
       if (state.services[part.sid] !== undefined) return alreadyExists(part.sid);

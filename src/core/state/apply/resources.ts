@@ -12,6 +12,7 @@ import {
   refuseTooLarge,
   type ServiceRecord,
   sizeOfResource,
+  totalsOf,
 } from '../cluster-state.js';
 import { cycleThrough } from '../dependencies.js';
 import { hasStartGate, managesWorkloads } from '../needed-version.js';
@@ -88,7 +89,7 @@ export function addResource(
 export function refuseAddition(state: ClusterState, command: Command & { type: 'resource-add' }): ApplyResult | null {
   const { sid } = command;
   if (state.services[sid] !== undefined) return alreadyExists(sid);
-  if (Object.keys(state.services).length >= limits.services) {
+  if (totalsOf(state).count >= limits.services) {
     return refuse('HF_CONFLICT', `the cluster has the maximum of ${limits.services} resources: remove one first`);
   }
   return refuseTooLarge(state, 0, sizeOfResource(command)) ?? refuseReferences(state, sid, command);

@@ -28,7 +28,8 @@ export function moveService(state: ClusterState, command: Move, index: number): 
   const service = state.services[command.sid];
   if (service === undefined) return noSuchResource(command.sid);
   if (service.uid !== command.expectUid) return refuse('HF_CONFLICT', `${command.sid} has changed in the meantime`);
-  if (!isTransition(service.state, command.state)) {
+  const isTooNew = service.state === 'request_stop' && command.state === 'started' && !hasStartGate(state);
+  if (!isTransition(service.state, command.state) || isTooNew) {
     return refuse('HF_ARGUMENT', `${command.sid} cannot change from ${service.state} to ${command.state}`);
   }
   const breach = breachOf(state, service, command);
