@@ -5,14 +5,19 @@ import { type Command, copyState } from '../core/state/cluster-state.js';
 import { isDeviceQuorum, isQuorum } from '../core/state/electorate.js';
 import { protocolVersion } from '../core/versions.js';
 import { bmcBehaviours, diskBehaviours, type Fault, type ResourceFaultKind } from './faults.js';
+import { matesOf } from './invariants/eligibility.js';
 import { divergedGroup } from './invariants/invariants.js';
+import { Lies } from './invariants/lies.js';
+import { rulesInForce } from './invariants/rules/placement.js';
 import { forceQuorumCommand } from './operator.js';
+import { commandsFor } from './requests.js';
 import { type PlantedBug, plantedError } from './world/bugs.js';
 import { type ForeignStore, foreignRecord } from './world/foreign-store.js';
 import { storages } from './world/health.js';
 import { areQuorate } from './world/network/corosync.js';
 import type { SimNode } from './world/node.js';
 import type { OperationCall, ResourceFault } from './world/resource-faults.js';
+import type { Unfitness } from './world/resources.js';
 import { Random } from './world/time.js';
 import type { World } from './world/world.js';
 
@@ -28,11 +33,12 @@ const lateWritesMs = 120_000;
 const slowMs = [5_000, 40_000] as const;
 /** The timeout of an operation that hangs. Every real driver has one. */
 const hangMs = 240_000;
+/** A request that takes two commands sends the second one after this time. */
+const secondStepMs = 2_000;
 
 export class FaultInjection {
-  /** Resources that have ever reported a wrong outcome. Holdfast promises nothing about them. */
-  readonly liars = new Set<string>();
-  /** When an operation on each resource last failed. */
+  readonly lies: Lies;
+  /** When an operation on each resource last failed, other than the probe of a node that has nothing to do with it. */
   readonly failedMs = new Map<string, number>();
   /** Resources that no node can probe now, because the program for that is missing. */
   readonly hidden = new Set<string>();
@@ -50,6 +56,7 @@ export class FaultInjection {
   constructor(world: World, ask: (node: SimNode, command: Command) => unknown) {
     this.#world = world;
     this.#ask = ask;
+    this.lies = new Lies(world);
   }
 
   inject(fault: Fault): void {
@@ -137,6 +144,16 @@ export class FaultInjection {
         if (command !== null) this.#ask(node, command);
         break;
       }
+      case 'request':
+      case 'apply':
+        void commandsFor(node, fault).then(([first, then]) => {
+          if (first !== undefined) this.#ask(node, first);
+          if (then !== undefined) world.after(secondStepMs, () => void this.#ask(node, then));
+        });
+        break;
+      case 'unfit':
+        world.resources.unfit.push({ nodeId: node.nodeId, sid: fault.sid, isReported: fault.isReported });
+        break;
       case 'resource-sticks':
         this.#stick(node, fault.sid);
         this.#cleanUps.push({ ...fault, kind: 'clean-up' });
@@ -399,8 +416,11 @@ export class FaultInjection {
     this.#world.setBehaviour(sid, {
       fault: (call) => {
         const fault = drawn(call);
-        if (fault !== null) this.failedMs.set(sid, call.atMs + (fault.kind === 'timeout' ? fault.byMs : 0));
-        if (fault?.kind === 'lie') this.liars.add(sid);
+        const { nodeId, targetId } = this.#world.state.services[sid] ?? {};
+        const isBystander = call.operation === 'monitor' && !call.runs && ![nodeId, targetId].includes(call.nodeId);
+        if (fault !== null && !isBystander)
+          this.failedMs.set(sid, call.atMs + (fault.kind === 'timeout' ? fault.byMs : 0));
+        if (fault?.kind === 'lie') this.lies.note(sid, call.nodeId);
         return fault;
       },
     });
@@ -471,6 +491,7 @@ export class FaultInjection {
    */
   putRight(sids: Iterable<string>, deviceVotes: number): void {
     const world = this.#world;
+    if (!keepsUnfit(world)) world.resources.unfit.length = 0;
     world.setNetworkOptions({ lossRate: 0, skewMs: [0, 0], orderMs: [0.2, 3] });
     for (const fault of this.#cleanUps.splice(0)) this.inject(fault);
     // What hangs in the kernel stays hung until its node is reset.
@@ -525,6 +546,21 @@ export class FaultInjection {
   needsReset(node: SimNode): boolean {
     return node.up && [...this.#hung.values()].some((bootIds) => bootIds.has(node.bootId));
   }
+}
+
+/** A node stays unfit for good if each set has one that is fit, and nothing else restricts where it may run. */
+function keepsUnfit({ state, resources: { unfit }, nodes, witnessIds }: World): boolean {
+  const rules = rulesInForce(state);
+  const isFree =
+    rules.allowed.size + rules.apart.length === 0 &&
+    Object.values(state.services).every(({ memoryMiB }) => memoryMiB === 0);
+  const hasFitNode = ({ sid }: Unfitness): boolean => {
+    const members = [sid, ...matesOf(sid, rules)];
+    const isFit = ({ nodeId }: SimNode): boolean =>
+      !unfit.some((each) => each.nodeId === nodeId && members.includes(each.sid));
+    return nodes.some((node) => !witnessIds.includes(node.nodeId) && isFit(node));
+  };
+  return isFree && state.options.retryErrors && unfit.every(hasFitNode);
 }
 
 function plant(node: SimNode, bug: PlantedBug | null): void {

@@ -3,6 +3,7 @@
  * and replayed.
  */
 
+import type { ChangePath } from '../control/changes/table.js';
 import type { Command } from '../core/state/cluster-state.js';
 import type { PlantedBug } from './world/bugs.js';
 import type { BmcBehaviour } from './world/fence-devices/bmcs.js';
@@ -119,6 +120,21 @@ export type Fault =
   | { readonly kind: 'device-reach'; readonly node: number; readonly works: boolean }
   /** A user asks the agent of a node for a change. */
   | { readonly kind: 'ask'; readonly node: number; readonly command: Command }
+  /** The same as a request to the status socket, which the agent checks and turns into a command. */
+  | {
+      readonly kind: 'request';
+      readonly node: number;
+      readonly path: ChangePath;
+      readonly name: string;
+      readonly body: object;
+    }
+  /** A user exports the configuration, renames a resource in it, and applies it with `--prune`. */
+  | { readonly kind: 'apply'; readonly node: number; readonly sid: string; readonly renamed: string }
+  /**
+   * The resource can neither start on the node nor migrate to it, as if a device were missing there. `isReported`: the
+   * node's preflight check finds that.
+   */
+  | { readonly kind: 'unfit'; readonly node: number; readonly sid: string; readonly isReported: boolean }
   /** A user confirms that a node is off. Happens only if that is true. */
   | { readonly kind: 'confirm-off'; readonly node: number; readonly by: number }
   /** An operator forces quorum on this node, if the unreachable ones are really off. */

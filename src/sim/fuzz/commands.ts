@@ -1,6 +1,6 @@
 /**
- * The commands of a random run, and the draft from which commands and fault patterns are drawn. Every command that a
- * user can give is drawn, at any moment. Holdfast refuses many of them, which is part of the test.
+ * Commands that are submitted to the log unchecked, as by an agent whose state is stale, and the draft from which they
+ * and the fault patterns are drawn. The log refuses many of them, which is part of the test.
  */
 
 import type { Command, Group, NodePriority, Rule } from '../../core/state/cluster-state.js';

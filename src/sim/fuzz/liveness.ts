@@ -6,6 +6,7 @@
  */
 
 import { isDeepStrictEqual } from 'node:util';
+import { isShutDown } from '../../core/state/cluster-shutdown.js';
 import {
   type ClusterState,
   type Command,
@@ -22,12 +23,14 @@ import {
   fitsInMemory,
   freeNodes,
   matesOf,
+  runsOnIgnored,
   shouldRun,
   waitsForOperator,
   without,
 } from '../invariants/eligibility.js';
 import { excuseIn, type Pleas } from '../invariants/excuses.js';
 import { breachAt, isAt, type RulesInForce, rulesInForce } from '../invariants/rules/placement.js';
+import { checkStatus } from '../invariants/rules/status.js';
 import type { Verdict } from '../invariants/verdict.js';
 import type { SimNode } from '../world/node.js';
 import type { World } from '../world/world.js';
@@ -79,7 +82,7 @@ export class Settling {
     const asked = this.#clearUp();
     const epochs = world.nodes.map(({ agent }) => agent?.node.cluster?.replica.view?.epoch ?? 0).join(' ');
     const now = { index: world.invariants.committedIndex, epochs };
-    const isRestless = world.state.options.autoRebalance || Object.keys(world.state.services).some(isFaulty);
+    const isRestless = Object.keys(world.state.services).some(failsForGood);
     this.#problems = [
       ...unsettled(world, this.#input.pleasOf),
       ...(now.epochs === this.#before.epochs ? [] : [problem('views keep changing')]),
@@ -101,13 +104,14 @@ export class Settling {
     }
     verdict.exercised.add('state-differs');
     for (const text of differing(this.#world)) verdict.alarm('state-differs', text);
+    checkStatus(this.#world, verdict, this.#input.pleasOf);
   }
 
   /** Reports the resources that should run and do not, although a node could take them. */
   checkAllRun(): void {
     const { world, verdict, pleasOf } = this.#input;
     const { state } = world;
-    const rules = rulesInForce(state, world.witnessIds);
+    const rules = rulesInForce(state, world);
     verdict.exercised.add('stays-off');
     for (const service of Object.values(state.services)) {
       const { sid, reason } = service;
@@ -127,6 +131,7 @@ export class Settling {
     const { state } = this.#world;
     const commands: Command[] = [];
     if (state.disarm !== null) commands.push({ type: 'arm' });
+    if (isShutDown(state)) commands.push({ type: 'cluster-start', nodeWaitS: 0 });
     for (const { nodeId, maintenance } of Object.values(state.nodes)) {
       if (maintenance) commands.push({ type: 'node-maintenance', nodeId, enabled: false });
     }
@@ -177,7 +182,7 @@ function stillPaused({ supplies, trueLog }: World, sid: string): Problem {
 
 function unsettled(world: World, pleasOf: (sid: string) => Pleas): Problem[] {
   const { state, supplies } = world;
-  const rules = rulesInForce(state, world.witnessIds);
+  const rules = rulesInForce(state, world);
   const services = Object.values(state.services).flatMap((service) => {
     const { sid } = service;
     const isPaused = supplies.suspended.has(sid) && world.where(sid).length > 0 && service.state !== 'ignored';
@@ -235,6 +240,7 @@ function ofNodes(world: World): string[] {
   const isFollowed = electorate && configured && !electorate.former && sameVotes(electorate, configured);
   if (!isFollowed) problems.push('the electorate is not that of corosync.conf');
   if (world.state.disarm !== null) problems.push(`the cluster is ${world.state.disarm.phase}`);
+  if (world.state.shutdown !== undefined) problems.push(`the cluster is ${world.state.shutdown.phase}`);
   for (const { name, nodeId, bootId, agent } of world.nodes) {
     const record = world.state.nodes[nodeId];
     if (record?.state !== 'online' || record.bootId !== bootId)
@@ -283,7 +289,7 @@ function ofService(world: World, rules: RulesInForce, service: ServiceRecord): P
     return unless(!isWanted || free === undefined, `waits (${state}), but could run on ${free?.name}`);
   }
   if (state !== 'started') return unless(false, `is still ${state}: ${service.reason}`);
-  if (!isWanted) return unless(false, 'is started, but should not run');
+  if (!isWanted) return unless(runsOnIgnored(world.state, service), 'is started, but should not run');
   if (!service.running || places.length !== 1 || places[0] !== nodeId) {
     return unless(false, `is started on node ${nodeId}, but runs on ${places.join(', ') || 'none'}`);
   }

@@ -92,6 +92,12 @@ export function newPlan(seed: number, nodes?: number, boundMs?: number): FuzzPla
   };
 }
 
+/** Adds those of the faults that come before the repair. */
+export function withFaults(plan: FuzzPlan, added: readonly TimedFault[]): FuzzPlan {
+  const faults = [...plan.faults, ...added.filter(({ atMs }) => atMs < plan.faultsEndMs)];
+  return { ...plan, faults: faults.sort((a, b) => a.atMs - b.atMs) };
+}
+
 /** Keeps the plan of a seed from drawing the same numbers as the world of that seed. */
 const planSalt = 7 * 2 ** 32;
 

@@ -75,6 +75,7 @@ class FuzzRun {
       deviceVotes: plan.deviceVotes,
       network: plan.network,
       hasPulseDisk: plan.hasPulseDisk ?? false,
+      hasChecks: plan.faults.some(({ fault }) => fault.kind === 'unfit' && fault.isReported),
       monitorsHealth: plan.hasSupplies ?? false,
       ...(plan.hasFenceDevices ? { initial: recordWithDevices() } : {}),
       resources: () => ({ migrateMs: plan.migrateMs, ...plan.behaviour }),
@@ -89,7 +90,7 @@ class FuzzRun {
         },
         reset: (reset) => this.#checker.noteReset(reset),
         truth: (change) => this.#checker.noteTruth(change),
-        operation: (begun) => this.#checker.workloads.noteOperation(begun),
+        operation: (begun) => this.#checker.noteOperation(begun),
         sent: (message) => {
           this.#checker.noteMessage(message);
           this.#triggers.noteMessage(message);

@@ -8,13 +8,15 @@ import type { ClusterOptions } from '../../core/state/settings.js';
 import { protocolVersion } from '../../core/versions.js';
 import type { TimedFault } from '../faults.js';
 import { Random } from '../world/time.js';
+import { withAdministration } from './administration.js';
 import { withFenceDevices } from './fence-device-faults.js';
 import { withHealthFaults } from './health-faults.js';
 import { withHeartbeatDisk } from './heartbeat-disk-faults.js';
 import { drawOutage, type Features, type Outage, outages, outagesFor, rareOutages } from './outages.js';
 import { bootstrapMs, type FuzzPlan, newPlan } from './plan.js';
 import { withReplicaFaults } from './replica-faults.js';
-import { type Workload, withWorkload } from './workloads.js';
+import { withUnfitNodes } from './unfit-nodes.js';
+import { type Workload, withWorkloads } from './workloads.js';
 
 /** What every seed has, whatever it draws. */
 export interface FuzzMix {
@@ -44,7 +46,7 @@ export function swarmPlan(seed: number, mix: FuzzMix = {}): FuzzPlan {
     hasPulseDisk: random.chance(0.4),
     hasFenceDevices: random.chance(0.35),
     hasSupplies: random.chance(0.2),
-    hasOlderAgents: random.chance(0.1),
+    hasOlderAgents: random.chance(0.1) && mix.workload === undefined,
     keepsIsolated: random.chance(0.3),
     hasDefaultTimes: random.chance(0.35),
     ...outage?.needs,
@@ -66,7 +68,8 @@ export function swarmPlan(seed: number, mix: FuzzMix = {}): FuzzPlan {
   plan = outage === undefined ? withStorm(plan, random) : withOutages(plan, outage, random);
   if (hasDefaultBound && !drawn.hasOlderAgents && random.chance(0.25)) plan = withBoundChanges(plan, random);
   if (outage?.isAlone !== true) plan = withReplicaFaults(plan);
-  return afterBoot(withWorkload(plan, mix.workload));
+  if (outage?.isAlone !== true) plan = withUnfitNodes(withAdministration(plan));
+  return afterBoot(withWorkloads(plan, mix.workload));
 }
 
 /** One node's watchdog resets it seconds after it has expired, as its validation has measured. */
@@ -113,7 +116,7 @@ function withOptions(plan: FuzzPlan, { keepsIsolated, hasOlderAgents }: Features
   const network = random.chance(0.03) ? { ...plan.network, blocksPulses: true } : plan.network;
   const commands: Command[] = Object.keys(changes).length === 0 ? [] : [{ type: 'options-set', changes }];
   // A cluster that begins with fence devices is not new, and would wait an hour before it raises its version.
-  if (plan.hasFenceDevices && !hasOlderAgents) commands.push({ type: 'cluster-version', version: protocolVersion });
+  if (plan.hasFenceDevices && !hasOlderAgents) commands.unshift({ type: 'cluster-version', version: protocolVersion });
   const asked = commands.map(
     (command): TimedFault => ({ atMs: bootstrapMs, fault: { kind: 'ask', node: 1, command } }),
   );

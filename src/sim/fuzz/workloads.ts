@@ -11,19 +11,21 @@ type Addition = Command & { type: 'resource-add' };
 
 const workloads = { stack: withStack, busy: withBusyNodes, large: withLargeResources } as const;
 export type Workload = keyof typeof workloads;
+const workloadNames = ['stack', 'large', 'busy'] as const satisfies Workload[];
+const chances: Readonly<Record<Workload, number>> = { stack: 0.2, large: 0.15, busy: 0.04 };
 
 /** Keeps these draws independent of all others. */
 const workloadSalt = 23 * 2 ** 32;
 
-/** @param wanted absent: the seed decides, mostly for none */
-export function withWorkload(plan: FuzzPlan, wanted?: Workload): FuzzPlan {
+/** @param wanted the seed may add others */
+export function withWorkloads(plan: FuzzPlan, wanted?: Workload): FuzzPlan {
   const random = new Random(plan.seed + workloadSalt);
-  const drawn = random.pick(['stack', 'stack', 'stack', 'large', 'large', 'busy'] as const);
-  const isDrawn = random.chance(0.3);
-  const chosen = wanted ?? (isDrawn ? drawn : undefined);
-  // Older agents know none of these settings, and a cluster with fence devices raises its version late.
-  const isCurrent = plan.nodes.every(({ protocol }) => protocol === undefined) && !plan.hasFenceDevices;
-  return chosen === undefined || !isCurrent ? plan : workloads[chosen](plan, random);
+  const chosen = workloadNames.filter((name) => random.chance(chances[name]) || name === wanted);
+  // Older agents know none of these settings.
+  if (plan.nodes.some(({ protocol }) => protocol !== undefined)) return plan;
+  const changed = chosen.reduce((each, name) => workloads[name](each, random), plan);
+  // An OCF resource cannot be forced off.
+  return random.chance(0.3) ? JSON.parse(JSON.stringify(changed).replaceAll('"ct:201"', '"ocf:201"')) : changed;
 }
 
 /** Each resource requires those before it: as a stack, or on any node. */
@@ -41,7 +43,7 @@ function withStack(plan: FuzzPlan, random: Random): FuzzPlan {
     parts.push(sid);
     return { stack, requires, after: [], startDelayS: random.chance(0.2) ? 2 : 0 };
   });
-  return { ...changed, behaviour: { stopMs: [500, 3_000] } };
+  return { ...changed, behaviour: { ...plan.behaviour, stopMs: [500, 3_000] } };
 }
 
 /** The monitors alone need more than the one worker that there is. */
@@ -53,6 +55,8 @@ function withBusyNodes(plan: FuzzPlan, random: Random): FuzzPlan {
     requested: 'started',
     requires: [],
     after: [],
+    stack: '',
+    memoryMiB: 0,
     nodeId: random.pick(plan.nodes)?.nodeId ?? null,
   } as const;
   const commands: Command[] = [
@@ -62,7 +66,11 @@ function withBusyNodes(plan: FuzzPlan, random: Random): FuzzPlan {
   const asked = commands.map(
     (command): TimedFault => ({ atMs: bootstrapMs, fault: { kind: 'ask', node: 1, command } }),
   );
-  return { ...changed, faults: [...asked, ...changed.faults], behaviour: { monitorMs: [1_000, 1_500] } };
+  return {
+    ...changed,
+    faults: [...asked, ...changed.faults],
+    behaviour: { ...plan.behaviour, monitorMs: [1_000, 1_500] },
+  };
 }
 
 function withLargeResources(plan: FuzzPlan, random: Random): FuzzPlan {

@@ -4,19 +4,22 @@ import type { Entry, Message } from '../../core/protocol/messages.js';
 import type { ApplyResult, ServiceRecord } from '../../core/state/cluster-state.js';
 import type { FaultInjection } from '../fault-injection.js';
 import type { Fault } from '../faults.js';
-import type { Reset, TruthChange } from '../world/options.js';
+import type { BegunOperation, Reset, TruthChange } from '../world/options.js';
 import type { World } from '../world/world.js';
 import { Conditions } from './conditions.js';
 import type { Pleas } from './excuses.js';
 import type { Rule, Violation } from './invariants.js';
+import type { Lies } from './lies.js';
 import { deviceMs, newViewMs } from './promises.js';
 import { DecisionChecker } from './rules/decisions.js';
 import { EvacuationChecker } from './rules/evacuations.js';
 import { FailoverChecker } from './rules/failover.js';
 import { PowerChecker } from './rules/fence-devices.js';
 import { LostChangeChecker } from './rules/lost-changes.js';
-import { PlacementChecker } from './rules/placement.js';
+import type { RulesInForce } from './rules/placement.js';
+import { PlacementChecker, rulesInForce } from './rules/placement.js';
 import { ResetChecker } from './rules/resets.js';
+import { StopChecker } from './rules/stops.js';
 import { WorkloadChecker } from './rules/workloads.js';
 import { UnseenCopies } from './unseen-copies.js';
 import { Verdict } from './verdict.js';
@@ -44,7 +47,7 @@ export class Checker {
   readonly workloads: WorkloadChecker;
   readonly changes: LostChangeChecker;
   readonly #world: World;
-  readonly #liars: ReadonlySet<string>;
+  readonly #lies: Lies;
   readonly #conditions: Conditions;
   readonly #unseen: UnseenCopies;
   readonly #placement: PlacementChecker;
@@ -52,6 +55,9 @@ export class Checker {
   readonly #decisions: DecisionChecker;
   readonly #failover: FailoverChecker;
   readonly #evacuations: EvacuationChecker;
+  readonly #stops: StopChecker;
+  /** The rules in force, and the entries after which they were derived. */
+  #known: { readonly key: string; readonly rules: RulesInForce } | null = null;
   /** All resources before the newest entry. */
   #before: Readonly<Record<string, ServiceRecord>> = {};
   /** The epoch of the newest view that has begun. */
@@ -63,7 +69,7 @@ export class Checker {
   /** Time at which each `sid/nodeId` ended last. */
   readonly #endedMs = new Map<string, number>();
 
-  constructor(world: World, { liars, hidden, failedMs }: Pick<FaultInjection, 'liars' | 'hidden' | 'failedMs'>) {
+  constructor(world: World, { lies, hidden, failedMs }: Pick<FaultInjection, 'lies' | 'hidden' | 'failedMs'>) {
     const verdict = new Verdict(() => world.nowMs);
     const conditions = new Conditions(world);
     this.verdict = verdict;
@@ -71,23 +77,26 @@ export class Checker {
     this.power = new PowerChecker(world, conditions, verdict);
     this.workloads = new WorkloadChecker(world, conditions, verdict, (sid) => this.pleasOf(sid));
     this.#world = world;
-    this.#liars = liars;
+    this.#lies = lies;
     this.#conditions = conditions;
     this.#unseen = new UnseenCopies(world, hidden);
     this.#placement = new PlacementChecker(
-      (text, sid) => verdict.alarm('rule-broken', text, { 'lying-resource': liars.has(sid) }),
+      (text, sid) => verdict.alarm('rule-broken', text, { 'lying-resource': lies.has(sid) }),
       (sid, nodeId) => this.#wasFoundOn(sid, nodeId),
     );
     this.#resets = new ResetChecker(world, conditions, verdict);
     this.#decisions = new DecisionChecker(world, conditions, verdict);
     this.#failover = new FailoverChecker(world, conditions, verdict, failedMs);
     this.#evacuations = new EvacuationChecker(world, verdict);
+    this.#stops = new StopChecker(world, conditions, verdict, failedMs, (sid) => this.pleasOf(sid));
   }
 
   /** Call this every two seconds. */
   check(): void {
     this.#conditions.sample();
+    this.#lies.sample();
     this.#evacuations.sample();
+    this.#stops.sample(this.#rules);
     this.#decisions.check();
     this.#failover.check();
     this.power.check();
@@ -111,7 +120,7 @@ export class Checker {
   noteViolation({ rule, text, sids = [] }: Violation): void {
     const areAll = (holds: (sid: string) => boolean): boolean => sids.length > 0 && sids.every(holds);
     this.verdict.alarm(rule, text, {
-      'lying-resource': brokenByLies.has(rule) && areAll((sid) => this.#liars.has(sid)),
+      'lying-resource': brokenByLies.has(rule) && areAll((sid) => this.#lies.has(sid)),
       'started-unseen': rule === 'runs-twice' && areAll((sid) => this.#unseen.has(sid)),
     });
   }
@@ -129,12 +138,18 @@ export class Checker {
     if (command.type === 'service-state' && Object.keys(state.rules).length > 0)
       this.verdict.exercised.add('rule-broken');
     this.#placement.committed(entry, state);
-    this.#evacuations.committed(
-      entry,
-      before,
-      entry.epoch < this.#epoch && this.#world.nowMs - (this.#sentMs.get(entry.index) ?? 0) > commitMs,
-    );
+    const isStale = entry.epoch < this.#epoch && this.#world.nowMs - (this.#sentMs.get(entry.index) ?? 0) > commitMs;
+    this.#evacuations.committed(entry, before, isStale);
+    this.workloads.noteCommit(entry, this.#before);
+    this.#stops.committed(entry, before, this.#rules, isStale);
+    this.#stops.sample(this.#rules);
     this.#before = { ...state.services };
+  }
+
+  noteOperation(begun: BegunOperation): void {
+    this.#lies.noteOperation(begun);
+    this.workloads.noteOperation(begun);
+    this.#stops.noteOperation(begun);
   }
 
   noteMessage(message: Message): void {
@@ -152,6 +167,7 @@ export class Checker {
     const { sid, nodeId, runs } = change;
     this.workloads.noteTruth(change);
     if (runs) return;
+    this.#stops.sample(this.#rules);
     this.#endedMs.set(`${sid}/${nodeId}`, this.#world.nowMs);
     this.#unseen.noteEnd(sid, nodeId);
   }
@@ -166,7 +182,14 @@ export class Checker {
 
   /** Returns the excuses that cover everything about a resource. */
   pleasOf(sid: string): Pleas {
-    return { 'lying-resource': this.#liars.has(sid), 'started-unseen': this.#unseen.has(sid) };
+    return { 'lying-resource': this.#lies.has(sid), 'started-unseen': this.#unseen.has(sid) };
+  }
+
+  get #rules(): RulesInForce {
+    const { state } = this.#world;
+    const key = `${state.configurationIndex} ${state.forcedIndex} ${Object.keys(state.nodes)}`;
+    if (this.#known?.key !== key) this.#known = { key, rules: rulesInForce(state, this.#world) };
+    return this.#known.rules;
   }
 
   #noteProof({ command }: Entry): void {

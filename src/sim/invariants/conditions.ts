@@ -293,6 +293,7 @@ export class Conditions {
 
 /** Faults that name a node and leave its health alone. Each has a condition of its own, or none. */
 const sparesNode: ReadonlySet<Fault['kind']> = new Set<Fault['kind']>([
+  'apply',
   'ask',
   'bmc',
   'by-hand',
@@ -302,8 +303,10 @@ const sparesNode: ReadonlySet<Fault['kind']> = new Set<Fault['kind']>([
   'force-quorum',
   'loss',
   'pulse-disk',
+  'request',
   'storage',
   'test-bmc',
+  'unfit',
   'uplink',
   'wall-clock',
 ]);
@@ -311,7 +314,11 @@ const sparesNode: ReadonlySet<Fault['kind']> = new Set<Fault['kind']>([
 const sparesLease: ReadonlySet<Fault['kind']> = new Set<Fault['kind']>(['bug', 'disk-slow', 'diverge']);
 
 export function nodesHitBy(fault: Fault): readonly number[] {
-  return 'nodes' in fault ? fault.nodes : 'node' in fault && fault.kind !== 'ask' ? [fault.node] : [];
+  return 'nodes' in fault ? fault.nodes : 'node' in fault && !isRequest(fault) ? [fault.node] : [];
+}
+
+export function isRequest({ kind }: Fault): boolean {
+  return kind === 'ask' || kind === 'request' || kind === 'apply';
 }
 
 export function linkOf(a: number, b: number): string {

@@ -1,6 +1,7 @@
 /** Which resources should run, and where they could, by the true log and the rules as the user wrote them. */
 
 import type { ClusterState, NodeRecord, ServiceRecord } from '../../core/state/cluster-state.js';
+import { hasStartGate } from '../../core/state/needed-version.js';
 import { defaultCapacity, hugePagesDefinition } from '../world/resources.js';
 import { breachAt, isAt, type RulesInForce } from './rules/placement.js';
 
@@ -10,6 +11,17 @@ export function shouldRun(state: ClusterState, service: ServiceRecord): boolean 
     const other = state.services[sid];
     return other !== undefined && other.state !== 'error' && shouldRun(state, other);
   });
+}
+
+/** True if it would run, but for a requirement that is left to an operator. It is then neither stopped nor started. */
+export function runsOnIgnored(state: ClusterState, service: ServiceRecord): boolean {
+  const isMet = (other: ServiceRecord | undefined): boolean =>
+    other !== undefined &&
+    !other.removing &&
+    (other.requested === 'ignored' || (other.state !== 'error' && runsOnIgnored(state, other)));
+  return (
+    service.requested === 'started' && !service.removing && service.requires.every((sid) => isMet(state.services[sid]))
+  );
 }
 
 /** True if the operator has chosen to deal with this error. */
@@ -24,9 +36,17 @@ export function waitsForOperator(
 export function freeNodes(state: ClusterState, rules: RulesInForce, service: ServiceRecord): NodeRecord[] {
   const waits = [...service.requires, ...service.after].some((sid) => {
     const other = state.services[sid];
-    return other !== undefined && !(other.state === 'started' && other.running) && shouldRun(state, other);
+    const migratesElsewhere = other?.state === 'migrate' && !matesOf(service.sid, rules).includes(sid);
+    const runs = migratesElsewhere || (other?.state === 'started' && other.running);
+    return other !== undefined && !runs && shouldRun(state, other);
   });
-  return waits ? [] : Object.values(state.nodes).filter(({ nodeId }) => couldTake(state, rules, service.sid, nodeId));
+  const mayReplaceAny = service.uid === service.addedIndex && !hasStartGate(state);
+  const isReplacing = Object.values(state.services).some(({ removal, removing }) =>
+    mayReplaceAny ? removing : removal?.index === service.addedIndex,
+  );
+  return waits || isReplacing
+    ? []
+    : Object.values(state.nodes).filter(({ nodeId }) => couldTake(state, rules, service.sid, nodeId));
 }
 
 /** True if the rules allow the resource on that node, together with all its colocated resources. */
@@ -35,8 +55,11 @@ export function couldTake(state: ClusterState, rules: RulesInForce, sid: string,
   const mates = matesOf(sid, rules);
   const isElsewhere = (mate: string): boolean =>
     Object.values(state.nodes).some((node) => node.nodeId !== nodeId && isAt(state.services[mate], node.nodeId));
+  const isNeeded = (each: string): boolean => state.services[each]?.requested === 'started';
   const isAllowed = (each: string): boolean =>
-    breachAt(state, rules, each, nodeId) === null && !isMateOfOther(state, rules, each, nodeId);
+    !(rules.isUnfit(each, nodeId) && isNeeded(each)) &&
+    breachAt(state, rules, each, nodeId) === null &&
+    !isMateOfOther(state, rules, each, nodeId);
   const isThere = (service: ServiceRecord): boolean =>
     isAt(service, nodeId) || service.sid === sid || (mates.includes(service.sid) && shouldRun(state, service));
   return (

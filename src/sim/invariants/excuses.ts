@@ -5,7 +5,7 @@
 
 export const excuses = {
   // Safety.
-  'lying-resource': 'its resource agent has reported a wrong state',
+  'lying-resource': 'a node believes a wrong answer of its resource agent, or did so within two minutes',
   'started-unseen': 'it was started manually on a node that could not be probed',
 
   // The reset of a healthy node.
@@ -25,16 +25,16 @@ export const excuses = {
   'lossy-pair':
     'of two nodes with a lossy link, one could leave only at the cost of its resources, and maybe the wrong one',
   'large-packets': 'a link has begun to drop large packets, which takes a minute to detect and work around',
-  'failing-resource': 'its own operations or its storage have failed within five minutes, so it is backing off',
+  'failing-resource': 'its storage, or an operation where it runs or should run, has failed, so it is backing off',
   'unprotected-owner': 'its node was lost while no armed watchdog guarded it, so only an operator can prove it dead',
-  'sick-owner': 'its node holds a lease, but its agent or its watchdog is faulty, or all its workers hang',
+  'sick-owner': 'its node holds a lease although it is faulty, which adds a minute at most, or all its workers hang',
 
   // The order of stops.
   disarmed: 'the operator has disarmed the cluster, so a dependant on another node must be left as it is',
 
   // Fence devices.
   'quorum-just-lost': 'the node that sent the power-off could not yet know that it had lost quorum',
-  'unheard-boot': 'the power-off hit a later boot that had not been heard yet',
+  'unheard-boot': 'the power-off hit a later boot that no member had heard, and that the log did not know',
   'no-power-path': 'no healthy agent knows of the power cycle, or the BMC has not worked for long enough',
 
   // Evacuation.
@@ -54,7 +54,7 @@ export const excuses = {
     'the better node lost its storage or network, or heard no beacons there, within the last ten minutes',
   'node-keeps-crashing': 'the better node was lost twice or more within two hours',
   'older-log': 'a VM arrived paused while no agent ran there, and the log of release 0.1.0 has no field for the cause',
-  'restless-log': 'balancing or a resource that keeps failing may add to the log for ever',
+  'restless-log': 'a resource that keeps failing may add to the log for ever',
 
   // The repair does what only an operator can.
   'operator-starts-corosync': 'after two failed rejoins, a node would stay out of the ring for minutes',

@@ -8,6 +8,10 @@ const fuzzRules = [
   'rule-broken',
   /** A resource was started without what it requires, or that was stopped while it ran. */
   'order-broken',
+  /** A healthy resource was stopped without a cause. */
+  'needless-stop',
+  /** In a settled cluster, the status of a node contradicts what truly runs. */
+  'status-untrue',
   /** A running resource is no longer monitored, because other operations take all workers. */
   'operation-starved',
   /** A resource was started on a node, or migrated there, that has too little memory for it. */

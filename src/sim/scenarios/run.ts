@@ -481,6 +481,6 @@ function roundOfLeader(world: World): Round | null {
 /** Returns what the resource's node reports about a start that is failing or in progress. */
 function whatItsNodeSays(world: World, { sid, nodeId }: ServiceRecord): string | null {
   const host = world.nodes.find((node) => node.nodeId === nodeId);
-  const local = host?.agent?.node.cluster?.lrm.services.get(sid);
-  return local?.startFailure || local?.detail || null;
+  const local = host?.agent?.node.cluster?.lrm.resources.get(sid);
+  return local?.request.startFailure || local?.detail || null;
 }

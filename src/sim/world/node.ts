@@ -7,6 +7,7 @@ import { isIsolated } from '../../core/node/heartbeat-disk/isolation.js';
 import type { AsideMemory, NodeOptions } from '../../core/node/local-node.js';
 import type { DurableRecord } from '../../core/protocol/durable-record.js';
 import { protocolVersion } from '../../core/versions.js';
+import type { ResourceDriver } from '../../ports/resource-driver.js';
 import type { Machine } from '../invariants/invariants.js';
 import { agentLog, HostedAgent, ProcessState } from './agent.js';
 import { PlantedBugs } from './bugs.js';
@@ -40,6 +41,8 @@ interface Process {
 }
 
 export class SimNode implements Machine {
+  /** Those of its last agent. */
+  drivers: ReadonlyMap<string, ResourceDriver> = new Map();
   readonly nodeId: number;
   readonly name: string;
   readonly options: SimNodeOptions;
@@ -517,6 +520,7 @@ export class SimNode implements Machine {
       isAlive,
       deliver: state.deliver,
     });
+    this.drivers = drivers;
     const { wallMs } = inLoop;
     const store = new SimStore({
       timeline,

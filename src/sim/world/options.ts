@@ -48,6 +48,8 @@ export interface WorldOptions {
   readonly hasPulseDisk?: boolean;
   /** The agents monitor VM storage and networks. Default false, which saves a tenth of the time. */
   readonly monitorsHealth?: boolean;
+  /** The drivers have preflight checks. Default false. */
+  readonly hasChecks?: boolean;
   readonly codec?: Partial<{
     /** One message in this many is really encoded. Default 64. */
     readonly wireEvery: number;

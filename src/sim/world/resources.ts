@@ -37,6 +37,16 @@ const defaults: ResourceBehaviour = {
 /** A migration ends this long after it was cancelled. */
 const cancelMs = 1_000;
 
+/** A node on which a resource can neither start nor arrive. */
+export interface Unfitness {
+  readonly nodeId: number;
+  readonly sid: string;
+  /** The node's preflight check finds it. */
+  readonly isReported: boolean;
+}
+
+const missingDevice = 'simulated: its device is missing';
+
 /** How the resources of a world behave. */
 export class SimResources {
   readonly #configured: (sid: string) => Partial<ResourceBehaviour>;
@@ -45,8 +55,12 @@ export class SimResources {
   readonly #failures = new Map<string, { start: number; move: number }>();
   /** The operations that have begun and not answered. `isAlive`: their agent is still waiting. */
   readonly pending = new Set<{ readonly nodeId: number; readonly sid: string; readonly isAlive: () => boolean }>();
+  readonly unfit: Unfitness[] = [];
+  /** The drivers have preflight checks, which cost time. */
+  readonly hasChecks: boolean;
 
-  constructor(configured: (sid: string) => Partial<ResourceBehaviour> = () => ({})) {
+  constructor(configured: (sid: string) => Partial<ResourceBehaviour> = () => ({}), hasChecks = false) {
+    this.hasChecks = hasChecks;
     this.#configured = configured;
   }
 
@@ -71,7 +85,14 @@ export class SimResources {
     return this.#overrides.has(sid);
   }
 
+  isUnfit(sid: string, nodeId: number | null): boolean {
+    return this.unfit.some((each) => each.sid === sid && each.nodeId === nodeId);
+  }
+
   fault(call: OperationCall): ResourceFault | null {
+    const { sid, operation, nodeId, targetId, runs } = call;
+    if (this.isUnfit(sid, operation === 'start' && !runs ? nodeId : targetId))
+      return { kind: 'fail', permanent: true, detail: missingDevice };
     return this.behaviour(call.sid).fault(call) ?? (call.sid.startsWith('fa:') ? this.#faulty(call) : null);
   }
 
@@ -159,11 +180,20 @@ export function migratesLive(type: string): boolean {
 
 class SimDriver implements ResourceDriver {
   readonly type: string;
+  readonly check?: NonNullable<ResourceDriver['check']>;
   readonly #world: DriverSurroundings;
 
   constructor(type: string, world: DriverSurroundings) {
     this.type = type;
     this.#world = world;
+    const { resources, nodeId } = world;
+    if (!resources.hasChecks) return;
+    this.check = async ({ sid }) =>
+      resources.unfit.flatMap((each) =>
+        each.isReported && each.sid === sid && each.nodeId === nodeId
+          ? { text: missingDevice, prevents: true, isFinal: true }
+          : [],
+      );
   }
 
   async validate(): Promise<void> {}

@@ -1,4 +1,6 @@
 import t from 'tap';
+import { changePaths, parseMutation } from '../../../src/control/changes/table.js';
+import { clusterOptions, resourceSettings } from '../../../src/core/state/settings.js';
 import type { Fault } from '../../../src/sim/faults.js';
 import type { FuzzPlan } from '../../../src/sim/fuzz/plan.js';
 import { swarmPlan } from '../../../src/sim/fuzz/swarm.js';
@@ -24,6 +26,64 @@ t.test('each feature is drawn in some seeds and missing in many', async (t) => {
     const count = plans.filter(has).length;
     t.ok(count >= 10 && count < 700, `${name}: ${count}`);
   }
+});
+
+const many = Array.from({ length: 5_000 }, (_, i) => swarmPlan(i + 1));
+
+t.test('every change, setting and option that a user can request is drawn', async (t) => {
+  const faults = many.flatMap((plan) => plan.faults.map(({ fault }) => fault));
+  const requests = faults.filter((fault) => fault.kind === 'request');
+  const isDrawn = (path: string): boolean =>
+    requests.some((request) => request.path === path) || faults.some(({ kind }) => path.endsWith(`/${kind}`));
+  t.same(
+    changePaths.filter((path) => !isDrawn(path)),
+    [],
+  );
+  const keys = new Set(requests.flatMap(({ body }) => Object.keys(body)));
+  t.same(
+    Object.keys({ ...resourceSettings, ...clusterOptions }).filter((name) => !keys.has(name)),
+    [],
+  );
+  const malformed = requests.flatMap(({ path, name, body }) => {
+    try {
+      parseMutation(path, name, body);
+      return [];
+    } catch (error) {
+      return `${path}: ${error}`;
+    }
+  });
+  t.same([...new Set(malformed)], []);
+});
+
+t.test('every pair of features is drawn together', async (t) => {
+  const patterns = {
+    'heartbeat disk': /"hasPulseDisk":true/,
+    'fence devices': /"hasFenceDevices":true/,
+    'storage faults': /"kind":"storage"/,
+    'quorum device': /"fenceBoundMs":\d+,"deviceVotes":[1-9]/,
+    witness: /"isWitness":true/,
+    stack: /"stack":"db"/,
+    'memory sizes': /"memoryMiB":[1-9]/,
+    'busy nodes': /"ct:301"/,
+    'OCF resources': /"ocf:201"/,
+    'unfit nodes': /"kind":"unfit"/,
+    apply: /"kind":"apply"/,
+    'cluster shutdown': /cluster\/shutdown/,
+    'max-booting': /"maxBooting":[1-9]/,
+    rules: /"type":"resource-affinity"/,
+  };
+  const texts = many.map((plan) => JSON.stringify(plan));
+  const drawn = Object.entries(patterns).map(([name, pattern]) => ({
+    name,
+    among: texts.filter((text) => pattern.test(text)),
+    pattern,
+  }));
+  const missing = drawn.flatMap((one) =>
+    drawn.flatMap((other) =>
+      one.among.some((text) => other.pattern.test(text)) ? [] : `${one.name} and ${other.name}`,
+    ),
+  );
+  t.same(missing, []);
 });
 
 t.test('a flag gives every seed the feature', async (t) => {

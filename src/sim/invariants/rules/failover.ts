@@ -31,6 +31,10 @@ const backOffMs = 300_000;
 const evacuationMs = 100_000;
 /** A BMC may carry out a power-off a minute late, and the power-on run that waits for it may begin again with another leader. */
 const lateOffMs = 150_000;
+/** A node that is faulty, and still holds a lease, has this long to recover or to lose it. */
+const sickMs = 60_000;
+/** Under `max-booting`, a VM keeps its turn for 30 s after its start. */
+const bootingMs = 35_000;
 
 /** The time that a resource may be down. */
 interface Allowance {
@@ -56,6 +60,8 @@ export class FailoverChecker {
   readonly #failed: Spans<string>;
   /** The resource is down, and only an operator can prove its node dead. */
   readonly #unprovable: Spans<string>;
+  /** It is assigned, and is not running yet. */
+  readonly #starting: Spans<string>;
   readonly #allowances = new Map<string, Allowance>();
   #checkedMs = 0;
 
@@ -71,6 +77,7 @@ export class FailoverChecker {
     this.#obstacles = new Spans(world);
     this.#failed = new Spans(world);
     this.#unprovable = new Spans(world);
+    this.#starting = new Spans(world);
   }
 
   /** A new fault on the node of a resource begins a new failover. */
@@ -88,12 +95,20 @@ export class FailoverChecker {
     for (const { nodeId, power } of Object.values(state.nodes))
       this.#cycling.note(nodeId, power !== undefined && group?.includes(nodeId) === true);
     let known: RulesInForce | undefined;
-    const rules = (): RulesInForce => (known ??= rulesInForce(state, this.#world.witnessIds));
+    const rules = (): RulesInForce => (known ??= rulesInForce(state, this.#world));
     for (const service of Object.values(state.services)) {
       const { sid } = service;
+      this.#starting.note(
+        sid,
+        service.state === 'started' && (!service.running || this.#world.where(sid).length === 0),
+      );
       this.#failed.note(sid, service.state === 'error' || service.failedStarts !== 0 || service.stopFailed);
       const isWanted =
-        group !== undefined && state.disarm === null && shouldRun(state, service) && !waitsForOperator(state, service);
+        group !== undefined &&
+        state.disarm === null &&
+        state.shutdown === undefined &&
+        shouldRun(state, service) &&
+        !waitsForOperator(state, service);
       // The shutdown policy makes it wait for its node.
       const isDown = isWanted && service.state !== 'freeze' && !this.#isServed(sid, group);
       this.#down.note(sid, isDown && this.#targets(service, rules(), group).length > 0);
@@ -171,16 +186,20 @@ export class FailoverChecker {
       conditions.present.heldWithin(id, promisedMs) &&
       !conditions.healthy.hasHeld(id, promisedMs) &&
       world.state.nodes[id]?.state === 'online';
+    const isOverdue = this.#down.hasHeld(sid, promisedMs + queuedMs + sickMs);
     const text = `${sid} has been down for ${Math.round(promisedMs / 1_000)} s (${state}: ${reason}), although ${target} could run it, and these nodes are healthy: ${conditions.names(group)}`;
     this.#verdict.alarm('no-failover', text, {
       ...this.#pleasOf(service, rules, group, promisedMs),
       // The start takes its time after the operator's proof too.
       'unprotected-owner': this.#unprovable.heldWithin(sid, startMs),
-      'sick-owner': owners.some((node) => isSick(node) || this.#hasNoWorker(node, sid)),
+      'sick-owner': owners.some((node) => (isSick(node) && !isOverdue) || this.#hasNoWorker(node, sid)),
     });
   }
 
-  /** True if operations on others of its type hold all workers on its node, or on any node that has to probe it before a start. */
+  /**
+   * True if operations on others of its type hold all workers on its node, or on any node that has to probe it before a
+   * start, or if other VMs are booting.
+   */
   #isQueued({ sid, nodeId, state }: ServiceRecord): boolean {
     const world = this.#world;
     const ahead = [...world.resources.pending].filter(
@@ -188,8 +207,12 @@ export class FailoverChecker {
     );
     const isFull = (id: number | null): boolean =>
       ahead.filter((each) => each.nodeId === id).length >= world.state.options.maxWorkers;
-    if (state === 'request_start') return world.nodes.some((node) => isFull(node.nodeId));
-    return state !== 'fence' && state !== 'recovery' && isFull(nodeId);
+    const { maxBooting } = world.state.options;
+    const isBooting = (each: string): boolean => typeOf(each) === 'vm' && this.#starting.heldWithin(each, bootingMs);
+    const booting = Object.keys(world.state.services).filter((each) => each !== sid && isBooting(each));
+    if (typeOf(sid) === 'vm' && maxBooting > 0 && booting.length >= maxBooting) return true;
+    if (state === 'request_start' || state === 'recovery') return world.nodes.some((node) => isFull(node.nodeId));
+    return state !== 'fence' && isFull(nodeId);
   }
 
   /** True if operations on other VMs, whose storage hangs, hold all the workers that `max_workers` allows. */
@@ -207,9 +230,12 @@ export class FailoverChecker {
 
   #pleasOf({ sid }: ServiceRecord, rules: RulesInForce, group: Group, promisedMs: number): Pleas {
     this.#noteObstacles(group);
-    const { nodes, supplies, nowMs } = this.#world;
+    const { nodes, supplies, resources, nowMs } = this.#world;
+    const isFaulty = (each: string): boolean =>
+      each.startsWith('fa:') || resources.unfit.some((one) => one.sid === each);
     const hasFailed = (each: string): boolean =>
-      each.startsWith('fa:') || nowMs - (this.#failedMs.get(each) ?? Number.NEGATIVE_INFINITY) < backOffMs;
+      (isFaulty(each) && this.#failed.heldWithin(each, promisedMs)) ||
+      nowMs - (this.#failedMs.get(each) ?? Number.NEGATIVE_INFINITY) < backOffMs;
     const lackedStorage = nodes.some(({ nodeId }) => {
       const { state, sinceMs } = supplies.storage(nodeId, storageOf(sid));
       return needsStorageAndNetwork(sid) && (state !== 'works' || nowMs - sinceMs < backOffMs);
@@ -254,7 +280,7 @@ export class FailoverChecker {
     const viewMs = deviceMs(this.#world) > 0 ? newViewMs(this.#world) + deviceMs(this.#world) : 0;
     const promisedMs = viewMs + evacuationMs + (Object.keys(state.services).length * 6_000) / state.options.maxWorkers;
     if (!this.#degraded.hasHeld(sid, promisedMs)) return;
-    const rules = rulesInForce(state, this.#world.witnessIds);
+    const rules = rulesInForce(state, this.#world);
     const [group] = this.#inOneRing(promisedMs);
     if (group === undefined || nodeId === null || !group.includes(nodeId)) return;
     const refuge = this.#refuges(service, rules, group).find((id) => supplies.healthyForMs(sid, id) >= promisedMs);

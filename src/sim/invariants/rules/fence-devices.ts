@@ -10,7 +10,7 @@ import type { Fault } from '../../faults.js';
 import type { SimPowerOff } from '../../world/fence-devices/bmcs.js';
 import type { SimNode } from '../../world/node.js';
 import type { World } from '../../world/world.js';
-import { type Conditions, linkOf } from '../conditions.js';
+import { type Conditions, isRequest, linkOf } from '../conditions.js';
 import { deviceMs, leaseMs, newViewMs, takeoverMs } from '../promises.js';
 import { Spans } from '../spans.js';
 import type { Verdict } from '../verdict.js';
@@ -114,7 +114,7 @@ export class PowerChecker {
   noteFault(fault: Fault): void {
     const { nowMs } = this.#world;
     if (this.#world.state.fenceDevices === undefined) return;
-    this.#loss = nowMs - this.#faultMs >= calmMs && fault.kind !== 'ask' ? this.#newLoss() : null;
+    this.#loss = nowMs - this.#faultMs >= calmMs && !isRequest(fault) ? this.#newLoss() : null;
     this.#validation = null;
     this.#faultMs = nowMs;
     this.check();
@@ -180,6 +180,7 @@ export class PowerChecker {
     const [rest = []] = conditions.healthyQuorums(calmMs);
     const [nodeId, ...more] = this.#wasCalm.filter((id) => !rest.includes(id));
     if (nodeId === undefined || more.length > 0 || rest.length === 0 || state.disarm !== null) return null;
+    if (state.shutdown !== undefined) return null;
     // A cluster is not calm while a validation may power off one of the survivors.
     if (rest.some((id) => state.nodes[id]?.power?.testedLevel != null)) return null;
     const node = world.node(nodeId);
@@ -249,7 +250,7 @@ export class PowerChecker {
       this.#verdict.alarm('shot-alive', `${text}, although node ${listener.nodeId} can hear it`);
     if (cycle?.type !== 'node-power' || cycle.bootId !== target.bootId) {
       this.#verdict.alarm('shot-alive', `${text} in a boot that the log has not condemned`, {
-        'unheard-boot': cycle !== undefined,
+        'unheard-boot': cycle !== undefined && state.nodes[target.nodeId]?.bootId !== target.bootId,
       });
     }
   }

@@ -14,6 +14,7 @@ import type {
   ServiceRecord,
 } from '../../../core/state/cluster-state.js';
 import { mayRun, seeksNode } from '../../../core/state/service-states.js';
+import type { World } from '../../world/world.js';
 
 export interface RulesInForce {
   /** For each resource, the node names that each of its strict node-affinity rules allows. */
@@ -23,9 +24,11 @@ export interface RulesInForce {
   readonly nodeRules: readonly NodeAffinityRule[];
   /** Nothing is placed on these nodes: witnesses, and those that a forced quorum has left without a vote. */
   readonly idleIds: readonly number[];
+  /** True if the resource cannot start on the node, whatever the rules say. */
+  readonly isUnfit: (sid: string, nodeId: number) => boolean;
 }
 
-export function rulesInForce(state: ClusterState, witnessIds: readonly number[] = []): RulesInForce {
+export function rulesInForce(state: ClusterState, world?: Pick<World, 'witnessIds' | 'resources'>): RulesInForce {
   const services = Object.values(state.services);
   const nodeNames = Object.values(state.nodes).map(({ name }) => name);
   const rules = Object.values(state.rules);
@@ -43,7 +46,8 @@ export function rulesInForce(state: ClusterState, witnessIds: readonly number[] 
   }
   const voteless = state.electorate?.isForced ? state.electorate.nodes.filter(({ votes }) => votes === 0) : [];
   return {
-    idleIds: [...witnessIds, ...voteless.map(({ nodeId }) => nodeId)],
+    isUnfit: (sid, nodeId) => world?.resources.isUnfit(sid, nodeId) === true,
+    idleIds: [...(world?.witnessIds ?? []), ...voteless.map(({ nodeId }) => nodeId)],
     allowed,
     nodeRules,
     apart: inForce.filter((rule) => rule.type === 'resource-affinity' && rule.affinity === 'negative'),
@@ -126,6 +130,7 @@ export class PlacementChecker {
   /** @param state the true state after this entry */
   committed({ command, index }: Entry, state: ClusterState): void {
     if (command.type === 'service-state') this.#check(command, index, state);
+    if (command.type === 'batch') for (const each of Object.values(state.services)) this.#before.set(each.sid, each);
     if (!('sid' in command)) return;
     const service = state.services[command.sid];
     if (service === undefined) this.#before.delete(command.sid);

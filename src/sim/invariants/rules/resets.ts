@@ -124,7 +124,7 @@ export class ResetChecker {
    * Whatever the network does, no node is reset while it shares the heartbeat disk with a quorum of healthy nodes. If the others
    * form a view without it, it hands over its resources. That takes a leader with the disk, and the lowest present node leads.
    */
-  #checkDisk({ nodeId, node, why, unstopped, obstructed }: Reset, pleas: Pleas): void {
+  #checkDisk({ nodeId, node, why, ran, unstopped, obstructed }: Reset, pleas: Pleas): void {
     const conditions = this.#conditions;
     const { healthy, onDisk, present } = conditions;
     const { longestBoundMs, corosync } = this.#world.node(nodeId);
@@ -147,10 +147,14 @@ export class ResetChecker {
     if (this.#world.nodes.some((each) => lacksDisk(each) && mayLead(each))) return;
     // As on the network, a node that corosync.conf no longer lists is not part of the cluster.
     const listed = quorumOf((id) => group.includes(id) && corosync.lists(id));
+    const mayRunHere = (sid: string): boolean => {
+      const resource = this.#world.state.services[sid];
+      return ran.includes(sid) || resource?.nodeId === nodeId || resource?.targetId === nodeId;
+    };
     const text = `${node} is reset (${why}), although these healthy nodes share a disk: ${conditions.names(group)}`;
     this.#verdict.alarm('reset-healthy', text, {
       ...pleas,
-      unstoppable: unstopped.length + obstructed.length > 0,
+      unstoppable: unstopped.length > 0 || obstructed.some(mayRunHere),
       'conf-differs': !conditions.isConfigured(group) || listed === undefined,
     });
   }

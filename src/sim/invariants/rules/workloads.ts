@@ -1,7 +1,10 @@
 /** Order, time and memory: resources start and stop in order, no operation starves, and no node is overcommitted. */
 
 import { typeOf } from '../../../core/names.js';
+import type { Entry } from '../../../core/protocol/messages.js';
 import type { ServiceRecord } from '../../../core/state/cluster-state.js';
+import { partsOf } from '../../../core/state/cluster-state.js';
+import { hasStartGate } from '../../../core/state/needed-version.js';
 import type { SimNode } from '../../world/node.js';
 import type { BegunOperation, TruthChange } from '../../world/options.js';
 import { migratesLive } from '../../world/resources.js';
@@ -32,6 +35,9 @@ export class WorkloadChecker {
   readonly #last = new Map<string, { readonly operation: BegunOperation['operation']; readonly atMs: number }>();
   /** The resources that Holdfast has stopped, and that have not run since. */
   readonly #stopped = new Set<string>();
+  /** For each removed resource that still runs: what its entry has added, and the running resources that required it. */
+  readonly #removed = new Map<string, { readonly added: readonly string[]; readonly dependants: Set<string> }>();
+  #wasOvercommitted = false;
 
   constructor(world: World, conditions: Conditions, verdict: Verdict, pleasOf: (sid: string) => Pleas) {
     this.#world = world;
@@ -39,6 +45,27 @@ export class WorkloadChecker {
     this.#verdict = verdict;
     this.#pleasOf = pleasOf;
     this.#competing = new Spans(world);
+  }
+
+  /** @param before the resources before the entry */
+  noteCommit({ command }: Entry, before: Readonly<Record<string, ServiceRecord>>): void {
+    this.#wasOvercommitted ||= this.#world.state.options.overcommit;
+    const parts = partsOf(command);
+    const added = parts.flatMap((part) => (part.type === 'resource-add' ? part.sid : []));
+    for (const part of parts) {
+      // An operator has taken the order into their own hands.
+      if (part.type === 'resource-remove' || part.type === 'service-forget') this.#removed.delete(part.sid);
+      if (part.type === 'resource-set' && part.changes.requires !== undefined)
+        for (const { dependants } of this.#removed.values()) dependants.delete(part.sid);
+    }
+    for (const part of parts) {
+      const old = part.type === 'resource-remove' ? before[part.sid] : undefined;
+      if (old?.state !== 'started' || old.removing || old.requested === 'ignored') continue;
+      if (this.#world.state.clusterVersion === undefined || !this.#placed.has(old.sid)) continue;
+      // An older log cannot record them.
+      const dependants = [...this.#placed.keys()].filter((sid) => before[sid]?.requires.includes(old.sid));
+      this.#removed.set(old.sid, { added, dependants: new Set(hasStartGate(this.#world.state) ? dependants : []) });
+    }
   }
 
   noteOperation({ nodeId, sid, operation }: BegunOperation): void {
@@ -51,13 +78,17 @@ export class WorkloadChecker {
     if (service?.nodeId !== nodeId) return;
     if (operation === 'start') this.#checkStart(node, service);
     else if (node.running.has(sid) && service.rescue !== 'kill')
-      for (const other of Object.values(known)) if (other.requires.includes(sid)) this.#checkStop(node, sid, other);
+      for (const other of Object.values(known)) {
+        const wasStartedOn = service.removing && this.#removed.get(sid)?.dependants.has(other.sid);
+        if (wasStartedOn || other.requires.includes(sid)) this.#checkStop(node, sid, other);
+      }
   }
 
   noteTruth({ sid, nodeId, runs }: TruthChange): void {
     const { operation } = this.#last.get(`${sid}/${nodeId}`) ?? {};
     const service = this.#world.state.services[sid];
     if (!runs) {
+      for (const { dependants } of this.#removed.values()) dependants.delete(sid);
       if (this.#placed.get(sid) === nodeId) this.#placed.delete(sid);
       if (operation === 'stop') this.#stopped.add(sid);
       return;
@@ -106,9 +137,22 @@ export class WorkloadChecker {
   }
 
   #checkStart(node: SimNode, { sid, requires, stack }: ServiceRecord): void {
-    const { state } = this.#world;
+    const { state, resources } = this.#world;
+    for (const [old, { added }] of this.#removed) {
+      if (added.includes(sid) && this.#placed.has(old))
+        this.#verdict.alarm('order-broken', `${node.name} starts ${sid}, while ${old} still runs`, this.#pleasOf(old));
+    }
     for (const required of requires) {
       this.#verdict.exercised.add('order-broken');
+      const isBusy = [...resources.pending].some(
+        (each) => each.sid === required && each.nodeId === node.nodeId && each.isAlive(),
+      );
+      if (
+        isBusy &&
+        this.#last.get(`${required}/${node.nodeId}`)?.operation === 'stop' &&
+        state.services[required]?.nodeId === node.nodeId
+      )
+        this.#verdict.alarm('order-broken', `${node.name} starts ${sid}, while it stops ${required}`);
       const other = state.services[required];
       const pleas = this.#pleasOf(required);
       const hosts = this.#world.where(required);
@@ -147,7 +191,8 @@ export class WorkloadChecker {
 
   #checkMemory({ sid, memoryMiB }: ServiceRecord, node: SimNode): void {
     const { state } = this.#world;
-    if (memoryMiB === 0) return;
+    // What was placed with `overcommit` may be restarted where it is.
+    if (memoryMiB === 0 || this.#wasOvercommitted) return;
     this.#verdict.exercised.add('node-overfilled');
     const here = [...this.#placed].flatMap(([each, nodeId]) =>
       nodeId === node.nodeId ? (state.services[each] ?? []) : [],

@@ -1,0 +1,22 @@
+/** Makes some nodes unfit for single resources, and has the resources leave the nodes that they began on. */
+
+import type { Fault, TimedFault } from '../faults.js';
+import { Random } from '../world/time.js';
+import type { FuzzPlan } from './plan.js';
+import { bootstrapMs, withFaults } from './plan.js';
+
+/** Keeps these draws independent of all others. */
+const unfitSalt = 103 * 2 ** 32;
+
+export function withUnfitNodes(plan: FuzzPlan): FuzzPlan {
+  const random = new Random(plan.seed + unfitSalt);
+  if (!random.chance(0.15)) return plan;
+  const anyNode = (): number => random.pick(plan.nodes)?.nodeId ?? 1;
+  const added = Array.from({ length: random.int(1, 3) }, (): TimedFault[] => {
+    const [atMs, sid] = [random.int(bootstrapMs, plan.faultsEndMs), random.pick(plan.sids) ?? ''];
+    const unfit: Fault = { kind: 'unfit', node: anyNode(), sid, isReported: random.chance(0.5) };
+    const dies: Fault[] = random.chance(0.6) ? [{ kind: 'resource-dies', sid }] : [];
+    return [unfit, ...dies].map((fault) => ({ atMs, fault }));
+  });
+  return withFaults(plan, added.flat());
+}

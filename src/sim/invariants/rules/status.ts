@@ -1,0 +1,45 @@
+/** Checks that the status of every node agrees with the world, once the cluster has settled. */
+
+import type { ServiceStatus } from '../../../status/report.js';
+import { statusReport } from '../../../status/status.js';
+import type { World } from '../../world/world.js';
+import type { Pleas } from '../excuses.js';
+import type { Verdict } from '../verdict.js';
+
+export function checkStatus(world: World, verdict: Verdict, pleasOf: (sid: string) => Pleas): void {
+  verdict.exercised.add('status-untrue');
+  for (const { agent, clock, name } of world.nodes) {
+    if (agent === null) continue;
+    const { node, connected, failed, counts } = agent;
+    const host = { watchdog: null, watchdogProblem: null, keeper: null, storeProblem: null, hypervisor: null };
+    const about = { wallMs: 0, version: '', protection: 'protected', resourceTypes: [] } as const;
+    const status = statusReport({ node, connected, failed, counts, nowMs: clock.bootMs(), ...host, ...about });
+    const alarm = (text: string, pleas?: Pleas): void =>
+      verdict.alarm('status-untrue', `the status of ${name} ${text}`, pleas);
+    for (const each of status.nodes) {
+      const isUp = world.nodes.some((other) => other.nodeId === each.nodeId && other.agent !== null);
+      if (isUp !== (each.state === 'online')) alarm(`shows ${each.name} as ${each.state}`);
+    }
+    for (const sid of Object.keys(world.state.services)) {
+      const shown = status.services.find((each) => each.sid === sid);
+      const truth = world
+        .where(sid)
+        .map((place) => place.name)
+        .join(' ');
+      if (shown === undefined) alarm(`lacks ${sid}`);
+      else if (!agrees(shown, truth))
+        alarm(
+          `shows ${sid} as ${shown.state} on ${shown.node} (${shown.detail}), and it runs on ${truth || 'no node'}`,
+          pleasOf(sid),
+        );
+    }
+  }
+}
+
+/** A resource that should run and does not has to come with a reason. */
+function agrees({ state, node, running, detail, requested }: ServiceStatus, truth: string): boolean {
+  if (state === 'ignored') return !running;
+  if (running && detail === null) return truth === node;
+  const isDown = state === 'stopped' || state === 'request_start' || state === 'recovery';
+  return (!isDown || truth === '') && (requested !== 'started' || detail !== null);
+}
