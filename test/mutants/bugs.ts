@@ -34,22 +34,22 @@ export const bugs: Readonly<Record<string, Bug>> = {
   'stops-in-any-order': {
     flaw: 'A resource is stopped while its dependants on the same node still run.',
     file: 'src/core/lrm/order.ts',
-    code: 'mayBeUp(other) && (stopsAll || isEnding(lrm, dependant))',
-    replacement: 'false',
+    code: 'if (!mayBeUp || !(stopsAll || isEnding)) return null;',
+    replacement: 'if (waitedMs >= 0) return null;',
     needs: 'stack',
   },
   'ignores-remote-dependants': {
     flaw: 'A resource is stopped while its dependants on other nodes still run.',
     file: 'src/core/lrm/order.ts',
-    code: 'isPatient && permission.isInView(dependant.nodeId)',
-    replacement: 'false',
+    code: 'if (!isOrderManaged || !isInView(record.nodeId)) return null;',
+    replacement: 'if (waitedMs >= 0) return null;',
     needs: 'stack',
   },
   'starts-without-requirement': {
     flaw: 'A resource that has moved starts before what it requires.',
-    file: 'src/core/manager/services/services.ts',
-    code: "if (waits !== null) return transition(service, 'request_start', target.nodeId, waits, { memo });",
-    replacement: '',
+    file: 'src/core/manager/planner/start-gate.ts',
+    code: 'whyNotReplaced, whyOrderWaits];',
+    replacement: 'whyNotReplaced];',
     also: { file: 'src/core/lrm/order.ts', code: '!isReady(lrm, each, local)', replacement: 'false' },
     needs: 'stack',
   },
@@ -62,7 +62,7 @@ export const bugs: Readonly<Record<string, Bug>> = {
   },
   'overfills-nodes': {
     flaw: 'Memory is not treated as a limit.',
-    file: 'src/core/placement/situation.ts',
+    file: 'src/core/placement/memory.ts',
     code: 'neededBytes > freeBytes ? { neededBytes, freeBytes } : null',
     replacement: 'null',
     needs: 'large',
@@ -88,8 +88,8 @@ export const bugs: Readonly<Record<string, Bug>> = {
   'never-evacuates': {
     flaw: 'No VM ever leaves a degraded node.',
     file: 'src/core/manager/health/evacuation.ts',
-    code: "if (uselessNodes === 'tell' || state.disarm !== null",
-    replacement: 'if (true || state.disarm !== null',
+    code: "if (state.options.uselessNodes === 'tell' || usableVersion",
+    replacement: 'if (true || usableVersion',
   },
   'withdrawn-node-flaps': {
     flaw: 'A node that has handed over its resources may start them again as soon as it has entered a view.',
@@ -276,14 +276,14 @@ export const bugs: Readonly<Record<string, Bug>> = {
   },
   'left-service-kept': {
     flaw: 'A node still counts a resource as its own after it has left.',
-    file: 'src/core/lrm/lrm.ts',
-    code: '...(belongs ? [service] : [])',
-    replacement: 'service',
+    file: 'src/core/lrm/follow.ts',
+    code: 'lrm.mine.delete(sid);',
+    replacement: '',
   },
   'migrate-unawaited': {
     flaw: 'A live migration begins before its target is protected.',
     file: 'src/core/lrm/reconcile.ts',
-    code: "if (permission.isAwaited(service)) return 'migrate';",
+    code: "if (permission.isAwaited(resource)) return 'migrate';",
     replacement: "return 'migrate';",
   },
   'stale-view-device-lease': {
@@ -318,10 +318,15 @@ export const bugs: Readonly<Record<string, Bug>> = {
     replacement: '',
   },
   'order-overlooked': {
-    flaw: 'The manager takes the fast path for a resource whose move was requested.',
-    file: 'src/core/manager/services/services.ts',
-    code: 'const isBusy = order !== null || ',
-    replacement: 'const isBusy = ',
+    flaw: 'A resource whose move was requested counts as at rest.',
+    file: 'src/core/manager/resource-index.ts',
+    code: 'if (order !== null || removing) return false;',
+    replacement: 'if (removing) return false;',
+    also: {
+      file: 'src/core/manager/agenda.ts',
+      code: '[...index.changed, ...index.pending,',
+      replacement: '[...index.pending,',
+    },
   },
   'release-ends-lease': {
     flaw: 'A watchdog that could not be stopped is petted only until the current lease expires.',
@@ -393,13 +398,8 @@ export const bugs: Readonly<Record<string, Bug>> = {
   'started-by-hand-overlooked': {
     flaw: 'A stopped resource is not probed again before it is started.',
     file: 'src/core/manager/services/probes.ts',
-    code: "(service.state !== 'request_start' || lookedThrough >= service.uid)",
-    replacement: 'true',
-    also: {
-      file: 'src/core/manager/services/probes.ts',
-      code: "const isToStart = state === 'request_start';",
-      replacement: 'const isToStart = false;',
-    },
+    code: "const isFresh = state === 'request_start' || ",
+    replacement: 'const isFresh = ',
   },
   'strict-as-preference': {
     flaw: 'A strict rule is treated as a preference.',
@@ -444,8 +444,8 @@ export const bugs: Readonly<Record<string, Bug>> = {
   'unbegun-is-stopped': {
     flaw: 'An operation that could not begin counts as proof that the resource is stopped.',
     file: 'src/core/lrm/outcome.ts',
-    code: "operation === 'stop' && reported.outcome === 'unable' && condition === 'stopped'",
-    replacement: "reported.outcome === 'unclear' || reported.outcome === 'unable' || condition === 'stopped'",
+    code: "operation === 'stop' && reported.outcome === 'unable' && isStopped(local)",
+    replacement: "reported.outcome === 'unclear' || reported.outcome === 'unable' || isStopped(local)",
   },
   'unprotected-forgotten': {
     flaw: 'A node that was disarmed over running resources may be declared fenced by waiting.',
@@ -470,9 +470,9 @@ export const bugs: Readonly<Record<string, Bug>> = {
   },
   'useless-all-at-once': {
     flaw: 'All VMs leave a degraded node at once.',
-    file: 'src/core/manager/health/evacuation.ts',
-    code: ' || (moving > 0 && moving + group.length > maxWorkers)',
-    replacement: '',
+    file: 'src/core/manager/planner/intents.ts',
+    code: "{ ...move('should-leave'), limit: 'workers' }",
+    replacement: "move('should-leave')",
     needs: 'supplies',
   },
   'useless-again': {
@@ -497,9 +497,8 @@ export const bugs: Readonly<Record<string, Bug>> = {
   'useless-last-writes': {
     flaw: 'A VM that was killed starts elsewhere while its last writes may still reach the disk.',
     file: 'src/core/lrm/outcome.ts',
-    code: "if (outcome.outcome === 'killed') awaitLastWrites(local, outcome.waitMs, nowMs, effects);",
-    replacement:
-      "if (outcome.outcome === 'killed') afterStop(local, service, { ...outcome, outcome: 'stopped' }, nowMs, effects);",
+    code: 'awaitLastWrites(result, outcome.waitMs);',
+    replacement: "afterStop({ ...result, outcome: { ...outcome, outcome: 'stopped' } });",
     needs: 'supplies',
   },
   'resets-unmanaged-guests': {
@@ -533,9 +532,9 @@ export const bugs: Readonly<Record<string, Bug>> = {
   },
   'useless-after-boot': {
     flaw: 'A VM returns to a node that has just booted, and has not checked its storage yet.',
-    file: 'src/core/manager/health/bars.ts',
-    code: '(isLooking(nodeId, sid) ? stillProbing : null)',
-    replacement: 'null',
+    file: 'src/core/placement/filters.ts',
+    code: 'running && node.isUnchecked(sid)',
+    replacement: 'false',
     needs: 'supplies',
   },
   'useless-moved-frozen': {
@@ -570,5 +569,58 @@ export const bugs: Readonly<Record<string, Bug>> = {
     file: 'src/core/node/step.ts',
     code: 'nowMs: now.bootMs,',
     replacement: 'nowMs: now.wallMs - ((node as { skewMs?: number }).skewMs ??= now.wallMs - now.bootMs),',
+  },
+  'rename-overlaps': {
+    flaw: 'A renamed resource starts while the old one still runs.',
+    file: 'src/core/manager/planner/start-gate.ts',
+    code: 'if (removed === undefined) return null;',
+    replacement: 'if (removed === undefined || addedIndex > 0) return null;',
+  },
+  'drain-stops-vms': {
+    flaw: 'Maintenance stops a VM without trying a live migration.',
+    file: 'src/core/manager/services/moves.ts',
+    code: 'if (isOutOfTime(member, round)) return true;',
+    replacement: 'if (targetId > 0) return true;',
+  },
+  'rivals-share-node': {
+    flaw: 'Anti-affinity is only a preference.',
+    file: 'src/core/placement/filters.ts',
+    code: "'anti-affinity': { scope: 'set', ...always,",
+    replacement: "'anti-affinity': { scope: 'set', forbidsUpTo: null,",
+  },
+  'cluster-start-never-ends': {
+    flaw: 'The start of the cluster after a shutdown never finishes.',
+    file: 'src/core/manager/services/cluster-start.ts',
+    code: "if (shutdown?.phase !== 'starting' || round.commands.length > 0) return [];",
+    replacement: "if (shutdown?.phase !== 'starting' || round.commands.length >= 0) return [];",
+  },
+  'disarm-stops-resources': {
+    flaw: 'Disarming with `freeze` stops the resources.',
+    file: 'src/core/manager/manager.ts',
+    code: "disarm.mode === 'freeze' ? 'freeze' : 'ignored'",
+    replacement: "disarm.mode === 'freeze' ? 'request_stop' : 'ignored'",
+  },
+  'status-names-wrong-node': {
+    flaw: 'The status shows a resource on the node that it left for maintenance.',
+    file: 'src/status/status.ts',
+    code: 'node: name(service.nodeId),',
+    replacement: 'node: name(service.maintenanceNodeId ?? service.nodeId),',
+  },
+  'witness-gets-resources': {
+    flaw: 'A witness counts as a target.',
+    file: 'src/core/manager/planner/nodes.ts',
+    code: 'return canRun ? null :',
+    replacement: 'return canRun || witnessIds.includes(nodeId) ? null :',
+    also: {
+      file: 'src/core/manager/planner/nodes.ts',
+      code: "if (witnessIds.includes(nodeId)) return { reason: 'is a witness', kind: 'idle' };",
+      replacement: '',
+    },
+  },
+  'dependants-sleep-on': {
+    flaw: 'A node overlooks the dependants of a resource that has crashed.',
+    file: 'src/core/lrm/lrm.ts',
+    code: 'for (const dependant of dependants.get(each) ?? []) all.add(dependant);',
+    replacement: '',
   },
 };
