@@ -75,6 +75,6 @@ export function isOrigin({ asker, members }: Situation, nodeId: number): boolean
 
 /** The targets of failed migrations take turns. Returns -1 if none has failed there, and the most for the latest failure. */
 export function turnOf({ query, members }: Situation, { nodeId }: PlacementNode): number {
-  if (query.isOffline) return -1;
+  if (query.isOffline || query.kind === 'start') return -1;
   return members.reduce((turn, { failedTargetIds }) => Math.max(turn, failedTargetIds.lastIndexOf(nodeId)), -1);
 }
