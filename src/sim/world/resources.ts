@@ -56,6 +56,8 @@ export class SimResources {
   /** The operations that have begun and not answered. `isAlive`: their agent is still waiting. */
   readonly pending = new Set<{ readonly nodeId: number; readonly sid: string; readonly isAlive: () => boolean }>();
   readonly unfit: Unfitness[] = [];
+  /** Those that have met an unfit node. Their back-off outlasts its repair. */
+  readonly refused = new Set<string>();
   /** The drivers have preflight checks, which cost time. */
   readonly hasChecks: boolean;
 
@@ -91,8 +93,10 @@ export class SimResources {
 
   fault(call: OperationCall): ResourceFault | null {
     const { sid, operation, nodeId, targetId, runs } = call;
-    if (this.isUnfit(sid, operation === 'start' && !runs ? nodeId : targetId))
+    if (this.isUnfit(sid, operation === 'start' && !runs ? nodeId : targetId)) {
+      this.refused.add(sid);
       return { kind: 'fail', permanent: true, detail: missingDevice };
+    }
     return this.behaviour(call.sid).fault(call) ?? (call.sid.startsWith('fa:') ? this.#faulty(call) : null);
   }
 

@@ -231,8 +231,7 @@ export class FailoverChecker {
   #pleasOf({ sid }: ServiceRecord, rules: RulesInForce, group: Group, promisedMs: number): Pleas {
     this.#noteObstacles(group);
     const { nodes, supplies, resources, nowMs } = this.#world;
-    const isFaulty = (each: string): boolean =>
-      each.startsWith('fa:') || resources.unfit.some((one) => one.sid === each);
+    const isFaulty = (each: string): boolean => each.startsWith('fa:') || resources.refused.has(each);
     const hasFailed = (each: string): boolean =>
       (isFaulty(each) && this.#failed.heldWithin(each, promisedMs)) ||
       nowMs - (this.#failedMs.get(each) ?? Number.NEGATIVE_INFINITY) < backOffMs;
