@@ -324,7 +324,7 @@ export const bugs: Readonly<Record<string, Bug>> = {
     replacement: 'if (removing) return false;',
     also: {
       file: 'src/core/manager/agenda.ts',
-      code: '[...index.changed, ...index.pending,',
+      code: '[...changed, ...index.pending,',
       replacement: '[...index.pending,',
     },
   },

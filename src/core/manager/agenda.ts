@@ -6,18 +6,20 @@
 
 import type { ServiceRecord } from '../state/cluster-state.js';
 import { seeksNode } from '../state/service-states.js';
-import { type LastAgenda, servicesOf } from './input.js';
+import type { ManagerInput } from './input.js';
 import type { Round } from './round.js';
 
-/** A bug in this file must not leave a resource where it is for ever. */
-const fullPassGapMs = 60_000;
+/** Every resource is visited once in this time, so that a bug in this file cannot leave one where it is for ever. */
+const sweepMs = 60_000;
 
 export function agendaOf(round: Round): readonly ServiceRecord[] {
   const { input, pending, placement, calmBoots } = round;
   const { index, state, memory } = input;
-  if (index.changed === 'all' || memory.agenda === null || isFullPassDue(round, memory.agenda))
-    return servicesOf(input);
-  const causes = new Set([...index.changed, ...index.pending, ...memory.agenda.awake, ...reported(round)]);
+  const last = memory.agenda;
+  const isAll = index.changed === 'all' || circumstancesOf(round) !== last?.circumstances;
+  const changed =
+    isAll || index.changed === 'all' ? index.order.filter((sid) => !runsAnywhere(sid, input)) : index.changed;
+  const causes = new Set([...changed, ...index.pending, ...(last?.awake ?? []), ...reported(round)]);
   for (const [nodeId, boots] of index.resting) {
     const isSteady = calmBoots.has(nodeId) && placement.node(nodeId)?.unavailable === null;
     for (const [bootId, sids] of boots)
@@ -27,24 +29,34 @@ export function agendaOf(round: Round): readonly ServiceRecord[] {
   // A chain of moves may make room for it.
   if (pending.some(({ sid, state }) => seeksNode(state) && input.rules.sets.get(sid)?.antiAffinities.length))
     for (const sid of input.rules.sets.keys()) all.add(sid);
+  for (const sid of swept(index.order, last?.atMs ?? input.nowMs, input.nowMs)) all.add(sid);
   return index.sorted(state, all);
+}
+
+/** True if no change elsewhere in the cluster can give it a next step. */
+function runsAnywhere(sid: string, { state, rules }: ManagerInput): boolean {
+  const resource = state.services[sid];
+  if (resource?.state !== 'started' || resource.maintenanceNodeId !== null || rules.sets.has(sid)) return false;
+  return resource.requires.length + resource.failedMoves + resource.failedNodeIds.length === 0;
+}
+
+/** Returns those whose turn has come between these times. */
+function swept(order: readonly string[], fromMs: number, toMs: number): readonly string[] {
+  if (toMs - fromMs >= sweepMs) return order;
+  const positionAt = (atMs: number): number => Math.floor(((atMs % sweepMs) / sweepMs) * order.length);
+  const [from, to] = [positionAt(fromMs), positionAt(toMs)];
+  return toMs % sweepMs >= fromMs % sweepMs ? order.slice(from, to) : [...order.slice(from), ...order.slice(0, to)];
 }
 
 /** Takes note that a round has been through its agenda. */
 export function closeAgenda(round: Round): void {
   const { index, memory, nowMs } = round.input;
-  const last = memory.agenda;
-  const isFull = index.changed === 'all' || last === null || isFullPassDue(round, last);
   memory.agenda = {
     awake: new Set([...round.awake, ...reported(round)]),
     circumstances: circumstancesOf(round),
-    fullPassMs: isFull ? nowMs : last.fullPassMs,
+    atMs: nowMs,
   };
   index.changed = new Set();
-}
-
-function isFullPassDue(round: Round, last: LastAgenda): boolean {
-  return round.input.nowMs - last.fullPassMs >= fullPassGapMs || circumstancesOf(round) !== last.circumstances;
 }
 
 /** Everything outside the log on which the next step of any resource may depend. */

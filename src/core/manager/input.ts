@@ -109,8 +109,7 @@ export interface LastAgenda {
   readonly awake: ReadonlySet<string>;
   /** What held for the whole cluster. */
   readonly circumstances: string;
-  /** When all resources were last visited. */
-  readonly fullPassMs: number;
+  readonly atMs: number;
 }
 
 export function newManagerMemory(): ManagerMemory {

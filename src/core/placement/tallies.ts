@@ -19,6 +19,12 @@ export interface Limits {
   memoryBytes: number;
 }
 
+/** The report of a node from which its tally was made. */
+interface Source {
+  readonly sinceIndex: number;
+  readonly services: readonly { readonly sid: string }[];
+}
+
 export interface Tally {
   readonly resources: Map<string, Tallied>;
   readonly all: Limits;
@@ -28,7 +34,7 @@ export interface Tally {
 export class Tallies {
   readonly byNode = new Map<number, Tally>();
   /** By node, the report from which the loads were taken. */
-  readonly sources = new Map<number, unknown>();
+  readonly sources = new Map<number, Source | undefined>();
   private readonly bySid = new Map<string, Tallied>();
 
   get(sid: string): Tallied | undefined {

@@ -15,7 +15,9 @@ function visited(world: World): string[] {
   const { agent, clock } = world.node(1);
   if (agent?.node.cluster == null) throw new Error('node1 has no agent');
   const { node } = agent;
-  const agenda = agendaOf(newRound(managerInput(node, agent.node.cluster, clock.bootMs())));
+  // No time passes after the last round, so the sweep adds nothing.
+  const atMs = agent.node.cluster.manager.memory.agenda?.atMs ?? clock.bootMs();
+  const agenda = agendaOf(newRound(managerInput(node, agent.node.cluster, atMs)));
   return [...new Set([...agenda, ...awakeOf(agent.node.cluster.lrm)].map(({ sid }) => sid))];
 }
 

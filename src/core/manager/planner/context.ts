@@ -51,11 +51,14 @@ export function talliesOf(input: ManagerInput): ReadonlyMap<number, Tally> {
   const { index, state, loads } = input;
   const { tallies, untallied } = index;
   for (const nodeId of new Set([...loads.keys(), ...tallies.sources.keys()])) {
-    const reported = loads.get(nodeId)?.services;
-    if (reported === tallies.sources.get(nodeId)) continue;
-    tallies.sources.set(nodeId, reported);
-    for (const sid of tallies.byNode.get(nodeId)?.resources.keys() ?? []) untallied.add(sid);
-    for (const { sid } of reported ?? []) untallied.add(sid);
+    const [before, report] = [tallies.sources.get(nodeId), loads.get(nodeId)];
+    if (report?.services === before?.services) continue;
+    tallies.sources.set(nodeId, report);
+    // What a report has covered, a later one covers too.
+    const isLater = (report?.sinceIndex ?? 0) >= (before?.sinceIndex ?? 0);
+    for (const { sid, measured } of tallies.byNode.get(nodeId)?.resources.values() ?? [])
+      if (!measured || !isLater) untallied.add(sid);
+    for (const { sid } of [...(before?.services ?? []), ...(report?.services ?? [])]) untallied.add(sid);
   }
   for (const sid of untallied) {
     const resource = state.services[sid];
