@@ -1,7 +1,6 @@
 /** Which resources should run, and where they could, by the true log and the rules as the user wrote them. */
 
 import type { ClusterState, NodeRecord, ServiceRecord } from '../../core/state/cluster-state.js';
-import { hasStartGate } from '../../core/state/needed-version.js';
 import { defaultCapacity, hugePagesDefinition } from '../world/resources.js';
 import { breachAt, isAt, type RulesInForce } from './rules/placement.js';
 
@@ -40,9 +39,9 @@ export function freeNodes(state: ClusterState, rules: RulesInForce, service: Ser
     const runs = migratesElsewhere || (other?.state === 'started' && other.running);
     return other !== undefined && !runs && shouldRun(state, other);
   });
-  const mayReplaceAny = service.uid === service.addedIndex && !hasStartGate(state);
+  const mayReplaceAny = service.uid === service.addedIndex;
   const isReplacing = Object.values(state.services).some(({ removal, removing }) =>
-    mayReplaceAny ? removing : removal?.index === service.addedIndex,
+    removal === undefined ? removing && mayReplaceAny : removal.index === service.addedIndex,
   );
   return waits || isReplacing
     ? []

@@ -19,6 +19,7 @@ const schedules = {
   'killed-dependant-restart': 'a killed dependant is recognised after an agent restart',
   'rename-before-upgrade': 'a renamed resource waits for the old one, although the log is too old to link them',
   'unfit-repaired': 'a resource that has failed on all nodes ends its back-off, although they were repaired',
+  'rename-during-upgrade': 'a renamed resource waits for the old one when the cluster version is raised meanwhile',
   'void-stop': 'a stop that waits for a stuck dependant is withdrawn when it is no longer needed',
   'kill-past-stuck-dependant': 'an evacuation by kill does not wait for a dependant that cannot be stopped',
   'dependant-just-managed': 'a stop waits for a dependant that was ignored until a moment ago',

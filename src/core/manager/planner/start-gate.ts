@@ -3,9 +3,10 @@
 import type { ServiceRecord } from '../../state/cluster-state.js';
 import { hasStartGate } from '../../state/needed-version.js';
 import { mayRun } from '../../state/service-states.js';
+import { isStoppable } from '../../state/stop-order.js';
 import { list } from '../../text.js';
 import type { Round } from '../round.js';
-import { mayRunUnreachable, nameOf } from '../round.js';
+import { hostOf, mayRunUnreachable, nameOf } from '../round.js';
 import { whyNotFound } from '../services/adoption.js';
 import { awaitedProbes } from '../services/probes.js';
 import { whyOrderWaits } from '../services/requirements.js';
@@ -41,15 +42,21 @@ export function howToProve(name: string): string {
 
 /** A renamed resource is the same program, and no probe need notice that. */
 function whyNotReplaced({ addedIndex, uid }: ServiceRecord, round: Round): string | null {
-  // An older log does not say which entry has removed a resource, so a new one waits for all removals.
-  const mayReplaceAny = uid === addedIndex && !hasStartGate(round.input.state);
-  const removed = mayReplaceAny
-    ? round.pending.find(({ removing, state }) => removing && mayRun(state))
-    : round.removals.get(addedIndex);
+  const removed = round.removals.get(addedIndex) ?? (uid === addedIndex ? unlinkedRemoval(round) : undefined);
   if (removed === undefined) return null;
   const { sid, stopFailed, nodeId } = removed;
   const isAway = !round.input.members.has(nodeId ?? 0);
   const manually = stopFailed ? `: stop that manually, and run 'holdfast remove ${sid} --purge'` : '';
   const remedy = isAway ? `: ${howToProve(nameOf(round, nodeId))}` : manually;
   return `it may replace ${sid}, which was removed and has not stopped yet${remedy}`;
+}
+
+/**
+ * Before cluster version 4, the log does not say which entry has removed a resource, so any new one may replace it. Such
+ * a stop may still be in progress when the version is raised.
+ */
+function unlinkedRemoval(round: Round): ServiceRecord | undefined {
+  const isAwaited = (each: ServiceRecord): boolean =>
+    hasStartGate(round.input.state) ? isStoppable(each) && hostOf(round, each) !== undefined : mayRun(each.state);
+  return round.pending.find((each) => each.removing && each.removal === undefined && isAwaited(each));
 }
