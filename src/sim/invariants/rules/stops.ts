@@ -133,7 +133,9 @@ export class StopChecker {
     const host = world.nodes.find((node) => node.nodeId === nodeId);
     const hasFailed = world.nowMs - (this.#failedMs.get(sid) ?? Number.NEGATIVE_INFINITY) < failureLastsMs;
     const isLeaving = host?.agent?.stopRequest != null && host.agent.stopRequest !== 'restart';
-    return hasFailed || isLeaving || (!isStarting && world.where(sid).length === 0);
+    // What was killed counts as running until its last writes have arrived.
+    const isKilled = host?.writesUntilMs.has(sid) === true;
+    return hasFailed || isLeaving || isKilled || (!isStarting && world.where(sid).length === 0);
   }
 
   #hasCauseToMove(member: ServiceRecord, members: readonly ServiceRecord[], rules: RulesInForce): boolean {
