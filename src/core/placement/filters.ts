@@ -1,5 +1,5 @@
 /**
- * Everything that can speak against a node, one row each. Every start and every move is checked against this table, and
+ * The placement constraints, one filter per row. Every start and every move is checked against this table, and
  * `explain`, dry runs and refusals print what it returns. See README.md.
  */
 

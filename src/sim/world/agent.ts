@@ -141,15 +141,16 @@ export class HostedAgent extends Agent {
     const kept = managerInput(this.node, cluster, this.#nowMs());
     const input = { ...kept, memory: structuredClone(kept.memory) };
     const round = newRound(input);
-    const anew = newRound({ ...input, ...indexed(input.state) });
+    const rebuilt = newRound({ ...input, ...indexed(input.state) });
     const partsOf = ({ input: { index }, placement: { usage } }: Round) => {
       const loads = usage.nodes.map(({ cpus, ...rest }) => ({ ...rest, cpus: cpus.toFixed(6) }));
       return [index.order, index.rules, index.pending, index.resting, loads];
     };
-    if (!isDeepStrictEqual(partsOf(round), partsOf(anew))) this.#watch.onStale("the manager's index of the resources");
+    if (!isDeepStrictEqual(partsOf(round), partsOf(rebuilt)))
+      this.#watch.onStale("the manager's index of the resources");
     const agenda = new Set(agendaOf(round));
     for (const resource of servicesOf(input)) {
-      if (!agenda.has(resource) && nextStep(resource, anew) !== null)
+      if (!agenda.has(resource) && nextStep(resource, rebuilt) !== null)
         this.#watch.onStale(`the conclusion that ${resource.sid} is at rest`);
     }
   }

@@ -58,7 +58,7 @@ export function afterFailedStart(resource: ServiceRecord, round: Round, { detail
   // If it moved on alone now, neither of the two could join the other on a node where it has failed.
   if (members.some(({ targetId, state }) => targetId === nodeId && state !== 'fence')) return null;
   const tried = [...(resource.failedStarts === 0 ? [] : resource.failedNodeIds), nodeId ?? 0];
-  // The search for a node goes on until the whole set runs, although this member has started in between.
+  // Failed nodes are kept until the whole set runs, even if this member has started meanwhile.
   const isSearching = members.some((member) => member.failedStarts > 0 && isWanted(member));
   const failedNodeIds = (isSearching ? [...resource.failedNodeIds, nodeId ?? 0] : tried).slice(-limits.failedNodesKept);
   const memo = { failedStarts: resource.failedStarts + 1, failedNodeIds };
