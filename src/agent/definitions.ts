@@ -7,9 +7,10 @@
 import { hasCaughtUp } from '../core/log/replica.js';
 import { typeOf } from '../core/names.js';
 import type { LocalNode } from '../core/node/local-node.js';
-import { type Command, hasRoomForTpm, limits, type ServiceRecord } from '../core/state/cluster-state.js';
+import { type Command, limits, type ServiceRecord } from '../core/state/cluster-state.js';
 import { storesTpm, tracksOwnership } from '../core/state/needed-version.js';
 import { mayRun } from '../core/state/service-states.js';
+import { hasRoomForTpm } from '../core/state/settings-size.js';
 import { type TpmState, tpmClaimUidOf, tpmSourceOf } from '../core/state/tpm.js';
 import type { Clock } from '../ports/clock.js';
 import type {

@@ -2,8 +2,9 @@
 
 import { HoldfastError } from '../../core/errors.js';
 import { typeOf } from '../../core/names.js';
-import { type Command, hasRoomForTpm, type ServiceRecord } from '../../core/state/cluster-state.js';
+import type { Command, ServiceRecord } from '../../core/state/cluster-state.js';
 import { storesTpm } from '../../core/state/needed-version.js';
+import { hasRoomForTpm } from '../../core/state/settings-size.js';
 import { tpmSourceOf } from '../../core/state/tpm.js';
 import type { ResourceDriver } from '../../ports/resource-driver.js';
 import type { ChangeContext } from './planned-change.js';

@@ -3,7 +3,8 @@
  * result depends on nothing but the arguments of `apply`, so the same log gives the same state on every node.
  */
 
-import { type ApplyResult, type ClusterState, type Command, done, keepingTotals } from '../cluster-state.js';
+import { type ApplyResult, type ClusterState, type Command, done } from '../cluster-state.js';
+import { keepingTotals } from '../settings-size.js';
 import { applyBatch } from './batch.js';
 import { beginShutdown, beginStart, finishShutdown, finishStart } from './cluster-shutdown.js';
 import { markDevices, removeDevice, setDevice, stepPower } from './fence-devices.js';

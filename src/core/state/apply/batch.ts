@@ -11,13 +11,12 @@ import {
   type ClusterState,
   copyState,
   done,
-  keepingTotals,
   limits,
   refuse,
-  refuseGrowth,
   type ServiceRecord,
 } from '../cluster-state.js';
 import { firstCycle } from '../dependencies.js';
+import { keepingTotals, refuseGrowth } from '../settings-size.js';
 import { removeDevice, setDevice } from './fence-devices.js';
 import { noSuchGroup, setChannels, setOptions } from './policies.js';
 import { alreadyExists, changedResource, newResource, noSuchResource, removalOf, waitsForItself } from './resources.js';

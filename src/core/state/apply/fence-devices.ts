@@ -9,12 +9,11 @@ import {
   limits,
   provedDead,
   refuse,
-  refuseTooLarge,
-  sizeOfParameters,
 } from '../cluster-state.js';
 import { isDeviceQuorum, isQuorum } from '../electorate.js';
 import { controlsSameHost, type DeviceSettings, devicesOf, type FenceDevice } from '../fence-devices.js';
 import { mayRun } from '../service-states.js';
+import { refuseTooLarge, sizeOfParameters } from '../settings-size.js';
 
 export function setDevice(state: ClusterState, device: DeviceSettings, mode: 'add' | 'set'): ApplyResult {
   const { id, nodeId, level } = device;

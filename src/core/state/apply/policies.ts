@@ -9,12 +9,10 @@ import {
   done,
   limits,
   refuse,
-  refuseTooLarge,
-  sizeOfGroup,
-  sizeOfRule,
 } from '../cluster-state.js';
 import { managesWorkloads } from '../needed-version.js';
 import type { ClusterOptions } from '../settings.js';
+import { refuseTooLarge, sizeOfGroup, sizeOfRule } from '../settings-size.js';
 
 export function setGroup(state: ClusterState, { group, mode }: Command & { type: 'group-set' }): ApplyResult {
   const exists = state.groups[group.name] !== undefined;

@@ -6,18 +6,15 @@ import {
   type ClusterState,
   type Command,
   done,
-  hasRoomForTpm,
   limits,
   refuse,
-  refuseTooLarge,
   type ServiceRecord,
-  sizeOfResource,
-  totalsOf,
 } from '../cluster-state.js';
 import { cycleThrough } from '../dependencies.js';
 import { hasStartGate, managesWorkloads } from '../needed-version.js';
 import { mayRun } from '../service-states.js';
 import { type ResourceSettings, settingDefaults } from '../settings.js';
+import { hasRoomForTpm, refuseTooLarge, sizeOfResource, totalsOf } from '../settings-size.js';
 import { noSuchNode } from './nodes.js';
 import { noSuchGroup } from './policies.js';
 

@@ -8,17 +8,15 @@ import {
   type ClusterState,
   type Command,
   done,
-  hasRoomForTpm,
   isToBeKilled,
   provedDead,
   refuse,
-  refuseTooLarge,
   type ServiceRecord,
-  sizeOfResource,
   unmanagedIsGone,
 } from '../cluster-state.js';
 import { hasStartGate, managesWorkloads, tracksOwnership } from '../needed-version.js';
 import { isTransition, mayRun } from '../service-states.js';
+import { hasRoomForTpm, refuseTooLarge, sizeOfResource } from '../settings-size.js';
 import { tpmClaimUidOf, tpmSourceOf } from '../tpm.js';
 import { noSuchResource, without } from './resources.js';
 

@@ -22,8 +22,9 @@ import { digestOf } from '../../../../src/control/configuration/configuration.js
 import { resourceTable } from '../../../../src/control/configuration/export.js';
 import { assert } from '../../../../src/core/errors.js';
 import { apply } from '../../../../src/core/state/apply/apply.js';
-import { type Command, hasRoomForTpm, limits } from '../../../../src/core/state/cluster-state.js';
+import { type Command, limits } from '../../../../src/core/state/cluster-state.js';
 import { storesTpm, versionNeededBy } from '../../../../src/core/state/needed-version.js';
+import { hasRoomForTpm } from '../../../../src/core/state/settings-size.js';
 import { tpmClaimUidOf, tpmSourceOf } from '../../../../src/core/state/tpm.js';
 import { Libvirt } from '../../../../src/host/drivers/libvirt/libvirt.js';
 import { VmDriver } from '../../../../src/host/drivers/libvirt/vm-driver.js';
