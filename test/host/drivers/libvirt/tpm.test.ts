@@ -130,7 +130,7 @@ class Node {
       checks: { of: async () => [], locateDisks: async () => null },
       lrmOf: () => ({ canRun: true, mode: 'active', migratesLive: ['vm'] }),
       obstaclesOf: () => [],
-      whyTooSmall: () => null,
+      objectionTo: () => undefined,
       isWitness: () => false,
     } as unknown as ChangeContext;
   }
