@@ -86,11 +86,12 @@ export const outages: readonly Outage[] = [
   { draw: missedUpgrade, needs: { hasOlderAgents: true, hasFenceDevices: false, hasPulseDisk: false } },
 ];
 
-/** Drawn apart from `outages`, whose length decides what the seeds in the regression tests mean. */
+/** Each of these replaces the outage of about one seed in 25. */
 export const rareOutages: readonly Outage[] = [
   { draw: failedStop, needs: {} },
   { draw: stalledMove, needs: {} },
   { draw: cutWhileStalled, needs: { hasPulseDisk: false, hasFenceDevices: false } },
+  { draw: unfitTarget, needs: { hasSupplies: true } },
 ];
 
 /** Returns the outages that make sense in this cluster. */
@@ -385,6 +386,18 @@ function degradedNode({ random, victim: node, bystander }: Scene): TimedFault[] 
   const off = random.chance(0.6) ? at(0, { kind: 'power-off', nodes: [bystander] }) : [];
   // The last step only prolongs the fault.
   return [...off, ...at(5_000, ...faults), ...at(120_000, ...faults)];
+}
+
+/** The victim's resources have to leave it, long after the emptiest other node has become unable to run them. */
+function unfitTarget({ random, plan, victim, leader, bystander: node }: Scene): TimedFault[] {
+  const how = random.pick(['fails', 'hangs'] as const) ?? 'fails';
+  const faults: Fault[] = random.chance(0.5)
+    ? storages.map((name) => ({ kind: 'storage', node, name, how }))
+    : plan.sids.map((sid) => ({ kind: 'unfit', node, sid, isReported: true }));
+  const cause: Fault = random.chance(0.5)
+    ? { kind: 'power-off', nodes: [victim] }
+    : ask(leader, { type: 'node-maintenance', nodeId: victim, enabled: true });
+  return [...at(0, ...faults), ...at(100_000, cause)];
 }
 
 /**

@@ -20,6 +20,7 @@ import type { RulesInForce } from './rules/placement.js';
 import { PlacementChecker, rulesInForce } from './rules/placement.js';
 import { ResetChecker } from './rules/resets.js';
 import { StopChecker } from './rules/stops.js';
+import { TargetChecker } from './rules/targets.js';
 import { WorkloadChecker } from './rules/workloads.js';
 import { UnseenCopies } from './unseen-copies.js';
 import { Verdict } from './verdict.js';
@@ -56,6 +57,7 @@ export class Checker {
   readonly #failover: FailoverChecker;
   readonly #evacuations: EvacuationChecker;
   readonly #stops: StopChecker;
+  readonly #targets: TargetChecker;
   /** The rules in force, and the entries after which they were derived. */
   #known: { readonly key: string; readonly rules: RulesInForce } | null = null;
   /** All resources before the newest entry. */
@@ -88,6 +90,7 @@ export class Checker {
     this.#decisions = new DecisionChecker(world, conditions, verdict);
     this.#failover = new FailoverChecker(world, conditions, verdict, failedMs);
     this.#evacuations = new EvacuationChecker(world, verdict);
+    this.#targets = new TargetChecker(world, conditions, verdict);
     this.#stops = new StopChecker(world, conditions, verdict, failedMs, (sid) => this.pleasOf(sid));
   }
 
@@ -96,6 +99,7 @@ export class Checker {
     this.#conditions.sample();
     this.#lies.sample();
     this.#evacuations.sample();
+    this.#targets.sample();
     this.#stops.sample(this.#rules);
     this.#decisions.check();
     this.#failover.check();
@@ -140,6 +144,7 @@ export class Checker {
     this.#placement.committed(entry, state);
     const isStale = entry.epoch < this.#epoch && this.#world.nowMs - (this.#sentMs.get(entry.index) ?? 0) > commitMs;
     this.#evacuations.committed(entry, before, isStale);
+    this.#targets.committed(entry, before, this.#rules, { ...this.pleasOf(before?.sid ?? ''), 'stale-move': isStale });
     this.workloads.noteCommit(entry, this.#before);
     this.#stops.committed(entry, before, this.#rules, isStale);
     this.#stops.sample(this.#rules);

@@ -14,14 +14,14 @@ export const excuses = {
   'equal-rival': 'another group is at least as large, and one end of a bad link has to go',
   'recent-rival': 'such a group existed until a moment ago, and corosync needs time to form a new ring',
   'loss-unseen': 'its short lease expired before five lost direct heartbeats could show which node loses packets',
-  'agentless-rival': 'corosync chose a ring with a node that has no agent, and so cannot leave the ring',
+  'agentless-rival': 'corosync chose a ring with a node that has no agent, and so cannot leave; the status warns of it',
   'partner-left-ring': 'its quorum needs a node that had left the ring because of its own links',
   'conf-differs': 'corosync.conf differs between the nodes or gives them no quorum, so corosync forms no ring',
   'blocked-pulses': 'a firewall blocks direct heartbeats, so leases depend on the ring; every status warns of that',
 
   // Decisions and failover while a fault lasts.
   'log-may-be-stale': 'the quorum needs the quorum device, and an absent node may have a newer log',
-  'ring-disturbed': 'a node without a working agent has bad links, and nothing can take it out of the ring',
+  'ring-disturbed': 'a node without a working agent has bad links, and cannot leave the ring; the status warns of it',
   'lossy-pair':
     'of two nodes with a lossy link, one could leave only at the cost of its resources, and maybe the wrong one',
   'large-packets': 'a link has begun to drop large packets, which takes a minute to detect and work around',

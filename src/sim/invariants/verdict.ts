@@ -6,6 +6,8 @@ import type { Rule } from './invariants.js';
 const fuzzRules = [
   /** A resource was placed against a strict rule. */
   'rule-broken',
+  /** A resource was sent to a node that has long known that it cannot run it. */
+  'unfit-target',
   /** A resource was started without what it requires, or that was stopped while it ran. */
   'order-broken',
   /** A healthy resource was stopped without a cause. */

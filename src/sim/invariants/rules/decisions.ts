@@ -6,6 +6,7 @@ import { type Conditions, type Group, linkOf } from '../conditions.js';
 import type { Pleas } from '../excuses.js';
 import { deviceMs, newViewMs } from '../promises.js';
 import type { Verdict } from '../verdict.js';
+import { isWarnedOf } from './status.js';
 
 /** It is committed like any other command, and changes nothing because there is no such group. */
 const probe: Command = { type: 'group-remove', name: 'probe' };
@@ -109,7 +110,8 @@ export class DecisionChecker {
   #isDisturbed(group: Group): boolean {
     return this.#hasBadLink(group, (nodeId) => {
       const { agent, agentIsStuck, agentSinceMs } = this.#world.node(nodeId);
-      return agent === null || agentIsStuck || this.#world.nowMs - agentSinceMs < noticeMs;
+      if (agent !== null) return agentIsStuck || this.#world.nowMs - agentSinceMs < noticeMs;
+      return this.#conditions.present.heldWithin(nodeId, noticeMs) || isWarnedOf(this.#world, nodeId, group);
     });
   }
 

@@ -33,6 +33,8 @@ const evacuationMs = 100_000;
 const lateOffMs = 150_000;
 /** A node that is faulty, and still holds a lease, has this long to recover or to lose it. */
 const sickMs = 60_000;
+/** A failover waits for the probes of the other nodes for at most this long. */
+const probeWaitMs = 10_000;
 /** Under `max-booting`, a VM keeps its turn for 30 s after its start. */
 const bootingMs = 35_000;
 
@@ -62,6 +64,7 @@ export class FailoverChecker {
   readonly #unprovable: Spans<string>;
   /** It is assigned, and is not running yet. */
   readonly #starting: Spans<string>;
+  readonly #recovering: Spans<string>;
   readonly #allowances = new Map<string, Allowance>();
   #checkedMs = 0;
 
@@ -78,6 +81,7 @@ export class FailoverChecker {
     this.#failed = new Spans(world);
     this.#unprovable = new Spans(world);
     this.#starting = new Spans(world);
+    this.#recovering = new Spans(world);
   }
 
   /** A new fault on the node of a resource begins a new failover. */
@@ -102,6 +106,7 @@ export class FailoverChecker {
         sid,
         service.state === 'started' && (!service.running || this.#world.where(sid).length === 0),
       );
+      this.#recovering.note(sid, service.state === 'recovery');
       this.#failed.note(sid, service.state === 'error' || service.failedStarts !== 0 || service.stopFailed);
       const isWanted =
         group !== undefined &&
@@ -200,7 +205,7 @@ export class FailoverChecker {
    * True if operations on others of its type hold all workers on its node, or on any node that has to probe it before a
    * start, or if other VMs are booting.
    */
-  #isQueued({ sid, nodeId, state }: ServiceRecord): boolean {
+  #isQueued({ sid, nodeId, state, hasVanished }: ServiceRecord): boolean {
     const world = this.#world;
     const ahead = [...world.resources.pending].filter(
       (each) => each.sid !== sid && typeOf(each.sid) === typeOf(sid) && each.isAlive(),
@@ -211,6 +216,7 @@ export class FailoverChecker {
     const isBooting = (each: string): boolean => typeOf(each) === 'vm' && this.#starting.heldWithin(each, bootingMs);
     const booting = Object.keys(world.state.services).filter((each) => each !== sid && isBooting(each));
     if (typeOf(sid) === 'vm' && maxBooting > 0 && booting.length >= maxBooting) return true;
+    if (state === 'recovery' && !hasVanished && this.#recovering.hasHeld(sid, probeWaitMs)) return false;
     if (state === 'request_start' || state === 'recovery') return world.nodes.some((node) => isFull(node.nodeId));
     return state !== 'fence' && isFull(nodeId);
   }

@@ -155,7 +155,8 @@ export class PlacementChecker {
   }
 }
 
-function newPlace(before: ServiceRecord, { state, nodeId, targetId }: ServiceRecord): number | null {
+/** Returns the node to which a change of state sends the resource; null if it is no placement. */
+export function newPlace(before: ServiceRecord, { state, nodeId, targetId }: ServiceRecord): number | null {
   if (state === 'migrate' || state === 'relocate') return targetId;
   return state === 'started' && (seeksNode(before.state) || before.state === 'stopped') ? nodeId : null;
 }

@@ -7,6 +7,7 @@ import { type Conditions, type Group, harmlessLoss, linkOf } from '../conditions
 import type { Pleas } from '../excuses.js';
 import { leaseMs, newViewMs } from '../promises.js';
 import type { Verdict } from '../verdict.js';
+import { isWarnedOf } from './status.js';
 
 /** The longest time between two samples of the conditions. */
 const sampleMs = 2_000;
@@ -106,7 +107,8 @@ export class ResetChecker {
       // device.
       const isBad =
         !linked.hasHeld(linkOf(id, nodeId), longestBoundMs) || (own.length === 1 && world.network.isNarrow(id, nodeId));
-      return agent === null && corosync.state === 'running' && isBad;
+      const isShown = (): boolean => present.heldWithin(id, longestBoundMs) || isWarnedOf(world, id, own);
+      return agent === null && corosync.state === 'running' && isBad && isShown();
     };
     const isLossy = world.network.lossOf(nodeId) > harmlessLoss;
     return {

@@ -1,19 +1,17 @@
 /** Checks that the status of every node agrees with the world, once the cluster has settled. */
 
-import type { ServiceStatus } from '../../../status/report.js';
+import type { ServiceStatus, StatusReport } from '../../../status/report.js';
 import { statusReport } from '../../../status/status.js';
+import type { SimNode } from '../../world/node.js';
 import type { World } from '../../world/world.js';
 import type { Pleas } from '../excuses.js';
 import type { Verdict } from '../verdict.js';
 
 export function checkStatus(world: World, verdict: Verdict, pleasOf: (sid: string) => Pleas): void {
   verdict.exercised.add('status-untrue');
-  for (const { agent, clock, name } of world.nodes) {
-    if (agent === null) continue;
-    const { node, connected, failed, counts } = agent;
-    const host = { watchdog: null, watchdogProblem: null, keeper: null, storeProblem: null, hypervisor: null };
-    const about = { wallMs: 0, version: '', protection: 'protected', resourceTypes: [] } as const;
-    const status = statusReport({ node, connected, failed, counts, nowMs: clock.bootMs(), ...host, ...about });
+  for (const node of world.nodes) {
+    const [status, name] = [statusOf(node), node.name];
+    if (status === null) continue;
     const alarm = (text: string, pleas?: Pleas): void =>
       verdict.alarm('status-untrue', `the status of ${name} ${text}`, pleas);
     for (const each of status.nodes) {
@@ -34,6 +32,22 @@ export function checkStatus(world: World, verdict: Verdict, pleasOf: (sid: strin
         );
     }
   }
+}
+
+/** True if none of these nodes has a status that shows that other one as online, with a usable vote. */
+export function isWarnedOf(world: World, nodeId: number, byIds: readonly number[]): boolean {
+  return byIds.every((id) => {
+    const shown = statusOf(world.node(id))?.nodes.find((each) => each.nodeId === nodeId);
+    return shown?.state !== 'online' || shown.voteProblem !== undefined;
+  });
+}
+
+function statusOf({ agent, clock }: SimNode): StatusReport | null {
+  if (agent === null) return null;
+  const { node, connected, failed, counts } = agent;
+  const host = { watchdog: null, watchdogProblem: null, keeper: null, storeProblem: null, hypervisor: null };
+  const about = { wallMs: 0, version: '', protection: 'protected', resourceTypes: [] } as const;
+  return statusReport({ node, connected, failed, counts, nowMs: clock.bootMs(), ...host, ...about });
 }
 
 /** A resource that should run and does not has to come with a reason. */

@@ -14,6 +14,7 @@ import { fitsInMemory } from '../eligibility.js';
 import type { Pleas } from '../excuses.js';
 import { Spans } from '../spans.js';
 import type { Verdict } from '../verdict.js';
+import { isAt } from './placement.js';
 
 /** No running resource is left without a monitor for this long. The longest interval in a random run is 10 s. */
 const starvedMs = 90_000;
@@ -37,7 +38,10 @@ export class WorkloadChecker {
   readonly #stopped = new Set<string>();
   /** For each removed resource that still runs: what its entry has added, and the running resources that required it. */
   readonly #removed = new Map<string, { readonly added: readonly string[]; readonly dependants: Set<string> }>();
-  #wasOvercommitted = false;
+  /** The nodes that may still run more than fits, because the option `overcommit` has allowed that. */
+  readonly #overcommitted = new Set<number>();
+  /** Until when that option was on. */
+  #overcommitMs = Number.NEGATIVE_INFINITY;
 
   constructor(world: World, conditions: Conditions, verdict: Verdict, pleasOf: (sid: string) => Pleas) {
     this.#world = world;
@@ -49,7 +53,7 @@ export class WorkloadChecker {
 
   /** @param before the resources before the entry */
   noteCommit({ command }: Entry, before: Readonly<Record<string, ServiceRecord>>): void {
-    this.#wasOvercommitted ||= this.#world.state.options.overcommit;
+    this.#noteOvercommit();
     const parts = partsOf(command);
     const added = parts.flatMap((part) => (part.type === 'resource-add' ? part.sid : []));
     for (const part of parts) {
@@ -125,6 +129,19 @@ export class WorkloadChecker {
     }
   }
 
+  #noteOvercommit(): void {
+    const { state, nodes, nowMs } = this.#world;
+    if (state.options.overcommit || this.#overcommitMs === Number.POSITIVE_INFINITY)
+      this.#overcommitMs = state.options.overcommit ? Number.POSITIVE_INFINITY : nowMs;
+    for (const { nodeId, running } of nodes) {
+      const isThere = (resource: ServiceRecord): boolean => isAt(resource, nodeId) || running.has(resource.sid);
+      // The manager may have decided just before the option was turned off.
+      if (nowMs - this.#overcommitMs < settledMs) this.#overcommitted.add(nodeId);
+      else if (this.#overcommitted.has(nodeId) && fitsInMemory(state, Object.values(state.services).filter(isThere)))
+        this.#overcommitted.delete(nodeId);
+    }
+  }
+
   #isSettled(nodeIds: readonly number[], forMs: number): boolean {
     const [ring, ...others] = new Set(
       nodeIds.map((id) => this.#world.nodes.find(({ nodeId }) => nodeId === id)?.corosync.ring),
@@ -192,7 +209,7 @@ export class WorkloadChecker {
   #checkMemory({ sid, memoryMiB }: ServiceRecord, node: SimNode): void {
     const { state } = this.#world;
     // What was placed with `overcommit` may be restarted where it is.
-    if (memoryMiB === 0 || this.#wasOvercommitted) return;
+    if (memoryMiB === 0 || this.#overcommitted.has(node.nodeId)) return;
     this.#verdict.exercised.add('node-overfilled');
     const here = [...this.#placed].flatMap(([each, nodeId]) =>
       nodeId === node.nodeId ? (state.services[each] ?? []) : [],
