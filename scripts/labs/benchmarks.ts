@@ -2,7 +2,7 @@
 
 import { Foresight } from '../../src/core/explain/loss.js';
 import type { ManagerInput } from '../../src/core/manager/input.js';
-import { newManagerMemory } from '../../src/core/manager/input.js';
+import { LeaderState } from '../../src/core/manager/leader.js';
 import { decide } from '../../src/core/manager/manager.js';
 import { ResourceIndex } from '../../src/core/manager/resource-index.js';
 import type { Entry, Heartbeat, LrmResult } from '../../src/core/protocol/messages.js';
@@ -140,7 +140,7 @@ export function managerRounds(nodes: number, services: number): ManagerFigures {
 export function foresights(nodes: number, services: number): readonly number[] {
   const world = managerWorld(nodes, services);
   settle(world, () => undefined);
-  const input = { ...inputOf(world, newManagerMemory()), ...followed(world) };
+  const input = { ...inputOf(world, new LeaderState()), ...followed(world) };
   const times: number[] = [];
   const timed = <Result>(work: () => Result): Result => {
     const before = performance.now();
@@ -205,9 +205,9 @@ function run(world: ManagerWorld, command: Command): void {
  * round.
  */
 function settle(world: ManagerWorld, tell: (ms: number) => void): void {
-  const memory = newManagerMemory();
+  const leader = new LeaderState();
   for (let round = 0; round < 1_000; round++) {
-    const input = inputOf(world, memory);
+    const input = inputOf(world, leader);
     const before = performance.now();
     const commands = decide({ ...input, ...followed(world) });
     tell(performance.now() - before);
@@ -224,7 +224,7 @@ function followed({ state, index, resources, unseen }: ManagerWorld): Pick<Manag
 
 const gib = 1024 ** 3;
 
-function inputOf(world: ManagerWorld, memory: ManagerInput['memory']): ManagerInput {
+function inputOf(world: ManagerWorld, leader: LeaderState): ManagerInput {
   const { state, absent } = world;
   const ids = Array.from({ length: world.nodes }, (_, i) => i + 1);
   const present = ids.filter((nodeId) => nodeId !== absent);
@@ -261,7 +261,7 @@ function inputOf(world: ManagerWorld, memory: ManagerInput['memory']): ManagerIn
     witnessIds: [],
     fenceSilenceMs: 4_500,
     nowMs: 1_000_000,
-    memory,
+    leader,
   };
 }
 

@@ -3,12 +3,11 @@
 import { type BlockedResource, blockedResources, nodesToEmpty, sentenceOn } from '../core/explain/blocked.js';
 import type { ManagerInput } from '../core/manager/input.js';
 import { indexed } from '../core/manager/resource-index.js';
-import { newRound, type Round } from '../core/manager/round.js';
+import { Round } from '../core/manager/round.js';
 import type { LocalNode } from '../core/node/local-node.js';
 import { managerInput } from '../core/node/manager-turn.js';
 import { modeByPolicy } from '../core/node/shutdown/shutdown.js';
-import type { Problem } from '../core/problem.js';
-import { problem, textsOf } from '../core/problem.js';
+import { type Problem, problem, textsOf } from '../core/problem.js';
 import type { Heartbeat } from '../core/protocol/messages.js';
 import { tryOut } from '../core/state/apply/apply.js';
 import type { Command } from '../core/state/cluster-state.js';
@@ -25,7 +24,7 @@ export function blockedIn(
   const { cluster } = node;
   if (cluster === null) return new Map();
   const input = round?.input ?? managerInput(node, cluster, nowMs);
-  return nodesToEmpty(input).length === 0 ? new Map() : blockedResources(round ?? newRound(input));
+  return nodesToEmpty(input).length === 0 ? new Map() : blockedResources(round ?? new Round(input));
 }
 
 /**
@@ -34,7 +33,7 @@ export function blockedIn(
  */
 export function warningsAfter(input: ManagerInput, command: Command & { readonly type: 'node-maintenance' }): string[] {
   const { after } = tryOut(input.state, command);
-  const staying = blockedResources(newRound({ ...input, state: after, ...indexed(after) })).get(command.nodeId) ?? [];
+  const staying = blockedResources(new Round({ ...input, state: after, ...indexed(after) })).get(command.nodeId) ?? [];
   return textsOf(blockedProblems(after.nodes[command.nodeId]?.name ?? '', staying));
 }
 
@@ -46,7 +45,7 @@ export function stoppingWith(input: ManagerInput, nodeId: number, kind: 'reboot'
   const isMaintained = state.nodes[nodeId]?.maintenance === true;
   const mode = isMaintained ? 'maintenance' : modeByPolicy(state.options, kind);
   const leaving: Heartbeat = { ...heartbeat, lrm: { ...heartbeat.lrm, leaving: true, mode } };
-  const staying = blockedResources(newRound({ ...input, members: new Map([...members, [nodeId, leaving]]) }));
+  const staying = blockedResources(new Round({ ...input, members: new Map([...members, [nodeId, leaving]]) }));
   const runs = new Set<string | undefined>(['started', 'freeze']);
   return (staying.get(nodeId) ?? []).filter(({ sid }) => runs.has(state.services[sid]?.state));
 }

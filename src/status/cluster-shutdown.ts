@@ -1,8 +1,8 @@
 /** Describes the shutdown or start of the whole cluster, for `holdfast cluster shutdown` and `start`, and for the warnings. */
 
 import { isPending } from '../core/manager/cluster-shutdown.js';
-import { isWanted, servicesOf } from '../core/manager/input.js';
-import { answerOfHost, hostOf, nameOf, newRound, type Round } from '../core/manager/round.js';
+import { isWanted, resourcesOf } from '../core/manager/input.js';
+import { Round } from '../core/manager/round.js';
 import { awaitsItsNode, nodeWaitLeftMs } from '../core/manager/services/cluster-start.js';
 import type { ClusterPart, LocalNode } from '../core/node/local-node.js';
 import { managerInput } from '../core/node/manager-turn.js';
@@ -36,7 +36,7 @@ export interface ShutdownStatus {
 type Facts = Omit<ShutdownStatus, 'summary'>;
 
 export function shutdownStatus(node: LocalNode, cluster: ClusterPart, nowMs: number): ShutdownStatus {
-  const round = newRound(managerInput(node, cluster, nowMs));
+  const round = new Round(managerInput(node, cluster, nowMs));
   const facts = factsOf(round, cluster);
   return { ...facts, summary: summaryOf(facts, round).text };
 }
@@ -44,26 +44,26 @@ export function shutdownStatus(node: LocalNode, cluster: ClusterPart, nowMs: num
 /** Returns the warning that every status shows from the shutdown until the start is complete. */
 export function shutdownWarnings(node: LocalNode, cluster: ClusterPart, nowMs: number): Problem[] {
   if (node.log.committed.shutdown === undefined) return [];
-  const round = newRound(managerInput(node, cluster, nowMs));
+  const round = new Round(managerInput(node, cluster, nowMs));
   return [summaryOf(factsOf(round, cluster), round)];
 }
 
 function factsOf(round: Round, { progress }: ClusterPart): Facts {
   const { state, members } = round.input;
   const { shutdown } = state;
-  const wanted = servicesOf(round.input).filter(isWanted);
+  const wanted = resourcesOf(round.input).filter(isWanted);
   const isUp = ({ state, running }: ServiceRecord): boolean => state === 'migrate' || (state === 'started' && running);
   const awaited = wanted.filter((service) => !isUp(service) && awaitsItsNode(service, round));
   return {
     phase: shutdown?.phase ?? 'running',
     settings: shutdown === undefined ? null : settingsOf(shutdown),
-    running: servicesOf(round.input)
+    running: resourcesOf(round.input)
       .filter((service) => mayRun(service.state) && !provedDead(state, service.nodeId, service.bootId))
-      .map((service) => ({ sid: service.sid, node: nameOf(round, service.nodeId), problem: whyStuck(service, round) })),
+      .map((service) => ({ sid: service.sid, node: round.nameOf(service.nodeId), problem: whyStuck(service, round) })),
     forcedOff: wanted.flatMap(({ sid, wasForced }) => (wasForced ? sid : [])),
     missing: wanted.filter((service) => !isUp(service)).map(({ sid }) => sid),
-    awaitedNodes: [...new Set(awaited.map(({ nodeId }) => nameOf(round, nodeId)))].sort(),
-    armedNodes: [...members].flatMap(([nodeId, { lrm }]) => (lrm.active ? nameOf(round, nodeId) : [])),
+    awaitedNodes: [...new Set(awaited.map(({ nodeId }) => round.nameOf(nodeId)))].sort(),
+    armedNodes: [...members].flatMap(([nodeId, { lrm }]) => (lrm.active ? round.nameOf(nodeId) : [])),
     isCutOff: progress.stalledMs >= abandonedMs,
   };
 }
@@ -73,9 +73,9 @@ export function settingsOf({ powersOff, autoStart, deadlineS, nodeWaitS }: Shutd
 }
 
 function whyStuck(service: ServiceRecord, round: Round): string | null {
-  if (hostOf(round, service) === undefined) return 'that node is unreachable';
+  if (round.hostOf(service) === undefined) return 'that node is unreachable';
   if (service.stopFailed) return service.reason;
-  return isPending(service, round) ? null : (answerOfHost(round, service)?.detail ?? null);
+  return isPending(service, round) ? null : (round.answerOfHost(service)?.detail ?? null);
 }
 
 function summaryOf({ phase, settings, running, missing, awaitedNodes }: Facts, { input }: Round): Problem {

@@ -12,7 +12,7 @@ import { isLive, isQuorate, loadsOf } from '../core/log/membership.js';
 import type { LocalResource } from '../core/lrm/local-resource.js';
 import { isMine } from '../core/lrm/lrm.js';
 import { conditionOf, isRunning } from '../core/lrm/states.js';
-import { newRound, type Round } from '../core/manager/round.js';
+import { Round } from '../core/manager/round.js';
 import { isIsolated } from '../core/node/heartbeat-disk/isolation.js';
 import type { ClusterPart, LocalNode } from '../core/node/local-node.js';
 import { managerInput } from '../core/node/manager-turn.js';
@@ -59,7 +59,7 @@ export function statusReport(input: ReportInput): StatusReport {
   const { cluster } = node;
   const gaps: Warning[] = [];
   const round = orElse(undefined, gaps, () =>
-    cluster === null ? undefined : newRound(managerInput(node, cluster, nowMs)),
+    cluster === null ? undefined : new Round(managerInput(node, cluster, nowMs)),
   );
   const staying = orElse<BlockedByNode>(new Map(), gaps, () => blockedIn(input, round));
   const whyWaits = orElse(waitsOf(undefined), gaps, () => waitsOf(round));

@@ -252,8 +252,8 @@ export const bugs: Readonly<Record<string, Bug>> = {
   'error-never-left': {
     flaw: 'A resource stays in error until an operator disables it.',
     file: 'src/core/manager/services/failures.ts',
-    code: 'if (!retryErrors || round.toReset?.nodeId === service.nodeId || !isDueAgain(service, failedMs, round)) return null;',
-    replacement: 'if (service.bootId !== null) return null;',
+    code: 'if (!retryErrors || round.toReset?.nodeId === nodeId || !isDueAgain(resource, failedMs, round)) return null;',
+    replacement: 'if (resource.bootId !== null) return null;',
   },
   'grants-not-noted': {
     flaw: 'Only the first grant to a node is recorded, so the silence reported later is too long.',
@@ -392,14 +392,14 @@ export const bugs: Readonly<Record<string, Bug>> = {
   'stray-adopted-early': {
     flaw: 'A resource that is found running is assigned to its node before the watchdog there is armed.',
     file: 'src/core/manager/services/services.ts',
-    code: 'if (!isProtected(nodeId, round)) return noteFound(service, nodeId, round);',
+    code: 'if (!round.isProtected(nodeId)) return noteFound(resource, nodeId, round);',
     replacement: '',
   },
   'started-by-hand-overlooked': {
     flaw: 'A stopped resource is not probed again before it is started.',
     file: 'src/core/manager/services/probes.ts',
-    code: "const isFresh = state === 'request_start' || ",
-    replacement: 'const isFresh = ',
+    code: "resource.state === 'request_start' || ",
+    replacement: '',
   },
   'strict-as-preference': {
     flaw: 'A strict rule is treated as a preference.',
@@ -478,7 +478,7 @@ export const bugs: Readonly<Record<string, Bug>> = {
   'useless-again': {
     flaw: 'A VM moves again and again if the fault follows it.',
     file: 'src/core/manager/health/evacuation.ts',
-    code: 'if (wasEvacuated(service))',
+    code: 'if (wasEvacuated(resource))',
     replacement: 'if (false)',
     needs: 'supplies',
   },
@@ -540,7 +540,7 @@ export const bugs: Readonly<Record<string, Bug>> = {
   'useless-moved-frozen': {
     flaw: 'A VM on hung storage is migrated live.',
     file: 'src/core/manager/health/evacuation.ts',
-    code: 'if (silent.length === 0 || isHalted(round.input, service)) {',
+    code: 'if (silent.length === 0 || isHalted(round.input, resource)) {',
     replacement: 'if (true) {',
     needs: 'supplies',
   },
@@ -596,9 +596,9 @@ export const bugs: Readonly<Record<string, Bug>> = {
   },
   'disarm-stops-resources': {
     flaw: 'Disarming with `freeze` stops the resources.',
-    file: 'src/core/manager/manager.ts',
-    code: "disarm.mode === 'freeze' ? 'freeze' : 'ignored'",
-    replacement: "disarm.mode === 'freeze' ? 'request_stop' : 'ignored'",
+    file: 'src/core/manager/disarm.ts',
+    code: "mode === 'freeze' ? 'freeze' : 'ignored'",
+    replacement: "mode === 'freeze' ? 'request_stop' : 'ignored'",
   },
   'status-names-wrong-node': {
     flaw: 'The status shows a resource on the node that it left for maintenance.',

@@ -1,7 +1,7 @@
 /** The notifications in a simulated cluster. A node that was reset stays off until it is powered on. */
 
 import t from 'tap';
-import { transition } from '../../src/core/manager/round.js';
+import { transition } from '../../src/core/manager/transitions.js';
 import { Notifications } from '../../src/notify/notifications.js';
 import type { Notification } from '../../src/ports/notifier.js';
 import { FaultInjection } from '../../src/sim/fault-injection.js';
@@ -422,7 +422,7 @@ t.test('a VM that may run on an unreachable node is an incident', async (t) => {
   world.node(1).setRunning('vm:1', false);
   const service = world.state.services['vm:1'];
   if (service === undefined) throw new Error('vm:1 was not added');
-  world.leader()?.agent?.decide([transition(service, 'request_stop', 1, '', { memo: { hasVanished: true } })]);
+  world.leader()?.agent?.decide([transition(service, 'request_stop', '', { nodeId: 1, hasVanished: true })]);
   await world.runFor(90_000);
   t.match(sent, [{ event: 'resource-unknown', resources: ['vm:1'], text: /migrated to node3/ }]);
   t.equal(sent.length, 1);

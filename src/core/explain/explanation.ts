@@ -2,29 +2,26 @@
 
 import { untilTakeoverMs } from '../fencing/takeover.js';
 import { whatItLacks } from '../manager/health/evacuation.js';
-import type { ManagerInput } from '../manager/input.js';
-import { isHalted, isWanted, wasEvacuated } from '../manager/input.js';
-import type { Intent } from '../manager/planner/intents.js';
-import { isIntent, queryOf } from '../manager/planner/intents.js';
+import { isHalted, isWanted, type ManagerInput, wasEvacuated } from '../manager/input.js';
+import { type Intent, isIntent, queryOf } from '../manager/planner/intents.js';
 import { selectFor, selectStart } from '../manager/planner/planner.js';
 import { howToProve, whyStartWaits, whyUnknown } from '../manager/planner/start-gate.js';
-import { asRequested, hostOf, nameOf, newRound, type Round } from '../manager/round.js';
+import { Round } from '../manager/round.js';
 import { whyNotFound } from '../manager/services/adoption.js';
 import { awaitsItsNode } from '../manager/services/cluster-start.js';
 import { freezeLimitOf } from '../manager/services/freeze-limit.js';
 import { nextMove } from '../manager/services/moves.js';
 import { isKnownToBeStopped } from '../manager/services/probes.js';
 import { startIntent } from '../manager/services/services.js';
+import { asRequested } from '../manager/transitions.js';
 import { asksForReset, hadItsResets } from '../manager/unstoppable.js';
 import type { PlacementNode } from '../placement/context.js';
 import type { NodeSelection } from '../placement/placement.js';
 import { classOf, situationOf } from '../placement/query.js';
-import type { ConsideredNode } from '../placement/reasons.js';
-import { considerNodes } from '../placement/reasons.js';
+import { type ConsideredNode, considerNodes } from '../placement/reasons.js';
 import type { HeldService } from '../protocol/messages.js';
 import { isShutDown, shutDownReason } from '../state/cluster-shutdown.js';
 import { isFenced, type ServiceRecord } from '../state/cluster-state.js';
-import { lostRequirement } from '../state/dependencies.js';
 import { mayRun, type ServiceState, seeksNode } from '../state/service-states.js';
 import { counted, list, plural } from '../text.js';
 import { sentenceOn, whyBlocked } from './blocked.js';
@@ -44,27 +41,27 @@ export interface CandidateNode extends Pick<ConsideredNode, 'name' | 'suitabilit
   readonly current: boolean;
 }
 
-export function explain(input: ManagerInput, service: ServiceRecord): Explanation {
-  const round = newRound(input);
-  const intent = intentOf(service, round);
+export function explain(input: ManagerInput, resource: ServiceRecord): Explanation {
+  const { sid, state, nodeId: hostId } = resource;
+  const round = new Round(input);
+  const intent = intentOf(resource, round);
   const selection = selectFor(intent, round);
-  const isPlaced = !seeksNode(service.state) && service.state !== 'stopped';
+  const isPlaced = !seeksNode(state) && state !== 'stopped';
   // Without a view, every node would seem unreachable, even this one.
-  const considered =
-    input.members.size === 0 ? [] : considerNodes(situationOf(round.placement, queryOf(intent)), selection.nodeId);
-  return {
-    sid: service.sid,
-    state: service.state,
-    node: service.nodeId === null ? null : nameOf(round, service.nodeId),
-    sentences: [...present(service, round), ...past(service, round), ...future(service, round, selection)],
-    nodes: considered.map(({ nodeId, name, suitability, sentences }) => ({
-      name,
-      current: isPlaced && nodeId === service.nodeId,
-      suitability,
-      sentences,
-    })),
-  };
+  const situation = input.members.size === 0 ? null : situationOf(round.placement, queryOf(intent));
+  const considered = situation === null ? [] : considerNodes(situation, selection.nodeId);
+  const nodes = considered.map(({ nodeId, name, ...rest }) => ({
+    name,
+    current: isPlaced && nodeId === hostId,
+    ...rest,
+  }));
+  const lines = [...present(resource, round), ...past(resource, round), ...future(resource, round, selection)];
+  const sentences = lines.filter((line) => typeof line === 'string');
+  return { sid, state, node: hostId === null ? null : round.nameOf(hostId), sentences, nodes };
 }
+
+/** A sentence, unless there is nothing to say. */
+type Line = string | false | null;
 
 /** Returns what the planner is asked for the resource. One that may stay is compared with the nodes that could take it. */
 function intentOf(resource: ServiceRecord, round: Round): Intent {
@@ -75,54 +72,49 @@ function intentOf(resource: ServiceRecord, round: Round): Intent {
   // A failback rules out the current node and its equals, which is of no interest. Why it waits for a better one is.
   const set = round.placement.setOf(resource.sid);
   const isBetter = (node: PlacementNode): boolean =>
-    classOf(set, node) < classOf(set, { name: nameOf(round, resource.nodeId) });
+    classOf(set, node) < classOf(set, { name: round.nameOf(resource.nodeId) });
   const excludes = (node: PlacementNode) => (isIntent(step) && isBetter(node) ? (step.excludes?.(node) ?? null) : null);
   return { cause: 'failback', resource, isSticky: true, excludes };
 }
 
-function present(service: ServiceRecord, round: Round): string[] {
-  const { state, uid, reason, requested } = service;
-  const waiting = whyWaiting(service, round);
-  const lost = isWanted(service) ? lostRequirement(round.input.state, service) : null;
-  const blocked = whyBlocked(service, round);
-  const lines = [
-    `${whatHappens(service, round)}.`,
-    isHalted(round.input, service) ? 'It is paused on an I/O error.' : null,
-    blocked && `${sentenceOn({ sid: 'It', ...blocked }, nameOf(round, service.nodeId)).text}.`,
+function present(resource: ServiceRecord, round: Round): Line[] {
+  const { sid, state, uid, reason, requested } = resource;
+  const waiting = whyWaiting(resource, round);
+  const lost = isWanted(resource) ? round.lostRequirement(resource) : null;
+  const blocked = whyBlocked(resource, round);
+  return [
+    `${whatHappens(resource, round)}.`,
+    isHalted(round.input, resource) && 'It is paused on an I/O error.',
+    blocked && `${sentenceOn({ sid: 'It', ...blocked }, round.nameOf(resource.nodeId)).text}.`,
     `Reason in log entry ${uid}: ${reason}.`,
-    waiting === null || (isMoving(state) && !round.held.has(service.sid)) ? null : `It is waiting because ${waiting}.`,
-    lost === null || lost === waiting
-      ? null
-      : `It cannot ${state === 'started' ? 'be started' : 'run'} now because ${lost}.`,
-    requested === 'started' || reason === asRequested(service) ? null : `The requested state is ${requested}.`,
+    waiting !== null && (!isMoving(state) || round.held.has(sid)) && `It is waiting because ${waiting}.`,
+    lost !== null && lost !== waiting && `It cannot ${state === 'started' ? 'be started' : 'run'} now because ${lost}.`,
+    requested !== 'started' && reason !== asRequested(resource) && `The requested state is ${requested}.`,
   ];
-  return lines.filter((line) => line !== null);
 }
 
 function isMoving(state: ServiceState): boolean {
   return state === 'migrate' || state === 'relocate';
 }
 
-function whatHappens(service: ServiceRecord, round: Round): string {
-  const host = nameOf(round, service.nodeId);
-  const target = nameOf(round, service.targetId);
-  const unseen = hostOf(round, service)?.lrm.unseen?.find(({ sid }) => sid === service.sid);
-  if (unseen !== undefined && service.state !== 'error') {
-    return `It is assigned to ${host}, which cannot determine whether it is running (${unseen.detail})`;
-  }
-  const wait = hostOf(round, service)?.lrm.storageWaits?.find(({ sid }) => sid === service.sid);
-  if (wait !== undefined && service.state !== 'error')
-    return `It is waiting for its storage on ${host}: ${wait.detail}`;
-  const down = hostOf(round, service)?.lrm.down?.find(({ sid }) => sid === service.sid);
-  if (down !== undefined) return `It has stopped unexpectedly on ${host} (${down.detail}), and will be restarted there`;
-  switch (service.state) {
+function whatHappens(resource: ServiceRecord, round: Round): string {
+  const [host, target] = [round.nameOf(resource.nodeId), round.nameOf(resource.targetId)];
+  const report = round.hostOf(resource)?.lrm;
+  const detailIn = (listed?: readonly { readonly sid: string; readonly detail: string }[]): string | undefined =>
+    listed?.find(({ sid }) => sid === resource.sid)?.detail;
+  const [unseen, wait, down] = [report?.unseen, report?.storageWaits, report?.down].map(detailIn);
+  if (unseen !== undefined && resource.state !== 'error')
+    return `It is assigned to ${host}, which cannot determine whether it is running (${unseen})`;
+  if (wait !== undefined && resource.state !== 'error') return `It is waiting for its storage on ${host}: ${wait}`;
+  if (down !== undefined) return `It has stopped unexpectedly on ${host} (${down}), and will be restarted there`;
+  switch (resource.state) {
     case 'request_start':
     case 'request_start_balance':
-      return service.hasVanished ? 'It is not known whether or where it is running' : 'It is waiting to be started';
+      return resource.hasVanished ? 'It is not known whether or where it is running' : 'It is waiting to be started';
     case 'started':
       if (round.input.members.size === 0) return `It was last known to be on ${host}; this node is not in a view now`;
-      if (hostOf(round, service) === undefined) return `It is assigned to ${host}, which is unreachable`;
-      return service.running ? `It is running on ${host}` : `It is being started on ${host}`;
+      if (round.hostOf(resource) === undefined) return `It is assigned to ${host}, which is unreachable`;
+      return resource.running ? `It is running on ${host}` : `It is being started on ${host}`;
     case 'request_stop':
       return `It is being stopped on ${host}`;
     case 'stopped':
@@ -138,15 +130,15 @@ function whatHappens(service: ServiceRecord, round: Round): string {
     case 'freeze':
       return `It is frozen in its current state on ${host}`;
     case 'error':
-      return failure(service, round);
+      return failure(resource, round);
     case 'ignored':
       return 'It is unmanaged, so it is not known whether it is running';
   }
 }
 
 function failure({ sid, nodeId, stopFailed }: ServiceRecord, round: Round): string {
-  const host = nameOf(round, nodeId);
-  const { retryErrors } = round.input.state.options;
+  const host = round.nameOf(nodeId);
+  const { retryErrors } = round.state.options;
   const [what, again] = stopFailed
     ? [`${host} could not stop it and may still be running it, so no other node may start it`, 'The stop']
     : [`It has failed on ${host}`, 'It'];
@@ -155,78 +147,70 @@ function failure({ sid, nodeId, stopFailed }: ServiceRecord, round: Round): stri
     : `${what}. It is left alone until 'holdfast disable ${sid}' clears the error`;
 }
 
-function past(service: ServiceRecord, round: Round): string[] {
-  const { failedNodeIds, failedMoves } = service;
-  const failed = [...new Set(failedNodeIds)].map((nodeId) => nameOf(round, nodeId)).join(', ');
-  const lines = [
-    failed === '' ? null : `It has failed on ${failed}.`,
-    failedMoves === 0 ? null : `Failed moves since the last successful one: ${failedMoves}. The next one is delayed.`,
+function past({ failedNodeIds, failedMoves }: ServiceRecord, round: Round): Line[] {
+  const failed = [...new Set(failedNodeIds)].map((nodeId) => round.nameOf(nodeId)).join(', ');
+  return [
+    failed !== '' && `It has failed on ${failed}.`,
+    failedMoves > 0 && `Failed moves since the last successful one: ${failedMoves}. The next one is delayed.`,
   ];
-  return lines.filter((line) => line !== null);
 }
 
-function future(service: ServiceRecord, round: Round, selection: NodeSelection): string[] {
-  const { order, removing, requires, after } = service;
-  const lack = whatItLacks(service, round);
-  const lines = [
-    order === null ? null : `A move to ${nameOf(round, order.nodeId)} was requested (${order.kind}).`,
-    removing ? 'It is being removed.' : null,
-    lack === null ? whereNext(service, round, selection) : `${lack}.`,
-    lack === null && service.running && wasEvacuated(service)
-      ? 'It stays on its new node for an hour after that move.'
-      : null,
-    service.stack === '' ? null : `It is part of stack:${service.stack}.`,
-    requires.length === 0 ? null : `It runs only while these resources are running: ${list(requires)}.`,
-    after.length === 0 ? null : `When it starts together with ${list(after)}, it starts last.`,
+function future(resource: ServiceRecord, round: Round, selection: NodeSelection): Line[] {
+  const { order, removing, running, stack, requires, after } = resource;
+  const lack = whatItLacks(resource, round);
+  return [
+    order && `A move to ${round.nameOf(order.nodeId)} was requested (${order.kind}).`,
+    removing && 'It is being removed.',
+    lack === null ? whereNext(resource, round, selection) : `${lack}.`,
+    lack === null && running && wasEvacuated(resource) && 'It stays on its new node for an hour after that move.',
+    stack !== '' && `It is part of stack:${stack}.`,
+    requires.length > 0 && `It runs only while these resources are running: ${list(requires)}.`,
+    after.length > 0 && `When it starts together with ${list(after)}, it starts last.`,
   ];
-  return lines.filter((line) => line !== null);
 }
 
 /** Says where the resource belongs, if it should run and its current state does not already decide that. */
-function whereNext(service: ServiceRecord, round: Round, { nodeId, reason }: NodeSelection): string | null {
-  const { state, order } = service;
-  if (!isWanted(service) || order !== null || isMoving(state) || state === 'error' || state === 'freeze') return null;
+function whereNext(resource: ServiceRecord, round: Round, { nodeId, reason }: NodeSelection): string | null {
+  const { state, order } = resource;
+  if (!isWanted(resource) || order !== null || isMoving(state) || state === 'error' || state === 'freeze') return null;
   if (round.input.members.size === 0) return null;
   if (nodeId === null) {
-    const isSaid = whyWaiting(service, round) === reason || whyBlocked(service, round) !== null;
+    const isSaid = whyWaiting(resource, round) === reason || whyBlocked(resource, round) !== null;
     return isSaid ? null : `No node can take it now, because ${reason}.`;
   }
-  if (nodeId === service.nodeId && mayRun(state))
-    return reason === service.reason ? 'It stays there.' : `It stays there: ${reason}.`;
-  return `The best node for it now is ${nameOf(round, nodeId)}: ${reason}.`;
+  if (nodeId === resource.nodeId && mayRun(state))
+    return reason === resource.reason ? 'It stays there.' : `It stays there: ${reason}.`;
+  return `The best node for it now is ${round.nameOf(nodeId)}: ${reason}.`;
 }
 
 /**
  * Returns what keeps the resource from running or stopping, as a clause that could follow "because"; null if nothing
  * does.
  */
-export function whyWaiting(service: ServiceRecord, round: Round): string | null {
-  const host = nameOf(round, service.nodeId);
-  if (service.removing && !mayRun(service.state)) return whyUnknown(service, round);
-  const notFound = whyNotFound(service, round);
+export function whyWaiting(resource: ServiceRecord, round: Round): string | null {
+  const host = round.nameOf(resource.nodeId);
+  if (resource.removing && !mayRun(resource.state)) return whyUnknown(resource, round);
+  const notFound = whyNotFound(resource, round);
   if (notFound !== null) return notFound;
-  const held = mayRun(service.state) ? round.held.get(service.sid) : undefined;
+  const held = mayRun(resource.state) ? round.held.get(resource.sid) : undefined;
   if (held !== undefined) return whyHeld(held);
-  switch (service.state) {
-    case 'request_start':
-    case 'request_start_balance':
-    case 'recovery':
-      return whyNotStarted(service, round);
+  if (seeksNode(resource.state)) return whyNotStarted(resource, round);
+  switch (resource.state) {
     case 'stopped':
-      if (service.requested !== 'started') return null;
-      if (isShutDown(round.input.state)) return shutDownReason;
-      if (awaitsItsNode(service, round)) return `the cluster is starting, and ${host} is not back yet`;
-      return lostRequirement(round.input.state, service);
+      if (resource.requested !== 'started') return null;
+      if (isShutDown(round.state)) return shutDownReason;
+      if (awaitsItsNode(resource, round)) return `the cluster is starting, and ${host} is not back yet`;
+      return round.lostRequirement(resource);
     case 'fence':
-      return whyNotFenced(service, round);
+      return whyNotFenced(resource, round);
     case 'freeze':
-      return whyFrozen(service, round);
+      return whyFrozen(resource, round);
     case 'error':
-      return whyNotReset(service, round);
+      return whyNotReset(resource, round);
     case 'migrate':
-      return `${host} is migrating it to ${nameOf(round, service.targetId)}`;
+      return `${host} is migrating it to ${round.nameOf(resource.targetId)}`;
     case 'relocate':
-      return `${host} has to stop it before ${nameOf(round, service.targetId)} can start it`;
+      return `${host} has to stop it before ${round.nameOf(resource.targetId)} can start it`;
     default:
       return null;
   }
@@ -238,38 +222,36 @@ export function whyHeld({ by, role }: HeldService): string {
     : `it requires ${by}, which is not ready yet`;
 }
 
-function whyNotStarted(service: ServiceRecord, round: Round): string | null {
+function whyNotStarted(resource: ServiceRecord, round: Round): string | null {
   const { state, unheard, electorate } = round.input;
   if (state.disarm !== null) return `the cluster is ${state.disarm.phase}`;
   if (unheard.size > 0) return 'some nodes have not reported yet';
-  const strayOn = round.strays.get(service.sid);
-  if (strayOn !== undefined && isKnownToBeStopped(service, round))
-    return `it is already running on ${nameOf(round, strayOn)}, which is not protected yet`;
-  const dependency = whyStartWaits(service, round);
+  const strayOn = round.strays.get(resource.sid);
+  if (strayOn !== undefined && isKnownToBeStopped(resource, round))
+    return `it is already running on ${round.nameOf(strayOn)}, which is not protected yet`;
+  const dependency = whyStartWaits(resource, round);
   if (dependency !== null) return dependency;
-  const { nodeId: best, reason } = selectStart(startIntent(service, round), round);
+  const { nodeId: best, reason } = selectStart(startIntent(resource, round), round);
   return best === null && electorate.nodes.length > 0 ? reason : null;
 }
 
-function whyNotFenced(service: ServiceRecord, round: Round): string {
+function whyNotFenced(resource: ServiceRecord, round: Round): string {
   const { state, silences, electorate } = round.input;
-  const lost = [service.nodeId, service.targetBootId === null ? null : service.targetId].find(
+  const lost = [resource.nodeId, resource.targetBootId === null ? null : resource.targetId].find(
     (nodeId) => nodeId !== null && !round.input.members.has(nodeId),
   );
   if (lost === undefined || lost === null) {
-    const [host, target] = [nameOf(round, service.nodeId), nameOf(round, service.targetId)];
+    const [host, target] = [round.nameOf(resource.nodeId), round.nameOf(resource.targetId)];
     return `its move was interrupted, and ${host} and ${target} have not yet reported where it is running`;
   }
   const record = state.nodes[lost];
-  const name = nameOf(round, lost);
-  if (record?.power?.phase === 'off') {
+  const name = round.nameOf(lost);
+  if (record?.power?.phase === 'off')
     return `${name} has to be fenced first, and its fence devices are powering it off`;
-  }
   if (record !== undefined && isFenced(state, lost, record.bootId))
     return `${name} is fenced, and the manager has yet to recover it`;
-  if (record?.unprotected) {
+  if (record?.unprotected)
     return `${name} had no armed watchdog when it was lost, so it cannot self-fence: ${howToProve(name)}`;
-  }
   const inMs = untilTakeoverMs(electorate, silences.get(lost) ?? [], record?.fenceBoundMs ?? 0);
   return inMs === null
     ? `${name} has to be fenced first, and too few nodes are online to do that`
@@ -277,22 +259,22 @@ function whyNotFenced(service: ServiceRecord, round: Round): string {
 }
 
 /** Says why its node does not self-fence for a resource that cannot be stopped. */
-function whyNotReset(service: ServiceRecord, round: Round): string | null {
-  if (!asksForReset(service)) return null;
+function whyNotReset(resource: ServiceRecord, round: Round): string | null {
+  if (!asksForReset(resource)) return null;
   const { members, loads, state } = round.input;
-  const host = nameOf(round, service.nodeId);
-  if (!hadItsResets(members, service.sid)) {
-    const guests = loads.get(service.nodeId ?? 0)?.otherGuests ?? 0;
+  const host = round.nameOf(resource.nodeId);
+  if (!hadItsResets(members, resource.sid)) {
+    const guests = loads.get(resource.nodeId ?? 0)?.otherGuests ?? 0;
     if (guests === 0 || !state.options.retryErrors) return null;
-    return `a reset of ${host} would kill ${counted(guests, 'unmanaged guest')}: stop or move ${plural(guests, 'it', 'them')}, or end ${service.sid} manually`;
+    return `a reset of ${host} would kill ${counted(guests, 'unmanaged guest')}: stop or move ${plural(guests, 'it', 'them')}, or end ${resource.sid} manually`;
   }
   return `it has caused two node resets within a day, and ${host} cannot stop it either: find the cause, then reboot ${host}`;
 }
 
-function whyFrozen(service: ServiceRecord, round: Round): string {
-  const { state } = round.input;
+function whyFrozen(resource: ServiceRecord, round: Round): string {
+  const { state } = round;
   if (state.disarm !== null) return `the cluster is ${state.disarm.phase}`;
   const limit = freezeLimitOf(state.options);
-  const expected = `${nameOf(round, service.nodeId)} is expected back`;
+  const expected = `${round.nameOf(resource.nodeId)} is expected back`;
   return limit === null ? expected : `${expected} within ${limit} s; after that, it fails over`;
 }

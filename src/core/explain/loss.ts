@@ -3,10 +3,8 @@
  * with enough free memory. It runs placement as if the node were already unreachable.
  */
 
-import type { ManagerInput } from '../manager/input.js';
-import { isWanted, servicesOf } from '../manager/input.js';
+import { isWanted, type ManagerInput, resourcesOf } from '../manager/input.js';
 import { placementOf } from '../manager/planner/context.js';
-import { compareSids } from '../names.js';
 import type { PlacementContext } from '../placement/context.js';
 import { selectNode } from '../placement/placement.js';
 import type { ServiceRecord } from '../state/cluster-state.js';
@@ -24,7 +22,7 @@ export interface DisplacedService {
 }
 
 /** The number of resources that one step places. With 32 nodes, each takes up to 0.1 ms. */
-const servicesPerStep = 50;
+const resourcesPerStep = 50;
 
 /**
  * Simulates the loss of one node in steps, because the agent sends no heartbeat while it computes. The result describes
@@ -41,15 +39,14 @@ export class Foresight {
   constructor(input: ManagerInput, nodeId: number) {
     const members = new Map(input.members);
     members.delete(nodeId);
-    const services = servicesOf(input);
     const placement = placementOf({ ...input, members });
-    const waiting = services.filter((service) => isDisplaced(service, nodeId));
+    const waiting = resourcesOf(input).filter((resource) => isDisplaced(resource, nodeId));
     for (const { sid } of waiting) placement.release(sid);
     const size = new Map(waiting.map(({ sid }) => [sid, placement.memoryOfSetBytes(sid)]));
     const sizeOf = ({ sid }: ServiceRecord): number => size.get(sid) ?? 0;
     const priorityOf = prioritiesOf(waiting, input.state);
     // When memory is short, the manager places the largest ones first.
-    waiting.sort((a, b) => priorityOf(b) - priorityOf(a) || sizeOf(b) - sizeOf(a) || compareSids(a.sid, b.sid));
+    waiting.sort((a, b) => priorityOf(b) - priorityOf(a) || sizeOf(b) - sizeOf(a));
     this.nodeId = nodeId;
     this.#placement = placement;
     this.#waiting = waiting;
@@ -60,7 +57,7 @@ export class Foresight {
   }
 
   step(): void {
-    for (const { sid, requires } of this.#waiting.splice(0, servicesPerStep)) {
+    for (const { sid, requires } of this.#waiting.splice(0, resourcesPerStep)) {
       const query = { sid, kind: 'start', urgency: 'down', isSticky: true } as const;
       const { nodeId, lacksMemory, reason } = selectNode(this.#placement, query);
       if (nodeId !== null) this.#placement.assign(sid, nodeId);
@@ -96,6 +93,6 @@ export function lossOf(input: ManagerInput, nodeId: number): DisplacedService[] 
 }
 
 /** A moving resource counts at its target, where it will be in a moment. */
-function isDisplaced(service: ServiceRecord, nodeId: number): boolean {
-  return (service.targetId ?? service.nodeId) === nodeId && mayRun(service.state) && isWanted(service);
+function isDisplaced(resource: ServiceRecord, nodeId: number): boolean {
+  return (resource.targetId ?? resource.nodeId) === nodeId && mayRun(resource.state) && isWanted(resource);
 }

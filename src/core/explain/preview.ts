@@ -3,14 +3,14 @@
  * node carried out each request instantly.
  */
 
-import type { ManagerInput } from '../manager/input.js';
-import { isWanted, newManagerMemory } from '../manager/input.js';
+import { isWanted, type ManagerInput, resourcesOf } from '../manager/input.js';
+import { LeaderState } from '../manager/leader.js';
 import { decide } from '../manager/manager.js';
 import { indexed } from '../manager/resource-index.js';
-import { newRound } from '../manager/round.js';
+import { Round } from '../manager/round.js';
 import { objectionToRequest } from '../manager/services/moves.js';
 import { compareSids } from '../names.js';
-import { ruleSentences } from '../placement/compiled-rules.js';
+import { addedNotes } from '../placement/compiled-rules.js';
 import type { Reason } from '../placement/filters.js';
 import type { Heartbeat, LrmResult } from '../protocol/messages.js';
 import { apply } from '../state/apply/apply.js';
@@ -68,14 +68,25 @@ export function* previewSteps(
   const input = { ...present, state: before, ...indexed(before) };
   const state = copyState(input.state);
   const moves: PreviewedMove[] = [];
-  const nextIndex = counter(state);
+  const indexes = Object.values(state.services).flatMap(({ uid, addedIndex }) => [uid, addedIndex]);
+  let lastIndex = Math.max(state.configurationIndex, state.armedIndex, state.disarm?.index ?? 0, ...indexes);
   let hasSettled = true;
   for (const commands of steps) {
     for (const command of commands) {
-      const result = apply(state, command, nextIndex());
-      if (!result.ok) return { ...nothing, refused: result.message };
+      const result = apply(state, command, ++lastIndex);
+      if (!result.ok)
+        return { refused: result.message, before: {}, after: {}, moves: [], unplaced: [], staying: [], warnings: [] };
     }
-    hasSettled = yield* playOut(input, state, nextIndex, moves);
+    for (let round = 0; round < roundsLimit; round++) {
+      const decisions = decide(inputFor(input, state));
+      hasSettled = decisions.length === 0;
+      if (hasSettled) break;
+      for (const command of decisions) {
+        const move = moveOf(state, command);
+        if (apply(state, command, ++lastIndex).ok && move !== null) moves.push(move);
+      }
+      yield;
+    }
   }
   const final = inputFor(input, state);
   const unsettled = hasSettled ? [] : ['the cluster would not settle: some resources would keep moving'];
@@ -89,37 +100,9 @@ export function* previewSteps(
   };
 }
 
-const nothing: Preview = { refused: null, before: {}, after: {}, moves: [], unplaced: [], staying: [], warnings: [] };
-
-/** Returns a counter of log indexes that no command has used yet. */
-function counter(state: ClusterState): () => number {
-  const indexes = Object.values(state.services).flatMap(({ uid, addedIndex }) => [uid, addedIndex]);
-  let last = Math.max(state.configurationIndex, state.armedIndex, state.disarm?.index ?? 0, ...indexes);
-  return () => ++last;
-}
-
-/** Runs the manager until it has nothing left to do. Returns false if it never settles. */
-function* playOut(
-  input: ManagerInput,
-  state: ClusterState,
-  nextIndex: () => number,
-  moves: PreviewedMove[],
-): Generator<undefined, boolean> {
-  for (let round = 0; round < roundsLimit; round++) {
-    const commands = decide(inputFor(input, state));
-    if (commands.length === 0) return true;
-    for (const command of commands) {
-      const move = moveOf(state, command);
-      if (apply(state, command, nextIndex()).ok && move !== null) moves.push(move);
-    }
-    yield;
-  }
-  return false;
-}
-
 /** Returns why the planner would refuse a requested move in this state, which need not be the committed one. */
 export function objectionIn(input: ManagerInput, state: ClusterState, sid: string, nodeId: number): Reason | undefined {
-  const { placement } = newRound(state === input.state ? input : inputFor(input, state));
+  const { placement } = new Round(state === input.state ? input : inputFor(input, state));
   // Moves that were requested earlier go first.
   for (const { sid: other, order } of Object.values(state.services))
     if (order !== null && other !== sid && placement.resource(other)?.occupies) placement.move(other, order.nodeId);
@@ -128,32 +111,16 @@ export function objectionIn(input: ManagerInput, state: ClusterState, sid: strin
 
 /** Returns what the leader would know if every node had done what the state asks of it. */
 function inputFor(input: ManagerInput, state: ClusterState): ManagerInput {
-  const answers = answersOf(state);
-  const heartbeatOf = (nodeId: number, heartbeat: Heartbeat): Heartbeat => ({
-    ...heartbeat,
-    commitIndex: Number.MAX_SAFE_INTEGER,
-    lrm: {
-      ...withoutProbes(heartbeat.lrm),
-      results: answers.get(nodeId) ?? [],
-      strays: heartbeat.lrm.strays.filter((sid) => mayStillBeStray(input.state, state, sid)),
-      probedThrough: Number.MAX_SAFE_INTEGER,
-      lookedThrough: Number.MAX_SAFE_INTEGER,
-      active: true,
-      mode:
-        state.disarm?.phase === 'disarmed' ? 'disarm' : heartbeat.lrm.mode === 'disarm' ? 'active' : heartbeat.lrm.mode,
-    },
-  });
-  return {
-    ...input,
-    state,
-    ...indexed(state),
-    members: new Map([...input.members].map(([nodeId, heartbeat]) => [nodeId, heartbeatOf(nodeId, heartbeat)])),
-    memory: newManagerMemory(),
-  };
-}
-
-function withoutProbes({ looking: _, ...report }: Heartbeat['lrm']): Heartbeat['lrm'] {
-  return report;
+  const [answers, all] = [answersOf(state), Number.MAX_SAFE_INTEGER];
+  const members = new Map<number, Heartbeat>();
+  for (const [nodeId, heartbeat] of input.members) {
+    const { looking: _, ...report } = heartbeat.lrm;
+    const strays = report.strays.filter((sid) => mayStillBeStray(input.state, state, sid));
+    const mode = state.disarm?.phase === 'disarmed' ? 'disarm' : report.mode === 'disarm' ? 'active' : report.mode;
+    const done = { results: answers.get(nodeId) ?? [], probedThrough: all, lookedThrough: all, active: true };
+    members.set(nodeId, { ...heartbeat, commitIndex: all, lrm: { ...report, ...done, strays, mode } });
+  }
+  return { ...input, state, ...indexed(state), members, leader: new LeaderState() };
 }
 
 /** A stray remains one until the manager assigns it to a node. */
@@ -181,14 +148,14 @@ const answerTo: { readonly [state in ServiceRecord['state']]?: LrmResult['outcom
 
 function moveOf(state: ClusterState, command: Command): PreviewedMove | null {
   if (command.type !== 'service-state') return null;
-  const service = state.services[command.sid];
-  if (service === undefined) return null;
+  const resource = state.services[command.sid];
+  if (resource === undefined) return null;
   const { sid, reason } = command;
-  const [at, to] = [nameIn(state, service.nodeId), nameIn(state, command.targetId)];
+  const [at, to] = [nameIn(state, resource.nodeId), nameIn(state, command.targetId)];
   if (command.state === 'request_stop') return { sid, from: at, to: null, how: 'stop', reason };
   if (command.state === 'migrate' || command.state === 'relocate')
     return { sid, from: at, to, how: command.state, reason };
-  const starts = command.state === 'started' && (seeksNode(service.state) || service.state === 'freeze');
+  const starts = command.state === 'started' && (seeksNode(resource.state) || resource.state === 'freeze');
   return starts ? { sid, from: null, to: nameIn(state, command.nodeId), how: 'start', reason } : null;
 }
 
@@ -210,30 +177,25 @@ function changesOf(old: ClusterState, now: ClusterState): Pick<Preview, 'before'
 }
 
 function unplacedOf(input: ManagerInput): Preview['unplaced'] {
-  const round = newRound(input);
-  return Object.values(input.state.services)
-    .filter((service) => isWanted(service) && (seeksNode(service.state) || service.state === 'stopped'))
-    .sort((a, b) => compareSids(a.sid, b.sid))
-    .map((service) => ({ sid: service.sid, reason: whyWaiting(service, round) ?? 'it is about to be started' }));
+  const round = new Round(input);
+  return resourcesOf(input)
+    .filter((resource) => isWanted(resource) && (seeksNode(resource.state) || resource.state === 'stopped'))
+    .map((resource) => ({ sid: resource.sid, reason: whyWaiting(resource, round) ?? 'it is about to be started' }));
 }
 
 function newlyBlocked(before: ManagerInput, after: ManagerInput): Preview['staying'] {
-  const known = new Set([...blockedResources(newRound(before)).values()].flat().map(({ sid, reason }) => sid + reason));
-  return [...blockedResources(newRound(after))].flatMap(([nodeId, services]) =>
+  const known = new Set(
+    [...blockedResources(new Round(before)).values()].flat().map(({ sid, reason }) => sid + reason),
+  );
+  return [...blockedResources(new Round(after))].flatMap(([nodeId, services]) =>
     services
       .filter(({ sid, reason }) => !known.has(sid + reason))
-      .map((service) => ({ ...service, node: nameIn(after.state, nodeId) ?? '' })),
+      .map((resource) => ({ ...resource, node: nameIn(after.state, nodeId) ?? '' })),
   );
 }
 
-function warningsOf(before: ManagerInput, after: ManagerInput): string[] {
-  const known = new Set(
-    [...before.rules.dropped, ...before.rules.warnings].map(({ ruleId, reason }) => `${ruleId} ${reason}`),
-  );
-  const fresh = [...after.rules.dropped, ...after.rules.warnings].filter(
-    ({ ruleId, reason }) => !known.has(`${ruleId} ${reason}`),
-  );
-  const unheard =
-    before.unheard.size === 0 ? [] : ['some nodes have not reported yet, so it is not known what they are running'];
-  return [...ruleSentences(fresh), ...unheard];
+function warningsOf({ rules: was, unheard }: ManagerInput, { rules: is }: ManagerInput): string[] {
+  const notes = addedNotes([...was.dropped, ...was.warnings], [...is.dropped, ...is.warnings]);
+  const unknown = 'some nodes have not reported yet, so it is not known what they are running';
+  return unheard.size === 0 ? notes : [...notes, unknown];
 }

@@ -4,16 +4,13 @@
  * moves at once, and counts resources where their loads are unknown.
  */
 
-import type { ManagerInput } from '../manager/input.js';
-import { isWanted, movesLive, servicesOf } from '../manager/input.js';
-import { hostOf, newRound, type Round } from '../manager/round.js';
-import { compareSids, compareText } from '../names.js';
-import type { RunningSet } from '../placement/balancing.js';
-import { runningSets } from '../placement/balancing.js';
-import type { PlacementNode } from '../placement/context.js';
-import { sizeOf } from '../placement/context.js';
+import { isWanted, type ManagerInput, movesLive, resourcesOf } from '../manager/input.js';
+import { Round } from '../manager/round.js';
+import { compareSids } from '../names.js';
+import { type RunningSet, runningSets } from '../placement/balancing.js';
+import { type PlacementNode, sizeOf } from '../placement/context.js';
 import { vetoOf } from '../placement/objections.js';
-import type { ServiceRecord } from '../state/cluster-state.js';
+import { loadOf } from '../placement/scores.js';
 
 export interface SpreadMove {
   /** A rule keeps the others on the same node as the first one, so they move too. */
@@ -46,7 +43,7 @@ interface Unit extends Omit<RunningSet, 'targets'> {
 }
 
 interface Measure {
-  readonly unit: 'services' | 'load';
+  readonly unit: 'resources' | 'load';
   /** The load of each node now, by node id. It changes with each planned move. */
   readonly loads: Map<number, number>;
   /** The smallest gain that justifies a move, as a share of the spread between the nodes. */
@@ -59,11 +56,11 @@ const maxMoves = 100;
 
 /** @param interrupts also moves resources that cannot migrate live */
 export function planSpread(input: ManagerInput, interrupts: boolean): Spread {
-  const round = newRound(input);
+  const round = new Round(input);
   const { placement } = round;
   const units = unitsOf(round, interrupts);
   const measure = measureOf(round);
-  const counts = new Map(placement.available.map(({ nodeId }) => [nodeId, placement.usage.services(nodeId)]));
+  const counts = new Map(placement.available.map(({ nodeId }) => [nodeId, placement.usage.resources(nodeId)]));
   const before = new Map(counts);
   const moved = new Map<Unit, SpreadMove>();
   while (moved.size < maxMoves) {
@@ -72,8 +69,10 @@ export function planSpread(input: ManagerInput, interrupts: boolean): Spread {
     if (best === null) break;
     const { unit, target } = best;
     moved.set(unit, describe(unit, target, measure));
-    shift(measure.loads, unit, target, (node) => measure.weight(unit, node));
-    shift(counts, unit, target, () => unit.sids.length);
+    for (const [node, sign] of [[unit.source, -1] as const, [target, 1] as const]) {
+      measure.loads.set(node.nodeId, loadAt(node, measure) + sign * measure.weight(unit, node));
+      counts.set(node.nodeId, (counts.get(node.nodeId) ?? 0) + sign * unit.sids.length);
+    }
     // Later moves take this one into account.
     for (const sid of unit.sids) placement.move(sid, target.nodeId);
   }
@@ -87,24 +86,14 @@ export function planSpread(input: ManagerInput, interrupts: boolean): Spread {
   };
 }
 
-function shift(
-  loads: Map<number, number>,
-  unit: Unit,
-  to: PlacementNode,
-  weight: (node: PlacementNode) => number,
-): void {
-  loads.set(unit.source.nodeId, (loads.get(unit.source.nodeId) ?? 0) - weight(unit.source));
-  loads.set(to.nodeId, (loads.get(to.nodeId) ?? 0) + weight(to));
+function loadAt({ nodeId }: PlacementNode, { loads }: Measure): number {
+  return loads.get(nodeId) ?? 0;
 }
 
-function describe({ sids, source, isLive }: Unit, target: PlacementNode, { loads, unit }: Measure): SpreadMove {
-  const shown = (nodeId: number): string => {
-    const load = loads.get(nodeId) ?? 0;
-    return unit === 'services' ? String(load) : `${Math.round(load * 100)} %`;
-  };
-  const [from, to] = [shown(source.nodeId), shown(target.nodeId)];
-  const what = unit === 'services' ? 'resources' : 'load';
-  const reason = `${source.name} has ${from} ${what}, and ${target.name} has ${to}`;
+function describe({ sids, source, isLive }: Unit, target: PlacementNode, measure: Measure): SpreadMove {
+  const shown = (node: PlacementNode): string =>
+    measure.unit === 'resources' ? `${loadAt(node, measure)}` : `${Math.round(loadAt(node, measure) * 100)} %`;
+  const reason = `${source.name} has ${shown(source)} ${measure.unit}, and ${target.name} has ${shown(target)}`;
   return { sids, from: source.name, to: target.name, isLive, reason };
 }
 
@@ -112,45 +101,31 @@ function describe({ sids, source, isLive }: Unit, target: PlacementNode, { loads
 
 function unitsOf(round: Round, interrupts: boolean): Unit[] {
   const units = runningSets(round.placement).flatMap((set): Unit[] => {
-    const members = set.sids.flatMap((sid) => round.input.state.services[sid] ?? []);
+    const members = round.recordsOf(set.sids);
     if (!members.every((member) => member.order === null && isWanted(member))) return [];
-    const isLive = members.every((member) => movesLive(member, hostOf(round, member)));
-    const obstacle = obstacleTo(members, isLive || interrupts);
+    const isLive = members.every((member) => movesLive(member, round.hostOf(member)));
+    const interruption = isLive || interrupts ? null : 'it would be interrupted, which needs --interrupt';
+    const obstacle = members.every(({ autoRebalance }) => autoRebalance) ? interruption : 'it has auto-rebalance=0';
     return [{ ...set, sids: set.sids.toSorted(compareSids), targets: new Set(set.targets), isLive, obstacle }];
   });
   return units.sort((a, b) => Number(b.isLive) - Number(a.isLive) || compareSids(a.sids[0] ?? '', b.sids[0] ?? ''));
 }
 
-function obstacleTo(services: readonly ServiceRecord[], mayMove: boolean): string | null {
-  if (services.some(({ autoRebalance }) => !autoRebalance)) return 'it has auto-rebalance=0';
-  return mayMove ? null : 'it would be interrupted, which needs --interrupt';
-}
-
 // ---- what a move is worth ----
 
-function measureOf({ placement, input }: Round): Measure {
-  const services = servicesOf(input);
-  const { usage, scheduling, available } = placement;
-  const running = services.filter(({ state }) => state === 'started');
-  const isKnown = running.every(({ sid }) => sizeOf(placement.resource(sid)) > 0);
-  if (scheduling === 'basic' || !usage.known || !isKnown) {
-    const loads = new Map(available.map(({ nodeId }) => [nodeId, usage.services(nodeId)]));
-    return { unit: 'services', loads, margin: 0, weight: ({ sids }) => sids.length };
-  }
-  const share = (cpus: number, memoryBytes: number, { load }: PlacementNode): number =>
-    (cpus / (load?.cpus ?? 1) + memoryBytes / (load?.memoryBytes ?? 1)) / 2;
-  const loads = new Map(
-    available.map((node) => {
-      const used = usage.nodes.find(({ nodeId }) => nodeId === node.nodeId);
-      return [node.nodeId, share(used?.cpus ?? 0, used?.memoryBytes ?? 0, node)];
-    }),
+function measureOf({ placement, input, state }: Round): Measure {
+  const { usage, scheduling } = placement;
+  const isKnown = resourcesOf(input).every(
+    (each) => each.state !== 'started' || sizeOf(placement.resource(each.sid)) > 0,
   );
-  return {
-    unit: 'load',
-    loads,
-    margin: input.state.options.autoRebalanceMargin,
-    weight: ({ cpus, memoryBytes }, node) => share(cpus, memoryBytes, node),
-  };
+  if (scheduling === 'basic' || !usage.known || !isKnown) {
+    const loads = new Map(usage.nodes.map(({ nodeId, resources }) => [nodeId, resources]));
+    return { unit: 'resources', loads, margin: 0, weight: ({ sids }) => sids.length };
+  }
+  const weight: Measure['weight'] = ({ cpus, memoryBytes }, { load }) =>
+    loadOf({ cpus, memoryBytes, maxCpus: load?.cpus ?? 1, maxMemoryBytes: load?.memoryBytes ?? 1 });
+  const loads = new Map(usage.nodes.map((node) => [node.nodeId, loadOf(node)]));
+  return { unit: 'load', loads, margin: state.options.autoRebalanceMargin, weight };
 }
 
 /**
@@ -158,8 +133,7 @@ function measureOf({ placement, input }: Round): Measure {
  * squared loads, so a series of moves terminates.
  */
 function gainOf(unit: Unit, target: PlacementNode, measure: Measure): number {
-  const source = measure.loads.get(unit.source.nodeId) ?? 0;
-  const there = measure.loads.get(target.nodeId) ?? 0;
+  const [source, there] = [loadAt(unit.source, measure), loadAt(target, measure)];
   const left = source - measure.weight(unit, unit.source);
   const joined = there + measure.weight(unit, target);
   const squares = source ** 2 + there ** 2;
@@ -173,13 +147,9 @@ function gainOf(unit: Unit, target: PlacementNode, measure: Measure): number {
  * Returns the best move from the busiest node to the least busy one for which any move exists. On a tie, the first unit
  * wins.
  */
-function bestMove(
-  units: readonly Unit[],
-  available: readonly PlacementNode[],
-  measure: Measure,
-): { readonly unit: Unit; readonly target: PlacementNode } | null {
-  const loadAt = ({ nodeId }: PlacementNode): number => measure.loads.get(nodeId) ?? 0;
-  const emptiestFirst = [...available].sort((a, b) => loadAt(a) - loadAt(b) || compareText(a.name, b.name));
+function bestMove(units: readonly Unit[], available: readonly PlacementNode[], measure: Measure) {
+  // The nodes are sorted by name, and the sort is stable.
+  const emptiestFirst = available.toSorted((a, b) => loadAt(a, measure) - loadAt(b, measure));
   for (const source of emptiestFirst.toReversed()) {
     const here = units.filter((unit) => unit.source === source);
     for (const target of emptiestFirst) {

@@ -4,6 +4,7 @@
  * that against a full pass.
  */
 
+import type { PlacementNode } from '../placement/context.js';
 import type { ServiceRecord } from '../state/cluster-state.js';
 import { seeksNode } from '../state/service-states.js';
 import type { ManagerInput } from './input.js';
@@ -13,23 +14,21 @@ import type { Round } from './round.js';
 const sweepMs = 60_000;
 
 export function agendaOf(round: Round): readonly ServiceRecord[] {
-  const { input, pending, placement, calmBoots } = round;
-  const { index, state, memory } = input;
-  const last = memory.agenda;
-  const isAll = index.changed === 'all' || circumstancesOf(round) !== last?.circumstances;
-  const changed =
-    isAll || index.changed === 'all' ? index.order.filter((sid) => !runsAnywhere(sid, input)) : index.changed;
-  const causes = new Set([...changed, ...index.pending, ...(last?.awake ?? []), ...reported(round)]);
+  const { input, state, pending, placement, steadyBoots } = round;
+  const { index, leader, rules, nowMs } = input;
+  const known = circumstancesOf(round) === leader.agenda?.circumstances ? index.changed : 'all';
+  const changed = known === 'all' ? index.order.filter((sid) => !runsAnywhere(sid, input)) : known;
+  const causes = new Set([...changed, ...index.pending, ...(leader.agenda?.awake ?? []), ...reported(round)]);
   for (const [nodeId, boots] of index.resting) {
-    const isSteady = calmBoots.has(nodeId) && placement.node(nodeId)?.unavailable === null;
+    const steadyBoot = placement.node(nodeId)?.unavailable === null ? steadyBoots.get(nodeId) : undefined;
     for (const [bootId, sids] of boots)
-      if (!isSteady || (bootId !== null && bootId !== calmBoots.get(nodeId))) for (const sid of sids) causes.add(sid);
+      if (steadyBoot === undefined || (bootId ?? steadyBoot) !== steadyBoot) for (const sid of sids) causes.add(sid);
   }
   const all = withNeighbours(causes, round);
   // A chain of moves may make room for it.
-  if (pending.some(({ sid, state }) => seeksNode(state) && input.rules.sets.get(sid)?.antiAffinities.length))
-    for (const sid of input.rules.sets.keys()) all.add(sid);
-  for (const sid of swept(index.order, last?.atMs ?? input.nowMs, input.nowMs)) all.add(sid);
+  if (pending.some((each) => seeksNode(each.state) && rules.sets.get(each.sid)?.antiAffinities.length))
+    for (const sid of rules.sets.keys()) all.add(sid);
+  for (const sid of swept(index.order, leader.agenda?.atMs ?? nowMs, nowMs)) all.add(sid);
   return index.sorted(state, all);
 }
 
@@ -50,22 +49,18 @@ function swept(order: readonly string[], fromMs: number, toMs: number): readonly
 
 /** Takes note that a round has been through its agenda. */
 export function closeAgenda(round: Round): void {
-  const { index, memory, nowMs } = round.input;
-  memory.agenda = {
-    awake: new Set([...round.awake, ...reported(round)]),
-    circumstances: circumstancesOf(round),
-    atMs: nowMs,
-  };
+  const { index, leader, nowMs: atMs } = round.input;
+  const awake = new Set([...round.awake, ...reported(round)]);
+  leader.agenda = { awake, circumstances: circumstancesOf(round), atMs };
   index.changed = new Set();
 }
 
 /** Everything outside the log on which the next step of any resource may depend. */
-function circumstancesOf({ input: { memory, usableVersion, unheard, members }, placement, calmBoots }: Round): string {
-  const nodes = placement.nodes.map(
-    ({ nodeId, unavailable }) =>
-      `${nodeId} ${unavailable === null} ${calmBoots.get(nodeId)} ${members.get(nodeId)?.lrm.leaving}`,
-  );
-  return `${memory.leaderId} ${memory.epoch} ${usableVersion} ${unheard.size} ${nodes}`;
+function circumstancesOf({ input, placement, steadyBoots }: Round): string {
+  const { leader, usableVersion, unheard, members } = input;
+  const conditionOf = ({ nodeId, unavailable }: PlacementNode): string =>
+    `${nodeId} ${unavailable === null} ${steadyBoots.get(nodeId)} ${members.get(nodeId)?.lrm.leaving}`;
+  return `${leader.leaderId} ${leader.epoch} ${usableVersion} ${unheard.size} ${placement.nodes.map(conditionOf)}`;
 }
 
 function reported({ answers, down, held, strays, remains }: Round): string[] {

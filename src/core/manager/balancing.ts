@@ -1,23 +1,21 @@
 /** Automatic balancing: one move at a time, once the imbalance has persisted and while nothing else starts or moves. */
 
 import { findMove, imbalance } from '../placement/balancing.js';
+import type { ServiceRecord } from '../state/cluster-state.js';
 import { needsFencing, seeksNode } from '../state/service-states.js';
 import type { Intent } from './planner/intents.js';
 import type { Round } from './round.js';
 
 export function balancingIntents(round: Round): Intent[] {
-  const { state, memory, nowMs } = round.input;
+  const { state, leader, nowMs } = round.input;
   const { options } = state;
-  if (!options.autoRebalance || options.scheduler === 'basic' || isAnythingUnderWay(round)) return [];
+  if (!options.autoRebalance || options.scheduler === 'basic' || round.pending.some(isUnderWay)) return [];
   if (options.scheduler === 'dynamic' && !areLoadsCurrent(round)) return [];
-  const now = imbalance(round.placement);
-  if (now === null || now <= options.autoRebalanceThreshold) {
-    memory.imbalancedSinceMs = null;
-    return [];
-  }
-  memory.imbalancedSinceMs ??= nowMs;
-  if (nowMs - memory.imbalancedSinceMs < options.autoRebalanceHoldS * 1_000) return [];
-  memory.imbalancedSinceMs = null;
+  const isImbalanced = (imbalance(round.placement) ?? 0) > options.autoRebalanceThreshold;
+  const lastsMs = leader.inOffice.ageMs('imbalance', isImbalanced, nowMs);
+  if (!isImbalanced || lastsMs < options.autoRebalanceHoldS * 1_000) return [];
+  // The next move waits as long again.
+  leader.inOffice.ageMs('imbalance', false, nowMs);
   const move = findMove(round.placement, options.autoRebalanceMethod, options.autoRebalanceMargin);
   const resource = state.services[move?.sids[0] ?? ''];
   if (move === null || resource === undefined) return [];
@@ -25,15 +23,10 @@ export function balancingIntents(round: Round): Intent[] {
 }
 
 /** True if every node has measured its load since a resource last started, stopped or moved anywhere. */
-function areLoadsCurrent({ input, placement }: Round): boolean {
-  return placement.available.every(({ nodeId }) => {
-    const report = input.loads.get(nodeId);
-    return report !== undefined && report.sinceIndex >= input.state.placedIndex;
-  });
+function areLoadsCurrent({ input: { loads }, state, placement }: Round): boolean {
+  return placement.available.every(({ nodeId }) => (loads.get(nodeId)?.sinceIndex ?? -1) >= state.placedIndex);
 }
 
-function isAnythingUnderWay({ pending }: Round): boolean {
-  return pending.some(({ state, running }) =>
-    state === 'started' ? !running : seeksNode(state) || needsFencing(state),
-  );
+function isUnderWay({ state, running }: ServiceRecord): boolean {
+  return state === 'started' ? !running : seeksNode(state) || needsFencing(state);
 }

@@ -3,16 +3,16 @@
  * starts after it. Lost nodes, moves in progress and failed stops take their usual course in services/services.ts.
  */
 
+import type { Heartbeat } from '../protocol/messages.js';
 import { type ClusterShutdown, shutDownReason, tookPart } from '../state/cluster-shutdown.js';
 import type { Command, ServiceRecord } from '../state/cluster-state.js';
 import { levelsBelow } from '../state/dependencies.js';
 import { needsFencing } from '../state/service-states.js';
-import type { ManagerInput } from './input.js';
-import { ageInViewMs, servicesOf } from './input.js';
-import type { Step } from './planner/intents.js';
-import { isIntent } from './planner/intents.js';
-import { answerOfHost, awaitsDependants, hostOf, nodeOf, type Round, transition } from './round.js';
+import { type ManagerInput, resourcesOf } from './input.js';
+import { isIntent, type Step } from './planner/intents.js';
+import type { Round } from './round.js';
 import { nextStep } from './services/services.js';
+import { transition } from './transitions.js';
 
 /** A forced stop, and the commit of its result, take less than this. */
 export const pastDeadlineMs = 10_000;
@@ -24,11 +24,11 @@ const releaseMs = 30_000;
 export function decideShutdown(round: Round, shutdown: ClusterShutdown): Command[] {
   if (shutdown.autoStart && hasPowerReturned(round.input))
     return [{ type: 'cluster-start', nodeWaitS: shutdown.nodeWaitS }];
-  const all = servicesOf(round.input);
-  const pending = all.filter((service) => isPending(service, round));
-  const ordered = { ...round, dependantsOf: successorsOf(inTime(pending, shutdown, round), round) };
-  for (const service of all) {
-    const command = round.decided.has(service.sid) ? null : nextStop(service, ordered);
+  const all = resourcesOf(round.input);
+  const pending = all.filter((resource) => isPending(resource, round));
+  round.dependantsOf = successorsOf(inTime(pending, shutdown, round), round);
+  for (const resource of all) {
+    const command = round.decided.has(resource.sid) ? null : nextStop(resource, round);
     // Nothing starts or moves any more.
     if (command !== null && !isIntent(command)) round.commands.push(command);
   }
@@ -51,57 +51,54 @@ function hasPowerReturned({ state, members, unheard, witnessIds }: ManagerInput)
 }
 
 /** True if the resource may still be running, and waiting will change that. */
-export function isPending(service: ServiceRecord, round: Round): boolean {
-  const { memory, nowMs, leaseMsOf } = round.input;
-  if (service.state === 'freeze') return hostOf(round, service) !== undefined;
-  if (!needsFencing(service.state)) return false;
-  if (hostOf(round, service) !== undefined)
-    return service.state !== 'request_stop' || answerOfHost(round, service)?.outcome !== 'error';
+export function isPending(resource: ServiceRecord, round: Round): boolean {
+  if (resource.state === 'freeze') return round.hostOf(resource) !== undefined;
+  if (!needsFencing(resource.state)) return false;
+  if (round.hostOf(resource) !== undefined)
+    return resource.state !== 'request_stop' || round.answerOfHost(resource)?.outcome !== 'error';
   // Its node may come back for as long as its lease lasts.
-  const node = nodeOf(round, service.nodeId);
-  return service.state !== 'fence' && node !== undefined && ageInViewMs(memory, service, nowMs) < leaseMsOf(node);
+  const node = round.nodeOf(resource.nodeId);
+  return resource.state !== 'fence' && node !== undefined && round.ageInViewMs(resource) < round.input.leaseMsOf(node);
 }
 
 /** Returns those that have not used up their share of the deadline. A stop that hangs cannot be forced. */
 function inTime(pending: readonly ServiceRecord[], { deadlineS }: ClusterShutdown, { input }: Round) {
   if (deadlineS === null) return pending;
   const { state, shutdownAgeMs = 0 } = input;
-  const below = levelsBelow(state, servicesOf(input));
+  const below = levelsBelow(state, resourcesOf(input));
   const levels = 1 + Math.max(0, ...below.values());
   const endMs = ({ sid }: ServiceRecord): number => (1 - (below.get(sid) ?? 0) / levels) * deadlineS * 1_000;
-  return pending.filter((service) => shutdownAgeMs < endMs(service) + forcingMs);
+  return pending.filter((resource) => shutdownAgeMs < endMs(resource) + forcingMs);
 }
 
 /** Returns, for each resource, a pending one that has to stop before it. */
 function successorsOf(pending: readonly ServiceRecord[], { input }: Round): Round['dependantsOf'] {
   const successors = new Map<string, ServiceRecord[]>();
   // The loop also visits what it adds, each resource once.
-  const open = pending.map((service) => ({ service, awaited: service }));
-  for (const { service, awaited } of open) {
-    for (const sid of [...service.requires, ...service.after]) {
+  const open = pending.map((resource) => ({ resource, awaited: resource }));
+  for (const { resource, awaited } of open) {
+    for (const sid of [...resource.requires, ...resource.after]) {
       const predecessor = input.state.services[sid];
       if (predecessor === undefined || successors.has(sid)) continue;
       successors.set(sid, [awaited]);
-      open.push({ service: predecessor, awaited });
+      open.push({ resource: predecessor, awaited });
     }
   }
   return (sid) => successors.get(sid) ?? [];
 }
 
-function nextStop(service: ServiceRecord, round: Round): Step {
-  const { state, nodeId } = service;
+function nextStop(resource: ServiceRecord, round: Round): Step {
+  const { state, nodeId } = resource;
   // These end in `started` or `recovery`, from where the resource is stopped when it is its turn.
-  if (state === 'migrate' || state === 'fence') return nextStep(service, round);
+  if (state === 'migrate' || state === 'fence') return nextStep(resource, round);
   if (state === 'freeze') {
-    const isBack = round.input.members.has(nodeId ?? 0) && nodeOf(round, nodeId)?.state === 'online';
-    return isBack && !awaitsDependants(service, round)
-      ? transition(service, 'request_stop', nodeId, shutDownReason)
-      : null;
+    const isBack = round.input.members.has(nodeId ?? 0) && round.nodeOf(nodeId)?.state === 'online';
+    return isBack && !round.awaitsDependants(resource) ? transition(resource, 'request_stop', shutDownReason) : null;
   }
-  if (service.requested !== 'started' && service.requested !== 'stopped') return nextStep(service, round);
+  if (resource.requested !== 'started' && resource.requested !== 'stopped') return nextStep(resource, round);
   // A disabled resource is stopped, and keeps its node whatever happens to that.
-  const command = nextStep({ ...service, requested: 'disabled' }, round);
-  if (isIntent(command) || command?.type !== 'service-state' || state === 'request_stop' || service.removing)
+  const command = nextStep({ ...resource, requested: 'disabled' }, round);
+  if (isIntent(command) || command?.type !== 'service-state' || state === 'request_stop' || resource.removing)
     return command;
   const isStop = command.state === 'request_stop' || (command.state === 'stopped' && state !== 'stopped');
   return isStop ? { ...command, reason: shutDownReason } : command;
@@ -109,14 +106,11 @@ function nextStop(service: ServiceRecord, round: Round): Step {
 
 /** True once nothing is left to stop, and the members have released their watchdogs or cannot. */
 function areNodesReady(isSettled: boolean, { index }: ClusterShutdown, { input }: Round): boolean {
-  const { memory, members, unheard, nowMs } = input;
-  memory.settledSinceMs = isSettled && unheard.size === 0 ? (memory.settledSinceMs ?? nowMs) : null;
-  if (memory.settledSinceMs === null) return false;
-  const stuckIds = new Set(
-    servicesOf(input).flatMap((each) => (each.stopFailed || needsFencing(each.state) ? each.nodeId : [])),
-  );
-  const areReleased = [...members].every(
-    ([nodeId, { lrm, commitIndex }]) => commitIndex >= index && (stuckIds.has(nodeId) || (lrm.empty && !lrm.active)),
-  );
-  return areReleased || nowMs - memory.settledSinceMs >= releaseMs;
+  const { leader, members, unheard, nowMs } = input;
+  const settledMs = leader.inView.ageMs('shutdown', isSettled && unheard.size === 0, nowMs);
+  if (!isSettled || unheard.size > 0) return false;
+  const stuck = resourcesOf(input).filter(({ stopFailed, state }) => stopFailed || needsFencing(state));
+  const isReleased = ([nodeId, { lrm, commitIndex }]: [number, Heartbeat]): boolean =>
+    commitIndex >= index && ((lrm.empty && !lrm.active) || stuck.some((resource) => resource.nodeId === nodeId));
+  return [...members].every(isReleased) || settledMs >= releaseMs;
 }

@@ -3,8 +3,9 @@
 import { type BugContext, contain } from '../protocol/bugs.js';
 import { type ClusterState, type Command, provedDead, type ServiceRecord } from '../state/cluster-state.js';
 import { needsFencing } from '../state/service-states.js';
+import { letGo } from './disarm.js';
 import type { ManagerInput } from './input.js';
-import { commandsPerRound, decide, letGo } from './manager.js';
+import { commandsPerRound, decide } from './manager.js';
 import { decideNodes } from './nodes.js';
 
 /** One for the resources that throw, one for each later step of a round, and one that succeeds. */
@@ -38,11 +39,11 @@ export function decideContained(state: ClusterState, inputOf: () => ManagerInput
 /** Disarms without waiting for the resources about which nothing can be decided. It needs no placement. */
 export function disarmDespite(state: ClusterState, isSkipped: (sid: string) => boolean): Command[] {
   if (state.disarm?.phase !== 'disarming') return [];
-  const services = Object.values(state.services).filter(({ nodeId, bootId }) => !provedDead(state, nodeId, bootId));
+  const resources = Object.values(state.services).filter(({ nodeId, bootId }) => !provedDead(state, nodeId, bootId));
   // As in an ordinary disarm, nothing could prove an unreachable node dead afterwards.
-  const isAwaited = (service: ServiceRecord): boolean =>
-    needsFencing(service.state) &&
-    (state.nodes[service.nodeId ?? 0]?.state !== 'online' ||
-      (!isSkipped(service.sid) && !(service.state === 'started' && service.running)));
-  return services.some(isAwaited) ? [] : letGo(services, state.disarm);
+  const isAwaited = (resource: ServiceRecord): boolean =>
+    needsFencing(resource.state) &&
+    (state.nodes[resource.nodeId ?? 0]?.state !== 'online' ||
+      (!isSkipped(resource.sid) && !(resource.state === 'started' && resource.running)));
+  return resources.some(isAwaited) ? [] : letGo(resources, state.disarm).slice(0, commandsPerRound);
 }

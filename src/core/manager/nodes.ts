@@ -13,15 +13,8 @@
 import { mayDeclareFenced, untilTakeoverMs } from '../fencing/takeover.js';
 import type { Heartbeat } from '../protocol/messages.js';
 import { isMentioned } from '../state/apply/nodes.js';
-import {
-  type Command,
-  holdersOf,
-  isFenced,
-  isSameHost,
-  isWaitedFor,
-  type NodeRecord,
-  provedDead,
-} from '../state/cluster-state.js';
+import type { ClusterState, Command, NodeRecord } from '../state/cluster-state.js';
+import { holdersOf, isFenced, isSameHost, isWaitedFor, provedDead } from '../state/cluster-state.js';
 import { isVoter, nodeName } from '../state/electorate.js';
 import { powerFencingLimitMs, presenceOf } from './fence-devices.js';
 import type { ManagerInput } from './input.js';
@@ -76,21 +69,14 @@ function presentNodes(input: ManagerInput): Command[] {
  * True if the node knows every managed resource. Its report that it runs nothing does not cover a resource that was
  * added later, which may have been left running there.
  */
-function knowsAllManaged(
-  { commitIndex }: Pick<Heartbeat, 'commitIndex'>,
-  { services }: ManagerInput['state'],
-): boolean {
+function knowsAllManaged({ commitIndex }: Heartbeat, { services }: ClusterState): boolean {
   return Object.values(services).every(({ state, addedIndex }) => state === 'ignored' || addedIndex <= commitIndex);
 }
 
 /** A resource that was added later and runs elsewhere was started with a proof of its own. */
-function coversAll(
-  { commitIndex }: { readonly commitIndex: number },
-  nodeId: number,
-  { state }: ManagerInput,
-): boolean {
+function coversAll(commitIndex: number, nodeId: number, { state }: ManagerInput): boolean {
   const later = Object.values(state.services).filter(({ addedIndex }) => addedIndex > commitIndex);
-  return later.every((service) => service.state === 'ignored' || (service.running && service.nodeId !== nodeId));
+  return later.every((resource) => resource.state === 'ignored' || (resource.running && resource.nodeId !== nodeId));
 }
 
 /** True if the node no longer runs anything without its watchdog, and knows that the cluster is armed. */
@@ -103,7 +89,7 @@ function isProtectedAgain(known: NodeRecord, { lrm, commitIndex }: Heartbeat, { 
  * True if the node has probed every resource that the disarm left alone. Until then it reports being empty even if it
  * runs one of them.
  */
-function hasProbedAll({ services }: ManagerInput['state'], commitIndex: number): boolean {
+function hasProbedAll({ services }: ClusterState, commitIndex: number): boolean {
   return Object.values(services).every(
     ({ requested, state, addedIndex }) => requested === 'ignored' || (state !== 'ignored' && addedIndex <= commitIndex),
   );
@@ -149,9 +135,9 @@ function isOverdue({ nodeId, fenceBoundMs }: NodeRecord, { electorate, silences 
 function absentNode(node: NodeRecord, isHolder: boolean, input: ManagerInput): Command | null {
   const { nodeId, bootId } = node;
   if (node.state === 'online') return { type: 'node-state', nodeId, state: 'unknown' };
-  if (!isHolder) return withoutServices(node, input);
+  if (!isHolder) return withoutResources(node, input);
   const withdrawal = input.withdrawn.get(nodeId);
-  if (withdrawal?.bootId === bootId && coversAll(withdrawal, nodeId, input)) {
+  if (withdrawal?.bootId === bootId && coversAll(withdrawal.commitIndex, nodeId, input)) {
     return { type: 'node-released', nodeId, bootId };
   }
   const mayBePowerFenced = node.power === undefined && powerFencingLimitMs(node, input) !== null;
@@ -169,11 +155,10 @@ function absentNode(node: NodeRecord, isHolder: boolean, input: ManagerInput): C
 }
 
 /** A node that is no longer in corosync's node list is `gone`, and an hour later it is forgotten. */
-function withoutServices({ nodeId, state }: NodeRecord, input: ManagerInput): Command | null {
-  const { electorate, memory, nowMs } = input;
+function withoutResources({ nodeId, bootId, state }: NodeRecord, input: ManagerInput): Command | null {
+  const { electorate, leader, nowMs } = input;
   if (isVoter(electorate, nodeId)) return null;
   if (state !== 'gone') return { type: 'node-state', nodeId, state: 'gone' };
-  const sinceMs = memory.goneSinceMs.get(nodeId) ?? nowMs;
-  memory.goneSinceMs.set(nodeId, sinceMs);
-  return nowMs - sinceMs >= forgetGoneMs && !isMentioned(input.state, nodeId) ? { type: 'node-forget', nodeId } : null;
+  const goneMs = leader.inOffice.ageMs(`gone ${nodeId}`, bootId, nowMs);
+  return goneMs >= forgetGoneMs && !isMentioned(input.state, nodeId) ? { type: 'node-forget', nodeId } : null;
 }

@@ -5,9 +5,8 @@
 
 import { compareSids } from '../names.js';
 import { compileRules } from '../placement/compiled-rules.js';
-import type { CompiledRules } from '../placement/rules.js';
-import { hasOwnRules } from '../placement/rules.js';
-import { Tallies } from '../placement/tallies.js';
+import { type CompiledRules, hasOwnRules } from '../placement/rules.js';
+import type { Tally } from '../placement/tallies.js';
 import type { Entry } from '../protocol/messages.js';
 import type { ClusterState, ServiceRecord } from '../state/cluster-state.js';
 
@@ -23,7 +22,7 @@ export class ResourceIndex {
   /** The managed resources at rest, by node and by the boot in which they run. Stopped ones have no boot. */
   readonly resting = new Map<number, Map<string | null, Sids>>();
   /** What the running resources at rest use, and those that it has yet to count again. See planner/context.ts. */
-  readonly tallies = new Tallies();
+  readonly tallies = new Map<number, Tally>();
   readonly untallied: Sids = new Set();
   /** What has changed since the manager last took note; `all` if it may concern any resource. */
   changed: Sids | 'all' = 'all';
@@ -83,11 +82,8 @@ export class ResourceIndex {
   }
 
   private update(sid: string, resource: ServiceRecord | undefined): void {
-    if (this.records.has(sid) !== (resource !== undefined)) {
-      const at = positionOf(this.order, sid);
-      if (resource === undefined) this.order.splice(at, 1);
-      else this.order.splice(at, 0, sid);
-    }
+    if (this.records.has(sid) !== (resource !== undefined))
+      this.order.splice(positionOf(this.order, sid), resource ? 0 : 1, ...(resource ? [sid] : []));
     this.replace(sid, resource);
   }
 
@@ -95,11 +91,8 @@ export class ResourceIndex {
     const before = this.records.get(sid);
     if (before === resource) return;
     if (before !== undefined) this.enter(before, 'delete');
-    if (resource === undefined) this.records.delete(sid);
-    else {
-      this.records.set(sid, resource);
-      this.enter(resource, 'add');
-    }
+    this.tallies.get(before?.nodeId ?? 0)?.set(sid, null);
+    if (resource !== undefined) this.enter(resource, 'add');
     const comesOrGoes = before === undefined || resource === undefined;
     if (ruleKeyOf(before) !== ruleKeyOf(resource) || (comesOrGoes && this.named.has(sid))) this.rulesKey = null;
     this.untallied.add(sid);
@@ -109,6 +102,8 @@ export class ResourceIndex {
 
   private enter(resource: ServiceRecord, how: 'add' | 'delete'): void {
     const { sid, nodeId, bootId, state, requires } = resource;
+    if (how === 'add') this.records.set(sid, resource);
+    else this.records.delete(sid);
     if (hasOwnRules(resource)) this.ruled[how](sid);
     for (const required of requires) change(this.dependants, required, how, sid);
     if (!isAtRest(resource)) this.pending[how](sid);

@@ -8,13 +8,13 @@
 import { mayGoDown } from '../log/usable-votes.js';
 import type { PlacementContext } from '../placement/context.js';
 import { otherNodeFor } from '../placement/placement.js';
-import type { Heartbeat, NodeReport } from '../protocol/messages.js';
 import { isShutDown } from '../state/cluster-shutdown.js';
-import { type ClusterState, isFenced, provedDead, type ServiceRecord } from '../state/cluster-state.js';
+import { isFenced, provedDead, type ServiceRecord } from '../state/cluster-state.js';
 import { lostRequirement } from '../state/dependencies.js';
-import { type Electorate, fingerprint } from '../state/electorate.js';
+import { fingerprint } from '../state/electorate.js';
 import { resourceSettings } from '../state/settings.js';
 import { lacksStorage } from './health/faults.js';
+import type { ManagerInput } from './input.js';
 
 export interface Unstoppable {
   readonly nodeId: number;
@@ -22,14 +22,7 @@ export interface Unstoppable {
 }
 
 /** The part of the manager's input that this depends on. */
-export interface Presence {
-  readonly state: ClusterState;
-  readonly electorate: Electorate;
-  readonly members: ReadonlyMap<number, Heartbeat>;
-  readonly unheard: ReadonlySet<number>;
-  readonly loads: ReadonlyMap<number, NodeReport>;
-  readonly usableVersion: number;
-}
+export type Presence = Pick<ManagerInput, 'state' | 'electorate' | 'members' | 'unheard' | 'loads' | 'usableVersion'>;
 
 /** After this many resets within a day, the resource is at fault, not the nodes. */
 const resetsPerDay = 2;
@@ -44,8 +37,8 @@ export function hadItsResets(members: Presence['members'], sid: string): boolean
  * True if it could not be killed because its storage was hung, and the storage has recovered. It then dies, and can be
  * stopped.
  */
-export function endsByItself(service: ServiceRecord, loads: Presence['loads']): boolean {
-  return service.rescue === 'kill' && !lacksStorage(loads, service);
+export function endsByItself(resource: ServiceRecord, loads: Presence['loads']): boolean {
+  return resource.rescue === 'kill' && !lacksStorage(loads, resource);
 }
 
 /** An older leader ignores the report that a resource has ended, and waits for the reset instead of retrying the stop. */
@@ -64,10 +57,10 @@ export function isEndHeeded(members: Presence['members']): boolean {
 }
 
 /** True if the resource should run, a stop of it has failed, and its node may be reset because of that. */
-export function asksForReset(service: ServiceRecord): boolean {
+export function asksForReset(resource: ServiceRecord): boolean {
   // Every round asks this of every resource.
-  if (service.state !== 'error' || !service.stopFailed) return false;
-  const { bootId, requested, removing, onStopFailure, failedStarts, maxRelocate } = service;
+  if (resource.state !== 'error' || !resource.stopFailed) return false;
+  const { bootId, requested, removing, onStopFailure, failedStarts, maxRelocate } = resource;
   const isWanted = requested === 'started' && !removing;
   // If it keeps failing wherever it starts, the nodes are not at fault, and would be reset one after the other.
   const mayWorkElsewhere = failedStarts <= Math.max(1, maxRelocate);
@@ -82,13 +75,13 @@ export function asksForReset(service: ServiceRecord): boolean {
  */
 export function nodeToReset(
   { members, state, electorate, unheard, loads, usableVersion }: Presence,
-  services: readonly ServiceRecord[],
+  resources: readonly ServiceRecord[],
   placement: PlacementContext,
 ): Unstoppable | null {
-  const isNeeded = (service: ServiceRecord): boolean => !endsByItself(service, loads) && !hasEnded(service, members);
-  const mayHelp = (service: ServiceRecord): boolean =>
-    lostRequirement(state, service) === null && !hadItsResets(members, service.sid) && isNeeded(service);
-  const stuck = services.filter((service) => asksForReset(service) && mayHelp(service));
+  const isNeeded = (resource: ServiceRecord): boolean => !endsByItself(resource, loads) && !hasEnded(resource, members);
+  const mayHelp = (resource: ServiceRecord): boolean =>
+    lostRequirement(state, resource) === null && !hadItsResets(members, resource.sid) && isNeeded(resource);
+  const stuck = resources.filter((resource) => asksForReset(resource) && mayHelp(resource));
   if (stuck.length === 0 || !state.options.retryErrors || state.disarm !== null || unheard.size > 0) return null;
   if (isShutDown(state)) return null;
   // A member that is shutting down, is being power-cycled, or was declared fenced and is resetting itself, will be
@@ -111,11 +104,12 @@ export function nodeToReset(
     if (!mayGoDown({ state, members, electorate }, [nodeId]).isSafe) continue;
     const hasOtherPlace = ({ sid }: ServiceRecord): boolean => otherNodeFor(placement, sid) !== null;
     const found = stuck.find(
-      (service) => service.nodeId === nodeId && !provedDead(state, nodeId, service.bootId) && hasOtherPlace(service),
+      (resource) =>
+        resource.nodeId === nodeId && !provedDead(state, nodeId, resource.bootId) && hasOtherPlace(resource),
     );
-    const losesItsPlace = (service: ServiceRecord): boolean =>
-      service.nodeId === nodeId && service.state === 'started' && !hasOtherPlace(service);
-    if (found !== undefined && !services.some(losesItsPlace)) return { nodeId, sid: found.sid };
+    const losesItsPlace = (resource: ServiceRecord): boolean =>
+      resource.nodeId === nodeId && resource.state === 'started' && !hasOtherPlace(resource);
+    if (found !== undefined && !resources.some(losesItsPlace)) return { nodeId, sid: found.sid };
   }
   return null;
 }

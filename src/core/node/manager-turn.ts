@@ -10,7 +10,6 @@ import { isSettledLeader } from '../log/replica.js';
 import { propose } from '../log/replication.js';
 import { decideContained, disarmDespite } from '../manager/containment.js';
 import type { ManagerInput } from '../manager/input.js';
-import { beginView, changeLeader } from '../manager/input.js';
 import { decideNodes } from '../manager/nodes.js';
 import { hasThrown } from '../protocol/bugs.js';
 import type { Heartbeat } from '../protocol/messages.js';
@@ -41,7 +40,7 @@ export function manage(turn: Turn): void {
   const { node, cluster, nowMs, effects } = turn;
   const manager: Managing = cluster.manager;
   const leaderId = cluster.replica.view?.leaderId ?? 0;
-  if (manager.memory.leaderId !== leaderId) changeLeader(manager.memory, leaderId);
+  if (manager.leader.leaderId !== leaderId) manager.leader.changeLeader(leaderId);
   if (!isSettledLeader(cluster.replica) || awaitsOverruled(cluster.replica, nowMs)) return;
   const { lastRound } = manager;
   const { commitIndex } = node.log.record;
@@ -124,10 +123,10 @@ export function managerInput(node: LocalNode, cluster: ClusterPart, nowMs: numbe
       silences.set(report.nodeId, reports);
     }
   }
-  const { memory, index } = cluster.manager;
+  const { leader, index } = cluster.manager;
   const { committed, record } = node.log;
   index.follow(committed, record.commitIndex, committedAfter(record, index.logIndex));
-  if (memory.epoch !== (view?.epoch ?? 0)) beginView(memory, view?.epoch ?? 0, view?.baseIndex);
+  if (leader.epoch !== (view?.epoch ?? 0)) leader.beginView(view?.epoch ?? 0, view?.baseIndex);
   return {
     state: node.log.committed,
     electorate: cluster.electorate,
@@ -147,6 +146,6 @@ export function managerInput(node: LocalNode, cluster: ClusterPart, nowMs: numbe
     fenceSilenceMs: requiredSilenceMs(node, cluster),
     ...(node.log.committed.shutdown && { shutdownAgeMs: nowMs - cluster.shutdownWatch.sinceMs }),
     nowMs,
-    memory,
+    leader,
   };
 }

@@ -8,8 +8,7 @@
 
 import { armedTimeoutS, type Budget, type BudgetInput, deriveBudget } from '../fencing/budget.js';
 import type { Standing } from '../lrm/standing.js';
-import type { ManagerMemory } from '../manager/input.js';
-import { newManagerMemory } from '../manager/input.js';
+import { LeaderState } from '../manager/leader.js';
 import { ResourceIndex } from '../manager/resource-index.js';
 import type { DurableRecord } from '../protocol/durable-record.js';
 import type { NodeReport } from '../protocol/messages.js';
@@ -93,7 +92,7 @@ export function newTimes(
 /** Owned by manager-turn.ts. */
 export interface Managing {
   /** What the manager keeps between its rounds while this node leads. */
-  readonly memory: ManagerMemory;
+  readonly leader: LeaderState;
   lastRound: ManagerRound;
   /** When the leader last checked between two rounds whether a decision about a lost node is due. */
   nodesCheckedMs: number;
@@ -109,7 +108,7 @@ export interface ManagerRound {
 
 export function newManaging(): Managing {
   return {
-    memory: newManagerMemory(),
+    leader: new LeaderState(),
     lastRound: { atMs: 0, commitIndex: 0, reports: null },
     nodesCheckedMs: 0,
     index: new ResourceIndex(),

@@ -4,165 +4,83 @@
  */
 
 import { compareText, nodeNameInLog } from '../names.js';
-import type { NodeAffinityRule, ResourceAffinityRule, Rule } from '../state/cluster-state.js';
+import type { Rule } from '../state/cluster-state.js';
 import { list, plural } from '../text.js';
-import {
-  checkOneNodeRuleEach,
-  checkOneNodeRulePerSet,
-  checkOneNodeRulePerStack,
-  checkOnePriority,
-  checkStrictlyApart,
-  checkTogetherOrApart,
-  checkTwoResources,
-  firstPerRule,
-  warnOfNoNode,
-  warnOfTooFewNodes,
-} from './rule-checks.js';
-import {
-  type AntiAffinity,
-  type ColocationSet,
-  type CompiledRules,
-  enabledRules,
-  isOfStack,
-  nodeChoice,
-  type RuleInput,
-  type RuleNote,
-  ruledAmong,
-  type SortedRules,
-  type TogetherSet,
-  togetherSets,
+import * as checks from './rule-checks.js';
+import type {
+  AntiAffinity,
+  ColocationSet,
+  CompiledRules,
+  NodeChoice,
+  RuleInput,
+  RuleNote,
+  SortedRules,
+  TogetherSet,
 } from './rules.js';
+import { enabledRules, isOfStack, nodeChoice, ruledAmong, togetherSets } from './rules.js';
 
 /** Depends only on rules, groups, resources and the list of nodes. Call it when these change, not in every round. */
 export function compileRules(all: RuleInput): CompiledRules {
   const input = { ...all, services: ruledAmong(all.services, all.rules) };
-  const { rules, sets, dropped } = consistentRules(enabledRules(input));
-  const grouped = setsOf(input, rules, sets);
-  const separated = rules.apart.map((rule) => antiAffinityOf(rule, grouped));
-  const impossible = separated.flatMap(({ antiAffinity, sets }) => checkStrictlyApart(antiAffinity, sets));
-  const kept = separated.filter(({ antiAffinity }) => !impossible.some((note) => note.ruleId === antiAffinity.ruleId));
-  return {
-    sets: new Map([...withAntiAffinities(grouped, kept)].filter(([, set]) => isBound(set))),
-    dropped: sortedNotes([...dropped, ...impossible]),
-    warnings: sortedNotes([
-      ...kept.flatMap(({ antiAffinity, sets }) => warnOfTooFewNodes(antiAffinity, sets, input.nodeNames)),
-      ...warnOfNoNode(strictRules(rules.nodeAffinity, input.nodeNames), input.nodeNames),
-    ]),
-  };
-}
-
-function isBound({ sids, choice, antiAffinities, failback }: ColocationSet): boolean {
-  return sids.length > 1 || choice !== null || antiAffinities.length > 0 || !failback;
-}
-
-/** Drops the rules that contradict each other. The later checks rely on what the earlier ones have left. */
-function consistentRules(enabled: SortedRules): {
-  rules: SortedRules;
-  sets: TogetherSet[];
-  dropped: RuleNote[];
-} {
-  const twice = checkOneNodeRuleEach(enabled.nodeAffinity);
-  const doubled = [
-    ...twice,
-    ...checkOneNodeRulePerStack(enabled.together.filter(isOfStack), without(enabled.nodeAffinity, twice)),
-  ];
-  const nodeAffinity = without(enabled.nodeAffinity, doubled);
-  const nodeRuleOf = new Map(nodeAffinity.flatMap((rule) => rule.resources.map((sid) => [sid, rule] as const)));
-  const resourceRules = [...enabled.together, ...enabled.apart];
-  const unusable = [
-    ...checkTwoResources(resourceRules),
-    ...checkOnePriority(
-      resourceRules.filter((rule) => !isOfStack(rule)),
-      nodeRuleOf,
-    ),
-  ];
-  const joinable = without(enabled.together, unusable);
-  const torn = sparingStacks(checkOneNodeRulePerSet(togetherSets(joinable), nodeRuleOf));
-  const whole = without(joinable, torn);
-  const apart = without(enabled.apart, unusable);
-  const opposed = sparingStacks(checkTogetherOrApart(togetherSets(whole), apart));
-  const together = without(whole, opposed);
-  return {
-    rules: { nodeAffinity, together, apart: without(apart, opposed) },
-    sets: togetherSets(together),
-    dropped: [...doubled, ...unusable, ...torn, ...opposed],
-  };
-}
-
-/** The parts of a stack cannot run apart, so the rules that contradict it give way. */
-function sparingStacks(notes: readonly RuleNote[]): RuleNote[] {
-  return notes.filter(({ ruleId }) => !isOfStack({ id: ruleId }));
-}
-
-function without<R extends { readonly id: string }>(rules: readonly R[], notes: readonly RuleNote[]): R[] {
-  const ids = new Set(notes.map((note) => note.ruleId));
-  return rules.filter((rule) => !ids.has(rule.id));
-}
-
-/**
- * Returns the set of every resource, still without anti-affinity rules. A set has the node rule of any of its resources.
- */
-function setsOf(
-  input: RuleInput,
-  rules: SortedRules,
-  sets: readonly TogetherSet[],
-): ReadonlyMap<string, ColocationSet> {
-  const choices = rules.nodeAffinity.map((rule) => ({ rule, choice: nodeChoice(rule, input.nodeNames) }));
-  const choiceOf = new Map(choices.flatMap(({ rule, choice }) => rule.resources.map((sid) => [sid, choice] as const)));
-  const failsBack = failbackPerService(input);
-  const inSet = new Set(sets.flatMap((set) => set.sids));
-  const singles = input.services.filter(({ sid }) => !inSet.has(sid)).map(({ sid }) => ({ sids: [sid], ruleIds: [] }));
-  const all = [...sets, ...singles].map(({ sids, ruleIds }): ColocationSet => {
-    const choice = sids.flatMap((sid) => choiceOf.get(sid) ?? [])[0] ?? null;
-    return { sids, ruleIds, choice, antiAffinities: [], failback: sids.every((sid) => failsBack.get(sid) ?? true) };
-  });
-  return new Map(all.flatMap((set) => set.sids.map((sid) => [sid, set] as const)));
-}
-
-function failbackPerService({ services, groups }: RuleInput): ReadonlyMap<string, boolean> {
-  const stay = new Set(groups.filter((group) => group.nofailback).map((group) => group.name));
-  return new Map(
-    services.map(({ sid, failback, group }) => [sid, failback && !(group !== null && stay.has(group))] as const),
-  );
-}
-
-interface SeparatedSets {
-  readonly antiAffinity: AntiAffinity;
-  readonly sets: readonly ColocationSet[];
-}
-
-function antiAffinityOf(rule: ResourceAffinityRule, grouped: ReadonlyMap<string, ColocationSet>): SeparatedSets {
-  const sets = [...new Set(rule.resources.flatMap((sid) => grouped.get(sid) ?? []))];
-  return { antiAffinity: { ruleId: rule.id, sids: sets.flatMap((set) => set.sids) }, sets };
-}
-
-function withAntiAffinities(
-  grouped: ReadonlyMap<string, ColocationSet>,
-  separated: readonly SeparatedSets[],
-): ReadonlyMap<string, ColocationSet> {
-  const result = new Map(grouped);
-  for (const { antiAffinity, sets } of separated) {
-    for (const { sids } of sets) {
-      const set = result.get(sids[0] ?? '');
-      if (set === undefined) continue;
-      const extended: ColocationSet = { ...set, antiAffinities: [...set.antiAffinities, antiAffinity] };
-      for (const sid of sids) result.set(sid, extended);
-    }
+  const { nodeAffinity, together, apart, dropped } = consistentRules(enabledRules(input));
+  const choices = nodeAffinity.map((rule) => nodeChoice(rule, input.nodeNames));
+  const sets = setsOf(input, choices, togetherSets(together));
+  const warnings: RuleNote[] = [];
+  for (const { id: ruleId, resources } of apart) {
+    const separated = [...new Set(resources.flatMap((sid) => sets.get(sid) ?? []))];
+    const impossible = checks.strictlyApart(ruleId, separated);
+    dropped.push(...impossible);
+    if (impossible.length > 0) continue;
+    warnings.push(...checks.tooFewNodes(ruleId, separated, input.nodeNames));
+    const antiAffinity = { ruleId, sids: separated.flatMap((set) => set.sids) };
+    for (const set of separated) set.antiAffinities.push(antiAffinity);
   }
-  return result;
+  for (const choice of choices) warnings.push(...checks.noNode(choice, input.nodeNames));
+  for (const [sid, { sids, choice, antiAffinities, failback }] of sets)
+    if (sids.length === 1 && choice === null && antiAffinities.length === 0 && failback) sets.delete(sid);
+  return { sets, dropped: firstPerRule(dropped), warnings: firstPerRule(warnings) };
 }
 
-function strictRules(
-  rules: readonly NodeAffinityRule[],
-  nodeNames: readonly string[],
-): { readonly id: string; readonly allowed: readonly string[] }[] {
-  return rules
-    .filter((rule) => rule.strict)
-    .map((rule) => ({ id: rule.id, allowed: nodeChoice(rule, nodeNames).classes.flat() }));
+/** Drops the rules that contradict each other. Each check relies on what the earlier ones have left. */
+function consistentRules(enabled: SortedRules): SortedRules & { dropped: RuleNote[] } {
+  const dropped = checks.oneNodeRuleEach(enabled.nodeAffinity);
+  const left = <Kind extends Rule>(rules: readonly Kind[]): Kind[] => {
+    const ids = new Set(dropped.map(({ ruleId }) => ruleId));
+    return rules.filter(({ id }) => !ids.has(id));
+  };
+  // The parts of a stack cannot run apart, so the rules that contradict it give way.
+  const sparingStacks = (notes: readonly RuleNote[]) => notes.filter(({ ruleId }) => !isOfStack({ id: ruleId }));
+  dropped.push(...checks.oneNodeRulePerStack(enabled.together, left(enabled.nodeAffinity)));
+  const nodeAffinity = left(enabled.nodeAffinity);
+  const nodeRuleOf = new Map(nodeAffinity.flatMap((rule) => rule.resources.map((sid) => [sid, rule] as const)));
+  const { together, apart } = enabled;
+  dropped.push(...checks.twoResources([...together, ...apart]));
+  dropped.push(...checks.onePriority([...together, ...apart], nodeRuleOf));
+  dropped.push(...sparingStacks(checks.oneNodeRulePerSet(togetherSets(left(together)), nodeRuleOf)));
+  dropped.push(...sparingStacks(checks.togetherOrApart(togetherSets(left(together)), left(apart))));
+  return { nodeAffinity, together: left(together), apart: left(apart), dropped };
 }
 
-function sortedNotes(notes: readonly RuleNote[]): RuleNote[] {
-  return firstPerRule(notes).sort((a, b) => compareText(a.ruleId, b.ruleId));
+/** Returns the set of every resource, still without anti-affinity rules. A set has the node rule of any of its members. */
+function setsOf({ services, groups }: RuleInput, choices: readonly NodeChoice[], joined: readonly TogetherSet[]) {
+  const choiceOf = new Map(choices.flatMap((choice) => choice.sids.map((sid) => [sid, choice] as const)));
+  const sticky = new Set(groups.flatMap(({ name, nofailback }) => (nofailback ? name : [])));
+  const staying = new Set(
+    services.flatMap(({ sid, failback, group }) => (failback && !sticky.has(group ?? '') ? [] : sid)),
+  );
+  const sets = new Map<string, ColocationSet & { antiAffinities: AntiAffinity[] }>();
+  for (const { sids, ruleIds } of [...joined, ...services.map(({ sid }) => ({ sids: [sid], ruleIds: [] }))]) {
+    const choice = sids.flatMap((sid) => choiceOf.get(sid) ?? [])[0] ?? null;
+    const set = { sids, ruleIds, choice, antiAffinities: [], failback: !sids.some((sid) => staying.has(sid)) };
+    for (const sid of sids) if (!sets.has(sid)) sets.set(sid, set);
+  }
+  return sets;
+}
+
+/** Returns the first note about each rule, sorted by rule. */
+function firstPerRule(notes: readonly RuleNote[]): RuleNote[] {
+  const byRule = new Map(notes.toReversed().map((note) => [note.ruleId, note]));
+  return [...byRule.values()].sort((a, b) => compareText(a.ruleId, b.ruleId));
 }
 
 // ---- what a change would break ----
@@ -193,16 +111,17 @@ export function checkRule(input: RuleInput, changed: Rule): RuleProblems {
 export function problemsOfChange(before: RuleInput, after: RuleInput): RuleProblems {
   const old = compileRules(before);
   const next = compileRules(after);
-  return { errors: added(old.dropped, next.dropped), warnings: added(old.warnings, next.warnings) };
+  return { errors: addedNotes(old.dropped, next.dropped), warnings: addedNotes(old.warnings, next.warnings) };
 }
 
-function added(before: readonly RuleNote[], after: readonly RuleNote[]): string[] {
+/** Returns the notes that are new, as sentences. */
+export function addedNotes(before: readonly RuleNote[], after: readonly RuleNote[]): string[] {
   const known = new Set(before.map(sentence));
   return ruleSentences(after.filter((note) => !known.has(sentence(note))));
 }
 
 /** Rules with the same reason share a sentence, such as two that contradict each other. */
-export function ruleSentences(notes: readonly RuleNote[]): string[] {
+function ruleSentences(notes: readonly RuleNote[]): string[] {
   const idsByReason = new Map<string, string[]>();
   for (const { ruleId, reason } of notes) idsByReason.set(reason, [...(idsByReason.get(reason) ?? []), ruleId]);
   return [...idsByReason].map(([reason, ids]) => `${plural(ids.length, 'rule')} ${list(ids)}: ${reason}`);
@@ -218,16 +137,13 @@ function emptyParts(rule: Rule): string[] {
   return hasNoNode ? [`rule ${rule.id} names no node: name at least one`] : [];
 }
 
-function unknownNames(input: RuleInput, rule: Rule): string[] {
-  const resources = new Set(input.services.map((service) => service.sid));
-  const nodes = new Set(input.nodeNames);
+function unknownNames({ services, nodeNames }: RuleInput, rule: Rule): string[] {
+  const sids = new Set(services.map(({ sid }) => sid));
   const namedNodes = rule.type === 'node-affinity' ? rule.nodes.map((node) => nodeNameInLog(node.name)) : [];
-  const missing = rule.resources.filter((sid) => !resources.has(sid));
-  const unknown = namedNodes.filter((name) => !nodes.has(name));
+  const missing = list(rule.resources.filter((sid) => !sids.has(sid)));
+  const unknown = list(namedNodes.filter((name) => !nodeNames.includes(name)));
   return [
-    ...(missing.length === 0
-      ? []
-      : [`there is no resource ${list(missing)} yet: the rule ignores it until it is added`]),
-    ...(unknown.length === 0 ? [] : [`there is no node ${list(unknown)} in the cluster: check the name`]),
-  ];
+    missing && `there is no resource ${missing} yet: the rule ignores it until it is added`,
+    unknown && `there is no node ${unknown} in the cluster: check the name`,
+  ].filter(Boolean);
 }

@@ -4,14 +4,13 @@
  * account.
  */
 
+import { assert } from '../errors.js';
 import { compareText } from '../names.js';
 import type { NodeLoad, ServiceLoad } from '../state/load.js';
-import type { MemoryLack, PlacementPool } from './pools.js';
-import { Pools } from './pools.js';
+import { type MemoryLack, type PlacementPool, Pools } from './pools.js';
 import type { AntiAffinity, ColocationSet, CompiledRules, NodeChoice } from './rules.js';
-import type { Tally } from './tallies.js';
-import type { Presence, Scheduling } from './usage.js';
-import { Usage } from './usage.js';
+import type { Tallied, Tally } from './tallies.js';
+import { type Presence, type Scheduling, Usage } from './usage.js';
 
 export interface PlacementNode {
   readonly nodeId: number;
@@ -24,7 +23,7 @@ export interface PlacementNode {
    * Returns the memory that managed resources may use here. Absent if there is no limit. A result of at least
    * `enoughBytes` may be only a lower bound, which is much cheaper.
    */
-  readonly usableBytes?: (enoughBytes: number) => number;
+  readonly usableBytes?: ((enoughBytes: number) => number) | undefined;
   /** Its huge pages, which `usableBytes` does not include. */
   readonly pools?: readonly PlacementPool[] | undefined;
   /** Guests on the node that Holdfast does not manage. */
@@ -46,7 +45,7 @@ export interface Unavailability {
   /** Absent if it resolves by itself. */
   readonly remedy?: string;
   /** `maintenance`: nothing else is wrong with it. `idle`: it never runs resources. */
-  readonly kind?: 'maintenance' | 'idle';
+  readonly kind?: 'maintenance' | 'idle' | undefined;
 }
 
 /** Storage or a network that a node cannot use, or could not a few minutes ago. */
@@ -92,16 +91,11 @@ export interface PlacedResource {
 export interface PlacementInput {
   readonly rules: CompiledRules;
   readonly nodes: readonly PlacementNode[];
-  readonly resources: PlacedResources;
+  /** By sid. The manager derives each one lazily, since it needs few out of thousands. */
+  readonly resources: { get(sid: string): PlacedResource | undefined; keys(): Iterable<string> };
+  /** Most of them, already added up for each node, and the others. Absent: all are counted. */
+  readonly counted?: { readonly tallies: ReadonlyMap<number, Tally>; readonly others: readonly string[] };
   readonly scheduling: Scheduling;
-}
-
-/** The resources by sid. The manager derives each one lazily, since it needs few out of thousands. */
-export interface PlacedResources {
-  get(sid: string): PlacedResource | undefined;
-  forEach(visit: (resource: PlacedResource) => void): void;
-  /** Most of them, already added up for each node, and the others. */
-  readonly counted?: { readonly tallies: ReadonlyMap<number, Tally>; readonly others: readonly PlacedResource[] };
 }
 
 /** Resource counts or bytes, by node id. */
@@ -134,7 +128,7 @@ export class PlacementContext {
   stepsLeft = stepsOfRound;
   private readonly rules: CompiledRules;
   private readonly byId: ReadonlyMap<number, PlacementNode>;
-  private readonly given: PlacedResources;
+  private readonly given: PlacementInput['resources'];
   /** The resources that were queried or changed. */
   private readonly known = new Map<string, PlacedResource | null>();
   private readonly classesOf = new Map<NodeChoice | null, readonly (readonly PlacementNode[])[]>();
@@ -143,12 +137,12 @@ export class PlacementContext {
   /** The total size of the resources on each node. A moving one counts on both nodes. */
   private readonly reserved: Counts = new Map();
   /** Memory reserved for resources that wait for their turn: the node of each, and the bytes on each node. */
-  private readonly booked = new Map<string, number>();
+  private readonly booked = new Map<string, number | null>();
   private readonly bookedBytes: Counts = new Map();
   /** How much of both is in huge pages, for the nodes that have some. */
   private readonly pools = new Map<number, Pools>();
 
-  constructor({ rules, nodes, resources, scheduling }: PlacementInput) {
+  constructor({ rules, nodes, resources, counted, scheduling }: PlacementInput) {
     this.rules = rules;
     this.scheduling = scheduling;
     this.nodes = [...nodes].sort((a, b) => compareText(a.name, b.name));
@@ -157,8 +151,8 @@ export class PlacementContext {
     this.usage = new Usage(this.available, scheduling);
     for (const { nodeId, pools } of nodes) if (pools !== undefined) this.pools.set(nodeId, new Pools(pools));
     this.given = resources;
-    for (const [nodeId, tally] of resources.counted?.tallies ?? []) this.countTally(nodeId, tally);
-    for (const resource of resources.counted?.others ?? this.allResources()) this.count(resource, 1);
+    for (const [nodeId, tally] of counted?.tallies ?? []) this.countTally(nodeId, tally);
+    for (const resource of this.resources(counted?.others)) this.count(resource, 1);
   }
 
   node(nodeId: number | null): PlacementNode | null {
@@ -166,20 +160,13 @@ export class PlacementContext {
   }
 
   resource(sid: string): PlacedResource | null {
-    let resource = this.known.get(sid);
-    if (resource !== undefined) return resource;
-    resource = this.given.get(sid) ?? null;
-    this.known.set(sid, resource);
-    return resource;
+    if (!this.known.has(sid)) this.known.set(sid, this.given.get(sid) ?? null);
+    return this.known.get(sid) ?? null;
   }
 
-  /** All resources that were given to this context, in their current state. */
-  allResources(): PlacedResource[] {
-    const all: PlacedResource[] = [];
-    this.given.forEach((resource) => {
-      all.push(this.known.get(resource.sid) ?? resource);
-    });
-    return all;
+  /** Returns those that run or should run, in their current state; by default of all resources. */
+  resources(sids: Iterable<string> = this.given.keys()): PlacedResource[] {
+    return Array.from(sids, (sid) => this.resource(sid)).filter((resource) => resource !== null);
   }
 
   setOf(sid: string): ColocationSet {
@@ -201,14 +188,13 @@ export class PlacementContext {
     return set.sids.length === 1 && set.antiAffinities.length === 0 ? nothing : this.placesIn(set).present;
   }
 
-  /** Returns a rule that keeps the set apart from a resource that is on the node, or is moving to or from it. */
-  conflictOn(set: ColocationSet, nodeId: number): AntiAffinity | undefined {
-    return this.ruleWithOthers('present', set, nodeId);
-  }
-
-  /** The same for a resource that is only expected to start there. */
-  expectedConflictOn(set: ColocationSet, nodeId: number): AntiAffinity | undefined {
-    return this.ruleWithOthers('expected', set, nodeId);
+  /**
+   * Returns a rule that keeps the set apart from a resource on the node.
+   * @param which `present`: that is there, or is moving to or from it. `expected`: it is only expected to start there.
+   */
+  conflictOn(set: ColocationSet, nodeId: number, which: keyof Places = 'present'): AntiAffinity | undefined {
+    const countOf = (group: ColocationSet | AntiAffinity): number => this.placesIn(group)[which].get(nodeId) ?? 0;
+    return set.antiAffinities.find((rule) => countOf(rule) > countOf(set));
   }
 
   /** Returns how much memory the resource's whole set may use. */
@@ -221,9 +207,7 @@ export class PlacementContext {
    * @param sid the resource that asks, see `spareBytes`
    */
   hugePagesFor(nodeId: number, sid: string, resources: readonly PlacedResource[]): number | MemoryLack {
-    const bytesOf = (each: string): number => sizeOf(this.resource(each));
-    const sids = (): string[] => resources.map((each) => each.sid);
-    return this.pools.get(nodeId)?.cover(sids(), bytesOf, this.booked.get(sid) !== nodeId) ?? 0;
+    return this.pools.get(nodeId)?.cover(resources, this.booked.get(sid) !== nodeId) ?? 0;
   }
 
   reservedBytes(nodeId: number): number {
@@ -249,18 +233,14 @@ export class PlacementContext {
 
   /** Reserves memory on the node for a resource that cannot start yet. Null cancels the reservation. */
   book(sid: string, nodeId: number | null): void {
-    const bytes = sizeOf(this.resource(sid));
-    const before = this.booked.get(sid);
-    if (before !== undefined) {
-      add(this.bookedBytes, before, -bytes);
-      this.pools.get(before)?.add(sid, 'booked', -bytes);
-    }
-    if (nodeId === null) this.booked.delete(sid);
-    else {
-      this.booked.set(sid, nodeId);
-      add(this.bookedBytes, nodeId, bytes);
-      this.pools.get(nodeId)?.add(sid, 'booked', bytes);
-    }
+    const charge = (id: number | null | undefined, sign: 1 | -1): void => {
+      if (id === null || id === undefined) return;
+      add(this.bookedBytes, id, sign * sizeOf(this.resource(sid)));
+      this.pools.get(id)?.add(sid, 'booked', sign * sizeOf(this.resource(sid)));
+    };
+    charge(this.booked.get(sid), -1);
+    charge(nodeId, 1);
+    this.booked.set(sid, nodeId);
   }
 
   /** Takes a resource whose start is blocked out of the load of the node where it last ran. */
@@ -270,12 +250,14 @@ export class PlacementContext {
 
   /** The resource will run on this node, and no longer occupies another one. */
   assign(sid: string, nodeId: number): void {
+    assert(this.byId.has(nodeId), `${sid} is assigned to an unknown node`);
     this.book(sid, null);
     this.change(sid, { nodeId, occupies: true, isActive: true, ...atRest });
   }
 
   /** The resource moves to this node. It counts on both nodes until it has arrived. */
   move(sid: string, targetNodeId: number): void {
+    assert(this.resource(sid)?.occupies === true, `${sid} moves, although it is on no node`);
     this.change(sid, { targetNodeId });
   }
 
@@ -284,30 +266,23 @@ export class PlacementContext {
     this.change(sid, { occupies: false, isActive: false, ...atRest });
   }
 
-  /** Returns an anti-affinity rule of the set that has other resources on the node. */
-  private ruleWithOthers(which: keyof Places, set: ColocationSet, nodeId: number): AntiAffinity | undefined {
-    const countOf = (group: ColocationSet | AntiAffinity): number => this.placesIn(group)[which].get(nodeId) ?? 0;
-    return set.antiAffinities.find((rule) => countOf(rule) > countOf(set));
-  }
-
   private placesIn(group: ColocationSet | AntiAffinity): Places {
     const known = this.places.get(group);
     if (known !== undefined) return known;
     const places: Places = { present: new Map(), expected: new Map() };
-    for (const { sids } of new Set(group.sids.map((sid) => this.setOf(sid))))
-      for (const member of sids.flatMap((sid) => this.resource(sid) ?? [])) countPlace(places, member, 1);
+    for (const member of this.resources(group.sids)) countPlace(places, member, 1);
     this.places.set(group, places);
     return places;
   }
 
+  /** Which resources use a node's huge pages depends on its pools, so there they are counted one by one. */
   private countTally(nodeId: number, tally: Tally): void {
-    if (!this.pools.has(nodeId)) {
-      add(this.reserved, nodeId, tally.all.memoryBytes);
-      this.usage.addTally(nodeId, tally);
-      return;
-    }
-    for (const each of tally.resources.values())
-      this.countLoad(each, nodeId, each.measured ? 'measured' : 'starting', true, 1);
+    const isPooled = this.pools.has(nodeId);
+    for (const each of isPooled ? tally.resources.values() : [])
+      this.countLoad(each, nodeId, each.measured ? 'measured' : 'starting', 1);
+    if (isPooled) return;
+    add(this.reserved, nodeId, tally.all.memoryBytes);
+    this.usage.addTally(nodeId, tally);
   }
 
   private change(sid: string, changes: Partial<PlacedResource>): void {
@@ -318,14 +293,8 @@ export class PlacementContext {
     this.count(changed, 1);
   }
 
-  private countLoad(
-    { sid, load }: Pick<PlacedResource, 'sid' | 'load'>,
-    nodeId: number,
-    presence: Presence,
-    isReserved: boolean,
-    sign: 1 | -1,
-  ): void {
-    const bytes = load !== null && isReserved ? sign * load.maxMemoryBytes : 0;
+  private countLoad({ sid, load }: Tallied, nodeId: number, presence: Presence, sign: 1 | -1): void {
+    const bytes = load !== null && presence !== 'expected' ? sign * load.maxMemoryBytes : 0;
     if (bytes !== 0) add(this.reserved, nodeId, bytes);
     const isPooled = load !== null && this.pools.size > 0 && this.pools.get(nodeId)?.add(sid, 'reserved', bytes);
     // The measured load includes a whole pool, used or not.
@@ -335,9 +304,9 @@ export class PlacementContext {
 
   private count(resource: PlacedResource, sign: 1 | -1): void {
     const { nodeId, targetNodeId, expectedNodeId, occupies, running, measured } = resource;
-    const countsAt = occupies ? nodeId : expectedNodeId;
-    if (countsAt !== null) this.countLoad(resource, countsAt, measured ? 'measured' : 'starting', occupies, sign);
-    if (targetNodeId !== null) this.countLoad(resource, targetNodeId, running ? 'arriving' : 'starting', true, sign);
+    if (occupies && nodeId !== null) this.countLoad(resource, nodeId, measured ? 'measured' : 'starting', sign);
+    if (!occupies && expectedNodeId !== null) this.countLoad(resource, expectedNodeId, 'expected', sign);
+    if (targetNodeId !== null) this.countLoad(resource, targetNodeId, running ? 'arriving' : 'starting', sign);
     const set = this.rules.sets.get(resource.sid);
     for (const group of set === undefined ? [] : [set, ...set.antiAffinities]) {
       const places = this.places.get(group);
@@ -370,17 +339,8 @@ export function sizeOf(resource: PlacedResource | null): number {
 
 export function unplaced(sid: string): PlacedResource {
   const history = { originNodeId: null, failedNodeIds: [], failedTargetIds: [] };
-  return {
-    sid,
-    nodeId: null,
-    occupies: false,
-    isActive: false,
-    isStopping: false,
-    ...atRest,
-    ...history,
-    load: null,
-    balanced: false,
-  };
+  const activity = { occupies: false, isActive: false, isStopping: false, ...atRest };
+  return { sid, nodeId: null, load: null, balanced: false, ...activity, ...history };
 }
 
 function add(counts: Counts, nodeId: number, difference: number): void {

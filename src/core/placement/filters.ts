@@ -4,11 +4,9 @@
  */
 
 import { list } from '../text.js';
-import type { NodeFault, PlacedResource, PlacementNode } from './context.js';
-import { headingFor, isPresentOn } from './context.js';
+import { headingFor, isPresentOn, type NodeFault, type PlacedResource, type PlacementNode } from './context.js';
 import { lackOfFreeMemory, lackOfMemory, lackText } from './memory.js';
-import type { Situation } from './query.js';
-import { classOf, isOrigin, type urgencies } from './query.js';
+import { classOf, isOrigin, type Situation, type urgencies } from './query.js';
 
 /** What a filter has against a node. */
 export interface Reason {
@@ -34,6 +32,8 @@ export interface Filter {
 }
 
 const always = { forbidsUpTo: 'down', refusesRequest: true } as const;
+/** The node may be fine, and is worth the risk only for what cannot stay where it is. */
+const unproven = { scope: 'newcomer', forbidsUpTo: 'should-leave' } as const;
 
 /** The gravest comes first: of two last resorts, the one whose first objection stands lower is taken. */
 export const filters = {
@@ -49,14 +49,9 @@ export const filters = {
   'pending-reset': { scope: 'member', forbidsUpTo: 'must-leave', test: pendingReset },
   'failed-start': { scope: 'newcomer', forbidsUpTo: 'optional', test: failedStart },
   'free-memory': { scope: 'set', forbidsUpTo: 'should-leave', test: freeMemory },
-  'new-storage-fault': {
-    scope: 'newcomer',
-    forbidsUpTo: 'should-leave',
-    refusesRequest: true,
-    test: fault('storage', 'new'),
-  },
-  'new-network-fault': { scope: 'newcomer', forbidsUpTo: 'should-leave', test: fault('network', 'new') },
-  unchecked: { scope: 'newcomer', forbidsUpTo: 'should-leave', test: unchecked },
+  'new-storage-fault': { ...unproven, refusesRequest: true, test: fault('storage', 'new') },
+  'new-network-fault': { ...unproven, test: fault('network', 'new') },
+  unchecked: { ...unproven, test: unchecked },
   'failed-migration': { scope: 'newcomer', forbidsUpTo: null, test: failedMigration },
   'past-fault': { scope: 'newcomer', forbidsUpTo: 'optional', test: pastFault },
   unstable: { scope: 'newcomer', forbidsUpTo: 'optional', test: unstable },
@@ -65,8 +60,8 @@ export const filters = {
 
 export type FilterKind = keyof typeof filters;
 
-function because(reason: string | null | undefined, remedy?: string): Reason | null {
-  return reason === null || reason === undefined ? null : { reason, remedy };
+function because(reason: string | false | null | undefined, remedy?: string): Reason | null {
+  return reason ? { reason, remedy } : null;
 }
 
 function subject({ asker }: Situation, member: PlacedResource): string {
@@ -86,10 +81,8 @@ function nodeRule({ set, asker }: Situation, node: PlacementNode): Reason | null
   const kind = choice.group === null ? 'rule' : 'group';
   const limit = `${kind} ${choice.group ?? choice.ruleId} allows only ${list(choice.classes.flat()) || 'no node'}`;
   const bound = choice.sids.includes(asker.sid) ? undefined : set.sids.find((sid) => choice.sids.includes(sid));
-  return because(
-    bound === undefined ? limit : `it is kept together with ${bound}, for which ${limit}`,
-    `change the ${kind}`,
-  );
+  const reason = bound === undefined ? limit : `it is kept together with ${bound}, for which ${limit}`;
+  return because(reason, `change the ${kind}`);
 }
 
 function antiAffinity({ context, set }: Situation, { nodeId, name }: PlacementNode): Reason | null {
@@ -106,7 +99,7 @@ function antiAffinity({ context, set }: Situation, { nodeId, name }: PlacementNo
 
 /** Waiting for the other resource would be wrong, because it may be waiting for this one. */
 function expectedAntiAffinity({ context, set, asker }: Situation, { nodeId, name }: PlacementNode): Reason | null {
-  const rule = isPresentOn(asker, nodeId) ? undefined : context.expectedConflictOn(set, nodeId);
+  const rule = isPresentOn(asker, nodeId) ? undefined : context.conflictOn(set, nodeId, 'expected');
   return because(rule && `rule ${rule.ruleId} keeps it apart from a resource that is about to start on ${name}`);
 }
 
@@ -135,9 +128,7 @@ function availability({ query }: Situation, { name, unavailable }: PlacementNode
 
 function preflight(situation: Situation, { name, obstacles }: PlacementNode, member: PlacedResource): Reason | null {
   const text = obstacles.get(member.sid);
-  return text === undefined
-    ? null
-    : because(`${name} cannot run ${subject(situation, member)} (${text})`, `fix that on ${name}`);
+  return because(text && `${name} cannot run ${subject(situation, member)} (${text})`, `fix that on ${name}`);
 }
 
 function faultOf({ faults }: PlacementNode, sid: string, phase: NodeFault['phase'], kind?: NodeFault['kind']) {
@@ -158,9 +149,7 @@ function pastFault(_: Situation, node: PlacementNode, { sid, running }: PlacedRe
 }
 
 function unchecked(_: Situation, node: PlacementNode, { sid, running }: PlacedResource): Reason | null {
-  return running && node.isUnchecked(sid)
-    ? because(`${node.name} has not checked its VM storage and networks yet`)
-    : null;
+  return because(running && node.isUnchecked(sid) && `${node.name} has not checked its VM storage and networks yet`);
 }
 
 /** A VM that has lost its storage or network is no better off where it is, so for that one this is only `unstable`. */
@@ -208,7 +197,5 @@ function failedMigration({ query, homes }: Situation, node: PlacementNode, membe
   if (query.urgency === 'optional' || query.kind === 'start' || query.isOffline || member.failedTargetIds.length === 0)
     return null;
   const failures = member.failedTargetIds.filter((nodeId) => nodeId === node.nodeId).length;
-  return failures > Number(homes.has(node.nodeId))
-    ? because(`${member.sid} has failed to migrate to ${node.name}`)
-    : null;
+  return because(failures > Number(homes.has(node.nodeId)) && `${member.sid} has failed to migrate to ${node.name}`);
 }

@@ -1,11 +1,8 @@
 /** Applies the filters to a node, for every member of a set, and weighs what they find by the urgency of the query. */
 
-import type { PlacedResource, PlacementNode } from './context.js';
-import { headingFor, type PlacementContext } from './context.js';
-import type { Filter, FilterKind, Reason } from './filters.js';
-import { filters } from './filters.js';
-import type { Situation, Urgency } from './query.js';
-import { situationOf, urgencies } from './query.js';
+import { headingFor, type PlacedResource, type PlacementContext, type PlacementNode } from './context.js';
+import { type Filter, type FilterKind, filters, type Reason } from './filters.js';
+import { type Situation, situationOf, type Urgency, urgencies } from './query.js';
 
 export interface Objection extends Reason {
   readonly kind: FilterKind;
@@ -35,12 +32,8 @@ export function objectionsTo(
 }
 
 /** Returns the gravest objection that forbids the node, leaving out some kinds. */
-export function vetoOf(
-  situation: Situation,
-  node: PlacementNode,
-  except: readonly FilterKind[] = [],
-): Objection | undefined {
-  const counts = ({ kind, forbids }: Objection): boolean => forbids && !except.includes(kind);
+export function vetoOf(situation: Situation, node: PlacementNode, except?: FilterKind[]): Objection | undefined {
+  const counts = ({ kind, forbids }: Objection): boolean => forbids && !except?.includes(kind);
   return objectionsTo(situation, node, counts).find(counts);
 }
 
@@ -68,7 +61,7 @@ function objectionOf(kind: FilterKind, filter: Filter, situation: Situation, nod
   }
   let mildest: Objection | null = null;
   for (const member of members) {
-    const found = isConcerned(filter, situation, node, member) ? filter.test(situation, node, member) : null;
+    const found = isConcerned(filter, situation, node.nodeId, member) ? filter.test(situation, node, member) : null;
     if (found === null) continue;
     const urgency = urgencyOf(situation, node, member);
     if (urgency !== null && forbids(filter, urgency)) return { ...found, kind, forbids: true };
@@ -77,12 +70,7 @@ function objectionOf(kind: FilterKind, filter: Filter, situation: Situation, nod
   return mildest;
 }
 
-function isConcerned(
-  { scope }: Filter,
-  situation: Situation,
-  { nodeId }: PlacementNode,
-  member: PlacedResource,
-): boolean {
+function isConcerned({ scope }: Filter, situation: Situation, nodeId: number, member: PlacedResource): boolean {
   const { query, asker, homes } = situation;
   // A check may be stale, and moving the others needs evidence. The start will show whether the objection holds.
   if (query.kind === 'start' && query.urgency === 'down' && homes.has(nodeId)) return false;

@@ -1,17 +1,13 @@
 /**
  * Selects the node for a colocation set, and says why. The filters rule nodes out, and of the rest, those with the
- * mildest objections are scored. Ties are broken by name, so that the result is deterministic.
+ * mildest objections are scored. Nodes stay in the order of their names, which breaks all ties.
  */
 
 import { assert } from '../errors.js';
-import { compareText } from '../names.js';
-import type { PlacedResource, PlacementNode } from './context.js';
-import { headingFor, type PlacementContext } from './context.js';
+import { headingFor, type PlacedResource, type PlacementContext, type PlacementNode } from './context.js';
 import { rulesKeep } from './filters.js';
-import type { Objection } from './objections.js';
-import { objectionsTo, penaltyOf } from './objections.js';
-import type { PlacementQuery, Situation } from './query.js';
-import { classOf, isOrigin, situationOf, turnOf } from './query.js';
+import { type Objection, objectionsTo, penaltyOf } from './objections.js';
+import { classOf, isOrigin, least, type PlacementQuery, type Situation, situationOf, turnOf } from './query.js';
 import { whyNone } from './reasons.js';
 import { sparingNodes } from './room.js';
 
@@ -31,8 +27,13 @@ interface Choice {
 export function selectNode(context: PlacementContext, query: PlacementQuery): NodeSelection {
   const situation = situationOf(context, query);
   const target = context.node(query.targetId ?? null);
-  const candidates =
-    query.targetId === undefined ? context.classes(situation.set.choice).flat() : target ? [target] : [];
+  const isAllowed = (node: PlacementNode): boolean => classOf(situation.set, node) >= 0;
+  const candidates = query.targetId === undefined ? context.available.filter(isAllowed) : target ? [target] : [];
+  // Usually the best node passes all filters, and the others need not be asked.
+  const isPlain = query.urgency !== 'joining' && situation.set.antiAffinities.length === 0;
+  const first = isPlain ? choose(situation, candidates) : null;
+  if (first !== null && objectionsTo(situation, first.node, () => true).length === 0)
+    return { nodeId: first.node.nodeId, reason: first.reason, lacksMemory: false };
   const permitted = new Map<PlacementNode, readonly Objection[]>();
   let lacksMemory = false;
   for (const node of candidates) {
@@ -43,13 +44,11 @@ export function selectNode(context: PlacementContext, query: PlacementQuery): No
   }
   const choice = choose(situation, mildest(situation, permitted));
   if (choice === null) return { nodeId: null, lacksMemory, reason: whyNone(situation) };
-  const objections = permitted.get(choice.node) ?? [];
+  const objections = permitted.get(choice.node);
+  assert(objections !== undefined, `${choice.node.name} is selected, although a filter forbids it`);
   const [gravest] = objections;
-  return {
-    nodeId: choice.node.nodeId,
-    reason: gravest === undefined ? choice.reason : `${choice.reason}; ${gravest.reason}, but no other node is better`,
-    lacksMemory: objections.some(({ kind }) => kind === 'free-memory'),
-  };
+  const reason = gravest ? `${choice.reason}; ${gravest.reason}, but no other node is better` : choice.reason;
+  return { nodeId: choice.node.nodeId, reason, lacksMemory: objections.some(({ kind }) => kind === 'free-memory') };
 }
 
 /** Returns the node on which the resource would start now, on this one if given; null if there is none. */
@@ -75,12 +74,6 @@ function mildest(situation: Situation, permitted: ReadonlyMap<PlacementNode, rea
   return least(own.length > 0 ? own : all, (node) => penaltyOf(permitted.get(node) ?? []));
 }
 
-function least(nodes: readonly PlacementNode[], rank: (node: PlacementNode) => number): PlacementNode[] {
-  const ranks = nodes.map(rank);
-  const lowest = Math.min(...ranks);
-  return nodes.filter((_, index) => ranks[index] === lowest);
-}
-
 function choose(situation: Situation, nodes: readonly PlacementNode[]): Choice | null {
   const { set } = situation;
   const settled = set.failback ? null : (joining(situation, nodes) ?? staying(situation, nodes));
@@ -103,7 +96,7 @@ function joining({ query, set, asker, members, homes }: Situation, nodes: readon
     nodes.filter((node) => others(node).length > 0),
     (node) => -Number(others(node).some(({ targetNodeId }) => targetNodeId !== null)),
   );
-  const [node] = least(awaited, (each) => -others(each).length - (isOwn(each) ? 0.5 : 0)).sort(byName);
+  const [node] = least(awaited, (each) => -others(each).length - (isOwn(each) ? 0.5 : 0));
   return node ? { node, reason: `${rulesKeep(set.ruleIds)} it together with resources on ${node.name}` } : null;
 }
 
@@ -117,16 +110,11 @@ function best(situation: Situation, nodes: readonly PlacementNode[]): Choice | n
   const { context, set, asker } = situation;
   if (nodes.length === 0) return null;
   const due = least(nodes, (node) => turnOf(situation, node));
-  const { by, byNode } = context.usage.scores(asker.load);
-  const [node] = least(sparingNodes(situation, due), ({ nodeId }) => byNode.get(nodeId) ?? 0).sort(byName);
+  const scores = context.usage.scores(asker.load);
+  const scoreOf = ({ nodeId }: PlacementNode): number => scores?.get(nodeId) ?? context.usage.resources(nodeId);
+  const [node] = least(sparingNodes(situation, due), scoreOf);
   assert(node !== undefined, 'scoring has dropped every node');
-  const count = context.usage.services(node.nodeId);
-  const merit =
-    by === 'basic' ? `${node.name} runs the fewest resources (${count})` : `${node.name} balances the load best`;
+  const merit = `${node.name} ${scores ? 'balances the load best' : `runs the fewest resources (${scoreOf(node)})`}`;
   const rest = classOf(set, node) === 0 ? '' : `; no node that rule ${set.choice?.ruleId} prefers can take it`;
   return { node, reason: merit + rest };
-}
-
-function byName(a: PlacementNode, b: PlacementNode): number {
-  return compareText(a.name, b.name);
 }

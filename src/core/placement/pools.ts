@@ -1,5 +1,8 @@
 /** Accounts for the huge pages of one node during a round. They serve only the VMs that ask for their size. */
 
+import { sum } from './scores.js';
+import type { Tallied } from './tallies.js';
+
 export interface PlacementPool {
   /** What it lacks is taken from ordinary memory. */
   readonly canGrow: boolean;
@@ -35,17 +38,15 @@ export class Pools {
 
   /** Returns how much of what is taken on the node is not ordinary memory. */
   takenBytes(withBookings: boolean): number {
-    return this.accounts.reduce((sum, account) => {
-      const bytes = takenFrom(account, withBookings);
-      return sum + (account.canGrow ? Math.min(bytes, account.usableBytes()) : bytes);
-    }, 0);
+    const limitOf = ({ canGrow, usableBytes }: Account): number => (canGrow ? usableBytes() : Number.POSITIVE_INFINITY);
+    return sum(this.accounts.map((account) => Math.min(takenFrom(account, withBookings), limitOf(account))));
   }
 
   /** Returns how many bytes the pools can give to these resources, or the figures of a pool that is too small. */
-  cover(sids: readonly string[], sizeOf: (sid: string) => number, withBookings: boolean): number | MemoryLack {
+  cover(resources: readonly Tallied[], withBookings: boolean): number | MemoryLack {
     let coveredBytes = 0;
     for (const account of this.accounts) {
-      const neededBytes = sids.filter(account.holds).reduce((sum, sid) => sum + sizeOf(sid), 0);
+      const neededBytes = sum(resources.map(({ sid, load }) => (account.holds(sid) && load?.maxMemoryBytes) || 0));
       if (neededBytes === 0) continue;
       const freeBytes = Math.max(0, account.usableBytes() - takenFrom(account, withBookings));
       if (neededBytes > freeBytes && !account.canGrow) return { neededBytes, freeBytes, isOfHugePages: true };

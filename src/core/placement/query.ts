@@ -1,7 +1,6 @@
 /** The question that placement answers: which node should this colocation set run on? */
 
-import type { PlacedResource, PlacementNode } from './context.js';
-import { headingFor, type PlacementContext, unplaced } from './context.js';
+import { headingFor, type PlacedResource, type PlacementContext, type PlacementNode, unplaced } from './context.js';
 import type { ColocationSet } from './rules.js';
 
 /**
@@ -77,4 +76,11 @@ export function isOrigin({ asker, members }: Situation, nodeId: number): boolean
 export function turnOf({ query, members }: Situation, { nodeId }: PlacementNode): number {
   if (query.isOffline || query.kind === 'start') return -1;
   return members.reduce((turn, { failedTargetIds }) => Math.max(turn, failedTargetIds.lastIndexOf(nodeId)), -1);
+}
+
+/** Returns the nodes with the lowest rank. */
+export function least(nodes: readonly PlacementNode[], rank: (node: PlacementNode) => number): PlacementNode[] {
+  const ranks = nodes.map(rank);
+  const lowest = Math.min(...ranks);
+  return nodes.filter((_, index) => ranks[index] === lowest);
 }

@@ -3,10 +3,8 @@
 import { capitalized, counted, list } from '../text.js';
 import type { PlacementNode } from './context.js';
 import type { FilterKind, Reason } from './filters.js';
-import type { Objection } from './objections.js';
-import { objectionsTo, vetoOf } from './objections.js';
-import type { Situation } from './query.js';
-import { classOf } from './query.js';
+import { type Objection, objectionsTo, vetoOf } from './objections.js';
+import { classOf, type Situation } from './query.js';
 
 export interface ConsideredNode {
   readonly nodeId: number;
@@ -23,12 +21,8 @@ export function considerNodes(situation: Situation, chosenId: number | null): Co
     const names = [name, ...situation.set.sids];
     const sentence = (clause: string): string =>
       `${names.some((each) => clause.startsWith(`${each} `)) ? clause : capitalized(clause)}.`;
-    return {
-      nodeId,
-      name,
-      suitability: nodeId === chosenId ? 'best' : suitability,
-      sentences: [...new Set(objections.map(({ reason }) => reason)), ...remarksOn(situation, node)].map(sentence),
-    };
+    const clauses = [...new Set(objections.map(({ reason }) => reason)), ...remarksOn(situation, node)];
+    return { nodeId, name, suitability: nodeId === chosenId ? 'best' : suitability, sentences: clauses.map(sentence) };
   });
 }
 
@@ -43,7 +37,7 @@ function remarksOn({ context, set, asker }: Situation, node: PlacementNode): str
   if (asker.nodeId === node.nodeId) remarks.push(`${asker.sid} is on ${node.name} now`);
   if (asker.originNodeId === node.nodeId) remarks.push(`it returns to ${node.name} after maintenance`);
   if (node.unavailable === null)
-    remarks.push(`${node.name} runs ${counted(context.usage.services(node.nodeId), 'resource')}`);
+    remarks.push(`${node.name} runs ${counted(context.usage.resources(node.nodeId), 'resource')}`);
   return remarks;
 }
 

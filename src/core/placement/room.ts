@@ -11,20 +11,17 @@ import type { PlacementContext, PlacementNode } from './context.js';
 import type { FilterKind } from './filters.js';
 import { lackOfFreeMemory, lackOfMemory } from './memory.js';
 import { vetoOf } from './objections.js';
-import type { Situation } from './query.js';
-import { situationOf, turnOf } from './query.js';
+import { least, type Situation, situationOf, turnOf } from './query.js';
 import type { ColocationSet } from './rules.js';
 
 /** Returns the sets that a rule keeps apart from this one. */
 function conflictsOf(context: PlacementContext, set: ColocationSet): readonly ColocationSet[] {
   const known = context.conflicts.get(set);
   if (known !== undefined) return known;
-  const others = new Set<ColocationSet>();
-  for (const { sids } of set.antiAffinities) for (const sid of sids) others.add(context.setOf(sid));
-  others.delete(set);
-  const found = [...others];
-  context.conflicts.set(set, found);
-  return found;
+  const all = new Set(set.antiAffinities.flatMap(({ sids }) => sids.map((sid) => context.setOf(sid))));
+  const others = [...all].filter((other) => other !== set);
+  context.conflicts.set(set, others);
+  return others;
 }
 
 function nodesFor(context: PlacementContext, set: ColocationSet): readonly PlacementNode[] {
@@ -39,13 +36,11 @@ export function sparingNodes({ context, set }: Situation, nodes: readonly Placem
   const isShort = (other: ColocationSet): boolean =>
     takeSteps(context, other) && conflictsOf(context, other).length >= nodesFor(context, other).length;
   if (!others.some(isShort)) return nodes;
-  const closed = nodes.map((node) => {
+  return least(nodes, (node) => {
     const isUsable = (other: ColocationSet): boolean =>
       nodesFor(context, other).includes(node) && context.conflictOn(other, node.nodeId) === undefined;
     return takeSteps(context, set) ? others.filter(isUsable).length : 0;
   });
-  const least = Math.min(...closed);
-  return nodes.filter((_, index) => closed[index] === least);
 }
 
 /**
@@ -61,6 +56,9 @@ function takeSteps(context: PlacementContext, { antiAffinities }: ColocationSet,
 /** The resources that have to leave their nodes, with their targets. */
 export type RoomMoves = ReadonlyMap<string, number>;
 
+/** Says whether a running resource can be moved now. */
+type IsMovable = (sid: string) => boolean;
+
 /** A plan with more moves would be too disruptive. */
 const maxMoves = 6;
 /** Checking whether a resource finds a node costs this many steps. */
@@ -73,13 +71,8 @@ const stepsForStarts = 50_000;
  * follow in later rounds, and there are fewer of them each time. Returns an empty map if all find a node, or if there
  * is no solution. Two resources that would have to swap nodes stay where they are, because one of them would have to
  * stop for that.
- * @param isMovable whether a running resource can be moved now
  */
-export function findRoom(
-  context: PlacementContext,
-  waiting: readonly string[],
-  isMovable: (sid: string) => boolean,
-): RoomMoves {
+export function findRoom(context: PlacementContext, waiting: readonly string[], isMovable: IsMovable): RoomMoves {
   for (const set of new Set(waiting.map((sid) => context.setOf(sid)))) {
     context.stepsLeft -= stepsForPlace + nodesFor(context, set).length * set.antiAffinities.length;
     if (context.stepsLeft <= stepsForStarts) break;
@@ -108,16 +101,13 @@ function hasPlace(context: PlacementContext, set: ColocationSet, except: Placeme
 /** A set that runs gains nothing by making room, so it takes no risk for it. */
 function situationIn(context: PlacementContext, set: ColocationSet): Situation {
   const sid = set.sids.find((each) => context.resource(each) !== null) ?? set.sids[0] ?? '';
-  const runs = context.placesOf(set).size > 0;
-  return situationOf(
-    context,
-    runs ? { sid, kind: 'move', urgency: 'optional' } : { sid, kind: 'start', urgency: 'down' },
-  );
+  if (context.placesOf(set).size > 0) return situationOf(context, { sid, kind: 'move', urgency: 'optional' });
+  return situationOf(context, { sid, kind: 'start', urgency: 'down' });
 }
 
 interface Search {
   readonly context: PlacementContext;
-  readonly isMovable: (sid: string) => boolean;
+  readonly isMovable: IsMovable;
   /** The maximum number of sets that may move. */
   readonly limit: number;
 }
@@ -152,7 +142,7 @@ function arrange(search: Search, queue: readonly ColocationSet[], plan: Plan): R
 }
 
 /** The objections that may end when other sets leave the node. */
-const solvedByLeaving: readonly FilterKind[] = ['anti-affinity', 'memory', 'free-memory'];
+const solvedByLeaving: FilterKind[] = ['anti-affinity', 'memory', 'free-memory'];
 
 /** True if the set has the memory that the filters demand, once these others have left the node. */
 function fitsWithout(situation: Situation, node: PlacementNode, leaving: readonly ColocationSet[]): boolean {
@@ -184,10 +174,6 @@ function firstMoves(context: PlacementContext, plan: Plan): RoomMoves | null {
     first ??= free;
     for (const set of free) left.delete(set);
   }
-  const moves = new Map<string, number>();
-  for (const set of first ?? []) {
-    const nodeId = plan.get(set) ?? null;
-    for (const sid of set.sids) if (nodeId !== null && context.resource(sid)?.occupies) moves.set(sid, nodeId);
-  }
-  return moves;
+  const moving = (first ?? []).flatMap(({ sids }) => context.resources(sids)).filter(({ occupies }) => occupies);
+  return new Map(moving.map(({ sid }) => [sid, plan.get(context.setOf(sid)) ?? 0]));
 }

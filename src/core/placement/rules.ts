@@ -34,11 +34,7 @@ export interface CompiledRules {
 }
 
 /** Resources that share a node. A resource that no rule keeps together with others is a set of its own. */
-export interface ColocationSet {
-  /** Sorted. */
-  readonly sids: readonly string[];
-  /** The rules that keep them together, sorted. */
-  readonly ruleIds: readonly string[];
+export interface ColocationSet extends TogetherSet {
   /** Null: any node will do. */
   readonly choice: NodeChoice | null;
   /** Rules that keep resources of this set apart from others. */
@@ -91,16 +87,16 @@ export function hasOwnRules({ group, failback, stack }: RuledService): boolean {
 
 /** Returns the enabled rules, and the groups and stacks as rules, sorted by id. They name only resources that exist. */
 export function enabledRules({ rules, groups, services }: RuleInput): SortedRules {
-  const exists = new Set(services.map((service) => service.sid));
+  const exists = new Set(services.map((resource) => resource.sid));
   const enabled = rules.filter((rule) => !rule.disabled);
-  const named = new Set(enabled.filter(isNodeAffinity).flatMap((rule) => rule.resources));
+  const named = new Set(enabled.flatMap(({ type, resources }) => (type === 'node-affinity' ? resources : [])));
   const ofGroups = groups.map((group) => ruleOfGroup(group, services, named));
   const all = [...enabled, ...ofGroups.filter((rule) => rule.resources.length > 0), ...rulesOfStacks(services)]
     .map((rule): Rule => ({ ...rule, resources: sortedUnique(rule.resources.filter((sid) => exists.has(sid))) }))
     .sort((a, b) => compareText(a.id, b.id));
-  const resourceAffinity = all.filter(isResourceAffinity);
+  const resourceAffinity = all.filter((rule) => rule.type === 'resource-affinity');
   return {
-    nodeAffinity: all.filter(isNodeAffinity).filter((rule) => rule.resources.length > 0),
+    nodeAffinity: all.filter((rule) => rule.type === 'node-affinity').filter((rule) => rule.resources.length > 0),
     together: resourceAffinity.filter((rule) => rule.affinity === 'positive'),
     apart: resourceAffinity.filter((rule) => rule.affinity === 'negative'),
   };
@@ -110,18 +106,10 @@ type NodeRule = NodeAffinityRule & { readonly group?: string };
 
 /** A group counts as a node-affinity rule for its resources, except for those that such a rule names itself. */
 function ruleOfGroup(group: Group, services: RuleInput['services'], named: ReadonlySet<string>): NodeRule {
-  const members = services.filter((service) => service.group === group.name && !named.has(service.sid));
-  return {
-    id: `ha-group-${group.name}`,
-    group: group.name,
-    type: 'node-affinity',
-    resources: members.map((service) => service.sid),
-    nodes: group.nodes,
-    strict: group.restricted,
-    affinity: 'positive',
-    disabled: false,
-    comment: group.comment,
-  };
+  const resources = services.flatMap(({ sid, group: own }) => (own === group.name && !named.has(sid) ? sid : []));
+  const { name, nodes, restricted: strict, comment } = group;
+  const common = { type: 'node-affinity', affinity: 'positive', disabled: false } as const;
+  return { ...common, id: `ha-group-${name}`, group: name, resources, nodes, strict, comment };
 }
 
 /** A stack counts as a rule that keeps its parts together. */
@@ -139,15 +127,7 @@ export function isOfStack({ id }: Pick<Rule, 'id'>): boolean {
   return id.startsWith('stack:');
 }
 
-function isNodeAffinity(rule: Rule): rule is NodeAffinityRule {
-  return rule.type === 'node-affinity';
-}
-
-function isResourceAffinity(rule: Rule): rule is ResourceAffinityRule {
-  return rule.type === 'resource-affinity';
-}
-
-/** Resources that keep-together rules join, directly or through other resources. */
+/** Resources that keep-together rules join, directly or through other resources, and these rules. */
 export interface TogetherSet {
   readonly sids: readonly string[];
   readonly ruleIds: readonly string[];

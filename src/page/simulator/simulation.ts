@@ -1,7 +1,6 @@
 /** The simulator behind the page: advances time at the chosen speed, and applies the user's actions to the cluster. */
 
-import type { Mutation } from '../../control/changes/table.js';
-import { changeTable, targetOf } from '../../control/changes/table.js';
+import { changeTable, type Mutation, targetOf } from '../../control/changes/table.js';
 import type { ShownResource } from '../../control/control.js';
 import type { ControlledAgent } from '../../control/controlled-agent.js';
 import { LocalControl } from '../../control/local-control.js';
@@ -153,7 +152,7 @@ export class Simulation {
       fenceDevices: agent.fenceDevices,
       managerInput: () => {
         const input = agent.managerInput();
-        return input && { ...input, memory: structuredClone(input.memory) };
+        return input && { ...input, leader: input.leader.copy() };
       },
       request: (command) =>
         new Promise<unknown>((resolve) => {

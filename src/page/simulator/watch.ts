@@ -3,7 +3,7 @@
 import { describe } from '../../agent/sentences.js';
 import { untilTakeoverMs } from '../../core/fencing/takeover.js';
 import type { ManagerInput } from '../../core/manager/input.js';
-import { newManagerMemory } from '../../core/manager/input.js';
+import { LeaderState } from '../../core/manager/leader.js';
 import { compareSids } from '../../core/names.js';
 import { managerInput } from '../../core/node/manager-turn.js';
 import type { Entry } from '../../core/protocol/messages.js';
@@ -20,16 +20,8 @@ import { label } from '../text/labels.js';
 import { isolationStates, withdrawn } from '../text/outage.js';
 import { groupText, ruleText } from '../text/policies.js';
 import { fenced, storyOf } from '../text/story.js';
-import {
-  type LogEntry,
-  lateMs,
-  mostEntries,
-  type NodeView,
-  type OpenSpan,
-  type Phase,
-  type Start,
-  type View,
-} from '../view.js';
+import type { LogEntry, NodeView, OpenSpan, Phase, Start, View } from '../view.js';
+import { lateMs, mostEntries } from '../view.js';
 import { deedOf } from './actions.js';
 import { isHeard, PowerFencing, powerPhaseOf } from './fence-devices.js';
 
@@ -337,7 +329,7 @@ const changes = {
 function inputOf(leader: SimNode | null): ManagerInput | null {
   const agent = leader?.agent?.node;
   if (leader === null || !agent?.cluster) return null;
-  const manager = { ...agent.cluster.manager, memory: newManagerMemory() };
+  const manager = { ...agent.cluster.manager, leader: new LeaderState() };
   return managerInput(agent, { ...agent.cluster, manager }, leader.clock.bootMs());
 }
 

@@ -5,7 +5,7 @@ import { HoldfastError } from '../../core/errors.js';
 import { whyWaiting } from '../../core/explain/explanation.js';
 import { blankRecord } from '../../core/log/log.js';
 import { isWanted } from '../../core/manager/input.js';
-import { newRound, type Round } from '../../core/manager/round.js';
+import { Round } from '../../core/manager/round.js';
 import { managerInput } from '../../core/node/manager-turn.js';
 import type { Entry } from '../../core/protocol/messages.js';
 import type { ApplyResult, ClusterState, Command, ServiceRecord } from '../../core/state/cluster-state.js';
@@ -475,7 +475,7 @@ function roundOfLeader(world: World): Round | null {
   const leader = world.leader();
   const node = leader?.agent?.node;
   if (leader === null || !node?.cluster) return null;
-  return newRound(managerInput(node, node.cluster, leader.clock.bootMs()));
+  return new Round(managerInput(node, node.cluster, leader.clock.bootMs()));
 }
 
 /** Returns what the resource's node reports about a start that is failing or in progress. */

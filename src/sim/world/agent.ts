@@ -10,18 +10,12 @@ import { type Lrm, monitorGapMs } from '../../core/lrm/lrm.js';
 import { reconcile } from '../../core/lrm/reconcile.js';
 import { answersOf, newsInFull, newsOf } from '../../core/lrm/report.js';
 import { agendaOf } from '../../core/manager/agenda.js';
-import { servicesOf } from '../../core/manager/input.js';
+import { resourcesOf } from '../../core/manager/input.js';
 import { indexed } from '../../core/manager/resource-index.js';
-import type { Round } from '../../core/manager/round.js';
-import { newRound } from '../../core/manager/round.js';
+import { Round } from '../../core/manager/round.js';
 import { nextStep } from '../../core/manager/services/services.js';
-import {
-  type ClusterPart,
-  isLrmBroken,
-  type NodeEvent,
-  type NodeOptions,
-  type ShutdownKind,
-} from '../../core/node/local-node.js';
+import type { ClusterPart, NodeEvent, NodeOptions, ShutdownKind } from '../../core/node/local-node.js';
+import { isLrmBroken } from '../../core/node/local-node.js';
 import { managerInput } from '../../core/node/manager-turn.js';
 import { isLeaving } from '../../core/node/shutdown/shutdown.js';
 import { newTurn } from '../../core/node/step.js';
@@ -139,17 +133,25 @@ export class HostedAgent extends Agent {
   /** Checks the manager's index against a new one, and its agenda against a full pass. */
   #checkShortcuts(cluster: ClusterPart): void {
     const kept = managerInput(this.node, cluster, this.#nowMs());
-    const input = { ...kept, memory: structuredClone(kept.memory) };
-    const round = newRound(input);
-    const rebuilt = newRound({ ...input, ...indexed(input.state) });
-    const partsOf = ({ input: { index }, placement: { usage } }: Round) => {
+    const input = { ...kept, leader: kept.leader.copy() };
+    const round = new Round(input);
+    const rebuilt = new Round({ ...input, ...indexed(input.state) });
+    const partsOf = ({ input: { index }, placement }: Round) => {
+      const { usage, nodes } = placement;
       const loads = usage.nodes.map(({ cpus, ...rest }) => ({ ...rest, cpus: cpus.toFixed(6) }));
-      return [index.order, index.rules, index.pending, index.resting, loads];
+      return [
+        index.order,
+        index.rules,
+        index.pending,
+        index.resting,
+        loads,
+        nodes.map(({ nodeId }) => placement.reservedBytes(nodeId)),
+      ];
     };
     if (!isDeepStrictEqual(partsOf(round), partsOf(rebuilt)))
       this.#watch.onStale("the manager's index of the resources");
     const agenda = new Set(agendaOf(round));
-    for (const resource of servicesOf(input)) {
+    for (const resource of resourcesOf(input)) {
       if (!agenda.has(resource) && nextStep(resource, rebuilt) !== null)
         this.#watch.onStale(`the conclusion that ${resource.sid} is at rest`);
     }

@@ -1,6 +1,6 @@
 import t from 'tap';
 import { blockedResources, sentenceOn } from '../../../src/core/explain/blocked.js';
-import { newRound } from '../../../src/core/manager/round.js';
+import { Round } from '../../../src/core/manager/round.js';
 import type { Command, Rule } from '../../../src/core/state/cluster-state.js';
 import { add } from '../../fixtures/core/add-resource.js';
 import { ManagerWorld, obliging } from '../../fixtures/core/manager-world.js';
@@ -13,7 +13,7 @@ const maintenance = (nodeId: number): Command => ({ type: 'node-maintenance', no
 
 /** Returns a sentence for each resource that is blocked on node 2. */
 function blockedOn2(world: ManagerWorld): string[] {
-  return (blockedResources(newRound(world.input())).get(2) ?? []).map((each) => sentenceOn(each, 'node2').text);
+  return (blockedResources(new Round(world.input())).get(2) ?? []).map((each) => sentenceOn(each, 'node2').text);
 }
 
 function start(world: ManagerWorld, sid: string, nodeId = 2, settings: Parameters<typeof add>[1] = {}): void {
@@ -121,9 +121,9 @@ t.test('a failed move is retried, and asking when has no side effects', async (t
   t.match(blockedOn2(world), [/next attempt within 10 s$/]);
   world.nowMs += 4_000;
   t.match(blockedOn2(world), [/next attempt within 6 s$/]);
-  world.memory.since.clear();
+  world.leader.changeLeader(1);
   blockedOn2(world);
-  t.equal(world.memory.since.size, 0);
+  t.equal(world.leader.inOffice.peekMs('vm:1', world.state.services['vm:1']?.uid, world.nowMs), null);
 });
 
 t.test('a resource in error may still run on its node', async (t) => {
@@ -184,7 +184,7 @@ t.test('whatever the rules are, exactly the resources that the manager leaves on
       const left = Object.values(world.state.services).filter(
         ({ nodeId, state }) => nodeId === 2 && state === 'started',
       );
-      const staying = blockedResources(newRound(world.input())).get(2) ?? [];
+      const staying = blockedResources(new Round(world.input())).get(2) ?? [];
       const sorted = (services: readonly { readonly sid: string }[]) => `${services.map(({ sid }) => sid).sort()}`;
       return sorted(staying) === sorted(left) && staying.every(({ remedy }) => remedy !== undefined);
     }),

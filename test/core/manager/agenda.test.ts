@@ -1,11 +1,10 @@
 import t from 'tap';
 import { awakeOf } from '../../../src/core/lrm/lrm.js';
 import { agendaOf } from '../../../src/core/manager/agenda.js';
-import { newRound } from '../../../src/core/manager/round.js';
+import { Round } from '../../../src/core/manager/round.js';
 import { managerInput } from '../../../src/core/node/manager-turn.js';
 import { apply } from '../../../src/core/state/apply/apply.js';
-import type { Command } from '../../../src/core/state/cluster-state.js';
-import { copyState, emptyState } from '../../../src/core/state/cluster-state.js';
+import { type Command, copyState, emptyState } from '../../../src/core/state/cluster-state.js';
 import { totalsOf } from '../../../src/core/state/settings-size.js';
 import type { World } from '../../../src/sim/world/world.js';
 import { add } from '../../fixtures/core/add-resource.js';
@@ -17,8 +16,8 @@ function visited(world: World): string[] {
   if (agent?.node.cluster == null) throw new Error('node1 has no agent');
   const { node } = agent;
   // No time passes after the last round, so the sweep adds nothing.
-  const atMs = agent.node.cluster.manager.memory.agenda?.atMs ?? clock.bootMs();
-  const agenda = agendaOf(newRound(managerInput(node, agent.node.cluster, atMs)));
+  const atMs = agent.node.cluster.manager.leader.agenda?.atMs ?? clock.bootMs();
+  const agenda = agendaOf(new Round(managerInput(node, agent.node.cluster, atMs)));
   return [...new Set([...agenda, ...awakeOf(agent.node.cluster.lrm)].map(({ sid }) => sid))];
 }
 

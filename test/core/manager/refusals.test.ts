@@ -2,7 +2,7 @@
 
 import t from 'tap';
 import type { ManagerInput } from '../../../src/core/manager/input.js';
-import { newManagerMemory } from '../../../src/core/manager/input.js';
+import { LeaderState } from '../../../src/core/manager/leader.js';
 import { decide } from '../../../src/core/manager/manager.js';
 import { indexed } from '../../../src/core/manager/resource-index.js';
 import { compileRules } from '../../../src/core/placement/compiled-rules.js';
@@ -36,7 +36,7 @@ interface Host {
 class ArbitraryCluster {
   readonly state: ClusterState = new ManagerWorld(0).state;
   readonly hosts = new Map<number, Host>();
-  readonly memory = newManagerMemory();
+  readonly leader = new LeaderState();
   readonly answers = new Map<string, LrmResult['outcome']>();
   nowMs = 1_000_000;
   index = 0;
@@ -112,7 +112,7 @@ class ArbitraryCluster {
       witnessIds: [],
       fenceSilenceMs: 4_500,
       nowMs: this.nowMs,
-      memory: this.memory,
+      leader: this.leader,
     };
   }
 

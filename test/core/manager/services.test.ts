@@ -1,6 +1,6 @@
 import t from 'tap';
 import { explain } from '../../../src/core/explain/explanation.js';
-import { newRound } from '../../../src/core/manager/round.js';
+import { Round } from '../../../src/core/manager/round.js';
 import { nodeForStart } from '../../../src/core/placement/placement.js';
 import { apply } from '../../../src/core/state/apply/apply.js';
 import { type Command, emptyState } from '../../../src/core/state/cluster-state.js';
@@ -37,9 +37,9 @@ t.test('no node is reset for a resource that it cannot stop while an older agent
   const { nodeId } = world.service('ocf:a');
   world.run(serviceState(world.state, 'ocf:a', 'request_stop', nodeId ?? 0));
   world.run(serviceState(world.state, 'ocf:a', 'error', nodeId ?? 0));
-  t.equal(newRound(world.input()).toReset, null);
+  t.equal(new Round(world.input()).toReset, null);
   for (const id of [1, 2, 3]) world.reports.set(id, { lookedThrough: world.index });
-  t.match(newRound(world.input()).toReset, { nodeId, sid: 'ocf:a' });
+  t.match(new Round(world.input()).toReset, { nodeId, sid: 'ocf:a' });
 });
 
 t.test('a resource starts, stops and is removed as requested', async (t) => {
@@ -252,7 +252,7 @@ t.test('a resource that will return to its node does not keep others away from t
     rules: [apart('r1', 'vm:1', 'vm:2')],
     services: { 'vm:1': waiting, 'vm:2': waiting },
   });
-  t.equal(context.usage.services(1), 2, 'but its load counts');
+  t.equal(context.usage.resources(1), 2, 'but its load counts');
   t.equal(nodeForStart(context, 'vm:1'), 1);
   context.assign('vm:2', 1);
   t.equal(nodeForStart(context, 'vm:1'), null);

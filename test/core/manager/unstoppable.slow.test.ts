@@ -3,7 +3,7 @@
 import t from 'tap';
 import { explain } from '../../../src/core/explain/explanation.js';
 import { mayGoDown } from '../../../src/core/log/usable-votes.js';
-import { newRound } from '../../../src/core/manager/round.js';
+import { Round } from '../../../src/core/manager/round.js';
 import { managerInput } from '../../../src/core/node/manager-turn.js';
 import { apply } from '../../../src/core/state/apply/apply.js';
 import type { Command } from '../../../src/core/state/cluster-state.js';
@@ -137,10 +137,10 @@ t.test('no node is reset while another one is being power-cycled', async (t) => 
   const input = world.leader()?.agent?.managerInput();
   const other = input?.state.nodes[others[0]?.nodeId ?? 0];
   if (!input || other === undefined) throw new Error('there is no leader');
-  t.equal(newRound(input).toReset?.nodeId, host.nodeId);
+  t.equal(new Round(input).toReset?.nodeId, host.nodeId);
   const cycling = { ...other, power: { bootId: other.bootId, phase: 'off', testedLevel: 1 } } as const;
   const state = { ...input.state, nodes: { ...input.state.nodes, [other.nodeId]: cycling } };
-  t.equal(newRound({ ...input, state }).toReset, null);
+  t.equal(new Round({ ...input, state }).toReset, null);
 });
 
 t.test('a resource does not return to the node that could not stop it', async (t) => {
@@ -206,17 +206,17 @@ t.test('no node is reset while another one is about to go down', async (t) => {
   const { world, host } = await unstoppable();
   const dueNow = () => {
     const input = host.agent?.managerInput();
-    return input && newRound(input).toReset !== null ? input : null;
+    return input && new Round(input).toReset !== null ? input : null;
   };
   await world.runUntil(() => dueNow() !== null, world.nowMs + limitMs);
   const input = dueNow();
   const [otherId, other] = [...(input?.members ?? [])].find(([nodeId]) => nodeId !== host.nodeId) ?? [];
   if (input === null || otherId === undefined || other === undefined) throw new Error('no reset became due');
   const members = new Map(input.members).set(otherId, { ...other, lrm: { ...other.lrm, leaving: true } });
-  t.equal(newRound({ ...input, members }).toReset, null, 'it shuts down');
+  t.equal(new Round({ ...input, members }).toReset, null, 'it shuts down');
   const state = structuredClone(input.state);
   t.ok(apply(state, { type: 'node-fenced', nodeId: otherId, bootId: other.bootId, proof: 'takeover' }, 1_000).ok);
-  t.equal(newRound({ ...input, state }).toReset, null, 'it was declared fenced');
+  t.equal(new Round({ ...input, state }).toReset, null, 'it was declared fenced');
 });
 
 t.test('no resource leaves a node that cannot be reset, because another one has no other place', async (t) => {

@@ -2,16 +2,9 @@ import assert from 'node:assert/strict';
 import t from 'tap';
 import { findMove, imbalance } from '../../../src/core/placement/balancing.js';
 import type { PlacementContext } from '../../../src/core/placement/context.js';
-import { closeness } from '../../../src/core/placement/usage.js';
-import {
-  apart,
-  prefer,
-  restrict,
-  type ServiceSketch,
-  type Sketch,
-  together,
-  world,
-} from '../../fixtures/core/placement-world.js';
+import { closeness } from '../../../src/core/placement/scores.js';
+import type { ServiceSketch, Sketch } from '../../fixtures/core/placement-world.js';
+import { apart, prefer, restrict, together, world } from '../../fixtures/core/placement-world.js';
 import fc from '../../fixtures/seeded-fast-check.js';
 
 const margin = 0.1;

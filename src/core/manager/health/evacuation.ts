@@ -7,11 +7,9 @@
 import { situationOf } from '../../placement/query.js';
 import { whyStuck } from '../../placement/reasons.js';
 import type { EvacuationKind, ServiceRecord } from '../../state/cluster-state.js';
-import type { ManagerInput } from '../input.js';
-import { ageMs, isHalted, movesLive, presentLoads, wasEvacuated } from '../input.js';
-import type { Intent } from '../planner/intents.js';
-import { queryOf } from '../planner/intents.js';
-import { hostOf, membersOf, nameOf, type Round } from '../round.js';
+import { isHalted, type ManagerInput, movesLive, presentLoads, wasEvacuated } from '../input.js';
+import { type Intent, queryOf } from '../planner/intents.js';
+import type { Round } from '../round.js';
 import { isSteady } from '../services/moves.js';
 import { faultsToReport, type HealthFault, healthFaults, lastingS } from './faults.js';
 
@@ -48,52 +46,47 @@ interface Lack extends HealthFault {
   readonly surelyBetter: readonly number[];
 }
 
-/** A resource that can leave its node, and how. */
-interface Departure {
-  readonly service: ServiceRecord;
-  readonly rescue: EvacuationKind;
-}
+/** The resources that leave a node together, each with how. */
+type Departures = ReadonlyMap<ServiceRecord, EvacuationKind>;
+
+/** How a resource can leave its node, or why it stays, as the rest of a sentence that begins with the resource. */
+type WayOut = { readonly rescue: EvacuationKind } | { readonly stays: string };
 
 export function evacuationIntents(round: Round): Intent[] {
   expireEvacuations(round);
-  const { state, memory, usableVersion } = round.input;
+  const { state, leader, usableVersion } = round.input;
   const lacks = lacksIn(round);
   if (state.options.uselessNodes === 'tell' || usableVersion < evacuationSince) return [];
   // If no beacon was ever heard there, the bridge may be on a separate network.
   const lasting = lacks.filter(({ better, lastsS }) => better.length > 0 && lastsS !== null && lastsS >= lastingS);
   const affected = lasting.flatMap(({ sids, nodeId }) =>
-    sids.flatMap((sid) => (state.services[sid]?.nodeId === nodeId ? state.services[sid] : [])),
+    round.recordsOf(sids).filter((each) => each.nodeId === nodeId),
   );
   const leaving = affected.flatMap((resource) => {
     const group = departuresWith(resource, lacks, round);
     return group === null ? [] : { resource, group };
   });
-  const from = memory.triedEvacuations < leaving.length ? memory.triedEvacuations : 0;
-  memory.triedEvacuations = from + triesPerRound < leaving.length ? from + triesPerRound : 0;
+  const from = leader.triedEvacuations < leaving.length ? leader.triedEvacuations : 0;
+  leader.triedEvacuations = from + triesPerRound < leaving.length ? from + triesPerRound : 0;
   return leaving.slice(from, from + triesPerRound).map(({ resource, group }) => leave(resource, group, lacks, round));
 }
 
 /** The end of the hour is recorded in the log, or the next leader would start it again. */
-function expireEvacuations({ pending, input, decided, commands }: Round): void {
-  const since = input.memory.evacuatedSince;
-  for (const sid of since.keys()) if (input.state.services[sid]?.rescue === undefined) since.delete(sid);
-  for (const service of pending) {
-    if (!wasEvacuated(service) || service.state !== 'started' || decided.has(service.sid)) continue;
-    if (ageMs({ since }, service, input.nowMs) < staysMs) continue;
-    commands.push({ type: 'service-rescue-expired', sid: service.sid, expectUid: service.uid });
-  }
+function expireEvacuations({ pending, input: { leader, nowMs }, decided, commands }: Round): void {
+  for (const { sid, uid, state } of pending.filter(wasEvacuated))
+    if (state === 'started' && !decided.has(sid) && leader.lasting.ageMs(sid, uid, nowMs) >= staysMs)
+      commands.push({ type: 'service-rescue-expired', sid, expectUid: uid });
 }
 
 function lacksIn({ input }: Round): Lack[] {
-  const { memory, nowMs } = input;
+  const { leader, nowMs } = input;
   const all = healthFaults(presentLoads(input), 0);
   const keyOf = ({ name, nodeId }: HealthFault, betterId: number): string => `${nodeId} ${betterId} ${name}`;
-  const lacking = new Set(all.flatMap((fault) => fault.better.map((id) => keyOf(fault, id))));
-  for (const key of memory.lacksSinceMs.keys()) if (!lacking.has(key)) memory.lacksSinceMs.delete(key);
-  for (const key of lacking) if (!memory.lacksSinceMs.has(key)) memory.lacksSinceMs.set(key, nowMs);
+  const sinceMs = (key: string): number => leader.betterSinceMs.get(key) ?? nowMs;
+  const keys = all.flatMap((fault) => fault.better.map((id) => keyOf(fault, id)));
+  leader.betterSinceMs = new Map(keys.map((key) => [key, sinceMs(key)]));
   return [...all, ...justEnded(all, input)].map((fault) => {
-    const betterFor = (ms: number): number[] =>
-      fault.better.filter((id) => nowMs - (memory.lacksSinceMs.get(keyOf(fault, id)) ?? nowMs) >= ms);
+    const betterFor = (ms: number): number[] => fault.better.filter((id) => nowMs - sinceMs(keyOf(fault, id)) >= ms);
     const [better, surelyBetter] = [betterFor(contrastMs), betterFor(killContrastMs)];
     return { ...fault, better, surelyBetter, users: new Set(fault.sids) };
   });
@@ -104,29 +97,27 @@ function lacksIn({ input }: Round): Lack[] {
  * node hears beacons again, but it takes two to show that a third is isolated. With no better node, these faults only
  * block moves.
  */
-function justEnded(current: readonly HealthFault[], { memory, nowMs }: ManagerInput): HealthFault[] {
-  const { recentFaults } = memory;
+function justEnded(current: readonly HealthFault[], { leader: { recentFaults }, nowMs }: ManagerInput): HealthFault[] {
   for (const [key, known] of recentFaults) {
     known.endedMs ??= nowMs;
     if (nowMs - known.endedMs >= reportSpreadMs) recentFaults.delete(key);
   }
   for (const fault of current) recentFaults.set(`${fault.nodeId} ${fault.name}`, { fault, endedMs: null });
-  return [...recentFaults.values()].flatMap(({ fault, endedMs }) =>
-    endedMs === null ? [] : { ...fault, better: [], noWorse: [] },
-  );
+  const ended = [...recentFaults.values()].filter(({ endedMs }) => endedMs !== null);
+  return ended.map(({ fault }) => ({ ...fault, better: [], noWorse: [] }));
 }
 
 /**
  * Returns the departures of the resource and of those that a rule keeps on the same node; null if one of them has to
  * stay.
  */
-function departuresWith(first: ServiceRecord, lacks: readonly Lack[], round: Round): Departure[] | null {
-  const departures: Departure[] = [];
-  for (const service of setBeside(first, round)) {
-    const own = lacks.filter(({ nodeId, users }) => nodeId === service.nodeId && users.has(service.sid));
-    const way = wayOut(service, own, round);
-    if ('stays' in way || !isSteady(service, round) || round.decided.has(service.sid)) return null;
-    departures.push({ service, rescue: isStranded(service, own, round) ? 'kill' : way.rescue });
+function departuresWith(first: ServiceRecord, lacks: readonly Lack[], round: Round): Departures | null {
+  const departures = new Map<ServiceRecord, EvacuationKind>();
+  for (const resource of setBeside(first, round)) {
+    const own = lacks.filter(({ nodeId, users }) => nodeId === resource.nodeId && users.has(resource.sid));
+    const way = wayOut(resource, own, round);
+    if ('stays' in way || !isSteady(resource, round) || round.decided.has(resource.sid)) return null;
+    departures.set(resource, isStranded(resource, own, round) ? 'kill' : way.rescue);
   }
   return departures;
 }
@@ -136,8 +127,8 @@ function departuresWith(first: ServiceRecord, lacks: readonly Lack[], round: Rou
  * with an unflushed write, every migration fails for as long as the storage does. They are still tried until a kill is
  * allowed.
  */
-function isStranded(service: ServiceRecord, own: readonly Lack[], { input }: Round): boolean {
-  if (input.state.options.uselessNodes !== 'all' || service.failedMoves < migrationsBeforeKill) return false;
+function isStranded(resource: ServiceRecord, own: readonly Lack[], { input }: Round): boolean {
+  if (input.state.options.uselessNodes !== 'all' || resource.failedMoves < migrationsBeforeKill) return false;
   const failing = own.filter(({ kind }) => kind === 'storage');
   return failing.length > 0 && failing.every(({ surelyBetter }) => surelyBetter.length > 0);
 }
@@ -146,54 +137,42 @@ function isStranded(service: ServiceRecord, own: readonly Lack[], { input }: Rou
 function setBeside(resource: ServiceRecord, round: Round): ServiceRecord[] {
   const isBeside = ({ sid, state, nodeId }: ServiceRecord): boolean =>
     sid !== resource.sid && state === 'started' && nodeId === resource.nodeId;
-  return [resource, ...membersOf(resource, round).filter(isBeside)];
+  return [resource, ...round.membersOf(resource).filter(isBeside)];
 }
 
-/**
- * Returns how the resource can leave its node, or why it stays, as the rest of a sentence that begins with the
- * resource.
- * @param own the faults of its node that affect the resource
- */
-function wayOut(
-  service: ServiceRecord,
-  own: readonly HealthFault[],
-  round: Round,
-): { readonly rescue: EvacuationKind } | { readonly stays: string } {
-  if (wasEvacuated(service))
-    return {
-      stays: "stays there, because it was already evacuated within the last hour: move it with 'holdfast migrate'",
-    };
-  const mayInterrupt = round.input.state.options.uselessNodes === 'all';
+/** @param own the faults of its node that affect the resource */
+function wayOut(resource: ServiceRecord, own: readonly HealthFault[], round: Round): WayOut {
+  const remedy = "move it with 'holdfast migrate'";
+  if (wasEvacuated(resource))
+    return { stays: `stays there, because it was already evacuated within the last hour: ${remedy}` };
+  const mayInterrupt = round.state.options.uselessNodes === 'all';
   const silent = own.filter(({ kind }) => kind === 'storage');
-  if (silent.length === 0 || isHalted(round.input, service)) {
-    if (mayInterrupt || movesLive(service, hostOf(round, service))) return { rescue: 'move' };
+  if (silent.length === 0 || isHalted(round.input, resource)) {
+    if (mayInterrupt || movesLive(resource, round.hostOf(resource))) return { rescue: 'move' };
     return { stays: 'stays there, because it cannot migrate live' };
   }
   // The guest may want to see the errors, for instance because it mirrors its disks.
   if (silent.some(({ error }) => error !== null))
     return { stays: 'stays there, because the I/O errors have not paused it' };
   // A live migration waits for its last writes, which never complete.
-  return mayInterrupt
-    ? { rescue: 'kill' }
-    : { stays: 'waits for the storage, because a live migration would freeze it' };
+  if (mayInterrupt) return { rescue: 'kill' };
+  return { stays: 'waits for the storage, because a live migration would freeze it' };
 }
 
-function leave(first: ServiceRecord, group: readonly Departure[], lacks: readonly Lack[], round: Round): Intent {
-  const concerned = lacks.filter(({ users }) => group.some(({ service }) => users.has(service.sid)));
+function leave(first: ServiceRecord, group: Departures, lacks: readonly Lack[], round: Round): Intent {
+  const concerned = lacks.filter(({ users }) => [...group.keys()].some(({ sid }) => users.has(sid)));
   const here = concerned.filter(({ nodeId }) => nodeId === first.nodeId);
-  const isKill = group.some(({ rescue }) => rescue === 'kill');
+  const isKill = [...group.values()].includes('kill');
   // The last node with an uplink hears no beacons, because this one has lost its own uplink.
   const isExplained = ({ kind, name }: Lack): boolean =>
     kind === 'silence' && here.some((lack) => lack.kind === 'uplink' && lack.name === name);
   // The target must have everything that these VMs need, not only what is missing here.
+  const isBetter = (id: number, { better, surelyBetter, noWorse = [] }: Lack): boolean =>
+    (isKill ? surelyBetter : better).includes(id) || noWorse.includes(id);
   const isFit = (id: number): boolean =>
-    here.every(
-      ({ better, surelyBetter, noWorse }) => (isKill ? surelyBetter : better).includes(id) || noWorse?.includes(id),
-    ) && !concerned.some((lack) => lack.nodeId === id && !isExplained(lack));
+    here.every((lack) => isBetter(id, lack)) && !concerned.some((lack) => lack.nodeId === id && !isExplained(lack));
   const { placement } = round;
   const homeIds = [...placement.placesOf(placement.setOf(first.sid)).keys()].filter((id) => id !== first.nodeId);
-  const rescueOf = ({ sid }: ServiceRecord): EvacuationKind =>
-    group.find(({ service }) => service.sid === sid)?.rescue ?? 'move';
   return {
     cause: 'evacuation',
     resource: first,
@@ -201,49 +180,49 @@ function leave(first: ServiceRecord, group: readonly Departure[], lacks: readonl
       if (!isFit(nodeId)) return `${name} has not been healthy for long enough`;
       return homeIds.length === 0 || homeIds.includes(nodeId) ? null : 'it follows the members that have already left';
     },
-    reason: (_, targetId) => `${loss(here, round)}, which ${nameOf(round, targetId)} still has`,
-    relocates: (member) => rescueOf(member) === 'kill',
-    memoOf: (member) => ({ rescue: rescueOf(member) }),
+    reason: (_, targetId) => `${loss(here, round)}, which ${round.nameOf(targetId)} still has`,
+    relocates: (member) => group.get(member) === 'kill',
+    memoOf: (member) => ({ rescue: group.get(member) ?? 'move' }),
   };
 }
 
 /** Such as `node1 has lost its storage /srv/nas`. */
 function loss(here: readonly HealthFault[], round: Round): string {
   const names = here.map(({ kind, name }) => `${kind === 'storage' ? 'storage' : 'network'} ${name}`);
-  return `${nameOf(round, here[0]?.nodeId ?? null)} has lost its ${names.join(' and its ')}`;
+  return `${round.nameOf(here[0]?.nodeId ?? null)} has lost its ${names.join(' and its ')}`;
 }
 
 /** Says what a running resource lacks on its node, and what follows from that; null if it lacks nothing. */
-export function whatItLacks(service: ServiceRecord, round: Round): string | null {
-  const faults = faultsToReport(presentLoads(round.input)).filter(({ nodeId }) => nodeId === service.nodeId);
+export function whatItLacks(resource: ServiceRecord, round: Round): string | null {
+  const faults = faultsToReport(presentLoads(round.input)).filter(({ nodeId }) => nodeId === resource.nodeId);
   const faultsOf = ({ sid }: ServiceRecord): HealthFault[] => faults.filter(({ sids }) => sids.includes(sid));
-  const own = faultsOf(service);
-  if (own.length === 0 || !service.running) return null;
-  const what = loss(own, round);
-  const nowhere = own.find(
-    ({ better, noWorse = [] }) => better.length === 0 && (own.length === 1 || noWorse.length === 0),
-  );
-  if (nowhere !== undefined)
-    return `${what}, and no other node is known to have ${own.length === 1 ? 'it' : nowhere.name}`;
+  const own = faultsOf(resource);
+  if (own.length === 0 || !resource.running) return null;
+  const [{ sid }, what, policy, isOne] = [
+    resource,
+    loss(own, round),
+    round.state.options.uselessNodes,
+    own.length === 1,
+  ];
+  const nowhere = own.find(({ better, noWorse = [] }) => better.length === 0 && (isOne || noWorse.length === 0));
+  if (nowhere !== undefined) return `${what}, and no other node is known to have ${isOne ? 'it' : nowhere.name}`;
   if (own.every(({ lastsS }) => lastsS === null))
-    return `${what}, or is on a separate network, so ${service.sid} stays: move it with 'holdfast migrate'`;
-  if (round.input.state.options.uselessNodes === 'tell')
-    return `${what}, and ${service.sid} stays there, because the option on-degraded is 'warn'`;
-  for (const each of setBeside(service, round)) {
+    return `${what}, or is on a separate network, so ${sid} stays: move it with 'holdfast migrate'`;
+  if (policy === 'tell') return `${what}, and ${sid} stays there, because the option on-degraded is 'warn'`;
+  for (const each of setBeside(resource, round)) {
     const way = wayOut(each, faultsOf(each), round);
-    const subject = each === service ? service.sid : `${service.sid} is kept together with ${each.sid}, which`;
+    const subject = each === resource ? sid : `${sid} is kept together with ${each.sid}, which`;
     if ('stays' in way) return `${what}, and ${subject} ${way.stays}`;
   }
-  const cause = whyStuck(situationOf(round.placement, queryOf({ cause: 'evacuation', resource: service })));
-  if (cause !== null) return `${what}, and ${service.sid} stays there, because ${cause.reason}`;
+  const cause = whyStuck(situationOf(round.placement, queryOf({ cause: 'evacuation', resource })));
+  if (cause !== null) return `${what}, and ${sid} stays there, because ${cause.reason}`;
   if (round.input.usableVersion < evacuationSince)
-    return `${what}, and ${service.sid} stays there until all nodes are upgraded`;
-  if (service.failedMoves > 0 && isHalted(round.input, service)) {
-    const next =
-      round.input.state.options.uselessNodes === 'all'
-        ? 'it will be restarted on another node if the fault persists'
-        : "it waits for the storage, unless you restart it on another node with 'holdfast relocate'";
-    return `${what}, and the live migration of ${service.sid} has failed, which is expected while writes cannot be flushed: ${next}`;
-  }
-  return `${what}, and ${service.sid} will be evacuated once a node with room has been healthy for long enough`;
+    return `${what}, and ${sid} stays there until all nodes are upgraded`;
+  if (resource.failedMoves === 0 || !isHalted(round.input, resource))
+    return `${what}, and ${sid} will be evacuated once a node with room has been healthy for long enough`;
+  const next =
+    policy === 'all'
+      ? 'it will be restarted on another node if the fault persists'
+      : "it waits for the storage, unless you restart it on another node with 'holdfast relocate'";
+  return `${what}, and the live migration of ${sid} has failed, which is expected while writes cannot be flushed: ${next}`;
 }

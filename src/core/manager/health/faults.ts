@@ -49,6 +49,8 @@ export interface RecentFault {
 /** The last load report of each node that counts. */
 type Loads = ReadonlyMap<number, Pick<NodeReport, 'supplies'>>;
 
+type Supplies = NonNullable<NodeReport['supplies']>;
+
 interface Seen<Health> {
   readonly nodeId: number;
   readonly health: Health;
@@ -57,8 +59,8 @@ interface Seen<Health> {
 /** Returns the faults that have lasted for this many seconds, by name and node. */
 export function healthFaults(loads: Loads, forS = lastingS): HealthFault[] {
   const all = [
-    ...byName(loads, storageOf).flatMap(([place, seen]) => storageFaults(place, seen)),
-    ...byName(loads, bridgesOf).flatMap(([bridge, seen]) => bridgeFaults(bridge, seen)),
+    ...byName(loads, ({ storage }) => storage).flatMap(([place, seen]) => storageFaults(place, seen)),
+    ...byName(loads, ({ bridges }) => bridges).flatMap(([bridge, seen]) => bridgeFaults(bridge, seen)),
   ];
   return all.filter(({ lastsS }) => lastsS === null || lastsS >= forS);
 }
@@ -76,21 +78,20 @@ export function faultsToReport(loads: Loads): HealthFault[] {
  * sound.
  */
 export function recentHealthFaults(loads: Loads): RecentFault[] {
-  return [...byName<StorageHealth | BridgeHealth>(loads, storageOf), ...byName(loads, bridgesOf)].flatMap(
-    ([name, seen]) => {
-      const isProven = seen.some(({ health }) => health.sids.length === 0);
-      return seen.flatMap(({ nodeId, health }): RecentFault[] => {
-        const kind = 'place' in health ? 'storage' : 'network';
-        return health.isSuspect && isProven ? [{ kind, name, nodeId, sids: health.sids }] : [];
-      });
-    },
-  );
+  const all = [...byName(loads, ({ storage }) => storage), ...byName(loads, ({ bridges }) => bridges)];
+  return all.flatMap(([name, seen]: [string, readonly Seen<StorageHealth | BridgeHealth>[]]) => {
+    const isProven = seen.some(({ health }) => health.sids.length === 0);
+    return seen.flatMap(({ nodeId, health }): RecentFault[] => {
+      const kind = 'place' in health ? 'storage' : 'network';
+      return health.isSuspect && isProven ? [{ kind, name, nodeId, sids: health.sids }] : [];
+    });
+  });
 }
 
 /** True if the node cannot use the resource's storage now. */
 export function lacksStorage(loads: Loads, { sid, nodeId }: { readonly sid: string; readonly nodeId: number | null }) {
-  const report = nodeId === null ? undefined : loads.get(nodeId);
-  return storageOf(report ?? {}).some(([, { silentS, sids }]) => silentS > 0 && sids.includes(sid));
+  const storage = loads.get(nodeId ?? 0)?.supplies?.storage ?? [];
+  return storage.some(({ silentS, sids }) => silentS > 0 && sids.includes(sid));
 }
 
 /** Returns the cause, to follow "its", and the remedy. */
@@ -101,30 +102,16 @@ export function wordsForLack({ kind, name, error }: HealthFault): { readonly tex
     : { text: `storage ${name} is not responding`, remedy: "check the node's connection to it" };
 }
 
-type Named<Health> = readonly (readonly [name: string, health: Health])[];
-
-function storageOf({ supplies }: Pick<NodeReport, 'supplies'>): Named<StorageHealth> {
-  return (supplies?.storage ?? []).map((each) => [each.place, each]);
-}
-
-function bridgesOf({ supplies }: Pick<NodeReport, 'supplies'>): Named<BridgeHealth> {
-  return (supplies?.bridges ?? []).map((each) => [each.bridge, each]);
-}
-
-function byName<Health>(
+/** Returns what each node reports about each storage or bridge, sorted by its name, and then by node. */
+function byName<Health extends StorageHealth | BridgeHealth>(
   loads: Loads,
-  entriesOf: (load: Pick<NodeReport, 'supplies'>) => Named<Health>,
-): (readonly [string, readonly Seen<Health>[]])[] {
-  const reported: { readonly nodeId: number; readonly entries: Named<Health> }[] = [];
-  for (const [nodeId, load] of loads)
-    if (load.supplies !== undefined) reported.push({ nodeId, entries: entriesOf(load) });
-  if (reported.length === 0) return [];
+  listed: (supplies: Supplies) => readonly Health[],
+) {
   const all = new Map<string, Seen<Health>[]>();
-  for (const { nodeId, entries } of reported.sort((a, b) => a.nodeId - b.nodeId)) {
-    for (const [name, health] of entries) {
-      const seen = all.get(name);
-      if (seen === undefined) all.set(name, [{ nodeId, health }]);
-      else seen.push({ nodeId, health });
+  for (const [nodeId, { supplies }] of [...loads].sort(([a], [b]) => a - b)) {
+    for (const health of supplies === undefined ? [] : listed(supplies)) {
+      const name = 'place' in health ? health.place : health.bridge;
+      all.set(name, [...(all.get(name) ?? []), { nodeId, health }]);
     }
   }
   return [...all].sort(([a], [b]) => (a < b ? -1 : 1));

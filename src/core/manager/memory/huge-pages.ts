@@ -5,6 +5,7 @@ import type { NodeReport } from '../../protocol/messages.js';
 import type { ClusterState, ServiceRecord } from '../../state/cluster-state.js';
 import { bytesPerMiB, type HugePagePool, type NodeLoad } from '../../state/load.js';
 import { mayRun } from '../../state/service-states.js';
+import type { ManagerInput } from '../input.js';
 
 /** In KiB. Null: its memory is not all in huge pages of one size. */
 type PageSize = number | 'default' | null;
@@ -38,19 +39,16 @@ function cellsOf(page: string): number {
 }
 
 /** Without such a pool, a VM counts as ordinary: a hook may reserve its pages, or else the node reports an obstacle. */
-export function poolFor(service: ServiceRecord | undefined, { hugePages }: NodeLoad): HugePagePool | undefined {
-  if (hugePages === undefined || service === undefined) return undefined;
-  if (!pageSizes.has(service)) pageSizes.set(service, pageSizeIn(service.definition));
-  const size = pageSizes.get(service);
+export function poolFor(resource: ServiceRecord | undefined, { hugePages }: NodeLoad): HugePagePool | undefined {
+  if (hugePages === undefined || resource === undefined) return undefined;
+  if (!pageSizes.has(resource)) pageSizes.set(resource, pageSizeIn(resource.definition));
+  const size = pageSizes.get(resource);
   return hugePages.find(({ pageKiB, isDefault }) => (size === 'default' ? isDefault : size === pageKiB));
 }
 
 /** Returns undefined if the node has none. */
-export function poolsOf(
-  state: ClusterState,
-  nodeId: number,
-  report: NodeReport | undefined,
-): PlacementPool[] | undefined {
+export function poolsOf({ state, loads }: ManagerInput, nodeId: number): PlacementPool[] | undefined {
+  const report = loads.get(nodeId);
   return report?.node.hugePages?.map((pool) => {
     const holds = (sid: string): boolean => poolFor(state.services[sid], report.node) === pool;
     let usable: number | undefined;
@@ -67,13 +65,13 @@ function measuredBytes(
   { services }: ClusterState,
   nodeId: number,
   report: NodeReport,
-  holds: (sid: string) => boolean,
+  holds: PlacementPool['holds'],
 ): number {
   const reported = new Map(report.services.map(({ sid, maxMemoryBytes }) => [sid, maxMemoryBytes]));
   let bytes = 0;
-  for (const service of Object.values(services)) {
-    const { sid, state, running, memoryMiB } = service;
-    const hasRun = service.nodeId === nodeId && mayRun(state) && (running || state !== 'started');
+  for (const resource of Object.values(services)) {
+    const { sid, state, running, memoryMiB } = resource;
+    const hasRun = resource.nodeId === nodeId && mayRun(state) && (running || state !== 'started');
     if ((hasRun || reported.has(sid)) && state !== 'ignored' && holds(sid))
       bytes += memoryMiB * bytesPerMiB || (reported.get(sid) ?? 0);
   }

@@ -4,68 +4,41 @@
  */
 
 import type { PlacementNode } from '../../placement/context.js';
-import type { Heartbeat, NodeReport } from '../../protocol/messages.js';
+import type { NodeReport } from '../../protocol/messages.js';
 import type { ClusterState, ServiceRecord } from '../../state/cluster-state.js';
 import { bytesPerMiB } from '../../state/load.js';
 import { managesWorkloads } from '../../state/needed-version.js';
 import { mayRun } from '../../state/service-states.js';
+import { type ManagerInput, resourcesOf } from '../input.js';
 import { poolFor } from './huge-pages.js';
 
 export function limitsMemory(state: ClusterState): boolean {
   return managesWorkloads(state) && !state.options.overcommit;
 }
 
-/** The part of the manager's input that this depends on. */
-interface Measurements {
-  readonly state: ClusterState;
-  readonly members: ReadonlyMap<number, Heartbeat>;
-  readonly loads: ReadonlyMap<number, NodeReport>;
-  readonly memory: { readonly unmeasuredSinceMs: Map<number, number> };
-  readonly nowMs: number;
-}
-
 /** A node that has just joined reports its load within this time. One that does not is assumed to have room. */
 const loadWaitMs = 25_000;
 
 /** Returns the limit of each node. Most rounds place nothing, so the figures are computed lazily. */
-export function memoryLimits(
-  input: Measurements,
-  resources: () => readonly ServiceRecord[],
-): (nodeId: number) => Pick<PlacementNode, 'usableBytes'> {
-  const { state, loads, members, memory, nowMs } = input;
-  let hosted: Map<number | null, ServiceRecord[]> | undefined;
+export function memoryLimits(input: ManagerInput): (nodeId: number) => PlacementNode['usableBytes'] {
+  const { state, loads, members, leader, nowMs } = input;
+  let sized: readonly ServiceRecord[] | undefined;
   return (nodeId) => {
-    const report = loads.get(nodeId);
-    const heartbeat = members.get(nodeId);
-    if (report !== undefined || heartbeat === undefined) memory.unmeasuredSinceMs.delete(nodeId);
-    if (!limitsMemory(state) || heartbeat === undefined || report?.node.memoryBytes === 0) return {};
-    if (report === undefined) {
-      const sinceMs = memory.unmeasuredSinceMs.get(nodeId) ?? nowMs;
-      memory.unmeasuredSinceMs.set(nodeId, sinceMs);
-      return nowMs - sinceMs < loadWaitMs ? { usableBytes: () => 0 } : {};
-    }
+    const [report, heartbeat] = [loads.get(nodeId), members.get(nodeId)];
+    const isAwaited = limitsMemory(state) && heartbeat !== undefined && report === undefined;
+    const waitedMs = leader.inView.ageMs(`load of ${nodeId}`, isAwaited, nowMs);
+    if (!limitsMemory(state) || heartbeat === undefined || report?.node.memoryBytes === 0) return undefined;
+    if (report === undefined) return waitedMs < loadWaitMs ? () => 0 : undefined;
     let usable: number | undefined;
-    return {
-      usableBytes: (enoughBytes) => {
-        const unusedBytes = report.node.memoryBytes - report.node.usedMemoryBytes;
-        if (unusedBytes >= enoughBytes && heartbeat.lrm.strays.length === 0) return unusedBytes;
-        hosted ??= byNode(resources());
-        usable ??= usableBytes(state, report, hosted.get(nodeId) ?? [], heartbeat.lrm.strays);
-        return usable;
-      },
+    return (enoughBytes) => {
+      const unusedBytes = report.node.memoryBytes - report.node.usedMemoryBytes;
+      if (unusedBytes >= enoughBytes && heartbeat.lrm.strays.length === 0) return unusedBytes;
+      sized ??= resourcesOf(input).filter((resource) => resource.memoryMiB > 0 && mayRun(resource.state));
+      const isHosted = (resource: ServiceRecord): boolean => resource.nodeId === nodeId;
+      usable ??= usableBytes(state, report, sized.filter(isHosted), heartbeat.lrm.strays);
+      return usable;
     };
   };
-}
-
-function byNode(services: readonly ServiceRecord[]): Map<number | null, ServiceRecord[]> {
-  const hosted = new Map<number | null, ServiceRecord[]>();
-  for (const service of services) {
-    if (service.memoryMiB === 0 || !mayRun(service.state)) continue;
-    const ofNode = hosted.get(service.nodeId);
-    if (ofNode === undefined) hosted.set(service.nodeId, [service]);
-    else ofNode.push(service);
-  }
-  return hosted;
 }
 
 /**
@@ -83,9 +56,9 @@ function usableBytes(
   const measured = new Set<string>();
   let otherBytes = report.node.usedMemoryBytes;
   for (const { sid, memoryBytes, maxMemoryBytes } of report.services) {
-    const service = memoryBytes === 0 ? undefined : services[sid];
-    if (service === undefined || service.state === 'ignored' || isPooled(sid)) continue;
-    if (service.memoryMiB > 0) measured.add(sid);
+    const resource = memoryBytes === 0 ? undefined : services[sid];
+    if (resource === undefined || resource.state === 'ignored' || isPooled(sid)) continue;
+    if (resource.memoryMiB > 0) measured.add(sid);
     else if (maxMemoryBytes === 0) continue;
     otherBytes -= memoryBytes;
   }

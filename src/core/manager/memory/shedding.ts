@@ -2,10 +2,9 @@
 
 import type { PlacementNode } from '../../placement/context.js';
 import type { ServiceRecord } from '../../state/cluster-state.js';
-import { movesLive, servicesOf } from '../input.js';
+import { movesLive, resourcesOf } from '../input.js';
 import type { Intent } from '../planner/intents.js';
 import type { Round } from '../round.js';
-import { hostOf, membersOf, nameOf } from '../round.js';
 import { isSteady } from '../services/moves.js';
 import { limitsMemory } from './limit.js';
 
@@ -18,22 +17,22 @@ export function sheddingIntents(round: Round): Intent[] {
   if (!limitsMemory(input.state)) return [];
   const sizeOfSet = ({ sid }: ServiceRecord): number => placement.memoryOfSetBytes(sid);
   const isMovable = (resource: ServiceRecord): boolean => isSteady(resource, round) && sizeOfSet(resource) > 0;
-  const isLive = (resource: ServiceRecord): number => Number(movesLive(resource, hostOf(round, resource)));
+  const isLive = (resource: ServiceRecord): number => Number(movesLive(resource, round.hostOf(resource)));
   const overfull = placement.available.filter(({ nodeId }) => placement.isOverfull(nodeId));
   const candidates = overfull.flatMap(({ nodeId }) =>
-    servicesOf(input)
+    resourcesOf(input)
       .filter((resource) => resource.nodeId === nodeId && isMovable(resource))
       .sort((a, b) => isLive(b) - isLive(a) || a.priority - b.priority || sizeOfSet(a) - sizeOfSet(b))
       .slice(0, maxTries),
   );
   // A member that does not fit beside the rest of its set can only start when that has moved.
-  const waiting = [...round.withoutRoom].flatMap((sid) => input.state.services[sid] ?? []);
-  const cramped = waiting.flatMap((resource) => membersOf(resource, round).find(isMovable) ?? []).slice(0, maxTries);
+  const waiting = round.recordsOf([...round.withoutRoom]);
+  const cramped = waiting.flatMap((resource) => round.membersOf(resource).find(isMovable) ?? []).slice(0, maxTries);
   return [...candidates, ...cramped].map((resource) => {
-    const reason = `${nameOf(round, resource.nodeId)} has too little memory for its resources`;
+    const reason = `${round.nameOf(resource.nodeId)} has too little memory for its resources`;
     const excludes = ({ nodeId, name }: PlacementNode): string | null => {
       // It could not come back if it failed there again.
-      const failed = membersOf(resource, round).find(({ failedNodeIds }) => failedNodeIds.includes(nodeId));
+      const failed = round.membersOf(resource).find(({ failedNodeIds }) => failedNodeIds.includes(nodeId));
       return nodeId === resource.nodeId ? reason : failed ? `${failed.sid} has failed to start on ${name}` : null;
     };
     return { cause: 'shedding', resource, reason: () => reason, excludes };

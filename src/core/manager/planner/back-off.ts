@@ -15,20 +15,20 @@ const none: readonly number[] = [];
 const rememberedMs = 3_600_000;
 
 /** Only the leader knows them. After a change of leader, a target may be tried once more. */
-export function failedTargetsOf({ memory: { failedTargets } }: ManagerInput, sid: string): readonly number[] {
+export function failedTargetsOf({ leader: { failedTargets } }: ManagerInput, sid: string): readonly number[] {
   return failedTargets.size === 0 ? none : (failedTargets.get(sid)?.nodeIds ?? none);
 }
 
 /** Records that the resource's migration has failed. A round may be repeated, so this counts each failure once. */
 export function noteFailedTarget({ sid, uid, targetId }: ServiceRecord, input: ManagerInput): void {
   assert(targetId !== null, `${sid} has failed to migrate without a target`);
-  const { failedTargets } = input.memory;
+  const { failedTargets } = input.leader;
   if (failedTargets.get(sid)?.uid === uid) return;
   const nodeIds = [...failedTargetsOf(input, sid), targetId].slice(-maxFailedTargets);
   failedTargets.set(sid, { nodeIds, uid, atMs: input.nowMs });
 }
 
-export function forgetFailedTargets({ state, memory: { failedTargets }, nowMs }: ManagerInput): void {
+export function forgetFailedTargets({ state, leader: { failedTargets }, nowMs }: ManagerInput): void {
   for (const [sid, { atMs }] of failedTargets)
     if (nowMs - atMs >= rememberedMs || state.services[sid] === undefined) failedTargets.delete(sid);
 }
@@ -45,7 +45,6 @@ export function failedRounds({ sid, failedMoves }: ServiceRecord, input: Manager
  */
 export function backOffLeftMs(resource: ServiceRecord, input: ManagerInput): number {
   if (resource.failedMoves === 0) return 0;
-  const seen = input.memory.since.get(resource.sid);
-  const waitedMs = seen?.uid === resource.uid ? input.nowMs - seen.atMs : 0;
+  const waitedMs = input.leader.inOffice.peekMs(resource.sid, resource.uid, input.nowMs) ?? 0;
   return Math.max(0, Math.min(longestDelayMs, firstDelayMs * 2 ** (failedRounds(resource, input) - 1)) - waitedMs);
 }

@@ -1,18 +1,14 @@
 /** Describes the cluster's resources to placement. nodes.ts does the same for its nodes. */
 
-import type { PlacedResource } from '../../placement/context.js';
-import { PlacementContext } from '../../placement/context.js';
-import type { Tally } from '../../placement/tallies.js';
+import { assert } from '../../errors.js';
+import { type PlacedResource, PlacementContext } from '../../placement/context.js';
+import { Tally } from '../../placement/tallies.js';
 import type { ClusterState, ServiceRecord } from '../../state/cluster-state.js';
-import type { Findings } from '../../state/dependencies.js';
-import { lostRequirement } from '../../state/dependencies.js';
-import type { ServiceLoad } from '../../state/load.js';
-import { bytesPerMiB } from '../../state/load.js';
+import { type Findings, lostRequirement } from '../../state/dependencies.js';
+import { bytesPerMiB, type ServiceLoad } from '../../state/load.js';
 import { mayRun, seeksNode } from '../../state/service-states.js';
-import type { ManagerInput } from '../input.js';
-import { isRestarting, movesLive, pendingOf, servicesOf, spreadsStarts, wasEvacuated } from '../input.js';
+import { isRestarting, type ManagerInput, movesLive, pendingOf, spreadsStarts, wasEvacuated } from '../input.js';
 import { isAtRest } from '../resource-index.js';
-import { asksForReset } from '../unstoppable.js';
 import { backOffLeftMs, failedTargetsOf } from './back-off.js';
 import { placementNodes } from './nodes.js';
 
@@ -25,52 +21,46 @@ export function placementOf(
   pending: readonly ServiceRecord[] = pendingOf(input),
   mayReset = input.electorate.nodes.every(({ nodeId }) => input.members.has(nodeId)),
 ): PlacementContext {
-  const { state } = input;
+  const { state, index, rules } = input;
   const lost: Findings = new Map();
-  const isIncluded = (resource: ServiceRecord): boolean => isPlaced(state, resource, lost);
-  const others = pending.filter(isIncluded).map((resource) => placed(resource, input));
+  const get = (sid: string): PlacedResource | undefined => {
+    const resource = state.services[sid];
+    return resource !== undefined && isPlaced(state, resource, lost) ? placed(resource, input) : undefined;
+  };
   return new PlacementContext({
-    rules: input.rules,
-    nodes: placementNodes(input, pending.filter(asksForReset), mayReset),
-    resources: {
-      get: (sid) => {
-        const resource = state.services[sid];
-        return resource !== undefined && isIncluded(resource) ? placed(resource, input) : undefined;
-      },
-      forEach: (visit) => {
-        for (const resource of servicesOf(input)) if (isIncluded(resource)) visit(placed(resource, input));
-      },
-      counted: { tallies: talliesOf(input), others },
-    },
+    rules,
+    nodes: placementNodes(input, pending, mayReset),
+    resources: { get, keys: () => index.order },
+    counted: { tallies: talliesOf(input), others: pending.map(({ sid }) => sid) },
     scheduling: state.options.scheduler,
   });
 }
 
 /** Counts again the resources at rest whose record has changed, or whose node has sent a new report. */
-export function talliesOf(input: ManagerInput): ReadonlyMap<number, Tally> {
+function talliesOf(input: ManagerInput): ReadonlyMap<number, Tally> {
   const { index, state, loads } = input;
   const { tallies, untallied } = index;
-  for (const nodeId of new Set([...loads.keys(), ...tallies.sources.keys()])) {
-    const [before, report] = [tallies.sources.get(nodeId), loads.get(nodeId)];
+  for (const nodeId of [...loads.keys(), ...index.resting.keys()])
+    if (!tallies.has(nodeId)) tallies.set(nodeId, new Tally());
+  for (const [nodeId, tally] of tallies) {
+    const [before, report] = [tally.report, loads.get(nodeId)];
     if (report?.services === before?.services) continue;
-    tallies.sources.set(nodeId, report);
+    tally.report = report;
     // What a report has covered, a later one covers too.
-    const isLater = (report?.sinceIndex ?? 0) >= (before?.sinceIndex ?? 0);
-    for (const { sid, measured } of tallies.byNode.get(nodeId)?.resources.values() ?? [])
-      if (!measured || !isLater) untallied.add(sid);
+    const advance = (report?.sinceIndex ?? 0) - (before?.sinceIndex ?? 0);
+    if (advance !== 0)
+      for (const each of tally.resources.values()) if (advance < 0 || !each.measured) untallied.add(each.sid);
     for (const { sid } of [...(before?.services ?? []), ...(report?.services ?? [])]) untallied.add(sid);
   }
   for (const sid of untallied) {
     const resource = state.services[sid];
-    const nodeId = resource?.state === 'started' && isAtRest(resource) ? resource.nodeId : null;
-    const isCounted = resource !== undefined && nodeId !== null;
-    tallies.set(
-      sid,
-      isCounted ? { sid, nodeId, load: loadOf(resource, input), measured: isMeasured(resource, input) } : null,
-    );
+    if (resource?.state !== 'started' || !isAtRest(resource)) continue;
+    const tally = tallies.get(resource.nodeId ?? 0);
+    assert(tally !== undefined, `${sid} runs on a node that has no tally`);
+    tally.set(sid, { sid, load: loadOf(resource, input), measured: isMeasured(resource, input) });
   }
   untallied.clear();
-  return tallies.byNode;
+  return tallies;
 }
 
 /** True if the resource has a node or will need one. One that cannot run must not claim memory for its set. */

@@ -67,14 +67,6 @@ export function isIntent(step: Step): step is Intent {
 export function queryOf(intent: Intent): PlacementQuery {
   const { cause, resource, urgency = causes[cause].urgency, targetId, excludes } = intent;
   const { isSticky = false, isBesideBase = false, isOffline = false } = intent;
-  return {
-    sid: resource.sid,
-    kind: causes[cause].kind,
-    urgency,
-    isSticky,
-    isBesideBase,
-    isOffline,
-    targetId,
-    excludes,
-  };
+  const { kind } = causes[cause];
+  return { sid: resource.sid, kind, urgency, isSticky, isBesideBase, isOffline, targetId, excludes };
 }

@@ -5,19 +5,19 @@ import type { NodeReport } from '../../protocol/messages.js';
 import type { NodeRecord, ServiceRecord } from '../../state/cluster-state.js';
 import { votesOf } from '../../state/electorate.js';
 import { healthFaults, lastingS, recentHealthFaults, wordsForLack } from '../health/faults.js';
-import type { ManagerInput } from '../input.js';
-import { presentLoads, servicesOf } from '../input.js';
+import { type ManagerInput, presentLoads } from '../input.js';
 import { poolsOf } from '../memory/huge-pages.js';
 import { memoryLimits } from '../memory/limit.js';
+import { asksForReset } from '../unstoppable.js';
 
 export function placementNodes(
   input: ManagerInput,
-  stuck: readonly ServiceRecord[],
+  pending: readonly ServiceRecord[],
   mayReset: boolean,
 ): PlacementNode[] {
-  const stuckOn = new Map(stuck.map(({ nodeId, sid }) => [nodeId, sid]));
+  const stuckOn = new Map(pending.filter(asksForReset).map(({ nodeId, sid }) => [nodeId, sid]));
   const loads = presentLoads(input);
-  const memoryLimitOf = memoryLimits(input, () => servicesOf(input));
+  const memoryLimitOf = memoryLimits(input);
   const faults = faultsByNode(loads);
   const isMonitored = [...loads.values()].some(
     ({ supplies }) => supplies !== undefined && supplies.storage.length + supplies.bridges.length > 0,
@@ -34,8 +34,8 @@ export function placementNodes(
       name,
       unavailable: unavailability(record, input, mayReset ? stuckSid : null),
       load: report?.node ?? null,
-      pools: poolsOf(input.state, nodeId, report),
-      ...memoryLimitOf(nodeId),
+      pools: poolsOf(input, nodeId),
+      usableBytes: memoryLimitOf(nodeId),
       otherGuests: report?.otherGuests ?? 0,
       obstacles: new Map(report?.obstacles.flatMap(({ sid, text, prevents }) => (prevents ? [[sid, text]] : []))),
       faults: faults.get(nodeId) ?? [],
@@ -87,12 +87,8 @@ function unavailability(record: NodeRecord, input: ManagerInput, stuckSid: strin
   if (electorate.isForced && votesOf(electorate, [nodeId]) === 0)
     return { reason: 'has no vote while quorum is forced', remedy };
   if (record.maintenance) {
-    const isWell = record.power === undefined && canRun && !leaving;
-    return {
-      reason: 'is in maintenance',
-      remedy: `run 'holdfast maintenance disable ${name}'`,
-      ...(isWell && { kind: 'maintenance' }),
-    };
+    const kind = record.power === undefined && canRun && !leaving ? 'maintenance' : undefined;
+    return { reason: 'is in maintenance', remedy: `run 'holdfast maintenance disable ${name}'`, kind };
   }
   if (record.power !== undefined) return { reason: 'is being power-cycled', remedy };
   if (leaving) return { reason: 'is shutting down', remedy: `wait until ${name} is back` };

@@ -6,11 +6,10 @@
 import { headingFor, sizeOf } from '../../placement/context.js';
 import { nodeForStart } from '../../placement/placement.js';
 import type { ServiceRecord } from '../../state/cluster-state.js';
-import { allPredecessorsOf, lostRequirement } from '../../state/dependencies.js';
-import { ageMs, isWanted } from '../input.js';
+import { allPredecessorsOf } from '../../state/dependencies.js';
+import { isWanted } from '../input.js';
 import { limitsMemory } from '../memory/limit.js';
 import type { Round } from '../round.js';
-import { basesOf, mayRunUnreachable } from '../round.js';
 import { whyOrderWaits } from '../services/requirements.js';
 
 /** A resource keeps its memory this long while it waits for probes. That may never end, and must not keep others down. */
@@ -22,11 +21,11 @@ const probingMs = 60_000;
  * @param isItsTurn all higher priorities have been placed, so it may reserve any node
  */
 export function reserveMemory(resource: ServiceRecord, round: Round, isItsTurn: boolean): void {
-  const { placement, input } = round;
+  const { placement, state } = round;
   const { sid } = resource;
-  const placed = limitsMemory(input.state) ? placement.resource(sid) : null;
+  const placed = limitsMemory(state) ? placement.resource(sid) : null;
   if (placed === null || sizeOf(placed) === 0 || placed.occupies || !isWanted(resource)) return;
-  if (lostRequirement(input.state, resource, round.lost) !== null) return;
+  if (round.lostRequirement(resource) !== null) return;
   placement.book(sid, null);
   const targetId = claimOf(resource, round, isItsTurn);
   const nodeId = targetId === null ? null : nodeForStart(placement, sid, targetId);
@@ -35,17 +34,16 @@ export function reserveMemory(resource: ServiceRecord, round: Round, isItsTurn: 
   // The reservation is useless if what it waits for finds no node, perhaps because of this very reservation.
   const hasPlace = ({ sid: other }: ServiceRecord): boolean =>
     placement.resource(other)?.occupies === true || nodeForStart(placement, other) !== null;
-  if (allPredecessorsOf(input.state, resource).filter(isWanted).every(hasPlace)) return;
+  if (allPredecessorsOf(state, resource).filter(isWanted).every(hasPlace)) return;
   placement.book(sid, null);
   if (isItsTurn) placement.expectNowhere(sid);
 }
 
 /** Returns the node on which the resource may reserve memory: undefined for any, and null for none. */
 function claimOf(resource: ServiceRecord, round: Round, isItsTurn: boolean): number | null | undefined {
-  const { placement, input } = round;
-  const bases = basesOf(resource, round).flatMap((base) => placement.resource(base.sid) ?? []);
+  const bases = round.basesOf(resource).flatMap((base) => round.placement.resource(base.sid) ?? []);
   if (bases.length > 0) return bases.flatMap((base) => headingFor(base) ?? [])[0] ?? null;
   if (!isItsTurn) return resource.requires.length > 0 ? resource.nodeId : null;
-  const isNext = ageMs(input.memory, resource, input.nowMs) < probingMs && !mayRunUnreachable(resource, round);
+  const isNext = round.ageMs(resource) < probingMs && !round.mayRunUnreachable(resource);
   return isNext || whyOrderWaits(resource, round) !== null ? undefined : null;
 }

@@ -6,7 +6,6 @@ import { mayRun } from '../../state/service-states.js';
 import { isStoppable } from '../../state/stop-order.js';
 import { list } from '../../text.js';
 import type { Round } from '../round.js';
-import { hostOf, mayRunUnreachable, nameOf } from '../round.js';
 import { whyNotFound } from '../services/adoption.js';
 import { awaitedProbes } from '../services/probes.js';
 import { whyOrderWaits } from '../services/requirements.js';
@@ -17,22 +16,18 @@ const checks: readonly Check[] = [whyUnprobed, whyUnknown, whyNotFound, whyNotRe
 
 /** Returns why the resource must not be started yet, as a clause that could follow "because"; null if it may be. */
 export function whyStartWaits(resource: ServiceRecord, round: Round): string | null {
-  for (const check of checks) {
-    const reason = check(resource, round);
-    if (reason !== null) return reason;
-  }
-  return null;
+  return checks.reduce<string | null>((reason, check) => reason ?? check(resource, round), null);
 }
 
 /** A relocated resource ran on its node until a moment ago, and every second of waiting is downtime. */
 function whyUnprobed(resource: ServiceRecord, round: Round): string | null {
-  const names = resource.state === 'relocate' ? [] : awaitedProbes(resource, round).map((id) => nameOf(round, id));
+  const names = resource.state === 'relocate' ? [] : awaitedProbes(resource, round).map((id) => round.nameOf(id));
   return names.length === 0 ? null : `it is not known yet whether it is already running on ${list(names)}`;
 }
 
 export function whyUnknown(resource: ServiceRecord, round: Round): string | null {
-  if (!mayRunUnreachable(resource, round)) return null;
-  const name = nameOf(round, resource.nodeId);
+  if (!round.mayRunUnreachable(resource)) return null;
+  const name = round.nameOf(resource.nodeId);
   return `it may still be running on ${name}, where it was unmanaged: ${howToProve(name)}`;
 }
 
@@ -47,7 +42,7 @@ function whyNotReplaced({ addedIndex, uid }: ServiceRecord, round: Round): strin
   const { sid, stopFailed, nodeId } = removed;
   const isAway = !round.input.members.has(nodeId ?? 0);
   const manually = stopFailed ? `: stop that manually, and run 'holdfast remove ${sid} --purge'` : '';
-  const remedy = isAway ? `: ${howToProve(nameOf(round, nodeId))}` : manually;
+  const remedy = isAway ? `: ${howToProve(round.nameOf(nodeId))}` : manually;
   return `it may replace ${sid}, which was removed and has not stopped yet${remedy}`;
 }
 
@@ -57,6 +52,6 @@ function whyNotReplaced({ addedIndex, uid }: ServiceRecord, round: Round): strin
  */
 function unlinkedRemoval(round: Round): ServiceRecord | undefined {
   const isAwaited = (each: ServiceRecord): boolean =>
-    hasStartGate(round.input.state) ? isStoppable(each) && hostOf(round, each) !== undefined : mayRun(each.state);
+    hasStartGate(round.state) ? isStoppable(each) && round.hostOf(each) !== undefined : mayRun(each.state);
   return round.pending.find((each) => each.removing && each.removal === undefined && isAwaited(each));
 }

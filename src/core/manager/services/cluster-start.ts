@@ -7,8 +7,7 @@ import type { Command, ServiceRecord } from '../../state/cluster-state.js';
 import { lostRequirement } from '../../state/dependencies.js';
 import { votesOf } from '../../state/electorate.js';
 import { seeksNode } from '../../state/service-states.js';
-import type { ManagerInput } from '../input.js';
-import { isWanted, servicesOf } from '../input.js';
+import { isWanted, type ManagerInput, resourcesOf } from '../input.js';
 import type { Round } from '../round.js';
 import { isKnownToBeStopped } from './probes.js';
 
@@ -33,9 +32,11 @@ export function awaitsItsNode({ nodeId }: ServiceRecord, { input }: Round): bool
 }
 
 /** True if the shutdown has stopped the resource, and it has yet to be started. `after` waits for it. */
-export function isYetToStart(service: ServiceRecord | undefined, { input: { state } }: Round): boolean {
-  if (state.shutdown === undefined || service === undefined || !isWanted(service)) return false;
-  return (service.state === 'stopped' || service.state === 'request_stop') && lostRequirement(state, service) === null;
+export function isYetToStart(resource: ServiceRecord | undefined, { input: { state } }: Round): boolean {
+  if (state.shutdown === undefined || resource === undefined || !isWanted(resource)) return false;
+  return (
+    (resource.state === 'stopped' || resource.state === 'request_stop') && lostRequirement(state, resource) === null
+  );
 }
 
 /** Ends the start when nothing is in progress any more. A resource that finds no node does not prolong it. */
@@ -43,13 +44,13 @@ export function finishStart(round: Round): Command[] {
   const { state, shutdownAgeMs = 0, unheard } = round.input;
   const { shutdown } = state;
   if (shutdown?.phase !== 'starting' || round.commands.length > 0) return [];
-  const isBusy = (service: ServiceRecord): boolean => {
-    if (!isWanted(service)) return false;
-    if (isYetToStart(service, round) || awaitsItsNode(service, round)) return true;
-    if (seeksNode(service.state)) return !isKnownToBeStopped(service, round);
-    return service.state === 'started' && (!service.running || round.warmingUp.has(service.sid));
+  const isBusy = (resource: ServiceRecord): boolean => {
+    if (!isWanted(resource)) return false;
+    if (isYetToStart(resource, round) || awaitsItsNode(resource, round)) return true;
+    if (seeksNode(resource.state)) return !isKnownToBeStopped(resource, round);
+    return resource.state === 'started' && (!resource.running || round.warmingUp.has(resource.sid));
   };
   const isOverdue = shutdownAgeMs >= shutdown.nodeWaitS * 1_000 + longestStartMs;
-  const isOver = isOverdue || (unheard.size === 0 && !servicesOf(round.input).some(isBusy));
+  const isOver = isOverdue || (unheard.size === 0 && !resourcesOf(round.input).some(isBusy));
   return isOver ? [{ type: 'cluster-started', expectIndex: shutdown.index }] : [];
 }

@@ -4,9 +4,8 @@
  */
 
 import { limits, type ServiceRecord } from '../../state/cluster-state.js';
-import { ageMs } from '../input.js';
 import type { Intent } from '../planner/intents.js';
-import { nameOf, type Round } from '../round.js';
+import type { Round } from '../round.js';
 import { nextMove } from './moves.js';
 
 /** A node that has been up for this long is stable again. */
@@ -19,12 +18,11 @@ const nextTourMs = 3_600_000;
  */
 export function leaveAfterCrashes(resource: ServiceRecord, round: Round): Intent | null {
   const { sid, nodeId, maxCrashes } = resource;
-  const { memory, nowMs } = round.input;
   const { crashes = 0, detail = '' } = round.down.get(sid) ?? {};
   if (maxCrashes === 0 || crashes < maxCrashes || nodeId === null) return null;
-  const earlier = ageMs(memory, resource, nowMs) < nextTourMs ? resource.failedNodeIds : [];
+  const earlier = round.ageMs(resource) < nextTourMs ? resource.failedNodeIds : [];
   const failedNodeIds = [...earlier, nodeId].slice(-limits.failedNodesKept);
-  const what = `keeps crashing on ${nameOf(round, nodeId)}`;
+  const what = `keeps crashing on ${round.nameOf(nodeId)}`;
   return {
     cause: 'crashes',
     resource,
@@ -41,12 +39,10 @@ export function leaveAfterCrashes(resource: ServiceRecord, round: Round): Intent
  * Resets the crash count of nodes that have been up for long enough. In a cluster without resources, watchdogs are
  * validated without maintenance, and those resets are no crashes.
  */
-export function noteStableNodes({ input: { state, index, members, memory, nowMs }, commands }: Round): void {
+export function noteStableNodes({ input: { state, index, members, leader, nowMs }, commands }: Round): void {
   for (const [nodeId, { bootId }] of members) {
     if (state.nodes[nodeId]?.crashes === undefined) continue;
-    const seen = memory.upSince.get(nodeId);
-    if (seen?.bootId !== bootId) memory.upSince.set(nodeId, { bootId, atMs: nowMs });
-    else if (nowMs - seen.atMs >= stableNodeMs || index.order.length === 0)
-      commands.push({ type: 'node-stable', nodeId });
+    const upMs = leader.lasting.ageMs(`boot of ${nodeId}`, bootId, nowMs);
+    if (upMs >= stableNodeMs || index.order.length === 0) commands.push({ type: 'node-stable', nodeId });
   }
 }

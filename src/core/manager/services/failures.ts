@@ -11,22 +11,10 @@ import type { PlacementNode } from '../../placement/context.js';
 import { nodeForStart, otherNodeFor } from '../../placement/placement.js';
 import type { LrmResult } from '../../protocol/messages.js';
 import { type Command, limits, provedDead, type ServiceRecord } from '../../state/cluster-state.js';
-import { ageInViewMs, ageMs, isWanted } from '../input.js';
+import { isWanted } from '../input.js';
 import type { Step } from '../planner/intents.js';
-import {
-  asRequested,
-  evacuationOf,
-  forget,
-  hostOf,
-  ignore,
-  isToBeIgnored,
-  mayRunUnreachable,
-  membersOf,
-  nameOf,
-  nodeOf,
-  type Round,
-  transition,
-} from '../round.js';
+import type { Round } from '../round.js';
+import { asRequested, evacuationOf, ignore, isToBeIgnored, transition } from '../transitions.js';
 import { endsByItself, hasEnded } from '../unstoppable.js';
 
 /** Delay before a resource in `error` is retried. It grows with each failed start, up to the maximum. */
@@ -46,15 +34,12 @@ const stableMs = 600_000;
  */
 export function afterFailedStart(resource: ServiceRecord, round: Round, { detail, permanent }: LrmResult): Step {
   const { sid, nodeId, maxRelocate } = resource;
-  const { memory, nowMs } = round.input;
   const strayOn = round.strays.get(sid);
   // It is already running on a node that was unreachable when this one was selected, so no other node may try to start
   // it.
-  if (strayOn !== undefined) {
-    const reason = `${detail}; it was found running on ${nameOf(round, strayOn)}`;
-    return transition(resource, 'request_stop', nodeId, reason);
-  }
-  const members = membersOf(resource, round);
+  if (strayOn !== undefined)
+    return transition(resource, 'request_stop', `${detail}; it was found running on ${round.nameOf(strayOn)}`);
+  const members = round.membersOf(resource);
   // If it moved on alone now, neither of the two could join the other on a node where it has failed.
   if (members.some(({ targetId, state }) => targetId === nodeId && state !== 'fence')) return null;
   const tried = [...(resource.failedStarts === 0 ? [] : resource.failedNodeIds), nodeId ?? 0];
@@ -62,24 +47,19 @@ export function afterFailedStart(resource: ServiceRecord, round: Round, { detail
   const isSearching = members.some((member) => member.failedStarts > 0 && isWanted(member));
   const failedNodeIds = (isSearching ? [...resource.failedNodeIds, nodeId ?? 0] : tried).slice(-limits.failedNodesKept);
   const memo = { failedStarts: resource.failedStarts + 1, failedNodeIds };
-  const name = nameOf(round, nodeId);
-  const giveUp = (): Command => {
-    if (resource.failedStarts < maxRelocate) {
-      const reason = `${detail}; no other node can take it, so ${name} retries`;
-      return transition(resource, 'started', nodeId, reason, { memo });
-    }
-    const names = [...new Set(tried)].map((id) => nameOf(round, id)).join(', ');
-    return transition(resource, 'error', nodeId, `${detail}; tried on ${names}`, { memo });
-  };
+  const name = round.nameOf(nodeId);
+  const names = [...new Set(tried)].map((id) => round.nameOf(id)).join(', ');
+  const giveUp = (): Command =>
+    resource.failedStarts < maxRelocate
+      ? transition(resource, 'started', `${detail}; no other node can take it, so ${name} retries`, memo)
+      : transition(resource, 'error', `${detail}; tried on ${names}`, memo);
   // A node that cannot run it at all says nothing about the others. After the first `error`, each round tries all nodes.
   if (resource.failedStarts === maxRelocate && !permanent) return giveUp();
   // Two members that each fail on the node of the other must not stop each other in turn.
   const hasJustFailed = (member: ServiceRecord, on: number): boolean =>
-    member.running && member.failedNodeIds.includes(on) && ageMs(memory, member, nowMs) < stableMs;
+    member.running && member.failedNodeIds.includes(on) && round.ageMs(member) < stableMs;
   const excludes = (node: PlacementNode): string | null => {
-    const failed = tried.includes(node.nodeId)
-      ? resource
-      : members.find((member) => hasJustFailed(member, node.nodeId));
+    const failed = tried.includes(node.nodeId) ? resource : members.find((each) => hasJustFailed(each, node.nodeId));
     return failed === undefined ? null : `${failed.sid} has failed to start on ${node.name}`;
   };
   return {
@@ -94,27 +74,25 @@ export function afterFailedStart(resource: ServiceRecord, round: Round, { detail
   };
 }
 
-export function whileInError(service: ServiceRecord, round: Round): Command | null {
-  if (isToBeIgnored(service)) return ignore(service);
-  const isAbandoned = service.removing && service.stopFailed && !mayRunUnreachable(service, round);
-  if (isAbandoned && !isReplaced(service, round)) return forget(service, round);
-  const isCleared = service.requested === 'disabled' || service.removing;
-  const { retryErrors } = round.input.state.options;
-  if ((isCleared || retryErrors) && provedDead(round.input.state, service.nodeId, service.bootId)) {
-    return afterReset(service, round);
-  }
-  const failedMs = failedForMs(service, round);
-  if (hostOf(round, service) === undefined || nodeOf(round, service.nodeId)?.state !== 'online') return null;
+export function whileInError(resource: ServiceRecord, round: Round): Command | null {
+  if (isToBeIgnored(resource)) return ignore(resource);
+  const { nodeId, bootId, removing, stopFailed } = resource;
+  const isAbandoned = removing && stopFailed && !round.mayRunUnreachable(resource);
+  if (isAbandoned && !isReplaced(resource, round)) return round.forget(resource);
+  const isCleared = resource.requested === 'disabled' || removing;
+  const { retryErrors } = round.state.options;
+  if ((isCleared || retryErrors) && provedDead(round.state, nodeId, bootId)) return afterReset(resource, round);
+  const failedMs = failedForMs(resource, round);
+  if (round.hostOf(resource) === undefined || round.nodeOf(nodeId)?.state !== 'online') return null;
   // Parts of it may still be running, so it is stopped first.
-  if (isCleared && !service.stopFailed) {
-    return transition(service, 'request_stop', service.nodeId, `the error is cleared because ${asRequested(service)}`);
-  }
+  if (isCleared && !stopFailed)
+    return transition(resource, 'request_stop', `the error is cleared because ${asRequested(resource)}`);
   // Its node is about to be reset, which is certain to end it, unlike another stop.
-  if (!retryErrors || round.toReset?.nodeId === service.nodeId || !isDueAgain(service, failedMs, round)) return null;
-  const reason = `${service.stopFailed ? 'the stop' : 'it'} is being retried`;
+  if (!retryErrors || round.toReset?.nodeId === nodeId || !isDueAgain(resource, failedMs, round)) return null;
+  const reason = `${stopFailed ? 'the stop' : 'it'} is being retried`;
   // If it cannot be stopped although its storage is back, it is treated like any other resource.
-  const rescue = endsByItself(service, round.input.loads) ? {} : evacuationOf(service);
-  return transition(service, 'request_stop', service.nodeId, reason, { memo: { failedNodeIds: [], ...rescue } });
+  const evacuation = endsByItself(resource, round.input.loads) ? {} : evacuationOf(resource);
+  return transition(resource, 'request_stop', reason, { failedNodeIds: [], ...evacuation });
 }
 
 /** True if a resource that may be the same program under another name is waiting for this one to stop. */
@@ -126,34 +104,32 @@ function isReplaced({ removal }: ServiceRecord, { pending }: Round): boolean {
  * The reset has ended whatever was left of it. A node that could not stop it is used again only if no other can take
  * it.
  */
-function afterReset(service: ServiceRecord, round: Round): Command {
-  const { sid, nodeId, stopFailed } = service;
+function afterReset(resource: ServiceRecord, round: Round): Command {
+  const { sid, nodeId, stopFailed } = resource;
   const failedNodeIds = stopFailed && nodeId !== null ? [nodeId] : [];
-  const startsElsewhere = stopFailed && isWanted(service);
+  const startsElsewhere = stopFailed && isWanted(resource);
   const nextId = startsElsewhere ? (otherNodeFor(round.placement, sid) ?? nodeId) : nodeId;
-  const memo = { failedNodeIds, ...(startsElsewhere && evacuationOf(service)) };
-  return transition(service, 'stopped', nextId, `${nameOf(round, nodeId)} was reset`, { memo });
+  const changes = { nodeId: nextId, failedNodeIds, ...(startsElsewhere && evacuationOf(resource)) };
+  return transition(resource, 'stopped', `${round.nameOf(nodeId)} was reset`, changes);
 }
 
 /** A start that failed under another leader may have failed long ago, and one early attempt costs little. */
-function failedForMs(service: ServiceRecord, { input: { memory, nowMs } }: Round): number {
-  const { sid, uid, stopFailed } = service;
-  const isInherited = uid <= memory.baseIndex && memory.failedSince.get(sid)?.uid !== uid;
-  if (isInherited && !stopFailed) memory.failedSince.set(sid, { uid, atMs: nowMs - longestPauseMs });
-  return ageMs({ since: memory.failedSince }, service, nowMs);
+function failedForMs({ sid, uid, stopFailed }: ServiceRecord, { input: { leader, nowMs } }: Round): number {
+  return leader.lasting.ageMs(sid, uid, nowMs, uid <= leader.baseIndex && !stopFailed ? longestPauseMs : 0);
 }
 
 /** True if a node could take the resource now, and the delay since the last attempt is over. */
-function isDueAgain(service: ServiceRecord, failedMs: number, round: Round): boolean {
-  const { sid, failedStarts, stopFailed } = service;
-  const { memory, nowMs, state, loads, members } = round.input;
-  if (stopFailed && (endsByItself(service, loads) || hasEnded(service, members)) && state.disarm === null) return true;
+function isDueAgain(resource: ServiceRecord, failedMs: number, round: Round): boolean {
+  const { sid, failedStarts, stopFailed } = resource;
+  const { leader, state, loads, members } = round.input;
+  if (stopFailed && (endsByItself(resource, loads) || hasEnded(resource, members)) && state.disarm === null)
+    return true;
   // The delay restarts in each view, and an unknown part of it has passed in earlier ones.
-  const grownMs = service.uid > memory.baseIndex ? failedStarts * pausePerStartMs : 0;
+  const grownMs = resource.uid > leader.baseIndex ? failedStarts * pausePerStartMs : 0;
   const startPauseMs = Math.min(longestPauseMs, Math.max(shortestPauseMs, grownMs));
   const isPausing =
-    ageInViewMs(memory, service, nowMs) < (stopFailed ? stopPauseMs : startPauseMs) && failedMs < longestPauseMs;
+    round.ageInViewMs(resource) < (stopFailed ? stopPauseMs : startPauseMs) && failedMs < longestPauseMs;
   if (isPausing || state.disarm !== null) return false;
-  if (stopFailed || !isWanted(service)) return true;
+  if (stopFailed || !isWanted(resource)) return true;
   return nodeForStart(round.placement, sid) !== null;
 }

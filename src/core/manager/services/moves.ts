@@ -5,18 +5,16 @@ import type { Reason } from '../../placement/filters.js';
 import { evictionOf, vetoOf } from '../../placement/objections.js';
 import { nodeForStart } from '../../placement/placement.js';
 import { classOf, isOrigin, situationOf } from '../../placement/query.js';
-import type { RoomMoves } from '../../placement/room.js';
-import { findRoom, needsNode } from '../../placement/room.js';
+import { findRoom, needsNode, type RoomMoves } from '../../placement/room.js';
 import type { Command, Order, ServiceMemo, ServiceRecord } from '../../state/cluster-state.js';
 import { waitsFor } from '../../state/dependencies.js';
 import { seeksNode } from '../../state/service-states.js';
-import { ageInViewMs, ageMs, isWanted, movesLive, wasEvacuated } from '../input.js';
+import { isWanted, movesLive, wasEvacuated } from '../input.js';
 import { backOffLeftMs, failedRounds, failedTargetsOf } from '../planner/back-off.js';
-import type { Intent, Step } from '../planner/intents.js';
-import { queryOf } from '../planner/intents.js';
+import { type Intent, queryOf, type Step } from '../planner/intents.js';
 import { isOutOfTime } from '../planner/planner.js';
 import type { Round } from '../round.js';
-import { basesOf, hostOf, isDrained, isNodeLeaving, membersOf, nameOf, nodeOf, transition } from '../round.js';
+import { transition } from '../transitions.js';
 
 /**
  * A node that is being drained tries to migrate a resource live until its migrate timeout is over, or this many times.
@@ -34,24 +32,24 @@ const forgiveMs = 120_000;
 /** Returns the requested move of the resource's set, or drops the request. */
 export function requestedMove(resource: ServiceRecord, { kind, nodeId }: Order, round: Round): Step {
   const obstacle = whyRequestIsVoid(resource, nodeId, round);
-  if (obstacle !== null) return dropOrder(resource, obstacle);
+  if (obstacle !== null) return dropRequest(resource, obstacle);
   if (!resource.running) return null;
   return {
     cause: 'request',
     resource,
     targetId: nodeId,
-    reason: () => `a move to ${nameOf(round, nodeId)} was requested`,
+    reason: () => `a move to ${round.nameOf(nodeId)} was requested`,
     reasonOfOthers: `it is kept together with ${resource.sid}, whose move was requested`,
     relocates: () => kind === 'relocate',
     memoOf: (member) => afterRequest(member, round),
-    otherwise: (reason) => dropOrder(resource, reason),
+    otherwise: (reason) => dropRequest(resource, reason),
   };
 }
 
 /** Returns why a request cannot be carried out, as a clause; null if it can. */
 export function whyRequestIsVoid(resource: ServiceRecord, nodeId: number, round: Round): string | null {
-  const { disarm } = round.input.state;
-  if (resource.nodeId === nodeId) return `it is already on ${nameOf(round, nodeId)}`;
+  const { disarm } = round.state;
+  if (resource.nodeId === nodeId) return `it is already on ${round.nameOf(nodeId)}`;
   if (disarm !== null) return `the cluster is ${disarm.phase}`;
   return round.input.unheard.has(nodeId) && resource.running
     ? null
@@ -66,7 +64,7 @@ export function objectionToRequest(placement: PlacementContext, sid: string, nod
   return vetoOf(situationOf(placement, { sid, kind, urgency: 'requested', targetId: nodeId }), node);
 }
 
-export function dropOrder({ sid, uid }: ServiceRecord, reason: string): Command {
+export function dropRequest({ sid, uid }: ServiceRecord, reason: string): Command {
   return { type: 'service-order-dropped', sid, expectUid: uid, reason };
 }
 
@@ -86,32 +84,27 @@ export function nextMove(resource: ServiceRecord, round: Round): Step {
   const host = round.placement.node(resource.nodeId);
   if (!isWanted(resource) || host === null) return null;
   // A node that takes no new resources keeps those that it runs, unless it is being drained.
-  if (host.unavailable !== null) return isDrained(resource, round) ? drain(resource, host, round) : null;
+  if (host.unavailable !== null) return round.isDrained(resource) ? drain(resource, host, round) : null;
   const targetId = roomOf(round).moves.get(resource.sid);
-  if (targetId !== undefined)
-    return {
-      cause: 'room',
-      resource,
-      targetId,
-      reason: () => 'it makes room for a resource that no other node can take',
-    };
+  const reason = (): string => 'it makes room for a resource that no other node can take';
+  if (targetId !== undefined) return { cause: 'room', resource, targetId, reason };
   const eviction = evictionOf(round.placement, resource.sid, host);
   if (eviction !== null) return { cause: 'rule', resource, reason: (merit) => `${eviction.reason}; ${merit}` };
   const gathering = gatheringOf(resource, round);
   const failback = failbackOf(resource, host, round);
   if (gathering === null || failback === null) return gathering ?? failback;
   // Gathering first would move some members twice, but is the way back after a failback that has half failed.
-  const hasFailed = membersOf(resource, round).some(({ failedMoves }) => failedMoves > 0);
+  const hasFailed = round.membersOf(resource).some(({ failedMoves }) => failedMoves > 0);
   return hasFailed ? gathering : { ...failback, otherwise: () => gathering };
 }
 
 function drain(resource: ServiceRecord, { name, unavailable }: PlacementNode, round: Round): Step {
   // If its node shuts down, the resource stops with it and waits for its return.
   const waitForNode = (): Step =>
-    hostOf(round, resource)?.lrm.leaving === true
-      ? transition(resource, 'freeze', resource.nodeId, `${name} is shutting down, and no other node can take it`)
+    round.hostOf(resource)?.lrm.leaving === true
+      ? transition(resource, 'freeze', `${name} is shutting down, and no other node can take it`)
       : null;
-  if (basesOf(resource, round).some(({ state }) => state === 'freeze')) return waitForNode();
+  if (round.basesOf(resource).some(({ state }) => state === 'freeze')) return waitForNode();
   return {
     cause: 'drain',
     resource,
@@ -123,21 +116,21 @@ function drain(resource: ServiceRecord, { name, unavailable }: PlacementNode, ro
 
 /** True if enough live migrations have failed. Untried targets are selected first, so all have had their turn by then. */
 function cannotWait(member: ServiceRecord, targetId: number, round: Round): boolean {
-  if (!isDrained(member, round)) return false;
+  if (!round.isDrained(member)) return false;
   if (isOutOfTime(member, round)) return true;
-  const tries = movesTriedBeforeStop[isNodeLeaving(member, round) ? 'leaving' : 'maintenance'];
+  const tries = movesTriedBeforeStop[round.isNodeLeaving(member) ? 'leaving' : 'maintenance'];
   return failedRounds(member, round.input) >= tries && failedTargetsOf(round.input, member.sid).includes(targetId);
 }
 
 /** Brings together a set that runs on several nodes. */
 function gatheringOf(resource: ServiceRecord, round: Round): Intent | null {
-  const { placement, input } = round;
+  const { placement } = round;
   if (placement.placesOf(placement.setOf(resource.sid)).size < 2) return null;
-  const active = membersOf(resource, round).filter(({ sid }) => placement.resource(sid)?.isActive);
+  const active = round.membersOf(resource).filter(({ sid }) => placement.resource(sid)?.isActive);
   if (active.every(({ nodeId, targetId }) => (targetId ?? nodeId) === resource.nodeId)) return null;
   // The cause of a failed start may be gone, and a failed live migration does no harm.
   const isForgiven = (member: ServiceRecord): boolean =>
-    movesLive(member, hostOf(round, member)) && ageMs(input.memory, member, input.nowMs) >= forgiveMs;
+    movesLive(member, round.hostOf(member)) && round.ageMs(member) >= forgiveMs;
   const excludes = ({ nodeId, name }: PlacementNode): string | null => {
     const isBarred = (member: ServiceRecord): boolean =>
       (member.targetId ?? member.nodeId) !== nodeId && member.failedNodeIds.includes(nodeId) && !isForgiven(member);
@@ -168,10 +161,10 @@ function failbackOf(resource: ServiceRecord, host: PlacementNode, round: Round):
  * resource that can only start there goes first.
  */
 function whyFailbackWaits(resource: ServiceRecord, target: PlacementNode, round: Round): string | null {
-  const { input, placement } = round;
+  const { placement } = round;
   const set = placement.setOf(resource.sid);
   // A member that has stayed on the target would never follow, so the others go there.
-  if (!placement.placesOf(set).has(target.nodeId) && membersOf(resource, round).some(wasEvacuated))
+  if (!placement.placesOf(set).has(target.nodeId) && round.membersOf(resource).some(wasEvacuated))
     return 'it stays for an hour after an evacuation';
   const needsTarget = (sid: string): boolean =>
     set.antiAffinities.some(({ sids }) => sids.includes(sid)) && needsNode(placement, placement.setOf(sid), target);
@@ -181,10 +174,10 @@ function whyFailbackWaits(resource: ServiceRecord, target: PlacementNode, round:
     classOf(set, node) === classOf(set, target) &&
     node.unavailable !== null &&
     node.unavailable.kind !== 'idle' &&
-    nodeOf(round, node.nodeId)?.maintenance === false;
+    round.nodeOf(node.nodeId)?.maintenance === false;
   const missing = resource.maintenanceNodeId === null ? placement.nodes.find(isMissing) : undefined;
   // The timer restarts with each node that comes back.
-  const waits = missing !== undefined && ageInViewMs(input.memory, resource, input.nowMs) < othersReturnMs;
+  const waits = missing !== undefined && round.ageInViewMs(resource) < othersReturnMs;
   return waits ? `${missing.name} may be back in a moment too` : null;
 }
 
@@ -194,39 +187,27 @@ interface Room {
   readonly moves: RoomMoves;
 }
 
-/** Computed once per round, on first use. */
-const rooms = new WeakMap<Round, Room>();
-
 function roomOf(round: Round): Room {
-  const room = rooms.get(round) ?? findRoomIn(round);
-  rooms.set(round, room);
-  return room;
+  return round.once('room', () => findRoomIn(round));
 }
 
 function findRoomIn(round: Round): Room {
-  const { input, placement, pending } = round;
-  const isWaiting = (resource: ServiceRecord): boolean =>
-    seeksNode(resource.state) &&
-    isWanted(resource) &&
-    placement.setOf(resource.sid).antiAffinities.length > 0 &&
-    waitsFor(input.state, resource) === null;
+  const { state, placement, pending } = round;
+  const isKeptApart = ({ sid }: ServiceRecord): boolean => placement.setOf(sid).antiAffinities.length > 0;
   const waiting = pending
-    .filter(isWaiting)
+    .filter((each) => seeksNode(each.state) && isWanted(each) && isKeptApart(each) && waitsFor(state, each) === null)
     .sort((a, b) => b.priority - a.priority)
     .map(({ sid }) => sid);
   // The move in progress may be all that is needed.
-  const isDue = waiting.length > 0 && round.moving === 0;
+  if (round.moving > 0) return { waiting, moves: new Map() };
   // Its old node may be just the one to which another resource has to move.
-  if (isDue) for (const sid of waiting) if (nodeForStart(placement, sid) === null) placement.expectNowhere(sid);
-  return {
-    waiting,
-    moves: isDue ? findRoom(placement, waiting, (sid) => isSteady(input.state.services[sid], round)) : new Map(),
-  };
+  for (const sid of waiting) if (nodeForStart(placement, sid) === null) placement.expectNowhere(sid);
+  return { waiting, moves: findRoom(placement, waiting, (sid) => isSteady(state.services[sid], round)) };
 }
 
 /** True if the resource runs as requested on a node in normal operation, and no move of it is pending or backing off. */
 export function isSteady(resource: ServiceRecord | undefined, round: Round): boolean {
   if (resource?.state !== 'started' || !resource.running || resource.order !== null || !isWanted(resource))
     return false;
-  return round.calmBoots.get(resource.nodeId ?? 0) === resource.bootId && backOffLeftMs(resource, round.input) === 0;
+  return round.steadyBoots.get(resource.nodeId ?? 0) === resource.bootId && backOffLeftMs(resource, round.input) === 0;
 }

@@ -20,9 +20,9 @@ export function resumeAtDeparture({ sid, nodeId }: ServiceRecord, { input }: Rou
 }
 
 /** Returns what the end of a migration records. What the source saw when the VM left overrides its earlier report. */
-export function resumeAtArrival(service: ServiceRecord, left: LrmResult, { input }: Round): Partial<ServiceMemo> {
+export function resumeAtArrival(resource: ServiceRecord, left: LrmResult, { input }: Round): Partial<ServiceMemo> {
   if (left.isHalted) return input.usableVersion < resumeSince ? {} : { isToResume: true };
-  return left.isWitnessed ? noResume(service) : {};
+  return left.isWitnessed ? noResume(resource) : {};
 }
 
 /** Also applies to a VM that has stayed on its node, where the driver still sees the cause of a pause. */

@@ -3,22 +3,21 @@
 import type { LrmReport } from '../../protocol/messages.js';
 import { hasBoundedProbeWait, type ServiceRecord } from '../../state/cluster-state.js';
 import { startGateSince } from '../../state/needed-version.js';
-import { ageInViewMs } from '../input.js';
 import type { Round } from '../round.js';
-import { mayRunUnreachable } from '../round.js';
 
 const probeWaitMs = 10_000;
 
 /** Returns the nodes whose probe of the resource is still awaited. */
 export function awaitedProbes(resource: ServiceRecord, round: Round): number[] {
-  const { input, probedThrough, lookedThrough } = round;
-  const { state, addedIndex, uid } = resource;
+  const { members, newcomers, usableVersion } = round.input;
   // Older agents do not probe again for a failover.
-  const isFresh = state === 'request_start' || (state === 'recovery' && input.usableVersion >= startGateSince);
-  if (probedThrough >= addedIndex && (!isFresh || lookedThrough >= uid)) return [];
-  if (hasBoundedProbeWait(resource) && ageInViewMs(input.memory, resource, input.nowMs) >= probeWaitMs) return [];
-  const nodes = [...input.members, ...input.newcomers];
-  return nodes.flatMap(([nodeId, { lrm }]) => (hasProbed(lrm, resource, isFresh) ? [] : nodeId));
+  const isFresh =
+    resource.state === 'request_start' || (resource.state === 'recovery' && usableVersion >= startGateSince);
+  const awaited: number[] = [];
+  for (const nodes of [members, newcomers])
+    for (const [nodeId, { lrm }] of nodes) if (!hasProbed(lrm, resource, isFresh)) awaited.push(nodeId);
+  const isOver = awaited.length > 0 && hasBoundedProbeWait(resource) && round.ageInViewMs(resource) >= probeWaitMs;
+  return isOver ? [] : awaited;
 }
 
 /**
@@ -26,12 +25,8 @@ export function awaitedProbes(resource: ServiceRecord, round: Round): number[] {
  * resources.
  * @param isFresh and since it entered its present state
  */
-function hasProbed(
-  { probedThrough, lookedThrough, looking }: LrmReport,
-  resource: ServiceRecord,
-  isFresh: boolean,
-): boolean {
-  const { sid, addedIndex, uid } = resource;
+function hasProbed(report: LrmReport, { sid, addedIndex, uid }: ServiceRecord, isFresh: boolean): boolean {
+  const { probedThrough, lookedThrough, looking } = report;
   const isSeen = probedThrough >= addedIndex && (!isFresh || (lookedThrough ?? uid) >= uid);
   if (isSeen || looking === undefined) return isSeen;
   const isKnown = looking.addedIndex >= addedIndex && (!isFresh || looking.startIndex >= uid);
@@ -40,7 +35,6 @@ function hasProbed(
 
 /** True if no probe is awaited, and the resource cannot have been left running on an unreachable node. */
 export function isKnownToBeStopped(resource: ServiceRecord, round: Round): boolean {
-  return (
-    round.input.unheard.size === 0 && awaitedProbes(resource, round).length === 0 && !mayRunUnreachable(resource, round)
-  );
+  const { unheard } = round.input;
+  return unheard.size === 0 && awaitedProbes(resource, round).length === 0 && !round.mayRunUnreachable(resource);
 }

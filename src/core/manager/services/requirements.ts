@@ -8,8 +8,7 @@ import { nodeForStart } from '../../placement/placement.js';
 import type { ServiceRecord } from '../../state/cluster-state.js';
 import { firstFinding, waitsFor } from '../../state/dependencies.js';
 import { mayRun, seeksNode } from '../../state/service-states.js';
-import { ageMs } from '../input.js';
-import { hostOf, nameOf, type Round } from '../round.js';
+import type { Round } from '../round.js';
 import { isYetToStart } from './cluster-start.js';
 import { isKnownToBeStopped } from './probes.js';
 
@@ -20,19 +19,18 @@ const noNodePatienceMs = 300_000;
  * Returns why the resource has to stop for the time being, as a clause that could follow "because"; null if it need
  * not.
  */
-export function interruptedRequirement(service: ServiceRecord, round: Round): string | null {
-  const { state } = round.input;
-  const { services } = state;
+export function interruptedRequirement(resource: ServiceRecord, round: Round): string | null {
+  const { services } = round.state;
   // Usually nothing is interrupted. Which interruption counts depends on the dependant, but that does not.
   const test = (sid: string): string | null => (services[sid] ? interruptionOf(services[sid], false, round) : null);
-  if (service.requires.every((sid) => firstFinding(state, sid, test, round.interrupted) === null)) return null;
+  if (resource.requires.every((sid) => firstFinding(round.state, sid, test, round.interrupted) === null)) return null;
   // The loop also visits what it adds to the map: each resource, and whether all on the path to it share one node.
-  const all = new Map([[service, true]]);
+  const all = new Map([[resource, true]]);
   for (const [dependant, isOnOneNode] of all) {
     for (const sid of dependant.requires) {
       const required = services[sid];
       if (required === undefined) continue;
-      const isLocal = isOnOneNode && required.nodeId === service.nodeId;
+      const isLocal = isOnOneNode && required.nodeId === resource.nodeId;
       const what = interruptionOf(required, isLocal, round);
       if (what !== null) return `it requires ${required.sid}, which ${what}`;
       if (!all.has(required)) all.set(required, isLocal);
@@ -44,7 +42,7 @@ export function interruptedRequirement(service: ServiceRecord, round: Round): st
 /** @param isLocal it shares a node with the dependant. That node deals with its own crashes and its own shutdown. */
 function interruptionOf(required: ServiceRecord, isLocal: boolean, round: Round): string | null {
   const { sid, state, hasVanished } = required;
-  const host = hostOf(round, required);
+  const host = round.hostOf(required);
   if (isLocal && (state === 'started' || state === 'freeze')) return null;
   const isWaiting = mayRun(state) && state !== 'relocate' && round.held.get(sid)?.role === 'dependant';
   if (isWaiting) return 'has to be stopped or restarted';
@@ -52,9 +50,9 @@ function interruptionOf(required: ServiceRecord, isLocal: boolean, round: Round)
     case 'started':
     case 'freeze':
       if (round.down.has(sid)) return 'is down';
-      return state === 'freeze' && host === undefined ? `is waiting for ${nameOf(round, required.nodeId)}` : null;
+      return state === 'freeze' && host === undefined ? `is waiting for ${round.nameOf(required.nodeId)}` : null;
     case 'relocate':
-      return `is moving to ${nameOf(round, required.targetId)}`;
+      return `is moving to ${round.nameOf(required.targetId)}`;
     case 'request_stop':
       return hasVanished ? null : 'is being stopped';
     case 'fence':
@@ -74,23 +72,23 @@ function interruptionOf(required: ServiceRecord, isLocal: boolean, round: Round)
 }
 
 /** Returns why the resource must not be started yet, as a clause that could follow "because"; null if it may be. */
-export function whyOrderWaits(service: ServiceRecord, round: Round): string | null {
-  const { state } = round.input;
+export function whyOrderWaits(resource: ServiceRecord, round: Round): string | null {
+  const { state } = round;
   const waits =
-    waitsFor(state, service, (other) => findsNoNode(other, round)) ?? interruptedRequirement(service, round);
+    waitsFor(state, resource, (other) => findsNoNode(other, round)) ?? interruptedRequirement(resource, round);
   if (waits !== null) return waits;
-  const earlier = service.after.find((sid) => isYetToStart(state.services[sid], round));
+  const earlier = resource.after.find((sid) => isYetToStart(state.services[sid], round));
   if (earlier !== undefined) return `it starts after ${earlier}, which has not been started yet`;
-  const unready = [...service.requires, ...service.after].find((sid) => round.warmingUp.has(sid));
+  const unready = [...resource.requires, ...resource.after].find((sid) => round.warmingUp.has(sid));
   if (unready !== undefined) return `it starts after ${unready}, whose health probe or start delay is pending`;
-  const unsettled = service.requires.find((sid) => round.decided.has(sid) || round.down.has(sid));
+  const unsettled = resource.requires.find((sid) => round.decided.has(sid) || round.down.has(sid));
   if (unsettled !== undefined) return `it requires ${unsettled}, which is not running yet`;
   const { maxBooting } = state.options;
-  if (maxBooting === 0 || typeOf(service.sid) !== 'vm') return null;
+  if (maxBooting === 0 || typeOf(resource.sid) !== 'vm') return null;
   return round.booting.size < maxBooting ? null : `other VMs are booting, and max-booting is ${maxBooting}`;
 }
 
-function findsNoNode(service: ServiceRecord, { input, placement }: Round): boolean {
-  if (!seeksNode(service.state) || ageMs(input.memory, service, input.nowMs) < noNodePatienceMs) return false;
-  return nodeForStart(placement, service.sid) === null;
+function findsNoNode(resource: ServiceRecord, round: Round): boolean {
+  if (!seeksNode(resource.state) || round.ageMs(resource) < noNodePatienceMs) return false;
+  return nodeForStart(round.placement, resource.sid) === null;
 }

@@ -7,7 +7,7 @@ import { hasCaughtUp } from '../../log/replica.js';
 import { isFoundEnded } from '../../lrm/local-resource.js';
 import { awakeOf, hastenMonitor, operationOf } from '../../lrm/lrm.js';
 import { lacksStorage } from '../../manager/health/faults.js';
-import { newRound } from '../../manager/round.js';
+import { Round } from '../../manager/round.js';
 import { asksForReset, isEndHeeded, type Presence } from '../../manager/unstoppable.js';
 import { notice } from '../../protocol/effects.js';
 import type { ClusterPart, Turn } from '../local-node.js';
@@ -37,7 +37,7 @@ export function resetIfUnstoppable({ node, cluster, nowMs, effects }: Turn): voi
   }
   if (unstoppable.isResetting || !isCheckDue) return;
   const input = managerInput(node, cluster, nowMs);
-  const next = newRound(input).toReset;
+  const next = new Round(input).toReset;
   const [local, service] = [lrm.resources.get(next?.sid ?? ''), input.state.services[next?.sid ?? '']];
   // The round knows only what corosync has delivered, and this node may know better.
   const isOver =
