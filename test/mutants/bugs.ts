@@ -1,20 +1,16 @@
+import type { OutageName } from '../../src/sim/fuzz/outages.js';
+
 /** Bugs to plant in the source, one at a time. The random faults must find each of them: `npm run mutants`. */
 export interface Bug extends Change {
   /** What is wrong with the source once the bug is in it. */
   readonly flaw: string;
   /** Two parts of the source may prevent the same harm. Then a bug shows only if both are wrong. */
   readonly also?: Change;
-  /** It shows so rarely that every seed of the hunt needs this feature, or a storm of faults in a plain cluster. */
-  readonly needs?:
-    | 'fence-devices'
-    | 'supplies'
-    | 'two-nodes'
-    | 'storms'
-    | 'stack'
-    | 'busy'
-    | 'large'
-    | 'forced-quorum'
-    | 'loose-cable';
+  /**
+   * It shows so rarely that every seed of the hunt needs this feature, a storm of faults in a plain cluster, or this
+   * outage.
+   */
+  readonly needs?: 'fence-devices' | 'supplies' | 'two-nodes' | 'storms' | 'stack' | 'busy' | 'large' | OutageName;
 }
 
 export interface Change {
@@ -56,8 +52,8 @@ export const bugs: Readonly<Record<string, Bug>> = {
   'monitors-in-list-order': {
     flaw: 'The first resources in the list get the workers, however long the others have waited.',
     file: 'src/core/lrm/queue.ts',
-    code: 'local.queuedSinceMs ??= nowMs;',
-    replacement: 'local.queuedSinceMs = nowMs;',
+    code: 'overdueAtMs(a) - overdueAtMs(b));',
+    replacement: 'a.local.sid.localeCompare(b.local.sid));',
     needs: 'busy',
   },
   'overfills-nodes': {
@@ -101,7 +97,7 @@ export const bugs: Readonly<Record<string, Bug>> = {
       code: '!declaresReleased(node.log, cluster.selfId, node.options.bootId) &&',
       replacement: '',
     },
-    needs: 'loose-cable',
+    needs: 'looseCable',
   },
   'older-agent-returns': {
     flaw: 'An agent that cannot read the log takes part all the same.',
@@ -133,6 +129,7 @@ export const bugs: Readonly<Record<string, Bug>> = {
     file: 'src/core/node/fence-devices/hearing.ts',
     code: 'Math.max(lastMs, quorumSinceMs - ringAllowanceMs(node, cluster))',
     replacement: 'lastMs',
+    needs: 'switchReboot',
   },
   'stale-node-switches-on': {
     flaw: 'An isolated node keeps powering on the node of an old power cycle.',
@@ -146,6 +143,7 @@ export const bugs: Readonly<Record<string, Bug>> = {
     file: 'src/core/node/fence-devices/power-on.ts',
     code: "return record.maintenance || isRequested ? 'it is in maintenance' : null;",
     replacement: 'return null;',
+    needs: 'repair',
   },
   'kept-node-restarts-nothing': {
     flaw: 'With isolated=keep, an isolated node does not restart what crashes there.',
@@ -164,6 +162,7 @@ export const bugs: Readonly<Record<string, Bug>> = {
     file: 'src/core/node/grants.ts',
     code: 'return grants.lastGrantMs.has(request.fromId) || hasCaughtUp(replica);',
     replacement: 'return true;',
+    needs: 'frozenOwner',
   },
   'exception-escapes': {
     flaw: 'An exception in any part of the core ends the agent.',
@@ -236,6 +235,7 @@ export const bugs: Readonly<Record<string, Bug>> = {
   const links = badLinks(reports);
   if (links.length > 0) return [...new Set(links.flatMap(({ a, b }) => [a, b]))];
 `,
+    needs: 'storms',
   },
   'epoch-entered-twice': {
     flaw: 'A node enters one epoch for two leaders.',
@@ -398,8 +398,8 @@ export const bugs: Readonly<Record<string, Bug>> = {
   'started-by-hand-overlooked': {
     flaw: 'A stopped resource is not probed again before it is started.',
     file: 'src/core/manager/services/probes.ts',
-    code: "resource.state === 'request_start' || ",
-    replacement: '',
+    code: "const isFresh = state === 'request_start' || ",
+    replacement: 'const isFresh = ',
   },
   'strict-as-preference': {
     flaw: 'A strict rule is treated as a preference.',
@@ -511,12 +511,14 @@ export const bugs: Readonly<Record<string, Bug>> = {
       code: ' || cluster.heartbeats.report?.otherGuests !== 0',
       replacement: '',
     },
+    needs: 'failedStop',
   },
   'resets-after-clean-up': {
     flaw: 'A node resets itself for a resource that an operator has cleaned up.',
     file: 'src/core/lrm/outcome.ts',
     code: "if (outcome === 'stopped') local.endedUid ??= uid;",
     replacement: "if (outcome === 'stopped') local.endedUid = null;",
+    needs: 'failedStop',
   },
   'useless-ends-quorum': {
     flaw: 'A node that cannot kill a VM is reset although the others have no quorum without it.',
@@ -549,14 +551,14 @@ export const bugs: Readonly<Record<string, Bug>> = {
     file: 'src/core/log/archiving.ts',
     code: 'if (forcedIndexOf(log) !== forcedIndexOf(before))',
     replacement: 'if (false)',
-    needs: 'forced-quorum',
+    needs: 'forcedQuorum',
   },
   'replaced-without-incident': {
     flaw: 'The changes that a forced quorum has lost are archived, but not reported.',
     file: 'src/agent/archive-reports.ts',
     code: "note.reason !== 'forced' || loss.count > 0",
     replacement: "note.reason !== 'forced'",
-    needs: 'forced-quorum',
+    needs: 'forcedQuorum',
   },
   'view-without-quorum': {
     flaw: 'A view starts with any number of nodes.',

@@ -1,4 +1,4 @@
-import type { TimedFault } from '../../src/sim/faults.js';
+import { namedOutages, type OutageName } from '../../src/sim/fuzz/outages.js';
 import { newPlan } from '../../src/sim/fuzz/plan.js';
 import { runPlan } from '../../src/sim/fuzz/run.js';
 import { swarmPlan } from '../../src/sim/fuzz/swarm.js';
@@ -14,13 +14,10 @@ const needs = process.argv[4];
 const mix = {
   hasFenceDevices: needs === 'fence-devices',
   hasSupplies: needs === 'supplies',
+  ...(needs !== undefined && needs in namedOutages && { outage: needs as OutageName }),
   ...(needs === 'two-nodes' && { nodes: 2 }),
   ...((needs === 'stack' || needs === 'busy' || needs === 'large') && { workload: needs as Workload }),
 };
-
-function isLooseCable({ fault, trigger }: TimedFault): boolean {
-  return fault.kind === 'cable' && trigger?.step === 'start-view';
-}
 
 function cpuS(): number {
   const { user, system } = process.cpuUsage();
@@ -29,8 +26,6 @@ function cpuS(): number {
 
 for (let seed = firstSeed; ; seed++) {
   const plan = needs === 'storms' ? newPlan(seed) : swarmPlan(seed, mix);
-  if (needs === 'forced-quorum' && !plan.faults.some(({ fault }) => fault.kind === 'force-quorum')) continue;
-  if (needs === 'loose-cable' && !(plan.hasPulseDisk && plan.faults.some(isLooseCable))) continue;
   const { violation } = await runPlan(plan);
   if (violation === null && cpuS() < limitS) continue;
   process.stdout.write(`${JSON.stringify({ seed, cpuS: cpuS(), violation })}\n`);

@@ -52,7 +52,9 @@ export function whyBlocked(resource: ServiceRecord, round: Round): Cause | null 
 }
 
 function causeOf(resource: ServiceRecord, round: Round): Cause | null {
-  const [{ sid, state }, { disarm }, host] = [resource, round.state, round.hostOf(resource)];
+  const { sid, state } = resource;
+  const { disarm } = round.state;
+  const host = round.hostOf(resource);
   if (host === undefined || isShutDown(round.state)) return null;
   if (state === 'error') return whyErrorStays(resource, round);
   if (state !== 'started' && state !== 'freeze' && state !== 'ignored') return null;

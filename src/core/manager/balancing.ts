@@ -15,7 +15,7 @@ export function balancingIntents(round: Round): Intent[] {
   const lastsMs = leader.inOffice.ageMs('imbalance', isImbalanced, nowMs);
   if (!isImbalanced || lastsMs < options.autoRebalanceHoldS * 1_000) return [];
   // The next move waits as long again.
-  leader.inOffice.ageMs('imbalance', false, nowMs);
+  leader.inOffice.reset('imbalance');
   const move = findMove(round.placement, options.autoRebalanceMethod, options.autoRebalanceMargin);
   const resource = state.services[move?.sids[0] ?? ''];
   if (move === null || resource === undefined) return [];

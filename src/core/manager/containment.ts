@@ -5,8 +5,9 @@ import { type ClusterState, type Command, provedDead, type ServiceRecord } from 
 import { needsFencing } from '../state/service-states.js';
 import { letGo } from './disarm.js';
 import type { ManagerInput } from './input.js';
-import { commandsPerRound, decide } from './manager.js';
+import { decide } from './manager.js';
 import { decideNodes } from './nodes.js';
+import { commandsPerRound } from './transitions.js';
 
 /** One for the resources that throw, one for each later step of a round, and one that succeeds. */
 const maxRounds = 7;
@@ -45,5 +46,5 @@ export function disarmDespite(state: ClusterState, isSkipped: (sid: string) => b
     needsFencing(resource.state) &&
     (state.nodes[resource.nodeId ?? 0]?.state !== 'online' ||
       (!isSkipped(resource.sid) && !(resource.state === 'started' && resource.running)));
-  return resources.some(isAwaited) ? [] : letGo(resources, state.disarm).slice(0, commandsPerRound);
+  return resources.some(isAwaited) ? [] : letGo(resources, state.disarm);
 }

@@ -21,6 +21,10 @@ export class Timers {
     const started = this.started.get(subject);
     return started !== undefined && started.phase === phase ? nowMs - started.atMs : null;
   }
+
+  reset(subject: string): void {
+    this.started.delete(subject);
+  }
 }
 
 export class LeaderState {

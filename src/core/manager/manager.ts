@@ -27,9 +27,7 @@ import { Round } from './round.js';
 import { finishStart } from './services/cluster-start.js';
 import { noteStableNodes } from './services/crashes.js';
 import { nextStep } from './services/services.js';
-
-/** The commands of a round must fit into one message. What is left over is decided in the next round. */
-export const commandsPerRound = 128;
+import { commandsPerRound } from './transitions.js';
 
 export function decide(input: ManagerInput): Command[] {
   const nodes = decideNodes(input);

@@ -82,8 +82,8 @@ export class ResourceIndex {
   }
 
   private update(sid: string, resource: ServiceRecord | undefined): void {
-    if (this.records.has(sid) !== (resource !== undefined))
-      this.order.splice(positionOf(this.order, sid), resource ? 0 : 1, ...(resource ? [sid] : []));
+    if (resource === undefined && this.records.has(sid)) this.order.splice(positionOf(this.order, sid), 1);
+    if (resource !== undefined && !this.records.has(sid)) this.order.splice(positionOf(this.order, sid), 0, sid);
     this.replace(sid, resource);
   }
 

@@ -36,6 +36,10 @@ export class Round {
   readonly down = new Map<string, DownService>();
   readonly held = new Map<string, HeldService>();
   readonly warmingUp = new Set<string>();
+  /** All members have probed every resource that was added up to this log index. */
+  probedThrough = Number.POSITIVE_INFINITY;
+  /** All members have probed again every resource whose start was requested up to this log index. */
+  lookedThrough = Number.POSITIVE_INFINITY;
   /** By log index, a resource that this entry has removed, and that is not gone yet. */
   readonly removals = new Map<number, ServiceRecord>();
   /** What this round has found among requirements: those that cannot run, and those that are interrupted. */
@@ -79,6 +83,8 @@ export class Round {
   #noteReport(nodeId: number, { bootId, lrm }: Heartbeat): void {
     for (const sid of lrm.strays) if (!this.strays.has(sid)) this.strays.set(sid, nodeId);
     for (const sid of lrm.remains ?? []) if (!this.remains.has(sid)) this.remains.set(sid, nodeId);
+    this.probedThrough = Math.min(this.probedThrough, lrm.probedThrough);
+    this.lookedThrough = Math.min(this.lookedThrough, lrm.lookedThrough ?? Number.POSITIVE_INFINITY);
     if (!this.input.members.has(nodeId)) return;
     this.answers.set(nodeId, new Map(lrm.results.map((result) => [result.sid, result])));
     // A report about a resource that the node no longer owns is stale.

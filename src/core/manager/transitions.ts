@@ -3,6 +3,9 @@
 import type { Command, ServiceMemo, ServiceRecord } from '../state/cluster-state.js';
 import type { ServiceState } from '../state/service-states.js';
 
+/** The commands of a round must fit into one message. What is left over is decided in the next round. */
+export const commandsPerRound = 128;
+
 /** In characters. A reason may name many nodes, and the log limits the length of a command. */
 const reasonLimit = 2_048;
 

@@ -8,6 +8,7 @@ import { vetoOf } from './objections.js';
 import { least, type Situation, situationOf, turnOf } from './query.js';
 import type { ColocationSet } from './rules.js';
 import { type Change, closeness, criteriaOf, imbalanceOf, sum, withAdded } from './scores.js';
+import type { Usage } from './usage.js';
 
 /**
  * `bruteforce`: the move that leaves the smallest imbalance. `topsis`: the best move by CPU and memory usage, see
@@ -38,18 +39,40 @@ export function imbalance({ scheduling, usage }: PlacementContext): number | nul
 export function findMove(context: PlacementContext, method: BalancingMethod, margin: number): BalancingMove | null {
   const before = imbalance(context);
   if (!before || context.resources().some(({ targetNodeId }) => targetNodeId !== null)) return null;
-  const [all, { nodes }] = [candidates(context), context.usage];
-  const [imbalanceAfter, criteriaAfter] = [imbalanceOf(nodes), criteriaOf(nodes)];
-  const merits =
+  const { usage } = context;
+  const all = candidates(context);
+  const imbalanceAfter = imbalanceOf(usage.nodes);
+  const criteriaAfter = criteriaOf(usage.nodes);
+  const costs =
     method === 'topsis'
-      ? closeness(all.map(({ change }) => criteriaAfter(change)))
-      : all.map(({ change }) => -imbalanceAfter(change));
-  const best = all[merits.reduce((top, merit, index) => (merit > (merits[top] ?? 0) ? index : top), 0)];
-  const after = best === undefined ? before : imbalanceAfter(best.change);
+      ? closeness(all.map((move) => criteriaAfter(changeOf(move, usage)))).map((near) => -near)
+      : all.map((move) => imbalanceAfter(changeOf(move, usage)));
+  const best = all[indexOfLeast(costs)];
+  const after = best === undefined ? before : imbalanceAfter(changeOf(best, usage));
   if (best === undefined || after >= before || (before - after) / before < margin) return null;
-  const [{ sids, source }, { name, nodeId: targetNodeId }] = [best.set, best.target];
-  const reason = `its move from ${source.name} to ${name} lowers the imbalance from ${before.toFixed(2)} to ${after.toFixed(2)}`;
-  return { sids, sourceNodeId: source.nodeId, targetNodeId, imbalanceAfter: after, reason };
+  const { set, target } = best;
+  const reason = `its move from ${set.source.name} to ${target.name} lowers the imbalance from ${before.toFixed(2)} to ${after.toFixed(2)}`;
+  return {
+    sids: set.sids,
+    sourceNodeId: set.source.nodeId,
+    targetNodeId: target.nodeId,
+    imbalanceAfter: after,
+    reason,
+  };
+}
+
+/** Returns the index of the smallest value, the first one if there are several. */
+function indexOfLeast(values: readonly number[]): number {
+  return values.reduce((found, value, index) => (value < (values[found] ?? 0) ? index : found), 0);
+}
+
+function changeOf({ set, target }: Candidate, usage: Usage): Change {
+  const [from, to] = [usage.byId.get(set.source.nodeId), usage.byId.get(target.nodeId)];
+  assert(from !== undefined && to !== undefined, 'a node is balanced, although it is unavailable');
+  return [
+    [from, withAdded(from, -set.cpus, -set.memoryBytes)],
+    [to, withAdded(to, set.cpus, set.memoryBytes)],
+  ];
 }
 
 /** A set whose members all run on one available node, with its load. */
@@ -67,7 +90,6 @@ export interface RunningSet {
 interface Candidate {
   readonly set: RunningSet;
   readonly target: PlacementNode;
-  readonly change: Change;
 }
 
 function candidates(context: PlacementContext): Candidate[] {
@@ -75,15 +97,8 @@ function candidates(context: PlacementContext): Candidate[] {
   const movable = runningSets(context).filter(({ situation }) => situation.members.every(isMovable));
   movable.sort((a, b) => compareText(a.sids[0] ?? '', b.sids[0] ?? ''));
   return movable.flatMap((set) => {
-    const changeOf = ({ nodeId, name }: PlacementNode, sign: 1 | -1): Change[number] => {
-      const usage = context.usage.byId.get(nodeId);
-      assert(usage !== undefined, `${name} is balanced, although it is unavailable`);
-      return [usage, withAdded(usage, sign * set.cpus, sign * set.memoryBytes)];
-    };
-    const leaving = changeOf(set.source, -1);
     const permitted = set.targets.filter((target) => vetoOf(set.situation, target) === undefined);
-    const due = least(permitted, (target) => turnOf(set.situation, target));
-    return due.map((target) => ({ set, target, change: [leaving, changeOf(target, 1)] }));
+    return least(permitted, (target) => turnOf(set.situation, target)).map((target) => ({ set, target }));
   });
 }
 

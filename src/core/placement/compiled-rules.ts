@@ -43,22 +43,29 @@ export function compileRules(all: RuleInput): CompiledRules {
 
 /** Drops the rules that contradict each other. Each check relies on what the earlier ones have left. */
 function consistentRules(enabled: SortedRules): SortedRules & { dropped: RuleNote[] } {
-  const dropped = checks.oneNodeRuleEach(enabled.nodeAffinity);
-  const left = <Kind extends Rule>(rules: readonly Kind[]): Kind[] => {
-    const ids = new Set(dropped.map(({ ruleId }) => ruleId));
-    return rules.filter(({ id }) => !ids.has(id));
-  };
-  // The parts of a stack cannot run apart, so the rules that contradict it give way.
-  const sparingStacks = (notes: readonly RuleNote[]) => notes.filter(({ ruleId }) => !isOfStack({ id: ruleId }));
-  dropped.push(...checks.oneNodeRulePerStack(enabled.together, left(enabled.nodeAffinity)));
-  const nodeAffinity = left(enabled.nodeAffinity);
+  const twice = checks.oneNodeRuleEach(enabled.nodeAffinity);
+  const doubled = [...twice, ...checks.oneNodeRulePerStack(enabled.together, without(enabled.nodeAffinity, twice))];
+  const nodeAffinity = without(enabled.nodeAffinity, doubled);
   const nodeRuleOf = new Map(nodeAffinity.flatMap((rule) => rule.resources.map((sid) => [sid, rule] as const)));
-  const { together, apart } = enabled;
-  dropped.push(...checks.twoResources([...together, ...apart]));
-  dropped.push(...checks.onePriority([...together, ...apart], nodeRuleOf));
-  dropped.push(...sparingStacks(checks.oneNodeRulePerSet(togetherSets(left(together)), nodeRuleOf)));
-  dropped.push(...sparingStacks(checks.togetherOrApart(togetherSets(left(together)), left(apart))));
-  return { nodeAffinity, together: left(together), apart: left(apart), dropped };
+  const resourceRules = [...enabled.together, ...enabled.apart];
+  const unusable = [...checks.twoResources(resourceRules), ...checks.onePriority(resourceRules, nodeRuleOf)];
+  const joinable = without(enabled.together, unusable);
+  const torn = sparingStacks(checks.oneNodeRulePerSet(togetherSets(joinable), nodeRuleOf));
+  const whole = without(joinable, torn);
+  const apart = without(enabled.apart, unusable);
+  const opposed = sparingStacks(checks.togetherOrApart(togetherSets(whole), apart));
+  const dropped = [...doubled, ...unusable, ...torn, ...opposed];
+  return { nodeAffinity, together: without(whole, opposed), apart: without(apart, opposed), dropped };
+}
+
+/** The parts of a stack cannot run apart, so the rules that contradict it give way. */
+function sparingStacks(notes: readonly RuleNote[]): RuleNote[] {
+  return notes.filter(({ ruleId }) => !isOfStack({ id: ruleId }));
+}
+
+function without<Kind extends Rule>(rules: readonly Kind[], notes: readonly RuleNote[]): Kind[] {
+  const ids = new Set(notes.map(({ ruleId }) => ruleId));
+  return rules.filter(({ id }) => !ids.has(id));
 }
 
 /** Returns the set of every resource, still without anti-affinity rules. A set has the node rule of any of its members. */

@@ -277,12 +277,13 @@ export class PlacementContext {
 
   /** Which resources use a node's huge pages depends on its pools, so there they are counted one by one. */
   private countTally(nodeId: number, tally: Tally): void {
-    const isPooled = this.pools.has(nodeId);
-    for (const each of isPooled ? tally.resources.values() : [])
-      this.countLoad(each, nodeId, each.measured ? 'measured' : 'starting', 1);
-    if (isPooled) return;
-    add(this.reserved, nodeId, tally.all.memoryBytes);
-    this.usage.addTally(nodeId, tally);
+    if (this.pools.has(nodeId)) {
+      for (const each of tally.resources.values())
+        this.countLoad(each, nodeId, each.measured ? 'measured' : 'starting', 1);
+    } else {
+      add(this.reserved, nodeId, tally.all.memoryBytes);
+      this.usage.addTally(nodeId, tally);
+    }
   }
 
   private change(sid: string, changes: Partial<PlacedResource>): void {

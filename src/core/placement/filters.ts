@@ -128,7 +128,8 @@ function availability({ query }: Situation, { name, unavailable }: PlacementNode
 
 function preflight(situation: Situation, { name, obstacles }: PlacementNode, member: PlacedResource): Reason | null {
   const text = obstacles.get(member.sid);
-  return because(text && `${name} cannot run ${subject(situation, member)} (${text})`, `fix that on ${name}`);
+  if (text === undefined) return null;
+  return because(`${name} cannot run ${subject(situation, member)} (${text})`, `fix that on ${name}`);
 }
 
 function faultOf({ faults }: PlacementNode, sid: string, phase: NodeFault['phase'], kind?: NodeFault['kind']) {

@@ -46,7 +46,7 @@ export class Pools {
   cover(resources: readonly Tallied[], withBookings: boolean): number | MemoryLack {
     let coveredBytes = 0;
     for (const account of this.accounts) {
-      const neededBytes = sum(resources.map(({ sid, load }) => (account.holds(sid) && load?.maxMemoryBytes) || 0));
+      const neededBytes = sum(resources.map(({ sid, load }) => (account.holds(sid) ? (load?.maxMemoryBytes ?? 0) : 0)));
       if (neededBytes === 0) continue;
       const freeBytes = Math.max(0, account.usableBytes() - takenFrom(account, withBookings));
       if (neededBytes > freeBytes && !account.canGrow) return { neededBytes, freeBytes, isOfHugePages: true };

@@ -7,6 +7,7 @@
  * stays as it is.
  */
 
+import { assert } from '../errors.js';
 import type { PlacementContext, PlacementNode } from './context.js';
 import type { FilterKind } from './filters.js';
 import { lackOfFreeMemory, lackOfMemory } from './memory.js';
@@ -174,6 +175,11 @@ function firstMoves(context: PlacementContext, plan: Plan): RoomMoves | null {
     first ??= free;
     for (const set of free) left.delete(set);
   }
-  const moving = (first ?? []).flatMap(({ sids }) => context.resources(sids)).filter(({ occupies }) => occupies);
-  return new Map(moving.map(({ sid }) => [sid, plan.get(context.setOf(sid)) ?? 0]));
+  const moves = new Map<string, number>();
+  for (const set of first ?? []) {
+    const nodeId = plan.get(set) ?? null;
+    assert(nodeId !== null, `the plan leaves ${set.sids[0]} without a node`);
+    for (const { sid, occupies } of context.resources(set.sids)) if (occupies) moves.set(sid, nodeId);
+  }
+  return moves;
 }

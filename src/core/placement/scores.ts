@@ -1,9 +1,4 @@
-/**
- * Rates how well the load is spread over the nodes after a change: a start, or a move.
- *
- * The arrays are built with `push`. Once optimized, `map` returns another kind of array, and V8 then deoptimizes every
- * function that reads it, in the middle of a large failover.
- */
+/** Rates how well the load is spread over the nodes after a change: a start, or a move. */
 
 /** What a node has, and how much of that is in use. */
 export interface Shares {
@@ -37,9 +32,12 @@ export function imbalanceOf(nodes: readonly Shares[]): (change: Change) => numbe
   const deviation = (node: Shares): number => loadOf(node) - mean;
   const squares = sum(nodes.map((node) => deviation(node) ** 2));
   return (change) => {
-    const shift = sum(change.map(([before, after]) => deviation(after) - deviation(before))) / nodes.length;
-    const added = sum(change.map(([before, after]) => deviation(after) ** 2 - deviation(before) ** 2));
-    const variance = (squares + added) / nodes.length - shift ** 2;
+    let [shift, all] = [0, squares];
+    for (const [before, after] of change) {
+      shift += (deviation(after) - deviation(before)) / nodes.length;
+      all += deviation(after) ** 2 - deviation(before) ** 2;
+    }
+    const variance = all / nodes.length - shift ** 2;
     return mean + shift > 0 ? withoutNoise(Math.sqrt(Math.max(0, variance)) / (mean + shift)) : 0;
   };
 }

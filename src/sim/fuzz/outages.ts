@@ -94,6 +94,10 @@ export const rareOutages: readonly Outage[] = [
   { draw: unfitTarget, needs: { hasSupplies: true } },
 ];
 
+/** The outages that a mix can ask for. */
+export const namedOutages = { failedStop, forcedQuorum, frozenOwner, looseCable, repair, switchReboot } as const;
+export type OutageName = keyof typeof namedOutages;
+
 /** Returns the outages that make sense in this cluster. */
 export function outagesFor(plan: FuzzPlan): Outage[] {
   const hardware = ['hasPulseDisk', 'hasFenceDevices', 'hasSupplies'] as const;

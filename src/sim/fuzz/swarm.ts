@@ -12,7 +12,8 @@ import { withAdministration } from './administration.js';
 import { withFenceDevices } from './fence-device-faults.js';
 import { withHealthFaults } from './health-faults.js';
 import { withHeartbeatDisk } from './heartbeat-disk-faults.js';
-import { drawOutage, type Features, type Outage, outages, outagesFor, rareOutages } from './outages.js';
+import type { Features, Outage, OutageName } from './outages.js';
+import { drawOutage, namedOutages, outages, outagesFor, rareOutages } from './outages.js';
 import { bootstrapMs, type FuzzPlan, newPlan } from './plan.js';
 import { withReplicaFaults } from './replica-faults.js';
 import { withUnfitNodes } from './unfit-nodes.js';
@@ -28,6 +29,7 @@ export interface FuzzMix {
   /** The cluster has two nodes and a witness. */
   readonly hasWitness?: boolean;
   readonly workload?: Workload;
+  readonly outage?: OutageName;
 }
 
 /** Keeps these draws independent of those of the plan and of the world. */
@@ -41,7 +43,8 @@ export function swarmPlan(seed: number, mix: FuzzMix = {}): FuzzPlan {
   const random = new Random(seed + swarmSalt);
   const listed = random.chance(0.5) ? random.pick(outages) : undefined;
   const rare = new Random(seed + rareSalt);
-  const outage = rareOutages.find(() => rare.chance(0.04)) ?? listed;
+  const wanted = [...outages, ...rareOutages].filter(({ draw }) => mix.outage && draw === namedOutages[mix.outage]);
+  const outage = wanted.length > 0 ? rare.pick(wanted) : (rareOutages.find(() => rare.chance(0.04)) ?? listed);
   const drawn: Required<Features> = {
     hasPulseDisk: random.chance(0.4),
     hasFenceDevices: random.chance(0.35),

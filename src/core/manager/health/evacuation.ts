@@ -198,12 +198,10 @@ export function whatItLacks(resource: ServiceRecord, round: Round): string | nul
   const faultsOf = ({ sid }: ServiceRecord): HealthFault[] => faults.filter(({ sids }) => sids.includes(sid));
   const own = faultsOf(resource);
   if (own.length === 0 || !resource.running) return null;
-  const [{ sid }, what, policy, isOne] = [
-    resource,
-    loss(own, round),
-    round.state.options.uselessNodes,
-    own.length === 1,
-  ];
+  const { sid } = resource;
+  const what = loss(own, round);
+  const policy = round.state.options.uselessNodes;
+  const isOne = own.length === 1;
   const nowhere = own.find(({ better, noWorse = [] }) => better.length === 0 && (isOne || noWorse.length === 0));
   if (nowhere !== undefined) return `${what}, and no other node is known to have ${isOne ? 'it' : nowhere.name}`;
   if (own.every(({ lastsS }) => lastsS === null))

@@ -22,7 +22,7 @@ const loadWaitMs = 25_000;
 /** Returns the limit of each node. Most rounds place nothing, so the figures are computed lazily. */
 export function memoryLimits(input: ManagerInput): (nodeId: number) => PlacementNode['usableBytes'] {
   const { state, loads, members, leader, nowMs } = input;
-  let sized: readonly ServiceRecord[] | undefined;
+  let hosted: Map<number | null, ServiceRecord[]> | undefined;
   return (nodeId) => {
     const [report, heartbeat] = [loads.get(nodeId), members.get(nodeId)];
     const isAwaited = limitsMemory(state) && heartbeat !== undefined && report === undefined;
@@ -33,12 +33,22 @@ export function memoryLimits(input: ManagerInput): (nodeId: number) => Placement
     return (enoughBytes) => {
       const unusedBytes = report.node.memoryBytes - report.node.usedMemoryBytes;
       if (unusedBytes >= enoughBytes && heartbeat.lrm.strays.length === 0) return unusedBytes;
-      sized ??= resourcesOf(input).filter((resource) => resource.memoryMiB > 0 && mayRun(resource.state));
-      const isHosted = (resource: ServiceRecord): boolean => resource.nodeId === nodeId;
-      usable ??= usableBytes(state, report, sized.filter(isHosted), heartbeat.lrm.strays);
+      hosted ??= byNode(resourcesOf(input));
+      usable ??= usableBytes(state, report, hosted.get(nodeId) ?? [], heartbeat.lrm.strays);
       return usable;
     };
   };
+}
+
+/** Returns the resources of known size that may run on each node. */
+function byNode(resources: readonly ServiceRecord[]): Map<number | null, ServiceRecord[]> {
+  const hosted = new Map<number | null, ServiceRecord[]>();
+  for (const resource of resources) {
+    if (resource.memoryMiB === 0 || !mayRun(resource.state)) continue;
+    if (!hosted.has(resource.nodeId)) hosted.set(resource.nodeId, []);
+    hosted.get(resource.nodeId)?.push(resource);
+  }
+  return hosted;
 }
 
 /**

@@ -171,8 +171,9 @@ function moversOf(intent: Intent, targetId: number, round: Round): Map<ServiceRe
     if (state !== 'started' || nodeId === targetId || host === undefined || round.decided.has(sid)) continue;
     const staysBehind = (base: ServiceRecord): boolean =>
       !movers.has(base) && (base.targetId ?? base.nodeId) !== targetId;
+    if (!isWanted(member) || (!running && !interruptsStarts)) continue;
     // After a failed start the member is not running, so it may go ahead of its base.
-    if (!isWanted(member) || (running ? bases.some(staysBehind) : !interruptsStarts)) continue;
+    if (running && bases.some(staysBehind)) continue;
     const isInterrupted = bases.some((base) => !(movers.get(base) ?? base.state !== 'relocate'));
     const isLive = running && !isInterrupted && movesLive(member, host) && !intent.relocates?.(member, targetId);
     // Without its requirement, it could not be started again.

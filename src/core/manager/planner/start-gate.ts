@@ -16,7 +16,11 @@ const checks: readonly Check[] = [whyUnprobed, whyUnknown, whyNotFound, whyNotRe
 
 /** Returns why the resource must not be started yet, as a clause that could follow "because"; null if it may be. */
 export function whyStartWaits(resource: ServiceRecord, round: Round): string | null {
-  return checks.reduce<string | null>((reason, check) => reason ?? check(resource, round), null);
+  for (const check of checks) {
+    const reason = check(resource, round);
+    if (reason !== null) return reason;
+  }
+  return null;
 }
 
 /** A relocated resource ran on its node until a moment ago, and every second of waiting is downtime. */

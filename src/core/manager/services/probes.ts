@@ -9,15 +9,14 @@ const probeWaitMs = 10_000;
 
 /** Returns the nodes whose probe of the resource is still awaited. */
 export function awaitedProbes(resource: ServiceRecord, round: Round): number[] {
-  const { members, newcomers, usableVersion } = round.input;
+  const { input, probedThrough, lookedThrough } = round;
+  const { state, addedIndex, uid } = resource;
   // Older agents do not probe again for a failover.
-  const isFresh =
-    resource.state === 'request_start' || (resource.state === 'recovery' && usableVersion >= startGateSince);
-  const awaited: number[] = [];
-  for (const nodes of [members, newcomers])
-    for (const [nodeId, { lrm }] of nodes) if (!hasProbed(lrm, resource, isFresh)) awaited.push(nodeId);
-  const isOver = awaited.length > 0 && hasBoundedProbeWait(resource) && round.ageInViewMs(resource) >= probeWaitMs;
-  return isOver ? [] : awaited;
+  const isFresh = state === 'request_start' || (state === 'recovery' && input.usableVersion >= startGateSince);
+  if (probedThrough >= addedIndex && (!isFresh || lookedThrough >= uid)) return [];
+  if (hasBoundedProbeWait(resource) && round.ageInViewMs(resource) >= probeWaitMs) return [];
+  const nodes = [...input.members, ...input.newcomers];
+  return nodes.flatMap(([nodeId, { lrm }]) => (hasProbed(lrm, resource, isFresh) ? [] : nodeId));
 }
 
 /**

@@ -277,7 +277,8 @@ function rehome(resource: ServiceRecord, round: Round): Command | null {
 
 function whileMigrating(resource: ServiceRecord, round: Round): Command | null {
   const { nodeId, targetId, targetBootId } = resource;
-  const [host, target, kept] = [round.nameOf(nodeId), round.nameOf(targetId), evacuationOf(resource)];
+  const [host, target] = [round.nameOf(nodeId), round.nameOf(targetId)];
+  const kept = evacuationOf(resource);
   if (isLost(resource, round))
     return transition(resource, 'fence', `${host} was lost during the move to ${target}`, { targetId, ...kept });
   const answer = round.answerOfHost(resource);
@@ -306,7 +307,6 @@ function stay(resource: ServiceRecord, round: Round, detail: string): Command {
 function whileRelocating(resource: ServiceRecord, round: Round): Step {
   if (isLost(resource, round)) return fence(resource, round);
   const { sid, targetId } = resource;
-  assert(targetId !== null, `${sid} is relocated without a target`);
   const answer = round.answerOfHost(resource);
   if (answer === undefined || (answer.outcome !== 'stopped' && endsWithItsNode(resource, round))) return null;
   if (answer.outcome === 'running') return stay(resource, round, answer.detail);
@@ -317,6 +317,7 @@ function whileRelocating(resource: ServiceRecord, round: Round): Step {
   if (strayOn !== undefined) return wait(foundOn(strayOn, round));
   if (answer.hasVanished)
     return wait(vanishedFrom(resource, round), { nodeId: targetId, ...vanishingOf(resource, round) });
+  assert(targetId !== null, `${sid} is relocated without a target`);
   const nextId = (): number | null => (objectionToRequest(round.placement, sid, targetId) ? resource.nodeId : targetId);
   return {
     cause: 'arrival',
@@ -331,23 +332,36 @@ function whileRelocating(resource: ServiceRecord, round: Round): Step {
 
 // ---- its node is lost ----
 
-/** If the node was lost during a move, the resource may be on either node. Each has to be proved dead, or to report. */
 function whileFencing(resource: ServiceRecord, round: Round): Command | null {
-  const { nodeId, bootId, targetId, targetBootId } = resource;
-  const [node, name, isMove] = [round.nodeOf(nodeId), round.nameOf(nodeId), targetBootId !== null];
-  const isHostDead = provedDead(round.state, nodeId, bootId);
+  const isHostDead = provedDead(round.state, resource.nodeId, resource.bootId);
+  if (resource.targetBootId !== null) return whileFencingBoth(resource, round, isHostDead);
+  if (isHostDead) return recover(resource, round);
+  const node = round.nodeOf(resource.nodeId);
+  const isBack = node?.state === 'online' && node.bootId === resource.bootId && round.input.members.has(node.nodeId);
+  return isBack ? resume(resource, `${node.name} came back before it was fenced`) : null;
+}
+
+function recover(resource: ServiceRecord, round: Round): Command {
+  return transition(resource, 'recovery', `${round.nameOf(resource.nodeId)} was fenced`);
+}
+
+/**
+ * The node was lost during a move, so the resource may be on either node. Each of them has to be proved dead, or to
+ * report whether the resource is running there.
+ */
+function whileFencingBoth(resource: ServiceRecord, round: Round, isHostDead: boolean): Command | null {
+  const { nodeId, targetId, targetBootId } = resource;
+  const isTargetDead = provedDead(round.state, targetId, targetBootId);
   const onHost = isHostDead ? 'stopped' : round.answerOfHost(resource)?.outcome;
-  const hasNoTarget = !isMove || provedDead(round.state, targetId, targetBootId);
-  const onTarget = hasNoTarget ? 'stopped' : round.answerOfTarget(resource)?.outcome;
+  const onTarget = isTargetDead ? 'stopped' : round.answerOfTarget(resource)?.outcome;
   if (onTarget === 'running' && onHost === 'stopped') {
     const changes = { ...arrivalOn(resource, targetId), ...evacuationOf(resource) };
     return resume(resource, `its move to ${round.nameOf(targetId)} was complete`, changes);
   }
   if (onTarget !== 'stopped') return null;
-  if (isHostDead) return transition(resource, 'recovery', `${name} was fenced`);
-  const isBack = isMove ? onHost !== undefined : node?.bootId === bootId && round.input.members.has(node.nodeId);
-  if (node?.state !== 'online' || !isBack) return null;
-  return resume(resource, `${name} came back before it was fenced`, isMove ? noResume(resource) : {});
+  if (isHostDead) return recover(resource, round);
+  if (round.nodeOf(nodeId)?.state !== 'online' || onHost === undefined) return null;
+  return resume(resource, `${round.nameOf(nodeId)} came back before it was fenced`, noResume(resource));
 }
 
 function whileRecovering(resource: ServiceRecord, round: Round): Step {
@@ -355,7 +369,8 @@ function whileRecovering(resource: ServiceRecord, round: Round): Step {
   if (isToBeIgnored(resource)) return ignore(resource);
   if (round.state.disarm?.phase === 'disarmed') return null;
   if (!isWanted(resource)) {
-    const nodeId = (resource.requested === 'stopped' && nodeForStart(round.placement, resource.sid)) || resource.nodeId;
+    const nextId = resource.requested === 'stopped' ? nodeForStart(round.placement, resource.sid) : null;
+    const nodeId = nextId ?? resource.nodeId;
     return transition(resource, 'stopped', `${resource.reason}; ${asRequested(resource)}`, { nodeId });
   }
   const strayOn = round.strays.get(resource.sid);
@@ -372,7 +387,9 @@ function whileRecovering(resource: ServiceRecord, round: Round): Step {
 function whileFrozen(resource: ServiceRecord, round: Round): Command | null {
   if (round.state.disarm !== null) return null;
   const { sid, nodeId, bootId } = resource;
-  const [node, name, isDead] = [round.nodeOf(nodeId), round.nameOf(nodeId), provedDead(round.state, nodeId, bootId)];
+  const node = round.nodeOf(nodeId);
+  const name = round.nameOf(nodeId);
+  const isDead = provedDead(round.state, nodeId, bootId);
   // Its node is shutting down, and has not stopped it yet. Its requirements wait for that.
   const lacking = runsOnIgnored(resource, round) ? null : round.lostRequirement(resource);
   const lost = round.hostOf(resource) && (lacking ?? interruptedRequirement(resource, round));
@@ -382,7 +399,9 @@ function whileFrozen(resource: ServiceRecord, round: Round): Command | null {
   if (strayOn !== undefined && isDead) return transition(resource, 'recovery', foundOn(strayOn, round));
   const heartbeat = round.input.members.get(nodeId ?? 0);
   if (heartbeat === undefined) {
-    const [limitS, frozenMs] = [freezeLimitOf(round.state.options), round.ageMs(resource)];
+    const limitS = freezeLimitOf(round.state.options);
+    // The timer runs without a limit too, because one may be set later.
+    const frozenMs = round.ageMs(resource);
     if (limitS === null || frozenMs < limitS * 1_000 || node?.unprotected) return null;
     return transition(resource, isDead ? 'recovery' : 'fence', `${name} did not return within ${limitS} s`);
   }
