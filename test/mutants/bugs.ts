@@ -111,6 +111,7 @@ export const bugs: Readonly<Record<string, Bug>> = {
     code: 'if (protocol !== undefined && protocol >= version) return false;',
     replacement:
       'if (!peers.has(nodeId)) return true; if (protocol !== undefined && protocol >= version) return false;',
+    needs: 'degradedNode',
   },
   'dry-run-older-agent': {
     flaw: 'A dry run does not ask whether a command is too new.',
@@ -150,12 +151,14 @@ export const bugs: Readonly<Record<string, Bug>> = {
     file: 'src/core/node/standing.ts',
     code: "if (othersView(cluster, nowMs) !== null) return node.log.committed.options.isolated === 'keep';",
     replacement: 'if (othersView(cluster, nowMs) !== null) return false;',
+    needs: 'crashWhileIsolated',
   },
   'slow-bmc': {
     flaw: 'A fence device gets only 15 s to power a node off.',
     file: 'src/core/manager/fence-devices.ts',
     code: 'export const powerLimitMs = 60_000;',
     replacement: 'export const powerLimitMs = 15_000;',
+    needs: 'validation',
   },
   'restarted-agent-keeps': {
     flaw: 'A restarted agent grants leases over the disk to a node whose silence its predecessor has reported.',

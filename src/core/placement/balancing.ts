@@ -70,8 +70,8 @@ function changeOf({ set, target }: Candidate, usage: Usage): Change {
   const [from, to] = [usage.byId.get(set.source.nodeId), usage.byId.get(target.nodeId)];
   assert(from !== undefined && to !== undefined, 'a node is balanced, although it is unavailable');
   return [
-    [from, withAdded(from, -set.cpus, -set.memoryBytes)],
-    [to, withAdded(to, set.cpus, set.memoryBytes)],
+    { before: from, after: withAdded(from, -set.cpus, -set.memoryBytes) },
+    { before: to, after: withAdded(to, set.cpus, set.memoryBytes) },
   ];
 }
 

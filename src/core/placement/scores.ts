@@ -1,4 +1,9 @@
-/** Rates how well the load is spread over the nodes after a change: a start, or a move. */
+/**
+ * Rates how well the load is spread over the nodes after a change: a start, or a move.
+ *
+ * A large failover runs this ten thousand times before V8 has optimized it. So the loops use neither closures nor array
+ * destructuring, and build their arrays with `push`, whose result V8 need not deoptimize for.
+ */
 
 /** What a node has, and how much of that is in use. */
 export interface Shares {
@@ -9,7 +14,7 @@ export interface Shares {
 }
 
 /** One or two nodes, each as it is and as it would be. */
-export type Change = readonly (readonly [before: Shares, after: Shares])[];
+export type Change = readonly { readonly before: Shares; readonly after: Shares }[];
 
 /** The figures of a node and of its resources may not match exactly, so the result is at least 0. */
 export function withAdded(node: Shares, moreCpus: number, moreBytes: number): Shares {
@@ -32,8 +37,9 @@ export function imbalanceOf(nodes: readonly Shares[]): (change: Change) => numbe
   const deviation = (node: Shares): number => loadOf(node) - mean;
   const squares = sum(nodes.map((node) => deviation(node) ** 2));
   return (change) => {
-    let [shift, all] = [0, squares];
-    for (const [before, after] of change) {
+    let shift = 0;
+    let all = squares;
+    for (const { before, after } of change) {
       shift += (deviation(after) - deviation(before)) / nodes.length;
       all += deviation(after) ** 2 - deviation(before) ** 2;
     }
@@ -48,23 +54,44 @@ export function imbalanceOf(nodes: readonly Shares[]): (change: Change) => numbe
  * relevant difference.
  */
 export function criteriaOf(nodes: readonly Shares[]): (change: Change) => number[] {
-  const kinds = [cpuShare, memoryShare].map((shareOf) => {
-    const fullestFirst = nodes.toSorted((a, b) => shareOf(b) - shareOf(a));
-    return { shareOf, fullestFirst, squares: sum(nodes.map((node) => shareOf(node) ** 2)) };
-  });
-  return (change) => {
-    const criteria: number[] = [];
-    for (const { shareOf, fullestFirst, squares } of kinds) {
-      const unchanged = fullestFirst.find((node) => !change.some(([before]) => before === node));
-      let [all, most] = [squares, unchanged === undefined ? 0 : shareOf(unchanged)];
-      for (const [before, after] of change) {
-        all += shareOf(after) ** 2 - shareOf(before) ** 2;
-        most = Math.max(most, shareOf(after));
-      }
-      criteria.push(1 + Math.sqrt(Math.max(0, all) / nodes.length), 1 + most);
+  const cpu = new Spread(nodes, cpuShare);
+  const memory = new Spread(nodes, memoryShare);
+  return (change) => [cpu.meanAfter(change), cpu.mostAfter(change), memory.meanAfter(change), memory.mostAfter(change)];
+}
+
+/** The shares of CPU, or of memory, that are in use on all nodes. */
+class Spread {
+  private readonly shareOf: (node: Shares) => number;
+  private readonly count: number;
+  private readonly squares: number = 0;
+  /** The three fullest nodes, the fullest first. At least one of them is not part of a change. */
+  private readonly fullest: readonly Shares[] = [];
+
+  constructor(nodes: readonly Shares[], shareOf: (node: Shares) => number) {
+    this.shareOf = shareOf;
+    this.count = nodes.length;
+    for (const node of nodes) {
+      const share = shareOf(node);
+      this.squares += share * share;
+      let rank = 0;
+      for (const other of this.fullest) if (shareOf(other) >= share) rank++;
+      if (rank < 3) this.fullest = this.fullest.toSpliced(rank, 0, node).slice(0, 3);
     }
-    return criteria;
-  };
+  }
+
+  meanAfter(change: Change): number {
+    let { squares } = this;
+    for (const { before, after } of change) squares += this.shareOf(after) ** 2 - this.shareOf(before) ** 2;
+    return 1 + Math.sqrt(Math.max(0, squares) / this.count);
+  }
+
+  mostAfter(change: Change): number {
+    let most = 0;
+    for (const { after } of change) most = Math.max(most, this.shareOf(after));
+    for (const node of this.fullest)
+      if (node !== change[0]?.before && node !== change[1]?.before) return 1 + Math.max(most, this.shareOf(node));
+    return 1 + most;
+  }
 }
 
 /**
@@ -75,19 +102,24 @@ export function criteriaOf(nodes: readonly Shares[]): (change: Change) => number
  * high mean
  */
 export function closeness(rows: readonly (readonly number[])[], weights: readonly number[] = [1, 2, 5, 10]): number[] {
-  const columns = weights.map((weight, criterion) => {
-    let [squares, best, worst] = [0, Number.POSITIVE_INFINITY, Number.NEGATIVE_INFINITY];
+  const columns: { criterion: number; best: number; worst: number; factor: number }[] = [];
+  for (const weight of weights) {
+    const criterion = columns.length;
+    let squares = 0;
+    let best = Number.POSITIVE_INFINITY;
+    let worst = Number.NEGATIVE_INFINITY;
     for (const row of rows) {
       const value = row[criterion] ?? 0;
       squares += value * value;
       best = Math.min(best, value);
       worst = Math.max(worst, value);
     }
-    return { criterion, best, worst, factor: squares === 0 ? 0 : weight / Math.sqrt(squares) };
-  });
+    columns.push({ criterion, best, worst, factor: squares === 0 ? 0 : weight / Math.sqrt(squares) });
+  }
   const figures: number[] = [];
   for (const row of rows) {
-    let [toBest, toWorst] = [0, 0];
+    let toBest = 0;
+    let toWorst = 0;
     for (const { criterion, factor, best, worst } of columns) {
       toBest += (((row[criterion] ?? 0) - best) * factor) ** 2;
       toWorst += (((row[criterion] ?? 0) - worst) * factor) ** 2;

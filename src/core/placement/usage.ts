@@ -98,9 +98,11 @@ export class Usage {
     const criteriaAfter = criteriaOf(this.nodes);
     const rows: number[][] = [];
     for (const node of this.nodes)
-      rows.push(criteriaAfter([[node, withAdded(node, maxCpusOn(node, load), load.maxMemoryBytes)]]));
+      rows.push(criteriaAfter([{ before: node, after: withAdded(node, maxCpusOn(node, load), load.maxMemoryBytes) }]));
     const near = closeness(rows);
-    return new Map(this.nodes.map(({ nodeId }, index) => [nodeId, 1 - (near[index] ?? 0)]));
+    const scores = new Map<number, number>();
+    for (const { nodeId } of this.nodes) scores.set(nodeId, 1 - (near[scores.size] ?? 0));
+    return scores;
   }
 }
 

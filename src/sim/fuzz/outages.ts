@@ -95,7 +95,17 @@ export const rareOutages: readonly Outage[] = [
 ];
 
 /** The outages that a mix can ask for. */
-export const namedOutages = { failedStop, forcedQuorum, frozenOwner, looseCable, repair, switchReboot } as const;
+export const namedOutages = {
+  crashWhileIsolated,
+  degradedNode,
+  validation,
+  failedStop,
+  forcedQuorum,
+  frozenOwner,
+  looseCable,
+  repair,
+  switchReboot,
+} as const;
 export type OutageName = keyof typeof namedOutages;
 
 /** Returns the outages that make sense in this cluster. */
