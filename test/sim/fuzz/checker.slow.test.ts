@@ -1,12 +1,14 @@
 /** Each check of the random runs raises its alarm when the world breaks its promise, and stays quiet when it does not. */
 
 import t from 'tap';
+import { transition } from '../../../src/core/manager/transitions.js';
 import type { Command } from '../../../src/core/state/cluster-state.js';
 import { FaultInjection } from '../../../src/sim/fault-injection.js';
 import type { Fault } from '../../../src/sim/faults.js';
 import { recordWithDevices } from '../../../src/sim/fuzz/fence-device-faults.js';
 import { Checker } from '../../../src/sim/invariants/checker.js';
 import type { WorldOptions } from '../../../src/sim/world/options.js';
+import { defaultCapacity } from '../../../src/sim/world/resources.js';
 import { World } from '../../../src/sim/world/world.js';
 import { add } from '../../fixtures/core/add-resource.js';
 
@@ -203,5 +205,37 @@ t.test('a VM has to leave a node that has lost its storage', async (t) => {
     const { inject, run } = await checked(3, { monitorsHealth });
     inject({ kind: 'storage', node: 3, name: '/srv/a', how: 'fails' });
     t.equal(await run(130), monitorsHealth ? undefined : 'no-evacuation');
+  }
+});
+
+t.test('no resource may be sent to a node that has long known that it cannot run it', async (t) => {
+  for (const [knownS, rule] of [
+    [30, undefined],
+    [100, 'unfit-target'],
+  ] as const) {
+    const { world, inject, run } = await checked(3);
+    inject({ kind: 'unfit', node: 2, sid: 'vm:1', isReported: true });
+    await run(knownS);
+    const moves = Object.values(world.state.services).map((vm) => transition(vm, 'migrate', '', { targetId: 2 }));
+    world.leader()?.agent?.decide(moves);
+    t.equal(await run(2), rule, `after ${knownS} s`);
+  }
+});
+
+t.test('memory is checked again once overcommit is off', async (t) => {
+  for (const [isOffAgain, rule] of [
+    [false, undefined],
+    [true, 'node-overfilled'],
+  ] as const) {
+    const { world, checker, ask, run } = await checked(3);
+    ask({ type: 'options-set', changes: { overcommit: true } });
+    await run(2);
+    if (isOffAgain) ask({ type: 'options-set', changes: { overcommit: false } });
+    await run(20);
+    ask({ ...add('vm:2'), requested: 'stopped', memoryMiB: defaultCapacity.memoryBytes / 2 ** 19 });
+    await run(2);
+    checker.noteOperation({ nodeId: 1, sid: 'vm:2', operation: 'start' });
+    checker.noteTruth({ nodeId: 1, sid: 'vm:2', runs: true, atMs: world.nowMs, node: 'node1', why: 'started' });
+    t.equal(await run(0), rule);
   }
 });
