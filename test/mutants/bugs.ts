@@ -238,7 +238,7 @@ export const bugs: Readonly<Record<string, Bug>> = {
   const links = badLinks(reports);
   if (links.length > 0) return [...new Set(links.flatMap(({ a, b }) => [a, b]))];
 `,
-    needs: 'storms',
+    needs: 'lostNode',
   },
   'epoch-entered-twice': {
     flaw: 'A node enters one epoch for two leaders.',

@@ -103,6 +103,7 @@ export const namedOutages = {
   forcedQuorum,
   frozenOwner,
   looseCable,
+  lostNode,
   repair,
   switchReboot,
 } as const;

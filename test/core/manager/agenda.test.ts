@@ -22,7 +22,9 @@ function visited(world: World): string[] {
 }
 
 t.test('a change concerns the resource and its dependencies, and none of those at rest', async (t) => {
-  const others = Array.from({ length: 30 }, (_, i) => add(`vm:${i}`, { monitorIntervalS: 3_600 }));
+  const others = Array.from({ length: 30 }, (_, i) =>
+    add(`vm:${i}`, { monitorIntervalS: 3_600, failback: i % 2 === 0 }),
+  );
   const { world } = await clusterWith(others);
   t.same(visited(world), []);
   world.setBehaviour('vm:new', { startMs: [5_000, 5_000] });

@@ -52,12 +52,24 @@ t.test('an ignored requirement leaves its dependant running, but that is not sta
   t.equal(hostsOf(world, 'ocf:fs', 'ocf:pg'), '2 -');
 });
 
-t.test('a node shuts down although a dependant on it has an ignored requirement', async (t) => {
-  const { world } = await clusterWith(stack);
-  await request(world, ignore('ocf:fs'));
-  world.node(2).shutDown('poweroff');
-  t.ok(await within(world, 60, () => !world.node(2).up));
-  t.same(world.resets, []);
+for (const shutdownPolicy of ['conditional', 'migrate'] as const) {
+  t.test(`a node shuts down although a dependant on it has an ignored requirement: ${shutdownPolicy}`, async (t) => {
+    const { world } = await clusterWith(stack);
+    await request(world, ignore('ocf:fs'), { type: 'options-set', changes: { shutdownPolicy } });
+    world.node(2).shutDown('poweroff');
+    t.ok(await within(world, 60, () => !world.node(2).up));
+    t.same(world.resets, []);
+  });
+}
+
+t.test('a failover waits for a probe that hangs, but only for ten seconds', async (t) => {
+  const { world } = await clusterWith([{ ...add('vm:db', { timeoutMonitorS: 120 }), nodeId: 2 }]);
+  world.setBehaviour('vm:db', { fault: ({ nodeId }) => (nodeId === 3 ? { kind: 'hang' } : null) });
+  world.node(2).powerOff();
+  t.ok(await within(world, 70, () => world.state.services['vm:db']?.state === 'recovery'));
+  await world.runFor(8_000);
+  t.equal(hostsOf(world, 'vm:db'), '-');
+  t.ok(await within(world, 12, () => hostsOf(world, 'vm:db') === '1'));
 });
 
 t.test('a node whose driver does not answer delays a failover and its dependants by seconds', async (t) => {
