@@ -7,10 +7,19 @@ export interface Bug extends Change {
   /** Two parts of the source may prevent the same harm. Then a bug shows only if both are wrong. */
   readonly also?: Change;
   /**
-   * It shows so rarely that every seed of the hunt needs this feature, a storm of faults in a plain cluster, or this
-   * outage.
+   * It shows so rarely that every seed of the hunt needs this feature, this outage, or a storm of faults in a plain
+   * cluster, perhaps with a certain fault.
    */
-  readonly needs?: 'fence-devices' | 'supplies' | 'two-nodes' | 'storms' | 'stack' | 'busy' | 'large' | OutageName;
+  readonly needs?:
+    | 'fence-devices'
+    | 'supplies'
+    | 'two-nodes'
+    | 'storms'
+    | 'stack'
+    | 'busy'
+    | 'large'
+    | OutageName
+    | `storms with ${string}`;
 }
 
 export interface Change {
@@ -269,13 +278,14 @@ export const bugs: Readonly<Record<string, Bug>> = {
     file: 'src/core/node/times.ts',
     code: 'kappa: watchdog?.kappa ?? 1,',
     replacement: 'kappa: 1,',
-    needs: 'storms',
+    needs: 'storms with reset-broken',
   },
   'killed-is-silent': {
     flaw: 'A resource that was killed counts as stopped at once, although it may still write.',
     file: 'src/core/lrm/outcome.ts',
     code: "return isIdle ? { ...reported, outcome: 'stopped' }",
     replacement: "return isIdle || reported.outcome === 'killed' ? { ...reported, outcome: 'stopped' }",
+    needs: 'storms with killed',
   },
   'left-service-kept': {
     flaw: 'A node still counts a resource as its own after it has left.',
@@ -288,6 +298,7 @@ export const bugs: Readonly<Record<string, Bug>> = {
     file: 'src/core/lrm/reconcile.ts',
     code: "if (permission.isAwaited(resource)) return 'migrate';",
     replacement: "return 'migrate';",
+    needs: 'frozenTarget',
   },
   'stale-view-device-lease': {
     flaw: 'A node that has outlived its fencing gets a lease from the quorum device alone, and acts on its old view.',
@@ -313,6 +324,7 @@ export const bugs: Readonly<Record<string, Bug>> = {
     file: 'src/core/state/apply/nodes.ts',
     code: "{ ...service, state: 'fence', uid: index, running: false };",
     replacement: "{ ...service, state: 'fence', running: false };",
+    needs: 'lostInMigration',
   },
   'outcome-unnoticed': {
     flaw: 'A node uses what it derived before the last operation finished.',

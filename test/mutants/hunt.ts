@@ -11,6 +11,7 @@ import type { Workload } from '../../src/sim/fuzz/workloads.js';
 const limitS = Number(process.argv[2] ?? 60);
 const firstSeed = Number(process.argv[3] ?? 1);
 const needs = process.argv[4];
+const fault = needs?.split('storms with ')[1];
 const mix = {
   hasFenceDevices: needs === 'fence-devices',
   hasSupplies: needs === 'supplies',
@@ -25,7 +26,8 @@ function cpuS(): number {
 }
 
 for (let seed = firstSeed; ; seed++) {
-  const plan = needs === 'storms' ? newPlan(seed) : swarmPlan(seed, mix);
+  const plan = needs?.startsWith('storms') ? newPlan(seed) : swarmPlan(seed, mix);
+  if (fault !== undefined && !JSON.stringify(plan.faults).includes(`"${fault}"`)) continue;
   const { violation } = await runPlan(plan);
   if (violation === null && cpuS() < limitS) continue;
   process.stdout.write(`${JSON.stringify({ seed, cpuS: cpuS(), violation })}\n`);

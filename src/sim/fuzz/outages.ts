@@ -98,14 +98,19 @@ export const rareOutages: readonly Outage[] = [
 export const namedOutages = {
   crashWhileIsolated,
   degradedNode,
-  validation,
   failedStop,
   forcedQuorum,
   frozenOwner,
+  frozenTarget,
   looseCable,
+  lostInMigration,
   lostNode,
   repair,
+  replacedHost,
+  startedByHand,
   switchReboot,
+  unfitTarget,
+  validation,
 } as const;
 export type OutageName = keyof typeof namedOutages;
 

@@ -110,6 +110,7 @@ export class Checker {
   /** Call this when the fault has happened. */
   noteFault(fault: Fault): void {
     this.#conditions.noteFault(fault);
+    this.#targets.sample();
     this.#failover.noteFault(fault);
     this.power.noteFault(fault);
     this.changes.watchDisks();

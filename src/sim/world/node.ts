@@ -519,6 +519,7 @@ export class SimNode implements Machine {
       onOperation: (operation, sid) => this.#onOperation(operation, sid),
       isAlive,
       deliver: state.deliver,
+      settle: this.#world.settle,
     });
     this.drivers = drivers;
     const { wallMs } = inLoop;

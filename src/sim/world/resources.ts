@@ -155,6 +155,8 @@ export interface DriverSurroundings {
   readonly isAlive: () => boolean;
   /** Runs a callback in the agent's event loop, if the agent is still alive. */
   readonly deliver: (run: () => void) => void;
+  /** Lets promises resolve before time passes. */
+  readonly settle: () => void;
 }
 
 /** Changes what truly runs. */
@@ -192,12 +194,12 @@ class SimDriver implements ResourceDriver {
     this.#world = world;
     const { resources, nodeId } = world;
     if (!resources.hasChecks) return;
-    this.check = async ({ sid }) =>
-      resources.unfit.flatMap((each) =>
-        each.isReported && each.sid === sid && each.nodeId === nodeId
-          ? { text: missingDevice, prevents: true, isFinal: true }
-          : [],
-      );
+    this.check = async ({ sid }) => {
+      // Otherwise the check would seem slow, and the agent would rest after it.
+      world.settle();
+      const isUnfit = resources.unfit.some((each) => each.isReported && each.sid === sid && each.nodeId === nodeId);
+      return isUnfit ? [{ text: missingDevice, prevents: true, isFinal: true }] : [];
+    };
   }
 
   async validate(): Promise<void> {}

@@ -31,7 +31,7 @@ export class TargetChecker {
     this.#unable = new Spans(world);
   }
 
-  /** Call this every two seconds. */
+  /** Call this every two seconds, and after each fault. */
   sample(): void {
     const { nodes, state, resources, supplies } = this.#world;
     for (const resource of Object.values(state.services)) {
