@@ -13,13 +13,8 @@ import { storageKinds } from '../core/state/disk-locations.js';
 import type { Electorate, Votes } from '../core/state/electorate.js';
 import { maxHosts } from '../core/state/lineage.js';
 import { serviceStates } from '../core/state/service-states.js';
-import {
-  clusterOptions,
-  requestedStates,
-  resourceSettings,
-  type Setting,
-  type ValuesOf,
-} from '../core/state/settings.js';
+import type { Setting, ValuesOf } from '../core/state/settings.js';
+import { clusterOptions, requestedStates, resourceSettings } from '../core/state/settings.js';
 import { firstRecordedVersion } from '../core/versions.js';
 
 export const count = z.int().nonnegative();
@@ -366,7 +361,13 @@ const serviceRecord = z.strictObject({
   tpm: z.exactOptional(tpm),
   definedIndex: z.exactOptional(count),
   isInterrupted: z.exactOptional(z.literal(true)),
-  removal: z.exactOptional(z.strictObject({ index: count, dependants: z.array(sid).max(limits.services) })),
+  removal: z.exactOptional(
+    z.strictObject({
+      index: count,
+      dependants: z.array(sid).max(limits.services),
+      isConfirmed: z.exactOptional(z.literal(true)),
+    }),
+  ),
   diskLocations: z.exactOptional(diskLocations),
 });
 

@@ -5,7 +5,7 @@ import { whatItLacks } from '../manager/health/evacuation.js';
 import { isHalted, isWanted, type ManagerInput, wasEvacuated } from '../manager/input.js';
 import { type Intent, isIntent, queryOf } from '../manager/planner/intents.js';
 import { selectFor, selectStart } from '../manager/planner/planner.js';
-import { howToProve, whyStartWaits, whyUnknown } from '../manager/planner/start-gate.js';
+import { howToProve, whyNotReplaced, whyStartWaits, whyUnknown } from '../manager/planner/start-gate.js';
 import { Round } from '../manager/round.js';
 import { whyNotFound } from '../manager/services/adoption.js';
 import { awaitsItsNode } from '../manager/services/cluster-start.js';
@@ -200,7 +200,7 @@ export function whyWaiting(resource: ServiceRecord, round: Round): string | null
       if (resource.requested !== 'started') return null;
       if (isShutDown(round.state)) return shutDownReason;
       if (awaitsItsNode(resource, round)) return `the cluster is starting, and ${host} is not back yet`;
-      return round.lostRequirement(resource);
+      return round.lostRequirement(resource) ?? whyNotReplaced(resource, round);
     case 'fence':
       return whyNotFenced(resource, round);
     case 'freeze':
@@ -229,7 +229,7 @@ function whyNotStarted(resource: ServiceRecord, round: Round): string | null {
   const strayOn = round.strays.get(resource.sid);
   if (strayOn !== undefined && isKnownToBeStopped(resource, round))
     return `it is already running on ${round.nameOf(strayOn)}, which is not protected yet`;
-  const dependency = whyStartWaits(resource, round);
+  const dependency = round.lostRequirement(resource) ?? whyStartWaits(resource, round);
   if (dependency !== null) return dependency;
   const { nodeId: best, reason } = selectStart(startIntent(resource, round), round);
   return best === null && electorate.nodes.length > 0 ? reason : null;

@@ -210,6 +210,8 @@ export interface Removal {
   readonly index: number;
   /** The resources that were started on it. They keep requiring it until it is gone, so that they stop first. */
   readonly dependants: readonly string[];
+  /** An operator has removed it again, and so vouches that it is gone if its next stop fails too. Absent if not. */
+  readonly isConfirmed?: true;
 }
 
 /** A change of a definition that an agent has found on its node. */

@@ -29,6 +29,34 @@ t.test('a renamed resource starts only when the old one is gone', async (t) => {
   t.same(events.slice(1), ['-ocf:old@2', '+ocf:new@1']);
 });
 
+t.test('a second removal starts the renamed resource only when the next stop has a result', async (t) => {
+  for (const stopsAtLast of [true, false]) {
+    const { world } = await clusterWith([{ ...add('ocf:old'), nodeId: 2 }]);
+    const fault = ({ operation }: { operation: string }) => (operation === 'stop' ? ({ kind: 'fail' } as const) : null);
+    world.setBehaviour('ocf:old', { fault });
+    await request(world, { type: 'batch', parts: [remove('ocf:old'), add('ocf:new')] });
+    await world.runFor(60_000);
+    world.setBehaviour('ocf:old', { stopMs: [20_000, 20_000], fault: stopsAtLast ? () => null : fault });
+    await request(world, remove('ocf:old'));
+    await world.runFor(10_000);
+    t.equal(hostsOf(world, 'ocf:old', 'ocf:new'), '2 -');
+    t.ok(await within(world, 120, () => hostsOf(world, 'ocf:new') !== '-'));
+    t.equal(hostsOf(world, 'ocf:old'), stopsAtLast ? '-' : '2');
+  }
+});
+
+t.test('a renamed resource does not adopt the old one, which its probe finds running', async (t) => {
+  const { world } = await clusterWith([{ ...add('ocf:old'), nodeId: 2 }]);
+  world.setBehaviour('ocf:old', { stopMs: [30_000, 30_000] });
+  world.node(2).setRunning('ocf:new', true);
+  await request(world, { type: 'batch', parts: [remove('ocf:old'), add('ocf:new')] });
+  await world.runFor(20_000);
+  t.match(detailOf(world, 'ocf:new'), /may replace ocf:old/);
+  t.ok(await within(world, 20, () => hostsOf(world, 'ocf:old') === '-'));
+  world.node(2).setRunning('ocf:new', false);
+  t.ok(await within(world, 10, () => hostsOf(world, 'ocf:new') === '1'));
+});
+
 t.test('a removed requirement stops after its dependant, which then runs without it', async (t) => {
   const { world, events } = await clusterWith([
     { ...add('ocf:fs'), nodeId: 2 },

@@ -40,7 +40,7 @@ export function howToProve(name: string): string {
 }
 
 /** A renamed resource is the same program, and no probe need notice that. */
-function whyNotReplaced({ addedIndex, uid }: ServiceRecord, round: Round): string | null {
+export function whyNotReplaced({ addedIndex, uid }: ServiceRecord, round: Round): string | null {
   const removed = round.removals.get(addedIndex) ?? (uid === addedIndex ? unlinkedRemoval(round) : undefined);
   if (removed === undefined) return null;
   const { sid, stopFailed, nodeId } = removed;

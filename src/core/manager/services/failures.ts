@@ -97,7 +97,8 @@ export function whileInError(resource: ServiceRecord, round: Round): Command | n
 
 /** True if a resource that may be the same program under another name is waiting for this one to stop. */
 function isReplaced({ removal }: ServiceRecord, { pending }: Round): boolean {
-  return removal !== undefined && pending.some((other) => other.addedIndex === removal.index && isWanted(other));
+  if (removal === undefined || removal.isConfirmed) return false;
+  return pending.some((other) => other.addedIndex === removal.index && isWanted(other));
 }
 
 /**

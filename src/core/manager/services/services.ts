@@ -11,6 +11,7 @@ import { isEvicted } from '../memory/reboot.js';
 import { noteFailedTarget } from '../planner/back-off.js';
 import type { Intent, Step } from '../planner/intents.js';
 import { assignment } from '../planner/planner.js';
+import { whyNotReplaced } from '../planner/start-gate.js';
 import type { Round } from '../round.js';
 import type { Changes } from '../transitions.js';
 import { arrivalOn, asRequested, evacuationOf, ignore, isToBeIgnored, transition } from '../transitions.js';
@@ -85,7 +86,10 @@ function whileSeekingNode(resource: ServiceRecord, round: Round): Step {
   if (remainsOn !== undefined)
     return transition(resource, 'stopped', `parts of it are still running on ${round.nameOf(remainsOn)}`);
   const strayOn = round.strays.get(resource.sid);
-  return strayOn === undefined ? startIntent(resource, round) : adopt(resource, strayOn, round);
+  if (strayOn === undefined) return startIntent(resource, round);
+  // The probe may have found the resource that it replaces. It has to be repeated when that is gone.
+  const replaced = round.removals.has(resource.addedIndex) ? whyNotReplaced(resource, round) : null;
+  return replaced === null ? adopt(resource, strayOn, round) : transition(resource, 'stopped', replaced);
 }
 
 /** Returns the intent of a resource that waits for a node. */
@@ -231,7 +235,7 @@ function whileStopped(resource: ServiceRecord, round: Round): Command | null {
     return transition(resource, 'request_stop', reason, { nodeId: remainsOn });
   }
   if (hindrance === null) {
-    if (awaitsItsNode(resource, round) && strayOn === undefined) return null;
+    if (strayOn === undefined ? awaitsItsNode(resource, round) : round.removals.has(resource.addedIndex)) return null;
     return transition(resource, 'request_start', asRequested(resource), evacuationOf(resource));
   }
   if (strayOn !== undefined) {

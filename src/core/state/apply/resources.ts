@@ -1,15 +1,7 @@
 /** Commands about resources: their settings, their requested state, and moves. */
 
-import type { Removal } from '../cluster-state.js';
-import {
-  type ApplyResult,
-  type ClusterState,
-  type Command,
-  done,
-  limits,
-  refuse,
-  type ServiceRecord,
-} from '../cluster-state.js';
+import type { ApplyResult, ClusterState, Command, Removal, ServiceRecord } from '../cluster-state.js';
+import { done, limits, refuse } from '../cluster-state.js';
 import { cycleThrough } from '../dependencies.js';
 import { hasStartGate, managesWorkloads } from '../needed-version.js';
 import { mayRun } from '../service-states.js';
@@ -201,11 +193,12 @@ export function removeResource(
   if (first !== undefined && !purge) {
     return refuse('HF_CONFLICT', `${first.sid} depends on ${sid}: change it first, or remove ${sid} with --purge`);
   }
-  const removal = service.removing ? undefined : removalOf(state, service, dependants, index);
+  // A second removal gives up the order of the stops. That is the way out if something cannot be stopped.
+  const confirmed = service.removal && ({ index: service.removal.index, dependants: [], isConfirmed: true } as const);
+  const removal: Removal | undefined = service.removing ? confirmed : removalOf(state, service, dependants, index);
   for (const dependant of dependants)
     if (!removal?.dependants.includes(dependant.sid)) dropDependency(state, dependant, sid);
   if (purge) purgeFromRules(state, sid);
-  // A second removal gives up the order. That is the way out if something cannot be stopped.
   releaseDependants(state, service);
   state.services[sid] = {
     ...without(service, ['removal']),
