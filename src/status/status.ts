@@ -2,6 +2,7 @@
  * The status of this node and of the cluster as this node knows it: what `holdfast status` and `holdfast timing` show.
  */
 
+import { misplacedResources } from '../core/explain/blocked.js';
 import { whyHeld, whyWaiting } from '../core/explain/explanation.js';
 import { budgetLines } from '../core/fencing/budget.js';
 import { isHeld } from '../core/fencing/lease.js';
@@ -65,7 +66,10 @@ export function statusReport(input: ReportInput): StatusReport {
   const whyWaits = orElse(waitsOf(undefined), gaps, () => waitsOf(round));
   const details = {
     whyWaits: (service: ServiceRecord) => orElse(null, gaps, () => whyWaits(service)),
-    staying: reasonsToStay(staying),
+    staying: new Map([
+      ...orElse([], gaps, () => (round ? [...misplacedResources(round)] : [])),
+      ...reasonsToStay(staying),
+    ]),
   };
   const services = Object.values(node.log.committed.services)
     .sort((a, b) => (a.sid < b.sid ? -1 : 1))

@@ -210,6 +210,26 @@ t.test('a resource is not moved to a node that cannot run it', async (t) => {
   });
 });
 
+t.test('a move that would restart a resource on an ignored requirement is refused', async (t) => {
+  const cluster = new Cluster();
+  cluster.run('ocf:fs', 1);
+  cluster.run('vm:100', 1, { requires: ['ocf:fs'] });
+  cluster.lrms.set(1, { ...lrm, migratesLive: ['vm'] });
+  cluster.apply({ type: 'resource-set', sid: 'ocf:fs', changes: { requested: 'ignored' }, unset: [] });
+  const refusal = { code: 'HF_CONFLICT', message: /it requires ocf:fs, which is not managed/ };
+  t.throws(() => planMove(cluster.context, 'vm:100', 'node2', 'relocate'), refusal);
+  t.equal(planMove(cluster.context, 'vm:100', 'node2', 'migrate').subject, 'vm:100');
+});
+
+t.test('a move to a node where the resource has failed comes with a warning', async (t) => {
+  const cluster = new Cluster();
+  cluster.run('vm:100', 1);
+  const { services } = cluster.state;
+  for (const resource of Object.values(services)) services[resource.sid] = { ...resource, failedNodeIds: [2] };
+  t.same(planMove(cluster.context, 'vm:100', 'node2', 'relocate').warnings, ['vm:100 has failed on node2 before']);
+  t.same(planMove(cluster.context, 'vm:100', 'node3', 'relocate').warnings, []);
+});
+
 t.test('a resource can be moved, and named by its number alone', async (t) => {
   const cluster = new Cluster();
   cluster.run('vm:100', 1);

@@ -7,6 +7,7 @@ import { compileRules } from '../../core/placement/compiled-rules.js';
 import type { ColocationSet } from '../../core/placement/rules.js';
 import { problem } from '../../core/problem.js';
 import type { ClusterState, NodeRecord, Order, ServiceRecord } from '../../core/state/cluster-state.js';
+import { lostRequirement } from '../../core/state/dependencies.js';
 import { mayRun, type ServiceState } from '../../core/state/service-states.js';
 import { list } from '../../core/text.js';
 import { serviceNamed } from '../known-names.js';
@@ -81,12 +82,14 @@ export function planMove(context: ChangeContext, sid: string, node: string, kind
   refuseUnmovable(service);
   refuseTarget(context, service, target);
   const set = compileRules(ruleInput(context.state, context.nodeNames)).sets.get(service.sid);
+  refuseRestart(context, service, kind, set);
   const others = (set?.sids ?? []).filter((other) => other !== service.sid && !isOn(context, other, target));
   return {
     command: { type: 'resource-move', sid: service.sid, kind, nodeId: target.nodeId },
     subject: service.sid,
     warnings: [
       ...context.obstaclesOf(target.nodeId, service.sid).map(({ text }) => `on ${target.name}, ${text}`),
+      ...failureWarnings(context, set?.sids ?? [service.sid], target),
       ...liveWarnings(context, service, kind),
       ...(kind === 'migrate' && mayRun(service.state) ? [] : tpmWarnings(context, service, target.nodeId)),
       ...returnWarnings(context, set, target),
@@ -126,6 +129,21 @@ function refuseUnmovable(service: ServiceRecord): void {
   if (why !== undefined) throw new HoldfastError('HF_CONFLICT', `${sid} cannot be moved because ${why}`);
 }
 
+/** A resource keeps running on a requirement that is ignored, but could not be started again. */
+function refuseRestart(context: ChangeContext, service: ServiceRecord, kind: Order['kind'], set?: ColocationSet): void {
+  const lost = service.running ? lostRequirement(context.state, service) : null;
+  const hasBase = service.requires.some((sid) => set?.sids.includes(sid));
+  if (lost === null || (kind === 'migrate' && !hasBase && migratesLive(context, service))) return;
+  const remedy = `have Holdfast manage that again, or stop ${service.sid}`;
+  throw new HoldfastError('HF_CONFLICT', problem(`${service.sid} cannot be moved, because ${lost}`, remedy));
+}
+
+/** The operator may have fixed the cause, so the move is tried. */
+function failureWarnings({ state }: ChangeContext, sids: readonly string[], { nodeId, name }: NodeRecord): string[] {
+  const failed = sids.filter((sid) => state.services[sid]?.failedNodeIds.includes(nodeId));
+  return failed.map((sid) => `${sid} has failed on ${name} before`);
+}
+
 function refuseTarget(
   { objectionTo }: ChangeContext,
   { sid, nodeId, targetId }: ServiceRecord,
@@ -150,9 +168,13 @@ function isOn({ state }: ChangeContext, sid: string, { nodeId }: NodeRecord): bo
   return service?.nodeId === nodeId && service.targetId === null;
 }
 
-function liveWarnings({ lrmOf }: ChangeContext, service: ServiceRecord, kind: string): string[] {
+function migratesLive({ lrmOf }: ChangeContext, { sid, nodeId }: ServiceRecord): boolean {
+  return lrmOf(nodeId ?? 0)?.migratesLive.includes(typeOf(sid)) ?? true;
+}
+
+function liveWarnings(context: ChangeContext, service: ServiceRecord, kind: string): string[] {
   if (kind !== 'migrate' || service.nodeId === null || !mayRun(service.state)) return [];
-  const live = lrmOf(service.nodeId)?.migratesLive.includes(typeOf(service.sid)) ?? true;
+  const live = migratesLive(context, service);
   return live ? [] : [`${service.sid} will be stopped and restarted, because its type does not support live migration`];
 }
 

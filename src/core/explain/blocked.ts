@@ -1,5 +1,5 @@
 /**
- * Finds the resources that cannot leave a node that is being drained, and says why. Powering the node off would kill
+ * Finds the resources that should leave their node and cannot, and says why. Powering off a drained node would kill
  * them. A resource that is already moving, or queued for a move, is not blocked.
  */
 
@@ -7,6 +7,7 @@ import { isWanted, type ManagerInput, movesLive, resourcesOf } from '../manager/
 import { backOffLeftMs } from '../manager/planner/back-off.js';
 import { queryOf } from '../manager/planner/intents.js';
 import type { Round } from '../manager/round.js';
+import { evictionOf } from '../placement/objections.js';
 import { situationOf } from '../placement/query.js';
 import { whyStuck } from '../placement/reasons.js';
 import { type Problem, problem } from '../problem.js';
@@ -44,6 +45,19 @@ export function blockedResources(round: Round): ReadonlyMap<number, readonly Blo
     if (cause !== null) ofNode?.push({ sid: resource.sid, ...cause });
   }
   return blocked;
+}
+
+/** Returns the running resources that break a strict rule and cannot move, each with a sentence that says why. */
+export function misplacedResources(round: Round): Map<string, string> {
+  const { placement } = round;
+  const misplaced = new Map<string, string>();
+  for (const resource of round.recordsOf([...round.input.rules.sets.keys()])) {
+    const host = resource.state === 'started' && isWanted(resource) ? placement.node(resource.nodeId) : null;
+    const breach = host?.unavailable === null ? evictionOf(placement, resource.sid, host) : null;
+    const cause = breach && whyStuck(situationOf(placement, queryOf({ cause: 'rule', resource })));
+    if (cause) misplaced.set(resource.sid, `${breach.reason}, but it cannot move, because ${cause.reason}`);
+  }
+  return misplaced;
 }
 
 /** Returns why the resource cannot leave its node now; null if it can, or if the node is not being drained. */

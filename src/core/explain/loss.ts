@@ -8,7 +8,7 @@ import { placementOf } from '../manager/planner/context.js';
 import type { PlacementContext } from '../placement/context.js';
 import { selectNode } from '../placement/placement.js';
 import type { ServiceRecord } from '../state/cluster-state.js';
-import { prioritiesOf } from '../state/dependencies.js';
+import { type Findings, lostRequirement, prioritiesOf } from '../state/dependencies.js';
 import { mayRun } from '../state/service-states.js';
 
 export interface DisplacedService {
@@ -40,8 +40,15 @@ export class Foresight {
     const members = new Map(input.members);
     members.delete(nodeId);
     const placement = placementOf({ ...input, members });
-    const waiting = resourcesOf(input).filter((resource) => isDisplaced(resource, nodeId));
-    for (const { sid } of waiting) placement.release(sid);
+    const displaced = resourcesOf(input).filter((resource) => isDisplaced(resource, nodeId));
+    const findings: Findings = new Map();
+    for (const resource of displaced) {
+      placement.release(resource.sid);
+      // It may be running on a requirement that is ignored, but would not be started again.
+      const lost = lostRequirement(input.state, resource, findings);
+      if (lost !== null) this.#placed.set(resource.sid, stranded(resource.sid, lost));
+    }
+    const waiting = displaced.filter(({ sid }) => !this.#placed.has(sid));
     const size = new Map(waiting.map(({ sid }) => [sid, placement.memoryOfSetBytes(sid)]));
     const sizeOf = ({ sid }: ServiceRecord): number => size.get(sid) ?? 0;
     const priorityOf = prioritiesOf(waiting, input.state);

@@ -16,7 +16,7 @@ import type { Heartbeat, LrmResult } from '../protocol/messages.js';
 import { apply } from '../state/apply/apply.js';
 import { type ClusterState, type Command, copyState, type ServiceRecord } from '../state/cluster-state.js';
 import { seeksNode } from '../state/service-states.js';
-import { type BlockedResource, blockedResources } from './blocked.js';
+import { type BlockedResource, blockedResources, misplacedResources } from './blocked.js';
 import { whyWaiting } from './explanation.js';
 
 export interface Place {
@@ -96,7 +96,7 @@ export function* previewSteps(
     moves,
     unplaced: unplacedOf(final),
     staying: newlyBlocked(input, final),
-    warnings: [...warningsOf(input, final), ...unsettled],
+    warnings: [...warningsOf(input, final), ...newlyMisplaced(input, final), ...unsettled],
   };
 }
 
@@ -192,6 +192,11 @@ function newlyBlocked(before: ManagerInput, after: ManagerInput): Preview['stayi
       .filter(({ sid, reason }) => !known.has(sid + reason))
       .map((resource) => ({ ...resource, node: nameIn(after.state, nodeId) ?? '' })),
   );
+}
+
+function newlyMisplaced(before: ManagerInput, after: ManagerInput): string[] {
+  const known = misplacedResources(new Round(before));
+  return [...misplacedResources(new Round(after))].flatMap(([sid, why]) => (known.has(sid) ? [] : `${sid}: ${why}`));
 }
 
 function warningsOf({ rules: was, unheard }: ManagerInput, { rules: is }: ManagerInput): string[] {

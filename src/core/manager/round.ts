@@ -164,8 +164,9 @@ export class Round {
     return this.toReset?.nodeId === resource.nodeId || this.hostOf(resource)?.lrm.leaving === true;
   }
 
-  /** Returns the node to which the resource returns after maintenance: the first one that it had to leave. */
+  /** Returns the node to which the resource returns after maintenance: the first one that it had to leave, if any. */
   originOf(resource: ServiceRecord): number | null {
+    if (!this.placement.setOf(resource.sid).failback) return null;
     return resource.maintenanceNodeId ?? (this.isDrained(resource) ? resource.nodeId : null);
   }
 

@@ -177,14 +177,14 @@ function memoryLimit(situation: Situation, node: PlacementNode): Reason | null {
   const lack = lackOfMemory(situation, node);
   if (lack === null) return null;
   if (node.load === null) return because(`${node.name} has not reported its memory yet`);
-  return because(`it needs ${lackText(lack, node)} left`, "free memory there, or run 'holdfast options overcommit=1'");
+  return because(`${lackText(lack, node)} that it needs`, "free memory there, or run 'holdfast options overcommit=1'");
 }
 
 function freeMemory(situation: Situation, node: PlacementNode): Reason | null {
   const { query, asker, homes } = situation;
   if (homes.has(node.nodeId) || (query.isSticky && asker.nodeId === node.nodeId)) return null;
   const lack = lackOfFreeMemory(situation, node);
-  return lack && because(`it may need ${lackText(lack, node)} free`, 'free memory there');
+  return lack && because(`${lackText(lack, node)} that it may use`, 'free memory there');
 }
 
 // ---- earlier attempts ----

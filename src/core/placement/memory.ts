@@ -1,7 +1,6 @@
 /** Whether a colocation set fits into the memory of a node. */
 
-import type { PlacedResource, PlacementNode } from './context.js';
-import { headingFor, isPresentOn, sizeOf } from './context.js';
+import { headingFor, isPresentOn, type PlacedResource, type PlacementNode, sizeOf } from './context.js';
 import type { MemoryLack } from './pools.js';
 import type { Situation } from './query.js';
 
@@ -39,8 +38,9 @@ function lackFor(
   return neededBytes > freeBytes ? { neededBytes, freeBytes } : null;
 }
 
-/** Such as `6 GiB of memory, and node1 has 4 GiB`. */
+/** Such as `node1 has only 4 of the 6 GiB of memory`. */
 export function lackText({ neededBytes, freeBytes, isOfHugePages }: MemoryLack, { name }: PlacementNode): string {
-  const gibibytes = (bytes: number): string => `${Math.round((Math.max(0, bytes) / 2 ** 30) * 10) / 10} GiB`;
-  return `${gibibytes(neededBytes)} of ${isOfHugePages ? 'huge pages' : 'memory'}, and ${name} has ${gibibytes(freeBytes)}`;
+  const inGiB = (bytes: number): number => Math.round((Math.max(0, bytes) / 2 ** 30) * 10) / 10;
+  const what = isOfHugePages ? 'huge pages' : 'memory';
+  return `${name} has only ${inGiB(freeBytes)} of the ${inGiB(neededBytes)} GiB of ${what}`;
 }

@@ -115,6 +115,6 @@ function best(situation: Situation, nodes: readonly PlacementNode[]): Choice | n
   const [node] = least(sparingNodes(situation, due), scoreOf);
   assert(node !== undefined, 'scoring has dropped every node');
   const merit = `${node.name} ${scores ? 'balances the load best' : `runs the fewest resources (${scoreOf(node)})`}`;
-  const rest = classOf(set, node) === 0 ? '' : `; no node that rule ${set.choice?.ruleId} prefers can take it`;
+  const rest = classOf(set, node) === 0 ? '' : `; no node that rule ${set.choice?.ruleId} ranks higher can take it`;
   return { node, reason: merit + rest };
 }

@@ -95,3 +95,14 @@ t.test('a requirement is placed with the priority of its dependant, as in a real
   fill(world, 8, 12);
   t.same(lossesOf(world, 2), ['vm:db 1', 'vm:app 1', 'vm:other 1 cramped']);
 });
+
+t.test('a resource that runs on an ignored requirement would not fail over', async (t) => {
+  const world = new ManagerWorld(3);
+  start(world, 'ocf:fs', 1);
+  start(world, 'ocf:pg', 2);
+  world.run({ type: 'resource-set', sid: 'ocf:pg', changes: { requires: ['ocf:fs'] }, unset: [] });
+  t.same(lossesOf(world, 2), ['ocf:pg 3']);
+  world.run({ type: 'resource-set', sid: 'ocf:fs', changes: { requested: 'ignored' }, unset: [] });
+  world.settle();
+  t.same(lossesOf(world, 2), ['ocf:pg nowhere']);
+});

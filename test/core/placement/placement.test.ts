@@ -3,20 +3,11 @@ import t from 'tap';
 import type { PlacementContext, PlacementNode } from '../../../src/core/placement/context.js';
 import { evictionOf } from '../../../src/core/placement/objections.js';
 import { type NodeSelection, selectNode } from '../../../src/core/placement/placement.js';
-import type { PlacementQuery } from '../../../src/core/placement/query.js';
-import { situationOf } from '../../../src/core/placement/query.js';
-import type { ConsideredNode } from '../../../src/core/placement/reasons.js';
-import { considerNodes } from '../../../src/core/placement/reasons.js';
+import { type PlacementQuery, situationOf } from '../../../src/core/placement/query.js';
+import { type ConsideredNode, considerNodes } from '../../../src/core/placement/reasons.js';
 import type { Rule } from '../../../src/core/state/cluster-state.js';
-import {
-  apart,
-  names,
-  prefer,
-  restrict,
-  type ServiceSketch,
-  together,
-  world,
-} from '../../fixtures/core/placement-world.js';
+import type { ServiceSketch } from '../../fixtures/core/placement-world.js';
+import { apart, names, prefer, restrict, together, world } from '../../fixtures/core/placement-world.js';
 import fc from '../../fixtures/seeded-fast-check.js';
 
 /** `none`: it stays if it may. `best-score`: it starts on the best node. `try-next`: it moves on after failed starts. */
@@ -281,7 +272,7 @@ t.test('a node without enough free memory is used only if there is no other, and
   );
   const only = select(world({ ...sketch, unavailable: { 2: 'is lost' }, services }), 'x', 'best-score');
   t.equal(only.nodeId, 1);
-  t.match(only.reason, /it may need 6 GiB of memory, and n1 has 4 GiB free, but no other node is better$/);
+  t.match(only.reason, /n1 has only 4 of the 6 GiB of memory that it may use, but no other node is better$/);
 });
 
 t.test('free memory matters more than a preferred node, and measured load counts', async (t) => {

@@ -32,7 +32,7 @@ t.test('a VM fails over into the pool of a node whose ordinary memory is taken',
 
 t.test('a pool takes only what fits beside the pages of other programs', async (t) => {
   const world = await start({ freeBytes: 50 * 2 ** 30 }, huge('vm:h', 60));
-  t.match(detailOf(world, 'vm:h'), /it needs 60 GiB of huge pages, and node\d has 50 GiB left/);
+  t.match(detailOf(world, 'vm:h'), /node\d has only 50 of the 60 GiB of huge pages that it needs/);
 });
 
 t.test('the pages of a running VM count once', async (t) => {

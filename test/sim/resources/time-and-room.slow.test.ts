@@ -166,7 +166,7 @@ t.test('what does not fit waits and says why, the highest priority starts first'
   world.node(1).powerOff();
   await world.runFor(120_000);
   t.equal(hostsOf(world, 'vm:vip', 'vm:low'), '2 -');
-  t.match(detailOf(world, 'vm:low'), /it needs 20 GiB of memory, and node3 has 8 GiB left/);
+  t.match(detailOf(world, 'vm:low'), /node3 has only 8 of the 20 GiB of memory that it needs/);
   await request(world, { type: 'resource-stop', sid: 'vm:b', timeoutS: null });
   await world.runFor(20_000);
   t.equal(hostsOf(world, 'vm:low'), '3');
@@ -300,7 +300,7 @@ t.test('after a reboot, an overfull node starts only the frozen resources that f
   world.node(1).shutDown('reboot', 5_000);
   await world.runFor(90_000);
   t.equal(hostsOf(world, 'vm:vip', 'vm:low'), '1 -');
-  t.match(detailOf(world, 'vm:low'), /it needs 50 GiB of memory/);
+  t.match(detailOf(world, 'vm:low'), /50 GiB of memory that it needs/);
 });
 
 const growTo50GiB = (sid: string): Command => ({

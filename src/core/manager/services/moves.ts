@@ -152,7 +152,12 @@ function failbackOf(resource: ServiceRecord, host: PlacementNode, round: Round):
     const isShared = returns && isOrigin(situationOf(round.placement, queryOf(intent)), node.nodeId);
     return isShared ? null : `${node.name} is no better than ${host.name}`;
   };
-  const intent: Intent = { cause: 'failback', resource, excludes };
+  const reason = (merit: string, targetId: number): string => {
+    const name = round.nameOf(targetId);
+    const isPreferred = classOf(set, { name }) < classOf(set, host) && targetId !== resource.maintenanceNodeId;
+    return isPreferred ? `rule ${set.choice?.ruleId} prefers ${name} to ${host.name}` : merit;
+  };
+  const intent: Intent = { cause: 'failback', resource, excludes, reason };
   return intent;
 }
 
