@@ -9,7 +9,6 @@ const schedules = {
   'banned-set': 'colocated resources may run apart if a strict rule bans one of them from every node',
   'slow-watchdog-leader': 'a leader with a slow watchdog still powers off a lost node',
   'slow-member-disk': 'with a quorum device, a commit may wait for a disk that is slow but works',
-  'isolated-on-rejoin': 'a node that is isolated again just as it rejoins hands over before its lease ends',
   'booting-rival': 'a node keeps a short lease when a booting node with a bad link takes its place in the ring',
   'view-waits-for-device': 'a node outside the view keeps its lease while the next view waits for the quorum device',
   'unstoppable-refuge': 'a VM without storage is evacuated to a node that cannot stop another one',

@@ -48,6 +48,24 @@ t.test('a leader that has lost its partner and waits for the quorum device sees 
   t.equal(node?.cluster && stallOf(node, node.cluster), null);
 });
 
+t.test('a node that is isolated again just as it rejoins stops its resources before its lease ends', async (t) => {
+  // The lease has to end before the announcement of the others' view is too old to count.
+  const world = await clusterAtHome(1, 3, { fenceBoundMs: 20_000 });
+  const cluster = () => world.node(3).agent?.node.cluster;
+  world.networkOff(3);
+  await until(world, 'node3 hears of the view without it', () => cluster()?.isolation.others != null);
+  world.networkOn(3);
+  await until(world, 'node3 enters the next view', () => cluster()?.replica.view != null);
+  t.strictSame([cluster()?.isolation.phase, cluster()?.replica.view?.isEstablished], ['none', false]);
+  world.networkOff(3);
+  // Otherwise the members of that view would renew its lease over the disk.
+  world.setHeartbeatDisk([3], { fails: true });
+  await world.runFor(60_000);
+  t.strictSame([world.resets, world.violations], [[], []]);
+  t.notOk(isAtHome(world.node(3)));
+  t.equal(world.where('vm:3').length, 1);
+});
+
 t.test('a resource whose start has failed is stopped for the hand-over', async (t) => {
   const world = await clusterAtHome(1);
   const halfStarted = { kind: 'fail', half: true } as const;
