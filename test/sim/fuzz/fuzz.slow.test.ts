@@ -242,11 +242,6 @@ t.test('a campaign also lists what never came up, and a single seed only what di
   t.notMatch(one, / 0 /);
 });
 
-t.test('a resource makes no room on a node to which one that is kept apart from it has just been sent', async (t) => {
-  // It takes the return of a fenced node, a resource that has to leave its node, and another one that finds none.
-  t.equal((await runPlan(newPlan(427_503, 3))).violation, null);
-});
-
 t.test('a range of seeds is parsed', async (t) => {
   t.same(parseSeeds('12'), { from: 12, to: 12 });
   t.same(parseSeeds('3-9'), { from: 3, to: 9 });
@@ -372,8 +367,3 @@ t.test(
     t.equal(violation, null);
   },
 );
-
-t.test('a resource stays in error while all nodes run resources that it is kept apart from', async (t) => {
-  // Five resources are kept apart on three nodes. The storage of two was away, and is back only when no node is free.
-  t.equal((await runPlan(newPlan(649_406, 3))).violation, null);
-});

@@ -1,0 +1,147 @@
+import type { Bug, Change } from './bugs.js';
+
+/** A schedule that once broke a rule of the random runs, and the change that takes its fix out of the source. */
+export interface Regression extends Change, Pick<Bug, 'also'> {
+  /** What holds with the fix. */
+  readonly title: string;
+}
+
+const failover = 'src/sim/invariants/rules/failover.ts';
+const order = 'src/core/lrm/order.ts';
+const startGate = 'src/core/manager/planner/start-gate.ts';
+
+const killedRequirement: Change = {
+  file: failover,
+  code: 'if (allRequirementsOf(state, service).some(isKilled)) return [];',
+  replacement: '',
+};
+
+/**
+ * By the name of the schedule in test/fixtures/sim. Each must pass with its fix (test/sim/fuzz/schedules.slow.test.ts),
+ * and fail without it (`npm run mutants`), because a change of timing can make a schedule miss its bug.
+ */
+export const regressions: Readonly<Record<string, Regression>> = {
+  'banned-set': {
+    title: 'colocated resources may run apart if a strict rule bans one of them from every node',
+    file: 'src/sim/fuzz/liveness.ts',
+    code: 'if (!Object.values(state.nodes).some(isAllowed)) return [];',
+    replacement: '',
+  },
+  'slow-watchdog-leader': {
+    title: 'a leader with a slow watchdog still powers off a lost node',
+    file: 'src/core/fencing/budget.ts',
+    code: 'Math.min(ownMs, wantedEffectiveMs(fenceBoundMs))',
+    replacement: 'ownMs',
+  },
+  'slow-member-disk': {
+    title: 'with a quorum device, a commit may wait for a disk that is slow but works',
+    file: 'src/sim/invariants/rules/decisions.ts',
+    code: 'answerMs + writeMs',
+    replacement: 'answerMs',
+  },
+  'booting-rival': {
+    title: 'a node keeps a short lease when a booting node with a bad link takes its place in the ring',
+    file: 'src/core/fencing/lease.ts',
+    code: 'grants.lastIncarnations.get(nodeId) === incarnation',
+    replacement: 'grants.echoes.get(nodeId)?.incarnation === incarnation',
+  },
+  'view-waits-for-device': {
+    title: 'a node outside the view keeps its lease while the next view waits for the quorum device',
+    file: 'src/core/node/progress.ts',
+    code: ' && !awaitsDeviceView(cluster)',
+    replacement: '',
+  },
+  'unstoppable-refuge': {
+    title: 'a VM without storage is evacuated to a node that cannot stop another one',
+    file: 'src/core/placement/filters.ts',
+    code: 'members.some(isDegraded) ? null : unstoppable(node)',
+    replacement: 'unstoppable(node)',
+  },
+  'unstoppable-last-refuge': {
+    title: 'a VM without storage is evacuated to a node whose reset would strand another one',
+    file: 'src/core/manager/round.ts',
+    code: 'isStuck && this.toReset === null ? placementOf(input, this.pending, false) : withoutStuckNodes',
+    replacement: 'withoutStuckNodes',
+  },
+  'deaf-refuge': {
+    title: 'no VM is evacuated to a node that has never heard a beacon while another node hears them',
+    file: 'src/core/manager/health/faults.ts',
+    code: 'deafS === null && hearing.length === 0',
+    replacement: 'deafS === null && !isIsolated',
+  },
+  'resumed-disk-grants': {
+    title: 'the bound begins again when grants resume on the heartbeat disk after a long break',
+    file: 'src/sim/world/world.ts',
+    code: 'this.pulseDisk === null ? lastingMs : node.longestBoundMs',
+    replacement: 'lastingMs',
+  },
+  'killed-dependant-restart': {
+    title: 'a killed dependant is recognised after an agent restart',
+    file: order,
+    code: "cause === 'last-writes' || cause === 'no-answer'",
+    replacement: "cause === 'last-writes' && isDown(local)",
+  },
+  'rename-before-upgrade': {
+    title: 'a renamed resource waits for the old one, although the log is too old to link them',
+    file: startGate,
+    code: ' : mayRun(each.state);',
+    replacement: ' : false;',
+  },
+  'unfit-repaired': {
+    title: 'a resource that has failed on all nodes ends its back-off, although they were repaired',
+    file: failover,
+    code: 'resources.refused.has(each)',
+    replacement: 'resources.unfit.some((one) => one.sid === each)',
+  },
+  'rename-during-upgrade': {
+    title: 'a renamed resource waits for the old one when the cluster version is raised meanwhile',
+    file: startGate,
+    code: 'isStoppable(each) && round.hostOf(each) !== undefined',
+    replacement: 'false',
+  },
+  'void-stop': {
+    title: 'a stop that waits for a stuck dependant is withdrawn when it is no longer needed',
+    file: 'src/core/manager/services/services.ts',
+    code: 'isOnSteadyNode && stopIfNeeded(resource, round) === undefined',
+    replacement: 'false',
+  },
+  'kill-past-stuck-dependant': {
+    title: 'an evacuation by kill does not wait for a dependant that cannot be stopped',
+    file: order,
+    code: ' || isDoomed(lrm, resource)',
+    replacement: ' || isToBeKilled(resource)',
+  },
+  'dependant-just-managed': {
+    title: 'a stop waits for a dependant that was ignored until a moment ago',
+    file: order,
+    code: "isOrderManaged ? 'unassigned'",
+    replacement: 'isOrderManaged ? null',
+  },
+  'killed-requirement': {
+    title: 'a dependant may wait for the last writes of its killed requirement',
+    ...killedRequirement,
+  },
+  'killed-requirement-again': {
+    title: 'a VM may wait for the last writes of its killed requirement',
+    ...killedRequirement,
+  },
+  'room-just-taken': {
+    title: 'a resource makes no room on a node to which one that is kept apart from it has just been sent',
+    file: 'src/core/manager/planner/planner.ts',
+    code: 'const { nodeId: targetId, reason } = selectFor(intent, round);',
+    replacement:
+      "const { nodeId: targetId, reason } = { ...selectFor(intent, round), ...(intent.cause === 'room' && { nodeId: intent.targetId }) };",
+    // That limit alone postpones the move, because the other resource is moving.
+    also: {
+      file: 'src/core/manager/planner/intents.ts',
+      code: "scouts: true, limit: 'one' }",
+      replacement: 'scouts: true }',
+    },
+  },
+  'error-kept-out': {
+    title: 'a resource stays in error while all nodes run resources that it is kept apart from',
+    file: 'src/sim/fuzz/liveness.ts',
+    code: ' || isKeptOut(world.state, rules, sid)',
+    replacement: '',
+  },
+};
