@@ -1,6 +1,7 @@
 /**
  * `npm run mutants [-- NAME...]`: plants each bug of test/mutants/bugs.ts in a copy of the source, and checks that
- * random faults in the simulator find it within two minutes of CPU time. Exits with 1 if a bug survives or cannot be planted.
+ * random faults in the simulator find it within two minutes of CPU time. Then replays each schedule of
+ * test/mutants/regressions.ts without its fix. Exits with 1 if a bug survives or cannot be planted.
  */
 
 import { execFile } from 'node:child_process';
@@ -11,6 +12,7 @@ import { promisify } from 'node:util';
 import { build } from 'esbuild';
 import { type Bug, bugs } from '../../test/mutants/bugs.js';
 import { plant } from '../../test/mutants/plant.js';
+import { regressions } from '../../test/mutants/regressions.js';
 import { root } from './command.js';
 
 const run = promisify(execFile);
@@ -21,6 +23,11 @@ interface Find {
   readonly seed: number;
   readonly cpuS: number;
   readonly violation: { readonly rule: string; readonly text: string } | null;
+}
+
+interface Mutant extends Bug {
+  /** The file of the schedule that has to find it. Absent: random faults have to. */
+  readonly schedule?: string;
 }
 
 async function copySource(): Promise<string> {
@@ -56,14 +63,17 @@ async function buildHunt(bug: Bug | null): Promise<string> {
   }
 }
 
-async function hunt(copy: string, seconds: number, firstSeed: number, { needs }: Bug): Promise<Find> {
+async function hunt(copy: string, seconds: number, firstSeed: number, bug: Mutant): Promise<Find> {
+  const needs = bug.schedule ?? bug.needs;
   const args = [join(copy, 'hunt.mjs'), String(seconds), String(firstSeed)];
   const { stdout } = await run(process.execPath, needs === undefined ? args : [...args, needs]);
   return JSON.parse(stdout);
 }
 
 /** A seed that breaks a rule without the bug, too, has not found it. */
-async function huntBug(copy: string, unchanged: string, bug: Bug): Promise<Find> {
+async function huntBug(copy: string, unchanged: string, bug: Mutant): Promise<Find> {
+  // The tests show that a schedule passes without the bug.
+  if (bug.schedule !== undefined) return hunt(copy, 0, 1, bug);
   let last: Find = { seed: 0, cpuS: 0, violation: null };
   while (last.cpuS < limitS) {
     const find = await hunt(copy, limitS - last.cpuS, last.seed + 1, bug);
@@ -73,19 +83,20 @@ async function huntBug(copy: string, unchanged: string, bug: Bug): Promise<Find>
   return { ...last, violation: null };
 }
 
-/** Returns whether the random faults find the bug. `unchanged` is the directory of a hunt without a bug. */
-async function isFound(id: string, bug: Bug, unchanged: string): Promise<boolean> {
+/** Returns whether the faults find the bug. `unchanged` is the directory of a hunt without a bug. */
+async function isFound(id: string, bug: Mutant, unchanged: string): Promise<boolean> {
   const name = id.padEnd(26);
   let copy: string | null = null;
   try {
     copy = await buildHunt(bug);
     const { seed, cpuS, violation } = await huntBug(copy, unchanged, bug);
     const time = `${cpuS.toFixed(1)} s`.padStart(7);
-    if (violation === null) console.log(`${name} SURVIVES ${seed} seeds, ${time}`);
-    else
-      console.log(
-        `${name} seed ${String(seed).padStart(5)} ${time}  ${violation.rule}: ${violation.text.split('\n', 1)[0]}`,
-      );
+    const [tried, finder] =
+      bug.schedule === undefined
+        ? [`${seed} seeds`, `seed ${String(seed).padStart(5)}`]
+        : ['its schedule', 'schedule  '];
+    if (violation === null) console.log(`${name} SURVIVES ${tried}, ${time}`);
+    else console.log(`${name} ${finder} ${time}  ${violation.rule}: ${violation.text.split('\n', 1)[0]}`);
     return violation !== null;
   } catch (error) {
     const { stdout, message } = error as { readonly stdout?: string; readonly message: string };
@@ -96,10 +107,19 @@ async function isFound(id: string, bug: Bug, unchanged: string): Promise<boolean
   }
 }
 
+const unfixed = Object.entries(regressions).map(([name, { title, ...changes }]): [string, Mutant] => [
+  name,
+  {
+    ...changes,
+    flaw: `Without the fix for: ${title}.`,
+    schedule: join(root, 'test', 'fixtures', 'sim', `${name}.json`),
+  },
+]);
+const all = [...Object.entries(bugs), ...unfixed];
 const wanted = process.argv.slice(2);
-const chosen = Object.entries(bugs).filter(([id]) => wanted.length === 0 || wanted.some((name) => id.startsWith(name)));
+const chosen = all.filter(([id]) => wanted.length === 0 || wanted.some((name) => id.startsWith(name)));
 if (chosen.length === 0) {
-  console.error(`no planted bug is called ${wanted.join(' or ')}: use ${Object.keys(bugs).join(', ')}`);
+  console.error(`no planted bug is called ${wanted.join(' or ')}: use ${all.map(([id]) => id).join(', ')}`);
   process.exit(1);
 }
 const unchanged = await buildHunt(null);

@@ -1,12 +1,14 @@
+import { readFileSync } from 'node:fs';
 import { namedOutages, type OutageName } from '../../src/sim/fuzz/outages.js';
-import { newPlan } from '../../src/sim/fuzz/plan.js';
+import { type FuzzPlan, newPlan } from '../../src/sim/fuzz/plan.js';
 import { runPlan } from '../../src/sim/fuzz/run.js';
 import { swarmPlan } from '../../src/sim/fuzz/swarm.js';
 import type { Workload } from '../../src/sim/fuzz/workloads.js';
 
 /**
  * Runs random seeds until one breaks a rule or the CPU time is used up, and prints the result as JSON. Arguments: the
- * CPU time in seconds, the first seed, and what the bug needs, if anything (`Bug` in bugs.ts).
+ * CPU time in seconds, the first seed, and what the bug needs, if anything (`Bug` in bugs.ts). That may also be the
+ * JSON file of a schedule, which is run instead of a random plan.
  */
 const limitS = Number(process.argv[2] ?? 60);
 const firstSeed = Number(process.argv[3] ?? 1);
@@ -25,8 +27,13 @@ function cpuS(): number {
   return (user + system) / 1_000_000;
 }
 
+function planOf(seed: number): FuzzPlan {
+  if (needs?.endsWith('.json')) return JSON.parse(readFileSync(needs, 'utf8'));
+  return needs?.startsWith('storms') ? newPlan(seed) : swarmPlan(seed, mix);
+}
+
 for (let seed = firstSeed; ; seed++) {
-  const plan = needs?.startsWith('storms') ? newPlan(seed) : swarmPlan(seed, mix);
+  const plan = planOf(seed);
   if (fault !== undefined && !JSON.stringify(plan.faults).includes(`"${fault}"`)) continue;
   const { violation } = await runPlan(plan);
   if (violation === null && cpuS() < limitS) continue;
