@@ -318,6 +318,7 @@ export const bugs: Readonly<Record<string, Bug>> = {
     file: 'src/core/links/aside.ts',
     code: 'if (aside.unrestMs >= situation.patienceMs &&',
     replacement: 'if (false &&',
+    needs: 'lostNode',
   },
   'no-second-look': {
     flaw: 'The target of a move does not probe the resource again when the source is proved dead.',
@@ -359,7 +360,7 @@ export const bugs: Readonly<Record<string, Bug>> = {
     file: 'src/core/fencing/budget.ts',
     code: 'const expiriesAfterLease = 3;',
     replacement: 'const expiriesAfterLease = 1;',
-    needs: 'storms',
+    needs: 'storms with reset-broken',
   },
   'released-for-ever': {
     flaw: 'A release by one agent counts for the next agents of the same boot, too.',
@@ -675,6 +676,12 @@ export const bugs: Readonly<Record<string, Bug>> = {
     file: 'src/core/manager/services/services.ts',
     code: "if (onTarget !== 'stopped') return null;",
     replacement: '',
+    also: {
+      file: 'src/core/manager/services/services.ts',
+      code: 'if (strayOn !== undefined) return adopt(resource, strayOn, round);',
+      replacement: '',
+    },
+    needs: 'lostInMigration',
   },
   'crash-unnoticed': {
     flaw: 'A resource that is found stopped still counts as running.',

@@ -92,6 +92,7 @@ export const rareOutages: readonly Outage[] = [
   { draw: stalledMove, needs: {} },
   { draw: cutWhileStalled, needs: { hasPulseDisk: false, hasFenceDevices: false } },
   { draw: unfitTarget, needs: { hasSupplies: true } },
+  { draw: isolatedBeforeStart, needs: { hasPulseDisk: true, keepsIsolated: true } },
 ];
 
 /** The outages that a mix can ask for. */
@@ -102,6 +103,7 @@ export const namedOutages = {
   forcedQuorum,
   frozenOwner,
   frozenTarget,
+  isolatedBeforeStart,
   looseCable,
   lostInMigration,
   lostNode,
@@ -164,6 +166,14 @@ function lostNode(scene: Scene): TimedFault[] {
     { kind: 'link', from: node, to: scene.leader, works: false },
   ];
   return at(0, (random.chance(0.3) ? random.pick(rare) : undefined) ?? loss(scene));
+}
+
+function isolatedBeforeStart({ random, victim: nodeId, leader }: Scene): TimedFault[] {
+  const settings = { agent: 'sim', parameters: {}, definition: '', requested: 'started', ...settingDefaults } as const;
+  return [
+    atStep(0, 'assignment', cable(nodeId, false), random),
+    ...at(0, ask(leader, { type: 'resource-add', sid: 'ct:296', nodeId, ...settings })),
+  ];
 }
 
 function crashWhileIsolated({ random, plan, victim }: Scene): TimedFault[] {
