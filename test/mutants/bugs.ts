@@ -8,7 +8,7 @@ export interface Bug extends Change {
   readonly also?: Change;
   /**
    * It shows so rarely that every seed of the hunt needs this feature, this outage, or a storm of faults in a plain
-   * cluster, perhaps with a certain fault.
+   * cluster. After `with` comes a word that one of the faults has to contain.
    */
   readonly needs?:
     | 'fence-devices'
@@ -19,7 +19,7 @@ export interface Bug extends Change {
     | 'busy'
     | 'large'
     | OutageName
-    | `storms with ${string}`;
+    | `${'storms' | 'supplies'} with ${string}`;
 }
 
 export interface Change {
@@ -393,6 +393,7 @@ export const bugs: Readonly<Record<string, Bug>> = {
     code: 'noteEcho(lease,',
     replacement: `lease.sent = lease.sent.map((one) => (one.seq === echo.seq ? { ...one, atMs: nowMs } : one));
   noteEcho(lease,`,
+    needs: 'storms',
   },
   'start-without-lease': {
     flaw: 'A node starts resources without a lease that its watchdog is armed on.',
@@ -410,6 +411,7 @@ export const bugs: Readonly<Record<string, Bug>> = {
     file: 'src/core/manager/services/services.ts',
     code: 'if (!round.isProtected(nodeId)) return noteFound(resource, nodeId, round);',
     replacement: '',
+    needs: 'startedByHand',
   },
   'started-by-hand-overlooked': {
     flaw: 'A stopped resource is not probed again before it is started.',
@@ -456,6 +458,7 @@ export const bugs: Readonly<Record<string, Bug>> = {
     replacement: `
   return silent.length > 0;
 `,
+    needs: 'storms',
   },
   'unbegun-is-stopped': {
     flaw: 'An operation that could not begin counts as proof that the resource is stopped.',
@@ -489,7 +492,7 @@ export const bugs: Readonly<Record<string, Bug>> = {
     file: 'src/core/manager/planner/intents.ts',
     code: "{ ...move('should-leave'), limit: 'workers' }",
     replacement: "move('should-leave')",
-    needs: 'supplies',
+    needs: 'supplies with vm:111',
   },
   'useless-again': {
     flaw: 'A VM moves again and again if the fault follows it.',
@@ -508,14 +511,14 @@ export const bugs: Readonly<Record<string, Bug>> = {
       code: 'const reportSpreadMs = 3_000;',
       replacement: 'const reportSpreadMs = 0;',
     },
-    needs: 'supplies',
+    needs: 'sharedOutage',
   },
   'useless-last-writes': {
     flaw: 'A VM that was killed starts elsewhere while its last writes may still reach the disk.',
     file: 'src/core/lrm/outcome.ts',
     code: 'awaitLastWrites(result, outcome.waitMs);',
     replacement: "afterStop({ ...result, outcome: { ...outcome, outcome: 'stopped' } });",
-    needs: 'supplies',
+    needs: 'supplies with hangs',
   },
   'resets-unmanaged-guests': {
     flaw: 'A node resets itself for a failed stop although it runs unmanaged guests.',
@@ -546,7 +549,7 @@ export const bugs: Readonly<Record<string, Bug>> = {
       code: 'if (electorate.nodes.some(isMissing)) return null;',
       replacement: '',
     },
-    needs: 'supplies',
+    needs: 'supplies with vm:111',
   },
   'useless-after-boot': {
     flaw: 'A VM returns to a node that has just booted, and has not checked its storage yet.',

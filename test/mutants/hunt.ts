@@ -12,8 +12,7 @@ import type { Workload } from '../../src/sim/fuzz/workloads.js';
  */
 const limitS = Number(process.argv[2] ?? 60);
 const firstSeed = Number(process.argv[3] ?? 1);
-const needs = process.argv[4];
-const fault = needs?.split('storms with ')[1];
+const [needs, word] = process.argv[4]?.split(' with ') ?? [];
 const mix = {
   hasFenceDevices: needs === 'fence-devices',
   hasSupplies: needs === 'supplies',
@@ -29,12 +28,12 @@ function cpuS(): number {
 
 function planOf(seed: number): FuzzPlan {
   if (needs?.endsWith('.json')) return JSON.parse(readFileSync(needs, 'utf8'));
-  return needs?.startsWith('storms') ? newPlan(seed) : swarmPlan(seed, mix);
+  return needs === 'storms' ? newPlan(seed) : swarmPlan(seed, mix);
 }
 
 for (let seed = firstSeed; ; seed++) {
   const plan = planOf(seed);
-  if (fault !== undefined && !JSON.stringify(plan.faults).includes(`"${fault}"`)) continue;
+  if (word !== undefined && !JSON.stringify(plan.faults).includes(`"${word}"`)) continue;
   const { violation } = await runPlan(plan);
   if (violation === null && cpuS() < limitS) continue;
   process.stdout.write(`${JSON.stringify({ seed, cpuS: cpuS(), violation })}\n`);

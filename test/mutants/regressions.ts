@@ -144,4 +144,10 @@ export const regressions: Readonly<Record<string, Regression>> = {
     code: ' || isKeptOut(world.state, rules, sid)',
     replacement: '',
   },
+  'slow-remote-dependant': {
+    title: 'a recovery waits only ten seconds for a dependant on another node',
+    file: 'src/sim/invariants/rules/workloads.ts',
+    code: 'const recoveryMs = 10_000;',
+    replacement: 'const recoveryMs = 1e9;',
+  },
 };

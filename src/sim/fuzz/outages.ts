@@ -109,6 +109,7 @@ export const namedOutages = {
   lostNode,
   repair,
   replacedHost,
+  sharedOutage,
   startedByHand,
   switchReboot,
   unfitTarget,

@@ -31,6 +31,7 @@ export const excuses = {
 
   // The order of stops.
   disarmed: 'the operator has disarmed the cluster, so a dependant on another node must be left as it is',
+  'recovery-waited': 'a requirement is down, and its restart has waited ten seconds for a dependant on another node',
 
   // Fence devices.
   'quorum-just-lost': 'the node that sent the power-off could not yet know that it had lost quorum',

@@ -4,6 +4,7 @@ import { typeOf } from '../../../core/names.js';
 import type { Entry } from '../../../core/protocol/messages.js';
 import type { ServiceRecord } from '../../../core/state/cluster-state.js';
 import { partsOf } from '../../../core/state/cluster-state.js';
+import { allRequirementsOf } from '../../../core/state/dependencies.js';
 import { hasStartGate } from '../../../core/state/needed-version.js';
 import type { SimNode } from '../../world/node.js';
 import type { BegunOperation, TruthChange } from '../../world/options.js';
@@ -20,6 +21,8 @@ import { isAt } from './placement.js';
 const starvedMs = 90_000;
 /** A node that has been in a working cluster for this long knows what runs on the others. */
 const settledMs = 15_000;
+/** A dependant may be unable to stop until its requirement is back, so the manual lets a recovery wait only this long. */
+const recoveryMs = 10_000;
 
 export class WorkloadChecker {
   readonly #world: World;
@@ -32,6 +35,8 @@ export class WorkloadChecker {
   readonly #addedIndexes = new Map<string, number>();
   /** Its node has to monitor it, and is busy with operations. */
   readonly #competing: Spans<string>;
+  /** The log asks for its stop. */
+  readonly #stopping: Spans<string>;
   /** By `sid/nodeId`: the last operation that began there. */
   readonly #last = new Map<string, { readonly operation: BegunOperation['operation']; readonly atMs: number }>();
   /** The resources that Holdfast has stopped, and that have not run since. */
@@ -49,11 +54,14 @@ export class WorkloadChecker {
     this.#verdict = verdict;
     this.#pleasOf = pleasOf;
     this.#competing = new Spans(world);
+    this.#stopping = new Spans(world);
   }
 
   /** @param before the resources before the entry */
   noteCommit({ command }: Entry, before: Readonly<Record<string, ServiceRecord>>): void {
     this.#noteOvercommit();
+    for (const { sid, state } of Object.values(this.#world.state.services))
+      this.#stopping.note(sid, state === 'request_stop');
     const parts = partsOf(command);
     const added = parts.flatMap((part) => (part.type === 'resource-add' ? part.sid : []));
     for (const part of parts) {
@@ -202,8 +210,17 @@ export class WorkloadChecker {
     this.#verdict.alarm('order-broken', `${node.name} stops ${sid} while ${dependant.sid} runs on ${host.name}`, {
       ...this.#pleasOf(dependant.sid),
       unstoppable: host.hasFailedToStop(dependant.sid) || dependant.state === 'error',
+      'recovery-waited':
+        host !== node && this.#lacksRequirement(sid) && this.#stopping.hasHeld(dependant.sid, recoveryMs),
       disarmed: host !== node && dependant.state === 'freeze' && this.#world.state.disarm !== null,
     });
+  }
+
+  #lacksRequirement(sid: string): boolean {
+    const { state } = this.#world;
+    const resource = state.services[sid];
+    const isDown = (each: ServiceRecord): boolean => this.#world.where(each.sid).length === 0;
+    return resource !== undefined && allRequirementsOf(state, resource).some(isDown);
   }
 
   #checkMemory({ sid, memoryMiB }: ServiceRecord, node: SimNode): void {
