@@ -19,7 +19,7 @@ export interface Bug extends Change {
     | 'busy'
     | 'large'
     | OutageName
-    | `${'storms' | 'supplies'} with ${string}`;
+    | `${'storms' | 'supplies' | 'two-nodes'} with ${string}`;
 }
 
 export interface Change {
@@ -305,7 +305,7 @@ export const bugs: Readonly<Record<string, Bug>> = {
     file: 'src/core/node/quorum-device/lease.ts',
     code: 'deviceCounts(electorate, turn) && !isStale ?',
     replacement: 'deviceCounts(electorate, turn) ?',
-    needs: 'two-nodes',
+    needs: 'two-nodes with ct:299',
   },
   'new-boot-id-is-proof': {
     flaw: 'Another host with the same node id proves by its boot id that the old host is off.',
@@ -655,6 +655,7 @@ export const bugs: Readonly<Record<string, Bug>> = {
     file: 'src/core/placement/pools.ts',
     code: 'if (neededBytes > freeBytes && !account.canGrow) return { neededBytes, freeBytes, isOfHugePages: true };\n      coveredBytes += Math.min(neededBytes, freeBytes);',
     replacement: 'coveredBytes += neededBytes;',
+    needs: 'large',
   },
   'frozen-for-ever': {
     flaw: 'A frozen resource is not resumed when its node is back.',
@@ -703,6 +704,7 @@ export const bugs: Readonly<Record<string, Bug>> = {
     file: 'src/core/node/heartbeat-disk/grants.ts',
     code: '? isPending(service)',
     replacement: '? false',
+    needs: 'isolatedBeforeStart',
   },
   'device-lease-unechoed': {
     flaw: "The quorum device's vote gives a lease without the echoes of the other agents.",
@@ -715,5 +717,6 @@ export const bugs: Readonly<Record<string, Bug>> = {
     file: 'src/core/placement/filters.ts',
     code: "test: fault('storage', 'lasting') }",
     replacement: 'test: () => null }',
+    needs: 'unfitTarget',
   },
 };

@@ -150,4 +150,10 @@ export const regressions: Readonly<Record<string, Regression>> = {
     code: 'const recoveryMs = 10_000;',
     replacement: 'const recoveryMs = 1e9;',
   },
+  'kept-until-view': {
+    title: 'with a quorum device and isolated=keep, a node hands over half a lease after the view has begun',
+    file: failover,
+    code: 'isSick(node) || isKeptForNow(node)',
+    replacement: 'isSick(node)',
+  },
 };

@@ -191,13 +191,21 @@ export class FailoverChecker {
       conditions.present.heldWithin(id, promisedMs) &&
       !conditions.healthy.hasHeld(id, promisedMs) &&
       world.state.nodes[id]?.state === 'online';
+    // Its lease is renewed over the disk until the view begins. Only a break of half a lease shows that it is not kept.
+    const isKeptForNow = ({ nodeId: id }: SimNode): boolean =>
+      world.state.options.isolated === 'keep' &&
+      conditions.needsDevice(group) &&
+      !group.includes(id) &&
+      conditions.onDisk.hasHeld(id);
     const isOverdue = this.#down.hasHeld(sid, promisedMs + queuedMs + sickMs);
     const text = `${sid} has been down for ${Math.round(promisedMs / 1_000)} s (${state}: ${reason}), although ${target} could run it, and these nodes are healthy: ${conditions.names(group)}`;
     this.#verdict.alarm('no-failover', text, {
       ...this.#pleasOf(service, rules, group, promisedMs),
       // The start takes its time after the operator's proof too.
       'unprotected-owner': this.#unprovable.heldWithin(sid, startMs),
-      'sick-owner': owners.some((node) => (isSick(node) && !isOverdue) || this.#hasNoWorker(node, sid)),
+      'sick-owner': owners.some(
+        (node) => ((isSick(node) || isKeptForNow(node)) && !isOverdue) || this.#hasNoWorker(node, sid),
+      ),
     });
   }
 
