@@ -177,7 +177,7 @@ t.test('maintenance overcommits no node', async (t) => {
   await request(world, { type: 'node-maintenance', nodeId: 3, enabled: true });
   await world.runFor(120_000);
   t.equal(hostsOf(world, 'vm:b'), '3');
-  t.match(warningsOf(world), /vm:b cannot leave node3, because it needs 56 GiB/);
+  t.match(warningsOf(world), /vm:b cannot leave node3, because node1 has only 24 of the 56 GiB/);
 });
 
 t.test('memory that others use counts', async (t) => {
