@@ -153,7 +153,7 @@ export const regressions: Readonly<Record<string, Regression>> = {
   'kept-until-view': {
     title: 'with a quorum device and isolated=keep, a node hands over half a lease after the view has begun',
     file: failover,
-    code: 'isSick(node) || isKeptForNow(node)',
-    replacement: 'isSick(node)',
+    code: 'owners.some(isKeptForNow)',
+    replacement: 'false',
   },
 };

@@ -64,6 +64,8 @@ export class FailoverChecker {
   readonly #unprovable: Spans<string>;
   /** It is assigned, and is not running yet. */
   readonly #starting: Spans<string>;
+  /** The resource is down, and its isolated node has yet to hand it over. */
+  readonly #kept: Spans<string>;
   readonly #recovering: Spans<string>;
   readonly #allowances = new Map<string, Allowance>();
   #checkedMs = 0;
@@ -81,6 +83,7 @@ export class FailoverChecker {
     this.#failed = new Spans(world);
     this.#unprovable = new Spans(world);
     this.#starting = new Spans(world);
+    this.#kept = new Spans(world);
     this.#recovering = new Spans(world);
   }
 
@@ -197,15 +200,16 @@ export class FailoverChecker {
       conditions.needsDevice(group) &&
       !group.includes(id) &&
       conditions.onDisk.hasHeld(id);
+    this.#kept.note(sid, owners.some(isKeptForNow));
     const isOverdue = this.#down.hasHeld(sid, promisedMs + queuedMs + sickMs);
     const text = `${sid} has been down for ${Math.round(promisedMs / 1_000)} s (${state}: ${reason}), although ${target} could run it, and these nodes are healthy: ${conditions.names(group)}`;
     this.#verdict.alarm('no-failover', text, {
       ...this.#pleasOf(service, rules, group, promisedMs),
       // The start takes its time after the operator's proof too.
       'unprotected-owner': this.#unprovable.heldWithin(sid, startMs),
-      'sick-owner': owners.some(
-        (node) => ((isSick(node) || isKeptForNow(node)) && !isOverdue) || this.#hasNoWorker(node, sid),
-      ),
+      'sick-owner':
+        (!isOverdue && (owners.some(isSick) || this.#kept.heldWithin(sid, startMs))) ||
+        owners.some((node) => this.#hasNoWorker(node, sid)),
     });
   }
 
