@@ -156,4 +156,10 @@ export const regressions: Readonly<Record<string, Regression>> = {
     code: 'owners.some(isKeptForNow)',
     replacement: 'false',
   },
+  'dependant-being-monitored': {
+    title: 'a dependant is stopped at once if its requirement has failed during its own monitor',
+    file: 'src/core/lrm/reconcile.ts',
+    code: 'isAnySkipped ||= resource.requires.length > 0;',
+    replacement: '',
+  },
 };

@@ -83,7 +83,7 @@ export interface Lrm {
 interface Idle {
   readonly standing: Standing;
   readonly untilMs: number;
-  /** An operation is due, but waits for a worker or for another resource. */
+  /** An operation may be due, but waits for a worker, for another resource, or for one that is in progress. */
   readonly isHeldBack: boolean;
 }
 

@@ -54,11 +54,14 @@ export function reconcile(lrm: Lrm, permission: Permission, nowMs: number, effec
   }
   const due: DueOperation[] = [];
   let isAnyBlocked = false;
+  let isAnySkipped = false;
   const visit = (sid: string): void => {
     const local = lrm.resources.get(sid);
     const resource = state.services[sid];
     if (local === undefined || resource === undefined) return;
     if (local.operationId !== null) {
+      // Its requirement may have failed, and a routine result of its own monitor would not lead back here.
+      isAnySkipped ||= resource.requires.length > 0;
       // Only a migration is cancelled, never the stop that follows it.
       if (operationOf(lrm, local) !== 'migrate') return;
       const isCancelled = isHurried || mustCancel(lrm, local, resource, permission);
@@ -103,7 +106,7 @@ export function reconcile(lrm: Lrm, permission: Permission, nowMs: number, effec
   untilMs = Math.min(untilMs, routineMs, nextMs, probeStopped(lrm, state, nowMs, effects));
   // The wait for another node also ends when that node leaves the view, or takes too long.
   if (isAnyBlocked) untilMs = Math.min(untilMs, nowMs + blockedGapMs);
-  lrm.idle = { standing, untilMs, isHeldBack: isAnyBlocked || admitted.length < due.length };
+  lrm.idle = { standing, untilMs, isHeldBack: isAnyBlocked || isAnySkipped || admitted.length < due.length };
 }
 
 function mustCancel(lrm: Lrm, local: LocalResource, resource: ServiceRecord, { isHandingOver }: Permission): boolean {
