@@ -10,8 +10,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { build } from 'esbuild';
-import { type Bug, bugs } from '../../test/mutants/bugs.js';
-import { plant } from '../../test/mutants/plant.js';
+import { bugs } from '../../test/mutants/bugs.js';
+import { type Bug, plant } from '../../test/mutants/plant.js';
 import { regressions } from '../../test/mutants/regressions.js';
 import { root } from './command.js';
 

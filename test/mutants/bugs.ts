@@ -1,33 +1,7 @@
-import type { OutageName } from '../../src/sim/fuzz/outages.js';
-
 /** Bugs to plant in the source, one at a time. The random faults must find each of them: `npm run mutants`. */
-export interface Bug extends Change {
-  /** What is wrong with the source once the bug is in it. */
-  readonly flaw: string;
-  /** Two parts of the source may prevent the same harm. Then a bug shows only if both are wrong. */
-  readonly also?: Change;
-  /**
-   * It shows so rarely that every seed of the hunt needs this feature, this outage, or a storm of faults in a plain
-   * cluster. After `with` comes a word that one of the faults has to contain.
-   */
-  readonly needs?:
-    | 'fence-devices'
-    | 'supplies'
-    | 'two-nodes'
-    | 'storms'
-    | 'stack'
-    | 'busy'
-    | 'large'
-    | OutageName
-    | `${'storms' | 'supplies' | 'two-nodes'} with ${string}`;
-}
 
-export interface Change {
-  readonly file: string;
-  /** Occurs exactly once in the file. */
-  readonly code: string;
-  readonly replacement: string;
-}
+import type { Bug } from './plant.js';
+import { resourceBugs } from './resource-bugs.js';
 
 export const bugs: Readonly<Record<string, Bug>> = {
   'never-takes-over': {
@@ -36,65 +10,17 @@ export const bugs: Readonly<Record<string, Bug>> = {
     code: 'return areEnoughSilent(electorate, reports, neededSilenceMs(electorate, fenceBoundMs));',
     replacement: 'return false;',
   },
-  'stops-in-any-order': {
-    flaw: 'A resource is stopped while its dependants on the same node still run.',
-    file: 'src/core/lrm/order.ts',
-    code: 'if (!mayBeUp || !(stopsAll || isEnding)) return null;',
-    replacement: 'if (waitedMs >= 0) return null;',
-    needs: 'stack',
-  },
-  'ignores-remote-dependants': {
-    flaw: 'A resource is stopped while its dependants on other nodes still run.',
-    file: 'src/core/lrm/order.ts',
-    code: 'if (!isOrderManaged || !isInView(record.nodeId)) return null;',
-    replacement: 'if (waitedMs >= 0) return null;',
-    needs: 'stack',
-  },
-  'starts-without-requirement': {
-    flaw: 'A resource that has moved starts before what it requires.',
-    file: 'src/core/manager/planner/start-gate.ts',
-    code: 'whyNotReplaced, whyOrderWaits];',
-    replacement: 'whyNotReplaced];',
-    also: { file: 'src/core/lrm/order.ts', code: '!isReady(lrm, each, local)', replacement: 'false' },
-    needs: 'stack',
-  },
-  'monitors-in-list-order': {
-    flaw: 'The first resources in the list get the workers, however long the others have waited.',
-    file: 'src/core/lrm/queue.ts',
-    code: 'overdueAtMs(a) - overdueAtMs(b));',
-    replacement: 'a.local.sid.localeCompare(b.local.sid));',
-    needs: 'busy',
-  },
-  'overfills-nodes': {
-    flaw: 'Memory is not treated as a limit.',
-    file: 'src/core/placement/memory.ts',
-    code: 'neededBytes > freeBytes ? { neededBytes, freeBytes } : null',
-    replacement: 'null',
-    needs: 'large',
-  },
   'never-powers-on': {
     flaw: 'A node that a fence device has powered off is never powered on.',
     file: 'src/core/node/fence-devices/power-on.ts',
     code: 'if (powerOn.run.result === null) continueRun(turn, record, powerOn, powerOn.run);',
     replacement: "powerOn.run.result = 'on';",
   },
-  'never-shoots': {
-    flaw: 'Fence devices are never used against a lost node.',
-    file: 'src/core/manager/nodes.ts',
-    code: 'node.power === undefined && powerFencingLimitMs(node, input) !== null',
-    replacement: 'false',
-  },
   'never-hands-over': {
     flaw: 'An isolated node never hands over its resources through the heartbeat disk.',
     file: 'src/core/node/heartbeat-disk/isolation.ts',
     code: 'if (!mustStop(node, cluster, nowMs)) return;',
     replacement: 'if (nowMs > 0) return;',
-  },
-  'never-evacuates': {
-    flaw: 'No VM ever leaves a degraded node.',
-    file: 'src/core/manager/health/evacuation.ts',
-    code: "if (state.options.uselessNodes === 'tell' || usableVersion",
-    replacement: 'if (true || usableVersion',
   },
   'withdrawn-node-flaps': {
     flaw: 'A node that has handed over its resources may start them again as soon as it has entered a view.',
@@ -162,13 +88,6 @@ export const bugs: Readonly<Record<string, Bug>> = {
     replacement: 'if (othersView(cluster, nowMs) !== null) return false;',
     needs: 'crashWhileIsolated',
   },
-  'slow-bmc': {
-    flaw: 'A fence device gets only 15 s to power a node off.',
-    file: 'src/core/manager/fence-devices.ts',
-    code: 'export const powerLimitMs = 60_000;',
-    replacement: 'export const powerLimitMs = 15_000;',
-    needs: 'validation',
-  },
   'restarted-agent-keeps': {
     flaw: 'A restarted agent grants leases over the disk to a node whose silence its predecessor has reported.',
     file: 'src/core/node/grants.ts',
@@ -231,12 +150,6 @@ export const bugs: Readonly<Record<string, Bug>> = {
   save(replica, effects);
 `,
   },
-  'arrivals-forgotten': {
-    flaw: 'The target of a move reports that it runs nothing while the resource is on its way there.',
-    file: 'src/core/lrm/report.ts',
-    code: '(incoming.length > 0 && !areMovesOver) || present.size > 0',
-    replacement: 'present.size > 0',
-  },
   'both-ends-step-aside': {
     flaw: 'Both ends of a broken link leave the ring, and stay away as long as it is broken.',
     file: 'src/core/links/exclusion.ts',
@@ -261,12 +174,6 @@ export const bugs: Readonly<Record<string, Bug>> = {
     code: 'record: { ...record, commitIndex: record.snapshot.index },',
     replacement: 'record: { ...record, enteredEpoch: 0, commitIndex: record.snapshot.index },',
   },
-  'error-never-left': {
-    flaw: 'A resource stays in error until an operator disables it.',
-    file: 'src/core/manager/services/failures.ts',
-    code: 'if (!retryErrors || round.toReset?.nodeId === nodeId || !isDueAgain(resource, failedMs, round)) return null;',
-    replacement: 'if (resource.bootId !== null) return null;',
-  },
   'grants-not-noted': {
     flaw: 'Only the first grant to a node is recorded, so the silence reported later is too long.',
     file: 'src/core/fencing/lease.ts',
@@ -279,26 +186,6 @@ export const bugs: Readonly<Record<string, Bug>> = {
     code: 'kappa: watchdog?.kappa ?? 1,',
     replacement: 'kappa: 1,',
     needs: 'storms with reset-broken',
-  },
-  'killed-is-silent': {
-    flaw: 'A resource that was killed counts as stopped at once, although it may still write.',
-    file: 'src/core/lrm/outcome.ts',
-    code: "return isIdle ? { ...reported, outcome: 'stopped' }",
-    replacement: "return isIdle || reported.outcome === 'killed' ? { ...reported, outcome: 'stopped' }",
-    needs: 'storms with killed',
-  },
-  'left-service-kept': {
-    flaw: 'A node still counts a resource as its own after it has left.',
-    file: 'src/core/lrm/follow.ts',
-    code: 'lrm.mine.delete(sid);',
-    replacement: '',
-  },
-  'migrate-unawaited': {
-    flaw: 'A live migration begins before its target is protected.',
-    file: 'src/core/lrm/reconcile.ts',
-    code: "if (permission.isAwaited(resource)) return 'migrate';",
-    replacement: "return 'migrate';",
-    needs: 'frozenTarget',
   },
   'stale-view-device-lease': {
     flaw: 'A node that has outlived its fencing gets a lease from the quorum device alone, and acts on its old view.',
@@ -326,23 +213,6 @@ export const bugs: Readonly<Record<string, Bug>> = {
     code: "{ ...service, state: 'fence', uid: index, running: false };",
     replacement: "{ ...service, state: 'fence', running: false };",
     needs: 'lostInMigration',
-  },
-  'outcome-unnoticed': {
-    flaw: 'A node uses what it derived before the last operation finished.',
-    file: 'src/core/lrm/outcome.ts',
-    code: '  else noteChange(lrm, wasHere || isHere(lrm, local));',
-    replacement: '',
-  },
-  'order-overlooked': {
-    flaw: 'A resource whose move was requested counts as at rest.',
-    file: 'src/core/manager/resource-index.ts',
-    code: 'if (order !== null || removing) return false;',
-    replacement: 'if (removing) return false;',
-    also: {
-      file: 'src/core/manager/agenda.ts',
-      code: '[...changed, ...index.pending,',
-      replacement: '[...index.pending,',
-    },
   },
   'release-ends-lease': {
     flaw: 'A watchdog that could not be stopped is petted only until the current lease expires.',
@@ -374,13 +244,6 @@ export const bugs: Readonly<Record<string, Bug>> = {
     code: 'return Math.max(0, nowMs - Math.max(grants.startedMs, grants.lastGrantMs.get(nodeId) ?? 0, quorateSinceMs));',
     replacement: 'return Math.max(0, nowMs - (grants.lastGrantMs.get(nodeId) ?? 0));',
   },
-  'same-boot-as-reboot': {
-    flaw: 'A lost node that comes back in the same boot counts as rebooted.',
-    file: 'src/core/manager/nodes.ts',
-    code: 'if (known.bootId !== bootId) {',
-    replacement: "if (known.bootId !== bootId || known.state === 'fence') {",
-    needs: 'storms',
-  },
   'stale-answers': {
     flaw: 'A leader counts answers to an earlier view change, and answers meant for another node.',
     file: 'src/core/log/view-change.ts',
@@ -405,32 +268,6 @@ export const bugs: Readonly<Record<string, Bug>> = {
     replacement: `
     cluster.watchdog.state !== 'expired' &&
 `,
-  },
-  'stray-adopted-early': {
-    flaw: 'A resource that is found running is assigned to its node before the watchdog there is armed.',
-    file: 'src/core/manager/services/services.ts',
-    code: 'if (!round.isProtected(nodeId)) return noteFound(resource, nodeId, round);',
-    replacement: '',
-    needs: 'startedByHand',
-  },
-  'started-by-hand-overlooked': {
-    flaw: 'A stopped resource is not probed again before it is started.',
-    file: 'src/core/manager/services/probes.ts',
-    code: "const isFresh = state === 'request_start' || ",
-    replacement: 'const isFresh = ',
-  },
-  'strict-as-preference': {
-    flaw: 'A strict rule is treated as a preference.',
-    file: 'src/core/placement/rules.ts',
-    code: 'const classes = rule.strict ? wanted : [...wanted, unwanted];',
-    replacement: 'const classes = [...wanted, unwanted];',
-  },
-  'shot-at-the-living': {
-    flaw: 'A node is powered off although its pulses arrive, because it has left the ring.',
-    file: 'src/core/manager/fence-devices.ts',
-    code: 'ageMs < freshMs && silenceMs >= fenceSilenceMs && unheardMs >= fenceSilenceMs,',
-    replacement: 'ageMs < freshMs && silenceMs >= fenceSilenceMs && unheardMs >= 0,',
-    needs: 'fence-devices',
   },
   'shot-hits-next-boot': {
     flaw: 'The leader powers a node off without checking again whether it has come back.',
@@ -460,12 +297,6 @@ export const bugs: Readonly<Record<string, Bug>> = {
 `,
     needs: 'storms',
   },
-  'unbegun-is-stopped': {
-    flaw: 'An operation that could not begin counts as proof that the resource is stopped.',
-    file: 'src/core/lrm/outcome.ts',
-    code: "operation === 'stop' && reported.outcome === 'unable' && isStopped(local)",
-    replacement: "reported.outcome === 'unclear' || reported.outcome === 'unable' || isStopped(local)",
-  },
   'unprotected-forgotten': {
     flaw: 'A node that was disarmed over running resources may be declared fenced by waiting.',
     file: 'src/core/state/apply/policies.ts',
@@ -485,84 +316,6 @@ export const bugs: Readonly<Record<string, Bug>> = {
     file: 'src/agent/health/watch.ts',
     code: 'const isSilent = silentMs >= silentAfterMs;',
     replacement: 'const isSilent = silentMs >= silentAfterMs && this.#paused.size > 0;',
-    needs: 'supplies',
-  },
-  'useless-all-at-once': {
-    flaw: 'All VMs leave a degraded node at once.',
-    file: 'src/core/manager/planner/intents.ts',
-    code: "{ ...move('should-leave'), limit: 'workers' }",
-    replacement: "move('should-leave')",
-    needs: 'supplies with vm:111',
-  },
-  'useless-again': {
-    flaw: 'A VM moves again and again if the fault follows it.',
-    file: 'src/core/manager/health/evacuation.ts',
-    code: 'if (wasEvacuated(resource))',
-    replacement: 'if (false)',
-    needs: 'supplies',
-  },
-  'useless-by-old-news': {
-    flaw: 'When storage comes back for all nodes, the last one to report it appears degraded.',
-    file: 'src/core/manager/health/evacuation.ts',
-    code: 'const contrastMs = 25_000;',
-    replacement: 'const contrastMs = 0;',
-    also: {
-      file: 'src/core/manager/health/evacuation.ts',
-      code: 'const reportSpreadMs = 3_000;',
-      replacement: 'const reportSpreadMs = 0;',
-    },
-    needs: 'sharedOutage',
-  },
-  'useless-last-writes': {
-    flaw: 'A VM that was killed starts elsewhere while its last writes may still reach the disk.',
-    file: 'src/core/lrm/outcome.ts',
-    code: 'awaitLastWrites(result, outcome.waitMs);',
-    replacement: "afterStop({ ...result, outcome: { ...outcome, outcome: 'stopped' } });",
-    needs: 'supplies with hangs',
-  },
-  'resets-unmanaged-guests': {
-    flaw: 'A node resets itself for a failed stop although it runs unmanaged guests.',
-    file: 'src/core/manager/unstoppable.ts',
-    code: 'if ((loads.get(nodeId)?.otherGuests ?? 0) > 0) continue;',
-    replacement: '',
-    also: {
-      file: 'src/core/node/shutdown/self-reset.ts',
-      code: ' || cluster.heartbeats.report?.otherGuests !== 0',
-      replacement: '',
-    },
-    needs: 'failedStop',
-  },
-  'resets-after-clean-up': {
-    flaw: 'A node resets itself for a resource that an operator has cleaned up.',
-    file: 'src/core/lrm/outcome.ts',
-    code: "if (outcome === 'stopped') local.endedUid ??= uid;",
-    replacement: "if (outcome === 'stopped') local.endedUid = null;",
-    needs: 'failedStop',
-  },
-  'useless-ends-quorum': {
-    flaw: 'A node that cannot kill a VM is reset although the others have no quorum without it.',
-    file: 'src/core/manager/unstoppable.ts',
-    code: 'if (!mayGoDown({ state, members, electorate }, [nodeId]).isSafe) continue;',
-    replacement: '',
-    also: {
-      file: 'src/core/manager/unstoppable.ts',
-      code: 'if (electorate.nodes.some(isMissing)) return null;',
-      replacement: '',
-    },
-    needs: 'supplies with vm:111',
-  },
-  'useless-after-boot': {
-    flaw: 'A VM returns to a node that has just booted, and has not checked its storage yet.',
-    file: 'src/core/placement/filters.ts',
-    code: 'running && node.isUnchecked(sid)',
-    replacement: 'false',
-    needs: 'supplies',
-  },
-  'useless-moved-frozen': {
-    flaw: 'A VM on hung storage is migrated live.',
-    file: 'src/core/manager/health/evacuation.ts',
-    code: 'if (silent.length === 0 || isHalted(round.input, resource)) {',
-    replacement: 'if (true) {',
     needs: 'supplies',
   },
   'replaced-without-archive': {
@@ -591,107 +344,11 @@ export const bugs: Readonly<Record<string, Bug>> = {
     code: 'nowMs: now.bootMs,',
     replacement: 'nowMs: now.wallMs - ((node as { skewMs?: number }).skewMs ??= now.wallMs - now.bootMs),',
   },
-  'rename-overlaps': {
-    flaw: 'A renamed resource starts while the old one still runs.',
-    file: 'src/core/manager/planner/start-gate.ts',
-    code: 'if (removed === undefined) return null;',
-    replacement: 'if (removed === undefined || addedIndex > 0) return null;',
-  },
-  'drain-stops-vms': {
-    flaw: 'Maintenance stops a VM without trying a live migration.',
-    file: 'src/core/manager/services/moves.ts',
-    code: 'if (isOutOfTime(member, round)) return true;',
-    replacement: 'if (targetId > 0) return true;',
-  },
-  'rivals-share-node': {
-    flaw: 'Anti-affinity is only a preference.',
-    file: 'src/core/placement/filters.ts',
-    code: "'anti-affinity': { scope: 'set', ...always,",
-    replacement: "'anti-affinity': { scope: 'set', forbidsUpTo: null,",
-  },
-  'cluster-start-never-ends': {
-    flaw: 'The start of the cluster after a shutdown never finishes.',
-    file: 'src/core/manager/services/cluster-start.ts',
-    code: "if (shutdown?.phase !== 'starting' || round.commands.length > 0) return [];",
-    replacement: "if (shutdown?.phase !== 'starting' || round.commands.length >= 0) return [];",
-  },
-  'disarm-stops-resources': {
-    flaw: 'Disarming with `freeze` stops the resources.',
-    file: 'src/core/manager/disarm.ts',
-    code: "mode === 'freeze' ? 'freeze' : 'ignored'",
-    replacement: "mode === 'freeze' ? 'request_stop' : 'ignored'",
-  },
   'status-names-wrong-node': {
     flaw: 'The status shows a resource on the node that it left for maintenance.',
     file: 'src/status/status.ts',
     code: 'node: name(service.nodeId),',
     replacement: 'node: name(service.maintenanceNodeId ?? service.nodeId),',
-  },
-  'witness-gets-resources': {
-    flaw: 'A witness counts as a target.',
-    file: 'src/core/manager/planner/nodes.ts',
-    code: 'return canRun ? null :',
-    replacement: 'return canRun || witnessIds.includes(nodeId) ? null :',
-    also: {
-      file: 'src/core/manager/planner/nodes.ts',
-      code: "if (witnessIds.includes(nodeId)) return { reason: 'is a witness', kind: 'idle' };",
-      replacement: '',
-    },
-  },
-  'dependants-sleep-on': {
-    flaw: 'A node overlooks the dependants of a resource that has crashed.',
-    file: 'src/core/lrm/lrm.ts',
-    code: 'for (const dependant of dependants.get(each) ?? []) all.add(dependant);',
-    replacement: '',
-  },
-  'preflight-ignored': {
-    flaw: 'A resource is sent to a node that reports that it cannot run it.',
-    file: 'src/core/placement/filters.ts',
-    code: 'const text = obstacles.get(member.sid);',
-    replacement: "const text = obstacles.get('');",
-  },
-  'huge-pages-unlimited': {
-    flaw: 'A pool of huge pages takes any number of VMs.',
-    file: 'src/core/placement/pools.ts',
-    code: 'if (neededBytes > freeBytes && !account.canGrow) return { neededBytes, freeBytes, isOfHugePages: true };\n      coveredBytes += Math.min(neededBytes, freeBytes);',
-    replacement: 'coveredBytes += neededBytes;',
-    needs: 'large',
-  },
-  'frozen-for-ever': {
-    flaw: 'A frozen resource is not resumed when its node is back.',
-    file: 'src/core/manager/services/services.ts',
-    code: "mode === 'active' || (mode === 'maintenance' && !leaving)",
-    replacement: "mode === 'maintenance' && !leaving",
-  },
-  'never-fails-back': {
-    flaw: 'No resource returns to a node that its rule prefers.',
-    file: 'src/core/manager/services/moves.ts',
-    code: 'if (!set.failback || (isInBestClass && resource.maintenanceNodeId === null)) return null;',
-    replacement: 'if (!set.failback || resource.maintenanceNodeId === null) return null;',
-  },
-  'never-gathers': {
-    flaw: 'Colocated resources that run apart stay apart.',
-    file: 'src/core/manager/services/moves.ts',
-    code: 'placement.setOf(resource.sid)).size < 2',
-    replacement: 'placement.setOf(resource.sid)).size < 99',
-  },
-  'move-target-unasked': {
-    flaw: 'A VM whose source was lost during a migration fails over, although it may have arrived.',
-    file: 'src/core/manager/services/services.ts',
-    code: "if (onTarget !== 'stopped') return null;",
-    replacement: '',
-    also: {
-      file: 'src/core/manager/services/services.ts',
-      code: 'if (strayOn !== undefined) return adopt(resource, strayOn, round);',
-      replacement: '',
-    },
-    needs: 'lostInMigration',
-  },
-  'crash-unnoticed': {
-    flaw: 'A resource that is found stopped still counts as running.',
-    file: 'src/core/lrm/states.ts',
-    code: "'seen-stopped': { ...fromRunning('crashed'),",
-    replacement: "'seen-stopped': { ...fromRunning('running'),",
   },
   'apply-removes-nothing': {
     flaw: 'A removal in a batch is acknowledged, and has no effect.',
@@ -712,11 +369,5 @@ export const bugs: Readonly<Record<string, Bug>> = {
     code: '? [...turn.participants.keys()] :',
     replacement: '? [] :',
   },
-  'storage-fault-ignored': {
-    flaw: 'A resource fails over to a node that has lost its storage.',
-    file: 'src/core/placement/filters.ts',
-    code: "test: fault('storage', 'lasting') }",
-    replacement: 'test: () => null }',
-    needs: 'unfitTarget',
-  },
+  ...resourceBugs,
 };

@@ -7,7 +7,7 @@ import type { Workload } from '../../src/sim/fuzz/workloads.js';
 
 /**
  * Runs random seeds until one breaks a rule or the CPU time is used up, and prints the result as JSON. Arguments: the
- * CPU time in seconds, the first seed, and what the bug needs, if anything (`Bug` in bugs.ts). That may also be the
+ * CPU time in seconds, the first seed, and what the bug needs, if anything (`Bug` in plant.ts). That may also be the
  * JSON file of a schedule, which is run instead of a random plan.
  */
 const limitS = Number(process.argv[2] ?? 60);

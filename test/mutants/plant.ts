@@ -1,4 +1,33 @@
-import type { Change } from './bugs.js';
+import type { OutageName } from '../../src/sim/fuzz/outages.js';
+
+/** A bug to plant in the source. */
+export interface Bug extends Change {
+  /** What is wrong with the source once the bug is in it. */
+  readonly flaw: string;
+  /** Two parts of the source may prevent the same harm. Then a bug shows only if both are wrong. */
+  readonly also?: Change;
+  /**
+   * It shows so rarely that every seed of the hunt needs this feature, this outage, or a storm of faults in a plain
+   * cluster. After `with` comes a word that one of the faults has to contain.
+   */
+  readonly needs?:
+    | 'fence-devices'
+    | 'supplies'
+    | 'two-nodes'
+    | 'storms'
+    | 'stack'
+    | 'busy'
+    | 'large'
+    | OutageName
+    | `${'storms' | 'supplies' | 'two-nodes'} with ${string}`;
+}
+
+export interface Change {
+  readonly file: string;
+  /** Occurs exactly once in the file. */
+  readonly code: string;
+  readonly replacement: string;
+}
 
 /** The text of the changed file. Throws unless the code to replace occurs there exactly once. */
 export function plant({ file, code, replacement }: Change, text: string): string {

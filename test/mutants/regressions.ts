@@ -1,4 +1,4 @@
-import type { Bug, Change } from './bugs.js';
+import type { Bug, Change } from './plant.js';
 
 /** A schedule that once broke a rule of the random runs, and the change that takes its fix out of the source. */
 export interface Regression extends Change, Pick<Bug, 'also'> {
