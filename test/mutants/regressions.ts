@@ -162,4 +162,10 @@ export const regressions: Readonly<Record<string, Regression>> = {
     code: 'isAnySkipped ||= resource.requires.length > 0;',
     replacement: '',
   },
+  'stopped-requirement-migrates': {
+    title: 'a dependant waits for a requirement that is down on its node, although the log has that migrating',
+    file: order,
+    code: 'return local === undefined || !isDown(local);',
+    replacement: 'return true;',
+  },
 };

@@ -147,8 +147,10 @@ function wasUnmanaged({ state, bootId }: ServiceRecord): boolean {
 
 function isReady(lrm: Lrm, sid: string, { crashedMs }: LocalResource): boolean {
   const required = lrm.state?.services[sid];
-  if (required?.state !== 'started') return required?.state === 'migrate';
+  if (required?.state !== 'started' && required?.state !== 'migrate') return false;
   const local = isMine(lrm, required) ? lrm.resources.get(sid) : undefined;
+  // The manager may have begun the move before it learned that the resource is down.
+  if (required.state === 'migrate') return local === undefined || !isDown(local);
   if (local === undefined) return required.running;
   if (operationOf(lrm, local) === 'stop') return false;
   // A dependant often crashes because its requirement has failed, which only the next monitor reveals.
