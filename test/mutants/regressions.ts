@@ -168,4 +168,10 @@ export const regressions: Readonly<Record<string, Regression>> = {
     code: 'return local === undefined || !isDown(local);',
     replacement: 'return true;',
   },
+  'clean-up-during-upgrade': {
+    title: 'a drained node is reset after a manual clean-up if its leader is too old to retry the stop',
+    file: 'src/sim/invariants/rules/resets.ts',
+    code: ' || isAwaited),',
+    replacement: '),',
+  },
 };

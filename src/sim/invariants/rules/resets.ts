@@ -42,8 +42,9 @@ export class ResetChecker {
       disk.record?.entries.some(({ command }) => command.type === 'node-fenced' && command.bootId === bootId) === true;
     const { state, nodes } = this.#world;
     const isFenced = state.nodes[nodeId]?.fencedBootIds.includes(bootId) === true || nodes.some(hasDeclaration);
+    const isAwaited = !this.#heedsCleanUp && state.services[reset.forSid ?? '']?.stopFailed === true;
     const pleas: Pleas = {
-      unstoppable: reset.forSid !== null && reset.unstopped.includes(reset.forSid),
+      unstoppable: reset.forSid !== null && (reset.unstopped.includes(reset.forSid) || isAwaited),
       'fenced-while-empty': isFenced && reset.ran.every((sid) => this.#world.state.services[sid]?.bootId !== bootId),
     };
     this.#checkVoluntary(reset);
@@ -58,9 +59,12 @@ export class ResetChecker {
     const alarm = (harm: string) =>
       this.#verdict.alarm('reset-avoidable', `${node} resets itself for ${forSid}, ${harm}`);
     if (voluntary.guestsMs > noticedMs) alarm('and kills unmanaged guests');
-    // Before version 3, a leader waits for the reset whatever the node has found.
-    const isHeeded = this.#world.nodes.every(({ protocol }) => protocol >= 3);
-    if (voluntary.cleanMs > noticedMs && isHeeded) alarm('which an operator has cleaned up');
+    if (voluntary.cleanMs > noticedMs && this.#heedsCleanUp) alarm('which an operator has cleaned up');
+  }
+
+  /** Before version 3, a leader waits for the reset whatever the node has found. */
+  get #heedsCleanUp(): boolean {
+    return this.#world.nodes.every(({ protocol }) => protocol >= 3);
   }
 
   #checkNetwork({ nodeId, node, why }: Reset, pleas: Pleas): void {
@@ -156,7 +160,7 @@ export class ResetChecker {
     const text = `${node} is reset (${why}), although these healthy nodes share a disk: ${conditions.names(group)}`;
     this.#verdict.alarm('reset-healthy', text, {
       ...pleas,
-      unstoppable: unstopped.length > 0 || obstructed.some(mayRunHere),
+      unstoppable: pleas.unstoppable === true || unstopped.length > 0 || obstructed.some(mayRunHere),
       'conf-differs': !conditions.isConfigured(group) || listed === undefined,
     });
   }
