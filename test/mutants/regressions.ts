@@ -174,4 +174,10 @@ export const regressions: Readonly<Record<string, Regression>> = {
     code: ' || isAwaited),',
     replacement: '),',
   },
+  'flapping-cable': {
+    title: 'nothing has to be committed while corosync forms a ring after each flap of a cable',
+    file: 'src/sim/invariants/rules/decisions.ts',
+    code: "fault.kind === 'cable' && !fault.plugged",
+    replacement: 'false',
+  },
 };

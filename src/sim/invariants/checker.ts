@@ -111,6 +111,7 @@ export class Checker {
   noteFault(fault: Fault): void {
     this.#conditions.noteFault(fault);
     this.#targets.sample();
+    this.#decisions.noteFault(fault);
     this.#failover.noteFault(fault);
     this.power.noteFault(fault);
     this.changes.watchDisks();

@@ -21,6 +21,7 @@ export const excuses = {
 
   // Decisions and failover while a fault lasts.
   'log-may-be-stale': 'the quorum needs the quorum device, and an absent node may have a newer log',
+  'ring-forming': 'a cable has just been pulled, and corosync delivers nothing until it has formed a new ring',
   'ring-disturbed': 'a node without a working agent has bad links, and cannot leave the ring; the status warns of it',
   'lossy-pair':
     'of two nodes with a lossy link, one could leave only at the cost of its resources, and maybe the wrong one',

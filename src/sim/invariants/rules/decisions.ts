@@ -1,6 +1,7 @@
 /** Checks that a healthy quorum can commit, whatever happens to the other nodes. It sends requests as a user would. */
 
 import type { Command } from '../../../core/state/cluster-state.js';
+import type { Fault } from '../../faults.js';
 import type { World } from '../../world/world.js';
 import { type Conditions, type Group, linkOf } from '../conditions.js';
 import type { Pleas } from '../excuses.js';
@@ -27,6 +28,7 @@ export class DecisionChecker {
   readonly #conditions: Conditions;
   readonly #verdict: Verdict;
   #probesHealthy: boolean;
+  #unpluggedMs = Number.NEGATIVE_INFINITY;
   #probes: { readonly atMs: number; readonly pleas: Pleas; isAnswered: boolean }[] = [];
 
   constructor(world: World, conditions: Conditions, verdict: Verdict) {
@@ -39,6 +41,10 @@ export class DecisionChecker {
   /** From now on the log has to quiesce, so a cluster of healthy nodes is left alone. */
   noteRepair(): void {
     this.#probesHealthy = false;
+  }
+
+  noteFault(fault: Fault): void {
+    if (fault.kind === 'cable' && !fault.plugged) this.#unpluggedMs = this.#world.nowMs;
   }
 
   noteCommit(): void {
@@ -96,10 +102,11 @@ export class DecisionChecker {
 
   /** Returns the excuses for a probe that is sent now. */
   #pleas(group: Group, groups: readonly Group[]): Pleas {
-    const { nowMs, network } = this.#world;
+    const { nowMs, network, times } = this.#world;
     return {
       'conf-differs': !groups.some((each) => this.#conditions.isConfigured(each)),
       'log-may-be-stale': this.#conditions.mayBeStale(group),
+      'ring-forming': nowMs - this.#unpluggedMs < times.tokenMs + times.consensusMs,
       'large-packets': nowMs - network.narrowedMs < adaptMs,
       'ring-disturbed': this.#isDisturbed(group),
       'lossy-pair': this.#world.state.electorate?.nodes.length === 2 && this.#hasBadLink(group, () => true),
