@@ -88,15 +88,15 @@ export function* previewSteps(
       yield;
     }
   }
-  const final = inputFor(input, state);
+  const [first, final] = [new Round(input), new Round(inputFor(input, state))];
   const unsettled = hasSettled ? [] : ['the cluster would not settle: some resources would keep moving'];
   return {
     refused: null,
     ...changesOf(input.state, state),
     moves,
     unplaced: unplacedOf(final),
-    staying: newlyBlocked(input, final),
-    warnings: [...warningsOf(input, final), ...newlyMisplaced(input, final), ...unsettled],
+    staying: newlyBlocked(first, final),
+    warnings: [...warningsOf(input, final.input), ...newlyMisplaced(first, final), ...unsettled],
   };
 }
 
@@ -176,27 +176,24 @@ function changesOf(old: ClusterState, now: ClusterState): Pick<Preview, 'before'
   return { before, after };
 }
 
-function unplacedOf(input: ManagerInput): Preview['unplaced'] {
-  const round = new Round(input);
-  return resourcesOf(input)
+function unplacedOf(round: Round): Preview['unplaced'] {
+  return resourcesOf(round.input)
     .filter((resource) => isWanted(resource) && (seeksNode(resource.state) || resource.state === 'stopped'))
     .map((resource) => ({ sid: resource.sid, reason: whyWaiting(resource, round) ?? 'it is about to be started' }));
 }
 
-function newlyBlocked(before: ManagerInput, after: ManagerInput): Preview['staying'] {
-  const known = new Set(
-    [...blockedResources(new Round(before)).values()].flat().map(({ sid, reason }) => sid + reason),
-  );
-  return [...blockedResources(new Round(after))].flatMap(([nodeId, services]) =>
+function newlyBlocked(before: Round, after: Round): Preview['staying'] {
+  const known = new Set([...blockedResources(before).values()].flat().map(({ sid, reason }) => sid + reason));
+  return [...blockedResources(after)].flatMap(([nodeId, services]) =>
     services
       .filter(({ sid, reason }) => !known.has(sid + reason))
       .map((resource) => ({ ...resource, node: nameIn(after.state, nodeId) ?? '' })),
   );
 }
 
-function newlyMisplaced(before: ManagerInput, after: ManagerInput): string[] {
-  const known = misplacedResources(new Round(before));
-  return [...misplacedResources(new Round(after))].flatMap(([sid, why]) => (known.has(sid) ? [] : `${sid}: ${why}`));
+function newlyMisplaced(before: Round, after: Round): string[] {
+  const known = misplacedResources(before);
+  return [...misplacedResources(after)].flatMap(([sid, why]) => (known.has(sid) ? [] : `${sid}: ${why}`));
 }
 
 function warningsOf({ rules: was, unheard }: ManagerInput, { rules: is }: ManagerInput): string[] {
