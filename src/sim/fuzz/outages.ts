@@ -12,6 +12,9 @@ import type { Random } from '../world/time.js';
 import type { FuzzPlan } from './plan.js';
 import { replicaFault } from './replica-faults.js';
 
+/** The settings of a resource that an outage adds. */
+const settings = { agent: 'sim', parameters: {}, definition: '', requested: 'started', ...settingDefaults } as const;
+
 /** The roles in one outage. With fewer than three nodes, one node plays several. */
 interface Scene {
   readonly random: Random;
@@ -170,7 +173,6 @@ function lostNode(scene: Scene): TimedFault[] {
 }
 
 function isolatedBeforeStart({ random, victim: nodeId, leader }: Scene): TimedFault[] {
-  const settings = { agent: 'sim', parameters: {}, definition: '', requested: 'started', ...settingDefaults } as const;
   return [
     atStep(0, 'assignment', cable(nodeId, false), random),
     ...at(0, ask(leader, { type: 'resource-add', sid: 'ct:296', nodeId, ...settings })),
@@ -246,7 +248,6 @@ function strikeAtStep(scene: Scene): TimedFault[] {
  */
 function frozenOwner(scene: Scene): TimedFault[] {
   const { random, plan, victim: node, leader, bystander } = scene;
-  const settings = { agent: 'sim', parameters: {}, definition: '', requested: 'started', ...settingDefaults } as const;
   const frozenMs = 25_000;
   const fullMs = frozenMs + random.int(plan.fenceBoundMs / 2, 1.5 * plan.fenceBoundMs);
   const deviceMs = plan.deviceVotes > 0 ? 50_000 : 0;
@@ -472,7 +473,6 @@ function missedUpgrade({ random, plan }: Scene): TimedFault[] {
 /** A resource fails and cannot be stopped. While its node is slowly drained, an operator cleans up, or runs other guests. */
 function failedStop({ random, victim: node, leader }: Scene): TimedFault[] {
   const [sid, neighbour] = ['ct:297', 'ct:298'];
-  const settings = { agent: 'sim', parameters: {}, definition: '', requested: 'started', ...settingDefaults } as const;
   const behave = (how: 'slow' | 'well'): Fault => ({
     kind: 'resource-behaves',
     sid: neighbour,
