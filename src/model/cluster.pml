@@ -168,7 +168,10 @@ end:
 #endif
 #ifdef DISK
       stepForEach(canHear, hear)
-      step(canWithdraw(me), withdraw(me))
+      step(canWithdraw(me), withdraw(me, 1))
+#ifdef SLOW_PROBE
+      step(canWithdraw(me), withdraw(me, 0))
+#endif
       step(canRelease(me), release(me))
 #endif
 #ifdef FENCE

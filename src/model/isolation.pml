@@ -20,10 +20,11 @@ inline hear(i, leader) {
 
 /* considerIsolation, hasStoppedAll */
 #define canWithdraw(i) (n[i].isolation == STOPPING)
-inline withdraw(i) {
+/* With a pending probe of another resource, the withdrawal is not complete, and the watchdog stays armed. */
+inline withdraw(i, isProbed) {
   n[i].isolation = WITHDRAWN;
   running = without(running, bit(i));
-  armed = without(armed, hasKnownAll & bit(i));
+  armed = without(armed, hasKnownAll & (isProbed << i));
   printf("node%d has stopped the resource\n", i + 1)
 }
 

@@ -4,7 +4,7 @@ import { isHeld } from '../core/fencing/lease.js';
 import { isEnforced } from '../core/fencing/watchdog-control.js';
 import { slotLifeMs, withoutNetworkMs } from '../core/node/heartbeat-disk/exchange.js';
 import { isKeptByOption } from '../core/node/heartbeat-disk/grants.js';
-import { hasCurrentView, othersView, patience } from '../core/node/heartbeat-disk/isolation.js';
+import { hasCurrentView, isComplete, othersView, patience } from '../core/node/heartbeat-disk/isolation.js';
 import type { ClusterPart, LocalNode } from '../core/node/local-node.js';
 import type { Problem } from '../core/problem.js';
 import { problem } from '../core/problem.js';
@@ -19,8 +19,8 @@ import type { IsolationStatus } from './report.js';
 export function isolationOf(node: LocalNode, cluster: ClusterPart, nowMs: number): IsolationStatus | null {
   const { isolation, aside, watchdog, lease, times } = cluster;
   if (hasCurrentView(cluster)) return null;
-  // A restarted agent has stopped only what it knows, until the leader confirms that this is all.
-  if (isolation.phase === 'withdrawn' && !cluster.acting.hasKnownAll && isolation.others?.isHolder)
+  // An incomplete withdrawal counts only once the leader has accepted it.
+  if (isolation.phase === 'withdrawn' && !isComplete(cluster) && isolation.others?.isHolder)
     return { kind: 'stopping', ms: null };
   if (isolation.phase !== 'none') return { kind: isolation.phase, ms: null };
   if (othersView(cluster, nowMs) !== null && aside.state === 'in') {

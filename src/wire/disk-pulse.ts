@@ -9,7 +9,7 @@ import * as z from 'zod';
 import type { DiskPulse } from '../core/links/heartbeat-disk.js';
 import { diskHearing } from './disk-hearing.js';
 import { sign, signatureBytes } from './pulse.js';
-import { count, lineage, shortText } from './schema.js';
+import { count, lineage, shortText, sid } from './schema.js';
 
 export const slotBytes = 4_096;
 /** Block 0 of the disk is its header. So this is also the highest id of a node that has a slot. */
@@ -34,7 +34,14 @@ const slotSchema = z.object({
   leads: z
     .object({ epoch: count, memberIds: ids, targetIds: z.exactOptional(ids), holderIds: z.exactOptional(ids) })
     .nullable(),
-  withdrawn: z.object({ epoch: count, commitIndex: count, isArmed: z.exactOptional(z.literal(true)) }).nullable(),
+  withdrawn: z
+    .object({
+      epoch: count,
+      commitIndex: count,
+      isArmed: z.exactOptional(z.literal(true)),
+      unprobed: z.exactOptional(z.object({ sids: z.array(sid), commitIndex: count })),
+    })
+    .nullable(),
   isHandingOver: z.exactOptional(z.literal(true)),
   cannotRestart: z.exactOptional(z.literal(true)),
   ...lineage,

@@ -174,6 +174,12 @@ export const regressions: Readonly<Record<string, Regression>> = {
     code: ' || isAwaited),',
     replacement: '),',
   },
+  'slow-foreign-probe': {
+    title: "an isolated node hands over although its probe of another node's resource outlasts its lease",
+    file: 'src/core/node/heartbeat-disk/isolation.ts',
+    code: 'lrm.unknown.size > mostUnprobed',
+    replacement: 'lrm.unknown.size > 0',
+  },
   'flapping-cable': {
     title: 'nothing has to be committed while corosync forms a ring after each flap of a cable',
     file: 'src/sim/invariants/rules/decisions.ts',

@@ -61,8 +61,8 @@ export const resourceBugs: Readonly<Record<string, Bug>> = {
   'arrivals-forgotten': {
     flaw: 'The target of a move reports that it runs nothing while the resource is on its way there.',
     file: 'src/core/lrm/report.ts',
-    code: '(incoming.length > 0 && !areMovesOver) || present.size > 0',
-    replacement: 'present.size > 0',
+    code: '(incoming.length > 0 && !areMovesOver) || present.size > unprobed',
+    replacement: 'present.size > unprobed',
   },
   'error-never-left': {
     flaw: 'A resource stays in error until an operator disables it.',

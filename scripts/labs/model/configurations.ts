@@ -60,6 +60,7 @@ export const configurations: readonly Configuration[] = [
   holds('three-nodes', 3, 'NETWORK POWER RESTART LOST_STORE', progress),
   holds('hand-over', 3, flapping, progress),
   holds('hand-over-long', 4, `${flapping} RESTART`, safety),
+  holds('slow-probe', 3, `${flapping} SLOW_PROBE`, progress),
   holds('disk', 2, 'DISK NETWORK POWER RESTART LOST_STORE DISK_LOSS', progress),
   holds('held-back', 3, 'DISK NETWORK RESTART HELD_BACK', progress),
   holds('keep', 3, keeping, safety),

@@ -22,10 +22,10 @@ export interface DiskPulse extends Lineage {
    */
   readonly leads: LedView | null;
   /**
-   * The sender is outside the view with this epoch, runs nothing, and will start nothing before it is in a later one. It had
-   * committed the log up to this index. With `isArmed`, it still needs a lease, see node/heartbeat-disk/isolation.ts.
+   * The sender is outside the view with this epoch, runs nothing, and will start nothing before it is in a later one.
+   * With `isArmed`, it still needs a lease, see node/heartbeat-disk/isolation.ts.
    */
-  readonly withdrawn: { readonly epoch: number; readonly commitIndex: number; readonly isArmed?: true } | null;
+  readonly withdrawn: (Omit<Withdrawal, 'bootId'> & { readonly isArmed?: true }) | null;
   /** The sender is stopping its resources in order to withdraw, so migrations to it have to be cancelled. */
   readonly isHandingOver?: true;
   /** The sender has a resource that is down and that it will not start, so `isolated=keep` must not apply to it. */
@@ -98,6 +98,8 @@ export interface Isolation {
   } | null;
   /** The migrations to this node that its own log still has are known to have ended, and it has probed again since. */
   areMovesOver: boolean;
+  /** The resources that this node's withdrawal does not cover yet. */
+  unprobed: readonly string[];
   /** For each node outside the view, its newest report that it runs nothing. */
   readonly withdrawn: Map<number, Withdrawal>;
 }
@@ -106,7 +108,10 @@ export interface Isolation {
 export interface Withdrawal {
   readonly bootId: string;
   readonly epoch: number;
+  /** It covers the resources that were added up to this log index. */
   readonly commitIndex: number;
+  /** It also covers those up to this later index, except for these. Agents before protocol 4 ignore that. */
+  readonly unprobed?: { readonly sids: readonly string[]; readonly commitIndex: number };
 }
 
 export type IsolationPhase =
@@ -118,7 +123,7 @@ export type IsolationPhase =
   | 'withdrawn';
 
 export function newIsolation(): Isolation {
-  return { phase: 'none', others: null, areMovesOver: false, withdrawn: new Map() };
+  return { phase: 'none', others: null, areMovesOver: false, unprobed: [], withdrawn: new Map() };
 }
 
 /** An isolated node force-stops its resources this long before its lease expires. */

@@ -53,9 +53,10 @@ function mayBeLeftOver(lrm: Lrm, { record, lastKnown, checkedMs }: LocalResource
  * True if no managed resource runs here, none is being started or stopped, and none may arrive by a move. A routine
  * probe of a stopped resource does not count, or a node that has released its resources would retract that with each
  * one.
+ * @param unprobed how many resources in an unknown state the caller accounts for
  */
-export function allStopped({ operations, incoming, present }: Lrm, areMovesOver = false): boolean {
-  if ((incoming.length > 0 && !areMovesOver) || present.size > 0) return false;
+export function allStopped({ operations, incoming, present }: Lrm, areMovesOver = false, unprobed = 0): boolean {
+  if ((incoming.length > 0 && !areMovesOver) || present.size > unprobed) return false;
   for (const { operation } of operations.values()) if (operation !== 'monitor') return false;
   return true;
 }

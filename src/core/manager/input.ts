@@ -1,6 +1,7 @@
 /** What the manager decides from, and the queries that need nothing else. */
 
 import type { SilenceReport } from '../fencing/takeover.js';
+import type { Withdrawal } from '../links/heartbeat-disk.js';
 import { typeOf } from '../names.js';
 import type { CompiledRules } from '../placement/rules.js';
 import type { Heartbeat, NodeReport } from '../protocol/messages.js';
@@ -30,7 +31,7 @@ export interface ManagerInput {
   /** For each node outside the view, the time since each member's last grant to it. */
   readonly silences: ReadonlyMap<number, readonly SilenceReport[]>;
   /** The boots outside the view that have reported over the heartbeat disk that they run nothing. */
-  readonly withdrawn: ReadonlyMap<number, { readonly bootId: string; readonly commitIndex: number }>;
+  readonly withdrawn: ReadonlyMap<number, Withdrawal>;
   /** The last load report of each node. */
   readonly loads: ReadonlyMap<number, NodeReport>;
   /** The load of each resource, as last reported by its node. */

@@ -11,6 +11,7 @@
  */
 
 import { mayDeclareFenced, untilTakeoverMs } from '../fencing/takeover.js';
+import type { Withdrawal } from '../links/heartbeat-disk.js';
 import type { Heartbeat } from '../protocol/messages.js';
 import { isMentioned } from '../state/apply/nodes.js';
 import type { ClusterState, Command, NodeRecord } from '../state/cluster-state.js';
@@ -73,10 +74,13 @@ function knowsAllManaged({ commitIndex }: Heartbeat, { services }: ClusterState)
   return Object.values(services).every(({ state, addedIndex }) => state === 'ignored' || addedIndex <= commitIndex);
 }
 
-/** A resource that was added later and runs elsewhere was started with a proof of its own. */
-function coversAll(commitIndex: number, nodeId: number, { state }: ManagerInput): boolean {
-  const later = Object.values(state.services).filter(({ addedIndex }) => addedIndex > commitIndex);
-  return later.every((resource) => resource.state === 'ignored' || (resource.running && resource.nodeId !== nodeId));
+/** A resource that the node has not probed, and that runs elsewhere, was started with a proof of its own. */
+function coversAll(withdrawal: Withdrawal, nodeId: number, { state }: ManagerInput): boolean {
+  const { commitIndex, sids } = withdrawal.unprobed ?? { commitIndex: withdrawal.commitIndex, sids: [] };
+  const open = Object.values(state.services).filter(
+    ({ sid, addedIndex }) => addedIndex > commitIndex || sids.includes(sid),
+  );
+  return open.every((resource) => resource.state === 'ignored' || (resource.running && resource.nodeId !== nodeId));
 }
 
 /** True if the node no longer runs anything without its watchdog, and knows that the cluster is armed. */
@@ -137,7 +141,7 @@ function absentNode(node: NodeRecord, isHolder: boolean, input: ManagerInput): C
   if (node.state === 'online') return { type: 'node-state', nodeId, state: 'unknown' };
   if (!isHolder) return withoutResources(node, input);
   const withdrawal = input.withdrawn.get(nodeId);
-  if (withdrawal?.bootId === bootId && coversAll(withdrawal.commitIndex, nodeId, input)) {
+  if (withdrawal?.bootId === bootId && coversAll(withdrawal, nodeId, input)) {
     return { type: 'node-released', nodeId, bootId };
   }
   const mayBePowerFenced = node.power === undefined && powerFencingLimitMs(node, input) !== null;

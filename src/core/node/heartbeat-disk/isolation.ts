@@ -7,8 +7,9 @@
  * node starts nothing before it has caught up in a later view, because only then does it know what was committed in the
  * earlier one.
  *
- * An agent that was restarted outside a view may not know everything that its predecessor started. Only the leader can
- * check that, so the watchdog stays armed, and the others renew the lease once their log has nothing on this node
+ * A withdrawal may be incomplete. An agent that was restarted outside a view may not know everything that its predecessor
+ * started, and a probe of another node's resource may take longer than the lease. Only the leader can check whether that
+ * matters, so the watchdog stays armed, and the others renew the lease once their log has nothing on this node
  * (grants.ts).
  */
 
@@ -23,13 +24,13 @@ import {
 } from '../../links/heartbeat-disk.js';
 import { type BadLink, badLinks } from '../../links/links.js';
 import { hasCaughtUp } from '../../log/replica.js';
-import { probeAll } from '../../lrm/lrm.js';
+import { mayBeHere, probeAll } from '../../lrm/lrm.js';
 import { allStopped, isSomethingRunning } from '../../lrm/report.js';
 import { notice } from '../../protocol/effects.js';
-import type { ClusterPart, LocalNode, Turn } from '../local-node.js';
+import { type ClusterPart, isLrmBroken, type LocalNode, type Turn } from '../local-node.js';
 import { isInView } from '../members.js';
 import { linkReports } from '../pulses.js';
-import { hasProbed, runsNothing } from '../shutdown/shutdown.js';
+import { runsNothing } from '../shutdown/shutdown.js';
 
 const transitions: Readonly<Record<IsolationPhase, readonly IsolationPhase[]>> = {
   none: ['stopping'],
@@ -40,6 +41,9 @@ const transitions: Readonly<Record<IsolationPhase, readonly IsolationPhase[]>> =
 
 /** The leader's announcement of its view counts for this long. A slow disk may need a few seconds. */
 const gossipLifeMs = 10_000;
+
+/** A withdrawal lists at most this many pending probes, so that it fits into a slot. */
+const mostUnprobed = 8;
 
 function enter(isolation: Isolation, phase: IsolationPhase): void {
   if (transitions[isolation.phase].includes(phase)) isolation.phase = phase;
@@ -85,6 +89,7 @@ export function considerIsolation({ node, cluster, nowMs, effects }: Turn): void
     enter(isolation, 'none');
     isolation.others = null;
     isolation.areMovesOver = false;
+    isolation.unprobed = [];
     return;
   }
   if (isolation.phase === 'none') {
@@ -104,21 +109,32 @@ export function considerIsolation({ node, cluster, nowMs, effects }: Turn): void
     }
     if (!hasStoppedAll(node, cluster)) return;
     enter(isolation, 'withdrawn');
-    const text = cluster.acting.hasKnownAll
+    isolation.unprobed = [...lrm.unknown];
+    const text = isComplete(cluster)
       ? 'this node has released its resources, so they can start elsewhere and it need not be reset'
       : 'all resources known to this agent have stopped: this node will self-fence unless the leader confirms that there are no others';
     notice(effects, 'node', 'info', text);
   } else if (isSomethingRunning(lrm)) enter(isolation, 'stopping');
+  isolation.unprobed = isolation.unprobed.filter((sid) => lrm.unknown.has(sid));
   // It may have been armed again meanwhile.
-  if (isolation.phase === 'withdrawn' && isEnforced(watchdog) && cluster.acting.hasKnownAll)
+  if (isolation.phase === 'withdrawn' && isEnforced(watchdog) && isComplete(cluster))
     releaseWatchdog(watchdog, effects);
 }
 
-/** True if none of the resources in this node's log runs here, and none may arrive. */
+/** True if this node's withdrawal covers every resource, so that it needs neither a lease nor its watchdog. */
+export function isComplete({ acting, isolation }: ClusterPart): boolean {
+  return acting.hasKnownAll && isolation.unprobed.length === 0;
+}
+
+/** True if none of the resources in this node's log runs here, and none may arrive. A few others may be unprobed. */
 function hasStoppedAll(node: LocalNode, cluster: ClusterPart): boolean {
   const { lrm, acting, isolation } = cluster;
   if (!(acting.hasKnownAll || isolation.areMovesOver)) return false;
-  return hasProbed(node, cluster) && allStopped(lrm, isolation.areMovesOver);
+  if (isLrmBroken(node) || lrm.index < node.log.record.commitIndex) return false;
+  if (lrm.unknown.size > mostUnprobed) return false;
+  const { services } = node.log.committed;
+  const isForeign = (sid: string): boolean => services[sid] !== undefined && !mayBeHere(lrm, services[sid]);
+  return [...lrm.unknown].every(isForeign) && allStopped(lrm, isolation.areMovesOver, lrm.unknown.size);
 }
 
 /**
@@ -186,13 +202,17 @@ export function forcedStopMs(cluster: ClusterPart): number | null {
 }
 
 /** Returns what this node reports about itself on the disk. */
-export function withdrawal(node: LocalNode, { isolation, acting }: ClusterPart): DiskPulse['withdrawn'] {
-  const { phase, others } = isolation;
+export function withdrawal(node: LocalNode, cluster: ClusterPart): DiskPulse['withdrawn'] {
+  const { phase, others, unprobed } = cluster.isolation;
   if (phase !== 'withdrawn' || others === null) return null;
+  const { record, committed } = node.log;
+  const { commitIndex } = record;
+  const probedIndices = unprobed.map((sid) => (committed.services[sid]?.addedIndex ?? 1) - 1);
   return {
     epoch: others.epoch,
-    commitIndex: node.log.record.commitIndex,
-    ...(!acting.hasKnownAll && { isArmed: true }),
+    commitIndex: Math.min(commitIndex, ...probedIndices),
+    ...(!isComplete(cluster) && { isArmed: true }),
+    ...(unprobed.length > 0 && { unprobed: { sids: unprobed, commitIndex } }),
   };
 }
 
