@@ -378,6 +378,7 @@ export class GuestLab extends Agents {
     }
     write(`${units}/systemd-nspawn@.service.d/holdfast.conf`, packaged('start-guard.conf'));
     write(`${units}/corosync.service.d/holdfast.conf`, packaged('corosync-restart.conf'));
+    write('/etc/needrestart/conf.d/holdfast.conf', packaged('needrestart.conf'));
     write(`${units}/holdfast-deps.target`, packaged('holdfast-deps.target'));
     const wanted = ['holdfast.service', 'holdfast-disk.socket', ...helpers.map((name) => `${name}.socket`)];
     write(`${units}/multi-user.target.d/lab.conf`, `[Unit]\nWants=${wanted.join(' ')}\n`);

@@ -29,13 +29,14 @@ const killedMs = 2_000;
 /**
  * Runs a program, with two files. The first holds its environment, which may contain passwords, and is emptied once the
  * program has started. The second receives its exit status, so the result is known even if `systemd-run` loses its
- * connection. It is overwritten in place, which also works on a full file system.
+ * connection. It is overwritten in place, which also works on a full file system. A restart of the service, as by
+ * needrestart, finds no environment and succeeds without running anything.
  */
-const script = '[ -s "$0" ] && : >"$0" && { "$@"; echo $? 1<>"$0.end"; }';
+const script = '[ -s "$0" ] || exit 0; : >"$0" && { "$@"; echo $? 1<>"$0.end"; }';
 /** A placeholder for the exit status. */
 const noStatus = '\n';
 
-type Services = Pick<Systemd, 'find' | 'waitFor' | 'kill' | 'processes'>;
+type Services = Pick<Systemd, 'find' | 'waitFor' | 'kill' | 'processes' | 'property'>;
 
 export class TransientServices {
   readonly #systemd: Services;
@@ -124,9 +125,12 @@ export class TransientServices {
   async settle(name: string): Promise<string[]> {
     const survivors: GroupMember[] = [];
     for (const unit of await this.#systemd.find(`holdfast:${name}:*`, ['activating', 'deactivating', 'failed'])) {
-      const { active } = await this.#systemd.waitFor(unit, isOver, Number.POSITIVE_INFINITY);
+      const state = await this.#systemd.waitFor(unit, isOver, Number.POSITIVE_INFINITY);
       // A service that has not failed may have left daemons of the resource, which must keep running.
-      if (active === 'failed') survivors.push(...(await this.#end(unit, this.#killGraceMs)));
+      if (state.active !== 'failed') continue;
+      // So may one of an older release whose restart has failed for lack of its environment file.
+      if ((await this.#systemd.property(state, 'Service', 'Result')) === 'resources') continue;
+      survivors.push(...(await this.#end(unit, this.#killGraceMs)));
     }
     return survivors.map(({ text }) => text);
   }
@@ -152,7 +156,7 @@ function optionsFor(unit: string, record: string, request: ProcessRequest, isQui
   const properties = [
     // Once the node is shutting down, systemd starts no more ordinary services, not even one that stops a resource.
     'DefaultDependencies=no',
-    `EnvironmentFile=${record}`,
+    `EnvironmentFile=-${record}`,
     `KillMode=${endsGroup === true ? 'control-group' : 'process'}`,
     `TimeoutStartSec=${Math.ceil((timeoutMs + lateMs) / 1_000)}`,
     ...(isQuiet ? ['LogLevelMax=notice'] : []),

@@ -10,7 +10,7 @@ import { needsRoot } from '../../../fixtures/needs-root.js';
 /** Prepares what systemd does. The last line starts the program. */
 const systemdRun = `#!/bin/bash
 while [ "$1" != -- ]; do
-  case $1 in --property=EnvironmentFile=*) environment=\${1#*=*=} ;; esac
+  case $1 in --property=EnvironmentFile=*) environment=\${1#*=*=-} ;; esac
   shift
 done
 shift
@@ -31,7 +31,7 @@ interface Stage {
 function stage(
   t: Test,
   ending: string,
-  state: { active: string; left: string[] } = { active: 'inactive', left: [] },
+  state: { active: string; left: string[]; result?: string } = { active: 'inactive', left: [] },
 ): Stage {
   const directory = mkdtempSync(join(tmpdir(), 'holdfast-services-'));
   const { PATH } = process.env;
@@ -58,6 +58,7 @@ function stage(
       if (signal === 'SIGKILL') state.left = state.left.slice(0, -1);
     },
     processes: async () => state.left,
+    property: async () => state.result,
   };
   return { directory, asked, services: new TransientServices(systemd, join(directory, 'run'), 20) };
 }
@@ -142,5 +143,8 @@ t.test(
     state.left = ['4 (the daemon of the resource)'];
     t.same(await services.settle('ocf:a'), []);
     t.same(state.left.length, 1, 'a daemon that was started successfully keeps running');
+    Object.assign(state, { active: 'failed', result: 'resources' });
+    await services.settle('ocf:a');
+    t.same(state.left.length, 1, 'also after a failed restart of its service');
   },
 );
