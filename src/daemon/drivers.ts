@@ -54,7 +54,7 @@ export function createDrivers(
 ): ReadonlyMap<string, ResourceDriver> {
   const warn = (text: string) => log.warn({}, text);
   const guestDrivers = proxmox?.drivers ?? [
-    new ContainerDriver(systemd, bus),
+    new ContainerDriver(systemd, bus, { notesDirectory: operationsDirectory }),
     new VmDriver(new Libvirt(bus, { hasMigrated: (uuid) => guard.hasMigrated(uuid) }), {
       migrateUri: () => migrateUriOf(migrateUri, options()),
       run,
@@ -67,7 +67,7 @@ export function createDrivers(
   ];
   const drivers = [
     new OcfDriver({ ocfRoot, ...(services && { operations: services }), onLeftover: warn }),
-    new UnitDriver(systemd),
+    new UnitDriver(systemd, { notesDirectory: operationsDirectory }),
     ...guestDrivers,
   ].map((driver): ResourceDriver => (proxmox === null ? driver : Object.assign(driver, { defaults: proxmoxDefaults })));
   return new Map(drivers.map((driver) => [driver.type, withProbes(driver, run, undefined, warn)]));

@@ -185,6 +185,14 @@ export const runsTwice: Finding = {
   prevents: false,
 };
 
+/** Reaches the agent inside a VM. */
+export interface GuestAgent {
+  /** Returns why it cannot be reached according to the definition, with a remedy; null if it can. */
+  obstacleOf(definition: ResourceDefinition): string | null;
+  /** Resolves with the reason for a failure; null on success. Rejects if the result says nothing about the guest. */
+  ping(definition: ResourceDefinition, timeoutMs: number): Promise<string | null>;
+}
+
 /** Tracks a migration, and can cancel it. */
 export interface MoveWatch {
   /** Cancels the migration, even one that has not begun. The resource then stays, unless it has already left. */
@@ -250,6 +258,12 @@ export interface ResourceDriver {
   agentNamed?(name: string): Promise<string>;
   /** Checks the definition, for instance against the metadata of its resource agent. Rejects with a HoldfastError. */
   validate(definition: ResourceDefinition): Promise<void>;
+  /** Names what the resource runs, such as its unit. Must not block. Absent if the type cannot say. */
+  workloadOf?(definition: ResourceDefinition): string;
+  /** Returns the workloads that it would start and stop, under all their names. No other resource may have one of them. */
+  overlapsOf?(definition: ResourceDefinition): Promise<readonly string[]>;
+  /** Absent unless the type supports the health probe `guest-agent`. */
+  readonly guestAgent?: GuestAgent;
   /** Checks a definition that an operator has written to replace a working one. Rejects with a HoldfastError. */
   validateReplacement?(before: string, after: string): Promise<void>;
   /**

@@ -4,7 +4,14 @@
  */
 
 import type { ClusterState, Command } from './cluster-state.js';
-import { clusterOptions, isDefault, resourceSettings, type Setting } from './settings.js';
+import {
+  clusterOptions,
+  guestAgentProbe,
+  isDefault,
+  type ResourceSettings,
+  resourceSettings,
+  type Setting,
+} from './settings.js';
 
 /** The version that introduced each command. */
 const commandsSince: Readonly<Record<Command['type'], number>> = {
@@ -128,6 +135,7 @@ function needsOfFields(command: Command): Need[] {
     case 'resource-add':
       return [
         ...needsOfSettings(command),
+        ...needsOfValues(command),
         ...(command.diskLocations === undefined ? [] : [diskLocationsNeed]),
         ...(command.tpm === undefined ? [] : [tpmNeed]),
         ...(command.mayBeRunning ? [{ version: ownershipSince, feature: 'adopting the guests of Proxmox VE' }] : []),
@@ -137,6 +145,7 @@ function needsOfFields(command: Command): Need[] {
         .filter(([name]) => Object.hasOwn(command.changes, name))
         .map(([, { since, flag }]): Need => ({ version: since, feature: `--${flag}` }))
         .concat(
+          needsOfValues(command.changes),
           command.edit === undefined ? [] : { version: ownershipSince, feature: 'tracking edits of definitions' },
         );
     case 'options-set':
@@ -180,6 +189,10 @@ function needsOfFields(command: Command): Need[] {
     default:
       return [];
   }
+}
+
+function needsOfValues({ probe }: Partial<ResourceSettings>): Need[] {
+  return probe === guestAgentProbe ? [{ version: 4, feature: `the probe ${probe}` }] : [];
 }
 
 function needsOfSettings(command: Command & { type: 'resource-add' }): Need[] {

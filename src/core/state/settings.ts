@@ -175,7 +175,7 @@ export const resourceSettings = {
     type: 'probe',
     default: '',
     flag: 'probe',
-    help: 'health probe: an address that must answer, or a command that must succeed',
+    help: 'health probe: an address or a guest agent that must answer, or a command that must succeed',
     since: 1,
   },
   probeIntervalS: {
@@ -508,7 +508,7 @@ export function allowedValues(row: Setting): string {
     case 'choice':
       return `one of ${row.words.join(', ')}`;
     case 'probe':
-      return 'tcp:IP:PORT, http://IP:PORT/PATH, https://IP:PORT/PATH or "command:/PATH/TO/PROGRAM ARGUMENTS", with an IP address and not a name';
+      return 'tcp:IP:PORT, http://IP:PORT/PATH, https://IP:PORT/PATH, guest-agent or "command:/PATH/TO/PROGRAM ARGUMENTS", with an IP address and not a name';
     case 'text':
       return row.syntax?.rule ?? 'text';
     default:
@@ -556,7 +556,10 @@ export function splitList(text: string): string[] {
 export type Probe =
   | { readonly type: 'tcp'; readonly address: string; readonly port: number }
   | { readonly type: 'http'; readonly url: string }
+  | { readonly type: 'guest-agent' }
   | { readonly type: 'command'; readonly file: string; readonly args: readonly string[] };
+
+export const guestAgentProbe = 'guest-agent';
 
 /** Marks a probe in a message, so that api/revealed.ts can replace its public form. The log has messages with this mark. */
 export const probeLabel = 'its probe ';
@@ -577,6 +580,7 @@ export function publicProbe(text: string): string {
  * because every user may read the settings.
  */
 export function parseProbe(text: string): Probe | null {
+  if (text === guestAgentProbe) return { type: text };
   if (text.startsWith('command:')) {
     const [file = '', ...args] = text.slice('command:'.length).trim().split(/\s+/);
     return /^\/.*[^/]$/.test(file) ? { type: 'command', file, args } : null;

@@ -18,7 +18,7 @@ import {
   publicProbe,
   settingDefaults,
 } from '../../core/state/settings.js';
-import type { OperationResult, ResourceDefinition, ResourceDriver } from '../../ports/resource-driver.js';
+import type { GuestAgent, OperationResult, ResourceDefinition, ResourceDriver } from '../../ports/resource-driver.js';
 import { Attempts, failure, httpStatus, NotBegun } from '../os/attempts.js';
 import type { CommandRunner } from '../os/process.js';
 
@@ -33,12 +33,15 @@ export function withProbes(
   now = () => performance.now(),
   warn: (text: string) => void = () => undefined,
 ): ResourceDriver {
-  const probes = new Probes(new Attempts(run), now, warn);
+  const probes = new Probes(new Attempts(run), driver.guestAgent, now, warn);
   const { migrate } = driver;
   const changed: Partial<ResourceDriver> = {
     check: async (definition) => {
       const found = (await driver.check?.(definition)) ?? [];
       const probe = parseProbe(definition.probe ?? '');
+      const obstacle = probe?.type === 'guest-agent' ? driver.guestAgent?.obstacleOf(definition) : null;
+      if (obstacle)
+        return [...found, { text: `its probe cannot reach a guest agent, because ${obstacle}`, prevents: false }];
       if (probe?.type !== 'command') return found;
       const isMissing = await access(probe.file, constants.X_OK).then(
         () => false,
@@ -125,10 +128,12 @@ class Probes {
   /** Resources with a probe in flight. */
   readonly #inFlight = new Set<string>();
   readonly #attempts: Attempts;
+  readonly #guestAgent: GuestAgent | undefined;
   readonly #warn: (text: string) => void;
 
-  constructor(attempts: Attempts, now: () => number, warn: (text: string) => void) {
+  constructor(attempts: Attempts, guestAgent: GuestAgent | undefined, now: () => number, warn: (text: string) => void) {
     this.#attempts = attempts;
+    this.#guestAgent = guestAgent;
     this.#now = now;
     this.#warn = warn;
   }
@@ -191,10 +196,7 @@ class Probes {
     const { begunMs } = health;
     this.#inFlight.add(sid);
     health.begunMs = this.#now();
-    const work =
-      probe.type === 'command'
-        ? this.#attempts.run(`probe:${sid}`, { ...probe, environment: {}, timeoutMs, endsGroup: true })
-        : reach(probe, timeoutMs);
+    const work = this.#launch(probe, definition, timeoutMs);
     const failure = await work.catch((error: Error) => (error instanceof NotBegun ? error : error.message));
     this.#inFlight.delete(sid);
     if (failure instanceof NotBegun) {
@@ -217,10 +219,20 @@ class Probes {
       health.reason = failure;
     }
   }
+
+  async #launch(probe: Probe, definition: ResourceDefinition, timeoutMs: number): Promise<string | null> {
+    if (probe.type === 'command')
+      return this.#attempts.run(`probe:${definition.sid}`, { ...probe, environment: {}, timeoutMs, endsGroup: true });
+    if (probe.type !== 'guest-agent') return reach(probe, timeoutMs);
+    if (this.#guestAgent === undefined) throw new NotBegun('its type has no guest agent');
+    return this.#guestAgent.ping(definition, timeoutMs).catch(({ message }: Error) => {
+      throw new NotBegun(message);
+    });
+  }
 }
 
 /** Connects to an address, or requests a page. Resolves with the reason for a failure; null on success. */
-async function reach(probe: Exclude<Probe, { type: 'command' }>, timeoutMs: number): Promise<string | null> {
+async function reach(probe: Probe & { type: 'tcp' | 'http' }, timeoutMs: number): Promise<string | null> {
   if (probe.type === 'http') {
     // A certificate names a host, and this is an address. The probe sends no secrets, and trusts no content.
     const status = await httpStatus(probe.url, { rejectUnauthorized: false }, timeoutMs);

@@ -12,7 +12,7 @@ function broken(detail: string): DriverOutcome {
 export function classifyStatus({ state, reason }: DomainStatus): DriverOutcome {
   switch (state) {
     case 'paused':
-      return pauses.get(reason) ?? { ...paused, detail: "it was paused manually: run 'virsh resume' to resume it" };
+      return pauses.get(reason) ?? { ...paused, detail: 'it is paused, and no user or job has paused it' };
     case 'suspended':
       return { ...paused, detail: 'it is suspended' };
     case 'off':
@@ -26,6 +26,18 @@ export function classifyStatus({ state, reason }: DomainStatus): DriverOutcome {
   }
 }
 
+/**
+ * Describes a VM that does not execute, and that nobody is going to resume; null for any other. `isHung`: its guest has
+ * hung, so resuming it would not help. QEMU gives no reason for an internal error of KVM.
+ */
+export function stallOf({ state, reason }: DomainStatus): { readonly detail: string; readonly isHung: boolean } | null {
+  if (state === 'suspended') return { detail: 'it is suspended, and cannot be woken', isHung: false };
+  if (state !== 'paused' || pauses.has(reason)) return null;
+  if (reason === pausedBy.watchdog)
+    return { detail: 'its guest has hung, and its watchdog has paused it', isHung: true };
+  return { detail: 'QEMU has paused it, and cannot resume it', isHung: false };
+}
+
 /** Describes how a VM has vanished. @param status null if libvirt no longer knows the VM */
 export function vanished(status: DomainStatus | null): DriverOutcome {
   const how = status === null ? 'it is no longer defined here' : 'it is off, and libvirt does not know why';
@@ -37,8 +49,17 @@ const paused: DriverOutcome = { ...running, paused: 'other' };
 export const isMoving = unclear('it is being live-migrated');
 const diskFault = 'it is paused because one of its disks is full or cannot be written: free up space there';
 
-/** A VM that is paused for any other reason counts as running: whoever paused it will resume it. */
+const pausedByJob: DriverOutcome = { ...paused, detail: 'it is paused for a job of libvirt, such as a snapshot' };
+const pausedByUser: DriverOutcome = { ...paused, detail: "it was paused manually: run 'virsh resume' to resume it" };
+
+/** The pauses that have a known end. For all others, see `stallOf`. */
 const pauses: ReadonlyMap<number, DriverOutcome> = new Map([
+  [pausedBy.user, pausedByUser],
+  [pausedBy.revert, pausedByUser],
+  [pausedBy.save, pausedByJob],
+  [pausedBy.dump, pausedByJob],
+  [pausedBy.snapshot, pausedByJob],
+  [pausedBy.shutdown, { ...paused, detail: 'it is shutting down' }],
   [pausedBy.diskError, { ...running, paused: 'storage', detail: diskFault }],
   [pausedBy.migration, isMoving],
   [pausedBy.postCopy, isMoving],

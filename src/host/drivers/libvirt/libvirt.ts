@@ -18,7 +18,13 @@ export type DomainState = (typeof states)[number];
 export const pausedBy = {
   user: 1,
   migration: 2,
+  save: 3,
+  dump: 4,
   diskError: 5,
+  watchdog: 6,
+  revert: 7,
+  shutdown: 8,
+  snapshot: 9,
   crash: 10,
   start: 11,
   postCopy: 12,
@@ -122,10 +128,7 @@ export class Libvirt {
 
   /** Returns the path of a VM, or null if the local libvirt does not know it. */
   async findByUuid(uuid: string): Promise<string | null> {
-    return this.#find('DomainLookupByUUID', uuid, async () => {
-      const [paths] = await this.#ask(this.#connectMethod('ListDomains', 'u', 0));
-      return (paths as string[]).some((path) => isPathOf(path, uuid));
-    });
+    return this.#find('DomainLookupByUUID', uuid, async () => (await this.list()).some((path) => isPathOf(path, uuid)));
   }
 
   async findByName(name: string): Promise<string | null> {
@@ -209,6 +212,11 @@ export class Libvirt {
     return (await this.#jobOf(path)).operation === migrationOut;
   }
 
+  /** Returns true during any job on the whole VM, such as a dump or a snapshot. */
+  async hasJob(path: string): Promise<boolean> {
+    return (await this.#jobOf(path)).operation !== undefined;
+  }
+
   /** Returns the progress of an outgoing migration, or null if libvirt does not know it yet. */
   async progressOf(path: string): Promise<MoveProgress | null> {
     const { memory_total: totalBytes, memory_remaining: leftBytes } = await this.#jobOf(path);
@@ -286,6 +294,21 @@ export class Libvirt {
 
   async resume(path: string): Promise<void> {
     await this.#call(domainMethod(path, 'Resume'));
+  }
+
+  /** Wakes a guest that has suspended to RAM. */
+  async wake(path: string): Promise<void> {
+    await this.#call(domainMethod(path, 'PMWakeup', 'u', 0));
+  }
+
+  /** Returns the XML with which a VM runs, without its passwords. */
+  async liveXmlOf(path: string): Promise<string> {
+    return String((await this.#ask(domainMethod(path, 'GetXMLDesc', 'u', 0)))[0]);
+  }
+
+  /** Returns the paths of all VMs that the local libvirt knows. */
+  async list(): Promise<string[]> {
+    return (await this.#ask(this.#connectMethod('ListDomains', 'u', 0)))[0] as string[];
   }
 
   /** Kills the VM at once, as if its power had failed. */

@@ -18,6 +18,7 @@ import type {
   Finding,
   Flaw,
   FoundResource,
+  GuestAgent,
   HealthNeeds,
   MoveWatch,
   OperationResult,
@@ -45,7 +46,8 @@ import { UefiVariables } from './definitions/uefi-variables.js';
 import { policyFlawOf, withPolicy } from './disks/error-policy.js';
 import { VmDisks } from './disks/vm-disks.js';
 import { type Domain, readDomain } from './domain.js';
-import { classifyStatus, isMoving, orderlyEnds, vanished } from './domain-states.js';
+import { classifyStatus, isMoving, orderlyEnds, stallOf, vanished } from './domain-states.js';
+import { hasGuestAgentChannel, noChannel, pingGuestAgent } from './guest-agent.js';
 import { healthNeedsOf } from './health.js';
 import {
   type DomainStatus,
@@ -126,6 +128,10 @@ export class VmDriver implements ResourceDriver {
   readonly type = 'vm';
   readonly definitions: Ownership;
   readonly definitionFormat = definitionFormat;
+  readonly guestAgent: GuestAgent = {
+    obstacleOf: ({ definition }) => (hasGuestAgentChannel(definition) ? null : noChannel),
+    ping: (resource, timeoutMs) => this.#pingGuest(resource, timeoutMs),
+  };
   readonly #libvirt: Libvirt;
   readonly #migrateUri: () => string;
   readonly #times: VmTimes;
@@ -409,7 +415,7 @@ export class VmDriver implements ResourceDriver {
   }
 
   async #monitor(given: Vm, path: string, asked: Libvirt): Promise<DriverOutcome> {
-    const { sid, isHere, isElsewhere, isCalledBack, isToResume } = given.resource;
+    const { sid, isHere, isAssigned, isElsewhere, isCalledBack, isToResume } = given.resource;
     // This check comes first: memory that was saved before the VM last ran is older than its disks.
     const isStale = !this.#uefi.hasSeenRunning(sid) && (await asked.hasSavedState(path));
     const { status, result } = await this.#stateOf(path, asked);
@@ -424,6 +430,8 @@ export class VmDriver implements ResourceDriver {
     if (result === isMoving && isHere && status.state === 'running') return running;
     // A possible duplicate is only observed. If it were resumed, it would write to the shared disk.
     if (result.outcome !== 'running' || isElsewhere) return result;
+    const revived = isHere || isAssigned ? await this.#revive(sid, path, status) : null;
+    if (revived !== null) return revived;
     if (isStale && status.state === 'running') await this.#libvirt.removeSavedState(path).catch(unlessRefused);
     const isArrival = isToResume === true && status.state === 'paused' && status.reason === pausedBy.user;
     if (status.state === 'paused') {
@@ -438,6 +446,37 @@ export class VmDriver implements ResourceDriver {
       ...(isArrival ? running : result),
       ...changeOf(vm.cluster, { xml, variables: await this.#uefi.whileRunning(vm) }),
     };
+  }
+
+  /** Tries to make a stalled VM execute again. Returns null if it has not stalled. */
+  async #revive(sid: string, path: string, status: DomainStatus): Promise<DriverOutcome | null> {
+    const stall = stallOf(status);
+    // With the action `dump`, libvirt resumes the VM once its watchdog's dump is written.
+    if (stall === null || (await this.#libvirt.hasJob(path))) return null;
+    if (!stall.isHung) await this.#unpause(path, status);
+    const after = await this.#libvirt.statusOf(path);
+    // A refusal may also mean that libvirt was busy, so the next monitor decides about any other state.
+    if (after.state === status.state && after.reason === status.reason)
+      return { outcome: 'failed', detail: stall.detail };
+    if (after.state !== 'running') return unclear('its state is changing');
+    if (!stall.isHung) this.#warn(`${sid} was ${status.state} although it should run, and has been resumed`);
+    return running;
+  }
+
+  async #unpause(path: string, { state }: DomainStatus): Promise<void> {
+    if (state === 'paused') await this.#libvirt.resume(path).catch(unlessRefused);
+    if (state === 'suspended') await this.#libvirt.wake(path).catch(unlessRefused);
+  }
+
+  /** libvirt reports every failure alike, so one counts only while libvirt answers and the VM executes with its channel. */
+  async #pingGuest(resource: ResourceDefinition, timeoutMs: number): Promise<string | null> {
+    const { uuid } = this.definitions.parse(resource).domain;
+    const failure = await pingGuestAgent(this.#runVirsh, uuid, timeoutMs);
+    if (failure === null) return null;
+    const path = await this.#libvirt.findByUuid(uuid);
+    if (path === null || (await this.#libvirt.statusOf(path)).state !== 'running') throw new Error(failure);
+    if (!hasGuestAgentChannel(await this.#libvirt.liveXmlOf(path))) throw new Error(noChannel);
+    return failure;
   }
 
   /** The result of a monitor or a stop does not depend on the definition. The agent's own sync reports a failure. */
@@ -568,10 +607,10 @@ export class VmDriver implements ResourceDriver {
       await this.#queuedStarts.remove(vm.domain.uuid);
       this.#uefi.noteRunning(vm.resource.sid);
       const nowMs = performance.now();
-      if (nowMs >= killFromMs || state === 'crashed') return this.#powerOff(vm, path);
+      if (nowMs >= killFromMs || state === 'crashed' || stallOf(status)?.isHung) return this.#powerOff(vm, path);
       if (nowMs - pressedMs >= this.#times.pressAgainMs) {
         pressedMs = nowMs;
-        if (state === 'paused') await this.#libvirt.resume(path).catch(unlessRefused);
+        await this.#unpause(path, status);
         await this.#libvirt.pressPowerButton(path).catch(unlessRefused);
       }
       await sleep(Math.min(this.#times.pollMs, killFromMs - nowMs));

@@ -101,6 +101,17 @@ export class OcfDriver implements ResourceDriver {
     checkParameters(definition, metaData);
   }
 
+  workloadOf({ agent, parameters }: ResourceDefinition): string {
+    return JSON.stringify([agent, Object.entries(parameters).sort()]);
+  }
+
+  /** Many agents tell their instances apart by the resource's name, so equal parameters alone prove nothing. */
+  async overlapsOf(definition: ResourceDefinition): Promise<readonly string[]> {
+    const { parameters } = await this.metaData(checkDefinition(definition));
+    const isIdentified = Object.keys(definition.parameters).some((name) => parameters.get(name)?.isUnique);
+    return isIdentified ? [this.workloadOf(definition)] : [];
+  }
+
   agentNamed(name: string): Promise<string> {
     return findFullName(this.#directories.ocfRoot, name);
   }

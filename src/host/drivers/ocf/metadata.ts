@@ -18,6 +18,8 @@ export interface AgentParameter {
   /** The long description, in one line. */
   readonly description: string;
   readonly required: boolean;
+  /** Its value identifies what the resource runs. Absent if not. */
+  readonly isUnique?: true;
   /** `string`, `integer`, `boolean`, or any other text. */
   readonly type: string;
   readonly default: string | undefined;
@@ -109,10 +111,12 @@ function attribute(element: XmlElement, name: string): string {
 
 function parseParameter(element: XmlElement): AgentParameter {
   const content = element.children.find((child) => child.name === 'content')?.attributes;
+  const isSet = (name: string): boolean => ['1', 'true', 'yes'].includes(element.attributes.get(name) ?? '0');
   return {
     summary: summaryOf(element),
     description: textOf(element, 'longdesc'),
-    required: ['1', 'true', 'yes'].includes(element.attributes.get('required') ?? '0'),
+    required: isSet('required'),
+    ...((isSet('unique') || element.attributes.has('unique-group')) && { isUnique: true }),
     type: content?.get('type') ?? 'string',
     default: content?.get('default'),
   };

@@ -44,13 +44,21 @@ export async function findBootStart(systemd: Systemd, unit: string): Promise<Boo
   for (const starter of file.others) {
     if (!(await startsAtBoot(systemd, starter, target))) continue;
     const reason = `${starter} needs it`;
-    if (file.fileState === 'generated') return { reason, remedy: "add the option 'noauto' to its line in /etc/fstab" };
+    if (file.fileState === 'generated') return { reason, remedy: await remedyIfGenerated(systemd, unit) };
     return {
       reason,
       remedy: `remove ${unit} from the dependencies of ${starter}, or its link from ${starter}.wants`,
     };
   }
   return null;
+}
+
+/** A generated unit cannot be disabled, so its source has to change. */
+async function remedyIfGenerated(systemd: Systemd, unit: string): Promise<string> {
+  const source = String(await systemd.property(await systemd.stateOf(unit), 'Unit', 'SourcePath'));
+  if (source.startsWith('/etc/init.d/')) return `run 'systemctl disable ${unit}'`;
+  if (unit.endsWith('.mount')) return "add the option 'noauto' to its line in /etc/fstab";
+  return `remove the section [Install] from ${source || 'its source file'}, and run 'systemctl daemon-reload'`;
 }
 
 /** Follows the dependencies up to a unit that is enabled, or to the target that is started at boot. */

@@ -2,7 +2,8 @@
  * Starts, stops and monitors systemd units.
  *
  * systemd itself aborts a start or a stop that exceeds the unit's timeout. Only the state of a unit counts here: a
- * signal from systemd merely triggers a check. A `failed` unit has stopped if it has no processes left.
+ * signal from systemd merely triggers a check. A `failed` unit has stopped if it has no processes left, and its stop
+ * command has not failed (workload.ts).
  */
 
 import { existsSync } from 'node:fs';
@@ -22,9 +23,11 @@ import {
 } from '../../../ports/resource-driver.js';
 import { DBusError } from '../dbus/messages.js';
 import { carryOut, forcedOff, nameOf, running, stopped, unable, unclear } from '../outcomes.js';
+import { sinceBootMs, TimeNotes } from '../time-notes.js';
 import { findBootStart } from './boot-start.js';
 import { controlGroupUsage } from './control-group.js';
 import { isSilence, type Systemd, type UnitState } from './systemd.js';
+import { namesIn, partsOf, whyStopFailed, workloadOf, workloadRemarks } from './workload.js';
 
 /** Times that tests shorten, milliseconds. */
 export interface UnitTimes {
@@ -43,6 +46,8 @@ export interface UnitDriverOptions {
   readonly systemdDirectory?: string;
   /** The directory of the control groups (cgroup v2). Default `/sys/fs/cgroup`. */
   readonly controlGroups?: string;
+  /** Gets a file for each unit that runs here, which package/needrestart.conf reads. */
+  readonly notesDirectory?: string;
   readonly times?: Partial<UnitTimes>;
 }
 
@@ -92,6 +97,9 @@ export class UnitDriver implements ResourceDriver {
    * All resources that were ever monitored here, by the path of their unit, since any of them may be started manually.
    */
   readonly #monitored = new Map<string, string>();
+  readonly #notes: TimeNotes;
+  /** Whether each unit has a note; absent until this agent has seen the unit. */
+  readonly #noted = new Map<string, boolean>();
   #listener: ((sid: string) => void) | null = null;
   #isListening = false;
 
@@ -100,6 +108,7 @@ export class UnitDriver implements ResourceDriver {
     this.#systemdDirectory = options.systemdDirectory ?? '/run/systemd/system';
     this.controlGroups = options.controlGroups ?? '/sys/fs/cgroup';
     this.#times = { ...defaultTimes, ...options.times };
+    this.#notes = new TimeNotes(options.notesDirectory ?? null, 'unit');
   }
 
   async validate(definition: ResourceDefinition): Promise<void> {
@@ -128,16 +137,36 @@ export class UnitDriver implements ResourceDriver {
     return [...twice, { ...atBoot, prevents: false, ...(start.fix === undefined ? {} : { fix: start.fix }) }];
   }
 
+  workloadOf(definition: ResourceDefinition): string {
+    return this.unitOf(definition);
+  }
+
+  async overlapsOf(definition: ResourceDefinition): Promise<readonly string[]> {
+    const unit = this.unitOf(definition);
+    const state = existsSync(this.#systemdDirectory) ? await this.systemd.stateOf(unit) : null;
+    if (state?.load !== 'loaded') return [unit];
+    const isWrapper = async (wrapper: UnitState) => (await workloadOf(this.systemd, wrapper)).place === 'unknown';
+    const related = (await isWrapper(state)) ? await partsOf(this.systemd, state) : [];
+    for (const name of await namesIn(this.systemd, state, 'PartOf'))
+      if (await isWrapper(await this.systemd.stateOf(name))) related.push(name);
+    return [unit, ...(await namesIn(this.systemd, state, 'Names')), ...related];
+  }
+
+  async remarks(definition: ResourceDefinition): Promise<readonly string[]> {
+    if (!existsSync(this.#systemdDirectory)) return [];
+    const state = await this.systemd.stateOf(this.unitOf(definition));
+    if (state.load !== 'loaded') return [];
+    return [...(await workloadRemarks(this.systemd, state)), ...(await this.#timeoutRemarks(definition, state))];
+  }
+
   /**
    * Holdfast does not edit units, so systemd's own timeouts cut short an operation for which the resource allows more
    * time.
    */
-  async remarks(definition: ResourceDefinition): Promise<readonly string[]> {
+  async #timeoutRemarks(definition: ResourceDefinition, state: UnitState): Promise<readonly string[]> {
     const { timeoutStartS = 0, timeoutStopS = 0 } = definition;
     if (timeoutStartS === 0 && timeoutStopS === 0) return [];
     const unit = this.unitOf(definition);
-    const state = await this.systemd.stateOf(unit);
-    if (state.load !== 'loaded') return [];
     const kind = kindOf(state);
     const remarks: string[] = [];
     for (const [operation, limit, wantedS] of [
@@ -228,12 +257,29 @@ export class UnitDriver implements ResourceDriver {
       state = await this.systemd.waitFor(unit, ({ sub }) => sub !== 'auto-restart', restartedMs);
     }
     this.#follow(sid, state.path);
+    await this.#note(state);
     if (runs(state)) return running;
     this.#running.delete(state.path);
     if (!isSettled(state)) return unclear('systemd is still starting or stopping it');
     if (state.active === 'inactive') return stopped('it is not running');
+    const doubt = await this.#doubtAboutStop(state);
+    if (doubt !== null) return { outcome: 'failed', detail: doubt };
     const { detail } = await this.#reason(unit, state);
     return (await this.#isOver(unit, state)) ? stopped(detail) : { outcome: 'failed', detail };
+  }
+
+  /** The unit is left in the state `failed`, so that every later operation, and the next agent, comes to the same result. */
+  async #doubtAboutStop(state: UnitState): Promise<string | null> {
+    const why = state.active === 'failed' ? await whyStopFailed(this.systemd, state) : null;
+    if (why === null) return null;
+    return `${why}, so its workload may still be running: make sure that it has stopped, then run 'systemctl reset-failed ${state.id}'`;
+  }
+
+  async #note(state: UnitState): Promise<void> {
+    const isUp = !isDown(state);
+    if (this.#noted.get(state.id) === isUp) return;
+    this.#noted.set(state.id, isUp);
+    await (isUp ? this.#notes.set(state.id, sinceBootMs()) : this.#notes.delete(state.id));
   }
 
   /** Notifies the listener when a unit changes. After missed signals, it is notified only of running units. */
@@ -252,6 +298,7 @@ export class UnitDriver implements ResourceDriver {
     const before = await this.systemd.stateOf(unit).catch(silent);
     if (before === null) return unclear('systemd does not answer');
     this.#follow(definition.sid, before.path);
+    await this.#note(before);
     if (before.active === 'active' && !before.hasJob) return running;
     const problem = await this.problemOf(definition);
     if (problem !== null) return unable(problem);
@@ -276,6 +323,7 @@ export class UnitDriver implements ResourceDriver {
       await sleep(this.#times.proveMs);
       state = await this.systemd.stateOf(unit);
     }
+    await this.#note(state);
     if (runs(state)) return running;
     this.#running.delete(state.path);
     const { detail, isLasting } = await this.#reason(unit, state);
@@ -291,16 +339,21 @@ export class UnitDriver implements ResourceDriver {
     for (let attempt = 1; !isDown(state) && performance.now() < giveUpMs; attempt++) {
       // Repeating the stop changes nothing, unless the unit was started again in the meantime.
       await this.systemd.stop(unit);
-      isKilled = performance.now() >= killFromMs;
+      const isLate = performance.now() >= killFromMs;
+      // Killing the client of a container engine would only abort the stop.
+      isKilled = isLate && (await workloadOf(this.systemd, state)).place === 'inside';
       if (isKilled) await this.systemd.kill(unit);
       else if (attempt > 1) await this.urge(definition);
       const againMs = performance.now() + this.#times.stopAgainMs;
-      state = await this.systemd.waitFor(unit, isDown, Math.min(againMs, isKilled ? giveUpMs : killFromMs));
+      state = await this.systemd.waitFor(unit, isDown, Math.min(againMs, isLate ? giveUpMs : killFromMs));
     }
     // A unit can be configured to leave processes behind (KillMode). They would conflict with those on another node.
-    const left = await this.#endProcesses(unit, giveUpMs);
+    const left = isDown(state) || isKilled ? await this.#endProcesses(unit, giveUpMs) : [];
     if (left.length > 0) return { outcome: 'error', detail: `${left.join(', ')} survived SIGKILL` };
     if (!isDown(state)) return { outcome: 'error', detail: `it is still ${state.active}, despite the stop request` };
+    await this.#note(state);
+    const doubt = isKilled ? null : await this.#doubtAboutStop(state);
+    if (doubt !== null) return { outcome: 'error', detail: doubt };
     if (state.active === 'failed') await this.systemd.resetFailed(unit);
     if (!isKilled) return stopped('it has stopped');
     return forcedOff(limitMs === 0 ? 'it was killed' : `it did not stop within ${limitMs / 1000} s, and was killed`);

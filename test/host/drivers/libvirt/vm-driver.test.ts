@@ -697,3 +697,47 @@ t.test('a duplicate is not resumed, and its definition is not stored', async (t)
   t.equal(result.definition, undefined);
   t.same(libvirt.calls, []);
 });
+
+t.test('a VM that does not execute is resumed or counts as down, unless a user or a job has paused it', async (t) => {
+  const { libvirt, driver } = await start(t);
+  const domain = libvirt.define(definition);
+  const monitor = async (state: keyof typeof domainStates, isHere = true) => {
+    domain.state = domainStates[state];
+    const { outcome } = await driver.run('monitor', { ...vm, isHere });
+    return [outcome, ...libvirt.calls.splice(0)];
+  };
+  t.same(await monitor('pausedByUser'), ['running']);
+  t.same(await monitor('pausedForSnapshot'), ['running']);
+  t.same(await monitor('pausedByQemu'), ['running', 'Resume 100']);
+  t.same(await monitor('suspended'), ['running', 'PMWakeup 100']);
+  t.same(await monitor('pausedByQemu', false), ['running'], 'a copy that is not assigned here is only observed');
+  domain.needsReset = true;
+  t.same(await monitor('pausedByQemu'), ['failed', 'Resume 100']);
+  t.same(await monitor('pausedByWatchdog'), ['failed']);
+  domain.isDumping = true;
+  t.same(await monitor('pausedByWatchdog'), ['running']);
+  t.match(await driver.run('stop', vm), { outcome: 'stopped', wasForced: true });
+  t.same(libvirt.calls, ['Destroy 100'], 'a hung guest cannot shut down');
+});
+
+t.test('a failed ping of the guest agent counts only if the guest is to blame', async (t) => {
+  const output = { stdout: '', stderr: 'error: Guest agent is not responding\n', truncated: false };
+  let end: Awaited<ReturnType<typeof runProcess>> = { kind: 'exit', status: 0, ...output };
+  const { libvirt, driver } = await start(t, 5_000, { runVirsh: async () => end });
+  const channel = "<devices><channel type='unix'><target name='org.qemu.guest_agent.0'/></channel></devices>";
+  const withAgent = { ...vm, definition: definition.replace('</domain>', `${channel}</domain>`) };
+  t.match(driver.guestAgent.obstacleOf(vm), /no channel/);
+  t.equal(driver.guestAgent.obstacleOf(withAgent), null);
+  const domain = libvirt.define(withAgent.definition);
+  domain.state = domainStates.running;
+  const ping = () => driver.guestAgent.ping(withAgent, 5_000);
+  t.equal(await ping(), null);
+  end = { kind: 'exit', status: 1, ...output };
+  t.equal(await ping(), 'Guest agent is not responding');
+  domain.state = domainStates.pausedForSnapshot;
+  await t.rejects(ping(), /not responding/);
+  Object.assign(domain, { state: domainStates.running, definition });
+  await t.rejects(ping(), /no channel/, 'the channel was added after its start');
+  end = { kind: 'timeout', survivors: [], ...output };
+  await t.rejects(ping(), /timeout/);
+});

@@ -10,7 +10,7 @@ t.test('parameters and actions are read', async (t) => {
   const metaData = parseMetaData(plainMetaData);
   t.strictSame([...metaData.parameters.keys()], ['address', 'port', 'verbose', 'mistyped']);
   t.strictSame(metaData.parameters.get('address'), {
-    ...{ summary: '', description: '', required: true, type: 'string' },
+    ...{ summary: '', description: '', required: true, isUnique: true, type: 'string' },
     default: undefined,
   });
   t.strictSame(metaData.parameters.get('port'), {

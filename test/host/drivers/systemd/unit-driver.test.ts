@@ -1,3 +1,4 @@
+import { readdirSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
 import t, { type Test } from 'tap';
@@ -8,7 +9,7 @@ import { ContainerDriver } from '../../../../src/host/drivers/systemd/container-
 import { Systemd } from '../../../../src/host/drivers/systemd/systemd.js';
 import { UnitDriver } from '../../../../src/host/drivers/systemd/unit-driver.js';
 import type { ResourceDefinition } from '../../../../src/ports/resource-driver.js';
-import { FakeSystemd } from '../../../fixtures/drivers/fake-systemd.js';
+import { commands, FakeSystemd, type FakeUnit } from '../../../fixtures/drivers/fake-systemd.js';
 import { PrivateBus } from '../../../fixtures/drivers/private-bus.js';
 
 /** With this, only signals can wake the driver. */
@@ -461,4 +462,106 @@ t.test("a timeout that systemd's own limit undercuts gets a remark", async (t) =
   t.match(await units.remarks({ ...nginx, timeoutStartS: 91 }), [
     /its start after 90 s.*: set TimeoutStartSec=91 with/,
   ]);
+});
+
+const [exited, killed] = [[1, 1] as const, [2, 15] as const];
+const docker = { ExecStart: commands({ line: '/usr/bin/docker run --rm app' }) };
+const oneshot = { Type: ['s', 'oneshot'] } as const;
+const crashed = (code: number) => ({ ExecMainExitTimestampMonotonic: ['t', 99n], ExecMainCode: ['i', code] }) as const;
+const wasActive = { InactiveExitTimestampMonotonic: ['t', 1n], ActiveExitTimestampMonotonic: ['t', 50n] } as const;
+const stop = (end: readonly [number, number], line = '/bin/stop') => ({ ExecStop: commands({ line, end }) });
+
+const failedUnits: readonly (readonly [string, boolean, FakeUnit['properties']])[] = [
+  ['its stop command fails', false, stop(exited)],
+  ['its stop command is killed', false, stop(killed)],
+  ['its optional stop command is killed', true, stop(killed, '-/bin/stop')],
+  ['its stop command fails after a crash', true, { ...stop(exited), ...crashed(2) }],
+  ['only its cleanup fails', true, { ExecStopPost: commands({ line: '/bin/clean', end: exited }) }],
+  ['its daemon is killed after a timeout', true, { ...wasActive, Result: ['s', 'timeout'] }],
+  ['the optional stop of its container is killed', false, { ...docker, ...stop(killed, '-/bin/stop') }],
+  ['the optional stop of its container fails', true, { ...docker, ...stop(exited, '-/bin/stop') }],
+  ['its container has exited, so the stop fails', true, { ...docker, ...stop(exited), ...crashed(1) }],
+  ['its client was killed, and the stop fails', false, { ...docker, ...stop(exited), ...crashed(2) }],
+  [
+    'the last stop of its container fails',
+    false,
+    { ...docker, ExecStopPost: commands({ line: '/bin/rm', end: exited }) },
+  ],
+  ['its client is killed after a timeout', false, { ...docker, ...wasActive, Result: ['s', 'timeout'] }],
+  ['it has no main process, and systemd has forgotten its commands', false, { ...oneshot, ...wasActive }],
+  ['it has no main process, and has never started', true, oneshot],
+];
+
+for (const [what, isStopped, properties] of failedUnits) {
+  t.test(`a unit ${isStopped ? 'has stopped' : 'has failed to stop'} if ${what}`, async (t) => {
+    const { fake, units, systemd } = await start(t);
+    fake.add('nginx.service', { active: 'active', onStop: 'fails', properties });
+    t.equal((await units.run('stop', nginx)).outcome, isStopped ? 'stopped' : 'error');
+    if (isStopped) return;
+    const next = new UnitDriver(systemd, { systemdDirectory: tmpdir() });
+    t.match(await next.run('monitor', nginx), { outcome: 'failed', detail: "'systemctl reset-failed nginx.service'" });
+    t.equal((await next.run('stop', nginx)).outcome, 'error');
+    await systemd.resetFailed('nginx.service');
+    t.equal((await next.run('monitor', nginx)).outcome, 'stopped');
+  });
+}
+
+t.test('a forced stop does not kill the client of a container engine', async (t) => {
+  const { fake, units } = await start(t);
+  fake.add('nginx.service', { active: 'active', onStop: 'deaf', processes: ['docker stop app'], properties: docker });
+  t.equal((await units.run('stop', nginx, 0)).outcome, 'error');
+  t.equal(fake.count('KillUnit'), 0);
+});
+
+t.test('a workload that Holdfast cannot see is pointed out', async (t) => {
+  const { fake, units } = await start(t);
+  const remarksOn = (properties: FakeUnit['properties']) => {
+    fake.add('nginx.service', { properties });
+    return units.remarks(nginx);
+  };
+  const cleanup = { ExecStopPost: commands({ line: '/usr/bin/docker rm --force app' }) };
+  t.same(await remarksOn({}), []);
+  t.same(await remarksOn({ ExecStart: commands({ line: '/usr/bin/podman run --cgroups=split -d app' }) }), []);
+  t.same(await remarksOn({ ...docker, ...cleanup }), []);
+  t.match(await remarksOn(docker), [/through docker, outside its control group.*ExecStopPost=/]);
+  t.match(await remarksOn({ ExecStart: commands({ line: '/bin/sh -c cd /srv;docker compose up' }) }), [
+    /through docker/,
+  ]);
+  t.match(await remarksOn({ ...docker, ...cleanup, ...oneshot }), [/a crash goes unnoticed/]);
+  t.match(await remarksOn(oneshot), [/has no main process/]);
+  t.match(await remarksOn({ ...oneshot, ConsistsOf: ['as', ['pg@15.service']] }), [
+    /wrapper.*add pg@15.service instead/,
+  ]);
+});
+
+t.test('a unit overlaps with its aliases, its wrapper and its parts', async (t) => {
+  const { fake, units } = await start(t);
+  fake.add('pg.service', { properties: { ...oneshot, ConsistsOf: ['as', ['pg@15.service']] } });
+  fake.add('app.service');
+  const properties = { Names: ['as', ['db.service']], PartOf: ['as', ['pg.service', 'app.service']] } as const;
+  fake.add('pg@15.service', { properties });
+  t.same(await units.overlapsOf(resource('unit:db', { unit: 'pg@15.service' })), [
+    'pg@15.service',
+    'db.service',
+    'pg.service',
+  ]);
+  t.ok((await units.overlapsOf(resource('unit:pg.service'))).includes('pg@15.service'));
+});
+
+t.test('needrestart finds a file for each unit that runs here', async (t) => {
+  const { fake, systemd } = await start(t);
+  const notesDirectory = t.testdir();
+  const newDriver = () => new UnitDriver(systemd, { systemdDirectory: tmpdir(), notesDirectory });
+  fake.add('nginx.service');
+  await newDriver().run('start', nginx);
+  t.same(readdirSync(notesDirectory), ['unit-nginx.service']);
+  await newDriver().run('stop', nginx);
+  t.same(readdirSync(notesDirectory), []);
+});
+
+t.test('a generated service that starts at boot is traced to its source', async (t) => {
+  const { fake, systemd } = await start(t);
+  const source = { UnitFileState: ['s', 'generated'], SourcePath: ['s', '/etc/web.container'] } as const;
+  fake.add('web.service', { properties: { ...source, WantedBy: ['as', ['graphical.target']] } });
+  t.match(await findBootStart(systemd, 'web.service'), { remedy: /\[Install\] from \/etc\/web.container/ });
 });
