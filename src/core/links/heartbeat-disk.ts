@@ -1,10 +1,12 @@
 import type { Lineage } from '../state/lineage.js';
+import type { Withdrawal } from '../state/withdrawal.js';
 
 /**
  * The messages that agents exchange over the heartbeat disk, and each agent's state for it. The heartbeat disk is a
  * shared disk on which each node has a slot (§2.6). It keeps leases alive while the network between the nodes is down,
  * and lets an isolated node hand over its resources.
  */
+
 export interface DiskPulse extends Lineage {
   readonly incarnation: string;
   readonly bootId: string;
@@ -102,16 +104,6 @@ export interface Isolation {
   unprobed: readonly string[];
   /** For each node outside the view, its newest report that it runs nothing. */
   readonly withdrawn: Map<number, Withdrawal>;
-}
-
-/** A boot that runs nothing, and starts nothing before it is in a later view than this one. */
-export interface Withdrawal {
-  readonly bootId: string;
-  readonly epoch: number;
-  /** It covers the resources that were added up to this log index. */
-  readonly commitIndex: number;
-  /** It also covers those up to this later index, except for these. Agents before protocol 4 ignore that. */
-  readonly unprobed?: { readonly sids: readonly string[]; readonly commitIndex: number };
 }
 
 export type IsolationPhase =

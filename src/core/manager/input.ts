@@ -1,7 +1,6 @@
 /** What the manager decides from, and the queries that need nothing else. */
 
 import type { SilenceReport } from '../fencing/takeover.js';
-import type { Withdrawal } from '../links/heartbeat-disk.js';
 import { typeOf } from '../names.js';
 import type { CompiledRules } from '../placement/rules.js';
 import type { Heartbeat, NodeReport } from '../protocol/messages.js';
@@ -9,6 +8,7 @@ import type { ClusterState, NodeRecord, ServiceRecord } from '../state/cluster-s
 import { type Findings, lostRequirement } from '../state/dependencies.js';
 import type { Electorate } from '../state/electorate.js';
 import type { ServiceLoad } from '../state/load.js';
+import type { Withdrawal } from '../state/withdrawal.js';
 import type { LeaderState } from './leader.js';
 import type { ResourceIndex } from './resource-index.js';
 

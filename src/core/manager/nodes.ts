@@ -11,12 +11,12 @@
  */
 
 import { mayDeclareFenced, untilTakeoverMs } from '../fencing/takeover.js';
-import type { Withdrawal } from '../links/heartbeat-disk.js';
 import type { Heartbeat } from '../protocol/messages.js';
 import { isMentioned } from '../state/apply/nodes.js';
 import type { ClusterState, Command, NodeRecord } from '../state/cluster-state.js';
 import { holdersOf, isFenced, isSameHost, isWaitedFor, provedDead } from '../state/cluster-state.js';
 import { isVoter, nodeName } from '../state/electorate.js';
+import type { Withdrawal } from '../state/withdrawal.js';
 import { powerFencingLimitMs, presenceOf } from './fence-devices.js';
 import type { ManagerInput } from './input.js';
 

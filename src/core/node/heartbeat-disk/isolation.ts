@@ -15,18 +15,13 @@
 
 import { isEnforced, releaseWatchdog } from '../../fencing/watchdog-control.js';
 import { isAboutToReturn } from '../../links/aside.js';
-import {
-  type DiskPulse,
-  forcedStopLeadMs,
-  type Isolation,
-  type IsolationPhase,
-  type Withdrawal,
-} from '../../links/heartbeat-disk.js';
+import { type DiskPulse, forcedStopLeadMs, type Isolation, type IsolationPhase } from '../../links/heartbeat-disk.js';
 import { type BadLink, badLinks } from '../../links/links.js';
 import { hasCaughtUp } from '../../log/replica.js';
 import { mayBeHere, probeAll } from '../../lrm/lrm.js';
 import { allStopped, isSomethingRunning } from '../../lrm/report.js';
 import { notice } from '../../protocol/effects.js';
+import type { Withdrawal } from '../../state/withdrawal.js';
 import { type ClusterPart, isLrmBroken, type LocalNode, type Turn } from '../local-node.js';
 import { isInView } from '../members.js';
 import { linkReports } from '../pulses.js';

@@ -1,0 +1,11 @@
+/** What an isolated node reports over the heartbeat disk, and what the manager accepts as a proof (§2.6). */
+
+/** A boot that runs nothing, and starts nothing before it is in a later view than this one. */
+export interface Withdrawal {
+  readonly bootId: string;
+  readonly epoch: number;
+  /** It covers the resources that were added up to this log index. */
+  readonly commitIndex: number;
+  /** It also covers those up to this later index, except for these. Agents before protocol 4 ignore that. */
+  readonly unprobed?: { readonly sids: readonly string[]; readonly commitIndex: number };
+}
