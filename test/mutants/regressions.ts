@@ -180,6 +180,12 @@ export const regressions: Readonly<Record<string, Regression>> = {
     code: 'lrm.unknown.size > mostUnprobed',
     replacement: 'lrm.unknown.size > 0',
   },
+  'retried-after-failover': {
+    title: 'a failover may take longer if the resource fails to start twice on its new node',
+    file: failover,
+    code: 'isRetried || ',
+    replacement: '',
+  },
   'flapping-cable': {
     title: 'nothing has to be committed while corosync forms a ring after each flap of a cable',
     file: 'src/sim/invariants/rules/decisions.ts',

@@ -58,6 +58,8 @@ export class SimResources {
   readonly unfit: Unfitness[] = [];
   /** Those that have met an unfit node. Their back-off outlasts its repair. */
   readonly refused = new Set<string>();
+  /** Those of type `fa` whose last start has failed. The log does not show a start that its node still retries. */
+  readonly failing = new Set<string>();
   /** The drivers have preflight checks, which cost time. */
   readonly hasChecks: boolean;
 
@@ -102,6 +104,7 @@ export class SimResources {
 
   /** Call this when an operation has succeeded. A resource of type `fa` then counts its failures from 0 again. */
   worked(sid: string, operation: SimOperation): void {
+    if (operation === 'start') this.failing.delete(sid);
     const counts = this.#failures.get(sid);
     if (operation === 'start' && counts !== undefined) counts.start = 0;
     if (operation === 'migrate' && counts !== undefined) counts.move = 0;
@@ -119,8 +122,10 @@ export class SimResources {
     this.#failures.set(sid, counts);
     if (operation === 'stop' && runs && unstoppable > 0) return { kind: 'fail', detail: `${sid} never stops` };
     if (onlyNode > 0 && nodeId !== onlyNode) return null;
-    if (operation === 'start' && counts.start++ < startFailures)
+    if (operation === 'start' && counts.start++ < startFailures) {
+      this.failing.add(sid);
       return { kind: 'fail', detail: `${sid} does not start` };
+    }
     if (operation === 'migrate' && counts.move++ < moveFailures)
       return { kind: 'fail', detail: `${sid} does not move` };
     return null;

@@ -58,7 +58,7 @@ export class FailoverChecker {
   /** The node is in a quorum, and its power cycle is still open. */
   readonly #cycling: Spans<number>;
   readonly #obstacles: Spans<Excuse>;
-  /** The log says that a start or a stop of the resource has failed. */
+  /** A start or a stop of the resource has failed. */
   readonly #failed: Spans<string>;
   /** The resource is down, and only an operator can prove its node dead. */
   readonly #unprovable: Spans<string>;
@@ -110,7 +110,11 @@ export class FailoverChecker {
         service.state === 'started' && (!service.running || this.#world.where(sid).length === 0),
       );
       this.#recovering.note(sid, service.state === 'recovery');
-      this.#failed.note(sid, service.state === 'error' || service.failedStarts !== 0 || service.stopFailed);
+      const isRetried = service.state === 'started' && this.#world.resources.failing.has(sid);
+      this.#failed.note(
+        sid,
+        isRetried || service.state === 'error' || service.failedStarts !== 0 || service.stopFailed,
+      );
       const isWanted =
         group !== undefined &&
         state.disarm === null &&
