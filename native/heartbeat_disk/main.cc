@@ -16,7 +16,8 @@ namespace {
 const char kUsage[] =
     "usage: holdfast-disk                         serve the socket that systemd passes\n"
     "       holdfast-disk --socket PATH           serve this socket, for labs and tests\n"
-    "       holdfast-disk --prepare DISK CLUSTER  for 'holdfast disk prepare', which checks more\n";
+    "       holdfast-disk --prepare DISK CLUSTER  for 'holdfast disk prepare', which checks more\n"
+    "       holdfast-disk --inspect DISK CLUSTER  say whether the disk is prepared\n";
 
 // See sd_listen_fds(3).
 Descriptor SocketOfSystemd() {
@@ -37,6 +38,10 @@ int main(int argc, char** argv) {
   const std::string option = argc > 1 ? argv[1] : "";
   if (option == "--prepare" && argc == 4) {
     std::printf("%s\n", Prepare(argv[2], argv[3]).c_str());
+    return 0;
+  }
+  if (option == "--inspect" && argc == 4) {
+    std::printf("%s\n", Inspect(argv[2], argv[3]).c_str());
     return 0;
   }
   if (argc != 1 && (option != "--socket" || argc != 3)) {

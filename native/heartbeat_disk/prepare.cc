@@ -87,4 +87,17 @@ std::string Prepare(const std::string& path, const std::string& cluster) {
   return result;
 }
 
+std::string Inspect(const std::string& path, const std::string& cluster) {
+  if (NeedsNetworkOfCluster(path)) return "filesystem";
+  if (access(path.c_str(), F_OK) != 0) return errno == ENOENT ? "missing" : Failed("open");
+  Descriptor disk;
+  std::string problem = OpenDirect(FileOf(path, cluster), 0, &disk);
+  // The directory exists, but not the file in it.
+  if (problem == "missing") return "unprepared";
+  const Blocks first(1);
+  if (problem.empty()) problem = ReadBlocks(disk, first);
+  if (problem.empty()) problem = CheckBlocks(first.data(), 1, cluster);
+  return problem.empty() ? "ready" : problem;
+}
+
 }  // namespace holdfast::pulse_disk
