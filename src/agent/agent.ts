@@ -10,7 +10,14 @@ import { nextTickMs, step } from '../core/node/step.js';
 import { type BugPart, noteBug } from '../core/protocol/bugs.js';
 import type { DurableRecord, ReplacedLog } from '../core/protocol/durable-record.js';
 import type { Effect } from '../core/protocol/effects.js';
-import type { Entry, Message, NodeReport, ProxmoxReport, SharedStorage } from '../core/protocol/messages.js';
+import type {
+  ConfSummary,
+  Entry,
+  Message,
+  NodeReport,
+  ProxmoxReport,
+  SharedStorage,
+} from '../core/protocol/messages.js';
 import { newRequestId } from '../core/protocol/origin.js';
 import type { ApplyResult, Command } from '../core/state/cluster-state.js';
 import { nodeName } from '../core/state/electorate.js';
@@ -40,6 +47,7 @@ import { type AgentLog, EventLog } from './event-log.js';
 import { HealthWatch } from './health/watch.js';
 import type { Decision } from './history.js';
 import type { HostChecks } from './host-checks.js';
+import type { Inquiries } from './inquiries.js';
 import { NodeReporter } from './node-report.js';
 import { PendingRequests } from './pending-requests.js';
 import { RecordSaver } from './record-saver.js';
@@ -71,6 +79,8 @@ export interface AgentPorts extends ArchivePorts {
   readonly proxmox?: () => ProxmoxReport | null;
   /** If absent, `holdfast doctor` cannot check this host from other nodes. */
   readonly hostChecks?: Pick<HostChecks, 'advance'>;
+  readonly inquiries?: Pick<Inquiries, 'advance'>;
+  readonly corosyncConf?: () => ConfSummary | null;
   /** If absent, nothing prevents other programs from starting a resource here. */
   readonly startGuard?: StartGuard;
   readonly log: AgentLog;

@@ -8,7 +8,7 @@ import { hasCaughtUp } from '../core/log/replica.js';
 import { typeOf } from '../core/names.js';
 import type { LocalNode } from '../core/node/local-node.js';
 import { type Command, limits, type ServiceRecord } from '../core/state/cluster-state.js';
-import { storesTpm, tracksOwnership } from '../core/state/needed-version.js';
+import { storesRevisions, storesTpm, tracksOwnership } from '../core/state/needed-version.js';
 import { mayRun } from '../core/state/service-states.js';
 import { hasRoomForTpm } from '../core/state/settings-size.js';
 import { type TpmState, tpmClaimUidOf, tpmSourceOf } from '../core/state/tpm.js';
@@ -145,11 +145,25 @@ export class Definitions {
     const expectUid = service.nodeId === node.cluster?.selfId ? null : service.uid;
     const edit = tracksOwnership(committed) ? { edit: { summary, expectUid } } : {};
     this.#proposed.set(sid, definition);
-    request({ type: 'resource-set', sid, changes: { definition }, unset: [], ...edit })
+    request({
+      type: 'resource-set',
+      sid,
+      changes: { definition, ...this.#revisionAfter(service, definition) },
+      unset: [],
+      ...edit,
+    })
       .catch((error: Error) => fail(error.message))
       .finally(() => {
         if (this.#proposed.get(sid) === definition) this.#proposed.delete(sid);
       });
+  }
+
+  /** What the guest itself changes, such as its UEFI variables, is no new revision. */
+  #revisionAfter({ sid, definition: before }: ServiceRecord, definition: string): { readonly revision?: string } {
+    const format = this.#options.drivers.get(typeOf(sid))?.definitionFormat;
+    if (format === undefined || !storesRevisions(this.#options.node.log.committed)) return {};
+    const revision = format.revisionOf(definition);
+    return revision === format.revisionOf(before) ? {} : { revision };
   }
 
   async #storeTpm(sid: string, state: TpmState, claimUid: number | null): Promise<void> {

@@ -24,6 +24,7 @@ export interface AgentLog {
 }
 
 const maxSubscribers = 64;
+const partsLogged = 200;
 
 /** The log line of a command that is older than this states its age. */
 const staleAfterS = 5;
@@ -75,7 +76,16 @@ export class EventLog {
     this.#counts.onApplied(entry);
     const event = this.#eventOf(entry);
     this.#publishEvent(event);
+    if (command.type === 'batch') this.#logParts(entry, command.parts);
     this.#followIncidents(entry, event.text, this.#node.log.committed);
+  }
+
+  /** The journal is searched by resource. With thousands of parts, writing each would delay heartbeats. */
+  #logParts(entry: Entry, parts: readonly Command[]): void {
+    for (const part of parts.filter((each) => 'sid' in each).slice(0, partsLogged)) {
+      const text = describe(part, (nodeId) => this.nodeName(nodeId));
+      this.#ports.log.info({ kind: 'service', ...flat(part), ...originOf(entry) }, text);
+    }
   }
 
   #followIncidents(entry: Entry, text: string, state: ClusterState): void {
@@ -100,7 +110,7 @@ export class EventLog {
       wallMs,
       level: isFault(command) ? 'warn' : 'info',
       text: describe(command, (nodeId) => this.nodeName(nodeId)),
-      detail: { ...flat(command), ...originOf(entry) },
+      detail: { ...flat(command), ...originOf(entry), ...sidsOf(command) },
     };
   }
 
@@ -139,6 +149,12 @@ export class EventLog {
       }
     }
   }
+}
+
+/** Names the resources that a batch changes, separated by spaces. */
+function sidsOf(command: Command): { readonly sids?: string } {
+  const sids = command.type === 'batch' ? command.parts.flatMap((part) => ('sid' in part ? part.sid : [])) : [];
+  return sids.length === 0 ? {} : { sids: [...new Set(sids)].slice(0, partsLogged).join(' ') };
 }
 
 function originOf({ index, epoch, command, origin }: Entry) {

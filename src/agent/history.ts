@@ -7,6 +7,8 @@ export interface Decision {
   readonly wallMs: number;
   readonly text: string;
   readonly sid: string | null;
+  /** The resources that an `apply` has changed, at most 200. Absent for other decisions. */
+  readonly sids?: readonly string[];
   readonly node: string | null;
   /** Who requested it, and on which node; null if Holdfast decided it, or the request went to an old agent. */
   readonly by: { readonly user: string; readonly node: string } | null;
@@ -36,11 +38,12 @@ export class EventHistory {
     return this.#decisions
       .slice(-limit)
       .reverse()
-      .map(({ wallMs, text, detail: { index, sid, nodeId, by, user } }) => ({
+      .map(({ wallMs, text, detail: { index, sid, sids, nodeId, by, user } }) => ({
         index: Number(index),
         wallMs,
         text,
         sid: typeof sid === 'string' ? sid : null,
+        ...(typeof sids === 'string' && { sids: sids.split(' ') }),
         node: typeof nodeId === 'number' ? nameOf(nodeId) : null,
         by: typeof user === 'string' ? { user, node: nameOf(Number(by)) } : null,
       }));

@@ -4,7 +4,7 @@ import { awakeOf } from '../core/lrm/lrm.js';
 import { asksForReset } from '../core/manager/unstoppable.js';
 import { deviceProblems } from '../core/node/fence-devices/checks.js';
 import type { ClusterPart, LocalNode } from '../core/node/local-node.js';
-import type { NodeReport, ProxmoxReport, SharedStorage } from '../core/protocol/messages.js';
+import type { ConfSummary, NodeReport, ProxmoxReport, SharedStorage } from '../core/protocol/messages.js';
 import type { ServiceRecord } from '../core/state/cluster-state.js';
 import type { IncidentBook } from '../incidents/book.js';
 import type { Clock } from '../ports/clock.js';
@@ -14,6 +14,7 @@ import { storageReport } from '../status/heartbeat-disk/report.js';
 import type { Checks } from './checks.js';
 import type { HealthWatch } from './health/watch.js';
 import type { HostChecks } from './host-checks.js';
+import type { Inquiries } from './inquiries.js';
 
 /** The part of `AgentPorts` that the report is built from. */
 export interface ReportPorts {
@@ -24,6 +25,8 @@ export interface ReportPorts {
   readonly sharedStorage?: () => readonly SharedStorage[];
   readonly proxmox?: () => ProxmoxReport | null;
   readonly hostChecks?: Pick<HostChecks, 'advance'>;
+  readonly inquiries?: Pick<Inquiries, 'advance'>;
+  readonly corosyncConf?: () => ConfSummary | null;
   readonly log: { warn(detail: object, text: string): void };
 }
 
@@ -69,15 +72,18 @@ export class NodeReporter {
     this.#measuredIndex = node.log.record.commitIndex;
   }
 
-  /** Returns a new report if the periodic one is due, or if there is news for `holdfast doctor`; otherwise null. */
+  /** Returns a new report if the periodic one is due, or if it has a new question or answer; otherwise null. */
   periodic(): NodeReport | null {
     const { cluster } = this.#node;
     const host = cluster && this.#ports.hostChecks?.advance(cluster);
+    const inquiry = (cluster && this.#ports.inquiries?.advance(cluster)) ?? undefined;
     const due = this.#due() ?? this.#recounted();
     const last = cluster?.heartbeats.report;
     if (!host) return due;
-    if (due !== null) return { ...due, host };
-    return last && last.host !== host ? { ...last, host } : null;
+    const base = due ?? (last && (last.host !== host || last.inquiry !== inquiry) ? last : null);
+    if (base === null) return null;
+    const { inquiry: _, ...rest } = base;
+    return { ...rest, host, ...(inquiry && { inquiry }) };
   }
 
   #due(): NodeReport | null {
@@ -89,7 +95,9 @@ export class NodeReporter {
     if (measurement === null) return null;
     const fenceProblems = deviceProblems(cluster);
     const proxmox = this.#ports.proxmox?.();
+    const conf = this.#ports.corosyncConf?.();
     return {
+      ...(conf && { conf }),
       storage: storageReport(pulseDisk?.condition ?? null, cluster.disk.hearing, sharedStorage?.() ?? []),
       ...measurement,
       obstacles: this.#checks.obstacles(({ nodeId, running }) => running && nodeId === cluster.selfId, log.committed),

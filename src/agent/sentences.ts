@@ -20,6 +20,8 @@ export function describe(command: Command, name: Name): string {
       return `the removal of ${command.sid} was requested${command.purge ? ', including references to it in rules and dependencies' : ''}`;
     case 'resource-stop':
       return `a stop of ${command.sid} was requested${stopWithin(command.timeoutS)}`;
+    case 'resource-restart':
+      return `a restart of ${command.sid} was requested`;
     case 'resource-move':
       return `a move of ${command.sid} to ${name(command.nodeId)} was requested (${command.kind})`;
     case 'group-set':

@@ -207,13 +207,13 @@ export const routes: readonly Route[] = [
   })),
   act(
     '/v1/configuration/preview',
-    'compares a configuration with the cluster: {configuration, secrets, prune, fix}',
+    'compares a configuration with the cluster: {configuration, secrets, prune, pruneAll, fix, force}',
     (body, control, changes) => changes.limited(() => control.configuration.preview(parseBody(applyRequest, body))),
     { maxBodyBytes: maxConfigurationBytes },
   ),
   act(
     '/v1/configuration/apply',
-    'applies a configuration as a whole, or not at all: {configuration, secrets, prune, fix, digest}',
+    'applies a configuration as a whole, or not at all: {configuration, secrets, prune, pruneAll, fix, force, digest}',
     (body, control, changes, user) =>
       changes.limited(() => control.configuration.apply(parseBody(applyRequest, body), user)),
     { maxBodyBytes: maxConfigurationBytes },

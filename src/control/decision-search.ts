@@ -51,9 +51,9 @@ export function findDecisions(
 }
 
 function fits(decision: Decision, { service, node, user, sinceMs, untilMs }: Omit<DecisionFilter, 'limit'>): boolean {
-  const { sid, wallMs, by } = decision;
+  const { sid, sids = sid === null ? [] : [sid], wallMs, by } = decision;
   // `web` for `ocf:web`, and `alice` for `alice as root`.
-  const isOfService = service === undefined || sid === service || sid?.endsWith(`:${service}`) === true;
+  const isOfService = service === undefined || sids.some((each) => each === service || each.endsWith(`:${service}`));
   const isByUser = user === undefined || by?.user === user || by?.user.split(' ').includes(user) === true;
   const isInTime = wallMs >= (sinceMs ?? 0) && wallMs <= (untilMs ?? Number.POSITIVE_INFINITY);
   return isOfService && isByUser && isInTime && (node === undefined || decision.node === node);

@@ -10,7 +10,9 @@ import { stallOf } from '../core/node/progress.js';
 import { compileRules } from '../core/placement/compiled-rules.js';
 import type { CompiledRules } from '../core/placement/rules.js';
 import { channelNames } from '../core/secrets.js';
+import { optionsInEffect } from '../core/state/apply/policies.js';
 import type { ClusterState, Group, Rule, ServiceRecord } from '../core/state/cluster-state.js';
+import { configuredState } from '../core/state/cluster-state.js';
 import { type ClusterOptions, settingsOf } from '../core/state/settings.js';
 import { capitalized } from '../core/text.js';
 import type { IncidentBook } from '../incidents/book.js';
@@ -25,7 +27,7 @@ import { lossReport } from '../status/losses.js';
 import type { AgentEvent, DiskReport, LossReport } from '../status/report.js';
 import { ClusterChanges } from './changes/cluster-changes.js';
 import { type ForcedQuorumPlan, forcedQuorumPlan } from './changes/forced-quorum.js';
-import { ruleInput } from './changes/planned-change.js';
+import { type HostAccess, noHosts, ruleInput } from './changes/planned-change.js';
 import { shownGroup, shownRule } from './changes/policies.js';
 import { Configuration } from './configuration/configuration.js';
 import type {
@@ -72,12 +74,13 @@ export class LocalControl implements AgentControl {
     drivers: ReadonlyMap<string, ResourceDriver>,
     reports: Reports,
     proxmox: ProxmoxControl | null = null,
+    hosts: HostAccess = noHosts,
   ) {
     this.#agent = agent;
     this.#drivers = drivers;
     this.reports = reports;
     this.#proxmox = proxmox;
-    this.changes = new ClusterChanges(agent, drivers, proxmox?.refusal.bind(proxmox));
+    this.changes = new ClusterChanges(agent, drivers, proxmox?.refusal.bind(proxmox), hosts);
     this.configuration = new Configuration(agent, drivers, this.changes);
   }
 
@@ -155,7 +158,7 @@ export class LocalControl implements AgentControl {
   }
 
   options(): ClusterOptions {
-    return this.#state.options;
+    return optionsInEffect(this.#state);
   }
 
   channelNames(): readonly string[] {
@@ -277,6 +280,6 @@ function reportOn(rule: Rule, { dropped, warnings }: CompiledRules): RuleReport 
 }
 
 function configOf(service: ServiceRecord): ResourceConfig {
-  const { sid, agent, parameters, requested: state } = service;
-  return { sid, agent, parameters, state, ...settingsOf(service) };
+  const { sid, agent, parameters } = service;
+  return { sid, agent, parameters, state: configuredState(service), ...settingsOf(service) };
 }

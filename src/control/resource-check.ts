@@ -8,8 +8,8 @@ import type { ClusterState, ServiceRecord } from '../core/state/cluster-state.js
 import { mayRun } from '../core/state/service-states.js';
 import type { Finding, ResourceDefinition, ResourceDriver } from '../ports/resource-driver.js';
 import type { Protection } from '../ports/watchdog.js';
-import { agentNamed, driverOf } from './changes/resources.js';
 import { type ControlledAgent, isWitnessNode, lacksOf, obstaclesOf, refuseIfClosed } from './controlled-agent.js';
+import { agentNamed, driverOf } from './drivers.js';
 import { fixFindings, fixFlaw } from './fixes.js';
 import { newSid, serviceNamed } from './known-names.js';
 

@@ -7,6 +7,10 @@ const embeddings = [
   new RegExp(`(${secretWords}|auth)[\\w.-]*["']?\\s*[=:]|(^|\\s)-[\\w-]*(${secretWords}|auth)`, 'i'),
   // The short options that usually take one.
   /(^|\s)-[pPwa](\S|\s+\S)/,
+  // The forms of mount.cifs and curl: user=bob%x, -u bob:x.
+  /\buser(name)?=[^\s,]*%|(^|\s)(-[uU]|--user)[ =]?\S+[:%]\S/,
+  // The path of a chat system's webhook.
+  /:\/\/\S*hooks?[./]\S*[\w-]{16}/i,
   // A URL with a password or a query.
   /:\/\/[^\s/@]*:[^\s@]*@|:\/\/[^\s?]*\?\S/,
   /PRIVATE KEY|\b(Bearer|Basic) \S/,

@@ -22,6 +22,7 @@ import type { ClusterState } from '../core/state/cluster-state.js';
 import { protocolVersion } from '../core/versions.js';
 import { type Config, defaultConfigFile, loadConfig, type UsableConfig } from '../host/config.js';
 import { createCorosyncCluster } from '../host/corosync/cluster.js';
+import { watchConf } from '../host/corosync/conf-watch.js';
 import { PulseSocket } from '../host/corosync/pulse-socket.js';
 import { HostCorosyncService } from '../host/corosync/service.js';
 import { HostFenceDevices } from '../host/fence-devices/host-fence-devices.js';
@@ -67,6 +68,7 @@ import { keeperWeaknesses, pauseWarning, protectionWarning } from '../status/war
 import { connectHost, createDrivers } from './drivers.js';
 import { exit } from './exit.js';
 import { createHostChecks } from './host-checks.js';
+import { createInquiries } from './inquiries.js';
 import { asObserver, createProxmox, startProxmox, withoutPowerOff } from './proxmox.js';
 import { createReports } from './reports.js';
 import { handOverAfterFailure, noteFailure, reportBugs } from './restart.js';
@@ -170,6 +172,8 @@ async function main(argv: readonly string[]): Promise<void> {
     watchdog.info,
     clock,
   );
+  const inquiries = createInquiries(drivers, run, own.incarnation, clock);
+  const pulses = new PulseSocket({ port: config.pulsePort, onProblem: (problem) => logPulseProblem(problem, log) });
   const restart = (reason: string, isBug: boolean): void => {
     log.error({}, `holdfastd is stopping, so that its supervisor restarts it (${reason})`);
     if (isBug) noteFailure(runtimeDirectoryOf(config), reason);
@@ -185,7 +189,7 @@ async function main(argv: readonly string[]): Promise<void> {
     {
       clock,
       cluster: createCorosyncCluster({ native }),
-      pulses: new PulseSocket({ port: config.pulsePort, onProblem: (problem) => logPulseProblem(problem, log) }),
+      pulses,
       pulseDisk: createHeartbeatDisk(config, clock, log),
       corosync,
       store,
@@ -206,6 +210,8 @@ async function main(argv: readonly string[]): Promise<void> {
       sharedStorage: () => proxmox?.withStorage(foundStorage()) ?? foundStorage(),
       ...(proxmox && { proxmox: () => proxmox.report }),
       hostChecks,
+      inquiries,
+      corosyncConf: watchConf(),
       startGuard,
       powerOff: powerOffHost,
       restart,
@@ -240,6 +246,7 @@ async function main(argv: readonly string[]): Promise<void> {
     resourceTypes,
     hypervisor,
     proxmox,
+    otherKeyIds: () => pulses.otherKeyIds(),
   });
   const notifications = new Notifications({
     agent,
@@ -257,6 +264,7 @@ async function main(argv: readonly string[]): Promise<void> {
     drivers,
     { ...reports, summary, testNotifications: () => notifications.test(), checkHosts: () => hostChecks.ask() },
     proxmox,
+    { askHosts: (question) => inquiries.ask(question), tryChannels: (channels) => notifications.test(channels) },
   );
   const adminGroup = new AdminGroup(config.adminGroup, { log });
   const userNames = new UserNames();

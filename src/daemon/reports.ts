@@ -28,6 +28,7 @@ export interface ReportSources {
   readonly resourceTypes: readonly string[];
   readonly hypervisor: string | null;
   readonly proxmox: ProxmoxControl | null;
+  readonly otherKeyIds: () => readonly number[];
 }
 
 export function createReports(sources: ReportSources): Omit<Reports, 'testNotifications'> {
@@ -54,6 +55,7 @@ export function createReports(sources: ReportSources): Omit<Reports, 'testNotifi
     counts: agent.counts,
     losses: agent.forecast.losses,
     unwatched: agent.supplies.problem,
+    otherKeyIds: sources.otherKeyIds(),
     incidents,
   });
   const complete = <Report extends StatusSummary>(report: Report): Report => {

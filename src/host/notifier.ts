@@ -53,24 +53,27 @@ export class HostNotifier implements Notifier {
 
   /** Returns the current channels, and closes those that were removed. */
   get #channels(): readonly Channel[] {
-    const { log, run, limits = notifierLimits, clusterChannels } = this.#options;
     const current = new Map<string, Channel>();
-    const keep = (key: string, create: () => Channel): void => {
+    for (const [key, create] of [this.#own, this.#options.clusterChannels?.() ?? noChannels].flatMap(this.#factories))
       current.set(key, current.get(key) ?? this.#known.get(key) ?? create());
-    };
-    for (const { command, webhook } of [this.#own, clusterChannels?.() ?? noChannels]) {
-      if (command !== null) {
-        const create = () =>
-          new Channel(commandName(command), toCommand(command, new Attempts(run), limits), log, limits);
-        keep(JSON.stringify(command), create);
-      }
-      if (webhook !== null)
-        keep(webhook, () => new Channel(webhookName(webhook), toWebhook(webhook, limits), log, limits));
-    }
     for (const [key, channel] of this.#known) if (!current.has(key)) channel.close();
     this.#known = current;
     return [...current.values()];
   }
+
+  /** Returns the settings of each channel as a key, with a function that creates it. */
+  readonly #factories = ({ command, webhook }: Channels): (readonly [string, () => Channel])[] => {
+    const { log, run, limits = notifierLimits } = this.#options;
+    const all: (readonly [string, () => Channel])[] = [];
+    if (command !== null) {
+      const create = () =>
+        new Channel(commandName(command), toCommand(command, new Attempts(run), limits), log, limits);
+      all.push([JSON.stringify(command), create]);
+    }
+    if (webhook !== null)
+      all.push([webhook, () => new Channel(webhookName(webhook), toWebhook(webhook, limits), log, limits)]);
+    return all;
+  };
 
   get isConfigured(): boolean {
     return this.#channels.length > 0;
@@ -80,9 +83,10 @@ export class HostNotifier implements Notifier {
     for (const channel of this.#channels) channel.send(notification);
   }
 
-  test(notification: Notification): Promise<readonly ChannelReport[]> {
+  test(notification: Notification, only?: Channels): Promise<readonly ChannelReport[]> {
+    const channels = only === undefined ? this.#channels : this.#factories(only).map(([, create]) => create());
     return Promise.all(
-      this.#channels.map(async (channel) => ({
+      channels.map(async (channel) => ({
         channel: channel.name,
         problem: await channel.try(notification),
       })),

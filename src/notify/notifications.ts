@@ -11,6 +11,7 @@ import type { Agent } from '../agent/agent.js';
 import type { AgentLog } from '../agent/event-log.js';
 import type { AdoptedView } from '../core/log/replica.js';
 import { isShutDown } from '../core/state/cluster-shutdown.js';
+import type { Channels } from '../core/state/cluster-state.js';
 import { nodeName } from '../core/state/electorate.js';
 import type { IncidentBook } from '../incidents/book.js';
 import type { Clock } from '../ports/clock.js';
@@ -18,6 +19,7 @@ import type { ChannelReport, Notification, NotificationEvent, Notifier } from '.
 import type { ProxmoxStatus } from '../status/proxmox.js';
 import type { AgentEvent } from '../status/report.js';
 import { type Account, type Alert, alertFor, type Knowledge, localAlerts } from './alerts.js';
+import { shutdownAlert } from './cluster-shutdown.js';
 import { duplicateAlert } from './duplicates.js';
 import { proxmoxAlert } from './proxmox.js';
 import { archiveAlert, replicaAlerts } from './replicas.js';
@@ -96,13 +98,16 @@ export class Notifications {
     this.#poll();
   }
 
-  /** Sends a test message through every channel, and resolves with the results. */
-  test(): Promise<readonly ChannelReport[]> {
+  /** Sends a test message through every channel, or through these, and resolves with the results. */
+  test(only?: Channels): Promise<readonly ChannelReport[]> {
     const name = this.#name;
     const title = `This is a test message from ${name}`;
     const more = 'You get messages like this when a node or a resource fails, and when it recovers.';
     const id = `${name}-${this.#options.clock.wallMs()}`;
-    return this.#options.notifier.test(this.#notification({ id, event: 'test', node: name }, 'info', { title, more }));
+    return this.#options.notifier.test(
+      this.#notification({ id, event: 'test', node: name }, 'info', { title, more }),
+      only,
+    );
   }
 
   /** Sends what has become due. Runs once a second. */
@@ -146,8 +151,19 @@ export class Notifications {
       if (own !== null) this.#follow(`${this.#name}-${this.#options.clock.wallMs()}-${detail.sid}`, own, this.#self);
       return;
     }
+    if (detail.command === 'cluster-shutdown') this.#announce(detail, sender);
     const alert = alertFor(this.#known, detail);
     if (alert !== null) this.#follow(`${this.#cluster}-${detail.index}`, alert, sender);
+  }
+
+  /** It is sent at once, because this node may be about to power off. */
+  #announce(detail: AgentEvent['detail'], sender: string): void {
+    const { node } = this.#known;
+    const alert = shutdownAlert(node, detail, node.log.committed.nodes[Number(detail.by)]?.name ?? 'a node');
+    const id = `${this.#cluster}-${detail.index}`;
+    const followed = { id, alert, sinceMs: this.#options.clock.bootMs(), sender, isNotified: false };
+    if (this.#keepsRunning(followed)) this.#followed.push(followed);
+    this.#send();
   }
 
   /** Corosync must first supply the name of this node. */

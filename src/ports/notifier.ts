@@ -1,9 +1,11 @@
+import type { Channels } from '../core/state/cluster-state.js';
+
 /** Sends notifications through the channels that are configured on this node. */
 export interface Notifier {
   /** Sends the notification in the background, and retries for a while if that fails. */
   send(notification: Notification): void;
-  /** Sends it through every channel once. Resolves with the results, and never rejects. */
-  test(notification: Notification): Promise<readonly ChannelReport[]>;
+  /** Sends it through every channel once. Resolves with the results, and never rejects. `only` are tried instead, if given. */
+  test(notification: Notification, only?: Channels): Promise<readonly ChannelReport[]>;
 }
 
 /** A notification as receivers get it, in JSON: holdfast-monitoring(7) documents it. Chat systems show the field `text`. */
@@ -62,6 +64,8 @@ export type NotificationEvent =
   | 'supply-lost'
   /** On Proxmox VE, guests are not protected as configured, or /etc/pve does not work. */
   | 'proxmox-problem'
+  /** The whole cluster is shutting down. */
+  | 'cluster-shutdown'
   | 'test';
 
 /** The result of sending the test notification through one channel. */

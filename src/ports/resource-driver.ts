@@ -3,7 +3,7 @@
 import type { Outcome } from '../core/lrm/outcome.js';
 import type { Problem } from '../core/problem.js';
 import { problem } from '../core/problem.js';
-import type { Obstacle } from '../core/protocol/messages.js';
+import type { Obstacle, Sighting, VmOutline } from '../core/protocol/messages.js';
 import type { LocatedDisks, RecordedLocation } from '../core/state/disk-locations.js';
 import type { CommonSettings } from '../core/state/settings.js';
 import type { TpmState } from '../core/state/tpm.js';
@@ -127,6 +127,9 @@ export interface WrittenDefinition {
 export interface DefinitionFormat {
   /** Two resources with the same identity would be one VM that runs twice. */
   identityOf(definition: string): string;
+  /** Returns a short digest of what operators edit, which reveals no secret. */
+  revisionOf(definition: string): string;
+  outlineOf(definition: string): Omit<VmOutline, 'sid'>;
   /** @param hide returns the text that stands for a secret */
   write(definition: string, hide: (name: string, secret: string) => string): WrittenDefinition;
   /**
@@ -262,6 +265,8 @@ export interface ResourceDriver {
   workloadOf?(definition: ResourceDefinition): string;
   /** Returns the workloads that it would start and stop, under all their names. No other resource may have one of them. */
   overlapsOf?(definition: ResourceDefinition): Promise<readonly string[]>;
+  /** Compares VMs that are about to be added with their definitions on this node. Absent if the type has none. */
+  sightingsOf?(vms: readonly VmOutline[]): Promise<readonly Sighting[]>;
   /** Absent unless the type supports the health probe `guest-agent`. */
   readonly guestAgent?: GuestAgent;
   /** Checks a definition that an operator has written to replace a working one. Rejects with a HoldfastError. */

@@ -116,6 +116,8 @@ export interface ServiceStatus {
   readonly running: boolean;
   /** That node cannot determine whether it runs, or it may run on an unreachable node. Absent if not. */
   readonly isUnknown?: true;
+  /** A restart was requested, and it has not stopped yet. Absent if not. */
+  readonly isRestarting?: true;
   /** It is being removed from the cluster. Absent if not. */
   readonly isRemoving?: true;
   /** Why it is not being started or stopped yet, as a clause. Absent if nothing holds it up. */

@@ -23,6 +23,7 @@ import { risksOf } from '../core/node/risks.js';
 import { effectiveMsOf } from '../core/node/times.js';
 import { problem, textsOf } from '../core/problem.js';
 import type { ClusterState, Disarm, NodeRecord, ServiceRecord } from '../core/state/cluster-state.js';
+import { configuredState } from '../core/state/cluster-state.js';
 import { levelInStack } from '../core/state/dependencies.js';
 import { nodeName, quorumVotes, type Votes, votesOf } from '../core/state/electorate.js';
 import { mayRun, needsFencing, serviceStates } from '../core/state/service-states.js';
@@ -287,7 +288,8 @@ function serviceStatus(cluster: ClusterPart | null, service: ServiceRecord, deta
   return {
     sid: service.sid,
     state,
-    requested: service.requested,
+    requested: configuredState(service),
+    ...(service.isRestarting && { isRestarting: true }),
     group: service.group,
     ...(service.stack !== '' && { stack: { name: service.stack, level: levelInStack(cluster?.lrm.state, service) } }),
     node: name(service.nodeId),

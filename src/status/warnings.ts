@@ -21,6 +21,7 @@ import type { IncidentBook } from '../incidents/book.js';
 import type { KeeperStats, Protection, SecondaryWatchdog, WatchdogInfo } from '../ports/watchdog.js';
 import { type BlockedByNode, blockedWarnings } from './blocked.js';
 import { shutdownWarnings } from './cluster-shutdown.js';
+import { confWarning, keyWarning } from './corosync-files.js';
 import { duplicateWarnings } from './duplicates.js';
 import type { EventCounts } from './event-counts.js';
 import { currentBoundRisks, whyBoundLags } from './fence-bound.js';
@@ -61,6 +62,8 @@ export interface ReportInput {
   readonly losses?: Losses;
   /** The VM storage that is not monitored; null or absent if all of it is. */
   readonly unwatched?: Problem | null;
+  /** The nodes whose direct heartbeats are signed with another key. */
+  readonly otherKeyIds?: readonly number[];
   /** Absent if incidents are not recorded. */
   readonly incidents?: Pick<IncidentBook, 'unseen'>;
 }
@@ -79,6 +82,7 @@ export function warnings(input: ReportInput, staying: BlockedByNode): Warning[] 
   const fault = failure === null ? input.watchdogProblem : withMarkedRemedy(failure);
   const watchdogProblem = protection.startsWith('protected') ? (input.watchdogCaveat ?? null) : fault;
   const needsWatchdog = !protection.startsWith('not needed');
+  const otherKey = cluster && keyWarning(cluster, input.otherKeyIds ?? []);
   const lines: readonly Line[] = [
     [
       'agent',
@@ -93,7 +97,12 @@ export function warnings(input: ReportInput, staying: BlockedByNode): Warning[] 
       needsWatchdog && watchdog?.kind === 'kernel' && input.hypervisor !== null && pauseWarning(input.hypervisor),
     ],
     ['corosync', 'problem', !input.connected && notConnected(cluster)],
-    ...(cluster === null ? [] : clusterWarnings(input, cluster)),
+    ['corosync', 'problem', otherKey],
+    ['corosync', 'warning', cluster && confWarning(cluster)],
+    // Another key looks like a firewall, and like a broken heartbeat disk.
+    ...(cluster === null ? [] : clusterWarnings(input, cluster)).filter(
+      ([about]) => otherKey === null || (about !== 'links' && about !== 'disk'),
+    ),
     ...blockedWarnings(node, staying).map((found): Line => ['services', 'warning', found]),
     [
       'store',

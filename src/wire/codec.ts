@@ -163,7 +163,13 @@ const proxmoxReport = z.object({
 const maxGroupMembers = 128;
 
 /** Limits of `HostReport`, which its sender must respect. */
-export const hostLimits = { findings: 64, nameCharacters: 128, textCharacters: 512 } as const;
+export const hostLimits = {
+  findings: 64,
+  nameCharacters: 128,
+  textCharacters: 512,
+  sightings: 100,
+  sightingCharacters: 256,
+} as const;
 const hostName = z.string().max(hostLimits.nameCharacters);
 const hostText = z.string().max(hostLimits.textCharacters);
 const hostFinding = z.object({
@@ -183,6 +189,21 @@ const hostReport = z.object({
       failure: z.exactOptional(hostText),
     }),
   ),
+});
+
+const hostQuestion = z.discriminatedUnion('kind', [
+  z.object({
+    kind: z.literal('vms'),
+    vms: z.array(z.object({ sid, uuid: shortText, disks: z.array(z.string()) })).max(hostLimits.sightings),
+  }),
+  z.object({ kind: z.literal('heartbeat-disk'), path: longText, clusterName: shortText }),
+]);
+const sighting = z.object({ about: shortText, problem: z.string().max(hostLimits.sightingCharacters).nullable() });
+const inquiry = z.object({
+  asked: z.exactOptional(z.object({ id: shortText, question: hostQuestion })),
+  replies: z
+    .array(z.object({ id: shortText, sightings: z.array(sighting).max(hostLimits.sightings).nullable() }))
+    .max(maxGroupMembers),
 });
 
 const hugePagePool = z.object({
@@ -224,6 +245,8 @@ const nodeReport = z.object({
   supplies: z.exactOptional(healthReport),
   proxmox: z.exactOptional(proxmoxReport),
   host: z.exactOptional(hostReport),
+  inquiry: z.exactOptional(inquiry),
+  conf: z.exactOptional(z.object({ version: z.number(), digest: shortText })),
 });
 
 const protocol = z.exactOptional(count);

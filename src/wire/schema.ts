@@ -68,6 +68,7 @@ const settings = {
   definition: z.string().max(limits.definition),
   requested: z.enum(requestedStates),
 };
+const revision = z.exactOptional(shortText);
 const storedSettings = { ...settings, ...shapeOf(resourceSettings, true) };
 const diskLocations = z
   .array(
@@ -205,11 +206,12 @@ const batchParts = [
     diskLocations: z.exactOptional(diskLocations),
     tpm: z.exactOptional(tpm),
     mayBeRunning: z.exactOptional(z.literal(true)),
+    revision,
   }),
   z.strictObject({
     type: z.literal('resource-set'),
     sid,
-    changes: changesOf(settings),
+    changes: changesOf({ ...settings, revision: shortText }),
     unset: z.array(parameterName).max(limits.parameters),
     edit: z.exactOptional(z.strictObject({ summary: longText, expectUid: count.nullable() })),
   }),
@@ -241,6 +243,7 @@ export const commandSchema: z.ZodType<Command> = z.discriminatedUnion('type', [
     sid,
     timeoutS: z.int().min(0).max(86_400).nullable(),
   }),
+  z.strictObject({ type: z.literal('resource-restart'), sid }),
   z.strictObject({
     type: z.literal('resource-move'),
     sid,
@@ -360,7 +363,9 @@ const serviceRecord = z.strictObject({
   lastRun: z.exactOptional(z.strictObject({ nodeId: count, uid: count })),
   tpm: z.exactOptional(tpm),
   definedIndex: z.exactOptional(count),
+  revision,
   isInterrupted: z.exactOptional(z.literal(true)),
+  isRestarting: z.exactOptional(z.literal(true)),
   removal: z.exactOptional(
     z.strictObject({
       index: count,

@@ -3,7 +3,12 @@
 import t from 'tap';
 import { Checks } from '../../src/agent/checks.js';
 import { planCancel, planConfirmOff, planMaintenance, planMove } from '../../src/control/changes/nodes.js';
-import { type ChangeContext, ruleInput } from '../../src/control/changes/planned-change.js';
+import {
+  type ChangeContext,
+  noHosts,
+  type PlannedChange,
+  ruleInput,
+} from '../../src/control/changes/planned-change.js';
 import {
   planGroupAdd,
   planGroupRemove,
@@ -15,6 +20,7 @@ import {
   shownRule,
 } from '../../src/control/changes/policies.js';
 import { planAdd, planRemove, planSet, planStop } from '../../src/control/changes/resources.js';
+import { review } from '../../src/control/review/review.js';
 import { objectionIn } from '../../src/core/explain/preview.js';
 import type { ManagerInput } from '../../src/core/manager/input.js';
 import { indexed } from '../../src/core/manager/resource-index.js';
@@ -124,8 +130,14 @@ class Cluster {
       mayGoDown: () => ({ isSafe: true, keepsLeases: true }),
       selfId: 1,
       checks: new Checks(drivers),
+      hosts: noHosts,
       isReal: true,
     };
+  }
+
+  /** Rejects with the refusal. */
+  async warningsOf({ command, isForced = false }: PlannedChange): Promise<readonly string[]> {
+    return (await review(this.context, command, { isForced })).warnings;
   }
 }
 
@@ -407,24 +419,23 @@ t.test('a rule is checked before it is accepted', async (t) => {
   });
   cluster.apply(planned.command);
   const opposed = { ...together, id: 'q', affinity: 'negative' } as const;
-  t.throws(() => planRuleAdd(cluster.context, opposed), {
+  await t.rejects(cluster.warningsOf(planRuleAdd(cluster.context, opposed)), {
     code: 'HF_CONFLICT',
     message:
-      /^rules pair and q: q keeps vm:1 and vm:2 apart, but pair keeps them together, so [^;]* \(to accept it anyway, run 'holdfast rules add' with --force\)$/,
+      /^rules pair and q: q keeps vm:1 and vm:2 apart, but pair keeps them together, so [^;]* \(to accept it anyway, repeat the command with --force\)$/,
   });
   t.ok(
-    planRuleAdd(cluster.context, { ...opposed, force: true }).warnings.length > 0,
+    (await cluster.warningsOf(planRuleAdd(cluster.context, { ...opposed, force: true }))).length > 0,
     'with force, the contradiction is only a warning',
   );
-  t.same(planRuleAdd(cluster.context, { ...opposed, disabled: true }).command.type, 'rule-set');
+  t.match(await cluster.warningsOf(planRuleAdd(cluster.context, { ...opposed, disabled: true })), [
+    /when it is enabled/,
+  ]);
+  const empty = planRuleAdd(cluster.context, { id: 'x', type: 'node-affinity', resources: ['vm:1'] });
+  await t.rejects(cluster.warningsOf(empty), { code: 'HF_CONFLICT', message: /names no node/ });
   const cases: readonly (readonly [() => unknown, string, RegExp])[] = [
     [() => planRuleAdd(cluster.context, together), 'HF_EXISTS', /already exists/],
     [() => planRuleAdd(cluster.context, { id: 'x', type: 'resource-affinity' }), 'HF_ARGUMENT', /needs --affinity/],
-    [
-      () => planRuleAdd(cluster.context, { id: 'x', type: 'node-affinity', resources: ['vm:1'] }),
-      'HF_CONFLICT',
-      /names no node/,
-    ],
     [
       () => planRuleSet(cluster.context, 'pair', { strict: true, unset: [] }),
       'HF_ARGUMENT',
@@ -448,18 +459,18 @@ t.test('a change to a group keeps the settings that it does not name', async (t)
   const cluster = new Cluster();
   const nodes = [{ name: 'node1', priority: 0 }];
   const group = { name: 'web', nodes, restricted: true };
-  const added = planGroupAdd(cluster.context, group);
+  const added = planGroupAdd(group);
   t.match(added.command, { mode: 'add', group: { nodes, restricted: true, nofailback: false, comment: '' } });
   cluster.apply(added.command);
   const changed = planGroupSet(cluster.context, 'web', { comment: 'c', unset: ['restricted'] });
   t.match(changed.command, { mode: 'set', group: { nodes, restricted: false, comment: 'c' } });
-  const strange = planGroupAdd(cluster.context, {
+  const strange = planGroupAdd({
     ...group,
     name: 'h',
     nodes: [{ name: 'node9', priority: 1 }],
   });
-  t.match(strange.warnings, [/node9, which is not a node of this cluster/]);
-  t.throws(() => planGroupAdd(cluster.context, { name: 'web' }), {
+  t.match(await cluster.warningsOf(strange), [/node9, which is not a node of this cluster/]);
+  t.throws(() => planGroupAdd({ name: 'web' }), {
     code: 'HF_ARGUMENT',
     message: /needs nodes/,
   });
@@ -476,11 +487,9 @@ t.test(
     cluster.run('vm:2', 2);
     cluster.rule({ ...common, id: 'r', type: 'resource-affinity', affinity: 'negative', resources: ['vm:1', 'vm:2'] });
     const { context } = cluster;
-    t.match(planRemove(context, '1', false), {
-      command: { sid: 'vm:1', purge: false },
-      warnings: [/still named in these rules: r. --purge removes it from them too/],
-    });
-    t.same(planRemove(context, '1', true).warnings, []);
+    t.match(planRemove(context, '1', false).command, { sid: 'vm:1', purge: false });
+    t.match(await cluster.warningsOf(planRemove(context, '1', false)), [/still named in these rules: r. .*--purge/]);
+    t.same(await cluster.warningsOf(planRemove(context, '1', true)), []);
     t.match(planStop(context, '2', 5).command, { sid: 'vm:2', timeoutS: 5 });
     const depends = await planSet(context, 'vm:2', { requires: ['1', 'vm:1'], unset: ['group', 'failback'] });
     t.match(depends.command, { changes: { requires: ['vm:1'], group: null, failback: true } });
@@ -517,13 +526,13 @@ t.test('groups and rules can name a node whatever its name is', async (t) => {
   cluster.run('vm:1', 1);
   cluster.apply({ type: 'node-up', nodeId: 3, name: 'fd77::3', bootId: 'b3', fenceBoundMs: 60_000 });
   const nodes = [{ name: 'fd77::3', priority: 2 }];
-  const group = planGroupAdd(cluster.context, { name: 'g', nodes });
-  t.same(group.warnings, []);
+  const group = planGroupAdd({ name: 'g', nodes });
+  t.same(await cluster.warningsOf(group), []);
   t.ok(commandSchema.safeParse(group.command).success, 'agents of every version can read it');
   cluster.apply(group.command);
   const options = { resources: ['vm:1'], nodes, strict: true };
   const rule = planRuleAdd(cluster.context, { id: 'r', type: 'node-affinity', ...options });
-  t.same(rule.warnings, []);
+  t.same(await cluster.warningsOf(rule), []);
   cluster.apply(rule.command);
   const { groups, rules } = cluster.state;
   t.same(Object.values(groups).map(shownGroup), [{ ...groups.g, nodes }]);

@@ -7,7 +7,8 @@ import {
   planFenceSet,
   planFenceValidate,
 } from '../../src/control/changes/fence-devices.js';
-import type { ChangeContext } from '../../src/control/changes/planned-change.js';
+import type { ChangeContext, PlannedChange } from '../../src/control/changes/planned-change.js';
+import { review } from '../../src/control/review/review.js';
 import { blankRecord } from '../../src/core/log/log.js';
 import { type NodeOptions, newNode } from '../../src/core/node/local-node.js';
 import { textsOf } from '../../src/core/problem.js';
@@ -66,9 +67,14 @@ class Cluster {
 
   async add(node: string, level = 1, more: Record<string, string> = {}): Promise<readonly string[]> {
     const parameters = { ip: `bmc-${node}`, password, ...more };
-    const { command, warnings } = await planFenceAdd(this.context, { node, level, agent: 'fence_ipmilan', parameters });
-    this.apply(command);
+    const change = await planFenceAdd(this.context, { node, level, agent: 'fence_ipmilan', parameters });
+    const warnings = await this.warningsOf(change);
+    this.apply(change.command);
     return warnings;
+  }
+
+  async warningsOf({ command, warnings }: PlannedChange): Promise<readonly string[]> {
+    return [...warnings, ...(await review(this.context, command)).warnings];
   }
 
   judge(id: string, machine: string | null, problem = ''): void {
@@ -84,7 +90,7 @@ t.test('a new device is queried immediately, and has to be validated', async (t)
   const cluster = new Cluster();
   t.strictSame(await cluster.add('node3'), [
     'use cipher',
-    "it is not used until it is validated: run 'holdfast fence validate node3'",
+    "node3/1 is not used until it is validated: run 'holdfast fence validate node3'",
   ]);
   t.match(cluster.asked, [{ agent: 'fence_ipmilan', parameters: { ip: 'bmc-node3', lanplus: '1' } }]);
   cluster.problem = 'does not answer: check its address';
@@ -142,7 +148,7 @@ t.test('every change that invalidates a device warns of it', async (t) => {
   const lost = (warnings: readonly string[]) =>
     warnings.flatMap((each) => /^(\S+) is no longer validated/.exec(each)?.[1] ?? []);
   const set = async (parameters: Record<string, string>) =>
-    (await planFenceSet(cluster.context, 'node3/2', { parameters, unset: [] })).warnings;
+    cluster.warningsOf(await planFenceSet(cluster.context, 'node3/2', { parameters, unset: [] }));
   await cluster.add('node3');
   cluster.judge('node3/1', 'm3');
   t.strictSame(lost(await cluster.add('node3', 1, { ip: 'second' })), ['node3/1']);
@@ -151,8 +157,9 @@ t.test('every change that invalidates a device warns of it', async (t) => {
   t.strictSame(lost(await set({ password: 'new' })), []);
   cluster.problem = 'does not answer: check its address';
   t.strictSame(lost(await set({ ip: 'third' })), ['node3/1', 'node3/2']);
-  t.strictSame(planFenceRemove(cluster.context, 'node3/2').warnings, [
+  t.strictSame(await cluster.warningsOf(planFenceRemove(cluster.context, 'node3/2')), [
     "node3/1 is no longer validated, so it is not used: run 'holdfast fence validate node3'",
+    'this removes the validated fence device node3/2: a failover of node3 may then wait for its watchdog',
   ]);
 });
 

@@ -23,6 +23,7 @@ const api = {
 /** The events exist only as a type, so the compiler keeps this list complete. */
 const events: Readonly<Record<NotificationEvent, true>> = {
   'node-lost': true,
+  'cluster-shutdown': true,
   'node-fenced': true,
   'node-unprotected': true,
   'no-quorum': true,

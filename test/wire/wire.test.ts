@@ -260,6 +260,7 @@ const examples: { readonly [T in Command['type']]: readonly Omit<Extract<Command
     },
   ],
   'resource-remove': [{ sid: 'vm:100', purge: true }],
+  'resource-restart': [{ sid: 'vm:100' }],
   'resource-stop': [
     { sid: 'vm:100', timeoutS: null },
     { sid: 'vm:100', timeoutS: 0 },

@@ -3,8 +3,15 @@
 import { Argument, type Command, Option } from 'commander';
 import { defaultNodeWaitS, longestShutdownWaitS } from '../../core/state/cluster-shutdown.js';
 import type { Change } from '../kit/agent-client.js';
-import { changeOptions, changing, collect, common, type Finish, parseInteger } from '../kit/command-line.js';
-import { withWaitTimeout } from '../nodes/commands.js';
+import {
+  changeOptions,
+  changing,
+  collect,
+  common,
+  type Finish,
+  parseInteger,
+  withWaitTimeout,
+} from '../kit/command-line.js';
 
 export function disarmMode(required = false): Argument {
   return new Argument(
@@ -68,7 +75,7 @@ function addShutdownCommands(cluster: Command, finish: Finish): void {
 export function addSetupCommands(program: Command, finish: Finish): void {
   const cluster = program
     .command('cluster')
-    .description('create, shut down or start the cluster, and add or remove nodes');
+    .description('create, shut down or start the cluster, and change its nodes, addresses or key');
   const setup = () => import('./setup.js');
   const bySsh = new Option('--ssh', "run 'holdfast cluster join' on the other nodes over ssh, as root");
   const keepStore = new Option('--keep-store', 'the store on this host belongs to this cluster');
@@ -114,5 +121,40 @@ export function addSetupCommands(program: Command, finish: Finish): void {
     .command('status')
     .description("show corosync's nodes and links, and whether all nodes have the same configuration")
     .action(async (_options, command: Command) => finish(await (await setup()).clusterStatus(common(command))));
+  addReconfigureCommands(cluster, finish);
   addShutdownCommands(cluster, finish);
+}
+
+/** These change all nodes over ssh, while resources keep running. */
+function addReconfigureCommands(cluster: Command, finish: Finish): void {
+  const actions = () => import('./reconfigure.js');
+  const declare = (usage: string, description: string): Command =>
+    cluster.command(usage).description(description).option('--dry-run', 'only check all nodes, and change nothing');
+  const optionsOf = (command: Command) => ({ ...common(command), dryRun: command.opts().dryRun === true });
+  declare('rename <node> <name>', 'rename a node, also in rules, groups and fence devices').action(
+    async (node: string, name: string, _options, command: Command) =>
+      finish(await (await actions()).renameNode(node, name, optionsOf(command))),
+  );
+  declare('set-address <node=address...>', 'move nodes to new addresses, one for each link').action(
+    async (nodes: readonly string[], _options, command: Command) =>
+      finish(await (await actions()).setAddresses(nodes, optionsOf(command))),
+  );
+  declare('add-link <node=address...>', 'add a second link between all nodes').action(
+    async (nodes: readonly string[], _options, command: Command) =>
+      finish(await (await actions()).addLink(nodes, optionsOf(command))),
+  );
+  declare('rotate-key', "replace corosync's key on all nodes").action(async (_options, command: Command) =>
+    finish(await (await actions()).rotateKey(optionsOf(command))),
+  );
+  cluster
+    .command('sync')
+    .description("give all nodes this node's corosync.conf and key, or undo a change that was killed")
+    .action(async (_options, command: Command) => finish(await (await actions()).syncFiles(common(command))));
+  // The commands above run these on the other nodes.
+  cluster
+    .command('inspect [name...]', { hidden: true })
+    .action(async (names: readonly string[]) => finish(await (await import('./members.js')).inspectCommand(names)));
+  cluster
+    .command('install', { hidden: true })
+    .action(async () => finish(await (await import('./members.js')).installCommand()));
 }

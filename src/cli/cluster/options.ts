@@ -10,6 +10,11 @@ import { type ExitCode, exitCodes, warn } from '../kit/output.js';
 
 export async function options(common: CommonOptions): Promise<ExitCode> {
   await show(common, '/v1/options', renderOptions);
+  const { config } = (await import('../../host/config.js')).loadConfigOrDefaults(undefined);
+  if (config.fenceBoundMs !== null)
+    warn(
+      `this node's holdfast.conf overrides fence-bound with ${config.fenceBoundMs / 1_000} s: see 'holdfast timing'`,
+    );
   return exitCodes.done;
 }
 

@@ -90,6 +90,7 @@ export async function createCluster(
   }
   if (conf === null && !options.keepsStore) await refuseOtherStore(self.nodeId);
   const next = { conf: wanted, key: key ?? randomBytes(256), with: [self.nodeId] };
+  if (options.ssh) await refuseUnreachable(next, self);
   await uninterrupted(async (ended) => {
     await withProgress('corosync', install(next, conf !== null, ended));
     await attendAgent(self.name, conf === null);
@@ -270,16 +271,19 @@ function refuse(pvecm: string): void {
   refuseProxmox(pvecm);
 }
 
-function needRoot(): void {
+export function needRoot(): void {
   if (process.getuid?.() === 0) return;
   throw new HoldfastError('HF_FORBIDDEN', 'only root may query corosync or change the cluster: run this as root');
 }
 
+export const maxAddresses = 2;
+
 /** Reads `node1=192.0.2.1` or `node1=192.0.2.1,198.51.100.1`. */
-function parseNode(typed: string, isWitness: boolean): NewNode {
+export function parseNode(typed: string, isWitness: boolean): NewNode {
   const [name = '', text = ''] = typed.split(/=(.*)/s);
   const addresses = splitList(text);
-  const isFine = addresses.length >= 1 && addresses.length <= 2 && addresses.every((address) => isIP(address) !== 0);
+  const isFine =
+    addresses.length >= 1 && addresses.length <= maxAddresses && addresses.every((address) => isIP(address) !== 0);
   if (loggedNodeNamePattern.test(name) && isFine) return { name, addresses, ...(isWitness && { isWitness }) };
   const message = `"${typed}" must be written NODE=ADDRESS, or NODE=ADDRESS,ADDRESS for two links, with IP addresses`;
   throw new HoldfastError('HF_ARGUMENT', message);
@@ -293,7 +297,7 @@ interface Membership {
 }
 
 /** @throws HF_NOT_FOUND, HF_COROSYNC */
-async function membership(): Promise<Membership> {
+export async function membership(): Promise<Membership> {
   const { conf, key } = await readClusterFiles();
   if (conf === null) throw noCluster();
   const ring = await readRing();
@@ -362,7 +366,7 @@ export function whyDeviceIsLost(
 }
 
 /** Returns null if no agent runs here. */
-async function askAgent({ socket }: CommonOptions): Promise<StatusReport | null> {
+export async function askAgent({ socket }: CommonOptions): Promise<StatusReport | null> {
   try {
     return await new AgentClient(socket).get('/v1/status');
   } catch (error) {
@@ -375,6 +379,7 @@ async function askAgent({ socket }: CommonOptions): Promise<StatusReport | null>
 
 /** Changes the configuration here and, with --ssh, on the other nodes. If one of them fails, all are rolled back. */
 async function change(before: CorosyncConf, next: Installation, self: ConfNode, options: SetupOptions): Promise<void> {
+  if (options.ssh) await refuseUnreachable(next, self);
   await uninterrupted(async (ended) => {
     await withProgress('corosync', install(next, true, ended));
     if (!options.ssh) return;
@@ -392,6 +397,17 @@ async function change(before: CorosyncConf, next: Installation, self: ConfNode, 
 function othersOf({ conf, with: members }: Installation, self: ConfNode): readonly ConfNode[] {
   const rank = ({ nodeId }: ConfNode) => (members.includes(nodeId) ? 0 : 1);
   return conf.nodes.filter(({ nodeId }) => nodeId !== self.nodeId).sort((a, b) => rank(a) - rank(b));
+}
+
+/** A rollback could not reach such a node either, and its corosync would refuse to start with its older version. */
+async function refuseUnreachable(next: Installation, self: ConfNode): Promise<void> {
+  for (const { name, addresses } of othersOf(next, self)) {
+    const [address = ''] = addresses;
+    const { status } = await withProgress(name, ssh(address, 'holdfast --version'));
+    if (status === 0) continue;
+    const cause = `${name} cannot be reached ('ssh root@${address} holdfast --version' exited with ${status})`;
+    throw new HoldfastError('HF_COROSYNC', `nothing was changed, because ${cause}: fix that, or omit --ssh`);
+  }
 }
 
 async function joinAll(next: Installation, self: ConfNode): Promise<void> {
@@ -415,7 +431,7 @@ async function report(next: Installation, self: ConfNode, options: SetupOptions,
 }
 
 /** Prints on standard error, so that only the token is on standard output and can be piped. */
-function note(text: string): void {
+export function note(text: string): void {
   output.stderr.write(`${printable(text)}\n`);
 }
 
@@ -444,14 +460,14 @@ function readToken(): Promise<string> {
   return canAsk() ? readHidden('Paste the token (input is hidden): ') : readAll(process.stdin);
 }
 
-/** Runs an action that must be able to undo its changes. Ctrl-C and SIGTERM do not kill it, but abort its signal. */
-async function uninterrupted<Result>(action: (ended: AbortSignal) => Promise<Result>): Promise<Result> {
+/** Runs an action that must be able to undo its changes. Ctrl-C, SIGTERM and a lost terminal do not kill it, but abort its signal. */
+export async function uninterrupted<Result>(action: (ended: AbortSignal) => Promise<Result>): Promise<Result> {
   const controller = new AbortController();
   const end = () => controller.abort();
-  process.on('SIGINT', end).on('SIGTERM', end);
+  process.on('SIGINT', end).on('SIGTERM', end).on('SIGHUP', end);
   try {
     return await action(controller.signal);
   } finally {
-    process.off('SIGINT', end).off('SIGTERM', end);
+    process.off('SIGINT', end).off('SIGTERM', end).off('SIGHUP', end);
   }
 }

@@ -8,9 +8,10 @@ import { AgentClient, type Change } from '../kit/agent-client.js';
 import { printAnswer, printLines } from '../kit/answers.js';
 import { type ChangeOptions, change, interruptibly } from '../kit/changes.js';
 import { type ExitCode, exitCodes, paintFor, printJson, warn, withProgress } from '../kit/output.js';
+import { polled } from '../kit/polling.js';
 import { renderPreview } from '../kit/preview.js';
 import { canAsk, isConfirmed } from '../kit/question.js';
-import { commit, polled, type WaitOptions } from '../kit/waiting.js';
+import { commit, type WaitOptions } from '../kit/waiting.js';
 
 export interface ClusterOptions extends WaitOptions {
   /** False: the command returns as soon as the request is committed. */

@@ -18,10 +18,14 @@ export type OnNode = (name: string, command: string) => Promise<RemoteEnd>;
 /** Longer than the limits of `cluster join` together. ssh itself notices a node that has died. */
 const limitMs = 900_000;
 
-/** Its errors go to the terminal, on which ssh may also ask for a password. */
-export async function ssh(address: string, command: string, input = ''): Promise<RemoteEnd> {
-  const args = ['-o', 'ConnectTimeout=10', '-o', 'ServerAliveInterval=10', `root@${address}`, command];
-  const child = spawn('ssh', args, { stdio: ['pipe', 'pipe', 'inherit'], timeout: limitMs });
+/**
+ * Its errors go to the terminal, on which ssh may also ask for a password.
+ * @param isUnattended it asks for nothing, and outlives Ctrl-C, so that its command cannot take effect after the next one
+ */
+export async function ssh(address: string, command: string, input = '', isUnattended = false): Promise<RemoteEnd> {
+  const options = ['ConnectTimeout=10', 'ServerAliveInterval=10', ...(isUnattended ? ['BatchMode=yes'] : [])];
+  const args = [...options.flatMap((option) => ['-o', option]), `root@${address}`, command];
+  const child = spawn('ssh', args, { stdio: ['pipe', 'pipe', 'inherit'], timeout: limitMs, detached: isUnattended });
   child.stdin.on('error', () => undefined);
   child.stdin.end(input);
   const stdout = readAll(child.stdout).catch(() => '');

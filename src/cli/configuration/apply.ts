@@ -8,6 +8,7 @@ import { counted, list } from '../../core/text.js';
 import { AgentClient, type CommonOptions } from '../kit/agent-client.js';
 import { printAnswer } from '../kit/answers.js';
 import { interruptibly } from '../kit/changes.js';
+import { awaitOutcomes, conclude, goalsOf } from '../kit/outcomes.js';
 import {
   type ExitCode,
   exitCodes,
@@ -24,6 +25,7 @@ import { previewLines } from '../kit/preview.js';
 import { canAsk, isConfirmed } from '../kit/question.js';
 import { readSecretsFile } from './secrets-file.js';
 import { TomlFile } from './toml-file.js';
+import { refuseTruncated } from './truncation.js';
 
 export interface ApplyOptions extends CommonOptions {
   readonly dryRun: boolean;
@@ -31,25 +33,34 @@ export interface ApplyOptions extends CommonOptions {
   /** The file with the secrets. */
   readonly secrets: string | undefined;
   readonly prune: boolean;
+  readonly pruneAll: boolean;
   readonly fix: boolean;
+  readonly force: boolean;
+  /** How long to wait for the resources; absent if not at all. */
+  readonly waitMs?: number;
 }
 
 /** The agent checks each new VM with libvirt and its storage. */
 const planMs = 600_000;
 
 export async function applyConfiguration(path: string, options: ApplyOptions): Promise<ExitCode> {
-  const { json, dryRun, yes, prune, fix } = options;
+  const { json, dryRun, yes, prune, pruneAll, fix, force } = options;
   if (path === '-' && options.secrets === '-')
     throw new HoldfastError(
       'HF_ARGUMENT',
       'standard input cannot have both the configuration and the secrets: name a file',
     );
   const file = await TomlFile.read(path);
-  // This is what a failed `holdfast export >FILE` leaves, and --prune would remove everything.
-  if (Object.keys(file.content).length === 0)
-    throw new HoldfastError('HF_ARGUMENT', `${file.name} is empty: restore it, or write one with 'holdfast export'`);
+  refuseDamaged(file, prune && !pruneAll);
   const secrets = options.secrets === undefined ? {} : await readSecretsFile(options.secrets);
-  const request = { configuration: file.content, secrets, prune, fix };
+  const request = {
+    configuration: file.content,
+    secrets,
+    prune,
+    fix,
+    ...(pruneAll && { pruneAll }),
+    ...(force && { force }),
+  };
   const client = new AgentClient(options.socket);
   const { errors, digest, ...preview } = await withProgress(
     'the preview',
@@ -72,13 +83,41 @@ export async function applyConfiguration(path: string, options: ApplyOptions): P
   const answer = client.change<Applied>('/v1/configuration/apply', { ...request, digest }, planMs);
   const interrupted = 'interrupted: the file may or may not have been applied; run the command again to find out';
   const applied = await interruptibly('the commit', interrupted, answer);
-  if (json)
-    await printJson({ ...preview, ...applied, warnings: [...new Set([...applied.warnings, ...preview.warnings])] });
-  else {
+  if (!json) {
     await print(applied.changed ? `applied: ${summaryOf(applied.differences)}` : 'nothing to change');
     for (const warning of applied.warnings) if (!preview.warnings.includes(warning)) warn(warning);
   }
-  return exitCodes.done;
+  const outcomes = await outcomesOf({ ...preview, ...applied }, options);
+  const warnings = [...new Set([...applied.warnings, ...preview.warnings])];
+  if (json) await printJson({ ...preview, ...applied, warnings, ...(outcomes && { outcomes }) });
+  return conclude(outcomes ?? [], json);
+}
+
+/** @throws HF_ARGUMENT */
+function refuseDamaged(file: TomlFile, prunes: boolean): void {
+  const { name, text, content } = file;
+  // This is what a failed `holdfast export >FILE` leaves.
+  if (Object.keys(content).every((key) => prunes && key === 'format'))
+    throw new HoldfastError('HF_ARGUMENT', `${name} is empty: restore it, or write one with 'holdfast export'`);
+  refuseTruncated(name, text, content);
+  const unquoted = file.unusualNumbers().find((path) => path.at(-2) === 'parameters');
+  if (unquoted === undefined) return;
+  const why = `TOML reads the parameter ${unquoted.at(-1)} as a number, which changes how it is written`;
+  throw new HoldfastError('HF_ARGUMENT', `${file.placeOf(unquoted)}: ${why}: put the value in quotes`);
+}
+
+/** Returns null without --wait. */
+async function outcomesOf(applied: Applied & Pick<ApplyPreview, 'moves'>, options: ApplyOptions) {
+  const { waitMs } = options;
+  if (waitMs === undefined) return null;
+  const goals = goalsOf(applied.moves);
+  for (const { section, name, action, keys } of applied.differences) {
+    if (section !== 'resources' || name === null) continue;
+    if (action === 'remove') goals.set(name, { kind: 'removed' });
+    else if (!goals.has(name) && (action === 'add' || keys.some(({ key }) => key === 'state')))
+      goals.set(name, { kind: 'requested' });
+  }
+  return awaitOutcomes({ goals, index: applied.index ?? 0 }, { ...options, waitMs });
 }
 
 /** Prints all errors but the last, which ends the command. */

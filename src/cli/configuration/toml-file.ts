@@ -6,23 +6,35 @@ import { maxConfigurationBytes, type Path } from '../../control/configuration/do
 import { HoldfastError } from '../../core/errors.js';
 import { terminal } from '../kit/question.js';
 
+const maxDepth = 8;
+/** A value that TOML reads as an integer, and that is then printed differently: 3.0, 1e3, 0x20, 1_000, +1. */
+const unusualNumbers = /(=\s*)(?:\+\d|-?\d+[._eE]|0[xob])[\w.+-]*/g;
+
 export class TomlFile {
   readonly name: string;
   readonly content: Readonly<Record<string, unknown>>;
-  readonly #text: string;
+  readonly text: string;
 
   /** @throws HF_ARGUMENT */
   constructor(name: string, bytes: Buffer) {
     this.name = name;
     // Line endings inside multi-line strings must not depend on the editor.
-    this.#text = decode(name, bytes).replace(/\r\n?/g, '\n');
-    this.content = parseToml(name, this.#text);
+    this.text = decode(name, bytes).replace(/\r\n?/g, '\n');
+    this.content = parseToml(name, this.text);
+    if (isTooDeep(this.content, maxDepth))
+      throw new HoldfastError('HF_ARGUMENT', `${name} has a key with too many dots: see holdfast-cluster.toml(5)`);
   }
 
   /** @param path `-` for standard input. @throws HF_ARGUMENT */
   static async read(path: string): Promise<TomlFile> {
     const name = path === '-' ? 'standard input' : path;
     return new TomlFile(name, await readAll(name, path === '-' ? terminal.input : createReadStream(path)));
+  }
+
+  /** Returns the keys whose value is a number that is not written as plain digits. */
+  unusualNumbers(): Path[] {
+    const marked = this.text.replace(unusualNumbers, '$1nan');
+    return marked === this.text ? [] : pathsOfNan(tryParse(marked));
   }
 
   /** Returns `FILE:LINE` for the key, or for the nearest table above it that the file has. */
@@ -33,11 +45,11 @@ export class TomlFile {
 
   /** The parser keeps no positions. The key is in the statement after the longest beginning of the file that lacks it. */
   #lineOf(path: Path): number {
-    const starts = [...this.#text.matchAll(/^[ \t]*(\[|[^\s<#=][^\n=]*=)/gm)].map(({ index }) => index);
+    const starts = [...this.text.matchAll(/^[ \t]*(\[|[^\s<#=][^\n=]*=)/gm)].map(({ index }) => index);
     let [lacking, having] = [0, starts.length];
     while (having - lacking > 1) {
       const middle = (lacking + having) >> 1;
-      const before = tryParse(this.#text.slice(0, starts[middle]));
+      const before = tryParse(this.text.slice(0, starts[middle]));
       if (before === null) {
         // That line is inside a multi-line value.
         starts.splice(middle, 1);
@@ -45,7 +57,7 @@ export class TomlFile {
       } else if (has(before, path)) having = middle;
       else lacking = middle;
     }
-    return lineAt(this.#text, starts[lacking] ?? 0);
+    return lineAt(this.text, starts[lacking] ?? 0);
   }
 }
 
@@ -84,7 +96,7 @@ function decode(name: string, bytes: Buffer): string {
 
 function parseToml(name: string, text: string): Readonly<Record<string, unknown>> {
   try {
-    return parse(text, { maxDepth: 8 });
+    return parse(text, { maxDepth });
   } catch (error) {
     if (!(error instanceof TomlError)) throw error;
     // The other lines of the message quote the file, which may have secrets.
@@ -112,6 +124,16 @@ function tryParse(text: string): unknown {
   } catch {
     return null;
   }
+}
+
+function isTooDeep(value: unknown, depth: number): boolean {
+  if (typeof value !== 'object' || value === null) return false;
+  return depth === 0 || Object.values(value).some((each) => isTooDeep(each, depth - 1));
+}
+
+function pathsOfNan(value: unknown): Path[] {
+  if (typeof value !== 'object' || value === null) return Number.isNaN(value) ? [[]] : [];
+  return Object.entries(value).flatMap(([key, each]) => pathsOfNan(each).map((path) => [key, ...path]));
 }
 
 function has(value: unknown, [key, ...rest]: Path): boolean {

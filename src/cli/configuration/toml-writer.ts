@@ -8,16 +8,18 @@ import {
   type Table,
   type Value,
 } from '../../control/configuration/document.js';
+import { announcement, heading, lastLine } from './truncation.js';
 
 export function configurationText({ format, options, notify, ...sections }: ConfigurationDocument): string {
   const tables = Object.entries(sections).flatMap(([section, items]) =>
     Object.entries(items).map(([name, table]) => tableText([section, name], table)),
   );
   return [
-    `# A Holdfast cluster, for 'holdfast apply'. See holdfast-cluster.toml(5).\nformat = ${format}`,
+    `${heading}\n${announcement}\nformat = ${format}`,
     tableText(['options'], options),
     ...(Object.keys(notify).length === 0 ? [] : [tableText(['notify'], notify)]),
     ...tables,
+    lastLine,
   ].join('\n\n');
 }
 

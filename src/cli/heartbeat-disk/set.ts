@@ -8,7 +8,8 @@ import { AgentClient, type Change } from '../kit/agent-client.js';
 import { printAnswer } from '../kit/answers.js';
 import { type ChangeOptions, change, interruptibly, made } from '../kit/changes.js';
 import { type ExitCode, exitCodes, paintFor, printable, warn } from '../kit/output.js';
-import { polled } from '../kit/waiting.js';
+import { polled } from '../kit/polling.js';
+import { renderPreview } from '../kit/preview.js';
 import { prepared } from './prepare.js';
 import { nodeLine } from './show.js';
 
@@ -33,10 +34,23 @@ export function diskChange(path: string): Change {
 export async function setDisk(typed: string, options: ChangeOptions, steps = realSteps): Promise<ExitCode> {
   const path = resolve(typed);
   const wanted = diskChange(path);
-  if (options.dryRun) return change(wanted, options);
   const client = new AgentClient(options.socket);
+  const unlessUnprepared = (error: unknown): null => {
+    if (error instanceof HoldfastError && error.code === 'HF_UNPREPARED') return null;
+    throw error;
+  };
+  if (options.dryRun) {
+    const code = await change(wanted, options).catch(unlessUnprepared);
+    const preview = { refused: null, before: {}, after: {}, moves: [], unplaced: [], staying: [] };
+    const warnings = [`${path} would be prepared first, unless it has other data`];
+    if (code === null)
+      await printAnswer({ ...preview, warnings }, options.json, () =>
+        renderPreview({ ...preview, warnings }, paintFor()),
+      );
+    return code ?? exitCodes.done;
+  }
   // The disk is not written to unless the cluster would accept it.
-  await client.preview(wanted.path, wanted.body, options.timeoutMs);
+  await client.preview(wanted.path, wanted.body, options.timeoutMs).catch(unlessUnprepared);
   const { heartbeatDisk: previous } = await client.get('/v1/options');
   const { warnings } = await steps.prepare(path);
   const answer = await made(wanted, options);

@@ -354,6 +354,10 @@ export interface CommonOptions {
 }
 
 export interface Change {
+  /** What `--wait` waits for. */
+  readonly goal?: Goal;
+  /** It also waits for the resources that the change stops and starts again. */
+  readonly awaitsDependants?: true;
   readonly path: string;
   readonly body: unknown;
   /** Returns the success message, such as "added ocf:web". The argument is the full name of the changed thing. */
@@ -373,3 +377,8 @@ export function resourcePath(sid: string, action?: string): string {
   const path = `/v1/resources/${segment(sid)}`;
   return action === undefined ? path : `${path}/${action}`;
 }
+
+/** What a change should achieve for a resource. `requested`: whatever its requested state is. `left`: it runs on another node than `node`. */
+export type Goal =
+  | { readonly kind: 'requested' | 'stopped' | 'removed' }
+  | { readonly kind: 'moved' | 'left'; readonly node: string };

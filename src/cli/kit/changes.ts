@@ -3,8 +3,9 @@
 import type { ChangeAnswer } from '../../api/answers.js';
 import { HoldfastError } from '../../core/errors.js';
 import { nothingToDo } from '../proxmox/ha-manager.js';
-import { AgentClient, type Change, type CommonOptions } from './agent-client.js';
+import { AgentClient, type Change, type CommonOptions, type Goal } from './agent-client.js';
 import { printAnswer, printLines } from './answers.js';
+import { awaitOutcomes, conclude, goalsOf, type Outcome } from './outcomes.js';
 import {
   type ExitCode,
   exitCodes,
@@ -21,6 +22,8 @@ import { renderPreview } from './preview.js';
 export interface ChangeOptions extends CommonOptions {
   readonly timeoutMs: number;
   readonly dryRun: boolean;
+  /** How long to wait for the goal of the change; absent if not at all. */
+  readonly waitMs?: number;
   /** A change that has already been made is not an error. */
   readonly asHaManager?: boolean;
 }
@@ -46,10 +49,39 @@ async function makeChange(wanted: Change, options: ChangeOptions): Promise<ExitC
     await printAnswer(preview, json, () => renderPreview(preview, paintFor()));
     return exitCodes.done;
   }
+  const others = await alsoAwaited(wanted, options);
   const answer = await made(wanted, options);
-  if (json) await printJson(answer);
-  else await printChange(answer, wanted.done);
-  return exitCodes.done;
+  if (!json) await printChange(answer, wanted.done);
+  const outcomes = await outcomesOf([{ change: wanted, answer }], options, others);
+  if (json) await printJson({ ...answer, ...(outcomes && { outcomes }) });
+  return conclude(outcomes ?? [], json);
+}
+
+/** Returns the goals of the resources that a restart takes along. Afterwards, a preview no longer shows them. */
+export async function alsoAwaited(
+  { path, body, awaitsDependants }: Change,
+  options: ChangeOptions,
+): Promise<Map<string, Goal>> {
+  if (options.waitMs === undefined || !awaitsDependants) return new Map();
+  return goalsOf((await new AgentClient(options.socket).preview(path, body, options.timeoutMs)).moves);
+}
+
+/** Waits for the effect of committed changes. Returns null without --wait. */
+export async function outcomesOf(
+  committed: readonly {
+    readonly change: Change;
+    readonly answer: Pick<ChangeAnswer, 'sid' | 'index' | 'comigrated'>;
+  }[],
+  options: ChangeOptions,
+  others: ReadonlyMap<string, Goal>,
+): Promise<readonly Outcome[] | null> {
+  const { waitMs } = options;
+  if (waitMs === undefined || committed.every(({ change }) => change.goal === undefined)) return null;
+  const goals = new Map(others);
+  for (const { change, answer } of committed)
+    for (const sid of [answer.sid ?? [], answer.comigrated].flat()) if (change.goal) goals.set(sid, change.goal);
+  const index = Math.min(...committed.map(({ answer }) => answer.index));
+  return awaitOutcomes({ goals, index }, { ...options, waitMs });
 }
 
 /** Makes a change, and prints nothing. */

@@ -58,6 +58,25 @@ export function withTimeout(command: Command, timeoutS = defaultTimeoutS): Comma
   );
 }
 
+export function withWaitTimeout(command: Command, description: string): Command {
+  return command.addOption(
+    new Option('--wait-timeout <seconds>', description)
+      .default(3_600_000, '3600')
+      .argParser((text) => 1000 * parseInteger('--wait-timeout', text, 1, 86_400)),
+  );
+}
+
+/** Gives a command for resources `--wait`. Its changes need a `goal`. */
+export function waitable(command: Command): Command {
+  command.option('--wait', 'show the progress, and exit with the outcome: 1 if it fails, 4 if the time is up');
+  return withWaitTimeout(command, 'how long --wait waits');
+}
+
+export function waitOption(command: Command): { readonly waitMs?: number } {
+  const { wait, waitTimeout } = command.opts<{ readonly wait?: boolean; readonly waitTimeout: number }>();
+  return wait === true ? { waitMs: waitTimeout } : {};
+}
+
 /** Requests a change from the agent, or a preview of it if the command line has --dry-run. */
 export async function run(command: Command, change: Change): Promise<ExitCode> {
   return (await import('./changes.js')).change(change, changeOptions(command));
@@ -74,7 +93,7 @@ export function severalOptions(command: Command): SeveralOptions {
 
 export function changeOptions(command: Command): ChangeOptions {
   const { timeout, dryRun } = command.opts<{ readonly timeout: number; readonly dryRun?: boolean }>();
-  return { ...common(command), timeoutMs: timeout, dryRun: dryRun === true };
+  return { ...common(command), ...waitOption(command), timeoutMs: timeout, dryRun: dryRun === true };
 }
 
 /** Declares a boolean option. As in Proxmox VE, the option alone means 1. */

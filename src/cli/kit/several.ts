@@ -8,8 +8,9 @@ import type { ListPreview } from '../../control/changes/cluster-changes.js';
 import { stackNamed } from '../../control/changes/stacks.js';
 import { type ErrorCode, HoldfastError } from '../../core/errors.js';
 import { plural } from '../../core/text.js';
-import { AgentClient, type Change } from './agent-client.js';
-import { type ChangeOptions, change, made } from './changes.js';
+import { AgentClient, type Change, type Goal } from './agent-client.js';
+import { alsoAwaited, type ChangeOptions, change, made, outcomesOf } from './changes.js';
+import { conclude } from './outcomes.js';
 import {
   type ExitCode,
   exitCodeOf,
@@ -120,10 +121,19 @@ export async function changeAll(
   if (!yes && open.length > 0 && !(await isConfirmed(`${verb} ${count}?`))) {
     throw new HoldfastError('HF_ARGUMENT', 'not confirmed: nothing was changed');
   }
+  const others = new Map<string, Goal>();
+  for (const each of open)
+    for (const [sid, goal] of await alsoAwaited(each.change, options).catch(() => [])) others.set(sid, goal);
   const made = await makeAll(open, isIndependent ? maxAtOnce : 1, options);
   const results = [...made, ...[...refused].map(([sid, error]): Result => ({ sid, error }))];
-  if (json) await printJson({ changes: results.map(shown) });
-  return conclude(results, json);
+  const committed = open.flatMap(({ change }, at) => {
+    const result = made[at];
+    return result !== undefined && 'answer' in result ? { change, answer: result.answer } : [];
+  });
+  const outcomes = await outcomesOf(committed, options, others);
+  if (json) await printJson({ changes: results.map(shown), ...(outcomes && { outcomes }) });
+  const waited = await conclude(outcomes ?? [], json);
+  return reportFailures(results, json) || waited;
 }
 
 /** Returns the changes that would be refused. @throws the refusal if it is the same for all */
@@ -203,7 +213,7 @@ function shown(result: Result): object {
 }
 
 /** Reports which changes were not made, and why. */
-function conclude(results: readonly Result[], json: boolean): ExitCode {
+function reportFailures(results: readonly Result[], json: boolean): ExitCode {
   const failed = results.flatMap((result) => ('error' in result ? result : []));
   const errors = failed.map(({ error }) => error);
   const [first] = errors;

@@ -12,8 +12,6 @@ export interface WaitOptions extends ChangeOptions {
   readonly lookMs?: number;
 }
 
-/** An agent restart takes less than this. */
-const silenceMs = 30_000;
 const transient: readonly ErrorCode[] = ['HF_NO_QUORUM', 'HF_OUTCOME_UNKNOWN'];
 
 /**
@@ -28,38 +26,5 @@ export async function commit(client: AgentClient, { path, body }: Change, timeou
     } catch (error) {
       if (leftMs <= 0 || !(error instanceof HoldfastError) || !transient.includes(error.code)) throw error;
     }
-  }
-}
-
-/** Polls the agent until `isOver` accepts an answer, the timeout expires or the user interrupts. */
-export async function polled<Answer>(
-  { waitMs, lookMs = 1_000 }: Pick<WaitOptions, 'waitMs' | 'lookMs'>,
-  read: () => Promise<Answer>,
-  isOver: (answer: Answer) => Promise<boolean>,
-): Promise<{ readonly last: Answer; readonly isInterrupted: boolean }> {
-  const interrupted = new AbortController();
-  const { signal } = interrupted;
-  const interrupt = (): void => interrupted.abort();
-  process.once('SIGINT', interrupt).once('SIGTERM', interrupt);
-  const startMs = performance.now();
-  let heardMs = startMs;
-  let last: Answer | null = null;
-  try {
-    for (;;) {
-      const isLate = signal.aborted || performance.now() - startMs >= waitMs;
-      if (isLate && last !== null) return { last, isInterrupted: signal.aborted };
-      const answer = await read().catch((error: unknown) => {
-        if (isLate || performance.now() - heardMs >= silenceMs) throw error;
-        return null;
-      });
-      if (answer !== null) {
-        heardMs = performance.now();
-        last = answer;
-        if (await isOver(answer)) return { last: answer, isInterrupted: false };
-      }
-      await sleep(lookMs, undefined, { signal }).catch(() => undefined);
-    }
-  } finally {
-    process.off('SIGINT', interrupt).off('SIGTERM', interrupt);
   }
 }

@@ -1,9 +1,9 @@
 /** Declares the commands that concern one node: `maintenance`, `confirm-off` and `shutdown`. */
 
-import { Argument, type Command, Option } from 'commander';
+import { Argument, type Command } from 'commander';
 import { HoldfastError } from '../../core/errors.js';
 import { type Change, segment } from '../kit/agent-client.js';
-import { changeOptions, changing, common, type Finish, parseInteger, run } from '../kit/command-line.js';
+import { changeOptions, changing, common, type Finish, run, withWaitTimeout } from '../kit/command-line.js';
 
 export function addMaintenance(parent: Command, finish: Finish): void {
   for (const [action, description, enabled] of [
@@ -32,14 +32,6 @@ export function addMaintenance(parent: Command, finish: Finish): void {
       finish(await andWait(node, change, { ...options, waitMs: waitTimeout }));
     });
   }
-}
-
-export function withWaitTimeout(command: Command, description: string): Command {
-  return command.addOption(
-    new Option('--wait-timeout <seconds>', description)
-      .default(3_600_000, '3600')
-      .argParser((text) => 1000 * parseInteger('--wait-timeout', text, 1, 86_400)),
-  );
 }
 
 export function addConfirmOff(program: Command, finish: Finish): void {

@@ -7,7 +7,8 @@ import type { ServiceStatus, StatusReport } from '../../status/report.js';
 import { AgentClient, type Change } from '../kit/agent-client.js';
 import { interruptibly } from '../kit/changes.js';
 import { type ExitCode, exitCodes, print, printable, printJson, warn } from '../kit/output.js';
-import { commit, polled, type WaitOptions } from '../kit/waiting.js';
+import { polled } from '../kit/polling.js';
+import { commit, type WaitOptions } from '../kit/waiting.js';
 import { maySwitchOff, type PowerOffAnswer, servicesOn } from './power-off.js';
 
 export async function emptyAndWait(given: string, wanted: Change, options: WaitOptions): Promise<ExitCode> {

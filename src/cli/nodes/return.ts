@@ -7,7 +7,8 @@ import { AgentClient, type Change } from '../kit/agent-client.js';
 import { printLines } from '../kit/answers.js';
 import { interruptibly } from '../kit/changes.js';
 import { type ExitCode, exitCodes, printJson, warn } from '../kit/output.js';
-import { commit, polled, type WaitOptions } from '../kit/waiting.js';
+import { polled } from '../kit/polling.js';
+import { commit, type WaitOptions } from '../kit/waiting.js';
 
 /** The command prints this with --json. */
 export interface ReturnAnswer {

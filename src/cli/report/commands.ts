@@ -6,9 +6,10 @@ import { common, type Finish, namedSocket, withConfig } from '../kit/command-lin
 export function addReport(program: Command, finish: Finish): void {
   withConfig(program.command('report [file]'))
     .description('write a support archive about this node and its cluster, without secrets')
-    .action(async (file: string | undefined, { config }, command: Command) => {
+    .option('--with-parameters', "include the values of the resources' parameters, except for known secrets")
+    .action(async (file: string | undefined, { config, withParameters }, command: Command) => {
       const { report } = await import('./report.js');
-      const options = { json: common(command).json, socket: namedSocket(command), config, file };
+      const options = { json: common(command).json, socket: namedSocket(command), config, file, withParameters };
       finish(await report(options, (args) => program.parseAsync(args, { from: 'user' })));
     });
 }

@@ -22,6 +22,8 @@ export interface ReportOptions {
   /** The agent's configuration file, if the user named one. */
   readonly config: string | undefined;
   readonly file: string | undefined;
+  /** Include the values of the resources' parameters, except for known secrets. */
+  readonly withParameters?: boolean;
 }
 
 /** Runs another command of this program. */
@@ -110,7 +112,10 @@ async function collect(options: ReportOptions, run: Run): Promise<Collected> {
   const withConfig = options.config === undefined ? [] : ['--config', options.config];
   for (const [name, conf] of Object.entries(confs)) if (conf !== null) await add(name, Promise.resolve(conf.text));
   if (exported !== null)
-    files.set('configuration.toml', `${configurationText(scrubber.value(withoutVariables(exported)))}\n`);
+    files.set(
+      'configuration.toml',
+      `${configurationText(scrubber.value(withoutValues(exported, options.withParameters === true)))}\n`,
+    );
   // The agent shows root the values of parameters in its messages, so these need the list of secrets.
   if (secrets !== null) {
     await add('status.txt', command('status', '--verbose'));
@@ -145,9 +150,13 @@ async function secretsOfResources(client: AgentClient): Promise<string[]> {
   ]);
 }
 
-/** A guest may keep anything in its UEFI variables. */
-function withoutVariables({ configuration }: Exported): Exported['configuration'] {
-  return JSON.parse(JSON.stringify(configuration), (key, value) => (key === 'uefi-variables' ? redacted : value));
+/** A guest may keep anything in its UEFI variables, and a parameter may be a secret without looking like one. */
+function withoutValues({ configuration }: Exported, keepsParameters: boolean): Exported['configuration'] {
+  const resources = JSON.stringify(configuration.resources, (key, value) => {
+    if (key !== 'parameters' || keepsParameters) return key === 'uefi-variables' ? redacted : value;
+    return Object.fromEntries(Object.keys(value).map((name) => [name, redacted]));
+  });
+  return { ...configuration, resources: JSON.parse(resources) };
 }
 
 /** Returns what a command prints, with its warnings. */

@@ -26,11 +26,14 @@ import {
   runSeveral,
   severally,
   type UnsetArguments,
+  waitable,
   withUnset,
 } from '../kit/command-line.js';
 import { readParameters } from '../kit/parameters.js';
 import { checkTyped, isGuest } from '../proxmox/ha-manager.js';
 import { check } from './check.js';
+
+const requested = { kind: 'requested' } as const;
 
 /** Each setting, by its name in a request, with the flag that sets it. */
 const settingFlags = Object.entries<ResourceSetting>(resourceSettings).map(
@@ -94,12 +97,14 @@ async function bodyOf(pairs: readonly string[], given: ResourceArguments): Promi
 
 export function addResourceCommands(program: Command, finish: Finish): void {
   // The agent first examines the resource, for which libvirt may have to start.
-  withResourceOptions(changing(program, 'add <sid> [name=value...]', 'add a resource and start it', maxTimeoutS))
+  withResourceOptions(
+    waitable(changing(program, 'add <sid> [name=value...]', 'add a resource and start it', maxTimeoutS)),
+  )
     .option('--node <node>', 'the node to start it on, if the rules allow it')
     .addOption(flag('fix', 'fix what prevents it on this node, such as autostart at boot'))
     .action(async (sid: string, pairs: readonly string[], given: ResourceArguments, command: Command) => {
       const body = { sid, node: given.node, fix: given.fix, ...(await bodyOf(pairs, given)) };
-      finish(await run(command, { path: '/v1/resources', body, done: (name) => `added ${name}` }));
+      finish(await run(command, { path: '/v1/resources', body, goal: requested, done: (name) => `added ${name}` }));
     });
   const set = severally(program, 'set <sid> [name=value...]', 'change the settings or parameters of resources');
   if (!isHaManager(program)) set.usage('[options] <sid...> [name=value...]');
@@ -131,11 +136,8 @@ export function addResourceCommands(program: Command, finish: Finish): void {
 /** As in Proxmox VE, `ha-manager remove` leaves a guest running, and also removes it from rules. */
 function addRemoveCommand(program: Command, finish: Finish): void {
   const isPve = isHaManager(program);
-  severally(
-    program,
-    `remove ${sidArgument(program)}`,
-    `${isPve ? 'remove' : 'stop'} resources and delete their configuration`,
-  )
+  const description = `${isPve ? 'remove' : 'stop'} resources and delete their configuration`;
+  waitable(severally(program, `remove ${sidArgument(program)}`, description))
     .addOption(
       flag(
         'purge',
@@ -147,10 +149,12 @@ function addRemoveCommand(program: Command, finish: Finish): void {
       const purge = given.purge ?? (isPve || undefined);
       if (isPve) [sids].flat().forEach(checkTyped);
       const { removalOfRunning } = await import('./removal.js');
-      const changeOf = (sid: string): Change =>
-        (given.keepRunning ?? (isPve && isGuest(sid)))
+      const changeOf = (sid: string): Change => ({
+        goal: { kind: 'removed' },
+        ...((given.keepRunning ?? (isPve && isGuest(sid)))
           ? removalOfRunning(sid, purge === true)
-          : { path: resourcePath(sid, 'remove'), body: { purge }, done: (name) => `stopping and removing ${name}` };
+          : { path: resourcePath(sid, 'remove'), body: { purge }, done: (name) => `stopping and removing ${name}` }),
+      });
       finish(await runSeveral(command, { names: [sids].flat(), verb: 'Remove', changeOf }));
     });
 }
@@ -197,15 +201,32 @@ const stateCommands = [
 
 function addStateCommands(program: Command, finish: Finish): void {
   for (const { action, verb, description, done } of stateCommands) {
-    const command = severally(program, `${action} ${sidArgument(program)}`, description);
+    const command = waitable(severally(program, `${action} ${sidArgument(program)}`, description));
     if (action === 'enable') command.alias('start');
     command.action(async (sids: string | readonly string[], _options, command: Command) => {
-      const changeOf = (sid: string): Change => ({ path: resourcePath(sid, action), body: {}, done });
+      const changeOf = (sid: string): Change => ({ path: resourcePath(sid, action), body: {}, goal: requested, done });
       finish(await runSeveral(command, { names: [sids].flat(), verb, changeOf, isIndependent: true }));
     });
   }
   addRetryCommand(program, finish);
   addStopCommand(program, finish);
+  addRestartCommand(program, finish);
+}
+
+function addRestartCommand(program: Command, finish: Finish): void {
+  const description = 'stop resources after their dependants, and start them all again';
+  waitable(severally(program, `restart ${sidArgument(program)}`, description)).action(
+    async (sids: string | readonly string[], _options, command: Command) => {
+      const changeOf = (sid: string): Change => ({
+        path: resourcePath(sid, 'restart'),
+        body: {},
+        goal: requested,
+        awaitsDependants: true,
+        done: (name) => `restarting ${name}`,
+      });
+      finish(await runSeveral(command, { names: [sids].flat(), verb: 'Restart', changeOf, isMove: true }));
+    },
+  );
 }
 
 function addRetryCommand(program: Command, finish: Finish): void {
@@ -225,14 +246,14 @@ function addRetryCommand(program: Command, finish: Finish): void {
 function addStopCommand(program: Command, finish: Finish): void {
   const description = 'stop resources; [seconds] limits how long that may take, 0 forces it';
   if (isHaManager(program)) {
-    changing(program, 'stop <sid> [seconds]', description).action(
+    waitable(changing(program, 'stop <sid> [seconds]', description)).action(
       async (sid: string, seconds: string | undefined, _options, command: Command) => {
         finish(await run(command, stopChange(sid, seconds)));
       },
     );
     return;
   }
-  severally(program, 'stop <sid...>', description)
+  waitable(severally(program, 'stop <sid...>', description))
     .usage('[options] <sid...> [seconds]')
     .option('--within <seconds>', 'the same as [seconds], which can follow only one name or pattern')
     .action(async (words: readonly string[], { within }: { readonly within?: string }, command: Command) => {
@@ -262,7 +283,7 @@ function readStop(
 /** @throws HF_ARGUMENT */
 export function stopChange(sid: string, seconds: string | undefined): Change {
   const timeoutS = seconds === undefined ? undefined : parseInteger('the time limit', seconds, 0, 86_400);
-  return { path: resourcePath(sid, 'stop'), body: { timeoutS }, done: (name) => `stopping ${name}` };
+  return { path: resourcePath(sid, 'stop'), body: { timeoutS }, goal: requested, done: (name) => `stopping ${name}` };
 }
 
 const moves = [
@@ -284,7 +305,7 @@ export function addMoveCommands(parent: Command, finish: Finish): void {
     },
   );
   for (const [kind, description] of moves) {
-    const command = severally(parent, `${kind} <sid> <node${isPve ? '' : '...'}>`, description);
+    const command = waitable(severally(parent, `${kind} <sid> <node${isPve ? '' : '...'}>`, description));
     if (!isPve) command.usage('[options] <sid...> <node>');
     command.action(async (sid: string, rest: string | readonly string[], _options, command: Command) => {
       const words = [sid, rest].flat();
@@ -292,6 +313,7 @@ export function addMoveCommands(parent: Command, finish: Finish): void {
       const changeOf = (each: string): Change => ({
         path: resourcePath(each, kind),
         body: { node },
+        goal: { kind: 'moved', node },
         done: (name) => `${name} will move to ${node}`,
       });
       finish(await runSeveral(command, { names: words.slice(0, -1), verb: 'Move', changeOf, isMove: true }));

@@ -7,8 +7,8 @@ import { bySsh, type OnNode } from '../cluster/ssh.js';
 import { AgentClient, segment } from '../kit/agent-client.js';
 import { printLines } from '../kit/answers.js';
 import { type ExitCode, exitCodes } from '../kit/output.js';
+import { polled } from '../kit/polling.js';
 import { canAsk, isConfirmed } from '../kit/question.js';
-import { polled } from '../kit/waiting.js';
 import { refusalOfVotes } from './refusals.js';
 
 export interface ValidateAllOptions {

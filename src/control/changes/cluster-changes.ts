@@ -21,9 +21,11 @@ import {
   refuseIfClosed,
 } from '../controlled-agent.js';
 import { finishRetry } from '../retry.js';
+import { interruptions } from '../review/interruptions.js';
+import { review } from '../review/review.js';
 import { unhurried } from '../unhurried.js';
 import { forcedQuorumPlan } from './forced-quorum.js';
-import type { PlannedChange, RowContext } from './planned-change.js';
+import { type HostAccess, noHosts, type PlannedChange, type RowContext } from './planned-change.js';
 import { type ChangePath, changeTable, type Mutation } from './table.js';
 
 export interface Committed {
@@ -65,8 +67,10 @@ export class ClusterChanges {
   readonly #agent: ControlledAgent;
   readonly #drivers: ReadonlyMap<string, ResourceDriver>;
   readonly #veto: Veto | undefined;
+  readonly #hosts: HostAccess;
 
-  constructor(agent: ControlledAgent, drivers: ReadonlyMap<string, ResourceDriver>, veto?: Veto) {
+  constructor(agent: ControlledAgent, drivers: ReadonlyMap<string, ResourceDriver>, veto?: Veto, hosts = noHosts) {
+    this.#hosts = hosts;
     this.#veto = veto;
     this.#agent = agent;
     this.#drivers = drivers;
@@ -80,10 +84,11 @@ export class ClusterChanges {
     const { command, then, warnings, ...answer } = await this.plan(mutation);
     const staying = command.type === 'node-maintenance' ? warningsAfter(managerInputOf(this.#agent), command) : [];
     if (answer.unchanged) return { index: this.#agent.node.log.record.commitIndex, ...answer, warnings };
+    const stops = interruptions(managerInputOf(this.#agent), [command]);
     const by = user ?? null;
     const first = await this.#agent.request(command, by);
     const index = then === undefined ? first : await finishRetry(this.#agent, answer.subject, then, by);
-    return { index, ...answer, warnings: distinct([...warnings, ...staying]) };
+    return { index, ...answer, warnings: distinct([...warnings, ...(await stops), ...staying]) };
   }
 
   /** Checks a change that is about to be made, and returns its command. */
@@ -116,7 +121,8 @@ export class ClusterChanges {
     const steps = [accepted.map(({ command }) => command), accepted.flatMap(({ then }) => then ?? [])];
     const preview = await unhurried(previewSteps(managerInputOf(this.#agent), steps));
     const warnings = accepted.flatMap((change) => change.warnings);
-    return { ...preview, warnings: distinct([...warnings, ...preview.warnings]), refusals };
+    const stops = await interruptions(managerInputOf(this.#agent), steps[0] ?? [], preview);
+    return { ...preview, warnings: distinct([...warnings, ...stops, ...preview.warnings]), refusals };
   }
 
   /** Tries out a list of changes without making them. Rejects with HF_NO_QUORUM. */
@@ -157,10 +163,14 @@ export class ClusterChanges {
     state: ClusterState,
     isReal = false,
   ): Promise<PlannedChange> {
-    const change = await changeTable[path].plan(this.contextFor(state, isReal), name, body);
+    const context = this.contextFor(state, isReal);
+    const { isForced = false, ...change } = await changeTable[path].plan(context, name, body);
     const refusal = this.vetoOf(change, state) ?? this.#agent.whyTooNew(change.command);
     if (refusal !== null) throw new HoldfastError('HF_CONFLICT', refusal);
-    return change;
+    // An addition has been reviewed before anything was fixed for it.
+    if (change.unchanged || change.command.type === 'resource-add') return change;
+    const { warnings } = await review(context, change.command, { isForced });
+    return { ...change, warnings: [...change.warnings, ...warnings] };
   }
 
   get #state(): ClusterState {
@@ -189,6 +199,7 @@ export class ClusterChanges {
       selfId: cluster?.selfId ?? null,
       isWitness: (nodeId) => isWitnessNode(this.#agent, nodeId),
       checks: this.#agent.checks,
+      hosts: this.#hosts,
       isReal,
     };
   }

@@ -3,17 +3,13 @@
 import { isDeepStrictEqual } from 'node:util';
 import { HoldfastError } from '../../core/errors.js';
 import { nearestName } from '../../core/names.js';
-import { tryOut } from '../../core/state/apply/apply.js';
 import { whyNotTested } from '../../core/state/apply/fence-devices.js';
-import type { ClusterState, Command, NodeRecord } from '../../core/state/cluster-state.js';
-import { type DeviceSettings, devicesOf, type FenceDevice, levelsOf } from '../../core/state/fence-devices.js';
-import type { FenceDevices, PoweredBy } from '../../ports/fence-devices.js';
+import type { ClusterState, NodeRecord } from '../../core/state/cluster-state.js';
+import { addressOf, devicesOf, type FenceDevice, levelsOf } from '../../core/state/fence-devices.js';
+import type { PoweredBy } from '../../ports/fence-devices.js';
 import { knownNode } from '../known-nodes.js';
 import type { FenceAdd, FenceSet } from './bodies.js';
 import { type ChangeContext, type PlannedChange, planned } from './planned-change.js';
-
-/** In milliseconds. A working device needs a fraction of this. */
-const firstAnswerMs = 8_000;
 
 export async function planFenceAdd(
   context: ChangeContext,
@@ -28,29 +24,13 @@ export async function planFenceAdd(
   const numbers = devicesOf(context.state, nodeId).map(({ id }) => Number(id.slice(id.lastIndexOf('/') + 1)));
   const id = `${name}/${Math.max(0, ...numbers) + 1}`;
   const device = { id, nodeId, level, agent, parameters };
-  const problem = await firstAnswer(context, device);
-  const twin = twinWarning(context.state, device);
-  const next = `it is not used until it is validated: run 'holdfast fence validate ${name}'`;
-  const command = { type: 'fence-device-set', device, mode: 'add' } as const;
-  return planned(id, command, [...warnings, ...twin, ...lostValidations(context.state, command), problem ?? next]);
+  return planned(id, { type: 'fence-device-set', device, mode: 'add' }, warnings);
 }
 
 export function fencedNode({ state, isWitness }: ChangeContext, given: string): NodeRecord {
   const node = knownNode(state, given);
   if (!isWitness(node.nodeId)) return node;
   throw new HoldfastError('HF_CONFLICT', `${node.name} is a witness, which is never fenced and needs no fence device`);
-}
-
-/** Warns of the devices that a batch adds or invalidates. */
-export function deviceWarnings({ fenceDevices: before = {} }: ClusterState, after: ClusterState): string[] {
-  return Object.values(after.fenceDevices ?? {}).flatMap((device) => {
-    const { id, level, machine } = device;
-    if (machine !== null || isDeepStrictEqual(device, before[id])) return [];
-    return [
-      ...twinWarning(after, device),
-      `${id} is not used until it is validated: run '${validateCommand(id, level)}'`,
-    ];
-  });
 }
 
 /** The command changes nothing. It is still committed, so that a node without quorum cannot report success. */
@@ -66,21 +46,6 @@ function planRepeatedAdd(existing: FenceDevice, parameters: PoweredBy['parameter
   return { ...planned(id, { type: 'fence-device-set', device, mode: 'set' }), unchanged: true };
 }
 
-/** Warns of the devices that the command would invalidate. */
-function lostValidations(state: ClusterState, command: Command): string[] {
-  const { fenceDevices: after = {} } = tryOut(state, command).after;
-  return Object.values(state.fenceDevices ?? {})
-    .filter(({ id, machine }) => machine !== null && after[id]?.machine === null)
-    .map(
-      ({ id }) =>
-        `${id} is no longer validated, so it is not used: run '${validateCommand(id, after[id]?.level ?? 1)}'`,
-    );
-}
-
-function validateCommand(id: string, level: number): string {
-  return `holdfast fence validate ${id.slice(0, id.lastIndexOf('/'))}${level === 1 ? '' : ` --level ${level}`}`;
-}
-
 export async function planFenceSet(
   context: ChangeContext,
   id: string,
@@ -94,44 +59,11 @@ export async function planFenceSet(
   const { agent } = known;
   const { parameters, warnings } = await context.fenceDevices.examine({ agent, parameters: { ...kept, ...typed } });
   const device = { id, nodeId: known.nodeId, level: level ?? known.level, agent, parameters };
-  const problem = await firstAnswer(context, device);
-  const command = { type: 'fence-device-set', device, mode: 'set' } as const;
-  const next = `it is not used until it is validated: run '${validateCommand(id, device.level)}'`;
-  const last = problem ?? (known.machine === null ? next : null);
-  const all = [...warnings, ...twinWarning(context.state, device), ...lostValidations(context.state, command)];
-  return planned(id, command, last === null ? all : [...all, last]);
-}
-
-/** The parameters that together identify a device's target, each with its old name. */
-const addresses = [['ip', 'ipaddr'], ['ipport'], ['plug', 'port'], ['systems_uri', 'systems-uri'], ['target']];
-
-function addressOf(parameters: PoweredBy['parameters']): string {
-  return JSON.stringify(addresses.map((names) => names.map((name) => parameters[name] ?? '').join('')));
-}
-
-/** Warns if a device of another node controls the same host. */
-function twinWarning({ fenceDevices = {} }: ClusterState, { id, nodeId, parameters }: Omit<DeviceSettings, 'level'>) {
-  const twin = Object.values(fenceDevices).find(
-    (each) => each.nodeId !== nodeId && addressOf(each.parameters) === addressOf(parameters),
-  );
-  return twin === undefined
-    ? []
-    : [`${id} has the same address as ${twin.id}, which belongs to another node: check both`];
-}
-
-/** Queries the device from this node, and returns the failure as a sentence; null if it answers. */
-async function firstAnswer(
-  { fenceDevices, isReal }: { readonly fenceDevices: Pick<FenceDevices, 'run'>; readonly isReal: boolean },
-  device: PoweredBy & { readonly id: string },
-): Promise<string | null> {
-  if (!isReal) return null;
-  const answer = await fenceDevices.run(device, 'status', firstAnswerMs);
-  return 'problem' in answer ? `this node cannot use ${device.id}, because it ${answer.problem}` : null;
+  return planned(id, { type: 'fence-device-set', device, mode: 'set' }, warnings);
 }
 
 export function planFenceRemove({ state }: ChangeContext, id: string): PlannedChange {
-  const command = { type: 'fence-device-remove', id: deviceNamed(state, id).id } as const;
-  return planned(id, command, lostValidations(state, command));
+  return planned(id, { type: 'fence-device-remove', id: deviceNamed(state, id).id });
 }
 
 /** Without a level, the first unvalidated one is validated, or else the first one. */

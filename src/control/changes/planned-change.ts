@@ -4,16 +4,26 @@
  */
 
 import type { Checks } from '../../agent/checks.js';
+import type { HostReply } from '../../agent/inquiries.js';
 import type { Prospect } from '../../core/log/usable-votes.js';
-import { problemsOfChange } from '../../core/placement/compiled-rules.js';
 import type { Reason } from '../../core/placement/filters.js';
 import type { RuleInput } from '../../core/placement/rules.js';
-import type { LrmReport, Obstacle } from '../../core/protocol/messages.js';
-import { tryOut } from '../../core/state/apply/apply.js';
-import type { ClusterState, Command } from '../../core/state/cluster-state.js';
+import type { HostQuestion, LrmReport, Obstacle } from '../../core/protocol/messages.js';
+import type { Channels, ClusterState, Command } from '../../core/state/cluster-state.js';
 import type { FenceDevices } from '../../ports/fence-devices.js';
+import type { ChannelReport } from '../../ports/notifier.js';
 import type { ResourceDriver } from '../../ports/resource-driver.js';
 import type { ControlledAgent } from '../controlled-agent.js';
+
+/** The checks that reach beyond this node. */
+export interface HostAccess {
+  readonly askHosts: (question: HostQuestion) => Promise<readonly HostReply[]>;
+  /** Sends a test message through channels that are not in use yet. */
+  readonly tryChannels: (channels: Channels) => Promise<readonly ChannelReport[]>;
+}
+
+/** For an agent that has no host, as in the simulator. */
+export const noHosts: HostAccess = { askHosts: async () => [], tryChannels: async () => [] };
 
 /** What this node knows when it checks a change. */
 export interface ChangeContext {
@@ -35,6 +45,8 @@ export interface ChangeContext {
   readonly selfId: number | null;
   readonly isWitness: (nodeId: number) => boolean;
   readonly checks: Checks;
+  readonly hosts: HostAccess;
+  readonly agent?: ControlledAgent;
   /** The change will be made. False for a preview, which must not fix anything. */
   readonly isReal: boolean;
 }
@@ -53,6 +65,8 @@ export interface PlannedChange {
   readonly comigrated: readonly string[];
   /** The state is already as requested, so the command is not submitted. */
   readonly unchanged?: true;
+  /** The client accepts what the checks object to. */
+  readonly isForced?: boolean;
 }
 
 export function planned(subject: string, command: Command, warnings: readonly string[] = []): PlannedChange {
@@ -66,12 +80,4 @@ export function ruleInput(state: ClusterState, nodeNames: readonly string[]): Ru
     services: Object.values(state.services),
     nodeNames,
   };
-}
-
-/** Returns the problems that the command would cause among the rules, as sentences. */
-export function ruleWarnings({ state, nodeNames }: ChangeContext, command: Command): string[] {
-  const { result, after } = tryOut(state, command);
-  if (!result.ok) return [];
-  const { errors, warnings } = problemsOfChange(ruleInput(state, nodeNames), ruleInput(after, nodeNames));
-  return [...errors, ...warnings];
 }

@@ -2,28 +2,25 @@
 
 import { HoldfastError } from '../../core/errors.js';
 import { loggedNodeName, loggedNodeNamePattern, nodeNameInLog } from '../../core/names.js';
-import { checkRule } from '../../core/placement/compiled-rules.js';
 import type { Group, NodePriority, Rule } from '../../core/state/cluster-state.js';
 import { groupNamed, ruleNamed, serviceNamed, settingOf } from '../known-names.js';
 import type { GroupAdd, GroupOptions, GroupSet, RuleAdd, RuleOptions, RuleSet } from './bodies.js';
-import { type ChangeContext, type PlannedChange, planned, ruleInput, ruleWarnings } from './planned-change.js';
+import { type ChangeContext, type PlannedChange, planned } from './planned-change.js';
 import { unknownName } from './resources.js';
 
 const groupDefaults = { restricted: false, nofailback: false, comment: '' } as const;
 
-export function planGroupAdd(context: ChangeContext, { name, ...options }: GroupAdd): PlannedChange {
-  return planGroup(context, name, options, 'add');
+export function planGroupAdd({ name, ...options }: GroupAdd): PlannedChange {
+  return planGroup(name, options, 'add');
 }
 
 export function planGroupSet(context: ChangeContext, name: string, { unset, ...options }: GroupSet): PlannedChange {
   const known = groupNamed(context.state, name);
-  return planGroup(context, name, { ...known, ...defaultsOf(unset, groupDefaults), ...options }, 'set');
+  return planGroup(name, { ...known, ...defaultsOf(unset, groupDefaults), ...options }, 'set');
 }
 
-function planGroup(context: ChangeContext, name: string, options: GroupOptions, mode: 'add' | 'set'): PlannedChange {
-  const group = newGroup(name, options);
-  const command = { type: 'group-set', group, mode } as const;
-  return planned(name, command, [...unknownNodes(context, name, group.nodes), ...ruleWarnings(context, command)]);
+function planGroup(name: string, options: GroupOptions, mode: 'add' | 'set'): PlannedChange {
+  return planned(name, { type: 'group-set', group: newGroup(name, options), mode });
 }
 
 export function newGroup(name: string, options: GroupOptions): Group {
@@ -65,43 +62,20 @@ function loggedNodes(nodes: readonly NodePriority[]): NodePriority[] {
   });
 }
 
-export function unknownNodes({ nodeNames }: ChangeContext, group: string, nodes: readonly NodePriority[]): string[] {
-  return shownNodes(nodes)
-    .filter(({ name }) => !nodeNames.includes(name))
-    .map(({ name }) => `group ${group} names ${name}, which is not a node of this cluster: check the name`);
-}
-
 const ruleDefaults = { strict: false, affinity: 'positive', disabled: false, comment: '' } as const;
 
 export function planRuleAdd(context: ChangeContext, { force = false, ...body }: RuleAdd): PlannedChange {
   if (Object.hasOwn(context.state.rules, body.id))
     throw new HoldfastError('HF_EXISTS', `rule ${body.id} already exists: change it with 'holdfast rules set'`);
-  return planRule(context, newRule(context, body), force, 'add');
+  return planRule(newRule(context, body), force, 'add');
 }
 
 export function planRuleSet(context: ChangeContext, id: string, { force = false, ...body }: RuleSet): PlannedChange {
-  return planRule(context, changedRule(context, id, body), force, 'set');
+  return planRule(changedRule(context, id, body), force, 'set');
 }
 
-function planRule(context: ChangeContext, rule: Rule, force: boolean, mode: 'add' | 'set'): PlannedChange {
-  const { errors: conflicts, warnings } = checkRule(ruleInput(context.state, context.nodeNames), rule);
-  const errors = [...conflicts, ...onlyWitnesses(context, rule)];
-  if (errors.length > 0 && !force)
-    throw new HoldfastError(
-      'HF_CONFLICT',
-      `${errors.join('; ')} (to accept it anyway, run 'holdfast rules ${mode}' with --force)`,
-    );
-  return planned(rule.id, { type: 'rule-set', rule, mode }, [...errors, ...warnings]);
-}
-
-function onlyWitnesses({ state, isWitness }: ChangeContext, rule: Rule): string[] {
-  if (rule.type !== 'node-affinity' || !rule.strict || rule.disabled) return [];
-  const named = shownNodes(rule.nodes).map(({ name }) => name);
-  const allowed = Object.values(state.nodes).filter(
-    ({ name, state: nodeState }) => nodeState !== 'gone' && named.includes(name) === (rule.affinity === 'positive'),
-  );
-  if (allowed.length === 0 || !allowed.every(({ nodeId }) => isWitness(nodeId))) return [];
-  return [`rule ${rule.id} allows only a witness, which runs no resources: allow a server`];
+function planRule(rule: Rule, isForced: boolean, mode: 'add' | 'set'): PlannedChange {
+  return { ...planned(rule.id, { type: 'rule-set', rule, mode }), isForced };
 }
 
 export function planRuleRemove(context: ChangeContext, given: string): PlannedChange {

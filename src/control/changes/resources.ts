@@ -3,20 +3,19 @@
 import { firstRecord, sharingRemarks } from '../../agent/health/shared-disks.js';
 import { HoldfastError } from '../../core/errors.js';
 import { nearestName, typeOf } from '../../core/names.js';
-import { ruledAmong } from '../../core/placement/rules.js';
-import { textsOf } from '../../core/problem.js';
-import { refuseAddition, removalOf } from '../../core/state/apply/resources.js';
+import { refuseAddition } from '../../core/state/apply/resources.js';
 import { type Command, limits, type NodeRecord, type ServiceRecord } from '../../core/state/cluster-state.js';
 import { dependsOnOthers, isPrivate, type LocatedDisks } from '../../core/state/disk-locations.js';
 import { tracksOwnership } from '../../core/state/needed-version.js';
 import { type RequestedState, type ResourceSettings, settingDefaults } from '../../core/state/settings.js';
-import type { ResourceDriver } from '../../ports/resource-driver.js';
-import { fixFindings, fixFlaw, type Wish } from '../fixes.js';
+import { agentNamed, driverOf } from '../drivers.js';
+import { fixFindings, fixFlaw } from '../fixes.js';
 import { serviceNamed, settingOf, typedName } from '../known-names.js';
 import { knownNode } from '../known-nodes.js';
+import { review } from '../review/review.js';
 import type { ResourceAdd, ResourceOptions, ResourceSet } from './bodies.js';
-import { type ChangeContext, type PlannedChange, planned, ruleWarnings } from './planned-change.js';
-import { stackedRequires } from './stacks.js';
+import { type ChangeContext, type PlannedChange, planned } from './planned-change.js';
+import { movedFor, stackedRequires } from './stacks.js';
 import { withTpm } from './tpm.js';
 
 /** The settings that can be reset to their defaults, by the names that users type. */
@@ -57,15 +56,13 @@ export async function planAdd(
   // Nothing is fixed for a resource that is refused anyway.
   if (refusal?.ok === false) throw new HoldfastError(refusal.code, refusal.message);
   const wish = { fix: fix === true, isReal: context.isReal };
-  const fixes = await fixObstacles(context, command, wish);
-  // If the driver does not answer, there are no remarks. `holdfast doctor` asks again.
-  const remarks = (await driver.remarks?.({ ...settings, ...resource }).catch(() => [])) ?? [];
+  const verdict = await review(context, command, { fixes: wish.fix });
+  const fixes = await fixFindings(verdict.fixes, wish);
+  if (wish.isReal && fixes.length > 0) await context.checks.of(command);
   const { warnings, ...kept } = await fixFlaw(driver, resource, wish);
   const tpm = await withTpm(context, driver, { ...command, ...kept });
   const { added, unshared } = await withDiskLocations(context, tpm.added, options);
-  const ofRules =
-    ruledAmong([command], Object.values(context.state.rules)).length > 0 ? ruleWarnings(context, command) : [];
-  return planned(sid, added, [...fixes, ...unshared, ...warnings, ...remarks, ...tpm.warnings, ...ofRules]);
+  return planned(sid, added, [...fixes, ...unshared, ...warnings, ...tpm.warnings, ...verdict.warnings]);
 }
 
 function refuseAgentless(sid: string, agent: string): void {
@@ -129,30 +126,6 @@ function withPresumedDisks(
   return diskLocations.length === 0 ? command : { ...command, diskLocations };
 }
 
-/**
- * Refuses a resource that cannot run on this node, unless it is added for another one, and one that would start here
- * outside Holdfast's control. Fixes what it can if the client asks for that, and returns what was fixed.
- */
-async function fixObstacles(
-  { checks, selfId }: ChangeContext,
-  resource: Command & { type: 'resource-add' },
-  wish: Wish,
-): Promise<string[]> {
-  const { nodeId } = resource;
-  const mayStartHere = (nodeId === null || nodeId === selfId) && !dependsOnOthers(resource);
-  const all = await checks.of(resource);
-  const found = all.filter(({ prevents, isAdvisory }) => (prevents ? mayStartHere : !isAdvisory));
-  const left = found.find(({ fix }) => fix === undefined || !wish.fix);
-  if (left !== undefined) {
-    const how = left.fix === undefined ? '' : ', or repeat the command with --fix';
-    const what = left.prevents ? 'cannot run on this node' : 'was not added';
-    throw new HoldfastError('HF_CONFLICT', `${resource.sid} ${what}, because ${left.text}${how}`);
-  }
-  const fixed = await fixFindings(found, wish);
-  if (wish.isReal && fixed.length > 0) await checks.of(resource);
-  return [...fixed, ...textsOf(all.filter(({ isAdvisory }) => isAdvisory))];
-}
-
 export async function planSet(
   context: ChangeContext,
   name: string,
@@ -178,15 +151,7 @@ export async function planSet(
   const named = agent === undefined ? {} : { agent };
   const given = { ...defaults, ...rest, ...named, ...requested, ...dependenciesOf(context, options) };
   const changes = { ...given, ...stackedRequires(context.state, sid, given) };
-  const command = { type: 'resource-set', sid, changes, unset: parametersToUnset } as const;
-  const moves = changes.group !== undefined || changes.failback !== undefined || changes.stack !== undefined;
-  const isTimed = changes.timeoutStartS !== undefined || changes.timeoutStopS !== undefined || agent !== undefined;
-  const remarks = isTimed
-    ? await driverOf(context, sid)
-        .remarks?.({ ...known, ...changes })
-        .catch(() => [])
-    : [];
-  return planned(sid, command, [...(moves ? ruleWarnings(context, command) : []), ...(remarks ?? [])]);
+  return planned(sid, { type: 'resource-set', sid, changes, unset: parametersToUnset });
 }
 
 export function refuseChange(
@@ -209,21 +174,9 @@ function remedyFor({ state }: ChangeContext, { sid, nodeId, stopFailed }: Servic
   return `find out why ${node} cannot stop it, or reboot ${node}, then run 'holdfast retry ${sid}'`;
 }
 
-export function planRemove(context: ChangeContext, name: string, purge: boolean): PlannedChange {
-  const resource = serviceNamed(context.state, name);
-  const { sid } = resource;
-  const ruled = Object.values(context.state.rules).filter((rule) => rule.resources.includes(sid));
-  const named = ruled.map((rule) => rule.id).join(', ');
-  const left =
-    purge || ruled.length === 0
-      ? []
-      : [`${sid} is still named in these rules: ${named}. --purge removes it from them too`];
-  const others = Object.values(context.state.services).filter(({ removing }) => !removing);
-  const { dependants = [] } = (resource.removing ? undefined : removalOf(context.state, resource, others, 0)) ?? {};
-  const restarted = dependants.map(
-    (each) => `${each} runs on ${sid}, so it is stopped first, and then restarted without it`,
-  );
-  return planned(sid, { type: 'resource-remove', sid, purge }, [...left, ...restarted]);
+export function planRemove({ state }: ChangeContext, name: string, purge: boolean): PlannedChange {
+  const { sid } = serviceNamed(state, name);
+  return planned(sid, { type: 'resource-remove', sid, purge });
 }
 
 /** @param timeoutS 0 forces the stop at once; null leaves the limit to the resource agent */
@@ -238,19 +191,9 @@ export function planStop(context: ChangeContext, name: string, timeoutS: number 
   return planned(sid, { type: 'resource-stop', sid, timeoutS });
 }
 
-export function driverOf({ drivers }: Pick<ChangeContext, 'drivers'>, sid: string): ResourceDriver {
-  const driver = drivers.get(typeOf(sid));
-  if (driver !== undefined) return driver;
-  const types = [...drivers.keys()].join(', ');
-  throw new HoldfastError(
-    'HF_ARGUMENT',
-    `${sid} has the type '${typeOf(sid)}', which this node does not know: use one of ${types}`,
-  );
-}
-
-/** Returns the full name of a resource agent, which may be given without its provider. */
-export async function agentNamed(driver: ResourceDriver, name: string): Promise<string> {
-  return name === '' || name.includes(':') ? name : ((await driver.agentNamed?.(name)) ?? name);
+export function planRestart({ state }: ChangeContext, name: string): PlannedChange {
+  const { sid } = serviceNamed(state, movedFor(state, name));
+  return planned(sid, { type: 'resource-restart', sid });
 }
 
 /** Returns the dependencies by their full names. */

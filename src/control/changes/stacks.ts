@@ -32,7 +32,7 @@ function partsOf(state: ClusterState, name: string): ServiceRecord[] {
     .sort((a, b) => levelInStack(state, a) - levelInStack(state, b));
 }
 
-/** Returns the resource that takes a whole stack along when it moves. Any other name is returned as it is. */
+/** Returns the resource that takes a whole stack along when it moves or restarts. Any other name is returned as it is. */
 export function movedFor(state: ClusterState, name: string): string {
   const stack = stackNamed(name);
   if (stack === null) return name;

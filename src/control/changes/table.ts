@@ -18,10 +18,9 @@ import { planClusterShutdown, planClusterStart } from './cluster-shutdown.js';
 import { planFenceAdd, planFenceRemove, planFenceSet, planFenceValidate } from './fence-devices.js';
 import { planForcedQuorum } from './forced-quorum.js';
 import { planCancel, planConfirmOff, planMaintenance, planMove } from './nodes.js';
-import { planOptions } from './options.js';
 import { type PlannedChange, planned, type RowContext } from './planned-change.js';
 import { planGroupAdd, planGroupRemove, planGroupSet, planRuleAdd, planRuleRemove, planRuleSet } from './policies.js';
-import { planAdd, planRemove, planSet, planStop } from './resources.js';
+import { planAdd, planRemove, planRestart, planSet, planStop } from './resources.js';
 import { refuseUnmanagedGuests } from './unmanaged-guests.js';
 import { planFinishUpgrade } from './upgrade.js';
 
@@ -96,6 +95,12 @@ const rows = {
     body: z.strictObject({ timeoutS: z.exactOptional(integer(0, 86_400)) }),
     plan: (context, sid, { timeoutS = null }) => planStop(context, sid, timeoutS),
   }),
+  '/v1/resources/{sid}/restart': row({
+    description: 'stops it after its dependants, and starts them all again',
+    subject: 'sid',
+    body: empty,
+    plan: planRestart,
+  }),
   '/v1/resources/{sid}/migrate': row({
     description: 'moves it to {node}, live if its type allows it',
     subject: 'sid',
@@ -118,7 +123,7 @@ const rows = {
     description: 'adds a group: {name, nodes, restricted, nofailback, comment}',
     subject: 'group',
     body: groupAdd,
-    plan: (context, _name, body) => planGroupAdd(context, body),
+    plan: (_context, _name, body) => planGroupAdd(body),
   }),
   '/v1/groups/{group}': row({
     description: 'changes its settings: {nodes, restricted, nofailback, comment, unset}',
@@ -147,7 +152,7 @@ const rows = {
     subject: null,
     body: z.strictObject(optionalShapeOf(clusterOptions)),
     check: (_name, changes) => refuseNoChange('the cluster options', changes, []),
-    plan: (context, _name, changes) => planOptions(context, changes),
+    plan: (_context, _name, changes) => planned('', { type: 'options-set', changes }),
   }),
   '/v1/notifications': row({
     description: "sets the cluster's notification channels; null removes one: {command, webhook}",

@@ -11,10 +11,13 @@ import { planned } from '../changes/planned-change.js';
 import { type ControlledAgent, managerInputOf, refuseIfClosed } from '../controlled-agent.js';
 import { boolean } from '../fields.js';
 import { fixFindings } from '../fixes.js';
+import { interruptions } from '../review/interruptions.js';
+import { review, type Verdict } from '../review/review.js';
 import { newPause, unhurried } from '../unhurried.js';
 import { type Difference, differenceSteps } from './differences.js';
 import { type DocumentError, DocumentErrors, pathText } from './document.js';
 import { type Drivers, type Exported, exportSteps } from './export.js';
+import { isRestore, refuseMassRemoval, refuseMixedCommands, refuseTooMany } from './guards.js';
 import { Plan, throwIfRefused } from './plan.js';
 import { readSteps } from './read.js';
 import { resolved } from './references.js';
@@ -24,7 +27,11 @@ export const applyRequest = z.strictObject({
   /** They take precedence over the cluster's. */
   secrets: z.record(z.string(), z.string({ error: 'must be a string' }), { error: 'must be an object' }).default({}),
   prune: boolean.default(false),
+  /** Like `prune`, even if that removes most resources. */
+  pruneAll: z.exactOptional(boolean),
   fix: boolean.default(false),
+  /** Accept what the checks object to, and replace definitions that have newer edits. */
+  force: z.exactOptional(boolean),
   /** From the preview. Nothing is applied if the changes are no longer the same. */
   digest: z.exactOptional(z.string({ error: 'must be a string' })),
 });
@@ -33,6 +40,8 @@ export type ApplyRequest = z.output<typeof applyRequest>;
 export interface Applied {
   /** False if the cluster already matches the document. */
   readonly changed: boolean;
+  /** The log index of the changes, once they are committed. */
+  readonly index?: number;
   readonly differences: readonly Difference[];
   readonly warnings: readonly string[];
 }
@@ -72,15 +81,16 @@ export class Configuration {
 
   /** Rejects with HF_NO_QUORUM. */
   async preview(request: ApplyRequest): Promise<ApplyPreview> {
-    const { plan, errors, command, differences } = await this.#plan(request);
+    const { plan, verdict, errors, command, differences } = await this.#plan(request);
     if (errors.length > 0) return { ...unchanged, unlisted: [], errors };
     const { unlisted } = plan;
     if (plan.parts.length === 0) return { ...unchanged, unlisted, errors };
-    const { moves, unplaced, staying, ...preview } = await this.#unhurried(
-      previewSteps(managerInputOf(this.#agent), [[command]]),
-    );
-    const fixes = await fixFindings(plan.fixes, { fix: true, isReal: false });
-    const warnings = [...new Set([...fixes, ...plan.warnings, ...preview.warnings])];
+    const input = managerInputOf(this.#agent);
+    const preview = await this.#unhurried(previewSteps(input, [[command]]));
+    const { moves, unplaced, staying } = preview;
+    const fixes = await fixFindings(verdict.fixes, { fix: true, isReal: false });
+    const stops = await interruptions(input, [command], preview);
+    const warnings = [...new Set([...fixes, ...plan.warnings, ...verdict.warnings, ...stops, ...preview.warnings])];
     return {
       changed: true,
       differences,
@@ -96,7 +106,7 @@ export class Configuration {
 
   /** Resolves when the changes are committed. Rejects with HF_OUTCOME_UNKNOWN if they may still be. */
   async apply(request: ApplyRequest, user: string): Promise<Applied> {
-    const { plan, errors, command, differences, before } = await this.#plan(request);
+    const { plan, verdict, errors, command, differences, before } = await this.#plan(request, true);
     const [error] = errors;
     if (error !== undefined) {
       const place = error.path.length === 0 ? '' : `${pathText(error.path)}: `;
@@ -104,13 +114,21 @@ export class Configuration {
     }
     if (plan.parts.length === 0) return { changed: false, differences, warnings: [] };
     if (request.digest !== undefined && request.digest !== digestOf(command)) throw changedMeanwhile();
-    const fixes = await fixFindings(plan.fixes, { fix: true, isReal: true });
+    const fixes = await fixFindings(verdict.fixes, { fix: true, isReal: true });
     // Planning takes a while, and a VM's node may have stored an edit such as a snapshot meanwhile.
     const { services } = this.#agent.node.log.committed;
     if ([...plan.summaries.keys()].some((sid) => services[sid]?.definition !== before.services[sid]?.definition))
       throw changedMeanwhile();
-    await this.#agent.request(command, user);
-    return { changed: true, differences, warnings: [...new Set([...fixes, ...plan.warnings])] };
+    const [stops, index] = await Promise.all([
+      interruptions(managerInputOf(this.#agent), [command]),
+      this.#agent.request(command, user),
+    ]);
+    return {
+      changed: true,
+      index,
+      differences,
+      warnings: [...new Set([...fixes, ...plan.warnings, ...verdict.warnings, ...stops])],
+    };
   }
 
   /** Returns the command that `apply` would submit; null if there is none, or the document has errors. */
@@ -123,28 +141,42 @@ export class Configuration {
     return unhurried(work, this.#newPause());
   }
 
-  async #plan({ configuration, secrets: given, prune, fix }: ApplyRequest) {
+  async #plan(request: ApplyRequest, isReal = false) {
+    const { configuration, secrets: given, fix, pruneAll = false, force = false } = request;
     refuseIfClosed(this.#agent);
+    refuseTooMany(configuration);
     // The live state keeps changing while this waits for drivers.
     const before = copyState(this.#agent.node.log.committed);
-    const { secrets: stored } = await this.#unhurried(exportSteps(before, this.#drivers));
+    const { configuration: present, secrets: stored } = await this.#unhurried(exportSteps(before, this.#drivers));
     const secrets = new Map(Object.entries({ ...stored, ...given }));
     const errors = new DocumentErrors();
+    refuseMixedCommands(configuration, present, given, errors);
     const wanted = await this.#unhurried(
       readSteps(configuration, (text) => resolved(text, (name) => secrets.get(name)), errors),
     );
     const veto = (command: Command) => this.#changes.vetoOf(planned('', command), before);
-    const plan = new Plan(this.#changes.contextFor(before), { prune, fix, veto, newPause: this.#newPause }, errors);
+    const prune = request.prune || pruneAll;
+    const plan = new Plan(this.#changes.contextFor(before), { prune, force, veto, newPause: this.#newPause }, errors);
     if (errors.all.length === 0) await plan.make(wanted);
     const { parts, after, summaries } = plan;
     const command: Command = { type: 'batch', parts };
+    let verdict: Verdict = { warnings: [], fixes: [] };
     if (errors.all.length === 0 && parts.length > 0) {
       const tooNew = this.#agent.whyTooNew(command);
       if (tooNew !== null) throw new HoldfastError('HF_CONFLICT', tooNew);
       errors.attempt([], () => throwIfRefused(tryOut(before, command).result));
+      if (!pruneAll) errors.attempt([], () => refuseMassRemoval(before, parts));
+    }
+    if (errors.all.length === 0 && parts.length > 0) {
+      verdict = await review(this.#changes.contextFor(before, isReal), command, {
+        isForced: force || isRestore(configuration, before),
+        fixes: fix,
+        onRefusal: (part, error) => errors.add(plan.paths.get(part) ?? [], error),
+        pause: this.#newPause(),
+      });
     }
     const differences = await this.#unhurried(differenceSteps({ before, after, parts, summaries }, this.#drivers));
-    return { plan, errors: errors.all, command, differences, before };
+    return { plan, verdict, errors: errors.all, command, differences, before };
   }
 }
 

@@ -52,7 +52,10 @@ export function* differenceSteps(compared: Compared, drivers: Drivers): Generato
     if (was === undefined && is === undefined) continue;
     const [wasShown, isShown] = [before, after].map((state) => flat(tableIn(state, () => '(secret)')));
     const keys = [...new Set([...(is?.keys() ?? []), ...(was?.keys() ?? [])])]
-      .filter((key) => is !== undefined && key !== 'uefi-variables' && !isSame(was?.get(key), is.get(key)))
+      .filter(
+        (key) =>
+          is !== undefined && key !== 'uefi-variables' && key !== 'revision' && !isSame(was?.get(key), is.get(key)),
+      )
       .map((key): KeyDifference => {
         if (key === 'definition') return { key, from: null, to: summaries.get(name ?? '') ?? 'new' };
         return { key, from: wasShown?.get(key) ?? null, to: isShown?.get(key) ?? null };

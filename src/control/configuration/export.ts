@@ -5,6 +5,7 @@
 
 import { compareText, typeOf } from '../../core/names.js';
 import { isSecret } from '../../core/secrets.js';
+import { optionsInEffect } from '../../core/state/apply/policies.js';
 import type {
   Channels,
   ClusterState,
@@ -13,6 +14,7 @@ import type {
   Rule,
   ServiceRecord,
 } from '../../core/state/cluster-state.js';
+import { configuredState } from '../../core/state/cluster-state.js';
 import { isPrivate } from '../../core/state/disk-locations.js';
 import type { FenceDevice } from '../../core/state/fence-devices.js';
 import {
@@ -46,7 +48,11 @@ export interface Exported {
 export function* exportSteps(state: ClusterState, drivers: Drivers): Generator<undefined, Exported> {
   const collector = new SecretCollector();
   const notify = channelsTable(state.channels, collector.hideFor('notify'));
-  const devices = tablesOf(state.fenceDevices ?? {}, (each) => deviceTable(state, each, collector.hideFor(each.id)));
+  // Those of a removed node could not be restored.
+  const present = Object.entries(state.fenceDevices ?? {}).filter(
+    ([, { nodeId }]) => state.nodes[nodeId]?.state !== 'gone',
+  );
+  const devices = tablesOf(Object.fromEntries(present), (each) => deviceTable(state, each, collector.hideFor(each.id)));
   const resources: Record<string, Table> = {};
   for (const [sid, service] of sorted(state.services)) {
     if (!service.removing) resources[sid] = resourceTable(state, service, drivers, collector.hideFor(sid));
@@ -54,7 +60,7 @@ export function* exportSteps(state: ClusterState, drivers: Drivers): Generator<u
   }
   const configuration = {
     format: documentFormat,
-    options: optionsTable(state.options),
+    options: optionsTable(optionsInEffect(state)),
     notify,
     'fence-devices': devices,
     groups: tablesOf(state.groups, groupTable),
@@ -148,7 +154,8 @@ export function defaultsFor(driver: DriverTraits | undefined): CommonSettings {
 }
 
 export function resourceTable(state: ClusterState, service: ServiceRecord, drivers: Drivers, hide: Hide): Table {
-  const { sid, agent, requested, parameters, definition, secretParameters } = service;
+  const { sid, agent, parameters, definition, revision, secretParameters } = service;
+  const requested = configuredState(service);
   const driver = drivers.get(typeOf(sid));
   // TPM state is not exported, so a new cluster has to take it from that node.
   const node = nodeWithDisks(state, service) ?? (service.tpm && state.nodes[service.tpm.nodeId]?.name);
@@ -164,6 +171,7 @@ export function resourceTable(state: ClusterState, service: ServiceRecord, drive
     ...(Object.keys(parameters).length > 0 && {
       parameters: parametersTable(parameters, splitList(secretParameters), hide),
     }),
+    ...(written && revision && { revision }),
     ...(written?.variables && { 'uefi-variables': written.variables }),
     ...(written && { definition: written.text }),
   };

@@ -2,41 +2,33 @@
 
 import { isDeepStrictEqual } from 'node:util';
 import { HoldfastError } from '../../core/errors.js';
-import type { BatchPart, ServiceRecord } from '../../core/state/cluster-state.js';
+import { type BatchPart, configuredState, type ServiceRecord } from '../../core/state/cluster-state.js';
+import { storesRevisions } from '../../core/state/needed-version.js';
 import { type ResourceSettings, settingsOf } from '../../core/state/settings.js';
-import type { Finding, FoundResource, ResourceDriver } from '../../ports/resource-driver.js';
+import type { DefinitionFormat, FoundResource, ResourceDriver } from '../../ports/resource-driver.js';
 import type { ChangeContext } from '../changes/planned-change.js';
-import { agentNamed, driverOf, firstOwner, knownPlace, refuseChange, withDiskLocations } from '../changes/resources.js';
+import { firstOwner, knownPlace, refuseChange, withDiskLocations } from '../changes/resources.js';
 import { withTpm, withTpmOn } from '../changes/tpm.js';
+import { agentNamed, driverOf } from '../drivers.js';
 import { KeyError } from './document.js';
 import { defaultsFor } from './export.js';
-import type { WantedResource } from './read.js';
+import { secretMark, type WantedResource } from './read.js';
 
 export interface PlannedResource {
   readonly part: BatchPart;
-  /** What would start a new resource here outside Holdfast's control, or keeps it from running here. */
-  readonly findings: readonly Finding[];
   readonly warnings: readonly string[];
   /** What changes in its definition. */
   readonly summary?: string;
 }
 
-/** Keeps what is the same for all resources with one agent. */
-export class AgentFacts {
+/** Looks each resource agent up once. */
+export class AgentNames {
   readonly #names = new Map<string, Promise<string>>();
-  readonly #remarked = new Set<string>();
 
   fullName(driver: ResourceDriver, typed: string): Promise<string> {
     const name = this.#names.get(typed) ?? agentNamed(driver, typed);
     this.#names.set(typed, name);
     return name;
-  }
-
-  /** True only once for each agent. */
-  needsRemarks(agent: string): boolean {
-    const isNew = agent === '' || !this.#remarked.has(agent);
-    this.#remarked.add(agent);
-    return isNew;
   }
 }
 
@@ -44,7 +36,8 @@ export class AgentFacts {
 export async function planResource(
   context: ChangeContext,
   wanted: WantedResource,
-  agents: AgentFacts,
+  agents: AgentNames,
+  isForced: boolean,
 ): Promise<PlannedResource | null> {
   const { sid, parameters, requested } = wanted;
   const known = context.state.services[sid];
@@ -62,15 +55,29 @@ export async function planResource(
     parameters,
     requested,
   };
-  if (known === undefined) return planAddition(context, wanted, settings, agents);
-  const change = await planChange(context, known, settings);
-  return change && { part: change, findings: [], warnings: [], ...(summary !== undefined && { summary }) };
+  if (known === undefined) return planAddition(context, wanted, settings);
+  const revision = settings.definition === known.definition ? {} : revisionAfter(known, wanted, summary, isForced);
+  const change = await planChange(context, known, { ...settings, ...revision });
+  return change && { part: change, warnings: [], ...(summary !== undefined && { summary }) };
+}
+
+/**
+ * A file may replace a definition only if it knows of the last edit on a node. A forced one takes the place of that
+ * edit, so that its next change is accepted too.
+ * @throws HF_CONFLICT
+ */
+function revisionAfter(known: ServiceRecord, wanted: WantedResource, summary: string | undefined, isForced: boolean) {
+  const { sid, revision = '' } = known;
+  if (revision === '' || revision === wanted.revision) return {};
+  if (isForced) return { revision: wanted.revision };
+  const harm = `${sid} was edited on its node after this file was written, which this would undo (${summary})`;
+  throw new KeyError(['definition'], 'HF_CONFLICT', `${harm}: export the configuration again, or add --force`);
 }
 
 /** A resource keeps its definition unless the document has one. A new one gets it from this node, as with `add`. */
 async function definitionOf(
   driver: ResourceDriver,
-  { sid, definition, variables }: WantedResource,
+  { sid, definition, markedDefinition, variables }: WantedResource,
   known: ServiceRecord | undefined,
 ): Promise<Partial<FoundResource> & { readonly summary?: string }> {
   if (definition === undefined) {
@@ -86,15 +93,30 @@ async function definitionOf(
       : { definition: known.definition, cpus: known.cpus, memoryMiB: known.memoryMiB };
   }
   try {
-    if (driver.definitionFormat !== undefined)
-      return driver.definitionFormat.read(
-        { text: definition, variables: variables ?? null },
-        known?.definition ?? null,
-      );
-    throw new HoldfastError('HF_ARGUMENT', `only libvirt VMs have a definition: remove that of ${sid}`);
+    const { definitionFormat: format } = driver;
+    if (format === undefined)
+      throw new HoldfastError('HF_ARGUMENT', `only libvirt VMs have a definition: remove that of ${sid}`);
+    const found = format.read({ text: definition, variables: variables ?? null }, known?.definition ?? null);
+    if (markedDefinition !== undefined) refuseShownSecret(format, markedDefinition);
+    return found;
   } catch (error) {
     return inDefinition(error);
   }
+}
+
+function refuseShownSecret(format: DefinitionFormat, marked: string): void {
+  let isShown = true;
+  try {
+    isShown = format
+      .write(format.read({ text: marked, variables: null }, null).definition, () => '')
+      .text.includes(secretMark);
+  } catch (error) {
+    // The mark has broken a name or a number, which are never hidden.
+    if (!(error instanceof HoldfastError)) throw error;
+  }
+  if (!isShown) return;
+  const text = "the definition cannot keep a secret in this place, because 'holdfast export' would print it";
+  throw new HoldfastError('HF_ARGUMENT', `${text}: see holdfast-cluster.toml(5)`);
 }
 
 function inDefinition(error: unknown): never {
@@ -103,23 +125,21 @@ function inDefinition(error: unknown): never {
 
 async function planAddition(
   context: ChangeContext,
-  { sid, node, definition }: WantedResource,
+  { sid, node, definition, revision }: WantedResource,
   settings: ResourceSettings,
-  agents: AgentFacts,
 ): Promise<PlannedResource> {
   const driver = driverOf(context, sid);
   const nodeId = knownPlace(context, sid, node) ?? firstOwner(context, settings);
-  const command = { type: 'resource-add', sid, nodeId, ...settings } as const;
+  const isRevised = definition !== undefined && revision !== '' && storesRevisions(context.state);
+  const command = { type: 'resource-add', sid, nodeId, ...settings, ...(isRevised && { revision }) } as const;
   await driver.validate(command);
-  const findings = await context.checks.of(command);
-  const remarks = agents.needsRemarks(settings.agent) ? await driver.remarks?.(command).catch(() => []) : [];
   const flaw = driver.flawOf?.(command) ?? null;
   // An export names the node with the newest TPM state, which then stores it. This node may have an old one.
   const isOfOtherNode = definition !== undefined && nodeId !== null && nodeId !== context.selfId;
   const tpm = isOfOtherNode ? withTpmOn(context, driver, command, nodeId) : await withTpm(context, driver, command);
   const { added, unshared } = await withDiskLocations(context, tpm.added, settings);
   const flaws = flaw === null ? [] : [`${flaw.text}: run 'holdfast check --fix ${sid}' on its node`];
-  return { part: added, findings, warnings: [...unshared, ...flaws, ...tpm.warnings, ...(remarks ?? [])] };
+  return { part: added, warnings: [...unshared, ...flaws, ...tpm.warnings] };
 }
 
 async function planChange(
@@ -127,7 +147,8 @@ async function planChange(
   known: ServiceRecord,
   wanted: ResourceSettings,
 ): Promise<BatchPart | null> {
-  const { sid, agent, parameters, definition, requested } = known;
+  const { sid, agent, parameters, definition } = known;
+  const requested = configuredState(known);
   const present: ResourceSettings = { ...settingsOf(known), agent, parameters, definition, requested };
   const differing = Object.entries(wanted).filter(([name, value]) => !isSame(value, Reflect.get(present, name)));
   const changes: Partial<ResourceSettings> = Object.fromEntries(differing);

@@ -14,27 +14,22 @@ import {
   noChannels,
 } from '../../core/state/cluster-state.js';
 import { firstCycle } from '../../core/state/dependencies.js';
-import { dependsOnOthers } from '../../core/state/disk-locations.js';
 import { defaultOptions } from '../../core/state/settings.js';
-import { list } from '../../core/text.js';
-import type { Finding } from '../../ports/resource-driver.js';
 import type { FenceAdd } from '../changes/bodies.js';
-import { deviceWarnings, fencedNode } from '../changes/fence-devices.js';
-import { optionWarnings, refuseHarmfulOptions } from '../changes/options.js';
+import { fencedNode } from '../changes/fence-devices.js';
 import type { RowContext } from '../changes/planned-change.js';
-import { newGroup, newRule, unknownNodes } from '../changes/policies.js';
-import { driverOf } from '../changes/resources.js';
+import { newGroup, newRule } from '../changes/policies.js';
 import type { newPause } from '../unhurried.js';
 import { type DocumentErrors, KeyError, type Path } from './document.js';
-import { AgentFacts, isSame, type PlannedResource, planResource } from './plan-resource.js';
+import { AgentNames, isSame, type PlannedResource, planResource } from './plan-resource.js';
 import type { Wanted, WantedResource } from './read.js';
 import { withStacks } from './stacks.js';
 
 export interface PlanOptions {
   /** Remove or reset what the document lacks. */
   readonly prune: boolean;
-  /** Fix what would start a new resource on this node outside Holdfast's control. */
-  readonly fix: boolean;
+  /** Replace a definition although it was edited after the document was written. */
+  readonly force: boolean;
   /** Returns why a part is not Holdfast's to make; null if it is. */
   readonly veto: (part: BatchPart) => Problem | null;
   readonly newPause: typeof newPause;
@@ -48,8 +43,6 @@ export class Plan {
   readonly warnings: string[] = [];
   /** The names of the items that only the cluster has, unless they are pruned. */
   readonly unlisted: string[] = [];
-  /** To be fixed before the batch is submitted. */
-  readonly fixes: Finding[] = [];
   /** What changes in each definition, by sid. */
   readonly summaries = new Map<string, string>();
   /** The state with all parts applied. */
@@ -57,10 +50,8 @@ export class Plan {
   readonly #context: RowContext;
   readonly #options: PlanOptions;
   readonly #errors: DocumentErrors;
-  /** The new resources that cannot run on this node, by the reason. */
-  readonly #prevented = new Map<string, string[]>();
-  /** The sids of the new resources with a definition, by its identity. */
-  readonly #identities = new Map<string, string>();
+  /** Where each part is in the document. */
+  readonly paths = new Map<BatchPart, Path>();
 
   constructor(context: RowContext, options: PlanOptions, errors: DocumentErrors) {
     this.#context = context;
@@ -77,8 +68,6 @@ export class Plan {
     this.#pruneResources(wanted);
     // A resource that was refused would be reported again as missing.
     if (this.#errors.all.length === 0) this.#checkReferences(wanted);
-    for (const [why, sids] of this.#prevented)
-      this.warnings.push(`${list(sids)} cannot run on this node, because ${why}`);
   }
 
   #add(path: Path, part: BatchPart): void {
@@ -87,6 +76,7 @@ export class Plan {
       if (refusal !== null) throw new HoldfastError('HF_CONFLICT', refusal);
       throwIfRefused(applyPart(this.after, part, Number.MAX_SAFE_INTEGER));
       this.parts.push(part);
+      this.paths.set(part, path);
     });
   }
 
@@ -103,9 +93,7 @@ export class Plan {
     const { prune } = this.#options;
     const all = Object.entries({ ...(prune && defaultOptions), ...wanted.options });
     const changes = Object.fromEntries(all.filter(([name, value]) => value !== Reflect.get(options, name)));
-    this.#errors.attempt(['options'], () => refuseHarmfulOptions(this.#context, changes));
     if (Object.keys(changes).length > 0) this.#add(['options'], { type: 'options-set', changes });
-    this.warnings.push(...optionWarnings(this.#context, changes));
     const channels = { ...(prune ? noChannels : present), ...wanted.channels };
     if (!isDeepStrictEqual(channels, { ...present })) this.#add(['notify'], { type: 'channels-set', channels });
   }
@@ -117,7 +105,6 @@ export class Plan {
       const path = ['fence-devices', id];
       await this.#planDevice(path, id, device).catch((error) => this.#errors.add(path, error));
     }
-    this.warnings.push(...deviceWarnings(state, this.after));
   }
 
   async #planDevice(path: Path, id: string, { node, level, agent, parameters: typed }: FenceAdd): Promise<void> {
@@ -144,7 +131,6 @@ export class Plan {
       this.#errors.attempt(['groups', name], () => {
         const [known, group] = [state.groups[name], newGroup(name, options)];
         if (isSame(known, group)) return;
-        this.warnings.push(...unknownNodes(this.#context, name, group.nodes));
         this.#add(['groups', name], { type: 'group-set', group, mode: known === undefined ? 'add' : 'set' });
       });
     }
@@ -163,11 +149,13 @@ export class Plan {
       ({ sid, removing }) => !removing && (listed.has(sid) || !this.#options.prune),
     );
     const resources = [...withStacks(listed, remaining, this.#errors).values()];
-    const agents = new AgentFacts();
+    const agents = new AgentNames();
     const pause = this.#options.newPause();
     for (let at = 0; at < resources.length; at += concurrency) {
       const slice = resources.slice(at, at + concurrency);
-      const results = await Promise.allSettled(slice.map((each) => planResource(this.#context, each, agents)));
+      const results = await Promise.allSettled(
+        slice.map((each) => planResource(this.#context, each, agents, this.#options.force)),
+      );
       for (const [offset, result] of results.entries()) {
         const path = ['resources', slice[offset]?.sid ?? ''];
         if (result.status === 'rejected') this.#errors.add(path, result.reason);
@@ -177,42 +165,10 @@ export class Plan {
     }
   }
 
-  #addResource(path: Path, { part, findings, warnings, summary }: PlannedResource): void {
-    if (part.type === 'resource-add') {
-      this.#refuseTwin(part);
-      for (const finding of findings) this.#noteFinding(part, finding);
-    }
+  #addResource(path: Path, { part, warnings, summary }: PlannedResource): void {
     if (summary !== undefined && 'sid' in part) this.summaries.set(part.sid, summary);
     this.warnings.push(...warnings);
     this.#add(path, part);
-  }
-
-  /** The driver compares a new resource only with those that the cluster already has. */
-  #refuseTwin({ sid, definition }: BatchPart & { type: 'resource-add' }): void {
-    const identity = driverOf(this.#context, sid).definitionFormat?.identityOf(definition);
-    if (identity === undefined) return;
-    const twin = this.#identities.get(identity);
-    if (twin !== undefined) {
-      const text = `${sid} has the same ${identity} as ${twin}, so one VM would run twice`;
-      throw new KeyError(['definition'], 'HF_EXISTS', `${text}: give it its own name, UUID and disks`);
-    }
-    this.#identities.set(identity, sid);
-  }
-
-  /** Unlike `add`, this accepts a resource that cannot run here: a document describes the whole cluster. */
-  #noteFinding(resource: BatchPart & { type: 'resource-add' }, finding: Finding): void {
-    const { sid, nodeId } = resource;
-    const { text, prevents, fix } = finding;
-    if (fix !== undefined && this.#options.fix) this.fixes.push(finding);
-    else if (finding.isAdvisory) this.warnings.push(`${sid}: ${text}`);
-    else if (!prevents) {
-      const how = fix === undefined ? '' : ', or repeat the command with --fix';
-      throw new HoldfastError('HF_CONFLICT', `${sid} cannot be added, because ${text}${how}`);
-    } else if ((nodeId ?? this.#context.selfId) === this.#context.selfId && !dependsOnOthers(resource)) {
-      const sids = this.#prevented.get(text) ?? [];
-      this.#prevented.set(text, sids);
-      sids.push(sid);
-    }
   }
 
   #pruneResources({ resources }: Wanted): void {

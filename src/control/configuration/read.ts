@@ -30,6 +30,10 @@ export interface WantedResource {
   readonly settings: Partial<CommonSettings>;
   readonly node: string | undefined;
   readonly definition: string | undefined;
+  /** The definition with `secretMark` after each secret; undefined if it has none. */
+  readonly markedDefinition: string | undefined;
+  /** Empty if the document has none. */
+  readonly revision: string;
   readonly variables: string | undefined;
 }
 
@@ -199,11 +203,16 @@ const resourceKeys = [
   'node',
   'parameters',
   'definition',
+  'revision',
   'uefi-variables',
   ...settingRows.map(({ key }) => key),
 ];
 /** The stored form has no indentation, and is checked against its own limit. */
 const longText = z.string({ error: 'must be a string' }).max(4 * limits.definition, { error: 'is too long' });
+
+const revision = z.string().regex(/^[\w-]{1,64}$/, { error: "must be as 'holdfast export' wrote it" });
+/** A character for private use, which is valid in XML. */
+export const secretMark = '\ue067';
 
 function readResource(sid: string, table: unknown, resolve: Resolve): WantedResource {
   checkName('resource', sid, fullSid);
@@ -225,6 +234,8 @@ function readResource(sid: string, table: unknown, resolve: Resolve): WantedReso
     settings: { ...settings, secretParameters: [...marked, ...unmarked].join(',') },
     node: reader.optional('node', 'text', fields.node),
     definition: reader.optional('definition', 'text', longText),
+    markedDefinition: reader.marked('definition', secretMark),
+    revision: reader.optional('revision', 'text', revision) ?? '',
     variables: reader.optional('uefi-variables', 'text', longText),
   };
 }

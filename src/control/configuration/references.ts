@@ -1,4 +1,4 @@
-/** References to secrets, which can stand anywhere in a string of a document. A second `$` makes one literal text. */
+/** References to secrets, which stand in the strings of a document. A second `$` makes one literal text. */
 
 import { HoldfastError } from '../../core/errors.js';
 
@@ -50,6 +50,11 @@ export function resolved(text: string, secretNamed: (name: string) => string | u
   });
 }
 
+/** Returns the names of the secrets that a text refers to. */
+export function referencesIn(text: string): string[] {
+  return [...text.matchAll(references)].flatMap(([, name]) => name ?? []);
+}
+
 export function hasReference(text: string): boolean {
-  return [...text.matchAll(references)].some(([, name]) => name !== undefined);
+  return referencesIn(text).length > 0;
 }

@@ -3,11 +3,11 @@
 import type * as z from 'zod';
 import { HoldfastError } from '../../core/errors.js';
 import { nearestName } from '../../core/names.js';
-import { parseBoolean, type Setting, splitList } from '../../core/state/settings.js';
+import { parseBoolean, publicProbe, type Setting, splitList } from '../../core/state/settings.js';
 import { parameterName, parameterRule, parameters as parametersSchema, text } from '../fields.js';
 import { quoted } from '../parse-body.js';
 import { KeyError, type Path } from './document.js';
-import { hasReference } from './references.js';
+import { hasReference, resolved } from './references.js';
 
 /** Replaces the references in a string. @throws HoldfastError */
 export type Resolve = (text: string) => string;
@@ -29,6 +29,22 @@ export const forms: Readonly<Record<Setting['type'], Form>> = {
 export function isTable(value: unknown): value is Readonly<Record<string, unknown>> {
   return typeof value === 'object' && value !== null && !Array.isArray(value);
 }
+
+interface SecretKey {
+  readonly publicPart: (texts: readonly string[]) => readonly string[];
+  readonly remedy?: string;
+}
+
+/** The keys besides parameters that keep a secret, in the part that is never shown. A driver checks a definition. */
+const secretKeys: Readonly<Record<string, SecretKey>> = {
+  probe: {
+    publicPart: (texts) => texts.map(publicProbe),
+    remedy: "move it into the URL's query, or the command's arguments",
+  },
+  command: { publicPart: (texts) => texts.slice(0, 1), remedy: 'only the arguments may be secrets' },
+  webhook: { publicPart: () => [] },
+  definition: { publicPart: () => [] },
+};
 
 /** All methods throw only HoldfastError. Their messages never quote a value, because it may be a secret. */
 export class TableReader {
@@ -61,7 +77,16 @@ export class TableReader {
     convert = (value: unknown) => value,
   ): Value | undefined {
     if (!this.has(key)) return undefined;
-    const result = schema.safeParse(convert(converted(this.#resolved([key], this.#table[key]), form)));
+    const value = this.#resolved([key], this.#table[key]);
+    const texts = [this.#table[key]].flat().filter((each) => typeof each === 'string');
+    const { publicPart = (all: readonly string[]) => all, remedy = 'write its value here' } = secretKeys[key] ?? {};
+    if (publicPart(texts).some(hasReference))
+      throw new KeyError(
+        [key],
+        'HF_ARGUMENT',
+        `${key} cannot keep this secret, because every local user can read it: ${remedy}`,
+      );
+    const result = schema.safeParse(convert(converted(value, form)));
     if (result.success) return result.data;
     const [issue] = result.error.issues;
     const subject = issue !== undefined && issue.path.length > 0 ? `each item of ${key}` : key;
@@ -73,6 +98,13 @@ export class TableReader {
     if (value === undefined)
       throw new HoldfastError('HF_ARGUMENT', `the key "${key}" is missing in this table: add it`);
     return value;
+  }
+
+  /** Returns a text with this mark after each secret in it; undefined if it has none. */
+  marked(key: string, mark: string): string | undefined {
+    const text = this.#table[key];
+    if (typeof text !== 'string' || !hasReference(text)) return undefined;
+    return resolved(text, (name) => this.#resolve(`\${secret:${name}}`) + mark);
   }
 
   /** Also returns the names of those whose value has a reference. */

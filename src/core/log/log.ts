@@ -281,6 +281,7 @@ const changeTypes: ReadonlySet<Command['type']> = new Set([
   ...batchPartTypes,
   'batch',
   'resource-stop',
+  'resource-restart',
   'node-maintenance',
   'disarm',
   'arm',

@@ -20,9 +20,11 @@ export const pastDeadlineMs = 10_000;
 const forcingMs = 3_000;
 /** A node whose probes hang cannot release its watchdog. The others wait for that only this long. */
 const releaseMs = 30_000;
+/** A node on the empty UPS has begun to power off this long after the deadline. */
+export const keptPowerMs = 120_000;
 
 export function decideShutdown(round: Round, shutdown: ClusterShutdown): Command[] {
-  if (shutdown.autoStart && hasPowerReturned(round.input))
+  if (shutdown.autoStart && (hasPowerReturned(round.input) || hasKeptPower(round.input, shutdown)))
     return [{ type: 'cluster-start', nodeWaitS: shutdown.nodeWaitS }];
   const all = resourcesOf(round.input);
   const pending = all.filter((resource) => isPending(resource, round));
@@ -48,6 +50,13 @@ function hasPowerReturned({ state, members, unheard, witnessIds }: ManagerInput)
   const hosts = [...members].filter(([nodeId]) => !witnessIds.includes(nodeId));
   const rebooted = hosts.filter(([nodeId, { bootId }]) => !tookPart(state, nodeId, bootId));
   return unheard.size === 0 && 2 * rebooted.length > hosts.length;
+}
+
+/** True if a quorum has outlived the battery, which therefore was that of other nodes. */
+function hasKeptPower({ members, unheard, shutdownAgeMs = 0 }: ManagerInput, shutdown: ClusterShutdown): boolean {
+  const { phase, deadlineS, powersOff } = shutdown;
+  if (phase !== 'stopped' || deadlineS === null || powersOff || unheard.size > 0) return false;
+  return shutdownAgeMs >= deadlineS * 1_000 + keptPowerMs && [...members.values()].every(({ lrm }) => !lrm.leaving);
 }
 
 /** True if the resource may still be running, and waiting will change that. */

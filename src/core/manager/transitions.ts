@@ -42,6 +42,7 @@ export function ignore(resource: ServiceRecord): Command {
 }
 
 /** The reason for an action that the manager takes only on the operator's request. */
-export function asRequested({ requested, removing }: ServiceRecord): string {
-  return removing ? 'it is being removed' : `the requested state is ${requested}`;
+export function asRequested({ requested, removing, isRestarting }: ServiceRecord): string {
+  if (removing) return 'it is being removed';
+  return isRestarting ? 'a restart was requested' : `the requested state is ${requested}`;
 }

@@ -16,8 +16,19 @@ import { dropSolitaryLog } from '../log/solitary.js';
 import { canStore, mayGoDown } from '../log/usable-votes.js';
 import { newLrm, setWitness } from '../lrm/lrm.js';
 import { type Effect, notice } from '../protocol/effects.js';
+import { newNames } from '../state/apply/rename.js';
 import { holdersOf, provedDead } from '../state/cluster-state.js';
-import { deviceTimeoutMs, type Electorate, fingerprint, hasDevice, sameVotes, votesOf } from '../state/electorate.js';
+import {
+  deviceTimeoutMs,
+  type Electorate,
+  fingerprint,
+  hasDevice,
+  nodeName,
+  sameVotes,
+  type Voter,
+  votesOf,
+} from '../state/electorate.js';
+import { renamesNodes } from '../state/needed-version.js';
 import { attendanceOf } from './attendance.js';
 import { newDeviceChecks, newHearing, newPowerMemory } from './fence-devices/memory.js';
 import { type ClusterPart, type Configuration, hasHeartbeatDisk, type LocalNode, type Turn } from './local-node.js';
@@ -190,6 +201,7 @@ export function reconfigure(turn: Turn): void {
   const present = node.log.committed.electorate;
   const { leadership } = cluster.replica;
   if (present === undefined || leadership === null) return;
+  if (rename(turn, present)) return;
   const next = present.former ? completion(turn, present, leadership) : change(turn, present, leadership);
   if (next === null) return;
   const version = `${leadership.epoch}.${leadership.nextIndex}`;
@@ -199,6 +211,28 @@ export function reconfigure(turn: Turn): void {
     ? 'the votes are changing: for now, quorum is needed under both the old and the new votes'
     : 'the vote change is complete';
   notice(effects, 'cluster', 'info', `${text} (${fingerprint(next)})`);
+}
+
+/**
+ * Proposes the names in corosync's configuration, and returns true if they differ. The votes stay the same, so one step
+ * suffices. A power cycle refers to its fence devices by names that would change.
+ */
+function rename(turn: Turn, present: Electorate): boolean {
+  const { node, cluster, effects } = turn;
+  const { committed } = node.log;
+  const isRenamed = ({ nodeId, name }: Voter): boolean => (committed.nodes[nodeId]?.name ?? name) !== name;
+  if (!renamesNodes(committed) || !cluster.configured.nodes.some(isRenamed)) return false;
+  const nodes = present.nodes.map((voter) => {
+    const configured = cluster.configured.nodes.find(({ nodeId }) => nodeId === voter.nodeId);
+    return { ...voter, name: configured?.name ?? voter.name };
+  });
+  const names = newNames(committed, nodes);
+  if (names.size === 0 || Object.values(committed.nodes).some(({ power }) => power !== undefined)) return false;
+  const command = { type: 'electorate', electorate: { ...present, nodes } } as const;
+  if (!propose(cluster.replica, [{ command, origin: null }], turn, effects)) return true;
+  for (const [nodeId, name] of names)
+    notice(effects, 'cluster', 'info', `${nodeName(present, nodeId)} is renamed to ${name}`);
+  return true;
 }
 
 /** Records when this agent learned that a change is committed. That is never before the commit, so the wait is safe. */

@@ -275,6 +275,47 @@ export interface NodeReport {
   readonly proxmox?: ProxmoxReport;
   /** For display and for `holdfast doctor` (agent/host-checks.ts). Older agents do not send it, and answer no request. */
   readonly host?: HostReport;
+  /** Absent while no change waits for the hosts' answers, see agent/inquiries.ts. */
+  readonly inquiry?: Inquiry;
+  /** Absent if its corosync.conf cannot be read, and before protocol 4. */
+  readonly conf?: ConfSummary;
+}
+
+export interface ConfSummary {
+  /** `totem.config_version`. */
+  readonly version: number;
+  /** Covers the settings that all nodes have to share. */
+  readonly digest: string;
+}
+
+export interface Inquiry {
+  readonly asked?: { readonly id: string; readonly question: HostQuestion };
+  readonly replies: readonly InquiryReply[];
+}
+
+export type HostQuestion =
+  | { readonly kind: 'vms'; readonly vms: readonly VmOutline[] }
+  | { readonly kind: 'heartbeat-disk'; readonly path: string; readonly clusterName: string };
+
+/** What decides from which data a VM starts. */
+export interface VmOutline {
+  readonly sid: string;
+  readonly uuid: string;
+  readonly disks: readonly string[];
+}
+
+export interface InquiryReply {
+  readonly id: string;
+  /** Null if the host could not be examined. */
+  readonly sightings: readonly Sighting[] | null;
+}
+
+/** What a host has found. */
+export interface Sighting {
+  /** A sid, or the kind of a disk's problem. */
+  readonly about: string;
+  /** Null if the host confirms it. */
+  readonly problem: string | null;
 }
 
 export interface HostReport {

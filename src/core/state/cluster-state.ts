@@ -10,7 +10,7 @@ import type { RecordedLocation } from './disk-locations.js';
 import type { Electorate } from './electorate.js';
 import type { DeviceSettings, FenceDevice, PowerCycle, PowerStep } from './fence-devices.js';
 import { mayRun, needsFencing, type ServiceState } from './service-states.js';
-import { type ClusterOptions, defaultOptions, type ResourceSettings } from './settings.js';
+import { type ClusterOptions, defaultOptions, type RequestedState, type ResourceSettings } from './settings.js';
 import type { StoredTpm } from './tpm.js';
 
 /** Plain data that survives a JSON round trip. Commands replace the records in it and never change one in place. */
@@ -146,6 +146,11 @@ export function isToBeKilled({ state, rescue }: ServiceRecord): boolean {
   return state === 'relocate' && rescue === 'kill';
 }
 
+/** Returns the state that the operator has configured, which a restart overrides for a moment. */
+export function configuredState({ requested, isRestarting }: ServiceRecord): RequestedState {
+  return isRestarting ? 'started' : requested;
+}
+
 /** A move that the operator has requested. */
 export interface Order {
   readonly kind: 'migrate' | 'relocate';
@@ -201,6 +206,8 @@ export interface ServiceRecord extends ResourceSettings, ServiceMemo {
    * it ran, and its restart does not wait for probes for ever. Absent if not.
    */
   readonly isInterrupted?: true;
+  /** It is requested to stop only for a restart, and to start again once it has. Absent if not. */
+  readonly isRestarting?: true;
   /** Absent unless it was removed while it may have been running. */
   readonly removal?: Removal;
 }
@@ -302,6 +309,10 @@ export const batchPartTypes = [
 ] as const;
 export type BatchPart = SingleCommand & { readonly type: (typeof batchPartTypes)[number] };
 
+export function isBatchPart(command: Command): command is BatchPart {
+  return batchPartTypes.some((type) => type === command.type);
+}
+
 /** Returns the parts of a batch, or the command itself. */
 export function partsOf(command: Command): readonly SingleCommand[] {
   return command.type === 'batch' ? command.parts : [command];
@@ -331,6 +342,8 @@ export type SingleCommand =
   | { readonly type: 'resource-remove'; readonly sid: string; readonly purge: boolean }
   /** Sets the requested state to `stopped`. A timeout of 0 force-stops it at once. */
   | { readonly type: 'resource-stop'; readonly sid: string; readonly timeoutS: number | null }
+  /** Stops it as `resource-stop` does, and so after its dependants. Then the requested state is `started` again. */
+  | { readonly type: 'resource-restart'; readonly sid: string }
   | { readonly type: 'resource-move'; readonly sid: string; readonly kind: Order['kind']; readonly nodeId: number }
   | { readonly type: 'group-set'; readonly group: Group; readonly mode: 'add' | 'set' }
   | { readonly type: 'group-remove'; readonly name: string }

@@ -89,3 +89,10 @@ export function controlsSameHost(
   const { nodeId, level, agent } = device;
   return old.nodeId === nodeId && old.level === level && old.agent === agent && [...names].every(isSame);
 }
+
+/** The parameters that together identify a device's target, each with its old name. */
+const addresses = [['ip', 'ipaddr'], ['ipport'], ['plug', 'port'], ['systems_uri', 'systems-uri'], ['target']];
+
+export function addressOf(parameters: DeviceSettings['parameters']): string {
+  return JSON.stringify(addresses.map((names) => names.map((name) => parameters[name] ?? '').join('')));
+}

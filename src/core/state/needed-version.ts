@@ -59,6 +59,7 @@ const commandsSince: Readonly<Record<Command['type'], number>> = {
   'cluster-start': 3,
   'cluster-started': 3,
   'service-tpm-changed': 4,
+  'resource-restart': 4,
 };
 
 export const forcedQuorumSince = commandsSince['quorum-forced'];
@@ -100,6 +101,19 @@ export const startGateSince = 4;
 
 export function hasStartGate({ clusterVersion = 0 }: ClusterState): boolean {
   return clusterVersion >= startGateSince;
+}
+
+export const renameSince = 4;
+
+/** True if the log follows a rename in corosync.conf, and removes the fence devices of a removed node at once. */
+export function renamesNodes({ clusterVersion = 0 }: ClusterState): boolean {
+  return clusterVersion >= renameSince;
+}
+
+const revisionNeed: Need = { version: 4, feature: 'the revision of a definition' };
+
+export function storesRevisions({ clusterVersion = 0 }: ClusterState): boolean {
+  return clusterVersion >= revisionNeed.version;
 }
 
 /** The version that introduced `isToResume` in a `ServiceRecord`. */
@@ -177,6 +191,8 @@ function needsOfFields(command: Command): Need[] {
       if (command.memo.isToResume !== undefined) return [{ version: resumeSince, feature: 'resuming a migrated VM' }];
       if (command.memo.wasForced) return [{ version: forcedStopSince, feature: 'the record of a forced stop' }];
       return command.memo.rescue === undefined ? [] : [{ version: 2, feature: 'the evacuation of a degraded node' }];
+    case 'resource-restart':
+      return [{ version: commandsSince[command.type], feature: "'holdfast restart'" }];
     case 'cluster-shutdown':
       return [{ version: commandsSince[command.type], feature: "'holdfast cluster shutdown'" }];
     case 'quorum-forced':
@@ -191,8 +207,11 @@ function needsOfFields(command: Command): Need[] {
   }
 }
 
-function needsOfValues({ probe }: Partial<ResourceSettings>): Need[] {
-  return probe === guestAgentProbe ? [{ version: 4, feature: `the probe ${probe}` }] : [];
+function needsOfValues({ probe, revision }: Partial<ResourceSettings>): Need[] {
+  return [
+    ...(probe === guestAgentProbe ? [{ version: 4, feature: `the probe ${probe}` }] : []),
+    ...(revision === undefined ? [] : [revisionNeed]),
+  ];
 }
 
 function needsOfSettings(command: Command & { type: 'resource-add' }): Need[] {

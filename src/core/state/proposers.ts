@@ -14,6 +14,7 @@ const proposers: Readonly<Record<Exclude<Command['type'], 'node-fenced' | 'node-
   'resource-set': 'user',
   'resource-remove': 'user',
   'resource-stop': 'user',
+  'resource-restart': 'user',
   'resource-move': 'user',
   'group-set': 'user',
   'group-remove': 'user',

@@ -436,6 +436,8 @@ export interface ResourceSettings extends CommonSettings {
    * whose nodes have the definition themselves. It may contain passwords.
    */
   readonly definition: string;
+  /** Identifies the last edit of the definition that was made on a node, as with `virsh`. Absent if there was none. */
+  readonly revision?: string;
   readonly requested: RequestedState;
 }
 

@@ -46,11 +46,13 @@ export interface CorosyncConf {
   readonly isAuthenticated: boolean;
   /** Null for the default, a file `authkey` beside corosync.conf. */
   readonly keyFile: string | null;
+  /** The file has the key itself. Absent if not. */
+  readonly hasInlineKey?: true;
   /** The watchdog that corosync itself uses; `off` if it uses none. */
   readonly watchdogDevice: string;
 }
 
-const maxLinks = 8;
+export const maxLinks = 8;
 
 /** @throws HF_COROSYNC */
 export function parseConf(text: string): CorosyncConf {
@@ -70,6 +72,7 @@ export function parseConf(text: string): CorosyncConf {
     ...(deviceAlgorithm !== undefined && { deviceAlgorithm }),
     isAuthenticated: (lastIn(file, 'totem.crypto_hash')?.value ?? defaultHash) !== 'none',
     keyFile: lastIn(file, 'totem.keyfile')?.value ?? null,
+    ...(lastIn(file, 'totem.key') && { hasInlineKey: true }),
     watchdogDevice: lastIn(file, 'resources.watchdog_device')?.value ?? 'off',
   };
 }
@@ -96,7 +99,7 @@ function portOf(file: Section): number {
  * Returns the sections of each node. There are several only if there is more than one nodelist: corosync then numbers
  * the nodes of each list from the start, and merges those with the same number.
  */
-function nodeSections(file: Section): Section[][] {
+export function nodeSections(file: Section): Section[][] {
   const lists = sectionsIn(file, 'nodelist').map((list) => sectionsIn(list, 'nodelist.node'));
   const count = Math.max(0, ...lists.map(({ length }) => length));
   return Array.from({ length: count }, (_, number) => lists.flatMap((nodes) => nodes[number] ?? []));
@@ -111,7 +114,7 @@ function nodeOf(file: Section, sections: readonly Section[]): ConfNode {
 }
 
 /** Returns the numbers of the links that a node has an address for. A cluster may have lost its first link. */
-function linksOf(sections: readonly Section[]): number[] {
+export function linksOf(sections: readonly Section[]): number[] {
   const has = (link: number) => sections.some((each) => lastIn(each, `nodelist.node.ring${link}_addr`));
   return Array.from({ length: maxLinks }, (_, link) => link).filter(has);
 }
@@ -123,7 +126,7 @@ function derivedId(file: Section, address: string): number {
   return lastIn(file, 'totem.clear_node_high_bit')?.value === 'yes' ? id % 2 ** 31 : id;
 }
 
-function transportOf(file: Section): string {
+export function transportOf(file: Section): string {
   return lastIn(file, 'totem.transport')?.value ?? 'knet';
 }
 

@@ -27,6 +27,9 @@ const largestBytes = 60_000;
 /** No more MTU probes than this arrive between two pulses, unless pulses are lost. */
 const maxProbes = 8;
 const maxStrangers = 64;
+/** While the key is rotated, the nodes have different ones for a moment. */
+const otherKeyMs = 5_000;
+const rereadMs = 1_000;
 
 /** One corosync link. */
 interface Link {
@@ -58,6 +61,9 @@ export class PulseSocket implements Pulses {
   #timer: NodeJS.Timeout | undefined;
   #closed = false;
   #problem: string | null = null;
+  /** The nodes from whose addresses only datagrams with a wrong signature have arrived, since and until when. */
+  readonly #unsigned = new Map<number, { readonly sinceMs: number; readonly lastMs: number }>();
+  #rereadMs = Number.NEGATIVE_INFINITY;
   /** The newest pulse for each node, until the sockets are first opened. A new agent must not wait for its second. */
   #early: Map<number, Pulse> | null = new Map();
 
@@ -96,6 +102,14 @@ export class PulseSocket implements Pulses {
       if (bytes !== null) sendData(encodeProbe({ fromId, toId }, this.#key, bytes - headBytes));
       sendData(encodePulse({ fromId, toId, pulse: largest === null ? pulse : { ...pulse, largest } }, this.#key));
     }
+  }
+
+  /** Returns the nodes that keep signing their pulses with another key. */
+  otherKeyIds(): number[] {
+    const nowMs = performance.now();
+    return [...this.#unsigned].flatMap(([nodeId, { sinceMs, lastMs }]) =>
+      lastMs - sinceMs >= otherKeyMs && nowMs - lastMs < otherKeyMs ? nodeId : [],
+    );
   }
 
   close(): void {
@@ -218,6 +232,20 @@ export class PulseSocket implements Pulses {
       const sizes = [...(probes.get(probe.fromId) ?? []), data.length + headBytes];
       probes.set(probe.fromId, sizes.slice(-maxProbes));
     }
+    if (message !== null) this.#unsigned.delete(message.fromId);
+    else if (probe === null) this.#noteUnsigned([...addresses.keys()].find(isFrom));
+  }
+
+  /** The key may have been rotated, and this node may have the new one already. */
+  #noteUnsigned(nodeId: number | undefined): void {
+    if (nodeId === undefined) return;
+    const lastMs = performance.now();
+    const known = this.#unsigned.get(nodeId);
+    const sinceMs = known !== undefined && lastMs - known.lastMs < otherKeyMs ? known.sinceMs : lastMs;
+    this.#unsigned.set(nodeId, { sinceMs, lastMs });
+    if (lastMs - this.#rereadMs < rereadMs) return;
+    this.#rereadMs = lastMs;
+    this.#refresh();
   }
 }
 

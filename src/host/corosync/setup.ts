@@ -68,6 +68,19 @@ async function replace(path: string, content: Uint8Array | null, mode: number): 
   }
 }
 
+/** Replaces the files, unless corosync rejects the configuration. @throws HF_COROSYNC, HF_STORE */
+export async function writeClusterFiles({ conf, key }: Installation, directory = defaultDirectory): Promise<void> {
+  const [path, trial] = [join(directory, 'corosync.conf'), join(directory, `corosync.conf.${process.pid}`)];
+  try {
+    await replace(trial, encodeConf(conf.text), 0o600);
+    await runTool(['corosync', '-t', '-c', trial], 'correct corosync.conf on the node that made this change');
+  } finally {
+    await rm(trial, { force: true });
+  }
+  await replace(join(directory, 'authkey'), key, 0o400);
+  await replace(path, encodeConf(conf.text), 0o644);
+}
+
 /** Proxmox VE replaces corosync.conf with its own copy, so a change here would be lost. @throws HF_CONFLICT */
 export function refuseProxmox(command: string, root = '/'): void {
   if (!existsSync(join(root, 'usr/bin/pvecm'))) return;

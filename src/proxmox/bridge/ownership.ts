@@ -66,6 +66,10 @@ function ownedBy(command: Command, state: ClusterState): Problem | null {
     }
     case 'resource-stop':
       return isGuest(command.sid) ? ofSettings(command.sid, { requested: 'stopped' }) : null;
+    case 'resource-restart':
+      return isGuest(command.sid)
+        ? inFiles('whether a guest runs', "reboot it with 'qm reboot' or 'pct reboot'")
+        : null;
     case 'resource-set':
       return isGuest(command.sid) ? ofSettings(command.sid, command.changes) : null;
     case 'cluster-shutdown':

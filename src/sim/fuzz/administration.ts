@@ -38,6 +38,7 @@ const changes: Readonly<Record<ChangePath, (scene: Scene) => Drawn>> = {
   '/v1/resources/{sid}/disable': ofResource,
   '/v1/resources/{sid}/retry': ofResource,
   '/v1/resources/{sid}/stop': ofResource,
+  '/v1/resources/{sid}/restart': ofResource,
   '/v1/resources/{sid}/migrate': move,
   '/v1/resources/{sid}/cancel': ofResource,
   '/v1/resources/{sid}/relocate': move,

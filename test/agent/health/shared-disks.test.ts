@@ -4,7 +4,7 @@ import { setImmediate } from 'node:timers/promises';
 import t from 'tap';
 import { Checks } from '../../../src/agent/checks.js';
 import type { ResourceOptions } from '../../../src/control/changes/bodies.js';
-import type { ChangeContext } from '../../../src/control/changes/planned-change.js';
+import { type ChangeContext, noHosts } from '../../../src/control/changes/planned-change.js';
 import { planAdd } from '../../../src/control/changes/resources.js';
 import { apply } from '../../../src/core/state/apply/apply.js';
 import { type Command, emptyState, type ServiceRecord } from '../../../src/core/state/cluster-state.js';
@@ -61,6 +61,7 @@ class Cluster {
       mayGoDown: () => null,
       selfId: 1,
       checks: new Checks(drivers),
+      hosts: noHosts,
       isReal: true,
     };
     const { command, warnings } = await planAdd(context, { sid, ...options });

@@ -70,7 +70,8 @@ t.test('it removes and resets nothing without --prune', async (t) => {
   });
   t.match(await apply('', '--yes', '--prune'), { exitCode: 2, stderr: /is empty/ });
   t.match(await apply('# nothing', '--yes', '--prune'), { exitCode: 2, stderr: /is empty/ });
-  t.match(await apply('format = 1', '--yes', '--prune'), { exitCode: 0, stdout: /^- resource vm:web$.*stop/ms });
+  t.match(await apply('format = 1', '--yes', '--prune'), { exitCode: 2, stderr: /is empty/ });
+  t.match(await apply('format = 1', '--yes', '--prune-all'), { exitCode: 0, stdout: /^- resource vm:web$.*stop/ms });
   await world.runFor(60_000);
   const { services, groups, rules, fenceDevices, channels, options } = world.state;
   t.strictSame([services, groups, rules, fenceDevices, channels], [{}, {}, {}, undefined, undefined]);
@@ -88,7 +89,7 @@ t.test('an error names its line, and nothing of the file is applied', async (t) 
     [resource('x', 'max-restart = 200'), 3, /max-restart must be an integer from 0 to 100/],
     [resource('x', 'requires = [\n  "ocf:nw",\n]'), 3, /cannot depend on ocf:nw.*did you mean ocf:new/],
     [resource('x', 'group = "frnt"'), 3, /no group frnt: did you mean front/],
-    [resource('x', 'parameters.v = 1.10'), 3, /the parameter v must be a string/],
+    [resource('x', 'parameters.v = 1.10'), 3, /TOML reads the parameter v as a number.*in quotes/],
     [resource('x', 'node = "node9"'), 1, /node9/],
     [resource('x', 'after = ["ocf:y"]') + resource('y', 'requires = ["ocf:x"]'), 1, /would wait for itself/],
     [resource('x', 'stack = "db"'), 3, /also part of stack:db/],
@@ -102,7 +103,7 @@ t.test('an error names its line, and nothing of the file is applied', async (t) 
     ['[resources."ocf:x"]\nagent = “Dummy”', 2, /typographic quotes/],
     ['[resources.x]', 1, /must be written TYPE:NAME/],
     ['[resource."ocf:x"]', 1, /did you mean "resources"/],
-    [`${newVm('a')}\n${newVm('b')}`, 4, /vm:b has the same UUID \S+ as vm:a/],
+    [`${newVm('a')}\n${newVm('b')}`, 3, /vm:b has the same UUID \S+ as vm:a/],
     [
       `[fence-devices."node1/1"]\nagent = "fence_x"\nparameters.username = "\${secret:ocf:db/login}"`,
       3,

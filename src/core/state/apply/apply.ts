@@ -32,12 +32,14 @@ import {
   setOptions,
   setRule,
 } from './policies.js';
+import { newNames } from './rename.js';
 import {
   addResource,
   dropOrder,
   forgetService,
   orderMove,
   removeResource,
+  restartResource,
   setResource,
   stopResource,
 } from './resources.js';
@@ -46,8 +48,9 @@ import { expireEvacuation, markRunning, moveService, noteFound, recordDisks, rec
 export function apply(state: ClusterState, command: Command, index: number): ApplyResult {
   // A removal also changes the resources that name the removed one.
   const sid = 'sid' in command && command.type !== 'resource-remove' ? command.sid : null;
+  const isRename = command.type === 'electorate' && newNames(state, command.electorate.nodes).size > 0;
   const result = keepingTotals(state, sid, () => dispatch(state, command, index));
-  if (result.ok && configurationCommands.has(command.type)) state.configurationIndex = index;
+  if (result.ok && (isRename || configurationCommands.has(command.type))) state.configurationIndex = index;
   if (result.ok && placementCommands.has(command.type)) state.placedIndex = index;
   return result;
 }
@@ -101,6 +104,8 @@ function dispatch(state: ClusterState, command: Command, index: number): ApplyRe
       return removeResource(state, command, index);
     case 'resource-stop':
       return stopResource(state, command);
+    case 'resource-restart':
+      return restartResource(state, command.sid);
     case 'resource-move':
       return orderMove(state, command);
     case 'group-set':

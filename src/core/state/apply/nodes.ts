@@ -15,10 +15,11 @@ import {
 } from '../cluster-state.js';
 import type { Electorate } from '../electorate.js';
 import { devicesOf } from '../fence-devices.js';
-import { hasStartGate, managesWorkloads } from '../needed-version.js';
+import { hasStartGate, managesWorkloads, renamesNodes } from '../needed-version.js';
 import { mayRun, needsFencing } from '../service-states.js';
 import { noteReturn } from './cluster-shutdown.js';
 import { powerCycleInProgress, removeDevice } from './fence-devices.js';
+import { newNames, renameNodes } from './rename.js';
 
 export function noSuchNode(nodeId: number): ApplyResult {
   return refuse('HF_NOT_FOUND', `there is no node with id ${nodeId}: 'holdfast status' lists the nodes`);
@@ -82,6 +83,7 @@ export function setNodeState(state: ClusterState, nodeId: number, to: 'unknown' 
   const node = state.nodes[nodeId];
   if (node === undefined) return noSuchNode(nodeId);
   state.nodes[nodeId] = { ...node, state: to };
+  if (to === 'gone' && renamesNodes(state)) for (const { id } of devicesOf(state, nodeId)) removeDevice(state, id);
   return done;
 }
 
@@ -195,6 +197,7 @@ export function setElectorate(state: ClusterState, electorate: Electorate): Appl
     const node = state.nodes[nodeId];
     if (node?.maintenance && node.state !== 'online') state.nodes[nodeId] = { ...node, maintenance: false };
   }
+  renameNodes(state, newNames(state, electorate.nodes));
   state.electorate = electorate;
   return done;
 }

@@ -111,10 +111,14 @@ export function arm(state: ClusterState, index: number): ApplyResult {
   return done;
 }
 
+/** Before cluster version 3, memory is no limit. The operator may rely on that, so the upgrade keeps it so. */
+export function optionsInEffect(state: ClusterState): ClusterOptions {
+  const isUnlimited = !managesWorkloads(state) && Object.keys(state.services).length > 0;
+  return isUnlimited ? { ...state.options, overcommit: true } : state.options;
+}
+
 export function raiseVersion(state: ClusterState, version: number, clusterId?: string): ApplyResult {
-  // Its resources were placed without a memory limit, and the operator may rely on that.
-  if (!managesWorkloads(state) && Object.keys(state.services).length > 0)
-    state.options = { ...state.options, overcommit: true };
+  state.options = optionsInEffect(state);
   state.clusterVersion = Math.max(state.clusterVersion ?? 0, version);
   if (clusterId !== undefined) state.clusterId ??= clusterId;
   return done;

@@ -1,8 +1,9 @@
 /** Commands about resources: their settings, their requested state, and moves. */
 
+import { isShutDown, startFirst } from '../cluster-shutdown.js';
 import type { ApplyResult, ClusterState, Command, Removal, ServiceRecord } from '../cluster-state.js';
 import { done, limits, refuse } from '../cluster-state.js';
-import { cycleThrough } from '../dependencies.js';
+import { cycleThrough, lostRequirement } from '../dependencies.js';
 import { hasStartGate, managesWorkloads } from '../needed-version.js';
 import { mayRun } from '../service-states.js';
 import { type ResourceSettings, settingDefaults } from '../settings.js';
@@ -40,7 +41,7 @@ const blank: ServiceRecord = {
   ...settingDefaults,
 };
 
-type Flag = 'rescue' | 'hasVanished' | 'isToResume' | 'wasForced' | 'isInterrupted' | 'removal';
+type Flag = 'rescue' | 'hasVanished' | 'isToResume' | 'wasForced' | 'isInterrupted' | 'isRestarting' | 'removal';
 
 /** Copies the record only if it has such a field. V8 gives each such copy its own hidden class, which slows down every round. */
 export function without(service: ServiceRecord, names: readonly Flag[]): ServiceRecord {
@@ -162,8 +163,10 @@ export function changedResource(
   if (kept.length > limits.parameters) {
     return refuse('HF_ARGUMENT', `${sid} may have at most ${limits.parameters} parameters: remove some with --unset`);
   }
+  const overridden: Flag[] = changes.requested === undefined ? [] : ['isRestarting'];
+  if (changes.requested !== undefined || changesIdentity) overridden.push('isInterrupted');
   return {
-    ...(changes.requested === undefined && !changesIdentity ? service : without(service, ['isInterrupted'])),
+    ...without(service, overridden),
     ...changes,
     parameters: Object.fromEntries(kept),
     // An edit is not an operator's request, so it leaves a stop as it is.
@@ -259,12 +262,35 @@ export function stopResource(state: ClusterState, command: Command & { type: 're
     );
   }
   state.services[sid] = {
-    ...without(service, ['isInterrupted']),
+    ...without(service, ['isInterrupted', 'isRestarting']),
     requested: 'stopped',
     stopTimeoutS: timeoutS,
     stopFailed: false,
   };
   return done;
+}
+
+export function restartResource(state: ClusterState, sid: string): ApplyResult {
+  const service = state.services[sid];
+  if (service === undefined) return noSuchResource(sid);
+  const obstacle = whyNoRestart(state, service);
+  if (obstacle !== null) return refuse('HF_CONFLICT', `${sid} cannot be restarted, because ${obstacle}`);
+  state.services[sid] = { ...service, requested: 'stopped', isRestarting: true, stopTimeoutS: null };
+  return done;
+}
+
+function whyNoRestart(state: ClusterState, service: ServiceRecord): string | null {
+  const { sid, requested, removing, isRestarting } = service;
+  if (state.disarm !== null) return "the cluster is disarmed: run 'holdfast arm' first";
+  if (isShutDown(state)) return `the cluster is shut down: ${startFirst}`;
+  if (removing) return 'it is being removed: wait until it is gone';
+  if (isRestarting) return null;
+  if (requested !== 'started') return `it is ${requested}: run 'holdfast start ${sid}'`;
+  if (service.state === 'error') return `it is in error: run 'holdfast retry ${sid}'`;
+  if (service.state !== 'started') return `its state is ${service.state}: wait until it is running`;
+  // Without its requirement, it could not be started again.
+  const lost = lostRequirement(state, service);
+  return lost === null ? null : `${lost}: start that first`;
 }
 
 export function orderMove(state: ClusterState, command: Command & { type: 'resource-move' }): ApplyResult {

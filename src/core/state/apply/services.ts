@@ -23,8 +23,9 @@ import { noSuchResource, without } from './resources.js';
 type Move = Command & { type: 'service-state' };
 
 export function moveService(state: ClusterState, command: Move, index: number): ApplyResult {
-  const service = state.services[command.sid];
-  if (service === undefined) return noSuchResource(command.sid);
+  const before = state.services[command.sid];
+  if (before === undefined) return noSuchResource(command.sid);
+  const service = endsRestart(before, command) ? restarted(before) : before;
   if (service.uid !== command.expectUid) return refuse('HF_CONFLICT', `${command.sid} has changed in the meantime`);
   const isTooNew = service.state === 'request_stop' && command.state === 'started' && !hasStartGate(state);
   if (!isTransition(service.state, command.state) || isTooNew) {
@@ -62,6 +63,15 @@ export function moveService(state: ClusterState, command: Move, index: number): 
     addedIndex: service.state === 'ignored' ? index : service.addedIndex,
   };
   return done;
+}
+
+/** A failed stop ends it too, so that the resource is recovered like any other that should run. */
+function endsRestart({ isRestarting }: ServiceRecord, { state }: Move): boolean {
+  return isRestarting === true && (state === 'error' || !mayRun(state));
+}
+
+function restarted(service: ServiceRecord): ServiceRecord {
+  return { ...without(service, ['isRestarting']), requested: 'started' };
 }
 
 function isInterruption(state: ClusterState, before: ServiceRecord, { state: next }: Move): boolean {

@@ -10,6 +10,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { assert, HoldfastError } from '../../../core/errors.js';
 import { problem } from '../../../core/problem.js';
+import type { Sighting, VmOutline } from '../../../core/protocol/messages.js';
 import type { LocatedDisks } from '../../../core/state/disk-locations.js';
 import { settingDefaults } from '../../../core/state/settings.js';
 import { list } from '../../../core/text.js';
@@ -40,6 +41,7 @@ import { definitionFormat } from './definitions/file-format.js';
 import { withoutMedia } from './definitions/media.js';
 import { changeOf, Ownership, type Purpose } from './definitions/ownership.js';
 import { validateReplacement } from './definitions/replacement.js';
+import { findSightings } from './definitions/sightings.js';
 import { TpmFiles } from './definitions/tpm-files.js';
 import { UefiTracker } from './definitions/uefi-tracker.js';
 import { UefiVariables } from './definitions/uefi-variables.js';
@@ -193,6 +195,10 @@ export class VmDriver implements ResourceDriver {
 
   validateReplacement(before: string, after: string): Promise<void> {
     return validateReplacement(this.#runVirsh, before, after);
+  }
+
+  async sightingsOf(vms: readonly VmOutline[]): Promise<readonly Sighting[]> {
+    return this.#withoutDaemon() === null ? findSightings(this.#libvirt, vms) : [];
   }
 
   async find(sid: string): Promise<FoundResource> {

@@ -1,5 +1,6 @@
 /** Compares two definitions of a VM. */
 
+import type { VmOutline } from '../../../../core/protocol/messages.js';
 import { parseXml, plainText, type XmlElement } from '../../../os/xml.js';
 import { childOf, devicesOf, isWritableDisk, readDomain } from '../domain.js';
 import { type ClusterDefinition, edited } from './definition.js';
@@ -85,6 +86,12 @@ export function replacedDisk(before: string, after: string): string | null {
     now.some((each) => targetOf(each) === targetOf(disk) && sourceOf(each) !== sourceOf(disk)),
   );
   return replaced === undefined ? null : `source of ${labelOf(replaced)}`;
+}
+
+/** Returns the identity of a VM, and each of its writable disks as `vda on SOURCE`. */
+export function outlineOf(xml: string): Omit<VmOutline, 'sid'> {
+  const disks = devicesOf(parseXml(xml)).filter(isWritableDisk);
+  return { uuid: readDomain(xml).uuid, disks: disks.map((disk) => `${targetOf(disk)} on ${sourceOf(disk)}`) };
 }
 
 /**

@@ -6,10 +6,15 @@ import type { DefinitionFormat } from '../../../../ports/resource-driver.js';
 import { XmlError } from '../../../os/xml.js';
 import { readDomain } from '../domain.js';
 import { indented, joinDefinition, splitDefinition } from './definition.js';
-import { describeChange, replacedDisk } from './differences.js';
+import { describeChange, outlineOf, replacedDisk } from './differences.js';
+import { digestOf } from './ledger.js';
 
 export const definitionFormat: DefinitionFormat = {
   identityOf: (definition) => `UUID ${readDomain(definition).uuid}`,
+
+  revisionOf: (definition) => digestOf(withoutSecrets(splitDefinition(definition).xml, () => '')).slice(0, 12),
+
+  outlineOf,
 
   write(definition, hide) {
     const { xml, variables } = splitDefinition(definition);

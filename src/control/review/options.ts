@@ -1,6 +1,6 @@
 /** Checks a change of the cluster options. */
 
-import { HoldfastError } from '../../core/errors.js';
+import { type ErrorCode, HoldfastError } from '../../core/errors.js';
 import { silentAfterMs } from '../../core/log/membership.js';
 import { livesOutside } from '../../core/node/heartbeat-disk/exchange.js';
 import { isReleasedArmed } from '../../core/node/heartbeat-disk/grants.js';
@@ -8,21 +8,52 @@ import type { ClusterPart, LocalNode } from '../../core/node/local-node.js';
 import { isHolder, isInView } from '../../core/node/members.js';
 import { textsOf } from '../../core/problem.js';
 import { type NodeRecord, provedDead } from '../../core/state/cluster-state.js';
+import { nodeName } from '../../core/state/electorate.js';
 import type { ClusterOptions } from '../../core/state/settings.js';
 import { list, plural } from '../../core/text.js';
 import { boundRisks } from '../../status/fence-bound.js';
-import { type PlannedChange, planned, type RowContext } from './planned-change.js';
+import type { RowContext } from '../changes/planned-change.js';
+import { eachPart, type Part, partsIn, type Scene } from './scene.js';
 
-export function planOptions(context: RowContext, changes: Partial<ClusterOptions>): PlannedChange {
-  refuseHarmfulOptions(context, changes);
-  return planned('', { type: 'options-set', changes }, optionWarnings(context, changes));
+export async function reviewOptions(scene: Scene): Promise<void> {
+  const { agent } = scene;
+  if (agent === undefined) return;
+  await eachPart(scene, partsIn(scene, 'options-set'), async (part) => {
+    refuseHarmfulOptions({ ...scene, agent }, part.changes);
+    await reviewDisk(scene, agent.node, part);
+    return optionWarnings({ ...scene, agent }, part.changes);
+  });
 }
+
+/** Refuses a heartbeat disk that this node or most others cannot use. */
+async function reviewDisk(scene: Scene, { cluster }: LocalNode, part: Part<'options-set'>): Promise<void> {
+  const { heartbeatDisk: path = '' } = part.changes;
+  if (path === '' || path === scene.state.options.heartbeatDisk || cluster === null) return;
+  const { clusterName } = cluster.configuration;
+  const replies = await scene.hosts.askHosts({ kind: 'heartbeat-disk', path, clusterName });
+  // A witness usually has no shared storage.
+  const servers = cluster.electorate.nodes.filter(({ nodeId }) => !scene.isWitness(nodeId)).map(({ name }) => name);
+  const asked = replies.filter(({ node, sightings }) => sightings !== null && servers.includes(node));
+  const failed = asked.flatMap(({ node, sightings }) =>
+    (sightings ?? []).map(({ about, problem }) => ({ node, about, problem })),
+  );
+  const self = nodeName(cluster.electorate, cluster.selfId);
+  const first = failed.find(({ node }) => node === self) ?? failed[0];
+  if (first === undefined) return;
+  const alike = failed.filter(({ problem }) => problem === first.problem).map(({ node }) => node);
+  const text = `on ${list(alike)}, the heartbeat disk ${path} ${first.problem}`;
+  const code = diskErrors[first.about] ?? 'HF_CONFLICT';
+  if (first.node === self || 2 * failed.length >= asked.length) scene.object(part, new HoldfastError(code, text));
+  else scene.warn(text);
+}
+
+const diskErrors: Readonly<Record<string, ErrorCode>> = { missing: 'HF_NOT_FOUND', unprepared: 'HF_UNPREPARED' };
 
 /**
  * An isolated node cannot learn of another heartbeat disk. It would stay on the old one alone, and lose its lease.
  * @throws HF_CONFLICT
  */
-export function refuseHarmfulOptions({ agent, state }: RowContext, { heartbeatDisk }: Partial<ClusterOptions>): void {
+function refuseHarmfulOptions({ agent, state }: RowContext, { heartbeatDisk }: Partial<ClusterOptions>): void {
   const { options } = state;
   if (heartbeatDisk === undefined || heartbeatDisk === options.heartbeatDisk || options.heartbeatDisk === '') return;
   const { node } = agent;
@@ -50,7 +81,7 @@ function mayDependOnDisk(node: LocalNode, cluster: ClusterPart, { nodeId, bootId
   return isHolder(node, cluster, nodeId) && !unprotected && !provedDead(node.log.committed, nodeId, bootId);
 }
 
-export function optionWarnings({ agent: { node }, state }: RowContext, changes: Partial<ClusterOptions>): string[] {
+function optionWarnings({ agent: { node }, state }: RowContext, changes: Partial<ClusterOptions>): string[] {
   const options = { ...state.options, ...changes };
   const affectsBound = (changes.fenceBoundS ?? changes.fenceSilenceS ?? changes.heartbeatDisk) !== undefined;
   const ofBound = affectsBound && node.cluster !== null ? textsOf(boundRisks(node, node.cluster, options)) : [];

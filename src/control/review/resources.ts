@@ -1,0 +1,111 @@
+/** Checks new, changed and removed resources with their drivers. */
+
+import { HoldfastError } from '../../core/errors.js';
+import { loggedNodeName } from '../../core/names.js';
+import { textsOf } from '../../core/problem.js';
+import type { NodePriority } from '../../core/state/cluster-state.js';
+import { dependsOnOthers } from '../../core/state/disk-locations.js';
+import { guestAgentProbe } from '../../core/state/settings.js';
+import { list } from '../../core/text.js';
+import type { ResourceDefinition } from '../../ports/resource-driver.js';
+import { driverOf } from '../drivers.js';
+import { eachPart, type Part, partsIn, type Scene } from './scene.js';
+
+export async function reviewResources(scene: Scene): Promise<void> {
+  const remarked = new Set<string>();
+  /** The new resources that are accepted although they cannot run on this node, by the reason. */
+  const prevented = new Map<string, string[]>();
+  await eachPart(scene, partsIn(scene, 'resource-add'), async (part) => {
+    const { diskLocations: _, ...resource } = part;
+    refuseUnreachableProbe(scene, resource);
+    // The remarks on a resource agent are the same for all its resources.
+    const isNew = resource.agent === '' || !remarked.has(resource.agent);
+    remarked.add(resource.agent);
+    const advice = await judgeFindings(scene, resource, prevented);
+    return [...advice, ...(isNew ? await remarksOn(scene, resource) : [])];
+  });
+  for (const [why, sids] of prevented) scene.warn(`${list(sids)} cannot run on this node, because ${why}`);
+  await eachPart(scene, partsIn(scene, 'resource-set'), async ({ sid, changes }) => {
+    const known = scene.state.services[sid];
+    if (known === undefined) return [];
+    const resource = { ...known, ...changes };
+    if ((changes.probe ?? changes.definition) !== undefined) refuseUnreachableProbe(scene, resource);
+    const isTimed = (changes.timeoutStartS ?? changes.timeoutStopS ?? changes.agent) !== undefined;
+    return isTimed ? remarksOn(scene, resource) : [];
+  });
+  for (const { sid } of partsIn(scene, 'resource-remove')) scene.warn(...leftBehind(scene, sid));
+}
+
+/** If the driver does not answer, there are no remarks. `holdfast doctor` asks again. */
+async function remarksOn(scene: Scene, resource: ResourceDefinition): Promise<readonly string[]> {
+  return (
+    (await driverOf(scene, resource.sid)
+      .remarks?.(resource)
+      .catch(() => [])) ?? []
+  );
+}
+
+/** The probe would never succeed, and a healthy VM would be restarted for ever. */
+function refuseUnreachableProbe(scene: Scene, resource: ResourceDefinition): void {
+  if (resource.probe !== guestAgentProbe) return;
+  const { guestAgent } = driverOf(scene, resource.sid);
+  const obstacle = guestAgent ? guestAgent.obstacleOf(resource) : 'only libvirt VMs have one: choose another probe';
+  if (obstacle === null) return;
+  throw new HoldfastError('HF_ARGUMENT', `${resource.sid} cannot be probed through a guest agent, because ${obstacle}`);
+}
+
+/**
+ * Refuses a resource that would start here outside Holdfast's control, and one that cannot run on this node unless it is
+ * meant for another. Returns the findings that are only advice.
+ */
+async function judgeFindings(scene: Scene, resource: Part<'resource-add'>, prevented: Map<string, string[]>) {
+  const { sid, nodeId } = resource;
+  const mayStartHere = (nodeId ?? scene.selfId) === scene.selfId && !dependsOnOthers(resource);
+  const all = await scene.checks.of(resource);
+  for (const finding of all.filter(({ prevents, isAdvisory }) => (prevents ? mayStartHere : !isAdvisory))) {
+    const { text, prevents, fix } = finding;
+    if (fix !== undefined && scene.scope.fixes) scene.fixes.push(finding);
+    else if (prevents && (scene.scope.isForced || isMeantForOthers(scene, resource))) {
+      const sids = prevented.get(text) ?? [];
+      prevented.set(text, sids);
+      sids.push(sid);
+    } else {
+      const how = fix === undefined ? '' : ', or repeat the command with --fix';
+      const what = prevents ? 'cannot run on this node' : 'was not added';
+      throw new HoldfastError('HF_CONFLICT', `${sid} ${what}, because ${text}${how}`);
+    }
+  }
+  return textsOf(all.filter(({ isAdvisory }) => isAdvisory)).map((text) =>
+    scene.parts.length > 1 ? `${sid}: ${text}` : text,
+  );
+}
+
+/** True if its group or a rule prefers all its nodes to this one. */
+function isMeantForOthers(scene: Scene, { sid, group }: Part<'resource-add'>): boolean {
+  const { groups, rules, nodes } = scene.after();
+  const self = loggedNodeName(nodes[scene.selfId ?? 0]?.name ?? '');
+  const hasSelf = (listed: readonly NodePriority[]): boolean => listed.some(({ name }) => name === self);
+  const own = groups[group ?? ''];
+  if (own !== undefined && !hasSelf(own.nodes)) return true;
+  return Object.values(rules).some(
+    (rule) =>
+      rule.type === 'node-affinity' &&
+      !rule.disabled &&
+      rule.resources.includes(sid) &&
+      hasSelf(rule.nodes) === (rule.affinity === 'negative'),
+  );
+}
+
+function leftBehind(scene: Scene, sid: string): string[] {
+  const { rules, services } = scene.after();
+  const named = Object.values(rules).flatMap(({ id, resources }) => (resources.includes(sid) ? id : []));
+  const dependants = services[sid]?.removal?.dependants ?? [];
+  return [
+    ...(named.length === 0
+      ? []
+      : [
+          `${sid} is still named in these rules: ${named.join(', ')}. 'holdfast remove --purge' also removes a resource from its rules`,
+        ]),
+    ...dependants.map((each) => `${each} runs on ${sid}, so it is stopped first, and then restarted without it`),
+  ];
+}

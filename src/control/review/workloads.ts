@@ -1,0 +1,66 @@
+/** Refuses a second resource for one workload. Each of the two would take the other's run for a second copy. */
+
+import { HoldfastError } from '../../core/errors.js';
+import { typeOf } from '../../core/names.js';
+import type { ResourceDefinition } from '../../ports/resource-driver.js';
+import { eachPart, partsIn, type Scene } from './scene.js';
+
+export async function reviewWorkloads(scene: Scene): Promise<void> {
+  const parts = partsIn(scene, 'resource-add', 'resource-set').filter(
+    (part) =>
+      part.type === 'resource-add' || (part.changes.agent ?? part.changes.parameters ?? part.unset[0]) !== undefined,
+  );
+  let owners: ReadonlyMap<string, readonly string[]> | undefined;
+  await eachPart(scene, parts, async (part) => {
+    const resource = part.type === 'resource-add' ? part : scene.after().services[part.sid];
+    const driver = scene.drivers.get(typeOf(part.sid));
+    const identity = part.type === 'resource-add' && parts.length > 1 ? identityOf(scene, part) : null;
+    // If the driver cannot answer, its other checks say so.
+    const overlaps = (resource && (await driver?.overlapsOf?.(resource).catch(() => []))) ?? [];
+    for (const workload of identity === null ? overlaps : [identity]) {
+      owners ??= ownersOf(scene);
+      const twin = owners.get(workload)?.find((sid) => sid !== part.sid);
+      const isFirst = owners.get(workload)?.[0] === part.sid;
+      if (twin === undefined || isFirst) continue;
+      const text =
+        identity === null
+          ? `${part.sid} would manage the same workload as ${twin}, which could then run twice: keep only one of them`
+          : `${part.sid} has the same ${identity} as ${twin}, so one VM would run twice: give it its own name, UUID and disks`;
+      throw new HoldfastError('HF_EXISTS', text);
+    }
+    return [];
+  });
+}
+
+/** The driver itself compares a new VM with those that the cluster already has. */
+function identityOf({ drivers }: Scene, { sid, definition }: ResourceDefinition): string | null {
+  return definition === '' ? null : (drivers.get(typeOf(sid))?.definitionFormat?.identityOf(definition) ?? null);
+}
+
+/** Returns the resources of each workload after the change, those that have had it before first. */
+function ownersOf(scene: Scene): Map<string, string[]> {
+  const owners = new Map<string, string[]>();
+  const note = (workload: string | null, sid: string): void => {
+    if (workload !== null) owners.set(workload, [...(owners.get(workload) ?? []), sid]);
+  };
+  const isAddition = scene.parts.every(({ type }) => type === 'resource-add');
+  const added = partsIn(scene, 'resource-add');
+  const changed = new Set(partsIn(scene, 'resource-set').map(({ sid }) => sid));
+  const present = Object.values((isAddition ? scene.state : scene.after()).services).filter(
+    ({ sid, removing }) => !removing && scene.state.services[sid] !== undefined,
+  );
+  const inOrder = [false, true].flatMap((isChanged) => present.filter(({ sid }) => changed.has(sid) === isChanged));
+  for (const resource of [...inOrder, ...added]) note(workloadOf(scene, resource), resource.sid);
+  for (const resource of added) note(identityOf(scene, resource), resource.sid);
+  return owners;
+}
+
+function workloadOf({ drivers }: Scene, resource: ResourceDefinition): string | null {
+  try {
+    return drivers.get(typeOf(resource.sid))?.workloadOf?.(resource) ?? null;
+  } catch (error) {
+    // A resource with an invalid definition runs nothing.
+    if (error instanceof HoldfastError) return null;
+    throw error;
+  }
+}

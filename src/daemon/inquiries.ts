@@ -1,0 +1,27 @@
+/** Answers the questions that the checks of a change put to this host. */
+
+import { Inquiries } from '../agent/inquiries.js';
+import type { HostQuestion, Sighting } from '../core/protocol/messages.js';
+import { inspectDisk } from '../host/heartbeat-disk/inspection.js';
+import { heartbeatDiskProblem, sandboxProblem } from '../host/heartbeat-disk/problems.js';
+import type { CommandRunner } from '../host/os/process.js';
+import { isService } from '../host/os/systemd-notify.js';
+import type { Clock } from '../ports/clock.js';
+import type { ResourceDriver } from '../ports/resource-driver.js';
+
+export function createInquiries(
+  drivers: ReadonlyMap<string, ResourceDriver>,
+  run: CommandRunner,
+  incarnation: string,
+  clock: Clock,
+): Inquiries {
+  const examine = async (question: HostQuestion): Promise<readonly Sighting[]> => {
+    if (question.kind === 'vms') return (await drivers.get('vm')?.sightingsOf?.(question.vms)) ?? [];
+    const { path, clusterName } = question;
+    const hidden = isService() ? sandboxProblem(path) : null;
+    if (hidden !== null) return [{ about: 'hidden', problem: hidden }];
+    const problem = await inspectDisk(run, path, clusterName);
+    return problem === null ? [] : [{ about: problem, problem: heartbeatDiskProblem(path, problem) }];
+  };
+  return new Inquiries({ clock, incarnation, examine });
+}

@@ -1,0 +1,48 @@
+/** Follows this node's corosync.conf, so that the nodes can compare theirs. Corosync only does that when it starts. */
+
+import { createHash } from 'node:crypto';
+import { readFile } from 'node:fs/promises';
+import type { ConfSummary } from '../../core/protocol/messages.js';
+import { parseConf } from './conf.js';
+import { decodeConf, parseSections, type Section } from './syntax.js';
+
+const sharedPath = /^(totem|nodelist|quorum)\./;
+/** These may differ between the nodes. */
+const localPaths: ReadonlySet<string> = new Set(['totem.keyfile', 'totem.interface.bindnetaddr']);
+
+function sharedSettings({ parts }: Section): string[] {
+  const texts = parts.flatMap((part) => {
+    if ('parts' in part) return sharedPath.test(`${part.path}.`) ? `{${sharedSettings(part).join()}}` : [];
+    return 'value' in part && sharedPath.test(part.path) && !localPaths.has(part.path)
+      ? `${part.path}=${part.value}`
+      : [];
+  });
+  return texts.sort();
+}
+
+/** Comments, layout, order and the settings for logging do not count. @throws HF_COROSYNC */
+export function summaryOf(text: string): ConfSummary {
+  const digest = createHash('sha256')
+    .update(sharedSettings(parseSections(text)).join())
+    .digest('hex');
+  return { version: parseConf(text).version, digest: digest.slice(0, 16) };
+}
+
+/** Returns a function that returns the latest summary, null if there is none, and has the file read again. */
+export function watchConf(
+  path = process.env.COROSYNC_MAIN_CONFIG_FILE ?? '/etc/corosync/corosync.conf',
+): () => ConfSummary | null {
+  let [summary, isReading]: [ConfSummary | null, boolean] = [null, false];
+  const read = async (): Promise<void> => {
+    isReading = true;
+    summary = await readFile(path)
+      .then((bytes) => summaryOf(decodeConf(bytes)))
+      .catch(() => null);
+    isReading = false;
+  };
+  void read();
+  return () => {
+    if (!isReading) void read();
+    return summary;
+  };
+}
