@@ -136,6 +136,24 @@ export async function prepareLayer(
   return join(await cached(say, `${names.join('+')}.${system.debian}`, [system.root, installation], install), 'layer');
 }
 
+/** Returns a directory with the files of packages that the nodes have, and of what their present versions need. */
+export async function downloadPackages(
+  { systems: [{ debian, root: base }] }: Images,
+  names: readonly string[],
+): Promise<string> {
+  const download = installation
+    .replace('--no-install-recommends', '$& --reinstall --download-only')
+    .replace('umount --recursive', 'mkdir debs; cp merged/var/cache/apt/archives/*.deb debs\n$&');
+  const fill = async (cwd: string) => {
+    await run('unshare', ['--mount', 'sh', '-ec', download, 'sh', base, ...names], {
+      cwd,
+      name: `the download of ${names.join(', ')}`,
+    });
+  };
+  const quiet: Say = () => undefined;
+  return join(await withCache(quiet, [], () => cached(quiet, `debs.${debian}`, [base, download, names], fill)), 'debs');
+}
+
 /** Fills `directory` with the layer for the locale `lang`. */
 async function buildLanguage(directory: string, nodeRoot: string, lang: string): Promise<void> {
   const [, source = lang, charset = 'UTF-8'] = /^(.+)\.(.+)$/.exec(lang) ?? [];
@@ -156,8 +174,8 @@ async function buildLanguage(directory: string, nodeRoot: string, lang: string):
 
 const vmInit = join(sources, 'vm-init');
 const containerInit = join(sources, 'container-init');
-/** The modules of the VM: its ACPI button, its NIC and its disk. */
-const modules = ['button', 'evdev', 'virtio_pci', 'virtio_net', 'virtio_blk'];
+/** The modules of the VM: its ACPI button, its NIC, its disk, and the channel of its guest agent. */
+const modules = ['button', 'evdev', 'virtio_pci', 'virtio_net', 'virtio_blk', 'virtio_console'];
 
 async function buildGuests(directory: string, kernel: Kernel): Promise<void> {
   copyFileSync(kernel.vmlinux, join(directory, 'vmlinux'));

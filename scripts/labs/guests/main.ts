@@ -58,8 +58,6 @@ const options = readOptions(
   }),
 );
 
-const chosen = scenarios.filter(({ name }) => options.only.includes(name));
-
 async function stay(lab: GuestLab): Promise<void> {
   for (const node of lab.machines) print(`node${node}: nsenter --all -t ${lab.pid(node)}`);
   print('Ctrl-C ends them.');
@@ -82,7 +80,7 @@ async function inLab(images: Images, isQuick: boolean, work: (lab: GuestLab) => 
   }
 }
 
-async function show(images: Images): Promise<boolean> {
+async function show(images: Images, chosen: typeof scenarios): Promise<boolean> {
   if (options.stay) return inLab(images, options.quick, stay);
   for (const isQuick of [false, true]) {
     const group = chosen.filter((scenario) => (options.quick || scenario.isQuick === true) === isQuick);
@@ -96,10 +94,16 @@ async function show(images: Images): Promise<boolean> {
 
 let current: GuestLab | null = null;
 try {
-  const packages = chosen.flatMap((scenario) => scenario.packages ?? []);
-  const images = await prepareImages((sentence) => print(`guests: ${sentence}`), { ...options, packages });
   endOnSignals(() => current?.down());
-  if (!(await show(images))) process.exitCode = 1;
+  const all = scenarios.filter(({ name }) => options.only.includes(name));
+  for (const debian of new Set(all.map((scenario) => scenario.debian ?? options.debian))) {
+    const chosen = all.filter((scenario) => (scenario.debian ?? options.debian) === debian);
+    const packages = chosen.flatMap((scenario) => scenario.packages ?? []);
+    const images = await prepareImages((sentence) => print(`guests: ${sentence}`), { ...options, debian, packages });
+    if (await show(images, chosen)) continue;
+    process.exitCode = 1;
+    break;
+  }
 } catch (error) {
   process.stderr.write(`guests: ${messageOf(error)}\n`);
   process.exitCode = 1;

@@ -5,12 +5,16 @@
 
 import { ResourceRecord } from '../cluster/records.js';
 import { until } from '../command.js';
+import type { Debian } from '../images.js';
 import type { Step } from '../steps.js';
+import { administration, administrationPackages } from './administration.js';
 import { cephClientPackages } from './ceph/ceph.js';
 import { cephChecks } from './ceph/checks.js';
 import { cephFaults } from './ceph/scenario.js';
+import { containerPackages, containers } from './containers.js';
 import { degradedNodes, falseAlarms } from './degraded-nodes.js';
 import { fault, faults, obstacles } from './faults.js';
+import { guestAgent } from './guest-agent.js';
 import { hungRestart } from './hung-restart.js';
 import type { GuestLab } from './lab.js';
 import { many } from './many.js';
@@ -36,6 +40,8 @@ interface Scenario {
   readonly name: string;
   /** It gets a lab with short timings, see `LabOptions`. */
   readonly isQuick?: true;
+  /** It gets a lab with this Debian, whatever the others have. */
+  readonly debian?: Debian;
   /** Debian packages that the nodes need for it. */
   readonly packages?: readonly string[];
   readonly run: (lab: GuestLab, step: Step, options: ScenarioOptions) => Promise<void>;
@@ -62,6 +68,10 @@ export const scenarios: readonly Scenario[] = [
   { name: 'ceph', packages: cephClientPackages, run: (lab, step, options) => cephFaults(lab, step, options.faults) },
   { name: 'ceph-checks', packages: cephClientPackages, run: cephChecks },
   { name: 'restore', run: restore },
+  { name: 'guest-agent', packages: ['qemu-guest-agent'], run: guestAgent },
+  { name: 'administration', packages: administrationPackages, run: administration },
+  // Debian 12 has no Quadlet.
+  { name: 'containers', debian: 13, packages: containerPackages, run: containers },
   { name: 'tpm', isQuick: true, packages: ['swtpm', 'swtpm-tools'], run: tpm },
   { name: 'start-guard', isQuick: true, run: startGuard },
   { name: 'random-admin', isQuick: true, run: randomAdmin },
