@@ -312,7 +312,7 @@ export class FaultInjection {
    * the quorum device, because Holdfast never accepts such an electorate. It also does nothing if nodes without a valid
    * store have a quorum together with the device, because they would form another cluster.
    */
-  #configure({ votes, deviceVotes, except }: Fault & { kind: 'corosync-conf' }): void {
+  #configure({ votes, deviceVotes, except, renamed = [] }: Fault & { kind: 'corosync-conf' }): void {
     const world = this.#world;
     const listed = world.nodes.filter(({ nodeId }) => votes[nodeId] !== undefined);
     const count = (nodes: readonly SimNode[]): number =>
@@ -323,7 +323,11 @@ export class FaultInjection {
     this.#votes = votes;
     // These stores may be indispensable in the new electorate.
     for (const { disk } of world.nodes) disk.tornRate = 0;
-    const nodes = listed.map(({ nodeId, name }) => ({ nodeId, name, votes: votes[nodeId] ?? 0 }));
+    const nodes = listed.map(({ nodeId, name }) => ({
+      nodeId,
+      name: renamed.includes(nodeId) ? `${name}-new` : name,
+      votes: votes[nodeId] ?? 0,
+    }));
     const on = world.nodes.filter(({ nodeId }) => !except.includes(nodeId)).map(({ name }) => name);
     world.configure({ nodes, deviceVotes }, on);
     for (const node of listed) if (node.boots === 0) node.powerOn();

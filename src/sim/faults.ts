@@ -67,6 +67,8 @@ export type Fault =
       readonly votes: Readonly<Record<number, number>>;
       readonly deviceVotes: number;
       readonly except: readonly number[];
+      /** These nodes have another name in it. */
+      readonly renamed?: readonly number[];
     }
   | { readonly kind: 'disk-hangs'; readonly node: number; readonly whileMs: number }
   | { readonly kind: 'disk-slow'; readonly node: number; readonly delayMs: number }

@@ -57,12 +57,13 @@ function describeFault(fault: Fault): string {
   }
 }
 
-function describeConf({ votes, deviceVotes, except }: Fault & { kind: 'corosync-conf' }): string {
+function describeConf({ votes, deviceVotes, except, renamed }: Fault & { kind: 'corosync-conf' }): string {
   const voters = Object.entries(votes).map(([nodeId, each]) =>
     each === 1 ? `node${nodeId}` : `node${nodeId}:${each}`,
   );
   const device = deviceVotes === 0 ? '' : ` device:${deviceVotes}`;
-  return `corosync.conf lists ${voters.join(' ')}${device}${except.length === 0 ? '' : `, but not on ${names(except)}`}`;
+  const renames = renamed === undefined ? '' : ` and renames ${names(renamed)}`;
+  return `corosync.conf lists ${voters.join(' ')}${device}${renames}${except.length === 0 ? '' : `, but not on ${names(except)}`}`;
 }
 
 /** `stall-agent node2 whileMs 300` for example. */

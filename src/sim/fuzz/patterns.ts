@@ -58,6 +58,7 @@ export const faultPatterns: readonly FaultPattern[] = [
   { weight: 2, draw: (d) => now({ kind: 'restart-corosync', node: node(d), downMs: d.random.int(100, 8_000) }) },
   { weight: 1, draw: unsafeOption },
   { weight: 2, draw: newConfiguration },
+  { weight: 1, draw: (d) => copied(d, { kind: 'corosync-conf', ...d.conf, renamed: [node(d)] }) },
   // Disks.
   { weight: 1, draw: (d) => now({ kind: 'disk-hangs', node: node(d), whileMs: d.random.int(100, 20_000) }) },
   { weight: 1, draw: slowDisk },
@@ -428,10 +429,7 @@ function unsafeOption(draft: Draft): Step[] {
   return [...now(on), { afterMs: draft.random.int(500, 8_000), fault: { ...on, options: [] } }];
 }
 
-/**
- * corosync.conf gains or loses a node or its quorum device, or changes the votes of a node. Sometimes a few nodes are
- * missed when the file is copied, and get it later or never.
- */
+/** corosync.conf gains or loses a node or its quorum device, or changes the votes of a node. */
 function newConfiguration(draft: Draft): Step[] {
   const { random, nodes, conf } = draft;
   const hit = random.int(1, nodes.length + 2);
@@ -442,7 +440,11 @@ function newConfiguration(draft: Draft): Step[] {
   else if (votes[hit] === undefined) votes[hit] = 1;
   else delete votes[hit];
   draft.conf = { votes, deviceVotes };
-  const change = { kind: 'corosync-conf', ...draft.conf } as const;
+  return copied(draft, { kind: 'corosync-conf', ...draft.conf });
+}
+
+/** Sometimes a few nodes are missed when corosync.conf is copied, and get it later or never. */
+function copied({ random, nodes }: Draft, change: Omit<Fault & { kind: 'corosync-conf' }, 'except'>): Step[] {
   const except = random.chance(0.5) ? [] : nodes.filter(() => random.chance(0.4));
   const steps = now({ ...change, except });
   const isCopiedLater = except.length > 0 && random.chance(0.7);

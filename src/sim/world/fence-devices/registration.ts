@@ -40,23 +40,23 @@ export class GivenBmcs {
 
   #advance(): void {
     const { nodes, state } = this.#cluster;
-    const { fenceDevices = {} } = state;
-    const isDone = nodes.every(({ name }) => Object.hasOwn(fenceDevices, deviceOf(name)) === this.#areGiven);
+    const isDone = nodes.every(({ nodeId }) => hasDevice(state, nodeId) === this.#areGiven);
     this.#next = isDone ? null : this.#cluster.after(againMs, () => this.#advance());
-    const commands = this.#areGiven ? additions(state) : removals(state);
+    const commands = this.#areGiven ? additions(state, nodes) : removals(state);
     if (commands.length > 0) this.#cluster.leader()?.agent?.decide(commands);
   }
 }
 
-function deviceOf(name: string): string {
-  return `${name}/1`;
+function hasDevice({ fenceDevices = {}, nodes }: ClusterState, nodeId: number): boolean {
+  return Object.hasOwn(fenceDevices, `${nodes[nodeId]?.name}/1`);
 }
 
-function additions({ nodes, fenceDevices = {} }: ClusterState): Command[] {
-  const without = Object.values(nodes).filter(({ name }) => !Object.hasOwn(fenceDevices, deviceOf(name)));
+/** The address of a BMC is the first name of its host, which may have been renamed since. */
+function additions(state: ClusterState, hosts: readonly SimNode[]): Command[] {
+  const without = Object.values(state.nodes).filter(({ nodeId }) => !hasDevice(state, nodeId));
   return without.flatMap(({ nodeId, name, bootId }): Command[] => {
-    const id = deviceOf(name);
-    const device = { id, nodeId, level: 1, agent: 'fence_ipmilan', parameters: { ip: name } };
+    const [id, ip] = [`${name}/1`, hosts.find((host) => host.nodeId === nodeId)?.name ?? name];
+    const device = { id, nodeId, level: 1, agent: 'fence_ipmilan', parameters: { ip } };
     return [
       { type: 'fence-device-set', device, mode: 'add' },
       { type: 'fence-device-judged', ids: [id], machine: machineOf(bootId), problem: '' },
