@@ -158,12 +158,11 @@ export class Definitions {
       });
   }
 
-  /** What the guest itself changes, such as its UEFI variables, is no new revision. */
   #revisionAfter({ sid, definition: before }: ServiceRecord, definition: string): { readonly revision?: string } {
     const format = this.#options.drivers.get(typeOf(sid))?.definitionFormat;
     if (format === undefined || !storesRevisions(this.#options.node.log.committed)) return {};
-    const revision = format.revisionOf(definition);
-    return revision === format.revisionOf(before) ? {} : { revision };
+    const revision = format.revisionAfter(before, definition);
+    return revision === null ? {} : { revision };
   }
 
   async #storeTpm(sid: string, state: TpmState, claimUid: number | null): Promise<void> {

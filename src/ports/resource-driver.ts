@@ -127,8 +127,8 @@ export interface WrittenDefinition {
 export interface DefinitionFormat {
   /** Two resources with the same identity would be one VM that runs twice. */
   identityOf(definition: string): string;
-  /** Returns a short digest of what operators edit, which reveals no secret. */
-  revisionOf(definition: string): string;
+  /** Returns a short digest of `after`, which reveals no secret; null unless an operator has made the difference. */
+  revisionAfter(before: string, after: string): string | null;
   outlineOf(definition: string): Omit<VmOutline, 'sid'>;
   /** @param hide returns the text that stands for a secret */
   write(definition: string, hide: (name: string, secret: string) => string): WrittenDefinition;

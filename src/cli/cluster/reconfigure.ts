@@ -27,7 +27,7 @@ const renameMs = 60_000;
 
 function refuseHere(): void {
   needRoot();
-  refuseProxmox('/etc/pve/corosync.conf');
+  refuseProxmox('editor /etc/pve/corosync.conf');
 }
 
 /** @param done says what has been done, and `warnings` what is left to do */

@@ -32,7 +32,7 @@ export async function exportConfiguration({
   if (file !== undefined) await writeSecretsFile(file, exported.secrets);
   const configuration = withSecrets ? inlined(exported) : exported.configuration;
   if (json) await printJson(configuration);
-  else await print(configurationText(configuration));
+  else await print(configurationText(configuration, exported.clusterVersion !== undefined));
   if ('isCurrent' in exported && !exported.isCurrent)
     warn('this node is not part of a quorate cluster, so the configuration may be out of date');
   const omitted = file === undefined && !withSecrets ? Object.keys(exported.secrets).length : 0;

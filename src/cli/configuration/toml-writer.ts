@@ -10,16 +10,18 @@ import {
 } from '../../control/configuration/document.js';
 import { announcement, heading, lastLine } from './truncation.js';
 
-export function configurationText({ format, options, notify, ...sections }: ConfigurationDocument): string {
+/** @param marksEnd false until the upgrade is finished, so that old and new nodes export the same bytes */
+export function configurationText(document: ConfigurationDocument, marksEnd = true): string {
+  const { format, options, notify, ...sections } = document;
   const tables = Object.entries(sections).flatMap(([section, items]) =>
     Object.entries(items).map(([name, table]) => tableText([section, name], table)),
   );
   return [
-    `${heading}\n${announcement}\nformat = ${format}`,
+    [heading, ...(marksEnd ? [announcement] : []), `format = ${format}`].join('\n'),
     tableText(['options'], options),
     ...(Object.keys(notify).length === 0 ? [] : [tableText(['notify'], notify)]),
     ...tables,
-    lastLine,
+    ...(marksEnd ? [lastLine] : []),
   ].join('\n\n');
 }
 

@@ -17,6 +17,7 @@ import type {
 import { configuredState } from '../../core/state/cluster-state.js';
 import { isPrivate } from '../../core/state/disk-locations.js';
 import type { FenceDevice } from '../../core/state/fence-devices.js';
+import { storesRevisions } from '../../core/state/needed-version.js';
 import {
   type ClusterOption,
   type ClusterOptions,
@@ -42,6 +43,8 @@ export interface Exported {
   readonly configuration: ConfigurationDocument;
   /** The values of its references. */
   readonly secrets: Secrets;
+  /** Absent before version 4. */
+  readonly clusterVersion?: number;
 }
 
 /** Yields after each resource, because a definition takes a millisecond to parse. */
@@ -50,7 +53,7 @@ export function* exportSteps(state: ClusterState, drivers: Drivers): Generator<u
   const notify = channelsTable(state.channels, collector.hideFor('notify'));
   // Those of a removed node could not be restored.
   const present = Object.entries(state.fenceDevices ?? {}).filter(
-    ([, { nodeId }]) => state.nodes[nodeId]?.state !== 'gone',
+    ([, { nodeId }]) => state.electorate?.nodes.some((node) => node.nodeId === nodeId) !== false,
   );
   const devices = tablesOf(Object.fromEntries(present), (each) => deviceTable(state, each, collector.hideFor(each.id)));
   const resources: Record<string, Table> = {};
@@ -67,7 +70,8 @@ export function* exportSteps(state: ClusterState, drivers: Drivers): Generator<u
     rules: tablesOf(state.rules, ruleTable),
     resources,
   } as const;
-  return { configuration, secrets: collector.secrets };
+  const { clusterVersion = 0 } = state;
+  return { configuration, secrets: collector.secrets, ...(storesRevisions(state) && { clusterVersion }) };
 }
 
 function sorted<Item>(items: Readonly<Record<string, Item>>): [string, Item][] {

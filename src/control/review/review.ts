@@ -58,7 +58,8 @@ export async function review(context: ChangeContext, command: Command, scope: Sc
       scope.onRefusal(part, error);
     },
   };
-  for (const check of checks) if (!isRefused || check !== reviewChannels) await check(scene);
+  for (const check of scene.parts.length > 0 ? checks : [])
+    if (!isRefused || check !== reviewChannels) await check(scene);
   scene.warn(...partsOf(command).flatMap((part) => lostProtection(context.state, part) ?? []));
   return { warnings: [...warnings], fixes: scene.fixes };
 }

@@ -88,6 +88,20 @@ export function replacedDisk(before: string, after: string): string | null {
   return replaced === undefined ? null : `source of ${labelOf(replaced)}`;
 }
 
+/** libvirt adds these to a definition that lacks them. */
+const impliedDevices = /^(emulator|controller|input|memballoon|serial|console|audio|video|watchdog|panic)$/;
+
+/** True if `before` was written by hand, and `after` is what libvirt makes of it. A live migration brings that to light. */
+export function isCompletion(before: string, after: string): boolean {
+  const essence = (xml: string): string => {
+    const { cpus, memoryMiB } = readDomain(xml);
+    const devices = devicesOf(parseXml(xml)).filter(({ name }) => !impliedDevices.test(name));
+    return JSON.stringify([cpus, memoryMiB, devices.map((each) => `${each.name} ${sourceOf(each)}`).sort()]);
+  };
+  const isComplete = (xml: string): boolean => devicesOf(parseXml(xml)).some(({ name }) => name === 'emulator');
+  return !isComplete(before) && isComplete(after) && essence(before) === essence(after);
+}
+
 /** Returns the identity of a VM, and each of its writable disks as `vda on SOURCE`. */
 export function outlineOf(xml: string): Omit<VmOutline, 'sid'> {
   const disks = devicesOf(parseXml(xml)).filter(isWritableDisk);

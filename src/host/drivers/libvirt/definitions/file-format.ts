@@ -6,13 +6,16 @@ import type { DefinitionFormat } from '../../../../ports/resource-driver.js';
 import { XmlError } from '../../../os/xml.js';
 import { readDomain } from '../domain.js';
 import { indented, joinDefinition, splitDefinition } from './definition.js';
-import { describeChange, outlineOf, replacedDisk } from './differences.js';
+import { describeChange, isCompletion, outlineOf, replacedDisk } from './differences.js';
 import { digestOf } from './ledger.js';
 
 export const definitionFormat: DefinitionFormat = {
   identityOf: (definition) => `UUID ${readDomain(definition).uuid}`,
 
-  revisionOf: (definition) => digestOf(withoutSecrets(splitDefinition(definition).xml, () => '')).slice(0, 12),
+  revisionAfter(before, after) {
+    const [was = '', is = ''] = [before, after].map((each) => withoutSecrets(splitDefinition(each).xml, () => ''));
+    return was === is || isCompletion(was, is) ? null : digestOf(is).slice(0, 12);
+  },
 
   outlineOf,
 
