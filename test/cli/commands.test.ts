@@ -200,6 +200,7 @@ const changes: readonly (readonly [string, Mutation, RegExp])[] = [
     { path: '/v1/resources/{sid}/remove', name: 'web', body: { purge: false } },
     /^stopping and removing ocf:web$/,
   ],
+  ['restart 100', { path: '/v1/resources/{sid}/restart', name: '100', body: {} }, /^restarting vm:100$/],
   ['retry 100', { path: '/v1/resources/{sid}/retry', name: '100', body: {} }, /^retrying vm:100$/],
   [
     'stop 100 --within 9',

@@ -9,8 +9,10 @@ import type { HostedAgent } from '../../src/sim/world/agent.js';
 import type { SimNode } from '../../src/sim/world/node.js';
 import type { World } from '../../src/sim/world/world.js';
 import { add } from '../fixtures/core/add-resource.js';
+import { shutdown, start } from '../fixtures/sim/cluster-shutdown.js';
 import { newWorld } from '../fixtures/sim/simulated-cluster.js';
 import { statusOf } from '../fixtures/sim/simulated-status.js';
+import { request } from '../fixtures/sim/workloads.js';
 
 interface Sent extends Notification {
   readonly atMs: number;
@@ -105,6 +107,18 @@ t.test('the death of a node with many resources gives three messages, whether or
     ]);
     t.equal(sent[2]?.id, first?.id, 'the good news have the id of the bad news');
   }
+});
+
+t.test("a shutdown of the cluster is notified once, as a problem if it is a UPS's, and so is its end", async (t) => {
+  const { world, sent } = await cluster(3);
+  await request(world, shutdown({ autoStart: true }));
+  await world.runFor(60_000);
+  await request(world, start);
+  await world.runFor(60_000);
+  t.strictSame(sent.map(inShort), [
+    'problem cluster-shutdown: The cluster is shutting down',
+    'solved cluster-shutdown: The cluster is starting again',
+  ]);
 });
 
 t.test('resources that stay down are named with the reason, and their recovery is notified too', async (t) => {

@@ -12,8 +12,9 @@ const channel = "<channel type='unix'><target type='virtio' name='org.qemu.guest
 
 /** It runs before the small VM's own program. */
 const init = `#!/bin/busybox sh
+: >/dev/null # the shell opens it for a job in the background
 (
-  /bin/busybox sleep 1
+  until [ -c /dev/null ]; do /bin/busybox sleep 0.2; done
   for module in virtio_pci virtio_console; do /bin/busybox modprobe $module; done
   until [ -e /dev/vport0p1 ] || [ -e /dev/vport1p1 ]; do /bin/busybox sleep 0.2; done
   /usr/sbin/qemu-ga --path /dev/vport?p1 --statedir /

@@ -1,6 +1,5 @@
 /** `holdfast cluster` on lab nodes with real corosync. */
 
-import { readFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import t from 'tap';
 import { needsDeviceVote, whyDeviceIsLost } from '../../../src/cli/cluster/setup.js';
@@ -24,55 +23,55 @@ t.test('a node is removed only if the others keep every vote that they need', as
   t.match(whyDeviceIsLost({ nodes }, statusWith(2)), /older agents/);
 });
 
-/** Records every change of the quorum, and returns what was recorded so far. */
-async function recordQuorum(machines: SetupNodes, node: number): Promise<() => string[]> {
-  const path = machines.lab.path(node, 'quorum.log');
-  await machines.sh(node, `stdbuf -oL corosync-quorumtool -m >${path} 2>&1 &`);
-  return () => [...readFileSync(path, 'utf8').matchAll(/^Quorate: +(\w+)/gm)].map(([, word = '']) => word);
-}
-
 // Each test has its own lab, and mostly waits for corosync.
 t.jobs = 3;
 
-t.test('a cluster grows from one node to three, and keeps its quorum from the second on', needsRoot, async (t) => {
-  const machines = await SetupNodes.up(t, 3);
-  t.match(await machines.cluster(1, 'status'), { code: 1, err: /is not in a cluster: run 'holdfast cluster create'/ });
-  t.match(await machines.cluster(1, 'create lab node1=10.77.0.1'), { code: 0, out: '' });
-  const first = await recordQuorum(machines, 1);
+t.test(
+  'a cluster grows from one node to three, and keeps its quorum from the second on',
+  { ...needsRoot },
+  async (t) => {
+    const machines = await SetupNodes.up(t, 3);
+    t.match(await machines.cluster(1, 'status'), {
+      code: 1,
+      err: /is not in a cluster: run 'holdfast cluster create'/,
+    });
+    t.match(await machines.cluster(1, 'create lab node1=10.77.0.1'), { code: 0, out: '' });
+    const first = await machines.recordQuorum(1);
 
-  const second = await machines.cluster(1, 'add node2=10.77.0.2');
-  t.match(second, { code: 0, out: /^holdfast-\S+$/, err: /join' on node2, and paste.*warning: with two nodes/s });
-  t.match(await machines.cluster(2, 'join', second.out), {
-    code: 0,
-    out: /^node2 is in the cluster lab \(quorum OK, 2 of 2/,
-  });
-  t.ok(first().includes('No'), 'one node of two has no quorum, and the record shows it');
+    const second = await machines.cluster(1, 'add node2=10.77.0.2');
+    t.match(second, { code: 0, out: /^holdfast-\S+$/, err: /join' on node2, and paste.*warning: with two nodes/s });
+    t.match(await machines.cluster(2, 'join', second.out), {
+      code: 0,
+      out: /^node2 is in the cluster lab \(quorum OK, 2 of 2/,
+    });
+    t.ok(first().includes('No'), 'one node of two has no quorum, and the record shows it');
 
-  const records = [await recordQuorum(machines, 1), await recordQuorum(machines, 2)];
-  const third = await machines.cluster(1, 'add node3=10.77.0.3');
-  t.match(third.err, /join' on node2, node3, in this order/);
-  const early = machines.cluster(3, 'join', third.out);
-  // Node2 would not answer node3 yet, so the ring of the three could not form.
-  t.equal(await Promise.race([early, sleep(5_000, 'waiting')]), 'waiting', 'node3 waits for node2');
-  t.equal(machines.file(3, 'corosync.conf'), debianDefault);
-  t.match(await machines.cluster(2, 'join', third.out), { code: 0, out: /quorum OK, 2 of 3/ });
-  t.match(await early, { code: 0, out: /quorum OK, 3 of 3/ });
-  for (const record of records) t.strictSame([...new Set(record())], ['Yes']);
+    const records = [await machines.recordQuorum(1), await machines.recordQuorum(2)];
+    const third = await machines.cluster(1, 'add node3=10.77.0.3');
+    t.match(third.err, /join' on node2, node3, in this order/);
+    const early = machines.cluster(3, 'join', third.out);
+    // Node2 would not answer node3 yet, so the ring of the three could not form.
+    t.equal(await Promise.race([early, sleep(5_000, 'waiting')]), 'waiting', 'node3 waits for node2');
+    t.equal(machines.file(3, 'corosync.conf'), debianDefault);
+    t.match(await machines.cluster(2, 'join', third.out), { code: 0, out: /quorum OK, 2 of 3/ });
+    t.match(await early, { code: 0, out: /quorum OK, 3 of 3/ });
+    for (const record of records) t.strictSame([...new Set(record())], ['Yes']);
 
-  for (const node of [1, 2, 3]) {
-    t.match(await machines.cluster(node, 'status'), { code: 0, out: /configuration 3.*quorum OK/s, err: '' });
-    t.equal(machines.file(node, 'corosync.conf'), machines.file(1, 'corosync.conf'));
-    t.equal(machines.file(node, 'authkey'), machines.file(1, 'authkey'));
-  }
-});
+    for (const node of [1, 2, 3]) {
+      t.match(await machines.cluster(node, 'status'), { code: 0, out: /configuration 3.*quorum OK/s, err: '' });
+      t.equal(machines.file(node, 'corosync.conf'), machines.file(1, 'corosync.conf'));
+      t.equal(machines.file(node, 'authkey'), machines.file(1, 'authkey'));
+    }
+  },
+);
 
-t.test('over ssh, a failure rolls back all nodes', needsRoot, async (t) => {
+t.test('over ssh, a failure rolls back all nodes', { ...needsRoot }, async (t) => {
   const machines = await SetupNodes.up(t, 3);
   const created = await machines.cluster(1, 'create lab node1=10.77.0.1 node2=10.77.0.2 --ssh');
   t.match(created, { code: 0, out: '', err: /created the cluster lab\nwarning: with two nodes/ });
   for (const node of [1, 2])
     t.match((await machines.sh(node, 'cat /run/systemctl.log')).out, /^enable --now holdfast$/m, 'its agent runs');
-  const records = [await recordQuorum(machines, 1), await recordQuorum(machines, 2)];
+  const records = [await machines.recordQuorum(1), await machines.recordQuorum(2)];
 
   t.match(await machines.cluster(3, 'create other node3=10.77.0.3'), { code: 0 });
   const other = machines.file(3, 'corosync.conf');
@@ -108,7 +107,7 @@ t.test('over ssh, a failure rolls back all nodes', needsRoot, async (t) => {
   t.match(await machines.cluster(1, 'add node3=10.77.0.3'), { code: 3, err: /this node has no quorum/ });
 });
 
-t.test('two links, and a host that cannot join keeps its old configuration', needsRoot, async (t) => {
+t.test('two links, and a host that cannot join keeps its old configuration', { ...needsRoot }, async (t) => {
   const machines = await SetupNodes.up(t, 2);
   for (const node of [1, 2]) await machines.sh(node, `ip address add 10.78.0.${node}/24 dev eth0`);
   const create = 'create lab node1=10.77.0.1,10.78.0.1 node2=10.77.0.2,10.78.0.2';

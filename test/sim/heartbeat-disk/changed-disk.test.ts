@@ -1,12 +1,13 @@
 /** The heartbeat disk is not taken away from a node whose lease depends on it. */
 
 import t from 'tap';
+import { checkingDrivers } from '../../fixtures/configuration.js';
 import { add } from '../../fixtures/core/add-resource.js';
 import { ask } from '../../fixtures/sim/cluster-with-devices.js';
 import { ServedCluster } from '../../fixtures/sim/served-cluster.js';
 
 t.test('no command changes the disk of a kept node, until that has handed over', async (t) => {
-  const cluster = await ServedCluster.start(t, [], 1, {
+  const cluster = await ServedCluster.start(t, checkingDrivers, 1, {
     options: { hasPulseDisk: true, fenceBoundMs: 60_000 },
     nodeOptions: { followsDiskOption: true },
   });

@@ -15,7 +15,7 @@ import { dirname, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import t, { type Test } from 'tap';
 import { planMove } from '../../../../src/control/changes/nodes.js';
-import type { ChangeContext } from '../../../../src/control/changes/planned-change.js';
+import { type ChangeContext, noHosts } from '../../../../src/control/changes/planned-change.js';
 import { planAdd } from '../../../../src/control/changes/resources.js';
 import { withTpmOn } from '../../../../src/control/changes/tpm.js';
 import { digestOf } from '../../../../src/control/configuration/configuration.js';
@@ -132,6 +132,7 @@ class Node {
       obstaclesOf: () => [],
       objectionTo: () => undefined,
       isWitness: () => false,
+      hosts: noHosts,
     } as unknown as ChangeContext;
   }
 

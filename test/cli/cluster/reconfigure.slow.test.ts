@@ -1,0 +1,79 @@
+/** Changes of a running cluster's names, addresses, links and key, on lab nodes with real corosync. */
+
+import t, { type Test } from 'tap';
+import { SetupNodes } from '../../fixtures/corosync/setup-machines.js';
+import { needsRoot } from '../../fixtures/needs-root.js';
+
+const ids = [1, 2, 3];
+const on = (network: number): string => ids.map((id) => `node${id}=10.77.${network}.${id}`).join(' ');
+
+/** Each node also has an address in 10.77.8.0/24 and 10.77.9.0/24. */
+async function running(t: Test) {
+  const machines = await SetupNodes.up(t, 3);
+  t.match(await machines.cluster(1, `create lab ${on(0)} --ssh`), { code: 0 });
+  for (const id of ids) {
+    const device = `$(ip -o -4 address show to 10.77.0.${id} | cut -d' ' -f2)`;
+    await machines.sh(id, `for net in 8 9; do ip address add 10.77.$net.${id}/24 dev ${device}; done`);
+  }
+  const quorum = await machines.recordQuorum(3);
+  /** Without the version, which grows with every step. */
+  const files = (): string[] => [
+    ...new Set(
+      ids.map(
+        (id) =>
+          `${machines.file(id, 'corosync.conf')?.replace(/config_version: \d+/, '')}${machines.file(id, 'authkey')}`,
+      ),
+    ),
+  ];
+  return { machines, files, quorum: () => [...new Set(quorum())] };
+}
+
+t.jobs = 2;
+
+t.test('each command changes all nodes, and the quorum is never lost', { ...needsRoot }, async (t) => {
+  const { machines, files, quorum } = await running(t);
+  const key = machines.file(1, 'authkey');
+  for (const command of [`set-address ${on(8)}`, `add-link ${on(9)}`, 'rename node2 beta', 'rotate-key']) {
+    const before = files();
+    t.match(await machines.cluster(1, `${command} --dry-run`), { code: 0, out: /dry run/ });
+    t.strictSame(files(), before);
+    t.match(await machines.cluster(1, command), { code: 0 }, command);
+    t.equal(files().length, 1);
+  }
+  t.match(files()[0], /nodeid: 2\s+name: beta\s+ring0_addr: 10\.77\.8\.2\s+ring1_addr: 10\.77\.9\.2/);
+  t.not(machines.file(3, 'authkey'), key);
+  await machines.sh(2, 'systemctl restart corosync');
+  t.match(await machines.sh(2, 'until holdfast cluster status; do sleep 1; done'), { out: /quorum OK \(\d of 3/ });
+  t.strictSame(quorum(), ['Yes']);
+});
+
+t.test('a refusal or a failure leaves all nodes as they were', { ...needsRoot }, async (t) => {
+  const { machines, files, quorum } = await running(t);
+  const before = files();
+  for (const [command, err] of [
+    [`set-address ${on(7)}`, /node1 does not have the address 10\.77\.7\.1/],
+    ['add-link node1=10.77.9.1', /also give an address for node2 and node3/],
+    ['set-address node1=10.77.0.2', /would be used twice/],
+    ['rename node2 node3', /another node is called node3/],
+    ['rename node4 x', /did you mean/],
+  ] as const)
+    t.match(await machines.cluster(1, command), { err }, command);
+  await machines.sh(3, 'mount -o remount,bind,ro /etc/corosync');
+  t.match(await machines.cluster(1, 'rotate-key'), { code: 3, err: /nothing was changed: node3 has refused/ });
+  t.strictSame(files(), before);
+  await machines.sh(3, 'mount -o remount,bind,rw /etc/corosync');
+
+  const killed = `holdfast cluster set-address ${on(8)} 2>/run/log & until grep -q 'removing link 0' /run/log; do sleep 0.05; done; kill -9 $!`;
+  await machines.sh(1, killed);
+  t.notSame(files(), before);
+  t.match(await machines.cluster(1, 'sync'), { code: 0, err: /undoing an earlier change/ });
+  t.strictSame(files(), before);
+
+  await machines.sh(2, 'head -c 256 /dev/urandom >/etc/corosync/authkey');
+  t.match(await machines.cluster(1, 'rename node2 beta'), {
+    code: 3,
+    err: /corosync on node2 does not use.*cluster sync/,
+  });
+  t.match(await machines.cluster(1, 'sync'), { code: 0, out: /the same corosync\.conf and key/ });
+  t.strictSame([files(), quorum()], [before, ['Yes']]);
+});
