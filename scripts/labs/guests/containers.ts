@@ -14,14 +14,19 @@ const unitFile = '/etc/systemd/system/web.service';
 /** The container's only process. Its command line shows from outside where it runs. */
 const program = ['/bin/sh', '-c', 'trap exit TERM; while :; do busybox sleep 1; done', 'lab-web'];
 
-/** The nodes are containers themselves, on an overlay, and without cgroup controllers or netfilter. */
+const runtime = '/usr/local/bin/lab-runc';
+
+/** The nodes are containers themselves, on an overlay, and without cgroup controllers, netfilter or keyrings. */
 const settings = {
   '/etc/docker/daemon.json': JSON.stringify({
     'storage-driver': 'vfs',
     iptables: false,
     ip6tables: false,
     bridge: 'none',
+    runtimes: { lab: { path: runtime } },
+    'default-runtime': 'lab',
   }),
+  [runtime]: `#!/bin/bash\nfor word; do words+=("$word"); [ "$word" != create ] || words+=(--no-new-keyring); done\nexec runc "\${words[@]}"\n`,
   '/etc/containers/storage.conf':
     '[storage]\ndriver = "vfs"\nrunroot = "/run/containers/storage"\ngraphroot = "/var/lib/containers/storage"\n',
   '/etc/containers/containers.conf': '[containers]\nkeyring = false\npids_limit = 0\ndefault_sysctls = []\n',
@@ -56,6 +61,9 @@ export async function containers(lab: GuestLab, step: Step): Promise<void> {
   await step('Podman and Docker get an image', async () => {
     for (const [file, text] of Object.entries(settings)) write(file, text);
     for (const node of nodes) {
+      await sh(node, `chmod +x ${runtime}`);
+      // The controller that the lab lists for libvirt cannot be enabled.
+      await sh(node, 'systemctl start cgroup-controllers; umount /sys/fs/cgroup/cgroup.controllers');
       await sh(
         node,
         'systemctl reset-failed; systemctl restart docker; tar -C /srv/guests/container -cf /run/web.tar .',
