@@ -62,11 +62,15 @@ export async function renameNode(old: string, name: string, options: Reconfigure
   if (!loggedNodeNamePattern.test(name))
     throw new HoldfastError('HF_ARGUMENT', `the node name "${name}" must consist of letters, digits, "_", "." and "-"`);
   const status = await askAgent(options);
-  if (status !== null && (status.versions?.cluster ?? 0) < renameSince)
+  const known =
+    status === null
+      ? await storedFacts()
+      : { version: status.versions?.cluster ?? 0, sids: status.services.map(({ sid }) => sid) };
+  if (known !== null && known.version < renameSince)
     throw new HoldfastError('HF_CONFLICT', "the rules would keep the old name: run 'holdfast upgrade finish' first");
-  const migrates = status?.services.some(({ sid }) => sid.startsWith('vm:')) === true;
+  const migrates = known?.sids.some((sid) => sid.startsWith('vm:')) === true;
   const change: Change = {
-    names: migrates ? [name] : [],
+    names: () => (migrates ? [name] : []),
     plan: ({ conf, key }) => {
       const { nodeId } = nodeNamed(conf, old);
       if (conf.nodes.some((node) => node.name === name && node.nodeId !== nodeId))
@@ -90,6 +94,16 @@ export async function renameNode(old: string, name: string, options: Reconfigure
   if (next !== null && !options.dryRun && status !== null && !(await isKnownToAgent(name, options)))
     warnings.push(`the rules and 'holdfast status' follow as soon as the cluster can commit`);
   return conclude(next, `renamed ${old} to ${name}`, warnings, options);
+}
+
+/** For a node whose agent is down. Null if it has no store. */
+async function storedFacts(): Promise<{ readonly version: number; readonly sids: readonly string[] } | null> {
+  const [{ loadConfig }, { pathOfStored, storedState }] = await Promise.all([
+    import('../../host/config.js'),
+    import('../../host/store/offline.js'),
+  ]);
+  const state = await storedState(pathOfStored(loadConfig(undefined).stateDir, 'store')).catch(() => null);
+  return state && { version: state.clusterVersion ?? 0, sids: Object.keys(state.services) };
 }
 
 async function isKnownToAgent(name: string, { socket }: CommonOptions): Promise<boolean> {
@@ -119,9 +133,12 @@ function addressesByName(conf: CorosyncConf, given: readonly NewNode[], count: n
 
 /** Returns the change that gives the cluster these links. */
 function relink(linksFor: (conf: CorosyncConf) => Links, given: readonly NewNode[]): Change {
+  let movesFirstLink = false;
   return {
+    names: ({ conf }) => conf.nodes.map(({ name }) => name),
     plan: ({ conf, key }) => {
       const links = linksFor(conf);
+      movesFirstLink = links.get(0)?.join() !== linksIn(conf).get(0)?.join();
       const all = [...links.values()].flat();
       const twice = all.find((address, at) => all.indexOf(address) !== at);
       if (twice !== undefined)
@@ -136,6 +153,16 @@ function relink(linksFor: (conf: CorosyncConf) => Links, given: readonly NewNode
       return { key, conf: withLinks(conf, links) };
     },
     check: ({ member, state }: Surveyed) => {
+      // While link 0 is removed, corosync can find its own entry only by the name.
+      const isFound =
+        state.hostname.split('.')[0] === member.name.split('.')[0] || state.ownNames.includes(member.name);
+      if (movesFirstLink && !isFound) {
+        const cause = `corosync on ${member.name} would not find its own entry, because its host name is ${state.hostname}`;
+        throw new HoldfastError(
+          'HF_CONFLICT',
+          `${cause}: change that, or make ${member.name} resolve to an address of that node`,
+        );
+      }
       const wanted = given.find(({ name }) => name === member.name)?.addresses ?? [];
       const missing = wanted.find((address) => !state.addresses.some((own) => isSame(own, address)));
       if (missing === undefined) return;

@@ -69,8 +69,19 @@ export class Rollout {
   #loaded: Files;
   readonly #ringIds: readonly number[];
 
-  /** @param own the state of this node, whose files corosync is taken to use */
-  constructor(cluster: Cluster, surveyed: readonly Surveyed[], own: Surveyed) {
+  readonly #announce: (files: Files) => Promise<void>;
+
+  /**
+   * @param own the state of this node, whose files corosync is taken to use
+   * @param announce is called before any node gets new files
+   */
+  constructor(
+    cluster: Cluster,
+    surveyed: readonly Surveyed[],
+    own: Surveyed,
+    announce: (files: Files) => Promise<void>,
+  ) {
+    this.#announce = announce;
     this.#cluster = cluster;
     this.#surveyed = surveyed;
     this.#loaded = own.files;
@@ -143,6 +154,7 @@ export class Rollout {
       ...new Map(state.ring?.versions).values(),
     ]);
     const files = { key: wanted.key, conf: withVersion(wanted.conf, Math.max(this.version, ...versions) + 1) };
+    await this.#announce(files);
     try {
       await onAll(cluster.members, (member) => member.install(files));
       if (ended?.aborted) throw interrupted();
@@ -150,10 +162,24 @@ export class Rollout {
       await this.#takeBack();
       throw error;
     }
+    const refusal = await cluster.reload().then(
+      () => null,
+      (error: Error) => error,
+    );
+    if (refusal !== null && (await this.#isUnused(files))) {
+      await this.#takeBack();
+      throw refusal;
+    }
     this.#loaded = files;
     this.#surveyed = this.#surveyed.map((each) => ({ ...each, files }));
-    await cluster.reload();
+    if (refusal !== null) throw refusal;
     await this.#confirm(added, ended);
+  }
+
+  /** True if corosync is known to have loaded these files on no node. */
+  async #isUnused({ conf }: Files): Promise<boolean> {
+    const now = await survey(this.#cluster).catch(() => null);
+    return now?.every(({ state }) => !state.ring?.versions.some(([, version]) => version === conf.version)) === true;
   }
 
   /** Corosync has not read the new files, so each node gets its previous ones back. One that failed may have either. */

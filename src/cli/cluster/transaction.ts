@@ -1,22 +1,17 @@
 /** Makes a change of all nodes' corosync files complete, or leaves them as they were. */
 
-import { readFile, rm } from 'node:fs/promises';
 import { HoldfastError } from '../../core/errors.js';
 import { list, plural } from '../../core/text.js';
 import { summaryOf } from '../../host/corosync/conf-watch.js';
-import { decodeToken } from '../../host/corosync/setup.js';
-import { storeError, writeDurably } from '../../host/os/files.js';
 import { withProgress } from '../kit/output.js';
 import { reachCluster } from './members.js';
 import { type Cluster, type Files, isSameKey, Rollout, type Surveyed, survey } from './rollout.js';
 import { membership, note, uninterrupted } from './setup.js';
-
-/** Has the files from before a change for as long as that lasts, so that one that was killed can be undone. */
-const undoFile = '/etc/corosync/holdfast-undo';
+import { UndoFile } from './undo-file.js';
 
 export interface Change {
   /** Host names that each node has to look up for `check`. */
-  readonly names?: readonly string[];
+  readonly names?: (present: Files) => readonly string[];
   /** Returns the new files. @throws HoldfastError */
   readonly plan: (present: Files) => Files;
   /** @throws HoldfastError if a node is not ready for them */
@@ -27,14 +22,6 @@ interface Reached {
   readonly cluster: Cluster;
   readonly surveyed: readonly Surveyed[];
   readonly own: Surveyed;
-}
-
-async function readUndo(): Promise<Files | null> {
-  const token = await readFile(undoFile, 'utf8').catch((error: NodeJS.ErrnoException) => {
-    if (error.code === 'ENOENT') return null;
-    throw storeError('read', undoFile, error);
-  });
-  return token === null ? null : decodeToken(token);
 }
 
 /** @param earlier ssh knows the host keys of its addresses */
@@ -68,40 +55,43 @@ function outsideRing({ surveyed, own }: Reached): string[] {
  * @returns whether anything was changed, and the nodes whose corosync has to be restarted
  */
 export async function synchronize(): Promise<{ readonly changed: boolean; readonly outside: readonly string[] }> {
-  const before = await readUndo();
+  const undoFile = await UndoFile.read(await membership());
+  const before = undoFile?.before ?? null;
   const reached = await reach(before);
-  const rollout = new Rollout(reached.cluster, reached.surveyed, reached.own);
+  const rollout = new Rollout(reached.cluster, reached.surveyed, reached.own, async (files) => undoFile?.note(files));
   if (before !== null) note('undoing an earlier change that was cut short');
   const changed = await uninterrupted(async () => {
     const wasUnequal = await rollout.equalize();
     if (before !== null) await rollout.convergeOn(before);
     return wasUnequal || before !== null;
   });
-  await rm(undoFile, { force: true });
+  await UndoFile.remove();
   return { changed, outside: outsideRing(reached) };
 }
 
 /** Checks every node, and makes the change unless `isDryRun`. Resolves with the new files; null if they are the present ones. */
 export async function transact({ names, plan, check }: Change, isDryRun: boolean): Promise<Files | null> {
-  if (!isDryRun && (await readUndo()) !== null) await synchronize();
+  if ((await UndoFile.read(await membership())) !== null) {
+    if (isDryRun)
+      throw new HoldfastError('HF_CONFLICT', "an earlier change was cut short: run 'holdfast cluster sync' to undo it");
+    await synchronize();
+  }
   const { conf, key } = await membership();
   const next = plan({ conf, key });
-  const reached = await reach(null, names);
+  const reached = await reach(null, names?.({ conf, key }));
   refuseUnsteady(reached);
   const { cluster, surveyed, own } = reached;
   if (next.conf.text === conf.text && isSameKey(next, own.files)) return null;
   for (const node of surveyed) check?.(node, next);
   if (isDryRun) return next;
-  const rollout = new Rollout(cluster, surveyed, own);
+  const undoFile = new UndoFile(own.files);
+  const rollout = new Rollout(cluster, surveyed, own, (files) => undoFile.note(files));
   await uninterrupted(async (ended) => {
-    await writeDurably(undoFile, () => own.state.files, 0o600).catch((error) =>
-      Promise.reject(storeError('write', undoFile, error)),
-    );
     const failure = await rollout.convergeOn(next, ended).then(
       () => null,
       (error: unknown) => undo(rollout, own.files, error),
     );
-    await rm(undoFile, { force: true });
+    await UndoFile.remove();
     if (failure !== null) throw failure;
   });
   return next;

@@ -70,8 +70,11 @@ export async function applyConfiguration(path: string, options: ApplyOptions): P
   if (!json && preview.unlisted.length > 0)
     warn(`the file lacks ${list(preview.unlisted)}, which only --prune would remove`);
   if (!preview.changed) {
-    await printAnswer(preview, json, () => ['nothing to change']);
-    return exitCodes.done;
+    if (!json) await print('nothing to change');
+    // An earlier run may have ended before its resources had started.
+    const outcomes = dryRun ? null : await outcomesOf(file, preview, options);
+    if (json) await printJson({ ...preview, ...(outcomes && { outcomes }) });
+    return conclude(outcomes ?? [], json);
   }
   if (dryRun) {
     await printAnswer(preview, json, () => [...render(preview, paintFor()), 'nothing was changed (dry run)']);
@@ -87,7 +90,7 @@ export async function applyConfiguration(path: string, options: ApplyOptions): P
     await print(applied.changed ? `applied: ${summaryOf(applied.differences)}` : 'nothing to change');
     for (const warning of applied.warnings) if (!preview.warnings.includes(warning)) warn(warning);
   }
-  const outcomes = await outcomesOf({ ...preview, ...applied }, options);
+  const outcomes = await outcomesOf(file, { ...preview, ...applied }, options);
   const warnings = [...new Set([...applied.warnings, ...preview.warnings])];
   if (json) await printJson({ ...preview, ...applied, warnings, ...(outcomes && { outcomes }) });
   return conclude(outcomes ?? [], json);
@@ -107,7 +110,11 @@ function refuseDamaged(file: TomlFile, prunes: boolean): void {
 }
 
 /** Returns null without --wait. */
-async function outcomesOf(applied: Applied & Pick<ApplyPreview, 'moves'>, options: ApplyOptions) {
+async function outcomesOf(
+  { content }: TomlFile,
+  applied: Applied & Pick<ApplyPreview, 'moves'>,
+  options: ApplyOptions,
+) {
   const { waitMs } = options;
   if (waitMs === undefined) return null;
   const goals = goalsOf(applied.moves);
@@ -117,7 +124,8 @@ async function outcomesOf(applied: Applied & Pick<ApplyPreview, 'moves'>, option
     else if (!goals.has(name) && (action === 'add' || keys.some(({ key }) => key === 'state')))
       goals.set(name, { kind: 'requested' });
   }
-  return awaitOutcomes({ goals, index: applied.index ?? 0 }, { ...options, waitMs });
+  for (const sid of Object.keys(content.resources ?? {})) if (!goals.has(sid)) goals.set(sid, { kind: 'kept' });
+  return awaitOutcomes({ goals, index: applied.index ?? Number.POSITIVE_INFINITY }, { ...options, waitMs });
 }
 
 /** Prints all errors but the last, which ends the command. */

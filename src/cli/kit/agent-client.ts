@@ -356,8 +356,6 @@ export interface CommonOptions {
 export interface Change {
   /** What `--wait` waits for. */
   readonly goal?: Goal;
-  /** It also waits for the resources that the change stops and starts again. */
-  readonly awaitsDependants?: true;
   readonly path: string;
   readonly body: unknown;
   /** Returns the success message, such as "added ocf:web". The argument is the full name of the changed thing. */
@@ -378,7 +376,10 @@ export function resourcePath(sid: string, action?: string): string {
   return action === undefined ? path : `${path}/${action}`;
 }
 
-/** What a change should achieve for a resource. `requested`: whatever its requested state is. `left`: it runs on another node than `node`. */
+/**
+ * What a change should achieve for a resource. `requested`: whatever its requested state is. `kept`: the same, for one that
+ * the change does not touch. `left`: it runs on another node than `node`.
+ */
 export type Goal =
-  | { readonly kind: 'requested' | 'stopped' | 'removed' }
+  | { readonly kind: 'requested' | 'kept' | 'stopped' | 'removed' }
   | { readonly kind: 'moved' | 'left'; readonly node: string };

@@ -46,9 +46,10 @@ export async function awaitOutcomes(
   const setbacks = new Setbacks(client, index);
   const shown = new Map<string, string>();
   const read = async (): Promise<readonly Outcome[]> => {
+    // In this order: with an older status, the reason for a move would look like the reason why it has failed.
+    await setbacks.update();
     const status = await client.get('/v1/status');
     const services = new Map(status.services.map((each) => [each.sid, each]));
-    await setbacks.update();
     return [...goals].map(([sid, goal]) =>
       outcomeOf(sid, goal, { status, service: services.get(sid), setback: setbacks.get(sid) }),
     );
@@ -65,7 +66,7 @@ export async function awaitOutcomes(
       result === 'pending' && (!hasFailed || state === 'migrate' || state === 'relocate' || state === 'request_stop');
     return !outcomes.some(isBusy);
   });
-  return last;
+  return last.filter(({ sid, result }) => result !== 'done' || goals.get(sid)?.kind !== 'kept' || shown.has(sid));
 }
 
 /** Prints the outcomes unless the caller prints JSON, and returns the exit code. */
@@ -135,12 +136,13 @@ function judge(goal: Goal, { status, service, setback }: Seen): Judgement {
   }
   const { state, node, requested, detail } = service;
   // An earlier error is cleared by this change, or retried.
-  if (state === 'error' && setback?.isError) return ['failed', `is in error on ${node}: ${detail ?? setback.reason}`];
+  if (state === 'error' && (setback?.isError || goal.kind === 'kept'))
+    return ['failed', `is in error on ${node}: ${detail ?? setback?.reason}`];
   const isSettled =
     status.leader !== null && !isOutdated(service, status) && !service.isUnknown && !service.isRestarting;
   if (goal.kind === 'removed' || !isSettled || service.order !== null) return progressOf(service);
   if (state === 'ignored' && requested === 'ignored') return ['done', 'is ignored'];
-  const isOff = state === 'stopped' && (goal.kind === 'stopped' || requested !== 'started');
+  const isOff = state === 'stopped' && (goal.kind === 'stopped' || requested !== 'started' || goal.kind === 'kept');
   const runs = state === 'started' && service.running && requested === 'started' && goal.kind !== 'stopped';
   if (!isOff && !runs) return progressOf(service);
   if (goal.kind === 'moved' && node !== goal.node)

@@ -221,7 +221,6 @@ function addRestartCommand(program: Command, finish: Finish): void {
         path: resourcePath(sid, 'restart'),
         body: {},
         goal: requested,
-        awaitsDependants: true,
         done: (name) => `restarting ${name}`,
       });
       finish(await runSeveral(command, { names: [sids].flat(), verb: 'Restart', changeOf, isMove: true }));

@@ -6,6 +6,7 @@ import { typeOf } from '../../core/names.js';
 import { compileRules } from '../../core/placement/compiled-rules.js';
 import type { ColocationSet } from '../../core/placement/rules.js';
 import { problem } from '../../core/problem.js';
+import { isRestartPending } from '../../core/state/apply/resources.js';
 import type { ClusterState, NodeRecord, Order, ServiceRecord } from '../../core/state/cluster-state.js';
 import { lostRequirement } from '../../core/state/dependencies.js';
 import { mayRun, type ServiceState } from '../../core/state/service-states.js';
@@ -79,6 +80,8 @@ export function planMove(context: ChangeContext, sid: string, node: string, kind
     const text = `${service.sid} cannot be moved while the cluster is disarmed: run 'holdfast arm' first`;
     throw new HoldfastError('HF_CONFLICT', text);
   }
+  if (isRestartPending(context.state, service))
+    throw new HoldfastError('HF_CONFLICT', `${service.sid} is being restarted: wait until it is running`);
   refuseUnmovable(service);
   refuseTarget(context, service, target);
   const set = compileRules(ruleInput(context.state, context.nodeNames)).sets.get(service.sid);

@@ -42,7 +42,11 @@ const secretKeys: Readonly<Record<string, SecretKey>> = {
     remedy: "move it into the URL's query, or the command's arguments",
   },
   command: { publicPart: (texts) => texts.slice(0, 1), remedy: 'only the arguments may be secrets' },
-  webhook: { publicPart: () => [] },
+  webhook: {
+    // A URL that is a secret as a whole has no such part.
+    publicPart: (texts) => texts.flatMap((text) => /:\/\/(?:[^/@]*@)?([^/?]*)/.exec(text)?.[1] ?? []),
+    remedy: 'make the whole URL the secret, although its host is always shown',
+  },
   definition: { publicPart: () => [] },
 };
 

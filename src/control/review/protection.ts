@@ -2,6 +2,8 @@
 
 import type { ClusterState, SingleCommand } from '../../core/state/cluster-state.js';
 import { noChannels } from '../../core/state/cluster-state.js';
+import { splitList } from '../../core/state/settings.js';
+import { list } from '../../core/text.js';
 
 /** Returns null if it removes none. */
 export function lostProtection(state: ClusterState, command: SingleCommand): string | null {
@@ -21,7 +23,13 @@ export function lostProtection(state: ClusterState, command: SingleCommand): str
     }
     case 'resource-set': {
       const { sid, changes } = command;
-      const { requested, probe = '' } = state.services[sid] ?? {};
+      const { requested, probe = '', secretParameters = '', parameters = {} } = state.services[sid] ?? {};
+      const marked = splitList(changes.secretParameters ?? secretParameters);
+      const exposed = splitList(secretParameters).filter(
+        (name) => name in parameters && !marked.includes(name) && !command.unset.includes(name),
+      );
+      if (exposed.length > 0)
+        return `'holdfast export' may now print ${list(exposed)} of ${sid}, which was marked as secret`;
       if (changes.requested === 'ignored' && requested === 'started')
         return `${sid} is no longer monitored or recovered while it is ignored`;
       return changes.probe === '' && probe !== ''

@@ -14,6 +14,8 @@ export const memberState = z.object({
   addresses: z.array(z.string()),
   /** The names that it was asked about, and cannot resolve. */
   unresolved: z.array(z.string()),
+  /** Those that resolve to one of its addresses. */
+  ownNames: z.array(z.string()).default([]),
   /** Null if corosync is not running. */
   ring: z
     .object({
@@ -37,19 +39,14 @@ export async function inspectMember(names: readonly string[]): Promise<MemberSta
   const ring = await readRing();
   const others = [...(ring?.versions.keys() ?? [])].filter((nodeId) => nodeId !== ring?.selfId);
   const works = (link: number): boolean => others.every((nodeId) => ring?.links.get(nodeId)?.[link] === true);
-  const unresolved = await Promise.all(
-    names.map((name) =>
-      lookup(name).then(
-        () => [],
-        () => [name],
-      ),
-    ),
-  );
+  const addresses = Object.values(networkInterfaces()).flatMap((all) => (all ?? []).map(({ address }) => address));
+  const found = await Promise.all(names.map((name) => lookup(name, { all: true }).catch(() => [])));
   return {
     files: encodeToken({ conf, key, with: [] }),
     hostname: hostname(),
-    addresses: Object.values(networkInterfaces()).flatMap((all) => (all ?? []).map(({ address }) => address)),
-    unresolved: unresolved.flat(),
+    addresses,
+    unresolved: names.filter((_, at) => found[at]?.length === 0),
+    ownNames: names.filter((_, at) => found[at]?.some(({ address }) => addresses.includes(address))),
     ring: ring && { selfId: ring.selfId, versions: [...ring.versions], links: [0, 1, 2, 3, 4, 5, 6, 7].filter(works) },
   };
 }

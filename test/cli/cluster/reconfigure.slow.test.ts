@@ -76,4 +76,23 @@ t.test('a refusal or a failure leaves all nodes as they were', { ...needsRoot },
   });
   t.match(await machines.cluster(1, 'sync'), { code: 0, out: /the same corosync\.conf and key/ });
   t.strictSame([files(), quorum()], [before, ['Yes']]);
+
+  await machines.sh(1, "sed -i 's/10.77.0.3/10.77.8.3/' /etc/corosync/corosync.conf");
+  t.not((await machines.cluster(1, 'sync')).code, 0, 'corosync refuses to reload another address');
+  t.match(machines.file(3, 'corosync.conf'), '10.77.0.3');
+  await machines.sh(1, "sed -i 's/10.77.8.3/10.77.0.3/' /etc/corosync/corosync.conf");
+});
+
+t.test('a change that was killed is not undone after later ones', { ...needsRoot }, async (t) => {
+  const { machines, files } = await running(t);
+  const undo = '/etc/corosync/holdfast-undo';
+  await machines.sh(1, `holdfast cluster rotate-key & until [ -e ${undo} ]; do sleep 0.02; done; kill -9 $!; sleep 3`);
+  for (const command of ['sync', 'rename node3 gamma']) t.match(await machines.cluster(2, command), { code: 0 });
+  const later = files();
+  t.match(await machines.cluster(1, 'sync'), { code: 0, out: 'nothing to change' });
+  t.strictSame(files(), later);
+  t.match(await machines.cluster(1, `set-address ${on(8).replace('node3', 'gamma')}`), {
+    code: 3,
+    err: /corosync on gamma would not find its own entry/,
+  });
 });

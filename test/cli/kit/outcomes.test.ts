@@ -39,7 +39,7 @@ t.test('each command returns when its goal is reached', async (t) => {
   t.strictSame([places('ocf:a'), world.state.services], ['', {}]);
 });
 
-t.test('a restart waits for the dependants too', async (t) => {
+t.test('a restart or a move waits for the dependants too', async (t) => {
   const { world, holdfast, places } = await start(t);
   world.setBehaviour('ocf:b', { startMs: [5_000, 5_000] });
   await holdfast('add ocf:b --agent Dummy --requires ocf:a --wait');
@@ -51,6 +51,10 @@ t.test('a restart waits for the dependants too', async (t) => {
   });
   t.not(world.state.services['ocf:a']?.uid, uid);
   t.not(places('ocf:b'), '');
+  for (const line of ['relocate ocf:a node3 --wait', 'restart ocf:a ocf:b --yes --wait']) {
+    t.match(await holdfast(line), { exitCode: 0, stdout: /ocf:b is running/ });
+    t.not(places('ocf:b'), '');
+  }
 });
 
 t.test('a start that fails everywhere is a failure, also through a file', async (t) => {
@@ -62,7 +66,8 @@ t.test('a start that fails everywhere is a failure, also through a file', async 
     stdout: /FAILED: ocf:b is in error on node\d/,
   });
   const file = cluster.write('c.toml', '[resources."ocf:c"]\nagent = "Dummy"');
-  t.match(await holdfast(`apply ${file} --yes --wait`), { exitCode: 1, stdout: /FAILED: ocf:c is in error/ });
+  for (const _ of ['first', 'repeated'])
+    t.match(await holdfast(`apply ${file} --yes --wait`), { exitCode: 1, stdout: /FAILED: ocf:c is in error/ });
 });
 
 t.test('a resource that runs on another node than the requested one has not been moved', async (t) => {

@@ -3,7 +3,7 @@
 import { isShutDown, startFirst } from '../cluster-shutdown.js';
 import type { ApplyResult, ClusterState, Command, Removal, ServiceRecord } from '../cluster-state.js';
 import { done, limits, refuse } from '../cluster-state.js';
-import { cycleThrough, lostRequirement } from '../dependencies.js';
+import { allRequirementsOf, cycleThrough, lostRequirement } from '../dependencies.js';
 import { hasStartGate, managesWorkloads } from '../needed-version.js';
 import { mayRun } from '../service-states.js';
 import { type ResourceSettings, settingDefaults } from '../settings.js';
@@ -273,10 +273,16 @@ export function stopResource(state: ClusterState, command: Command & { type: 're
 export function restartResource(state: ClusterState, sid: string): ApplyResult {
   const service = state.services[sid];
   if (service === undefined) return noSuchResource(sid);
+  // It is restarted with its requirement anyway.
+  if (service.requested === 'started' && isRestartPending(state, service)) return done;
   const obstacle = whyNoRestart(state, service);
   if (obstacle !== null) return refuse('HF_CONFLICT', `${sid} cannot be restarted, because ${obstacle}`);
   state.services[sid] = { ...service, requested: 'stopped', isRestarting: true, stopTimeoutS: null };
   return done;
+}
+
+export function isRestartPending(state: ClusterState, service: ServiceRecord): boolean {
+  return [service, ...allRequirementsOf(state, service)].some(({ isRestarting }) => isRestarting);
 }
 
 function whyNoRestart(state: ClusterState, service: ServiceRecord): string | null {

@@ -109,7 +109,7 @@ export async function workloadRemarks(systemd: Systemd, state: UnitState): Promi
   const workload = await workloadOf(systemd, state);
   if (workload.place === 'inside') return [];
   const stops = await Promise.all(['ExecStop', 'ExecStopPost'].map((name) => commandsOf(systemd, state, name)));
-  const recipe = 'see holdfast-workloads(7)';
+  const recipe = 'see holdfast-containers(7)';
   if (workload.place === 'engine') {
     const what = `${id} runs its workload through ${workload.client}, outside its control group`;
     if ((stops[1] ?? []).length === 0)
