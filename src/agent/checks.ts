@@ -5,7 +5,7 @@
 
 import { HoldfastError } from '../core/errors.js';
 import { typeOf } from '../core/names.js';
-import type { Obstacle } from '../core/protocol/messages.js';
+import type { MigrationBlocker, Obstacle } from '../core/protocol/messages.js';
 import { type ClusterState, type Command, limits, type ServiceRecord } from '../core/state/cluster-state.js';
 import { dependsOnOthers, type LocatedDisks } from '../core/state/disk-locations.js';
 import { tracksOwnership } from '../core/state/needed-version.js';
@@ -35,6 +35,10 @@ export class Checks {
   /** Resources with disks, as they were when their last check began. */
   readonly #checked = new Map<string, ServiceRecord>();
   #selfId: number | null = null;
+  readonly #blocking: readonly ResourceDriver[];
+  #blockers: { readonly lists: readonly unknown[]; readonly all?: readonly MigrationBlocker[] | undefined } = {
+    lists: [],
+  };
   readonly #request: (command: Command) => Promise<unknown>;
 
   /** @param request submits a command to the log */
@@ -44,6 +48,7 @@ export class Checks {
   ) {
     this.#drivers = drivers;
     this.#request = request;
+    this.#blocking = [...drivers.values()].filter(({ migrationBlockers }) => migrationBlockers !== undefined);
   }
 
   /** Starts the next check if it is due. */
@@ -147,6 +152,19 @@ export class Checks {
     this.#found.delete(resource.sid);
     this.#found.set(resource.sid, found);
     return { found, located };
+  }
+
+  /** The list is the same object until it changes; undefined if it is empty. */
+  migrationBlockers(): readonly MigrationBlocker[] | undefined {
+    const lists = this.#blocking.map((driver) => driver.migrationBlockers?.());
+    if (lists.every((each, at) => each === this.#blockers.lists[at])) return this.#blockers.all;
+    const cut = (text: string): string => text.slice(0, limits.obstacleText);
+    const all = lists
+      .flatMap((each) => each ?? [])
+      .slice(0, limits.obstacles)
+      .map(({ sid, reason, remedy }) => ({ sid, reason: cut(reason), ...(remedy && { remedy: cut(remedy) }) }));
+    this.#blockers = { lists, all: all.length === 0 ? undefined : all };
+    return this.#blockers.all;
   }
 
   /** Returns the latest findings. A resource that runs here can run here, regardless of the check. */

@@ -72,18 +72,24 @@ export class NodeReporter {
     this.#measuredIndex = node.log.record.commitIndex;
   }
 
-  /** Returns a new report if the periodic one is due, or if it has a new question or answer; otherwise null. */
+  /** Returns a new report if the periodic one is due, or if it has a new question, answer or blocker; otherwise null. */
   periodic(): NodeReport | null {
     const { cluster } = this.#node;
-    const host = cluster && this.#ports.hostChecks?.advance(cluster);
+    const host = (cluster && this.#ports.hostChecks?.advance(cluster)) ?? undefined;
     const inquiry = (cluster && this.#ports.inquiries?.advance(cluster)) ?? undefined;
     const due = this.#due() ?? this.#recounted();
-    const last = cluster?.heartbeats.report;
-    if (!host) return due;
-    const base = due ?? (last && (last.host !== host || last.inquiry !== inquiry) ? last : null);
-    if (base === null) return null;
-    const { inquiry: _, ...rest } = base;
-    return { ...rest, host, ...(inquiry && { inquiry }) };
+    const base = due ?? cluster?.heartbeats.report;
+    if (!base) return null;
+    const migrationBlockers = this.#checks.migrationBlockers();
+    const isSame = base.host === host && base.inquiry === inquiry && base.migrationBlockers === migrationBlockers;
+    if (isSame) return due;
+    const { inquiry: _inquiry, migrationBlockers: _blockers, ...rest } = base;
+    return {
+      ...rest,
+      ...(host && { host }),
+      ...(inquiry && { inquiry }),
+      ...(migrationBlockers && { migrationBlockers }),
+    };
   }
 
   #due(): NodeReport | null {

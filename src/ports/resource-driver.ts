@@ -3,7 +3,7 @@
 import type { Outcome } from '../core/lrm/outcome.js';
 import type { Problem } from '../core/problem.js';
 import { problem } from '../core/problem.js';
-import type { Obstacle, Sighting, VmOutline } from '../core/protocol/messages.js';
+import type { MigrationBlocker, Obstacle, Sighting, VmOutline } from '../core/protocol/messages.js';
 import type { LocatedDisks, RecordedLocation } from '../core/state/disk-locations.js';
 import type { CommonSettings } from '../core/state/settings.js';
 import type { TpmState } from '../core/state/tpm.js';
@@ -286,6 +286,8 @@ export interface ResourceDriver {
    * `check`, it ends for all of them at once. Must not block.
    */
   commonObstacle?(): Problem | null;
+  /** Returns what keeps resources of this type on this node. The list is the same object until it changes. Must not block. */
+  migrationBlockers?(): readonly MigrationBlocker[];
   /**
    * Says what will not work as the operator may expect, such as what a resource loses when it moves, as sentences with a
    * remedy. `holdfast add` shows them. Absent if the type has nothing to say.
@@ -328,6 +330,8 @@ export interface ResourceDriver {
   findUsage?(definition: ResourceDefinition): Promise<UsageReader | null>;
   /** Reads the definition, and touches nothing that it names. Absent if the type has no such definition. */
   healthNeedsOf?(definition: ResourceDefinition): Promise<HealthNeeds>;
+  /** Returns a value that changes with those needs, if the definition does not. Must not block. */
+  versionOfNeeds?(sid: string): unknown;
   /**
    * Counts the running VMs or containers of this type that are not among `managed`. Absent if it has neither. It reads
    * only files in memory, so that it answers while storage or a daemon hangs, which is when a reset depends on it.

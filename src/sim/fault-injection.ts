@@ -154,6 +154,11 @@ export class FaultInjection {
       case 'unfit':
         world.resources.unfit.push({ nodeId: node.nodeId, sid: fault.sid, isReported: fault.isReported });
         break;
+      case 'migration-blocker': {
+        const [host = node] = world.where(fault.sid);
+        world.after(fault.whileMs, world.resources.block(fault.sid, host.nodeId, fault.isLasting));
+        break;
+      }
       case 'resource-sticks':
         this.#stick(node, fault.sid);
         this.#cleanUps.push({ ...fault, kind: 'clean-up' });

@@ -137,6 +137,14 @@ export type Fault =
    * node's preflight check finds that.
    */
   | { readonly kind: 'unfit'; readonly node: number; readonly sid: string; readonly isReported: boolean }
+  /** The resource cannot leave the node on which it runs for this long, as during a backup. `isLasting`: as with a local ISO. */
+  | {
+      readonly kind: 'migration-blocker';
+      readonly node: number;
+      readonly sid: string;
+      readonly isLasting: boolean;
+      readonly whileMs: number;
+    }
   /** A user confirms that a node is off. Happens only if that is true. */
   | { readonly kind: 'confirm-off'; readonly node: number; readonly by: number }
   /** An operator forces quorum on this node, if the unreachable ones are really off. */

@@ -237,6 +237,17 @@ const nodeReport = z.object({
       }),
     )
     .max(limits.obstacles),
+  migrationBlockers: z.exactOptional(
+    z
+      .array(
+        z.object({
+          sid,
+          reason: z.string().max(limits.obstacleText),
+          remedy: z.exactOptional(z.string().max(limits.obstacleText)),
+        }),
+      )
+      .max(limits.obstacles),
+  ),
   incidents: z.exactOptional(
     z.object({ digest: shortText, records: z.array(z.string().max(maxRecordCharacters)).max(maxRecords) }),
   ),

@@ -337,6 +337,7 @@ const nodeRecord = z.strictObject({
   fencedBootIds: z.array(shortText).max(limits.fencedBootsKept),
   maintenance: z.boolean(),
   releasedBootId: shortText.nullable(),
+  shutDownBootId: z.exactOptional(shortText),
   unprotected: z.boolean(),
   isEnded: z.exactOptional(z.literal(true)),
   power: z.exactOptional(z.strictObject({ ...power, phase: z.enum(powerPhases) })),

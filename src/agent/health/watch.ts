@@ -39,7 +39,8 @@ const nothing: HealthNeeds = { disks: [], bridges: [] };
 type Pause = NonNullable<OperationResult['paused']>;
 
 interface Known {
-  readonly definition: string;
+  /** Its definition, or what its driver has in place of that. */
+  readonly version: unknown;
   readonly readMs: number;
   readonly supplies: HealthNeeds;
 }
@@ -168,14 +169,16 @@ export class HealthWatch {
 
   async #read(services: ClusterState['services'], nowMs: number): Promise<void> {
     this.#isReading = true;
-    const unread = Object.values(services).filter(({ sid, definition }) => {
-      const known = this.#known.get(sid);
-      return known?.definition !== definition || nowMs - known.readMs >= readAgainMs;
+    const versionOf = ({ sid, definition }: ServiceRecord): unknown =>
+      this.#ports.drivers.get(typeOf(sid))?.versionOfNeeds?.(sid) ?? definition;
+    const unread = Object.values(services).filter((service) => {
+      const known = this.#known.get(service.sid);
+      return known === undefined || known.version !== versionOf(service) || nowMs - known.readMs >= readAgainMs;
     });
     for (const service of unread.slice(0, readAtOnce)) {
-      const driver = this.#ports.drivers.get(typeOf(service.sid));
+      const [driver, version] = [this.#ports.drivers.get(typeOf(service.sid)), versionOf(service)];
       const supplies = (await driver?.healthNeedsOf?.(service).catch(() => nothing)) ?? nothing;
-      this.#known.set(service.sid, { definition: service.definition, readMs: nowMs, supplies });
+      this.#known.set(service.sid, { version, readMs: nowMs, supplies });
     }
     this.#isReading = false;
     this.#hasReadAll = unread.length <= readAtOnce;

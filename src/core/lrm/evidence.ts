@@ -11,7 +11,7 @@ export type Outcome =
   /**
    * No part of it was found running here. `hasVanished`: it ran here and was not seen to stop, so it may have been
    * migrated to any node. It must not be restarted before the other nodes have probed it.
-   * `isRebooting`: a user has shut it down so that it is started again, which is no failure.
+   * `isRebooting`: a user has shut it down, as for a reboot or a rollback, which is no failure.
    * `wasForced`: it did not stop in time, and was powered off or killed.
    */
   | { readonly outcome: 'stopped'; readonly hasVanished?: true; readonly isRebooting?: true; readonly wasForced?: true }

@@ -103,6 +103,8 @@ export interface Permission {
   readonly isOrderManaged: boolean;
   /** This node is in maintenance, or is shutting down. */
   readonly isDraining: boolean;
+  /** It is shutting down. */
+  readonly isLeaving?: boolean;
 }
 
 /**

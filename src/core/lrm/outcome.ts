@@ -314,7 +314,8 @@ function afterMonitor(result: Result): void {
     tell(result, 'warn', `cannot determine whether ${local.sid} is running here: ${outcome.detail}`);
   if (before !== 'running') return;
   if (local.state === 'crashed' || local.state === 'failed') afterCrash(result);
-  else if (isStopped(local) && !isVanishing(result)) tell(result, 'info', `${local.sid} has shut down for a reboot`);
+  else if (isStopped(local) && !isVanishing(result))
+    tell(result, 'info', `${local.sid} has shut down (${outcome.detail})`);
 }
 
 function observationOf(result: Result): Observation {

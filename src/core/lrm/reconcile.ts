@@ -119,7 +119,7 @@ function isForeign(lrm: Lrm, resource: ServiceRecord | undefined): boolean {
 }
 
 /** Tracks the start delay and the migration timeout of a resource, and returns when the next of them ends. */
-function followClocks(lrm: Lrm, sid: string, { isDraining }: Permission, nowMs: number): number {
+function followClocks(lrm: Lrm, sid: string, permission: Permission, nowMs: number): number {
   const [local, resource] = [lrm.resources.get(sid), lrm.state?.services[sid]];
   if (local === undefined || resource === undefined || !isMine(lrm, resource)) {
     lrm.timed.delete(sid);
@@ -129,7 +129,9 @@ function followClocks(lrm: Lrm, sid: string, { isDraining }: Permission, nowMs: 
   const before = local.moveDeadline;
   if (before === null && !isWarmingUp(local)) lrm.timed.delete(sid);
   if (before === null) return readyMs;
-  if (!isDraining && operationOf(lrm, local) !== 'migrate') local.moveDeadline = null;
+  // Otherwise each attempt has the whole timeout.
+  const isOneDeadline = resource.onMigrateFailure === 'wait' ? permission.isLeaving : permission.isDraining;
+  if (!isOneDeadline && operationOf(lrm, local) !== 'migrate') local.moveDeadline = null;
   else if (before !== 'passed' && nowMs >= before) local.moveDeadline = 'passed';
   if ((before === 'passed') !== (local.moveDeadline === 'passed')) {
     wake(lrm, sid);

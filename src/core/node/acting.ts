@@ -133,6 +133,7 @@ export function act(turn: Turn): void {
       // Only a shutdown cannot wait for the end of a stall, which may be no more than a ring that is forming.
       (acting.standing !== 'leaving' || cluster.progress.stalledMs < stalledAfterMs) &&
       managesWorkloads(state),
+    isLeaving: isLeaving(node),
     isDraining: isLeaving(node) || isShutDown(state) || state.nodes[cluster.selfId]?.maintenance === true,
   };
   for (const service of lrm.incoming) if (isHalted(cluster, service)) notePausedOnError(lrm, service);

@@ -6,6 +6,7 @@
 
 import { assert } from '../errors.js';
 import { compareText } from '../names.js';
+import type { MigrationBlocker } from '../protocol/messages.js';
 import type { NodeLoad, ServiceLoad } from '../state/load.js';
 import { type MemoryLack, type PlacementPool, Pools } from './pools.js';
 import type { AntiAffinity, ColocationSet, CompiledRules, NodeChoice } from './rules.js';
@@ -30,6 +31,8 @@ export interface PlacementNode {
   readonly otherGuests: number;
   /** What its preflight checks have found, by sid. */
   readonly obstacles: ReadonlyMap<string, string>;
+  /** What keeps resources on it, by sid. */
+  readonly migrationBlockers?: ReadonlyMap<string, Omit<MigrationBlocker, 'sid'>> | undefined;
   readonly faults: readonly NodeFault[];
   /** True if it has yet to check the storage and networks that the resource may need. */
   readonly isUnchecked: (sid: string) => boolean;
@@ -171,6 +174,11 @@ export class PlacementContext {
 
   setOf(sid: string): ColocationSet {
     return this.rules.sets.get(sid) ?? { sids: [sid], ruleIds: [], choice: null, antiAffinities: [], failback: true };
+  }
+
+  /** Returns the node that the resource cannot leave now; undefined if there is none. */
+  blockingNode(sid: string): PlacementNode | undefined {
+    return this.nodes.find(({ migrationBlockers }) => migrationBlockers?.has(sid));
   }
 
   /** Returns the available nodes of each class, without the classes that have none. */

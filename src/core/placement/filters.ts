@@ -42,6 +42,8 @@ export const filters = {
   'anti-affinity': { scope: 'set', ...always, evicts: true, test: antiAffinity },
   cause: { scope: 'set', ...always, test: ({ query }, node) => because(query.excludes?.(node)) },
   colocation: { scope: 'set', forbidsUpTo: 'down', test: colocation },
+  // The report may be a second old. The driver refuses a request itself.
+  'migration-blocker': { scope: 'member', forbidsUpTo: 'down', test: migrationBlocker },
   preflight: { scope: 'newcomer', ...always, test: preflight },
   storage: { scope: 'member', ...always, test: fault('storage', 'lasting') },
   network: { scope: 'member', forbidsUpTo: 'down', test: fault('network', 'lasting') },
@@ -121,9 +123,16 @@ function colocation(situation: Situation, node: PlacementNode): Reason | null {
 // ---- the node ----
 
 function availability({ query }: Situation, { name, unavailable }: PlacementNode): Reason | null {
-  // If the base of a stack cannot leave a node in maintenance, the stack runs there rather than nowhere.
-  if (unavailable === null || (query.isBesideBase && unavailable.kind === 'maintenance')) return null;
+  // What cannot leave a node in maintenance runs there rather than nowhere.
+  if (unavailable === null || (query.isConfined && unavailable.kind === 'maintenance')) return null;
   return because(`${name} ${unavailable.reason}`, unavailable.remedy);
+}
+
+function migrationBlocker(situation: Situation, node: PlacementNode, member: PlacedResource): Reason | null {
+  const host = situation.context.blockingNode(member.sid);
+  const blocker = host === node ? undefined : host?.migrationBlockers?.get(member.sid);
+  if (host === undefined || blocker === undefined) return null;
+  return because(`${subject(situation, member)} cannot leave ${host.name} (${blocker.reason})`, blocker.remedy);
 }
 
 function preflight(situation: Situation, { name, obstacles }: PlacementNode, member: PlacedResource): Reason | null {

@@ -27,8 +27,8 @@ export interface PlacementQuery {
   readonly targetId?: number | undefined;
   /** It is stopped for the move, so its failed live migrations say nothing about a node. */
   readonly isOffline?: boolean;
-  /** It requires a member on that node. */
-  readonly isBesideBase?: boolean;
+  /** It can start only on that node, where it has a requirement or a migration blocker. */
+  readonly isConfined?: boolean;
   /** Returns why the cause of the move rules the node out, as a clause; null if it does not. */
   readonly excludes?: ((node: PlacementNode) => string | null) | undefined;
 }

@@ -260,6 +260,8 @@ export interface NodeReport {
   readonly services: readonly ({ readonly sid: string } & ServiceLoad)[];
   /** The latest findings of this node's checks (agent/checks.ts). */
   readonly obstacles: readonly Obstacle[];
+  /** Absent if there are none. */
+  readonly migrationBlockers?: readonly MigrationBlocker[];
   /** For the agents only (src/incidents/book.ts). Older ones do not send it. */
   readonly incidents?: IncidentGossip;
   /**
@@ -464,6 +466,15 @@ export interface Obstacle {
   readonly remedyAt?: number;
   /** The resource cannot start there. If false, it can, but something is still wrong. */
   readonly prevents: boolean;
+}
+
+/** Keeps a resource on the node that reports it, whether it runs or not, until that node shuts down or fails. */
+export interface MigrationBlocker {
+  readonly sid: string;
+  /** A clause about "it": `it is locked (backup)`. */
+  readonly reason: string;
+  /** Absent if it ends by itself. */
+  readonly remedy?: string;
 }
 
 export interface Versioned {

@@ -92,6 +92,8 @@ export interface NodeRecord {
    * The boot in which the node reported that it runs nothing and will start nothing more; null once it is online again.
    */
   readonly releasedBootId: string | null;
+  /** The same boot, if it has announced its shutdown and was not isolated. Absent before cluster version 4. */
+  readonly shutDownBootId?: string;
   /**
    * Resources may run in this boot without a watchdog, because the cluster was disarmed or the watchdog has gone.
    * Waiting then proves nothing, so the node cannot be declared fenced by waiting.

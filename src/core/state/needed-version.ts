@@ -110,6 +110,11 @@ export function renamesNodes({ clusterVersion = 0 }: ClusterState): boolean {
   return clusterVersion >= renameSince;
 }
 
+/** True if a `NodeRecord` has `shutDownBootId`. */
+export function recordsShutdowns({ clusterVersion = 0 }: ClusterState): boolean {
+  return clusterVersion >= 4;
+}
+
 const revisionNeed: Need = { version: 4, feature: 'the revision of a definition' };
 
 export function storesRevisions({ clusterVersion = 0 }: ClusterState): boolean {

@@ -276,6 +276,14 @@ export const resourceSettings = {
     help: 'if its node cannot stop it and another one could run it: drain and reset that node, or leave the resource in error',
     since: 2,
   },
+  onMigrateFailure: {
+    type: 'choice',
+    words: ['relocate', 'wait'],
+    default: 'relocate',
+    flag: 'on-migrate-failure',
+    help: 'if it cannot migrate live off a node in maintenance: stop it and start it elsewhere, or keep trying',
+    since: 4,
+  },
   /**
    * `add` chooses `refuse` for a VM. The default is for VMs from earlier versions, which may rely on such a failover.
    */

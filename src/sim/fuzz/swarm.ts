@@ -16,7 +16,7 @@ import type { Features, Outage, OutageName } from './outages.js';
 import { drawOutage, namedOutages, outages, outagesFor, rareOutages } from './outages.js';
 import { bootstrapMs, type FuzzPlan, newPlan } from './plan.js';
 import { withReplicaFaults } from './replica-faults.js';
-import { withUnfitNodes } from './unfit-nodes.js';
+import { withMigrationBlockers, withUnfitNodes } from './unfit-nodes.js';
 import { type Workload, withWorkloads } from './workloads.js';
 
 /** What every seed has, whatever it draws. */
@@ -71,7 +71,7 @@ export function swarmPlan(seed: number, mix: FuzzMix = {}): FuzzPlan {
   plan = outage === undefined ? withStorm(plan, random) : withOutages(plan, outage, random);
   if (hasDefaultBound && !drawn.hasOlderAgents && random.chance(0.25)) plan = withBoundChanges(plan, random);
   if (outage?.isAlone !== true) plan = withReplicaFaults(plan);
-  if (outage?.isAlone !== true) plan = withUnfitNodes(withAdministration(plan));
+  if (outage?.isAlone !== true) plan = withMigrationBlockers(withUnfitNodes(withAdministration(plan)));
   return afterBoot(withWorkloads(plan, mix.workload));
 }
 

@@ -1,4 +1,4 @@
-/** Makes some nodes unfit for single resources, and has the resources leave the nodes that they began on. */
+/** Makes some nodes unfit for single resources, or keeps single resources from leaving their nodes. */
 
 import type { Fault, TimedFault } from '../faults.js';
 import { Random } from '../world/time.js';
@@ -7,6 +7,7 @@ import { bootstrapMs, withFaults } from './plan.js';
 
 /** Keeps these draws independent of all others. */
 const unfitSalt = 103 * 2 ** 32;
+const blockerSalt = 131 * 2 ** 32;
 
 export function withUnfitNodes(plan: FuzzPlan): FuzzPlan {
   const random = new Random(plan.seed + unfitSalt);
@@ -19,4 +20,15 @@ export function withUnfitNodes(plan: FuzzPlan): FuzzPlan {
     return [unfit, ...dies].map((fault) => ({ atMs, fault }));
   });
   return withFaults(plan, added.flat());
+}
+
+export function withMigrationBlockers(plan: FuzzPlan): FuzzPlan {
+  const random = new Random(plan.seed + blockerSalt);
+  if (!random.chance(0.15)) return plan;
+  const added = Array.from({ length: random.int(1, 3) }, (): TimedFault => {
+    const [atMs, sid] = [random.int(bootstrapMs, plan.faultsEndMs), random.pick(plan.sids) ?? ''];
+    const [node, whileMs] = [random.pick(plan.nodes)?.nodeId ?? 1, random.int(0, plan.faultsEndMs - atMs)];
+    return { atMs, fault: { kind: 'migration-blocker', node, sid, isLasting: random.chance(0.5), whileMs } };
+  });
+  return withFaults(plan, added);
 }

@@ -302,6 +302,7 @@ const sparesNode: ReadonlySet<Fault['kind']> = new Set<Fault['kind']>([
   'device-reach',
   'force-quorum',
   'loss',
+  'migration-blocker',
   'pulse-disk',
   'request',
   'storage',

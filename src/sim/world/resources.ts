@@ -1,6 +1,7 @@
 /** The simulated resources: how long their operations take, what goes wrong with them, and how much load they cause. */
 
 import type { Failpoint } from '../../core/protocol/bugs.js';
+import type { MigrationBlocker } from '../../core/protocol/messages.js';
 import type { HugePagePool, NodeLoad, ServiceLoad } from '../../core/state/load.js';
 import type { LoadMeter } from '../../ports/load-meter.js';
 import type {
@@ -45,6 +46,7 @@ export interface Unfitness {
   readonly isReported: boolean;
 }
 
+const noBlockers: readonly MigrationBlocker[] = [];
 const missingDevice = 'simulated: its device is missing';
 
 /** How the resources of a world behave. */
@@ -56,6 +58,8 @@ export class SimResources {
   /** The operations that have begun and not answered. `isAlive`: their agent is still waiting. */
   readonly pending = new Set<{ readonly nodeId: number; readonly sid: string; readonly isAlive: () => boolean }>();
   readonly unfit: Unfitness[] = [];
+  /** By node id. Each list is replaced when it changes. */
+  readonly #blockers = new Map<number, readonly MigrationBlocker[]>();
   /** Those that have met an unfit node. Their back-off outlasts its repair. */
   readonly refused = new Set<string>();
   /** Those of type `fa` whose last start has failed. The log does not show a start that its node still retries. */
@@ -93,9 +97,32 @@ export class SimResources {
     return this.unfit.some((each) => each.sid === sid && each.nodeId === nodeId);
   }
 
+  blockersOn(nodeId: number): readonly MigrationBlocker[] {
+    return this.#blockers.get(nodeId) ?? noBlockers;
+  }
+
+  /** Keeps a resource on that node. Returns the function that ends this. */
+  block(sid: string, nodeId: number, isLasting: boolean): () => void {
+    const blocker = { sid, reason: 'simulated: it is in use', ...(isLasting && { remedy: 'free it' }) };
+    if (this.blockingId(sid) !== undefined) return () => undefined;
+    this.#blockers.set(nodeId, [...this.blockersOn(nodeId), blocker]);
+    return () =>
+      void this.#blockers.set(
+        nodeId,
+        this.blockersOn(nodeId).filter((each) => each !== blocker),
+      );
+  }
+
+  /** Returns the node that the resource cannot leave. */
+  blockingId(sid: string): number | undefined {
+    for (const [nodeId, blockers] of this.#blockers) if (blockers.some((each) => each.sid === sid)) return nodeId;
+    return undefined;
+  }
+
   fault(call: OperationCall): ResourceFault | null {
     const { sid, operation, nodeId, targetId, runs } = call;
-    if (this.isUnfit(sid, operation === 'start' && !runs ? nodeId : targetId)) {
+    const isBlocked = operation === 'migrate' && this.blockingId(sid) === nodeId;
+    if (isBlocked || this.isUnfit(sid, operation === 'start' && !runs ? nodeId : targetId)) {
       this.refused.add(sid);
       return { kind: 'fail', permanent: true, detail: missingDevice };
     }
@@ -208,6 +235,11 @@ class SimDriver implements ResourceDriver {
   }
 
   async validate(): Promise<void> {}
+
+  /** The list has all types, so one driver reports it. */
+  migrationBlockers(): readonly MigrationBlocker[] {
+    return this.type === 'vm' ? this.#world.resources.blockersOn(this.#world.nodeId) : noBlockers;
+  }
 
   async monitorIntervalMs({ sid }: ResourceDefinition): Promise<number> {
     return this.#world.resources.behaviour(sid).monitorIntervalMs;

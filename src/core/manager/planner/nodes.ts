@@ -28,6 +28,8 @@ export function placementNodes(
     const { nodeId, name } = record;
     const report = input.loads.get(nodeId);
     const stuckSid = stuckOn.get(nodeId) ?? null;
+    // What cannot be migrated off a node that goes down is recovered like the resources of a failed one.
+    const blockers = input.members.get(nodeId)?.lrm.leaving === false ? report?.migrationBlockers : undefined;
     const isChecking = report === undefined || report.supplies?.isLooking === true;
     return {
       nodeId,
@@ -38,6 +40,7 @@ export function placementNodes(
       usableBytes: memoryLimitOf(nodeId),
       otherGuests: report?.otherGuests ?? 0,
       obstacles: new Map(report?.obstacles.flatMap(({ sid, text, prevents }) => (prevents ? [[sid, text]] : []))),
+      migrationBlockers: blockers && new Map(blockers.map((each) => [each.sid, each])),
       faults: faults.get(nodeId) ?? [],
       isUnchecked: (sid) => isChecking && mayNeedCheck(sid),
       instability: instabilityOf(record),

@@ -93,7 +93,7 @@ function planStart(intent: Intent, round: Round): Step {
 export function selectStart(intent: Intent, round: Round): NodeSelection {
   const bases = round.basesOf(intent.resource);
   const [base] = bases;
-  if (base === undefined || base.nodeId === null) return selectFor(intent, round);
+  if (base === undefined || base.nodeId === null) return selectFor(confined(intent, round), round);
   const beside = `it has to run together with ${base.sid} on ${round.nameOf(base.nodeId)}`;
   const targetId = intent.targetId ?? base.nodeId;
   const apart = bases.find(({ nodeId, state }) => nodeId !== targetId || state === 'migrate');
@@ -101,8 +101,16 @@ export function selectStart(intent: Intent, round: Round): NodeSelection {
     const reason = `it requires ${apart.sid}, which is not on ${round.nameOf(apart.targetId ?? targetId)} yet`;
     return { nodeId: null, reason, lacksMemory: false };
   }
-  const selection = selectFor({ ...intent, targetId, isBesideBase: true }, round);
+  const selection = selectFor({ ...intent, targetId, isConfined: true }, round);
   return { ...selection, reason: selection.nodeId === null ? `${beside}, but ${selection.reason}` : beside };
+}
+
+/** A blocker that ends by itself is worth waiting for. */
+function confined(intent: Intent, { placement }: Round): Intent {
+  const { sid } = intent.resource;
+  const host = placement.blockingNode(sid);
+  const isLasting = host?.migrationBlockers?.get(sid)?.remedy !== undefined;
+  return isLasting && intent.targetId === undefined ? { ...intent, targetId: host.nodeId, isConfined: true } : intent;
 }
 
 /** Returns the command that has the node start the resource, or adopt it. */
@@ -184,7 +192,12 @@ function moversOf(intent: Intent, targetId: number, round: Round): Map<ServiceRe
   return scouts && [...movers].some(hasFailed) ? new Map([...movers].filter(hasFailed)) : movers;
 }
 
-/** True if its node is being drained, and the resource's migrate timeout is over. */
+/** True if the resource is stopped once it has failed to migrate live. A node that is about to go down cannot wait. */
+export function mayBeRelocated(resource: ServiceRecord, round: Round): boolean {
+  return resource.onMigrateFailure === 'wait' ? round.isNodeLeaving(resource) : round.isDrained(resource);
+}
+
+/** True if it has to leave its node, and its migrate timeout is over. */
 export function isOutOfTime(resource: ServiceRecord, round: Round): boolean {
-  return round.isDrained(resource) && round.hostOf(resource)?.lrm.outOfTime?.includes(resource.sid) === true;
+  return mayBeRelocated(resource, round) && round.hostOf(resource)?.lrm.outOfTime?.includes(resource.sid) === true;
 }

@@ -12,7 +12,7 @@ import { seeksNode } from '../../state/service-states.js';
 import { isWanted, movesLive, wasEvacuated } from '../input.js';
 import { backOffLeftMs, failedRounds, failedTargetsOf } from '../planner/back-off.js';
 import { type Intent, queryOf, type Step } from '../planner/intents.js';
-import { isOutOfTime } from '../planner/planner.js';
+import { isOutOfTime, mayBeRelocated } from '../planner/planner.js';
 import type { Round } from '../round.js';
 import { transition } from '../transitions.js';
 
@@ -116,7 +116,7 @@ function drain(resource: ServiceRecord, { name, unavailable }: PlacementNode, ro
 
 /** True if enough live migrations have failed. Untried targets are selected first, so all have had their turn by then. */
 function cannotWait(member: ServiceRecord, targetId: number, round: Round): boolean {
-  if (!round.isDrained(member)) return false;
+  if (!mayBeRelocated(member, round)) return false;
   if (isOutOfTime(member, round)) return true;
   const tries = movesTriedBeforeStop[round.isNodeLeaving(member) ? 'leaving' : 'maintenance'];
   return failedRounds(member, round.input) >= tries && failedTargetsOf(round.input, member.sid).includes(targetId);

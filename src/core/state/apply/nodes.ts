@@ -15,7 +15,7 @@ import {
 } from '../cluster-state.js';
 import type { Electorate } from '../electorate.js';
 import { devicesOf } from '../fence-devices.js';
-import { hasStartGate, managesWorkloads, renamesNodes } from '../needed-version.js';
+import { hasStartGate, managesWorkloads, recordsShutdowns, renamesNodes } from '../needed-version.js';
 import { mayRun, needsFencing } from '../service-states.js';
 import { noteReturn } from './cluster-shutdown.js';
 import { powerCycleInProgress, removeDevice } from './fence-devices.js';
@@ -141,7 +141,8 @@ export function releaseNode(state: ClusterState, nodeId: number, bootId: string,
   // disk.
   const why = node.state === 'unknown' ? 'runs nothing any more' : 'has shut down with nothing running';
   const reason = `${node.name} ${why}`;
-  state.nodes[nodeId] = { ...node, state: 'unknown', releasedBootId: bootId };
+  const shutdown = node.state !== 'unknown' && recordsShutdowns(state) && { shutDownBootId: bootId };
+  state.nodes[nodeId] = { ...node, state: 'unknown', releasedBootId: bootId, ...shutdown };
   for (const service of Object.values(state.services)) {
     if (service.nodeId !== nodeId || service.bootId !== bootId || !needsFencing(service.state)) continue;
     if (service.state === 'migrate') continue;

@@ -131,7 +131,8 @@ export class PowerChecker {
       this.#on.note(nodeId, up && world.bmcs.works(name));
       if (this.#on.hasHeld(nodeId, runEndsMs) && !this.#provenOnMs.has(nodeId))
         this.#provenOnMs.set(nodeId, world.nowMs);
-      this.#leftOff.note(nodeId, node.isHeldOff);
+      // While the cluster is shut down, the nodes are meant to be off.
+      this.#leftOff.note(nodeId, node.isHeldOff && (this.#world.state.shutdown?.phase ?? 'starting') === 'starting');
       if (node.isHeldOff) this.#checkLeftOff(node);
     }
     for (const cycle of this.#cycles.values())

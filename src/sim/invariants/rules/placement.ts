@@ -46,7 +46,8 @@ export function rulesInForce(state: ClusterState, world?: Pick<World, 'witnessId
   }
   const voteless = state.electorate?.isForced ? state.electorate.nodes.filter(({ votes }) => votes === 0) : [];
   return {
-    isUnfit: (sid, nodeId) => world?.resources.isUnfit(sid, nodeId) === true,
+    isUnfit: (sid, nodeId) =>
+      world?.resources.isUnfit(sid, nodeId) === true || (world?.resources.blockingId(sid) ?? nodeId) !== nodeId,
     idleIds: [...(world?.witnessIds ?? []), ...voteless.map(({ nodeId }) => nodeId)],
     allowed,
     nodeRules,
