@@ -17,7 +17,7 @@ import { type CommandRunner, runChild } from '../host/os/process.js';
 import { isService } from '../host/os/systemd-notify.js';
 import type { HostStartGuard } from '../host/start-guard.js';
 import type { ResourceDriver } from '../ports/resource-driver.js';
-import { proxmoxDefaults } from '../proxmox/defaults.js';
+import { proxmoxDefaultsOf } from '../proxmox/defaults.js';
 
 export interface HostServices {
   readonly bus: Bus;
@@ -69,6 +69,9 @@ export function createDrivers(
     new OcfDriver({ ocfRoot, ...(services && { operations: services }), onLeftover: warn }),
     new UnitDriver(systemd, { notesDirectory: operationsDirectory }),
     ...guestDrivers,
-  ].map((driver): ResourceDriver => (proxmox === null ? driver : Object.assign(driver, { defaults: proxmoxDefaults })));
+  ].map(
+    (driver): ResourceDriver =>
+      proxmox === null ? driver : Object.assign(driver, { defaults: proxmoxDefaultsOf(driver.type) }),
+  );
   return new Map(drivers.map((driver) => [driver.type, withProbes(driver, run, undefined, warn)]));
 }

@@ -27,10 +27,12 @@ import { Helper, type HelperOptions } from './drivers/helper.js';
 import type { GuestProcesses } from './drivers/processes.js';
 import { ClusterFiles } from './files/cluster-files.js';
 import type { FileAccess } from './files/protocol.js';
-import { paths } from './files/snapshot.js';
+import { paths, switchText } from './files/snapshot.js';
 import { isGuest } from './formats/guests.js';
 import { withProxmoxStorage } from './heartbeat-disks.js';
 import { Observer } from './observer.js';
+import { isUpgraded, keepPolicies } from './policies.js';
+import { Preconditions } from './preconditions/preconditions.js';
 import { proxmoxStatus, takeOverObstacle } from './report.js';
 import { networkObstacles } from './switchover/readiness.js';
 import { Switchover, type SwitchoverPorts } from './switchover/switchover.js';
@@ -49,12 +51,11 @@ export interface ProxmoxPorts extends Pick<SwitchoverPorts, 'daemons' | 'marker'
 /** The agent, which exists only once it has been given the drivers. */
 export interface AgentLink extends Omit<SubmitterPorts, 'warn'>, Pick<SwitchoverPorts, 'restart'> {
   readonly node: LocalNode;
-  readonly incidents: Pick<IncidentBook, 'open' | 'observe'>;
+  readonly incidents: Pick<IncidentBook, 'open' | 'observe' | 'noteFault'>;
 }
 
 const passMs = 1_000;
 const inspectionMs = 30_000;
-const switchText = 'Holdfast manages the guests while this file exists: see holdfast-proxmox(7).\n';
 
 export class ProxmoxBackend implements ProxmoxControl {
   /** The agent has its watchdog, and the drivers for guests. That lasts until it exits. */
@@ -62,6 +63,7 @@ export class ProxmoxBackend implements ProxmoxControl {
   readonly drivers: readonly ResourceDriver[];
   readonly #ports: ProxmoxPorts;
   readonly #files: ClusterFiles;
+  readonly #preconditions: Preconditions;
   readonly #submitter: Submitter;
   readonly #guestFiles: GuestFiles;
   readonly #bridge: Bridge;
@@ -77,20 +79,24 @@ export class ProxmoxBackend implements ProxmoxControl {
     this.#ports = ports;
     this.isManaging = ports.marker.value === 'managing';
     const view = () => this.#view();
-    const files = new ClusterFiles(ports.access, () => Object.keys(this.#link?.node.log.committed.services ?? {}));
+    const helper = new Helper(ports.helper);
+    const preconditions = new Preconditions(helper);
+    const managedSids = () => Object.keys(this.#link?.node.log.committed.services ?? {});
+    const files = new ClusterFiles(ports.access, managedSids, preconditions);
     const submitter = new Submitter({
       request: (command, user) => this.#agent.request(command, user),
       mutate: (mutation, user) => this.#agent.mutate(mutation, user),
       warn: (text) => log('warn', text),
     });
-    const helper = new Helper(ports.helper);
-    const guestFiles = new GuestFiles({ files, view, helper, processes, log });
+    const noteIncident = (sid: string, title: string) => this.#noteIncident(sid, title);
+    const guestFiles = new GuestFiles({ files, view, helper, processes, preconditions, noteIncident, log });
     const reads = new DiskReads(ports.helper.run);
     const lastWrites = new LastWrites(ports.helper.directory);
     const isReadable = (path: string) => reads.works(path);
-    const driverPorts = { view, files, guestFiles, helper, processes, lastWrites, isReadable };
+    const driverPorts = { view, files, guestFiles, helper, preconditions, processes, lastWrites, isReadable };
     this.drivers = this.isManaging ? [new VmDriver(driverPorts), new GuestDriver('ct', driverPorts)] : [];
     this.#files = files;
+    this.#preconditions = preconditions;
     this.#submitter = submitter;
     this.#guestFiles = guestFiles;
     this.#bridge = new Bridge({ files, view, submitter, guestFiles });
@@ -103,6 +109,7 @@ export class ProxmoxBackend implements ProxmoxControl {
     const observer = new Observer(link.incidents);
     void this.#repeat(inspectionMs, () => this.#inspectHost());
     void this.#repeat(passMs, () => this.#pass(observer));
+    void this.#repeat(passMs / 2, () => this.#askProxmox());
     // Apart from the passes, which may hang with /etc/pve.
     void this.#repeat(passMs / 4, async () => this.#updateReport());
   }
@@ -118,7 +125,8 @@ export class ProxmoxBackend implements ProxmoxControl {
 
   withStorage(found: readonly SharedStorage[]): readonly SharedStorage[] {
     const [storages, view] = [this.#files.latest?.storages, this.#view()];
-    return storages === undefined || view === null ? found : withProxmoxStorage(found, storages, view.self.name);
+    if (storages === undefined || view === null) return found;
+    return withProxmoxStorage(found, storages, this.#preconditions.sharedStorages, view.self.name);
   }
 
   // ---- ProxmoxControl ----
@@ -134,12 +142,24 @@ export class ProxmoxBackend implements ProxmoxControl {
   }
 
   async takeOver(user: string): Promise<ProxmoxStatus> {
-    if ((await this.#files.read()).isTakenOver) return this.status();
+    const { isTakenOver, hasKeptPolicies } = await this.#files.read();
+    if (isTakenOver) return hasKeptPolicies ? this.status() : this.#restorePolicies();
     const obstacle = takeOverObstacle(this.#view(), this.#files.latest);
     if (obstacle !== null) throw new HoldfastError('HF_CONFLICT', prefixed('Holdfast cannot take over: ', obstacle));
     this.#refuseWithoutQuorum();
     await this.#files.change({ type: 'write', path: paths.switch, text: switchText });
     this.#ports.log('info', `${user} has asked Holdfast to take over from Proxmox VE's HA manager`);
+    await this.#files.read();
+    return this.status();
+  }
+
+  /** For a cluster that an earlier release has taken over. */
+  async #restorePolicies(): Promise<ProxmoxStatus> {
+    this.#refuseWithoutQuorum();
+    const { committed } = this.#agent.node.log;
+    if (!isUpgraded(committed)) return this.status();
+    await this.#submitter.submit(keepPolicies(committed));
+    await this.#files.change({ type: 'write', path: paths.switch, text: switchText });
     await this.#files.read();
     return this.status();
   }
@@ -200,6 +220,19 @@ export class ProxmoxBackend implements ProxmoxControl {
     this.#host = { version: await readVersion(), watchdog: this.isManaging ? null : await watchdogObstacle() };
   }
 
+  async #askProxmox(): Promise<void> {
+    const { latest, isFailing } = this.#files;
+    if (latest !== null && !isFailing) await this.#preconditions.follow(latest);
+  }
+
+  /** Records something that is over, and that the operator has to acknowledge. */
+  #noteIncident(sid: string, title: string): void {
+    const [node, nowMs] = [this.#view()?.self.name ?? null, this.#ports.clock.wallMs()];
+    this.#ports.log('warn', title);
+    for (const status of ['problem', 'solved'] as const)
+      this.#agent.incidents.noteFault({ id: `replica-${sid}-${Math.round(nowMs)}`, status, node, title }, nowMs);
+  }
+
   async #pass(observer: Observer): Promise<void> {
     const files = await this.#files.read();
     const view = this.#view();
@@ -219,6 +252,7 @@ export class ProxmoxBackend implements ProxmoxControl {
     const faults = [
       this.#files.fault,
       this.isManaging ? this.#bridge.fault : null,
+      this.#files.fault === null ? this.#preconditions.fault : null,
       this.#switchover.fault,
       ...this.#guestFiles.faults,
     ];

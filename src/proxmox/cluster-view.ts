@@ -10,6 +10,7 @@ import { stallOf } from '../core/node/progress.js';
 import { linkReports } from '../core/node/pulses.js';
 import type { ProxmoxReport } from '../core/protocol/messages.js';
 import type { ClusterState, ServiceRecord } from '../core/state/cluster-state.js';
+import { hasDevice, isDeviceQuorum, isQuorum } from '../core/state/electorate.js';
 import { isGuest } from './formats/guests.js';
 
 export interface Host {
@@ -17,6 +18,8 @@ export interface Host {
   readonly name: string;
   /** Its agent is in this node's view. */
   readonly isReachable: boolean;
+  /** It is shutting down. */
+  readonly isLeaving: boolean;
   /** Null if its agent is unreachable, has not reported yet, or does not use this back end. */
   readonly report: ProxmoxReport | null;
   /** Null if this agent has never heard it. */
@@ -39,6 +42,10 @@ export interface ClusterView {
   readonly isWitness: boolean;
   /** Why corosync's configuration allows no resource to run; null if it does. */
   readonly corosyncRefusal: string | null;
+  /** Corosync, and with it pmxcfs, has quorum. It counts differently after 'pvecm expected' or a forced quorum. */
+  readonly hasCorosyncQuorum: boolean;
+  /** The nodes in corosync's ring have a majority of the votes in corosync.conf. */
+  readonly hasVotes: boolean;
   /** The time from a node's last sign of life until it is proved to have been reset. */
   readonly takeoverMs: number;
 }
@@ -47,7 +54,8 @@ export interface ClusterView {
 export function viewOf(node: LocalNode, nowMs: number): ClusterView | null {
   const { cluster } = node;
   if (cluster === null) return null;
-  const { selfId, replica } = cluster;
+  const { selfId, replica, configured } = cluster;
+  const ringIds = node.membership.quorum?.members ?? [];
   const missing = linkReports(cluster, nowMs)[0]?.missing ?? [];
   const nodes = cluster.electorate.nodes.map(({ nodeId, name }): Host => {
     const isReachable = isInView(cluster, nodeId);
@@ -56,6 +64,7 @@ export function viewOf(node: LocalNode, nowMs: number): ClusterView | null {
       nodeId,
       name,
       isReachable,
+      isLeaving: isReachable && cluster.peers.get(nodeId)?.heartbeat?.lrm.leaving === true,
       report: (isReachable && cluster.peers.get(nodeId)?.load?.proxmox) || null,
       heardAgoMs: heardMs === undefined ? null : nowMs - heardMs,
       losesPulses: missing.some((link) => link.nodeId === nodeId && link.pulses >= badPulses),
@@ -72,6 +81,8 @@ export function viewOf(node: LocalNode, nowMs: number): ClusterView | null {
     isShuttingDown: node.shutdown !== null,
     isWitness: isWitness(cluster, selfId),
     corosyncRefusal: refusalOf(cluster.configuration),
+    hasCorosyncQuorum: node.membership.quorum?.quorate === true,
+    hasVotes: isQuorum(configured, ringIds) || (hasDevice(configured) && isDeviceQuorum(configured, ringIds)),
     takeoverMs: cluster.times.budget.takeoverMs,
   };
 }

@@ -17,11 +17,19 @@ const refusals: Readonly<Record<string, string>> = {
 };
 
 /** @param found what this node has found among its mounts and disks */
-export function withProxmoxStorage(found: readonly SharedStorage[], storages: Storages, node: string): SharedStorage[] {
+export function withProxmoxStorage(
+  found: readonly SharedStorage[],
+  storages: Storages,
+  sharedIds: readonly string[],
+  node: string,
+): SharedStorage[] {
   const isFound = ({ path }: Storage): boolean => found.some((each) => `${path}/`.startsWith(`${each.path}/`));
   const others = [...storages.values()].filter(
     (storage) =>
-      storage.isShared && !storage.isDisabled && (storage.nodes?.includes(node) ?? true) && !isFound(storage),
+      sharedIds.includes(storage.id) &&
+      !storage.isDisabled &&
+      (storage.nodes?.includes(node) ?? true) &&
+      !isFound(storage),
   );
   const suggested = others.flatMap(({ id, type, path }): SharedStorage[] => {
     const against = type === 'dir' ? null : refusals[type];

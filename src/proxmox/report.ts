@@ -1,18 +1,19 @@
 /** Says which HA manager is in charge, what a switchover waits for, and what stands in the way of a take-over. */
 
-import { type Problem, prefixed, problem } from '../core/problem.js';
+import { type Problem, prefixed, problem, withoutRemedy } from '../core/problem.js';
 import type { ProxmoxStage } from '../core/protocol/messages.js';
-import { tracksOwnership } from '../core/state/needed-version.js';
 import { list } from '../core/text.js';
 import type { ProxmoxFinding, ProxmoxStatus } from '../status/proxmox.js';
-import { fileErrors, planConfiguration } from './bridge/configuration.js';
+import { fileErrors, fileWarnings, planConfiguration } from './bridge/configuration.js';
 import { type ClusterView, guestsIn, type Host, isManaging } from './cluster-view.js';
+import { differences } from './differences.js';
 import type { Snapshot } from './files/snapshot.js';
 import { isGuest } from './formats/guests.js';
-import { missingData } from './formats/storage.js';
+import { isUpgraded, policiesInForce } from './policies.js';
+import { missingData } from './preconditions/guest-data.js';
 
 /** The major versions of pve-ha-manager in Proxmox VE 8 and 9. Only the latter has been tried. */
-const versions = { oldest: 4, tested: 5 } as const;
+const versions = { oldest: 4, withRules: 5, tested: 5 } as const;
 
 type Progress = Pick<ProxmoxStatus, 'manager' | 'waitsFor'>;
 
@@ -26,19 +27,69 @@ export function proxmoxStatus(view: ClusterView | null, files: Snapshot | null):
   const faults = (view?.hosts ?? []).flatMap((host) => onHost(host, host.report?.faults ?? []));
   if (view === null || files === null) {
     const waitsFor = view === null ? 'corosync does not answer' : '/etc/pve cannot be read';
-    return { manager: 'unknown', waitsFor, nodes, unadopted: [], findings: graded('problem', faults) };
+    return { manager: 'unknown', waitsFor, nodes, unadopted: [], differences: [], findings: graded('problem', faults) };
   }
   const progress = files.isTakenOver ? takeOverProgress(view, files) : giveBackProgress(view, files);
   const findings = [
-    ...graded('problem', [...faults, ...fileErrors(files)]),
+    ...graded('problem', [...(files.isTakenOver ? quorumProblems(view) : []), ...faults, ...fileErrors(files)]),
     ...graded('problem', progress.manager === 'holdfast' ? planConfiguration(view, files).problems : []),
     ...graded(
       'warning',
       view.hosts.flatMap(({ report }) => report?.refusals ?? []),
     ),
+    ...graded('warning', [
+      ...fileWarnings(files),
+      ...(progress.manager === 'holdfast' ? unfinishedWork(view, files) : []),
+    ]),
     ...(progress.manager === 'proxmox' ? readiness(view, files) : []),
   ];
-  return { ...progress, nodes, unadopted: unadoptedGuests(view, files), findings };
+  return {
+    ...progress,
+    nodes,
+    unadopted: unadoptedGuests(view, files),
+    findings,
+    differences: differences(view, files),
+  };
+}
+
+/** Corosync's quorum makes /etc/pve writable, and Holdfast's lets guests run. Each has a command of its own. */
+function quorumProblems({ state, hosts, isCurrent, hasCorosyncQuorum, hasVotes }: ClusterView): Problem[] {
+  if (hasCorosyncQuorum && !hasVotes && !state.electorate?.isForced) {
+    const cause =
+      "'pvecm expected' does not prove that the other nodes are off, so this node self-fences if it runs guests";
+    return [problem(cause, "check that they are off, and run 'holdfast force-quorum' at once")];
+  }
+  if (hasCorosyncQuorum || !isCurrent || !state.electorate?.isForced) return [];
+  const present = hosts.filter(({ isReachable }) => isReachable).length;
+  return [
+    problem('quorum is forced, but /etc/pve is read-only, so no guest can start', `run 'pvecm expected ${present}'`),
+  ];
+}
+
+/** Returns what an upgrade or a new node still needs while Holdfast manages the guests. */
+function unfinishedWork({ state, hosts, isCurrent }: ClusterView, files: Snapshot): Problem[] {
+  const inherited = files.hasKeptPolicies ? [] : policiesInForce(state).map(withoutRemedy);
+  const again = `run ${isUpgraded(state) ? '' : "'holdfast upgrade finish' and "}'holdfast proxmox take-over' again, which turns that off`;
+  const hasRules = hosts.every(
+    ({ report }) => report === null || Number.parseInt(report.version ?? '', 10) >= versions.withRules,
+  );
+  const agentless = hosts.filter(({ name, isReachable }) => isCurrent && !isReachable && files.onlineNodes.has(name));
+  const found = [
+    inherited.length > 0 &&
+      problem(`the take-over has applied policies that Proxmox VE does not have (${inherited.join('; ')})`, again),
+    hasRules &&
+      files.groups.groups.length > 0 &&
+      problem(
+        'no HA rule can be created or edited until pve-ha-crm has converted the HA groups',
+        "run 'holdfast proxmox give-back', and take over again when groups.cfg is gone",
+      ),
+    agentless.length > 0 &&
+      problem(
+        `no agent answers on ${list(agentless.map(({ name }) => name))}, so no guest is protected there`,
+        'install and start Holdfast there',
+      ),
+  ];
+  return found.filter((each) => each !== false);
 }
 
 function unadoptedGuests({ state: { services } }: ClusterView, { resources, guests }: Snapshot): string[] {
@@ -114,7 +165,7 @@ function readiness(view: ClusterView, files: Snapshot): ProxmoxFinding[] {
     ...view.hosts.flatMap(hostProblems),
     new Set(majors).size > 1 && problem('the nodes run different releases of Proxmox VE', 'finish the upgrade first'),
     view.isCurrent &&
-      !tracksOwnership(view.state) &&
+      !isUpgraded(view.state) &&
       problem('an upgrade of Holdfast is not finished', "run 'holdfast upgrade finish'"),
     files.managerStatus.isDisarmed &&
       problem(
@@ -147,15 +198,13 @@ function hostProblems(host: Host): Problem[] {
 }
 
 /** Names the guests that could not fail over, which Proxmox VE's HA manager would try all the same. */
-function confinedGuests({ hosts }: ClusterView, { resources, guests, storages }: Snapshot): Problem[] {
+function confinedGuests({ hosts }: ClusterView, { resources, guests }: Snapshot): Problem[] {
   return resources.resources.flatMap(({ sid, state }) => {
     const guest = guests.get(sid);
     if (state === 'ignored' || !isGuest(sid)) return [];
     if (guest === undefined)
       return [problem(`${sid} is an HA resource, but there is no such guest`, `run 'ha-manager remove ${sid}'`)];
-    const obstacles = hosts
-      .filter(({ name }) => name !== guest.node)
-      .map(({ name }) => missingData(guest, storages, name));
+    const obstacles = hosts.filter(({ name }) => name !== guest.node).map(({ name }) => missingData(guest, name));
     const [first] = obstacles;
     return first == null || obstacles.includes(null) ? [] : [prefixed(`${sid} cannot fail over, because `, first)];
   });

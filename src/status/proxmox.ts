@@ -23,6 +23,8 @@ export interface ProxmoxStatus {
   /** The HA resources of Proxmox VE that Holdfast does not manage now. */
   readonly unadopted: readonly string[];
   readonly findings: readonly ProxmoxFinding[];
+  /** What Holdfast does differently for this cluster's guests. Older agents do not send it. */
+  readonly differences?: readonly Problem[];
 }
 
 /** Goes with every remedy that changes corosync.conf. */

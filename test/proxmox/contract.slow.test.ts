@@ -4,13 +4,14 @@
  */
 
 import { execFile } from 'node:child_process';
-import { existsSync, mkdtempSync, rmSync } from 'node:fs';
+import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import t, { type Test } from 'tap';
 import type { Outcome } from '../../scripts/labs/cluster/lab.js';
 import { root, until } from '../../scripts/labs/command.js';
 import { ProxmoxLab } from '../../scripts/labs/proxmox/lab.js';
+import { answerSchema } from '../../src/proxmox/preconditions/answer.js';
 import { needsRoot } from '../fixtures/needs-root.js';
 
 const id = 987_654_321;
@@ -45,6 +46,14 @@ async function contract(t: Test, host: Host): Promise<void> {
 
   const { count } = await inspect();
   t.strictSame(await inspect(), { state: 'absent', count, lock: null, memoryMiB: 64, isOnline: true });
+  t.match(await helper('preconditions', 'all', sid, `vm:${id + 1}`), done);
+  t.match(answerSchema.parse(JSON.parse(readFileSync(`${file}.answer`, 'utf8'))).guests, {
+    [sid]: { volumes: { length: 0 }, unmovable: { length: 0 } },
+    [`vm:${id + 1}`]: /\S/,
+  });
+  t.match(await helper('start', sid), done);
+  t.match(await helper('stop', sid), done);
+  await until('the end of QEMU', async () => (await inspect()).state === 'absent', 30_000);
   t.match(await helper('start', sid), done);
   t.notOk(existsSync(`${file}.task`), 'no task is left');
   t.match(await inspect(), { state: 'running', count: count + 1 });

@@ -1,7 +1,9 @@
 /** Which HA manager is in charge, what a switchover waits for, and what prevents a take-over. */
 
 import t from 'tap';
+import { apply } from '../../src/core/state/apply/apply.js';
 import type { ClusterView } from '../../src/proxmox/cluster-view.js';
+import { keepPolicies } from '../../src/proxmox/policies.js';
 import { proxmoxStatus, takeOverObstacle } from '../../src/proxmox/report.js';
 import {
   guest,
@@ -86,4 +88,43 @@ t.test('a guest counts as adopted only while the log manages it', async (t) => {
   t.same(unadopted(), ['vm:100']);
   t.same(unadopted(service({ requested: 'ignored' })), ['vm:100']);
   t.same(unadopted(service({ removing: true })), ['vm:100']);
+});
+
+const textsOf = (found: readonly { text: string }[] = []): string => found.map(({ text }) => text).join('\n');
+
+t.test('a cluster that an earlier release has taken over is told of its policies, until they are off', async (t) => {
+  const [state, files] = [
+    stateWith([service()]),
+    snapshot([guest()], { hasKeptPolicies: false }, { resources: 'vm: 100\n' }),
+  ];
+  t.match(
+    textsOf(proxmoxStatus(view({ state }), files).findings),
+    /after 600 s; maintenance restarts vm:100.*; a failed stop of vm:100 resets.*'holdfast proxmox take-over' again/,
+  );
+  const chosen = proxmoxStatus(view({ state }), { ...files, hasKeptPolicies: true });
+  t.strictSame(chosen.findings, [], "otherwise they are the operator's choice");
+  t.match(textsOf(chosen.differences), /after 600 s.*maintenance restarts vm:100/s);
+  for (const command of keepPolicies(state)) apply(state, command, 20);
+  const { findings, differences } = proxmoxStatus(view({ state }), files);
+  t.strictSame(findings, []);
+  t.notMatch(textsOf(differences), /600 s|maintenance|resets/);
+});
+
+t.test("the differences name this cluster's guests", async (t) => {
+  const guests = [guest(), guest({ sid: 'vm:101', replicaNodes: ['node2'] }, 'tank'), guest({ sid: 'ct:200' })];
+  const files = snapshot(guests, untouched, { resources: 'vm: 100\n\nvm: 101\n\nct: 200\n' });
+  const text = textsOf(proxmoxStatus(view({ hosts: hosts({}, {}, {}) }), files).differences);
+  t.match(text, /^vm:101: no migration or failover.*\nvm:101: a node that shuts down.*\nct:200: a shutdown/);
+});
+
+t.test("the habits of Proxmox VE's administrators are answered with the right command", async (t) => {
+  const forced = { ...stateWith(), electorate: { nodes: [], expectedVotes: 1, isForced: true as const } };
+  const alone = hosts('managing', 'unreachable', 'unreachable');
+  for (const [seen, texts, expected] of [
+    [{ isCurrent: false, hasVotes: false }, {}, /'pvecm expected' does not prove.*'holdfast force-quorum'/],
+    [{ state: forced, hosts: alone, hasCorosyncQuorum: false }, {}, /read-only.*run 'pvecm expected 1'/],
+    [{}, { groups: 'group: g\n\tnodes node1\n' }, /pve-ha-crm has converted.*give-back/],
+    [{ hosts: hosts('managing', 'unreachable') }, {}, /^no agent answers on node2.*install/],
+  ] as const)
+    t.match(textsOf(proxmoxStatus(view(seen), snapshot([], {}, texts)).findings), expected);
 });

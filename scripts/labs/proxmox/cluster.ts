@@ -1,7 +1,7 @@
 /** The state that all nodes of the double share: /etc/pve, volumes, settings, habits and violations. */
 
 import { mkdirSync } from 'node:fs';
-import { formatSections, type Properties, parseSections } from './formats.js';
+import { formatSections, type Properties, parseSections, type Reference, referencesIn } from './formats.js';
 import { messages } from './messages.js';
 import { Tree } from './tree.js';
 
@@ -27,6 +27,8 @@ export interface NodeHabits {
   /** The version of pve-ha-manager. */
   version?: string;
   qmeventdIsDead?: boolean;
+  /** The nodes share the real host's files, so a path is missing only if it is listed here. */
+  missingPaths?: readonly string[];
   /** Migrations from and to this node fail. */
   sshIsBroken?: boolean;
   /** A power loss resets the connection of an outgoing migration, so the incoming QEMU exits. */
@@ -45,6 +47,8 @@ export interface GuestHabits {
   startMs?: number;
   shutdownMs?: number;
   qmpIsSilent?: boolean;
+  /** How long a rollback holds the lock, and how long QEMU is silent afterwards while it loads a snapshot's memory. */
+  rollbackMs?: number;
   startFailsOn?: readonly number[];
   /** A live migration stays at this step until the habit is changed. */
   holdMigrationAt?: MigrationStep | null;
@@ -56,7 +60,15 @@ export class Cluster {
   readonly nodes: readonly number[];
   /** The nodes on which each volume exists. For a shared storage, any node will do. */
   readonly volumes = new Map<string, Set<number>>();
+  /** When each volume was last replicated, by the wall clock. */
+  readonly replicatedMs = new Map<string, number>();
+  /** The nodes that have all writes of each guest with local volumes. */
+  readonly newestData = new Map<number, Set<number>>();
+  /** The starts that have discarded writes. */
+  readonly staleStarts: { readonly id: number; readonly node: number }[] = [];
   readonly guestHabits = new Map<number, GuestHabits>();
+  /** The calls of hook scripts, such as `pre-stop 100`. */
+  readonly hookCalls: string[] = [];
   readonly violations = new Set<string>();
   /** The changes made through a mounted /etc/pve. The double itself does not use the mounts. */
   readonly foreignChanges: string[] = [];
@@ -86,11 +98,33 @@ export class Cluster {
   }
 
   /** Throws if the volume's storage does not exist. */
-  isShared(volume: string): boolean {
+  storageOf(volume: string): Properties & { readonly type: string } {
     const name = volume.split(':')[0] ?? '';
     const found = [...parseSections(this.tree.read('storage.cfg'))].find(([id]) => id.endsWith(`:${name}`));
     if (found === undefined) throw new Error(messages.noStorage(name));
-    return found[1].shared === '1' || /^(nfs|cifs|cephfs|rbd|iscsi):/.test(found[0]);
+    return { ...found[1], type: found[0].split(':')[0] ?? '' };
+  }
+
+  /** `purestorage` stands for the plugins that declare themselves shared in Perl. */
+  isShared(volume: string): boolean {
+    const { shared, type } = this.storageOf(volume);
+    return shared === '1' || /^(nfs|cifs|cephfs|rbd|iscsi|purestorage)$/.test(type);
+  }
+
+  /** Returns the local media and paths, with which no guest migrates. */
+  unmovableIn(config: string): Reference[] {
+    return referencesIn(config).filter(({ id, isMedium, isMarkedShared }) =>
+      id.startsWith('/') ? !isMarkedShared : isMedium && !this.isShared(id),
+    );
+  }
+
+  /** Records that a guest runs on that node, and so writes to its local volumes there. */
+  noteWrites(id: number, node: number): void {
+    const config = this.tree.read(this.tree.guest(id)?.path ?? '') ?? '';
+    if (referencesIn(config).every((each) => each.isMedium || each.id.startsWith('/') || this.isShared(each.id)))
+      return;
+    if (this.newestData.get(id)?.has(node) === false) this.staleStarts.push({ id, node });
+    this.newestData.set(id, new Set([node]));
   }
 
   checkVolumes(volumes: readonly string[], node: number): void {

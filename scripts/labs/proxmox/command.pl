@@ -31,6 +31,7 @@ my %verbs = (
     crash => sub { kill 'KILL', $$ },
     pass => sub { exec { "/run/proxmox-double/real/$name" } $name, @ARGV or exit 127 },
     progress => sub { put('progress', $_[0]) },
+    answer => sub { put('answer', $_[0]) },
     task => sub { put('task', $_[0]) },
 );
 my ($watched, $input, $is_cancelled) = ('', '', 0);

@@ -9,6 +9,7 @@ import type { Host } from './host.js';
 import { messages } from './messages.js';
 import { Migration } from './migration.js';
 import { shutDown, start } from './operations.js';
+import { preconditions } from './preconditions.js';
 import { Task } from './task.js';
 
 /** One running command. */
@@ -18,7 +19,7 @@ export interface Call {
   isGone: boolean;
   isCancelled: boolean;
   /** Sends a verb of `command.pl`. */
-  say(verb: 'out' | 'print' | 'err' | 'progress' | 'task' | 'crash', text?: string): void;
+  say(verb: 'out' | 'print' | 'err' | 'progress' | 'answer' | 'task' | 'crash', text?: string): void;
 }
 
 /** An exit code, or `pass` if the real program is to run instead. */
@@ -44,9 +45,18 @@ async function helper({ cluster, guests, daemons }: Double, call: Call): Promise
   const { host } = call;
   const [verb = '', sid = '', , ...rest] = call.args;
   const [, kind, id] = /^(vm|ct):(\d+)$/.exec(sid) ?? [];
-  const isValid = { start: /^$/, shutdown: /^\d+$/, migrate: /^\S+ o(n|ff)line$/, volumes: /^/ }[verb];
-  if (id === undefined || call.args.length < 3 || !isValid?.test(rest.join(' '))) return 'wrong arguments';
-  const habit = host.habits.nextRequest === 'dies' && verb !== 'start' ? null : host.habits.nextRequest;
+  const isValid = {
+    start: /^$/,
+    stop: /^$/,
+    shutdown: /^\d+$/,
+    migrate: /^\S+ o(n|ff)line$/,
+    volumes: /^/,
+    preconditions: /^/,
+  }[verb];
+  const isQuestion = verb === 'preconditions';
+  if ((id === undefined && !isQuestion) || call.args.length < 3 || !isValid?.test(rest.join(' ')))
+    return 'wrong arguments';
+  const habit = isQuestion || (host.habits.nextRequest === 'dies' && verb !== 'start') ? null : host.habits.nextRequest;
   if (habit) host.habits.nextRequest = null;
   await sleep(cluster.times.moduleLoadMs);
   while (!call.isGone && (habit === 'hangs' || host.readsWait)) await sleep(100);
@@ -54,6 +64,15 @@ async function helper({ cluster, guests, daemons }: Double, call: Call): Promise
   if (host.isEmpty) return messages.noPmxcfs;
   if (verb === 'volumes') {
     cluster.checkVolumes(rest, host.node);
+    const times = rest.flatMap((volume) => cluster.replicatedMs.get(volume) ?? []);
+    call.say(
+      'answer',
+      JSON.stringify({ replicatedS: times.length === 0 ? null : Math.floor(Math.min(...times) / 1_000) }),
+    );
+    return 'OK';
+  }
+  if (isQuestion) {
+    call.say('answer', JSON.stringify(preconditions(host, rest)));
     return 'OK';
   }
   const task = new Task(host, { id: Number(id), type: kind === 'vm' ? 'qemu' : 'lxc' });
@@ -66,6 +85,7 @@ async function helper({ cluster, guests, daemons }: Double, call: Call): Promise
   if (habit === 'dies') call.say('crash');
   const work = async () => {
     if (verb === 'start') return start(task, guests);
+    if (verb === 'stop') return shutDown(task, guests, 0, true);
     if (verb === 'shutdown') return shutDown(task, guests, Number(rest[0]), true);
     const target = daemons.find((each) => each.host.name === rest[0])?.host;
     if (target === undefined) throw new Error(messages.noSuchNode(rest[0] ?? ''));

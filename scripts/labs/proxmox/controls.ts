@@ -14,7 +14,7 @@ import type { HaDaemons, LrmStatus, ManagerStatus } from './ha-daemons.js';
 import type { Host } from './host.js';
 import { messages } from './messages.js';
 import { Migration, migrationSteps } from './migration.js';
-import { shutDown, start } from './operations.js';
+import { checkUnlocked, configOf, rollBack, shutDown, start } from './operations.js';
 import { Task } from './task.js';
 import { type GuestFile, guestPath, type Tree } from './tree.js';
 
@@ -55,9 +55,10 @@ export class Controls {
     return this.#create({ id, type: 'lxc' }, node, options);
   }
 
-  /** Sets the nodes that have a volume, for instance as a replica. */
-  placeVolume(volume: string, nodes: readonly number[]): void {
+  /** Sets the nodes that have a volume, for instance as a replica of that age. */
+  placeVolume(volume: string, nodes: readonly number[], ageMs = 0): void {
     this.#double.cluster.volumes.set(volume, new Set(nodes));
+    if (nodes.length > 1) this.#double.cluster.replicatedMs.set(volume, Date.now() - ageMs);
   }
 
   // --- files, regardless of quorum and locks
@@ -137,6 +138,28 @@ export class Controls {
   async qmReboot(id: number): Promise<void> {
     await this.#task(id, 'reboot', (task) => shutDown(task, this.#double.guests, 60, false));
     await this.qmStart(id);
+  }
+
+  qmRollback(id: number, hasMemory: boolean): Promise<void> {
+    return this.#task(id, 'rollback', (task) => rollBack(task, this.#double.guests, hasMemory));
+  }
+
+  /** Restores a backup over a stopped guest, which is locked for that time. */
+  qmRestore(id: number, forMs: number): Promise<void> {
+    return this.#task(id, 'restore', async (task) => {
+      checkUnlocked(task, configOf(task, await task.write(messages.noQuorum)));
+      if (this.#double.guests.of(id).length > 0) throw new Error(messages.alreadyRunning('VM', id));
+      this.setLock(id, 'create');
+      await task.sleep(forMs);
+      this.setLock(id, null);
+    });
+  }
+
+  /** Sets a line of the guest's file. Null deletes it. */
+  qmSet(id: number, key: string, value: string | null): void {
+    const { path } = this.#file(id);
+    const others = (this.#tree.read(path) ?? '').replace(new RegExp(`^${key}:.*\n`, 'm'), '');
+    this.#tree.write(path, (value === null ? '' : `${key}: ${value}\n`) + others, 0);
   }
 
   /** Locks the guest. A stopped VM gets a QEMU in `prelaunch`. */
@@ -237,6 +260,15 @@ export class Controls {
   /** The changes of /etc/pve that the double did not make itself, such as `node1 create ha/x`. */
   foreignChanges(): string[] {
     return this.#double.cluster.foreignChanges;
+  }
+
+  /** The starts from a replica that lacked writes. */
+  staleStarts(): Double['cluster']['staleStarts'] {
+    return this.#double.cluster.staleStarts;
+  }
+
+  hookCalls(): string[] {
+    return this.#double.cluster.hookCalls;
   }
 
   violations(): string[] {

@@ -35,7 +35,27 @@ export function withLock(config: string, lock: string | null): string {
   return line + current.replace(/^lock:.*\n?/m, '') + config.slice(current.length);
 }
 
+/** What a guest's file refers to: a volume, or the path of a device or a bind mount. */
+export interface Reference {
+  readonly id: string;
+  readonly isMedium: boolean;
+  readonly isMarkedShared: boolean;
+  readonly isReplicated: boolean;
+}
+
+export function referencesIn(config: string): Reference[] {
+  const drives = /^(?:(?:scsi|virtio|sata|ide|efidisk|tpmstate|mp)\d+|rootfs): *([\w.-]+:[^,\s]+|\/[^,\s]+)(.*)/gm;
+  return [...currentPart(config).matchAll(drives)].flatMap(([, id = '', options = '']) => {
+    const has = (option: string) => new RegExp(`,${option}(,|$)`).test(options);
+    const flags = {
+      isMedium: has('media=cdrom'),
+      isMarkedShared: has('shared=(1|on|yes|true)'),
+      isReplicated: !has('replicate=(0|off|no|false)'),
+    };
+    return id.includes('cloudinit') ? [] : { id, ...flags };
+  });
+}
+
 export function volumesIn(config: string): string[] {
-  const disks = /^(?:(?:scsi|virtio|sata|ide|efidisk|tpmstate|mp)\d+|rootfs): *([\w.-]+:[^,\s]+)/gm;
-  return [...currentPart(config).matchAll(disks)].flatMap((match) => match[1] ?? []);
+  return referencesIn(config).flatMap(({ id }) => (id.startsWith('/') ? [] : id));
 }

@@ -63,6 +63,7 @@ export class Guest {
     if (this.#run !== null) return;
     this.#run = { node: this.host.node, memory: this.memory, end: null };
     this.runs.push(this.#run);
+    this.host.cluster.noteWrites(this.file.id, this.host.node);
     this.#record('start');
     await this.#switchLock('lock');
   }

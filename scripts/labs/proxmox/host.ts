@@ -1,6 +1,6 @@
 /** One node of the double, and /etc/pve as its pmxcfs sees it. */
 
-import { readFileSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { type Cluster, log, type NodeHabits } from './cluster.js';
 import { Ring } from './ring.js';
 import { FsError, type Tree } from './tree.js';
@@ -77,6 +77,10 @@ export class Host {
     this.#catchesUpAtMs = this.isQuorate ? atMs : Number.POSITIVE_INFINITY;
     const isBehind = nowMs < this.#catchesUpAtMs || this.boot?.ring.isBlocked === true;
     this.#stale = isBehind ? (this.#stale ?? this.cluster.tree.copy()) : null;
+  }
+
+  hasPath(path: string): boolean {
+    return this.boot !== null && existsSync(this.boot.root + path) && !this.habits.missingPaths?.includes(path);
   }
 
   get isQuorate(): boolean {

@@ -21,6 +21,8 @@ export const messages = {
   paused: 'VM is paused - cannot shutdown',
   interrupted: 'received interrupt',
   killed: 'unexpected status',
+  unmovable: (id: string, isMedium: boolean) =>
+    `can't migrate ${id}: local ${isMedium ? 'cdrom image' : 'file/device'}`,
   targetIsLocal: 'target is local node.',
   noSuchNode: (node: string) => `no such cluster node '${node}'`,
   needsOnline: "can't migrate running VM without --online",

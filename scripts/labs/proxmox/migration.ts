@@ -43,6 +43,8 @@ export class Migration {
     this.#localVolumes = volumesIn(config).filter((volume) => !this.#source.cluster.isShared(volume));
     try {
       this.#checkSsh();
+      const [unmovable] = this.#source.cluster.unmovableIn(config);
+      if (unmovable) throw new Error(messages.unmovable(unmovable.id, unmovable.isMedium));
       this.#source.cluster.checkVolumes(this.#localVolumes, this.#source.node);
       this.#log(`starting migration to node '${this.#target.name}'`);
       await this.#setLock(this.#source, 'migrate');
@@ -152,7 +154,12 @@ export class Migration {
     for (const volume of this.#localVolumes) {
       const nodes = this.#source.cluster.volumes.get(volume)?.add(this.#target.node);
       if (!isReplicated) nodes?.delete(this.#source.node);
+      this.#source.cluster.replicatedMs.set(volume, Date.now());
     }
+    // The target gets what the source has, even if it had newer data itself.
+    const newest = this.#source.cluster.newestData.get(file.id);
+    if (newest?.has(this.#source.node)) newest.add(this.#target.node);
+    else newest?.delete(this.#target.node);
   }
 
   async #setLock(host: Host, lock: string | null): Promise<void> {

@@ -1,6 +1,6 @@
 /** The work of the tasks that start and stop a guest, with Proxmox VE's checks in their order. */
 
-import { lockIn, volumesIn } from './formats.js';
+import { lockIn, referencesIn, volumesIn, withLock } from './formats.js';
 import type { Guest, Guests } from './guest.js';
 import type { Host } from './host.js';
 import { messages } from './messages.js';
@@ -46,6 +46,8 @@ export async function start(task: Task, guests: Guests): Promise<void> {
   if (!existing || file.type === 'qemu') checkUnlocked(task, config);
   if (existing) throw new Error(messages.alreadyRunning(kindOf(task), file.id));
   host.cluster.checkVolumes(volumesIn(config), host.node);
+  const missing = referencesIn(config).find(({ id }) => id.startsWith('/') && !host.hasPath(id));
+  if (missing) throw new Error(messages.noVolume(missing.id));
   await (await launch(task, guests, host, 'prelaunch')).resume();
 }
 
@@ -62,6 +64,7 @@ export async function shutDown(task: Task, guests: Guests, timeoutS: number, for
     throw new Error(messages.notRunning('CT', file.id));
   }
   checkUnlocked(task, config);
+  host.cluster.hookCalls.push(`pre-stop ${file.id}`);
   const isPaused = guest.status === 'paused' || guest.status === 'prelaunch';
   if (timeoutS > 0 && isPaused && !force) throw new Error(messages.paused);
   if (timeoutS > 0 && !isPaused) {
@@ -72,4 +75,29 @@ export async function shutDown(task: Task, guests: Guests, timeoutS: number, for
   }
   guest.process.send('exit');
   await task.until(() => guest.process.isGone);
+}
+
+/** Ends the guest under the lock `rollback`. With memory, it then starts the VM itself, past the HA manager. */
+export async function rollBack(task: Task, guests: Guests, hasMemory: boolean): Promise<void> {
+  const { host, file } = task;
+  const { guestHabits } = host.cluster;
+  const { rollbackMs = 1_000 } = guestHabits.get(file.id) ?? {};
+  const setLock = async (lock: string | null): Promise<void> => {
+    const tree = await task.write(messages.noQuorum);
+    tree.write(guestPath(file, host.node), withLock(configOf(task, tree), lock), host.node);
+  };
+  await shutDown(task, guests, 0, true).catch((error) => (guests.on(host, file.id) ? Promise.reject(error) : null));
+  checkUnlocked(task, configOf(task, await task.read()));
+  await setLock('rollback');
+  await task.sleep(rollbackMs);
+  await setLock(null);
+  if (!hasMemory) return;
+  const setSilent = (qmpIsSilent: boolean) => guestHabits.set(file.id, { ...guestHabits.get(file.id), qmpIsSilent });
+  setSilent(true);
+  try {
+    await (await launch(task, guests, host, 'prelaunch')).resume();
+    await task.sleep(rollbackMs);
+  } finally {
+    setSilent(false);
+  }
 }

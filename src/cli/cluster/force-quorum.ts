@@ -3,7 +3,10 @@
 import type { ForcedQuorumPlan } from '../../control/changes/forced-quorum.js';
 import { HoldfastError } from '../../core/errors.js';
 import { counted, durationText, list, plural } from '../../core/text.js';
+import { runTool } from '../../host/corosync/service.js';
+import { readRing } from '../../host/corosync/setup.js';
 import { localTime } from '../../host/os/local-time.js';
+import { isProxmoxHost } from '../../proxmox/host.js';
 import { AgentClient } from '../kit/agent-client.js';
 import { type ChangeOptions, change } from '../kit/changes.js';
 import { type ExitCode, exitCodes, print, printable, printJson, warn, withProgress } from '../kit/output.js';
@@ -33,7 +36,19 @@ export async function forceQuorum(
   }
   if (!isConfirmedAlready) await confirm(off);
   const done = (): string => `quorum is forced: the cluster continues on ${list(present)}${without}`;
-  return change({ path: '/v1/force-quorum', body, done }, options);
+  const code = await change({ path: '/v1/force-quorum', body, done }, options);
+  if (code === exitCodes.done && isProxmoxHost()) await lowerExpectedVotes(present.length);
+  return code;
+}
+
+/** As 'pvecm expected' does. Without it, /etc/pve stays read-only, and no guest can start. */
+async function lowerExpectedVotes(nodes: number): Promise<void> {
+  const remedy = `run 'pvecm expected ${nodes}', or no guest can start`;
+  const ring = await readRing().catch(() => null);
+  if (ring?.quorate) return;
+  await runTool(['corosync-quorumtool', '-e', String(ring?.votes ?? nodes)], remedy).catch((error: Error) =>
+    warn(error.message),
+  );
 }
 
 function describeLog({ resources, writtenMs, newerOn }: NonNullable<ForcedQuorumPlan['log']>): string {

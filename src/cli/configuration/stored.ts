@@ -6,7 +6,7 @@ import { typeOf } from '../../core/names.js';
 import { loadConfig } from '../../host/config.js';
 import { definitionFormat } from '../../host/drivers/libvirt/definitions/file-format.js';
 import { pathOfStored, storedState } from '../../host/store/offline.js';
-import { proxmoxDefaults } from '../../proxmox/defaults.js';
+import { proxmoxDefaultsOf } from '../../proxmox/defaults.js';
 import { isProxmoxHost } from '../../proxmox/host.js';
 
 export interface StoredSource {
@@ -21,11 +21,12 @@ export async function exportStored({ store, from = 'store', config }: StoredSour
   const state = await storedState(pathOfStored(typeof store === 'string' ? store : loadConfig(config).stateDir, from));
   // The store may be a copy from another host. Only libvirt's VMs have definitions, and those of Proxmox VE have none.
   const isLibvirt = Object.values(state.services).some(({ definition }) => definition !== '');
-  const common = !isLibvirt && isProxmoxHost() ? { defaults: proxmoxDefaults } : {};
+  const isProxmox = !isLibvirt && isProxmoxHost();
+  const common = (type: string) => (isProxmox ? { defaults: proxmoxDefaultsOf(type) } : {});
   const drivers: Drivers = new Map(
     Object.keys(state.services)
       .map(typeOf)
-      .map((type) => [type, isLibvirt && type === 'vm' ? { definitionFormat, locateDisks: true } : common]),
+      .map((type) => [type, isLibvirt && type === 'vm' ? { definitionFormat, locateDisks: true } : common(type)]),
   );
   return unhurried(exportSteps(state, drivers));
 }

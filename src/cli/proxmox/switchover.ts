@@ -2,7 +2,7 @@
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { HoldfastError } from '../../core/errors.js';
-import { withoutRemedy } from '../../core/problem.js';
+import { type Problem, withoutRemedy } from '../../core/problem.js';
 import type { ProxmoxStage } from '../../core/protocol/messages.js';
 import { counted, list } from '../../core/text.js';
 import type { ProxmoxStatus } from '../../status/proxmox.js';
@@ -39,7 +39,11 @@ const stages: Readonly<Record<ProxmoxStage, string>> = {
 const hasProblem = ({ findings }: ProxmoxStatus): boolean => findings.some(({ level }) => level === 'problem');
 
 export function renderProxmox(status: ProxmoxStatus, paint: Paint): string[] {
-  const { manager, waitsFor, nodes, findings } = status;
+  const { manager, waitsFor, nodes, findings, differences = [] } = status;
+  const entry = (label: string, found: Problem): string[] => [
+    `${label}  ${printable(withoutRemedy(found))}`,
+    ...(found.remedy === undefined ? [] : [`         -> ${printable(found.remedy)}`]),
+  ];
   const verdict = hasProblem(status) ? 'Holdfast cannot take over yet' : "ready for 'holdfast proxmox take-over'";
   return [
     printable(headlines[manager] + (waitsFor ?? '')),
@@ -48,10 +52,10 @@ export function renderProxmox(status: ProxmoxStatus, paint: Paint): string[] {
         stage === null ? 'no report' : `${stages[stage]}, pve-ha-manager ${version ?? 'of unknown version'}`;
       return `\t${printable(`${name}: ${facts}`)}`;
     }),
-    ...findings.flatMap((finding) => [
-      `${finding.level === 'problem' ? paint('bad', 'PROBLEM') : paint('notable', 'WARNING')}  ${printable(withoutRemedy(finding))}`,
-      ...(finding.remedy === undefined ? [] : [`         -> ${printable(finding.remedy)}`]),
-    ]),
+    ...findings.flatMap((each) =>
+      entry(each.level === 'problem' ? paint('bad', 'PROBLEM') : paint('notable', 'WARNING'), each),
+    ),
+    ...differences.flatMap((each) => entry('DIFFERS', each)),
     ...(manager === 'proxmox' ? [verdict] : []),
   ];
 }

@@ -120,7 +120,10 @@ function quorumLine({ cluster }: StatusReport, paint: Paint): string {
   const usable = cluster.unusableVotes === undefined ? '' : `, only ${cluster.votes - cluster.unusableVotes} usable`;
   const votes = `${cluster.votes} of ${counted(cluster.expectedVotes, 'vote')}${usable}, ${cluster.quorumVotes} needed`;
   if (!cluster.connected) return `quorum ${paint('bad', 'UNKNOWN')} (the agent is not connected to corosync)`;
-  return cluster.quorate ? `quorum ${paint('good', 'OK')} (${votes})` : `quorum ${paint('bad', 'NONE')} (${votes})`;
+  // Corosync also has quorum once its expected votes were lowered, which Holdfast does not follow.
+  return cluster.quorate && cluster.votes >= cluster.quorumVotes
+    ? `quorum ${paint('good', 'OK')} (${votes})`
+    : `quorum ${paint('bad', 'NONE')} (${votes})`;
 }
 
 function leaderLine(report: StatusReport, paint: Paint): string {

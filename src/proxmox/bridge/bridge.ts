@@ -9,6 +9,7 @@ import type { Command } from '../../core/state/cluster-state.js';
 import { type ClusterView, isManaging } from '../cluster-view.js';
 import type { ClusterFiles } from '../files/cluster-files.js';
 import { lrmStatusFile, paths, type Snapshot } from '../files/snapshot.js';
+import { keepPolicies } from '../policies.js';
 import { drainCommands } from './command-queue.js';
 import { planConfiguration } from './configuration.js';
 import type { GuestFiles } from './guest-files.js';
@@ -43,7 +44,8 @@ export class Bridge {
   get fault(): Problem | null {
     if (!this.#ports.view()?.isLeader) return null;
     const waiting = "no request from the GUI, 'qm' or 'ha-manager' is carried out for any node";
-    if (this.#ports.files.fault !== null)
+    // Without corosync's quorum, the report names the remedy.
+    if (this.#ports.files.fault !== null && this.#ports.view()?.hasCorosyncQuorum)
       return problem(`${waiting}, because the leader cannot use /etc/pve`, "run 'systemctl restart pve-cluster' there");
     const blocked = this.#blocked;
     return blocked !== null && performance.now() - blocked.sinceMs >= this.#patienceMs
@@ -59,6 +61,7 @@ export class Bridge {
     if (!view.isLeader) return;
     const isAdopted = cached.managerStatus.isByHoldfast;
     // The first status ends the take-over, and replaces the one that says which nodes are in maintenance.
+    if (!isAdopted && cached.droppedRules === null) return;
     if (!isAdopted && !view.hosts.every((host) => !host.isReachable || isManaging(host))) return;
     const isDue = !isAdopted || cached.hasCommands || this.#changes(view, cached).length > 0;
     if (isDue && !(await this.#apply())) return;
@@ -113,5 +116,10 @@ function adoptionOf({ state, hosts }: ClusterView, { managerStatus }: Snapshot):
   });
   // Proxmox VE starts a guest whatever memory is left.
   const unlimited: Command[] = state.options.overcommit ? [] : [{ type: 'options-set', changes: { overcommit: true } }];
-  return [...maintenance, ...unlimited, ...(state.disarm === null ? [] : [{ type: 'arm' } as const])];
+  return [
+    ...maintenance,
+    ...unlimited,
+    ...keepPolicies(state),
+    ...(state.disarm === null ? [] : [{ type: 'arm' } as const]),
+  ];
 }

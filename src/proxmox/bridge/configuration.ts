@@ -19,11 +19,11 @@ import {
 } from '../../core/state/cluster-state.js';
 import { defaultOptions, type RequestedState, resourceSettings, settingDefaults } from '../../core/state/settings.js';
 import { type ClusterView, guestsIn, hostOf, isManaging } from '../cluster-view.js';
-import { proxmoxDefaults } from '../defaults.js';
 import type { Guest, Snapshot } from '../files/snapshot.js';
 import { isGuest } from '../formats/guests.js';
 import type { PveResource } from '../formats/ha-files.js';
 import type { LostSection } from '../formats/sections.js';
+import { guestPolicies } from '../policies.js';
 import { isProxmoxRule, proxmoxOptions } from './ownership.js';
 
 export interface ConfigurationPlan {
@@ -56,6 +56,23 @@ export function fileErrors({ resources, groups, rules, datacenter }: Snapshot): 
   return [resources, groups, rules, datacenter]
     .flatMap(({ notes }) => notes.filter(({ kind }) => kind === 'refused'))
     .map(({ file, line, text }) => problem(`/etc/pve/${file}:${line} is not applied: ${text}`));
+}
+
+/** Returns what the files ask for, and what is not in force although they have no error. */
+export function fileWarnings({ resources, rules, droppedRules }: Snapshot): Problem[] {
+  const unknown = resources.notes.filter(({ kind }) => kind === 'ignored');
+  const dropped = rules.rules.filter(({ rule }) => !rule.disabled && Object.hasOwn(droppedRules ?? {}, rule.id));
+  return [
+    ...unknown.map(({ file, line, text }) =>
+      problem(`/etc/pve/${file}:${line} has no effect: ${text}`, 'upgrade Holdfast'),
+    ),
+    ...dropped.map(({ rule: { id } }) =>
+      problem(
+        `rule ${id} is not in force, because Proxmox VE drops it (${droppedRules?.[id]})`,
+        "correct it with 'ha-manager rules'",
+      ),
+    ),
+  ];
 }
 
 /**
@@ -115,7 +132,7 @@ function planGuest(view: ClusterView, files: Snapshot, resource: PveResource): C
   }
   if (service === undefined) {
     const nodeId = hostOf(view, guest.node)?.nodeId ?? null;
-    const blank = { ...settingDefaults, ...proxmoxDefaults, agent: '', parameters: {}, definition: '' };
+    const blank = { ...settingDefaults, ...guestPolicies(view.state), agent: '', parameters: {}, definition: '' };
     return { type: 'resource-add', sid, nodeId, mayBeRunning: true, ...blank, ...settings };
   }
   const place = service.state === 'ignored' ? followFile(view, service, guest) : null;
@@ -187,7 +204,7 @@ function logged(nodes: readonly NodePriority[]): NodePriority[] {
   return nodes.map(({ name, priority }) => ({ name: loggedNodeName(name), priority }));
 }
 
-function setPolicies(state: ClusterState, { groups, rules, datacenter }: Snapshot): Command[] {
+function setPolicies(state: ClusterState, { groups, rules, datacenter, droppedRules }: Snapshot): Command[] {
   const commands: Command[] = [];
   for (const { group: typed } of groups.groups) {
     const group = { ...typed, nodes: logged(typed.nodes) };
@@ -195,8 +212,11 @@ function setPolicies(state: ClusterState, { groups, rules, datacenter }: Snapsho
     if (!isDeepStrictEqual(group, present)) commands.push({ type: 'group-set', group, mode: present ? 'set' : 'add' });
   }
   for (const { rule: typed } of rules.rules) {
-    const rule: Rule = typed.type === 'node-affinity' ? { ...typed, nodes: logged(typed.nodes) } : typed;
-    const present = state.rules[rule.id];
+    const present = state.rules[typed.id];
+    // A rule that Proxmox VE drops is not put into force. Its answer follows a change within seconds.
+    const isDropped = droppedRules === null ? present?.disabled === true : Object.hasOwn(droppedRules, typed.id);
+    const nodes = typed.type === 'node-affinity' && { nodes: logged(typed.nodes) };
+    const rule: Rule = { ...typed, ...nodes, disabled: typed.disabled || isDropped };
     if (!isDeepStrictEqual(rule, present)) commands.push({ type: 'rule-set', rule, mode: present ? 'set' : 'add' });
   }
   // With an error in the file, an option that is missing may have been lost with it.

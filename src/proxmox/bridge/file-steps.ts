@@ -3,14 +3,16 @@
  * file, but the file proves nothing: a rename can be undone. The log alone decides where a guest may run.
  *
  * A node that is up sends a file away itself, because it may be busy with the guest, or have newer data than a replica.
- * Only the file of a node that is gone is taken from it.
+ * Only the file of a node that is gone is taken from it, and that of a replicated guest only if the node has failed.
  */
 
 import { type Problem, problem } from '../../core/problem.js';
 import { provedDead, type ServiceRecord } from '../../core/state/cluster-state.js';
+import { recordsShutdowns } from '../../core/state/needed-version.js';
 import { type ClusterView, hostOf, isManaging } from '../cluster-view.js';
 import type { Guest, Snapshot } from '../files/snapshot.js';
-import { localVolumes, missingData } from '../formats/storage.js';
+import { guestFile } from '../formats/guests.js';
+import { isOnSharedStorage, isReplicated, missingData, missingHere } from '../preconditions/guest-data.js';
 import { requestedIn } from './configuration.js';
 
 export interface Situation {
@@ -36,11 +38,13 @@ export type StartStep =
   | { readonly type: 'start' }
   /** `isLocked`: an operation is in progress, which may take hours. */
   | { readonly type: 'wait'; readonly why: Problem; readonly isLocked: boolean }
+  /** The node with its newest data was shut down, and may be off for days. */
+  | { readonly type: 'await-node'; readonly why: Problem }
   | { readonly type: 'unable'; readonly why: Problem };
 
 /** The locks that can be removed once their operation has died. Others, such as `create`, guard an incomplete guest. */
 const removableLocks: readonly string[] =
-  'backup mounted migrate clone rollback snapshot snapshot-delete suspending'.split(' ');
+  'backup fstrim mounted migrate clone rollback snapshot snapshot-delete suspending'.split(' ');
 /** By then, the other end of a migration has either removed the lock or died. */
 const migrationLockMs = 30_000;
 
@@ -79,19 +83,18 @@ function stepByLog(situation: Situation): FileStep | null {
     // the guest running here, because it may also have left by a migration that the log does not know of.
     if (isRunning) return { type: 'take' };
     // A replica is not used before it has to be, because the node may return with newer data.
-    const isShared = localVolumes(guest.volumes, files.storages).length === 0;
-    const isStranded = service.state === 'stopped' && isShared && isGone(view, files, guest.node);
-    return isStranded && missingData(guest, files.storages, owner.name) === null ? { type: 'take' } : null;
+    const isStranded = service.state === 'stopped' && isOnSharedStorage(guest) && isGone(view, files, guest.node);
+    return isStranded && missingHere(guest, owner.name) === null ? { type: 'take' } : null;
   }
   if (hasDeadLock(situation)) return { type: 'unlock' };
-  if (owner === undefined || owner.nodeId === view.self.nodeId || !isManaging(owner)) return null;
+  if (owner === undefined || owner.nodeId === view.self.nodeId || !isManaging(owner) || owner.isLeaving) return null;
   // Sending the volumes to a node that runs the guest would overwrite its data.
   const isOff = service.state === 'stopped' || (service.state === 'started' && !service.running);
-  return isOff && canSend(guest, files, owner.name) ? { type: 'send', node: owner.name } : null;
+  return isOff && canSend(guest, owner.name) ? { type: 'send', node: owner.name } : null;
 }
 
-export function canSend(guest: Guest, { storages }: Snapshot, node: string): boolean {
-  return guest.lock === null && missingData(guest, storages, node) === null;
+export function canSend(guest: Guest, node: string): boolean {
+  return guest.lock === null && missingData(guest, node) === null;
 }
 
 /** Returns what has to happen before this node starts a guest that the log assigns to it. */
@@ -102,21 +105,26 @@ export function startStep(situation: Situation): StartStep {
   if ((requestedIn(files, guest.sid) ?? 'started') !== 'started')
     return { type: 'wait', why: problem('resources.cfg no longer requests it to run'), isLocked: false };
   // This comes before any rename: a file that has left its volumes does not return by itself.
-  const missing = missingData(guest, files.storages, view.self.name);
+  const missing = missingHere(guest, view.self.name);
   if (missing !== null) return { type: 'unable', why: missing };
+  if (hasLastingLock(situation)) {
+    const cause = `an operation that has died has left it locked (${lock}), and perhaps incomplete`;
+    return { type: 'unable', why: problem(cause, `check it, and run '${unlockCommand(guest)}' on ${node}`) };
+  }
   if (node === view.self.name) {
     if (hasDeadLock(situation)) return { type: 'unlock' };
     // The start of a hibernated VM resumes it.
     return lock === null || lock === 'suspended' ? { type: 'start' } : lockWait(guest);
   }
-  if (isGone(view, files, node)) return { type: 'take' };
+  if (isGone(view, files, node))
+    return isReplicated(guest) && hasShutDown(view, node) ? awaitNode(guest, view) : { type: 'take' };
   if (lock !== null) return lockWait(guest);
   // That node is up without its agent. It may be busy with the guest, unless it has been reset or has let go of everything.
   const holder = hostOf(view, node);
   const isIdle =
     holder?.isReachable === false &&
     provedDead(view.state, holder.nodeId, view.state.nodes[holder.nodeId]?.bootId ?? null);
-  if (isIdle && localVolumes(guest.volumes, files.storages).length === 0) return { type: 'take' };
+  if (isIdle && isOnSharedStorage(guest)) return { type: 'take' };
   const why = problem(
     `${node} has not sent it here yet`,
     `check that holdfastd is running on ${node}, and its journal`,
@@ -124,8 +132,30 @@ export function startStep(situation: Situation): StartStep {
   return { type: 'wait', why, isLocked: false };
 }
 
-function lockWait({ sid, node, lock }: Guest): StartStep {
-  const unlock = `${sid.startsWith('vm:') ? 'qm' : 'pct'} unlock ${sid.split(':')[1]}`;
-  const why = problem(`it is locked on ${node} (${lock})`, `if no task is running for it there, run '${unlock}'`);
+function hasLastingLock({ view, files, guest: { node, lock, modifiedMs }, bootedMs }: Situation): boolean {
+  if (lock === null || lock === 'suspended' || isRemovable(lock)) return false;
+  return node === view.self.name ? modifiedMs < bootedMs : isGone(view, files, node);
+}
+
+/** Until an upgrade is finished, the log does not tell a shutdown from the hand-over of an isolated node. */
+function hasShutDown(view: ClusterView, node: string): boolean {
+  const record = view.state.nodes[hostOf(view, node)?.nodeId ?? 0];
+  if (record === undefined || record.state === 'gone') return false;
+  return (recordsShutdowns(view.state) ? record.shutDownBootId : record.releasedBootId) === record.bootId;
+}
+
+function awaitNode({ sid, node }: Guest, { self }: ClusterView): StartStep {
+  const move = `mv /etc/pve/${guestFile(sid, node)} /etc/pve/${guestFile(sid, self.name)}`;
+  const cause = `${node} was shut down with newer data than the replica here`;
+  return { type: 'await-node', why: problem(cause, `start ${node}, or give up those writes with '${move}'`) };
+}
+
+function unlockCommand({ sid }: Guest): string {
+  return `${sid.startsWith('vm:') ? 'qm' : 'pct'} unlock ${sid.split(':')[1]}`;
+}
+
+function lockWait(guest: Guest): StartStep {
+  const remedy = `if no task is running for it there, run '${unlockCommand(guest)}'`;
+  const why = problem(`it is locked on ${guest.node} (${guest.lock})`, remedy);
   return { type: 'wait', why, isLocked: true };
 }

@@ -2,23 +2,28 @@
 
 import { uptime } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
+import * as z from 'zod';
 import { type Problem, prefixed, problem } from '../../core/problem.js';
+import { durationText } from '../../core/text.js';
 import { unable, unclear } from '../../host/drivers/outcomes.js';
 import type { DriverOutcome } from '../../ports/resource-driver.js';
 import { type ClusterView, guestsIn } from '../cluster-view.js';
-import type { Helper } from '../drivers/helper.js';
+import type { Helper, HelperResult } from '../drivers/helper.js';
 import type { GuestProcesses } from '../drivers/processes.js';
 import type { ClusterFiles } from '../files/cluster-files.js';
 import type { Guest, Snapshot } from '../files/snapshot.js';
 import { guestFile, withoutLock } from '../formats/guests.js';
-import { localVolumes } from '../formats/storage.js';
-import { backgroundStep, canSend, isRemovable, type Situation, startStep } from './file-steps.js';
+import { isOnSharedStorage, isReplicated, localVolumes, refusalToMigrate } from '../preconditions/guest-data.js';
+import type { Preconditions } from '../preconditions/preconditions.js';
+import { backgroundStep, canSend, isGone, isRemovable, type Situation, startStep } from './file-steps.js';
 
 export interface GuestFilesPorts {
   readonly files: ClusterFiles;
   readonly view: () => ClusterView | null;
   readonly helper: Pick<Helper, 'run' | 'settle'>;
   readonly processes: Pick<GuestProcesses, 'stateOf'>;
+  readonly preconditions: Pick<Preconditions, 'update'>;
+  readonly noteIncident: (sid: string, title: string) => void;
   readonly log: (level: 'info' | 'warn', text: string) => void;
 }
 
@@ -31,6 +36,9 @@ const quietMs = 10_000;
 /** An offline migration may copy volumes. */
 const sendMs = 6 * 3_600_000;
 const maxJobs = 4;
+const awaitNodeMs = 5_000;
+
+const replicaSchema = z.object({ replicatedS: z.number() });
 
 export class GuestFiles {
   readonly #ports: GuestFilesPorts;
@@ -38,6 +46,8 @@ export class GuestFiles {
   readonly #busy = new Map<string, Promise<unknown>>();
   readonly #failures = new Map<string, { readonly atMs: number; readonly why: Problem }>();
   readonly #waits = new Map<string, { readonly sinceMs: number; readonly why: Problem }>();
+  /** The node whose newer data each guest has been waiting for. */
+  readonly #awaited = new Map<string, string>();
   #jobs = 0;
 
   constructor(ports: GuestFilesPorts) {
@@ -91,7 +101,7 @@ export class GuestFiles {
    * the start. Rejects with HF_BUSY if /etc/pve does not work.
    */
   async claim(sid: string, uid: number): Promise<DriverOutcome | null> {
-    const { files, view: viewNow } = this.#ports;
+    const { files, view: viewNow, preconditions } = this.#ports;
     const sinceMs = performance.now();
     let progressMs = sinceMs;
     try {
@@ -104,14 +114,24 @@ export class GuestFiles {
         const situation = situationOf(view, current, sid);
         if (situation === null) return unable('it has no configuration file in /etc/pve');
         const { guest } = situation;
+        if (guest.node !== view.self.name && (await preconditions.update(guest, current))) continue;
         const step = startStep(situation);
-        if (step.type === 'start') return null;
+        const awaited = this.#awaited.get(sid);
+        this.#awaited.delete(sid);
+        if (step.type === 'start') {
+          const wasMovedByHand = awaited !== undefined && isGone(view, current, awaited);
+          if (wasMovedByHand) this.#noteReplica(guest, awaited, await this.#askForReplica(guest));
+          return null;
+        }
         if (step.type === 'unable') return unable(step.why.text);
+        if (step.type === 'await-node') {
+          this.#awaited.set(sid, guest.node);
+          return { outcome: 'unclear', waitMs: awaitNodeMs, detail: step.why.text };
+        }
         if (step.type === 'unlock') await this.unlock(guest);
         else if (step.type === 'take') {
-          const missing = await this.#missingReplica(situation);
-          if (missing !== null) return missing;
-          await this.#take(guest, view.self.name);
+          const refusal = await this.#takeForStart(guest, view.self.name);
+          if (refusal !== null) return refusal;
         } else {
           // A start turns the QEMU of a backup into the running VM.
           if (guest.lock === 'backup' && guest.node === view.self.name && (await this.#hasProcess(sid))) return null;
@@ -126,11 +146,11 @@ export class GuestFiles {
     }
   }
 
-  /** Sends the file of a guest that was just stopped for a move. If that fails, the background tries again. */
+  /** Sends a guest that was just stopped for a move. Rejects if that fails. */
   async sendAfterStop(sid: string, node: string): Promise<void> {
     const current = await this.#ports.files.readCurrent();
     const guest = current.guests.get(sid);
-    if (guest?.node === this.#ports.view()?.self.name && guest !== undefined && canSend(guest, current, node))
+    if (guest?.node === this.#ports.view()?.self.name && guest !== undefined && canSend(guest, node))
       await this.#send(guest, node);
   }
 
@@ -163,13 +183,28 @@ export class GuestFiles {
     await this.#rename(sid, node, self);
   }
 
-  /** A replication job may not have run yet. */
-  async #missingReplica({ guest, files }: Situation): Promise<DriverOutcome | null> {
-    const volumes = localVolumes(guest.volumes, files.storages).map(({ id }) => id);
-    if (volumes.length === 0) return null;
-    const { end, message } = await this.#ports.helper.run(guest.sid, ['volumes', ...volumes], 60_000);
-    if (end === 'done') return null;
-    return (end === 'failed' ? unable : unclear)(`its replica cannot be found here (${message})`);
+  /** Returns the outcome of the start if the file has to stay. A replication job may not have run yet. */
+  async #takeForStart(guest: Guest, self: string): Promise<DriverOutcome | null> {
+    const replica = await this.#askForReplica(guest);
+    if (replica !== null && replica.end !== 'done')
+      return (replica.end === 'failed' ? unable : unclear)(`its replica cannot be found here (${replica.message})`);
+    await this.#take(guest, self);
+    if (isReplicated(guest)) this.#noteReplica(guest, guest.node, replica);
+    return null;
+  }
+
+  async #askForReplica(guest: Guest): Promise<HelperResult | null> {
+    const volumes = localVolumes(guest).map(({ id }) => id);
+    return volumes.length === 0 ? null : this.#ports.helper.run(guest.sid, ['volumes', ...volumes], 60_000);
+  }
+
+  #noteReplica({ sid }: Guest, source: string, replica: HelperResult | null): void {
+    const { replicatedS } = replicaSchema.safeParse(replica?.answer).data ?? {};
+    const age =
+      replicatedS === undefined
+        ? 'of unknown age'
+        : `that is ${durationText(Math.max(0, Date.now() - replicatedS * 1_000))} old`;
+    this.#ports.noteIncident(sid, `${sid} starts from a replica ${age}, and loses its later writes on ${source}`);
   }
 
   async #send({ sid, node: self }: Guest, node: string): Promise<void> {
@@ -179,8 +214,10 @@ export class GuestFiles {
     const current = await files.readCurrent();
     const guest = current.guests.get(sid);
     if (guest?.node !== self) return;
-    // A broken SSH connection must not keep a guest down that needs nothing but its file.
-    const needsOnlyFile = guest.lock === null && localVolumes(guest.volumes, current.storages).length === 0;
+    // A broken SSH connection must not keep a guest down that needs nothing but its file. A refusal is binding, unless
+    // this node is about to go down, after which Proxmox VE would move the file too.
+    const isRefused = refusalToMigrate(guest) !== null && !this.#ports.view()?.isShuttingDown;
+    const needsOnlyFile = guest.lock === null && isOnSharedStorage(guest) && !isRefused;
     if (!needsOnlyFile || (await this.#hasProcess(sid)))
       throw new Error(`its offline migration to ${node} failed (${message})`);
     this.#ports.log('warn', `the offline migration of ${sid} to ${node} failed (${message}): moving only its file`);

@@ -4,8 +4,12 @@
  */
 
 import { setTimeout as sleep } from 'node:timers/promises';
+import { isDeepStrictEqual } from 'node:util';
 import { HoldfastError } from '../../core/errors.js';
+import { freezeLimitOf } from '../../core/manager/services/freeze-limit.js';
+import { typeOf } from '../../core/names.js';
 import { type Problem, problem } from '../../core/problem.js';
+import type { MigrationBlocker } from '../../core/protocol/messages.js';
 import type { LastWrites } from '../../host/drivers/last-writes.js';
 import { carryOut, forcedOff, running, stopped, unclear } from '../../host/drivers/outcomes.js';
 import { controlGroupUsage } from '../../host/drivers/systemd/control-group.js';
@@ -22,14 +26,16 @@ import type {
 } from '../../ports/resource-driver.js';
 import { isGone } from '../bridge/file-steps.js';
 import type { GuestFiles } from '../bridge/guest-files.js';
-import { type ClusterView, hostOf } from '../cluster-view.js';
+import { type ClusterView, hostOf, isManaging } from '../cluster-view.js';
 import type { ClusterFiles } from '../files/cluster-files.js';
 import type { Snapshot } from '../files/snapshot.js';
 import { isGuest } from '../formats/guests.js';
-import { localVolumes, missingData, pathOf } from '../formats/storage.js';
+import { pathOf } from '../formats/storage.js';
+import { blockerOf, isReplicated, missingData, missingHere, refusalToMigrate } from '../preconditions/guest-data.js';
+import type { Preconditions } from '../preconditions/preconditions.js';
 import type { Helper } from './helper.js';
 import type { GuestProcesses, ProcessState } from './processes.js';
-import { isRebooted } from './reboots.js';
+import { stoppingTask, stoppingTaskUnder } from './tasks.js';
 import { ambiguousStates, verdictOn } from './verdict.js';
 
 export interface GuestDriverPorts {
@@ -37,6 +43,7 @@ export interface GuestDriverPorts {
   readonly files: ClusterFiles;
   readonly guestFiles: GuestFiles;
   readonly helper: Helper;
+  readonly preconditions: Pick<Preconditions, 'update'>;
   readonly processes: GuestProcesses;
   readonly lastWrites: Pick<LastWrites, 'expect' | 'areExpected' | 'check' | 'forget'>;
   /** True if the disk can be read. */
@@ -52,6 +59,10 @@ const termMs = 2_000;
 const killMs = 10_000;
 /** The time for Proxmox VE to deactivate the volumes of a guest that is off. */
 const cleanUpMs = 5_000;
+/** The time for Proxmox VE to run a hook script and end the guest. Signals follow. */
+const stopTaskMs = 15_000;
+/** The time for Proxmox VE to find volumes that have no path. */
+const probeMs = 15_000;
 /** A move waits this long for the guest's file and volumes to be sent, which then continues in the background. */
 const sendWaitMs = 300_000;
 /** A cancelled task can take minutes to notice that its target is dead. */
@@ -62,6 +73,7 @@ export class GuestDriver implements ResourceDriver {
   protected readonly ports: GuestDriverPorts;
   /** When each guest was last seen running, by the wall clock. */
   readonly #seenMs = new Map<string, number>();
+  #blockers: { readonly of: Snapshot | null; readonly all: readonly MigrationBlocker[] } = { of: null, all: [] };
 
   constructor(type: 'vm' | 'ct', ports: GuestDriverPorts) {
     this.type = type;
@@ -97,17 +109,14 @@ export class GuestDriver implements ResourceDriver {
     if (result.outcome !== 'stopped') return result;
     const seenMs = this.#seenMs.get(sid);
     this.#seenMs.delete(sid);
-    if (seenMs !== undefined && (await isRebooted(sid, seenMs)))
-      return { outcome: 'stopped', isRebooting: true, detail: 'a user has asked for a reboot' };
-    const node = resource.isHere ? await this.#otherNodeWithFile(sid) : null;
+    const guest = resource.isHere ? (await this.#readFiles())?.guests.get(sid) : undefined;
+    const task =
+      stoppingTaskUnder(guest?.lock ?? null) ?? (seenMs === undefined ? null : await stoppingTask(sid, seenMs));
+    if (task !== null) return { outcome: 'stopped', isRebooting: true, detail: `a user has asked for a ${task}` };
+    // A guest that is gone together with its file may be running there, after a migration that the log does not know of.
+    const node = guest === undefined || guest.node === this.ports.view()?.self.name ? null : guest.node;
     if (node !== null) return { outcome: 'stopped', hasVanished: true, detail: `its file has moved to ${node}` };
     return this.#afterLastWrites(sid, result);
-  }
-
-  /** A guest that is gone together with its file may be running there, after a migration that the log does not know of. */
-  async #otherNodeWithFile(sid: string): Promise<string | null> {
-    const node = (await this.#readFiles())?.guests.get(sid)?.node ?? null;
-    return node === this.ports.view()?.self.name ? null : node;
   }
 
   /** Returns null, and does not wait, if /etc/pve is known to fail. */
@@ -148,7 +157,7 @@ export class GuestDriver implements ResourceDriver {
     const { sid } = resource;
     const uid = view()?.state.services[sid]?.uid ?? 0;
     await helper.settle(sid);
-    const before = await this.probe(resource);
+    const before = await this.#probeForStart(resource);
     if (before.outcome !== 'stopped') return before;
     // Nothing has begun yet, so the LRM repeats the start, and no attempt is used up.
     const refusal = await guestFiles.claim(sid, uid).catch((error: Error) => unclear(error.message));
@@ -156,27 +165,32 @@ export class GuestDriver implements ResourceDriver {
     await lastWrites.forget(sid);
     const { end, message } = await helper.run(sid, ['start'], timeoutMs);
     if (end === 'not-begun') return unclear(message);
-    // A VM that is too busy to answer has started if Proxmox VE says so.
-    const after = await this.probe({ ...resource, isHere: end === 'done' });
+    const after = await (end === 'done' ? this.probe({ ...resource, isHere: true }) : this.#probeForStart(resource));
+    if (after.outcome === 'unclear' && end !== 'done') return after;
     if (after.outcome !== 'running') return { outcome: 'error', detail: end === 'done' ? after.detail : message };
     this.#seenMs.set(sid, Date.now());
     return after;
   }
 
+  /** Adopts a QEMU that Proxmox VE has started. After a rollback, it does not answer until it has loaded the VM's memory. */
+  async #probeForStart(resource: ResourceDefinition): Promise<DriverOutcome> {
+    const { processes, view } = this.ports;
+    if ((await processes.stateOf(resource.sid)) !== 'silent') return this.probe(resource);
+    const guest = (await this.#readFiles())?.guests.get(resource.sid);
+    return guest?.node === view()?.self.name && guest?.lock === null ? running : unclear('its QEMU does not answer');
+  }
+
   // ---- stop ----
 
   async #stop(resource: ResourceDefinition, timeoutMs: number | undefined): Promise<DriverOutcome> {
-    const { processes, lastWrites, isReadable } = this.ports;
+    const { processes, lastWrites } = this.ports;
     const { sid, isStoppedForStorage } = resource;
     const untilMs = performance.now() + (timeoutMs ?? defaultStopMs);
     const target = this.#relocationTarget(sid);
     let state = await processes.stateOf(sid);
-    if (isStoppedForStorage && state === 'running') {
-      const answers = await Promise.all(this.#disksOf(sid).map((path) => path !== null && isReadable(path)));
-      if (!answers.includes(false)) return running;
-    }
-    const obstacle =
-      state === 'running' && !isStoppedForStorage && target !== null && (await this.obstacleToMove(sid, target));
+    const wasRunning = state === 'running' && !isStoppedForStorage;
+    if (isStoppedForStorage && state === 'running' && (await this.#silentDisks(sid)).length === 0) return running;
+    const obstacle = wasRunning && target !== null && (await this.obstacleToMove(sid, target));
     if (obstacle) return { outcome: 'running', detail: obstacle };
     this.#seenMs.delete(sid);
 
@@ -184,24 +198,40 @@ export class GuestDriver implements ResourceDriver {
     const isOff = state === 'absent' || state === 'shutdown' || state === 'prelaunch';
     const servesBackup = isOff && state !== 'absent' && this.ports.files.latest?.guests.get(sid)?.lock === 'backup';
     if (isStoppedForStorage || state === 'io-error' || state === 'silent') await lastWrites.expect(sid);
+    if (!isOff && timeoutMs === 0) await this.#stopAsRequested(resource);
     if (!servesBackup && !(await this.#end(sid))) return { outcome: 'error', detail: 'it has survived SIGKILL' };
     const result = await this.#afterLastWrites(
       sid,
       isOff ? stopped('it has shut down') : forcedOff('it was forced off'),
     );
-    if (result.outcome === 'stopped' && target !== null) await this.#send(sid, target);
-    return result;
+    const next = result.outcome === 'stopped' ? (target ?? this.#replicaForShutdown(sid)) : null;
+    const failure = next === null ? null : await this.#send(sid, next);
+    return failure !== null && wasRunning ? ((await this.#restartInPlace(resource, failure)) ?? result) : result;
+  }
+
+  /** True if Proxmox VE can act on the guest now. */
+  #mayAsk(sid: string): boolean {
+    const { helper, files, view } = this.ports;
+    const guest = files.isFailing ? undefined : files.latest?.guests.get(sid);
+    return guest?.node === view()?.self.name && guest?.lock === null && !helper.isRunning(sid);
+  }
+
+  /** "Stop" in the GUI runs the guest's hook script. A forced stop for any other reason cannot wait for that. */
+  async #stopAsRequested({ sid, isStoppedForStorage }: ResourceDefinition): Promise<void> {
+    const view = this.ports.view();
+    const service = view?.state.services[sid];
+    const isRequested = service?.stopTimeoutS === 0 && service.nodeId === view?.self.nodeId && !isStoppedForStorage;
+    if (isRequested && view?.standing === 'active' && this.#mayAsk(sid))
+      await this.ports.helper.run(sid, ['stop'], stopTaskMs);
   }
 
   /** Returns the guest's state when it has powered off, or at that time. */
   async #shutDown(sid: string, untilMs: number): Promise<ProcessState> {
-    const { helper, processes, files, view } = this.ports;
+    const { helper, processes, files } = this.ports;
     const leftMs = (): number => Math.max(0, untilMs - performance.now());
-    const guest = files.isFailing ? undefined : files.latest?.guests.get(sid);
-    const isPossible = guest?.node === view()?.self.name && guest?.lock === null && !helper.isRunning(sid);
     // Proxmox VE also uses the guest agent and runs hook scripts. Where it cannot act, the power button still works.
     const seconds = String(Math.max(1, Math.ceil(leftMs() / 1_000)));
-    const task = isPossible ? helper.run(sid, ['shutdown', seconds], leftMs() + 3 * cleanUpMs) : null;
+    const task = this.#mayAsk(sid) ? helper.run(sid, ['shutdown', seconds], leftMs() + 3 * cleanUpMs) : null;
     let hasFailed = task === null;
     void task?.then(({ end }) => {
       hasFailed = end !== 'done';
@@ -248,11 +278,22 @@ export class GuestDriver implements ResourceDriver {
   }
 
   async #afterLastWrites(sid: string, result: DriverOutcome): Promise<DriverOutcome> {
-    const { lastWrites, isReadable } = this.ports;
-    const silent = async (path: string | null) =>
-      path !== null && (await isReadable(path)) ? [] : [path ?? 'one without a file'];
-    const silentDisks = async () => (await Promise.all(this.#disksOf(sid).map(silent))).flat();
-    return (await lastWrites.areExpected(sid)) ? lastWrites.check(sid, silentDisks, result.detail) : result;
+    const { lastWrites } = this.ports;
+    if (!(await lastWrites.areExpected(sid))) return result;
+    return lastWrites.check(sid, () => this.#silentDisks(sid), result.detail);
+  }
+
+  /** Names the shared volumes that do not answer. Proxmox VE probes those without a path, as on Ceph. */
+  async #silentDisks(sid: string): Promise<string[]> {
+    const { helper, isReadable } = this.ports;
+    const disks = this.#sharedDisksOf(sid);
+    if (disks === null) return ['those that Proxmox VE has not named'];
+    const pathless = disks.flatMap(({ id, path }) => (path === null ? id : []));
+    const isFound = async () =>
+      !helper.isRunning(sid) && (await helper.run(sid, ['volumes', ...pathless], probeMs)).end === 'done';
+    const silent = disks.map(async ({ path }) => (path === null || (await isReadable(path)) ? [] : [path]));
+    const unfound = pathless.length === 0 || (await isFound()) ? [] : pathless;
+    return [...(await Promise.all(silent)).flat(), ...unfound];
   }
 
   // ---- moves ----
@@ -273,44 +314,98 @@ export class GuestDriver implements ResourceDriver {
     const guest = snapshot?.guests.get(sid);
     if (snapshot === null || guest === undefined) return 'its file in /etc/pve cannot be read';
     if (guest.lock !== null) return `it is locked (${guest.lock})`;
-    return missingData(guest, snapshot.storages, target)?.text ?? null;
+    if (await this.ports.preconditions.update(guest, snapshot)) return this.obstacleToMove(sid, target);
+    const refusal = this.ports.view()?.isShuttingDown ? null : refusalToMigrate(guest);
+    return refusal === null ? (missingData(guest, target)?.text ?? null) : `${refusal.reason}: ${refusal.remedy}`;
   }
 
-  /** A node that is shutting down exits as soon as its guests have stopped, so their newest data has to leave first. */
-  async #send(sid: string, target: string): Promise<void> {
+  /** Returns the node that gets a replicated guest's newest data before this one goes down; null if it waits for this one. */
+  #replicaForShutdown(sid: string): string | null {
+    const [view, guest] = [this.ports.view(), this.ports.files.latest?.guests.get(sid)];
+    const service = view?.state.services[sid];
+    if (!view?.isShuttingDown || guest === undefined || service?.requested !== 'started' || !isReplicated(guest))
+      return null;
+    if (service.state === 'freeze' && freezeLimitOf(view.state.options) === null) return null;
+    const others = view.hosts.filter((host) => host.name !== guest.node && isManaging(host) && !host.isLeaving);
+    return others.find(({ name }) => missingData(guest, name) === null)?.name ?? null;
+  }
+
+  /**
+   * A node that is shutting down exits as soon as its guests have stopped, so their newest data has to leave first.
+   * Returns why that has failed; null if it is done, or still in progress.
+   */
+  async #send(sid: string, target: string): Promise<string | null> {
     const { guestFiles, view } = this.ports;
-    let isOver = false;
-    const end = (): void => {
-      isOver = true;
-    };
-    guestFiles.exclusively(sid, () => guestFiles.sendAfterStop(sid, target)).then(end, end);
-    const untilMs = performance.now() + sendWaitMs;
-    while (!isOver && performance.now() < untilMs && view()?.standing !== 'isolated') await sleep(pollMs);
+    const sent = guestFiles.exclusively(sid, () => guestFiles.sendAfterStop(sid, target));
+    const ended = sent.then(
+      () => null,
+      (error: Error) => error.message,
+    );
+    for (
+      const untilMs = performance.now() + sendWaitMs;
+      performance.now() < untilMs && view()?.standing !== 'isolated';
+    ) {
+      const failure = await Promise.race([ended, sleep(pollMs)]);
+      if (failure !== undefined) return failure;
+    }
+    return null;
+  }
+
+  /** No other node can start a guest that could not be sent, so its move fails. Returns null if it stays off. */
+  async #restartInPlace(resource: ResourceDefinition, failure: string): Promise<DriverOutcome | null> {
+    const { sid } = resource;
+    const { view, guestFiles } = this.ports;
+    if (this.#relocationTarget(sid) === null || view()?.isShuttingDown) return null;
+    const guest = (await this.#readFiles())?.guests.get(sid);
+    if (guest?.node !== view()?.self.name || guest?.lock !== null) return null;
+    const result = await guestFiles.exclusively(sid, () => this.#start(resource, defaultStartMs));
+    if (result.outcome === 'running') return { outcome: 'running', detail: failure };
+    return (await this.#end(sid)) ? null : { outcome: 'error', detail: result.detail };
+  }
+
+  migrationBlockers(): readonly MigrationBlocker[] {
+    const { latest } = this.ports.files;
+    if (latest === this.#blockers.of) return this.#blockers.all;
+    const self = this.ports.view()?.self.name;
+    const own = [...(latest?.guests.values() ?? [])].filter(
+      ({ sid, node }) => typeOf(sid) === this.type && node === self,
+    );
+    const all = own.flatMap((guest) => {
+      const blocker = blockerOf(guest, latest?.nodes ?? []);
+      return blocker === null ? [] : { sid: guest.sid, ...blocker };
+    });
+    this.#blockers = { of: latest, all: isDeepStrictEqual(all, this.#blockers.all) ? this.#blockers.all : all };
+    return this.#blockers.all;
   }
 
   // ---- what it needs ----
 
-  /** Null for a shared disk without a path. A local disk has no successor on another node. */
-  #disksOf(sid: string): (string | null)[] {
+  /** Returns null if they are not known. A local disk has no successor on another node. */
+  #sharedDisksOf(sid: string): { readonly id: string; readonly path: string | null }[] | null {
     const { latest } = this.ports.files;
-    const volumes = latest?.guests.get(sid)?.volumes;
-    if (latest === null || volumes === undefined) return [null];
-    const local = localVolumes(volumes, latest.storages);
-    return volumes.filter((each) => !local.includes(each)).map((each) => pathOf(each, latest.storages));
+    const volumes = latest?.guests.get(sid)?.preconditions?.volumes;
+    if (latest === null || volumes === undefined) return null;
+    return volumes.flatMap(({ id, isShared }) => (isShared ? { id, path: pathOf(id, latest.storages) } : []));
   }
 
   async healthNeedsOf({ sid }: ResourceDefinition): Promise<HealthNeeds> {
     const { files } = this.ports;
     const bridges = (files.latest ?? (await files.read())).guests.get(sid)?.bridges ?? [];
-    return { disks: this.#disksOf(sid).filter((path) => path !== null), bridges };
+    return { disks: this.#sharedDisksOf(sid)?.flatMap(({ path }) => path ?? []) ?? [], bridges };
+  }
+
+  /** Every edit of a guest leads to a new answer. */
+  versionOfNeeds(sid: string): unknown {
+    return this.ports.files.latest?.guests.get(sid)?.preconditions;
   }
 
   async check({ sid }: ResourceDefinition): Promise<readonly Finding[]> {
-    const { files, view } = this.ports;
-    const [latest, self] = [files.latest, view()?.self.name];
-    if (latest === null || self === undefined) throw new HoldfastError('HF_BUSY', '/etc/pve has not been read yet');
-    const guest = latest.guests.get(sid);
-    const found = guest === undefined ? null : missingData(guest, latest.storages, self);
+    const { files, view, preconditions } = this.ports;
+    const [known, self] = [files.latest, view()?.self.name];
+    if (known === null || self === undefined) throw new HoldfastError('HF_BUSY', '/etc/pve has not been read yet');
+    const before = known.guests.get(sid);
+    const guest = before && (await preconditions.update(before, known)) ? (await files.read()).guests.get(sid) : before;
+    const found = guest === undefined ? null : missingHere(guest, self);
     return found === null ? [] : [{ ...found, prevents: true, isFinal: true }];
   }
 

@@ -5,18 +5,23 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type CommandRunner, hiddenTicks, isLeft, type ProcessEnd, type ProcessOutput } from '../../host/os/process.js';
 import type { MoveWatch } from '../../ports/resource-driver.js';
+import { jsonIn } from '../formats/manager-status.js';
 
 export type HelperCall =
   | readonly ['start']
+  | readonly ['stop']
   | readonly ['shutdown', seconds: string]
   | readonly ['migrate', node: string, how: 'online' | 'offline']
-  | readonly ['volumes', ...ids: string[]];
+  | readonly ['volumes', ...ids: string[]]
+  | readonly ['preconditions', ...sids: string[]];
 
 export interface HelperResult {
   /** `failed`: Proxmox VE has reported an error. `interrupted`: the helper was killed. Neither says where the guest is. */
   readonly end: 'done' | 'failed' | 'interrupted' | 'not-begun';
   /** For display only. */
   readonly message: string;
+  /** The JSON with which it has answered a question. */
+  readonly answer?: unknown;
 }
 
 export interface HelperOptions {
@@ -95,7 +100,8 @@ export class Helper {
       // The task is a process of its own, and outlives a helper that was killed.
       const pid = await this.#awaitTask(sid, untilMs);
       if (pid !== null) process.kill(pid, 'SIGKILL');
-      return resultOf(end, timeoutMs);
+      const text = await readFile(this.#file(sid, '.answer'), 'utf8').catch(() => null);
+      return { ...resultOf(end, timeoutMs), ...(text !== null && { answer: jsonIn(text) }) };
     } finally {
       clearInterval(timer);
       await this.#clear(sid);
@@ -123,7 +129,9 @@ export class Helper {
   }
 
   async #clear(sid: string): Promise<void> {
-    await Promise.all(['.task', '.progress', '.cancel'].map((end) => rm(this.#file(sid, end), { force: true })));
+    await Promise.all(
+      ['.task', '.progress', '.cancel', '.answer'].map((end) => rm(this.#file(sid, end), { force: true })),
+    );
   }
 
   #file(sid: string, ending = ''): string {

@@ -15,8 +15,9 @@ import { guestFile, isGuest, parseGuest } from '../formats/guests.js';
 import { parseGroups, parseResources, parseRules } from '../formats/ha-files.js';
 import { jsonIn, parseManagerStatus } from '../formats/manager-status.js';
 import { parseReplicas, parseStorages } from '../formats/storage.js';
+import type { Preconditions } from '../preconditions/preconditions.js';
 import type { FileAccess, FileContent, FileContents, FileRequest } from './protocol.js';
-import { agentLock, configurationLock, type Guest, paths, type Snapshot } from './snapshot.js';
+import { agentLock, configurationLock, type Guest, keptPolicies, paths, type Snapshot } from './snapshot.js';
 
 const versionSchema = z.looseObject({ starttime: z.number() });
 const membersSchema = z.object({
@@ -35,9 +36,13 @@ const lockWaitMs = 3_000;
 /** The files have changed while they were read. */
 class TornRead extends Error {}
 
+type Answers = Pick<Preconditions, 'of' | 'droppedRules'>;
+const noAnswers: Answers = { of: () => null, droppedRules: () => null };
+
 export class ClusterFiles {
   readonly #access: FileAccess;
   readonly #managedSids: () => readonly string[];
+  readonly #answers: Answers;
   #latest: Snapshot | null = null;
   #nodeName = '';
   #nodes: readonly string[] = [];
@@ -47,7 +52,8 @@ export class ClusterFiles {
   readonly #failures = new Map<'read' | 'written', { readonly sinceMs: number; readonly error: string }>();
 
   /** @param managedSids the resources in the log, whose files are needed even if resources.cfg no longer lists them */
-  constructor(access: FileAccess, managedSids: () => readonly string[]) {
+  constructor(access: FileAccess, managedSids: () => readonly string[], answers = noAnswers) {
+    this.#answers = answers;
     this.#access = access;
     this.#managedSids = managedSids;
   }
@@ -156,7 +162,7 @@ export class ClusterFiles {
     this.#nodes = Object.keys(members.nodelist);
     if (this.#nodes.some((node) => !nodes.includes(node))) return this.#read();
 
-    const resources = parse(paths.resources, parseResources);
+    const resources = parse(paths.resources, (text, name) => parseResources(text, name, 'ignore'));
     const sids = new Set([...resources.resources.map(({ sid }) => sid), ...this.#managedSids()].filter(isGuest));
     const replicas = parse(paths.replication, parseReplicas);
     const listed = [...sids].flatMap((sid) => {
@@ -167,18 +173,24 @@ export class ClusterFiles {
       return [{ sid, node, version: `${started} ${node} ${version}`, replicaNodes: replicas.get(id) ?? [] }];
     });
     const guests = await this.#readGuests(listed);
+    const basis = {
+      nodes: this.#nodes,
+      rules: parse(paths.rules, parseRules),
+      storages: parse(paths.storage, parseStorages),
+    };
     this.#latest = {
+      ...basis,
+      droppedRules: this.#answers.droppedRules(basis),
       isTakenOver: exists(paths.switch),
+      hasKeptPolicies: parse(paths.switch, (text) => text.split('\n').includes(keptPolicies)),
       isLockedOut: exists(paths.managerLock),
       lockedOutNodes: new Set(nodes.filter((node) => exists(agentLock(node)))),
       onlineNodes: new Set(this.#nodes.filter((node) => members.nodelist[node]?.online)),
       resources,
       groups: parse(paths.groups, parseGroups),
-      rules: parse(paths.rules, parseRules),
       datacenter: parse(paths.datacenter, parseDatacenter),
       hasCommands: parse(paths.commands, (text) => text !== ''),
       managerStatus: parse(paths.managerStatus, parseManagerStatus),
-      storages: parse(paths.storage, parseStorages),
       guests,
     };
     return this.#latest;
@@ -199,7 +211,10 @@ export class ClusterFiles {
       if (file == null) throw new TornRead(`the file of ${sid} is missing`);
       current.set(sid, { ...file, version });
       const config = this.#parse(sid, file.text, (text) => parseGuest(sid, text));
-      return [sid, { ...place, ...config, text: file.text, modifiedMs: file.modifiedMs }];
+      return [
+        sid,
+        { ...place, ...config, text: file.text, modifiedMs: file.modifiedMs, preconditions: this.#answers.of(sid) },
+      ];
     });
     for (const sid of known.keys()) if (!current.has(sid)) this.#parsed.delete(sid);
     this.#guestFiles = current;

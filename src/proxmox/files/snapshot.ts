@@ -4,7 +4,8 @@ import type { DatacenterFile } from '../formats/datacenter.js';
 import type { GuestConfig } from '../formats/guests.js';
 import type { GroupsFile, ResourcesFile, RulesFile } from '../formats/ha-files.js';
 import type { ManagerStatus } from '../formats/manager-status.js';
-import type { GuestData, Storages } from '../formats/storage.js';
+import type { Storages } from '../formats/storage.js';
+import type { Answer, GuestPreconditions } from '../preconditions/answer.js';
 
 export const paths = {
   resources: 'ha/resources.cfg',
@@ -20,6 +21,10 @@ export const paths = {
   managerLock: 'priv/lock/ha_manager_lock',
 } as const;
 
+/** The second line of `paths.switch`. */
+export const keptPolicies = 'policies: proxmox';
+export const switchText = `Holdfast manages the guests while this file exists: see holdfast-proxmox(7).\n${keptPolicies}\n`;
+
 /** Guards resources.cfg, rules.cfg and crm_commands. */
 export const configurationLock = 'priv/lock/domain-ha';
 
@@ -31,8 +36,13 @@ export function lrmStatusFile(node: string): string {
   return `nodes/${node}/lrm_status`;
 }
 
-export interface Guest extends GuestConfig, GuestData {
+export interface Guest extends GuestConfig {
   readonly sid: string;
+  /** The node that has its configuration file, and with it the newest data of its local volumes. */
+  readonly node: string;
+  readonly replicaNodes: readonly string[];
+  /** Null if Proxmox VE has not answered yet, or cannot. */
+  readonly preconditions: GuestPreconditions | null;
   /** The content of its configuration file, and when that last changed. */
   readonly text: string;
   readonly modifiedMs: number;
@@ -41,15 +51,20 @@ export interface Guest extends GuestConfig, GuestData {
 export interface Snapshot {
   /** The operator wants Holdfast to manage the guests. */
   readonly isTakenOver: boolean;
+  /** The take-over has kept Proxmox VE's policies. Earlier releases applied Holdfast's defaults. */
+  readonly hasKeptPolicies: boolean;
   /** The manager's lock is a plain file. pmxcfs never frees that, so `pve-ha-crm` cannot become the master on any node. */
   readonly isLockedOut: boolean;
   /** The nodes whose `pve-ha-lrm` is locked out in the same way. */
   readonly lockedOutNodes: ReadonlySet<string>;
+  readonly nodes: readonly string[];
   /** The members of pmxcfs. They need not run Holdfast. */
   readonly onlineNodes: ReadonlySet<string>;
   readonly resources: ResourcesFile;
   readonly groups: GroupsFile;
   readonly rules: RulesFile;
+  /** Null until Proxmox VE has been asked about these rules. */
+  readonly droppedRules: Answer['droppedRules'] | null;
   readonly datacenter: DatacenterFile;
   readonly hasCommands: boolean;
   readonly managerStatus: ManagerStatus;

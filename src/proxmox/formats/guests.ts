@@ -13,28 +13,15 @@ export function guestFile(sid: string, node: string): string {
   return `nodes/${node}/${type === 'vm' ? 'qemu-server' : 'lxc'}/${id}.conf`;
 }
 
-export interface Volume {
-  /** `STORAGE:NAME`, or the path of a device or a bind mount. */
-  readonly id: string;
-  /** Null for a path. */
-  readonly storage: string | null;
-  /** The operator has declared that all nodes have this path. */
-  readonly isMarkedShared: boolean;
-  readonly isExcludedFromReplication: boolean;
-}
-
 export interface GuestConfig {
   /** The operation that has locked the guest, such as `backup`; null if it is not locked. */
   readonly lock: string | null;
-  /** The volumes that hold its data. ISO images and cloud-init drives are not among them. */
-  readonly volumes: readonly Volume[];
   readonly bridges: readonly string[];
   /** 0 for a container without a limit. */
   readonly cpus: number;
   readonly memoryMiB: number;
 }
 
-const volumeKey = /^((ide|sata|scsi|virtio|efidisk|tpmstate|mp)\d+|rootfs|vmstate)$/;
 const defaultMemoryMiB = 512;
 
 /** The current configuration ends where the first section begins, with pending changes or a snapshot. */
@@ -57,7 +44,6 @@ export function parseGuest(sid: string, text: string): GuestConfig {
   const memory = propertiesOf(settings.get('memory') ?? '');
   return {
     lock: settings.get('lock') || null,
-    volumes: withKeys(volumeKey).flatMap(parseVolume),
     bridges: [...new Set(withKeys(/^net\d+$/).flatMap((value) => propertiesOf(value).get('bridge') ?? []))],
     cpus,
     memoryMiB: Math.max(0, Math.round(Number(memory.get('') ?? memory.get('current')))) || defaultMemoryMiB,
@@ -72,20 +58,6 @@ function propertiesOf(text: string): ReadonlyMap<string, string> {
       return [key, value];
     }),
   );
-}
-
-function parseVolume(text: string): Volume[] {
-  const properties = propertiesOf(text);
-  const id = properties.get('file') ?? properties.get('volume') ?? properties.get('') ?? 'none';
-  if (id === 'none' || properties.get('media') === 'cdrom') return [];
-  return [
-    {
-      id,
-      storage: id.startsWith('/') ? null : (id.split(':')[0] ?? null),
-      isMarkedShared: properties.get('shared') === '1',
-      isExcludedFromReplication: properties.get('replicate') === '0',
-    },
-  ];
 }
 
 /** Returns the file without its lock. The locks of snapshots stay. */

@@ -82,12 +82,19 @@ function wordsIn({ properties }: Section): readonly string[] {
 
 // ---- resources.cfg ----
 
-/** @param file name of the file for the notes */
-export function parseResources(text: string, file: string): ResourcesFile {
+/**
+ * @param file name of the file for the notes
+ * @param onUnknown Proxmox VE's updates add properties, and its users' requests must still be followed
+ */
+export function parseResources(text: string, file: string, onUnknown: 'refuse' | 'ignore' = 'refuse'): ResourcesFile {
   const { taken, ...rest } = parseFile(text, file, {
     most: limits.services,
     nameOf: sidOf,
-    parse: parseResource,
+    parse: (section, reader) => {
+      const resource = parseResource(section, reader);
+      if (onUnknown === 'ignore') reader.ignoreRest();
+      return resource;
+    },
     about: (section) => (section.type === '' ? null : [sidOf(section), ...guestsNamedBy(section)]),
   });
   return { resources: taken, ...rest };

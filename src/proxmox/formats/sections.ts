@@ -292,6 +292,14 @@ export class SectionReader {
     this.#book.add('changed', this.lineOf(key), text);
   }
 
+  /** Notes the settings that were not read, and accepts the section without them. */
+  ignoreRest(): void {
+    for (const { key, line } of this.#section.properties) {
+      if (!this.#read.has(key)) this.#book.add('ignored', line, `${this.name}: Holdfast does not know ${quoted(key)}`);
+      this.#read.add(key);
+    }
+  }
+
   /**
    * Refuses the section if it has a setting that was not read, because that may be a restriction. Call this last. It
    * adds no notes to a section that is already refused.

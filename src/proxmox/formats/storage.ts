@@ -1,16 +1,12 @@
-/** Reads Proxmox VE's storage.cfg and replication.cfg, and works out which nodes have the data of a guest. */
+/** Reads Proxmox VE's storage.cfg and replication.cfg, as far as Holdfast needs paths and nodes from them. */
 
-import { type Problem, problem } from '../../core/problem.js';
 import { splitList } from '../../core/state/settings.js';
-import { list } from '../../core/text.js';
-import type { Volume } from './guests.js';
 import { isOn, NoteBook, parseSections } from './sections.js';
 
 export interface Storage {
   readonly id: string;
   /** Such as `nfs` or `zfspool`. */
   readonly type: string;
-  readonly isShared: boolean;
   readonly isDisabled: boolean;
   /** Null: all nodes. */
   readonly nodes: readonly string[] | null;
@@ -24,8 +20,6 @@ export interface Storage {
 
 export type Storages = ReadonlyMap<string, Storage>;
 
-/** These types are shared without saying so. */
-const sharedTypes: readonly string[] = 'nfs cifs cephfs glusterfs rbd iscsi iscsidirect zfs drbd pbs'.split(' ');
 const mountedTypes: readonly string[] = ['nfs', 'cifs', 'cephfs', 'glusterfs'];
 
 function sectionsOf(text: string) {
@@ -41,7 +35,6 @@ export function parseStorages(text: string): Storages {
     const storage = {
       id,
       type,
-      isShared: sharedTypes.includes(type) || isSet('shared'),
       isDisabled: isSet('disable'),
       nodes: nodes.length === 0 ? null : nodes,
       path: value('path') ?? (mountedTypes.includes(type) ? `/mnt/pve/${id}` : null),
@@ -70,42 +63,10 @@ export function parseReplicas(text: string): ReadonlyMap<string, readonly string
   return replicas;
 }
 
-/** Returns the volumes that are not on shared storage. */
-export function localVolumes(volumes: readonly Volume[], storages: Storages): Volume[] {
-  return volumes.filter(({ storage, isMarkedShared }) => !isMarkedShared && !storages.get(storage ?? '')?.isShared);
-}
-
-export interface GuestData {
-  /** The node that has the guest's configuration file, and with it the local volumes. */
-  readonly node: string;
-  readonly volumes: readonly Volume[];
-  readonly replicaNodes: readonly string[];
-}
-
-/** Returns why a node does not have a guest's data, as a clause about the guest; null if it has. */
-export function missingData(guest: GuestData, storages: Storages, node: string): Problem | null {
-  for (const { id, storage: name } of guest.volumes) {
-    const storage = storages.get(name ?? '');
-    if (storage === undefined || (!storage.isDisabled && (storage.nodes?.includes(node) ?? true))) continue;
-    return problem(`its volume ${id} is on a storage that ${node} may not use`, `enable ${name} for ${node}`);
-  }
-  const local = localVolumes(guest.volumes, storages);
-  if (node === guest.node || local.length === 0) return null;
-  const single = local.find(
-    ({ storage, isExcludedFromReplication }) =>
-      isExcludedFromReplication || storages.get(storage ?? '')?.type !== 'zfspool',
-  );
-  if (single !== undefined) {
-    return problem(`its volume ${single.id} exists only on ${guest.node}`, 'move that volume to shared storage');
-  }
-  if (guest.replicaNodes.includes(node)) return null;
-  const nodes = list([...new Set([guest.node, ...guest.replicaNodes])].sort());
-  return problem(`its ZFS volumes exist only on ${nodes}`, `add a replication job to ${node}`);
-}
-
 /** Returns the file or device of a VM's volume; null if it has none, as on Ceph without krbd. */
-export function pathOf({ id, storage: name }: Volume, storages: Storages): string | null {
-  if (name === null) return id;
+export function pathOf(id: string, storages: Storages): string | null {
+  if (id.startsWith('/')) return id;
+  const [name = ''] = id.split(':');
   const storage = storages.get(name);
   // A linked clone is named after its base: `100/base-100-disk-0.qcow2/101/vm-101-disk-0.qcow2`.
   const parts = id.slice(name.length + 1).split('/');

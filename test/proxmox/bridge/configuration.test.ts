@@ -2,7 +2,7 @@
 
 import t from 'tap';
 import type { Command } from '../../../src/core/state/cluster-state.js';
-import { fileErrors, planConfiguration } from '../../../src/proxmox/bridge/configuration.js';
+import { fileErrors, fileWarnings, planConfiguration } from '../../../src/proxmox/bridge/configuration.js';
 import type { Snapshot } from '../../../src/proxmox/files/snapshot.js';
 import { commandSchema } from '../../../src/wire/schema.js';
 import { ManagerWorld } from '../../fixtures/core/manager-world.js';
@@ -24,6 +24,7 @@ t.test('a guest is adopted where its file is, after its rules', async (t) => {
     requested: 'started',
     cpus: 4_096,
     onStopFailure: 'error',
+    onMigrateFailure: 'wait',
   };
   t.has(planConfiguration(view(), files).commands, [{ type: 'rule-set', mode: 'add' }, added]);
 });
@@ -71,6 +72,29 @@ t.test('a guest is not adopted while it could run twice, or break a rule', async
   }
 });
 
+t.test('a property that Holdfast does not know is reported, and the others are followed', async (t) => {
+  const files = snapshot([guest()], {}, { resources: `${resources}${typo}` });
+  t.has(planConfiguration(view(), files).commands, [{ type: 'resource-add', requested: 'started' }]);
+  t.match(
+    [fileErrors(files), fileWarnings(files)],
+    [{ length: 0 }, [{ text: /resources\.cfg:2 has no effect.*strikt/ }]],
+  );
+});
+
+t.test(
+  'a rule that Proxmox VE drops is not put into force, not even by a new leader that has yet to ask',
+  async (t) => {
+    const filesWith = (droppedRules: Snapshot['droppedRules']) =>
+      snapshot([], { droppedRules }, { rules: rule('r1', 'vm:100') });
+    const { commands } = planConfiguration(view(), filesWith({ r1: 'it conflicts' }));
+    t.has(commands, [{ type: 'rule-set', rule: { disabled: true } }]);
+    t.match(fileWarnings(filesWith({ r1: 'it conflicts' })), [{ text: /rule r1 is not in force.*it conflicts/ }]);
+    const later = view({ state: stateWith([], ...commands) });
+    t.strictSame(planConfiguration(later, filesWith(null)).commands, []);
+    t.has(planConfiguration(later, filesWith({})).commands, [{ type: 'rule-set', rule: { disabled: false } }]);
+  },
+);
+
 t.test('a file with an error is reported, and what it had set stays', async (t) => {
   const good = {
     resources: `${resources}\tgroup g1\n`,
@@ -80,7 +104,7 @@ t.test('a file with an error is reported, and what it had set stays', async (t) 
   };
   const state = stateWith([], ...planConfiguration(view(), snapshot([guest()], {}, good)).commands);
   for (const broken of [
-    { resources: `${resources}\tstate stopped\n${typo}` },
+    { resources: `${resources}\tstate stopped\n\tfailback maybe\n` },
     { resources: '\tstate stopped\n' },
     { resources: 'ct: 200\n\nvm 100\n' },
     { groups: `group: g1\n${typo}` },

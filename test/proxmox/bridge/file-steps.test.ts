@@ -41,6 +41,9 @@ function situation({ file, storage, log, seen, node2, resources = 'vm: 100\n' }:
 
 const there = { node: 'node2' };
 const replicated = { file: { ...there, replicaNodes: ['node1'] }, storage: 'tank' };
+const released = { type: 'node-released', nodeId: 2, bootId: 'b2' } as const;
+const shutDown = stateWith([], released);
+const handedOver = stateWith([], { type: 'node-state', nodeId: 2, state: 'unknown' }, released);
 const oldMigration = { lock: 'migrate', modifiedMs: nowMs - 60_000 };
 
 t.test('before a start', async (t) => {
@@ -52,7 +55,10 @@ t.test('before a start', async (t) => {
     ['the VM is hibernated', { file: { lock: 'suspended', modifiedMs: 0 } }, 'start'],
     ['a backup is running', { file: { lock: 'backup', modifiedMs: bootedMs + 1 } }, 'wait'],
     ['a backup began before the boot', { file: { lock: 'backup', modifiedMs: 0 } }, 'unlock'],
-    ['the guest is incomplete', { file: { lock: 'create', modifiedMs: 0 } }, 'wait'],
+    ['the guest is incomplete', { file: { lock: 'create', modifiedMs: 0 } }, 'unable'],
+    ['it is being restored', { file: { lock: 'create' } }, 'wait'],
+    ['its node has died during a restore', { file: { ...there, lock: 'create' }, node2: 'gone' }, 'unable'],
+    ['its node has died during fstrim', { file: { ...there, lock: 'fstrim' }, node2: 'gone' }, 'take'],
     ['a migration has just ended', { file: { lock: 'migrate' } }, 'wait'],
     ['a migration has died', { file: oldMigration }, 'unlock'],
     ['a migration is in the log', { file: oldMigration, log: { targetBootId: 'b2' } }, 'wait'],
@@ -63,6 +69,10 @@ t.test('before a start', async (t) => {
     ['that node is gone', { file: { ...there, lock: 'backup' }, node2: 'gone' }, 'take'],
     ['it is gone with the only copy', { file: there, storage: 'local', node2: 'gone' }, 'unable'],
     ['it is gone, and a replica is here', { ...replicated, node2: 'gone' }, 'take'],
+    ['it was shut down with newer data', { ...replicated, node2: 'gone', seen: { state: shutDown } }, 'await-node'],
+    ['it was shut down with shared data', { file: there, node2: 'gone', seen: { state: shutDown } }, 'take'],
+    ['it was isolated, and has handed over', { ...replicated, node2: 'gone', seen: { state: handedOver } }, 'take'],
+    ['Proxmox VE does not answer', { file: { ...there, preconditions: null }, node2: 'gone' }, 'take'],
     ['it is back without its agent', { file: there, node2: 'rebooted' }, 'take'],
     ['it is back and busy', { file: { ...there, lock: 'backup' }, node2: 'rebooted' }, 'wait'],
     ['it is back with newer data', { ...replicated, node2: 'rebooted' }, 'wait'],
@@ -92,6 +102,11 @@ t.test('in the background', async (t) => {
     ['another node is running it', { log: { nodeId: 2 } }, undefined],
     ['it is locked', { log: leaving, file: { lock: 'backup' } }, undefined],
     ['it has a local volume', { log: leaving, storage: 'local' }, undefined],
+    [
+      'its node has sent it ahead of a shutdown',
+      { log: leaving, seen: { hosts: hosts().map((host) => ({ ...host, isLeaving: host.nodeId === 2 })) } },
+      undefined,
+    ],
     ['its new node is unreachable', { log: leaving, node2: 'gone' }, undefined],
   ];
   for (const [name, given, type] of table) t.equal(backgroundStep(situation(given))?.type, type, name);

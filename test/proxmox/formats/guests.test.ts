@@ -22,25 +22,11 @@ t.test('the size of a guest', async (t) => {
     t.has(parseGuest(sid, text), { cpus, memoryMiB }, text);
 });
 
-t.test('only volumes that hold data count', async (t) => {
-  const volumes = (text: string) => parseGuest('vm:100', text).volumes;
-  for (const [text, expected] of [
-    ['scsi0: nas:100/a.qcow2,size=8G', { id: 'nas:100/a.qcow2', storage: 'nas', isMarkedShared: false }],
-    ['virtio12: cache=none,file=tank:a,replicate=0', { id: 'tank:a', isExcludedFromReplication: true }],
-    ['sata1: /dev/disk/by-path/pci-0:1,shared=1', { storage: null, isMarkedShared: true }],
-    ['mp0: volume=tank:b,mp=/srv', { id: 'tank:b' }],
-    ...['efidisk0', 'tpmstate0', 'rootfs', 'vmstate'].map((key) => [`${key}: tank:c`, { id: 'tank:c' }] as const),
-  ] as const)
-    t.has(volumes(text), [expected], text);
-  t.strictSame(volumes('ide0: none\nide2: local:iso/a.iso,media=cdrom\nunused0: local:a\nscsihw: virtio-scsi-pci'), []);
-});
-
 t.test('descriptions, pending changes and snapshots are not the current configuration', async (t) => {
   const current = '#lock: clone\nnet0: virtio=02:00:00:00:00:01,bridge=vmbr0,tag=20\nnet1: e1000,bridge=vmbr0\n';
   const rest = '\n[PENDING]\nmemory: 64\n\n[before]\nlock: snapshot\nscsi0: local:a\n';
   t.strictSame(parseGuest('vm:100', current + rest), {
     lock: null,
-    volumes: [],
     bridges: ['vmbr0'],
     cpus: 1,
     memoryMiB: 512,
