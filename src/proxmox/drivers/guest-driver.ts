@@ -10,74 +10,66 @@ import { freezeLimitOf } from '../../core/manager/services/freeze-limit.js';
 import { typeOf } from '../../core/names.js';
 import { type Problem, problem } from '../../core/problem.js';
 import type { MigrationBlocker } from '../../core/protocol/messages.js';
-import type { LastWrites } from '../../host/drivers/last-writes.js';
 import { carryOut, forcedOff, running, stopped, unclear } from '../../host/drivers/outcomes.js';
 import { controlGroupUsage } from '../../host/drivers/systemd/control-group.js';
 import type {
   DriverOutcome,
   Finding,
   HealthNeeds,
-  MoveWatch,
   OperationResult,
   ResourceDefinition,
   ResourceDriver,
   ResourceOperation,
   UsageReader,
 } from '../../ports/resource-driver.js';
-import { isGone } from '../bridge/file-steps.js';
 import type { GuestFiles } from '../bridge/guest-files.js';
 import { type ClusterView, hostOf, isManaging } from '../cluster-view.js';
 import type { ClusterFiles } from '../files/cluster-files.js';
 import type { Snapshot } from '../files/snapshot.js';
 import { isGuest } from '../formats/guests.js';
-import { pathOf } from '../formats/storage.js';
 import { blockerOf, isReplicated, missingData, missingHere, refusalToMigrate } from '../preconditions/guest-data.js';
 import type { Preconditions } from '../preconditions/preconditions.js';
 import type { Helper } from './helper.js';
 import type { GuestProcesses, ProcessState } from './processes.js';
+import { SharedDisks, type SharedDisksPorts } from './shared-disks.js';
 import { stoppingTask, stoppingTaskUnder } from './tasks.js';
 import { ambiguousStates, verdictOn } from './verdict.js';
 
-export interface GuestDriverPorts {
+export interface GuestDriverPorts extends SharedDisksPorts {
   readonly view: () => ClusterView | null;
   readonly files: ClusterFiles;
   readonly guestFiles: GuestFiles;
   readonly helper: Helper;
   readonly preconditions: Pick<Preconditions, 'update'>;
   readonly processes: GuestProcesses;
-  readonly lastWrites: Pick<LastWrites, 'expect' | 'areExpected' | 'check' | 'forget'>;
-  /** True if the disk can be read. */
-  readonly isReadable: (path: string) => Promise<boolean>;
 }
 
 /** The activation of volumes can take minutes. */
-const defaultStartMs = 300_000;
+export const defaultStartMs = 300_000;
 /** As with Proxmox VE's HA manager. */
 const defaultStopMs = 60_000;
-const pollMs = 200;
+export const pollMs = 200;
 const termMs = 2_000;
 const killMs = 10_000;
 /** The time for Proxmox VE to deactivate the volumes of a guest that is off. */
 const cleanUpMs = 5_000;
 /** The time for Proxmox VE to run a hook script and end the guest. Signals follow. */
 const stopTaskMs = 15_000;
-/** The time for Proxmox VE to find volumes that have no path. */
-const probeMs = 15_000;
 /** A move waits this long for the guest's file and volumes to be sent, which then continues in the background. */
 const sendWaitMs = 300_000;
-/** A cancelled task can take minutes to notice that its target is dead. */
-const cancelMs = 5_000;
 
 export class GuestDriver implements ResourceDriver {
   readonly type: string;
   protected readonly ports: GuestDriverPorts;
   /** When each guest was last seen running, by the wall clock. */
   readonly #seenMs = new Map<string, number>();
+  readonly #disks: SharedDisks;
   #blockers: { readonly of: Snapshot | null; readonly all: readonly MigrationBlocker[] } = { of: null, all: [] };
 
   constructor(type: 'vm' | 'ct', ports: GuestDriverPorts) {
     this.type = type;
     this.ports = ports;
+    this.#disks = new SharedDisks(ports);
   }
 
   async validate({ sid }: ResourceDefinition): Promise<void> {
@@ -116,7 +108,7 @@ export class GuestDriver implements ResourceDriver {
     // A guest that is gone together with its file may be running there, after a migration that the log does not know of.
     const node = guest === undefined || guest.node === this.ports.view()?.self.name ? null : guest.node;
     if (node !== null) return { outcome: 'stopped', hasVanished: true, detail: `its file has moved to ${node}` };
-    return this.#afterLastWrites(sid, result);
+    return this.#disks.afterLastWrites(sid, result);
   }
 
   /** Returns null, and does not wait, if /etc/pve is known to fail. */
@@ -189,7 +181,7 @@ export class GuestDriver implements ResourceDriver {
     const target = this.#relocationTarget(sid);
     let state = await processes.stateOf(sid);
     const wasRunning = state === 'running' && !isStoppedForStorage;
-    if (isStoppedForStorage && state === 'running' && (await this.#silentDisks(sid)).length === 0) return running;
+    if (isStoppedForStorage && state === 'running' && (await this.#disks.silent(sid)).length === 0) return running;
     const obstacle = wasRunning && target !== null && (await this.obstacleToMove(sid, target));
     if (obstacle) return { outcome: 'running', detail: obstacle };
     this.#seenMs.delete(sid);
@@ -200,7 +192,7 @@ export class GuestDriver implements ResourceDriver {
     if (isStoppedForStorage || state === 'io-error' || state === 'silent') await lastWrites.expect(sid);
     if (!isOff && timeoutMs === 0) await this.#stopAsRequested(resource);
     if (!servesBackup && !(await this.#end(sid))) return { outcome: 'error', detail: 'it has survived SIGKILL' };
-    const result = await this.#afterLastWrites(
+    const result = await this.#disks.afterLastWrites(
       sid,
       isOff ? stopped('it has shut down') : forcedOff('it was forced off'),
     );
@@ -277,25 +269,6 @@ export class GuestDriver implements ResourceDriver {
     }
   }
 
-  async #afterLastWrites(sid: string, result: DriverOutcome): Promise<DriverOutcome> {
-    const { lastWrites } = this.ports;
-    if (!(await lastWrites.areExpected(sid))) return result;
-    return lastWrites.check(sid, () => this.#silentDisks(sid), result.detail);
-  }
-
-  /** Names the shared volumes that do not answer. Proxmox VE probes those without a path, as on Ceph. */
-  async #silentDisks(sid: string): Promise<string[]> {
-    const { helper, isReadable } = this.ports;
-    const disks = this.#sharedDisksOf(sid);
-    if (disks === null) return ['those that Proxmox VE has not named'];
-    const pathless = disks.flatMap(({ id, path }) => (path === null ? id : []));
-    const isFound = async () =>
-      !helper.isRunning(sid) && (await helper.run(sid, ['volumes', ...pathless], probeMs)).end === 'done';
-    const silent = disks.map(async ({ path }) => (path === null || (await isReadable(path)) ? [] : [path]));
-    const unfound = pathless.length === 0 || (await isFound()) ? [] : pathless;
-    return [...(await Promise.all(silent)).flat(), ...unfound];
-  }
-
   // ---- moves ----
 
   /** Returns the node on which the guest starts after this stop; null if the stop is not part of a move. */
@@ -341,10 +314,8 @@ export class GuestDriver implements ResourceDriver {
       () => null,
       (error: Error) => error.message,
     );
-    for (
-      const untilMs = performance.now() + sendWaitMs;
-      performance.now() < untilMs && view()?.standing !== 'isolated';
-    ) {
+    const untilMs = performance.now() + sendWaitMs;
+    while (performance.now() < untilMs && view()?.standing !== 'isolated') {
       const failure = await Promise.race([ended, sleep(pollMs)]);
       if (failure !== undefined) return failure;
     }
@@ -380,18 +351,10 @@ export class GuestDriver implements ResourceDriver {
 
   // ---- what it needs ----
 
-  /** Returns null if they are not known. A local disk has no successor on another node. */
-  #sharedDisksOf(sid: string): { readonly id: string; readonly path: string | null }[] | null {
-    const { latest } = this.ports.files;
-    const volumes = latest?.guests.get(sid)?.preconditions?.volumes;
-    if (latest === null || volumes === undefined) return null;
-    return volumes.flatMap(({ id, isShared }) => (isShared ? { id, path: pathOf(id, latest.storages) } : []));
-  }
-
   async healthNeedsOf({ sid }: ResourceDefinition): Promise<HealthNeeds> {
     const { files } = this.ports;
     const bridges = (files.latest ?? (await files.read())).guests.get(sid)?.bridges ?? [];
-    return { disks: this.#sharedDisksOf(sid)?.flatMap(({ path }) => path ?? []) ?? [], bridges };
+    return { disks: this.#disks.paths(sid), bridges };
   }
 
   /** Every edit of a guest leads to a new answer. */
@@ -426,56 +389,5 @@ export class GuestDriver implements ResourceDriver {
       this.type,
       managed.map(({ sid }) => sid),
     );
-  }
-}
-
-/** Only VMs migrate live. */
-export class VmDriver extends GuestDriver {
-  constructor(ports: GuestDriverPorts) {
-    super('vm', ports);
-  }
-
-  onChange(listener: (sid: string) => void): void {
-    this.ports.processes.onChange(listener);
-  }
-
-  migrate(resource: ResourceDefinition, target: string, watch?: MoveWatch): Promise<OperationResult> {
-    const { sid } = resource;
-    const work = () => this.ports.guestFiles.exclusively(sid, () => this.#migrate(resource, target, watch));
-    return carryOut('migrate', sid, work, (error) => unclear((error as Error).message));
-  }
-
-  async #migrate(resource: ResourceDefinition, target: string, watch: MoveWatch | undefined): Promise<DriverOutcome> {
-    const { helper, processes, files, view } = this.ports;
-    const { sid, timeoutMigrateS = 0 } = resource;
-    const obstacle = helper.isRunning(sid)
-      ? 'its last operation is still ending'
-      : await this.obstacleToMove(sid, target);
-    if (obstacle !== null) return { outcome: 'running', detail: obstacle };
-
-    const cancel = new AbortController();
-    const progress = { cancelled: cancel.signal, onProgress: (line: string) => watch?.onProgress(line) };
-    // The LRM cancels it at its own timeout.
-    const task = helper.run(sid, ['migrate', target, 'online'], timeoutMigrateS * 1_000 + defaultStartMs, progress);
-    let cancelledMs = Number.POSITIVE_INFINITY;
-    for (;;) {
-      const end = await Promise.race([task, sleep(pollMs)]);
-      if (end !== undefined) {
-        const after = await this.probe(resource);
-        return after.outcome === 'running' ? { ...after, detail: end.message } : after;
-      }
-      const [now, latest] = [view(), files.latest];
-      // Proxmox VE does not notice that the target has died.
-      const isTargetLost = now !== null && latest !== null && isGone(now, latest, target);
-      if (!cancel.signal.aborted && (isTargetLost || watch?.cancelled.aborted)) {
-        cancel.abort();
-        cancelledMs = performance.now();
-      }
-      if (performance.now() - cancelledMs < cancelMs) continue;
-      // The task has had its SIGTERM. If the VM still runs after this command, no migration can complete.
-      await processes.command(sid, 'migrate_cancel');
-      const detail = isTargetLost ? `${target} was lost` : 'it was cancelled';
-      if ((await processes.stateOf(sid)) === 'running') return { outcome: 'running', detail };
-    }
   }
 }

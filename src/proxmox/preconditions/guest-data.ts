@@ -21,14 +21,14 @@ export function isReplicated(guest: Guest): boolean {
 }
 
 /**
- * Returns why a node does not have a guest's data, as a clause about the guest; null if it has. Without an answer there is
- * no objection, as Proxmox VE's HA manager has none.
+ * Returns why a node does not have a guest's data, as a clause about the guest; null if it has. Without an answer, only
+ * its replication jobs restrict it. Proxmox VE's HA manager would try any node.
  */
 export function missingData(guest: Guest, node: string): Problem | null {
   const lacks = guest.preconditions?.lacks[node] ?? [];
   if (lacks.length > 0) return problem(`${node} lacks its ${list(lacks)}`, `enable that for ${node}`);
   const local = localVolumes(guest);
-  if (node === guest.node || local.length === 0) return null;
+  if (node === guest.node || (local.length === 0 && !isReplicated(guest))) return null;
   const single = local.find(({ isReplicable }) => !isReplicable);
   if (single !== undefined)
     return problem(`its volume ${single.id} exists only on ${guest.node}`, 'move that volume to shared storage');

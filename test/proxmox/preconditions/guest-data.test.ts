@@ -11,7 +11,7 @@ t.test('the nodes that have the data of a guest on node1 with a replication job 
     [answerFor('local'), '1'],
     [answerFor('tank'), '12'],
     [mixed, '1'],
-    [null, '123'],
+    [null, '12'],
   ] as const) {
     const data = guest({ preconditions, replicaNodes: ['node2'] });
     t.equal([1, 2, 3].filter((id) => missingData(data, `node${id}`) === null).join(''), expected);
