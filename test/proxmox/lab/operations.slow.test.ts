@@ -88,9 +88,16 @@ t.test('operations on guests', needsRoot, async (t) => {
     t.same(await pve.processes(103), [{ node: 2, status: 'prelaunch' }], 'the QEMU of a backup is no stray guest');
     t.equal(await pve.fileNode(103), 2);
     await pve.qmStart(103);
-    await lab.untilWarning(/vm:103 cannot start yet, because it is locked on node2 \(backup\)/);
+    await lab.until('the start beside the backup', async () => (await pve.where(103)) === 2);
     await pve.endBackup(103);
-    await lab.untilStarted('vm:103', 1);
+    await pve.qmShutdown(103);
+    await lab.untilStopped('vm:103');
+
+    await pve.setLock(103, 'snapshot');
+    await pve.qmStart(103);
+    await lab.untilWarning(/vm:103 cannot start yet, because it is locked on node2 \(snapshot\)/);
+    await pve.setLock(103, null);
+    await lab.untilStarted('vm:103', 2);
   });
 
   await t.test('a start that fails, hangs or loses its helper', async (t) => {
