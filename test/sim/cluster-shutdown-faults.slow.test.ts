@@ -1,6 +1,7 @@
 /** Shutdowns of the whole cluster under seeded random faults. SEEDS=N runs more of them. */
 
 import t from 'tap';
+import { keptPowerMs } from '../../src/core/manager/cluster-shutdown.js';
 import type { WorldOptions } from '../../src/sim/world/options.js';
 import { Random } from '../../src/sim/world/time.js';
 import type { World } from '../../src/sim/world/world.js';
@@ -50,7 +51,9 @@ async function run(seed: number): Promise<string[]> {
   const { world, events, poweredOff, home } = await application(seed, cluster, homes);
   for (const sid of sids) world.setBehaviour(sid, { stopMs: [500, 12_000] });
   const powersOff = random.chance(0.6);
-  await request(world, shutdown({ powersOff, autoStart: true, deadlineS: random.chance(0.5) ? 60 : null }));
+  const deadlineS = random.chance(0.5) ? 60 : null;
+  const askedAtMs = world.nowMs;
+  await request(world, shutdown({ powersOff, autoStart: true, deadlineS }));
   let isHarmless = true;
   for (let left = random.int(0, 3); left > 0; left--) {
     await world.runFor(random.int(0, 15_000));
@@ -58,7 +61,9 @@ async function run(seed: number): Promise<string[]> {
     fault?.strike(world, random.int(1, world.nodes.length));
     isHarmless &&= fault?.isHarmless ?? true;
   }
-  await world.runFor(200_000);
+  // Nodes that outlive the battery start again by themselves, so the power has to fail before that.
+  const restartsAtMs = deadlineS === null || powersOff ? Infinity : askedAtMs + deadlineS * 1_000 + keptPowerMs;
+  await world.runFor(Math.min(200_000, restartsAtMs - 1_000 - world.nowMs));
   const broken: string[] = [];
   const check = (holds: boolean, what: string): unknown => holds || broken.push(`seed ${seed}: ${what}`);
   if (isHarmless) {
