@@ -8,7 +8,7 @@ import type { LocalNode } from '../core/node/local-node.js';
 import { isInView, isWitness } from '../core/node/members.js';
 import { stallOf } from '../core/node/progress.js';
 import { linkReports } from '../core/node/pulses.js';
-import type { ProxmoxReport } from '../core/protocol/messages.js';
+import type { MigrationBlocker, ProxmoxReport } from '../core/protocol/messages.js';
 import type { ClusterState, ServiceRecord } from '../core/state/cluster-state.js';
 import { hasDevice, isDeviceQuorum, isQuorum } from '../core/state/electorate.js';
 import { isGuest } from './formats/guests.js';
@@ -22,6 +22,8 @@ export interface Host {
   readonly isLeaving: boolean;
   /** Null if its agent is unreachable, has not reported yet, or does not use this back end. */
   readonly report: ProxmoxReport | null;
+  /** What keeps guests on it. */
+  readonly migrationBlockers: readonly MigrationBlocker[];
   /** Null if this agent has never heard it. */
   readonly heardAgoMs: number | null;
   /** This node misses many of its direct heartbeats. */
@@ -66,6 +68,7 @@ export function viewOf(node: LocalNode, nowMs: number): ClusterView | null {
       isReachable,
       isLeaving: isReachable && cluster.peers.get(nodeId)?.heartbeat?.lrm.leaving === true,
       report: (isReachable && cluster.peers.get(nodeId)?.load?.proxmox) || null,
+      migrationBlockers: (isReachable && cluster.peers.get(nodeId)?.load?.migrationBlockers) || [],
       heardAgoMs: heardMs === undefined ? null : nowMs - heardMs,
       losesPulses: missing.some((link) => link.nodeId === nodeId && link.pulses >= badPulses),
     };

@@ -29,6 +29,8 @@ export function differences(view: ClusterView, files: Snapshot): Problem[] {
         'VMs leave a node that has lost their storage or bridge',
         "'holdfast options on-degraded=warn' turns that off",
       ),
+    (files.datacenter.options.shutdownPolicy ?? options.shutdownPolicy) === 'migrate' &&
+      problem('a VM that cannot migrate off a node that shuts down is stopped after about two minutes'),
     Object.keys(fenceDevices).length > 0 && problem('a lost node is powered off by its fence devices'),
   ];
   return [

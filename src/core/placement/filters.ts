@@ -132,7 +132,9 @@ function migrationBlocker(situation: Situation, node: PlacementNode, member: Pla
   const host = situation.context.blockingNode(member.sid);
   const blocker = host === node ? undefined : host?.migrationBlockers?.get(member.sid);
   if (host === undefined || blocker === undefined) return null;
-  return because(`${subject(situation, member)} cannot leave ${host.name} (${blocker.reason})`, blocker.remedy);
+  const reason =
+    member === situation.asker ? blocker.reason : `${member.sid} cannot leave ${host.name} (${blocker.reason})`;
+  return because(reason, blocker.remedy);
 }
 
 function preflight(situation: Situation, { name, obstacles }: PlacementNode, member: PlacedResource): Reason | null {

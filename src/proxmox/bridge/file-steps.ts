@@ -119,8 +119,12 @@ export function startStep(situation: Situation): StartStep {
   if (isGone(view, files, node))
     return isReplicated(guest) && hasShutDown(view, node) ? awaitNode(guest, view) : { type: 'take' };
   if (lock !== null) return lockWait(guest);
-  // That node is up without its agent. It may be busy with the guest, unless it has been reset or has let go of everything.
   const holder = hostOf(view, node);
+  // The manager then starts it there.
+  const { reason, remedy } = holder?.migrationBlockers.find(({ sid }) => sid === guest.sid) ?? {};
+  if (remedy !== undefined && !holder?.isLeaving)
+    return { type: 'unable', why: problem(`it cannot leave ${node} (${reason})`, remedy) };
+  // That node is up without its agent. It may be busy with the guest, unless it has been reset or has let go of everything.
   const isIdle =
     holder?.isReachable === false &&
     provedDead(view.state, holder.nodeId, view.state.nodes[holder.nodeId]?.bootId ?? null);
@@ -137,10 +141,14 @@ function hasLastingLock({ view, files, guest: { node, lock, modifiedMs }, booted
   return node === view.self.name ? modifiedMs < bootedMs : isGone(view, files, node);
 }
 
-/** Until an upgrade is finished, the log does not tell a shutdown from the hand-over of an isolated node. */
+/**
+ * A removal from the cluster is planned too. Until an upgrade is finished, the log does not tell a shutdown from the
+ * hand-over of an isolated node.
+ */
 function hasShutDown(view: ClusterView, node: string): boolean {
-  const record = view.state.nodes[hostOf(view, node)?.nodeId ?? 0];
-  if (record === undefined || record.state === 'gone') return false;
+  const host = hostOf(view, node);
+  const record = view.state.nodes[host?.nodeId ?? 0];
+  if (record === undefined) return host === undefined;
   return (recordsShutdowns(view.state) ? record.shutDownBootId : record.releasedBootId) === record.bootId;
 }
 

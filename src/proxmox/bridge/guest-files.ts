@@ -4,6 +4,7 @@ import { uptime } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
 import * as z from 'zod';
 import { type Problem, prefixed, problem } from '../../core/problem.js';
+import type { MigrationBlocker } from '../../core/protocol/messages.js';
 import { durationText } from '../../core/text.js';
 import { unable, unclear } from '../../host/drivers/outcomes.js';
 import type { DriverOutcome } from '../../ports/resource-driver.js';
@@ -15,7 +16,15 @@ import type { Guest, Snapshot } from '../files/snapshot.js';
 import { guestFile, withoutLock } from '../formats/guests.js';
 import { isOnSharedStorage, isReplicated, localVolumes, refusalToMigrate } from '../preconditions/guest-data.js';
 import type { Preconditions } from '../preconditions/preconditions.js';
-import { backgroundStep, canSend, isGone, isRemovable, type Situation, startStep } from './file-steps.js';
+import {
+  backgroundStep,
+  canSend,
+  type FileStep,
+  isGone,
+  isRemovable,
+  type Situation,
+  startStep,
+} from './file-steps.js';
 
 export interface GuestFilesPorts {
   readonly files: ClusterFiles;
@@ -40,11 +49,18 @@ const awaitNodeMs = 5_000;
 
 const replicaSchema = z.object({ replicatedS: z.number() });
 
+interface Failure {
+  readonly atMs: number;
+  readonly step: FileStep['type'];
+  readonly error: string;
+  readonly why: Problem;
+}
+
 export class GuestFiles {
   readonly #ports: GuestFilesPorts;
   /** The guests whose files are being changed, by the background or by an operation of the driver. */
   readonly #busy = new Map<string, Promise<unknown>>();
-  readonly #failures = new Map<string, { readonly atMs: number; readonly why: Problem }>();
+  readonly #failures = new Map<string, Failure>();
   readonly #waits = new Map<string, { readonly sinceMs: number; readonly why: Problem }>();
   /** The node whose newer data each guest has been waiting for. */
   readonly #awaited = new Map<string, string>();
@@ -62,15 +78,23 @@ export class GuestFiles {
     ];
   }
 
+  /** A guest that cannot be sent has to start here. */
+  blockerOf(sid: string): Omit<MigrationBlocker, 'sid'> | null {
+    const { step, error } = this.#failures.get(sid) ?? {};
+    return step === 'send' && error !== undefined ? { reason: error, remedy: "see the task's log" } : null;
+  }
+
   /** Begins the background steps that are due. */
   follow(view: ClusterView, files: Snapshot): void {
-    const due = new Set<string>();
+    const due = new Map<string, FileStep['type']>();
     for (const { sid } of guestsIn(view.state)) {
       const situation = situationOf(view, files, sid);
-      if (situation !== null && backgroundStep(situation) !== null) due.add(sid);
+      const step = situation && backgroundStep(situation);
+      if (step !== null) due.set(sid, step.type);
     }
-    for (const sid of this.#failures.keys()) if (!due.has(sid)) this.#failures.delete(sid);
-    for (const sid of due) {
+    // Each attempt locks the guest, so that no step is due meanwhile.
+    for (const sid of this.#failures.keys()) if (!due.has(sid) && !this.#busy.has(sid)) this.#failures.delete(sid);
+    for (const [sid, step] of due) {
       const isPausing = performance.now() - (this.#failures.get(sid)?.atMs ?? -retryMs) < retryMs;
       if (this.#jobs >= maxJobs || this.#busy.has(sid) || isPausing) continue;
       this.#jobs++;
@@ -78,7 +102,7 @@ export class GuestFiles {
         .catch((error: Error) => {
           const why = problem(`the configuration file of ${sid} cannot follow the guest: ${error.message}`);
           if (!this.#failures.has(sid)) this.#ports.log('warn', why.text);
-          this.#failures.set(sid, { atMs: performance.now(), why });
+          this.#failures.set(sid, { atMs: performance.now(), step, error: error.message, why });
         })
         .finally(() => this.#jobs--);
     }

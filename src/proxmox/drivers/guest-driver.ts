@@ -342,7 +342,7 @@ export class GuestDriver implements ResourceDriver {
       ({ sid, node }) => typeOf(sid) === this.type && node === self,
     );
     const all = own.flatMap((guest) => {
-      const blocker = blockerOf(guest, latest?.nodes ?? []);
+      const blocker = this.ports.guestFiles.blockerOf(guest.sid) ?? blockerOf(guest, latest?.nodes ?? []);
       return blocker === null ? [] : { sid: guest.sid, ...blocker };
     });
     this.#blockers = { of: latest, all: isDeepStrictEqual(all, this.#blockers.all) ? this.#blockers.all : all };

@@ -52,8 +52,9 @@ export function parseStorages(text: string): Storages {
  */
 export function parseReplicas(text: string): ReadonlyMap<string, readonly string[]> {
   const replicas = new Map<string, string[]>();
-  for (const { id, value, isSet } of sectionsOf(text)) {
-    if (isSet('disable') || value('remove_job') !== undefined) continue;
+  for (const { id, value } of sectionsOf(text)) {
+    // A disabled job leaves its replica.
+    if (value('remove_job') !== undefined) continue;
     const [guest = ''] = id.split('-');
     replicas.set(guest, [
       ...(replicas.get(guest) ?? []),

@@ -48,7 +48,9 @@ export function missingHere(guest: Guest, self: string): Problem | null {
 export function refusalToMigrate({ preconditions }: Guest): Omit<MigrationBlocker, 'sid'> | null {
   const [first] = preconditions?.unmovable ?? [];
   if (first === undefined) return null;
-  const remedy = first.id.startsWith('/') ? 'mark it with shared=1 if all nodes have it' : 'eject it';
+  const remedy = first.id.startsWith('/')
+    ? 'mark it with shared=1 if all nodes have it'
+    : 'eject it, and delete any snapshot that has it';
   return {
     reason: `Proxmox VE migrates no guest with the local ${first.id.startsWith('/') ? 'path' : 'medium'} ${first.id}`,
     remedy,
@@ -67,5 +69,5 @@ export function blockerOf(guest: Guest, nodes: readonly string[]): Omit<Migratio
       remedy: 'move that to shared storage, or replicate it',
     };
   // A migration is Holdfast's own, and its lock outlasts the move by a moment.
-  return guest.lock === null || guest.lock === 'migrate' ? null : { reason: `it is locked: ${guest.lock}` };
+  return guest.lock === null || guest.lock === 'migrate' ? null : { reason: `it is locked (${guest.lock})` };
 }

@@ -44,6 +44,7 @@ const replicated = { file: { ...there, replicaNodes: ['node1'] }, storage: 'tank
 const released = { type: 'node-released', nodeId: 2, bootId: 'b2' } as const;
 const shutDown = stateWith([], released);
 const handedOver = stateWith([], { type: 'node-state', nodeId: 2, state: 'unknown' }, released);
+const unsendable = { sid: 'vm:100', reason: 'ssh has failed', remedy: 'repair it' };
 const oldMigration = { lock: 'migrate', modifiedMs: nowMs - 60_000 };
 
 t.test('before a start', async (t) => {
@@ -73,6 +74,16 @@ t.test('before a start', async (t) => {
     ['it was shut down with shared data', { file: there, node2: 'gone', seen: { state: shutDown } }, 'take'],
     ['it was isolated, and has handed over', { ...replicated, node2: 'gone', seen: { state: handedOver } }, 'take'],
     ['Proxmox VE does not answer', { file: { ...there, preconditions: null }, node2: 'gone' }, 'take'],
+    [
+      'it was removed from the cluster with newer data',
+      { ...replicated, node2: 'gone', seen: { hosts: hosts().filter(({ nodeId }) => nodeId !== 2) } },
+      'await-node',
+    ],
+    [
+      'it cannot send the guest',
+      { ...replicated, seen: { hosts: hosts().map((host) => ({ ...host, migrationBlockers: [unsendable] })) } },
+      'unable',
+    ],
     ['it is back without its agent', { file: there, node2: 'rebooted' }, 'take'],
     ['it is back and busy', { file: { ...there, lock: 'backup' }, node2: 'rebooted' }, 'wait'],
     ['it is back with newer data', { ...replicated, node2: 'rebooted' }, 'wait'],

@@ -4,14 +4,20 @@ import t from 'tap';
 import { parseReplicas, parseStorages, pathOf } from '../../../src/proxmox/formats/storage.js';
 import { storages } from '../../fixtures/proxmox/builders.js';
 
-t.test('both ends of a replication job have a replica, unless it is disabled or being removed', async (t) => {
+t.test('both ends of a replication job have a replica, unless it is being removed', async (t) => {
   const jobs = [
     '100-0\n\ttarget b\n\tsource a',
     '100-1\n\ttarget c',
     '101-0\n\ttarget b\n\tdisable',
     '102-0\n\ttarget b\n\tremove_job full',
   ];
-  t.strictSame([...parseReplicas(jobs.map((job) => `local: ${job}\n`).join('\n'))], [['100', ['b', 'a', 'c']]]);
+  t.strictSame(
+    [...parseReplicas(jobs.map((job) => `local: ${job}\n`).join('\n'))],
+    [
+      ['100', ['b', 'a', 'c']],
+      ['101', ['b']],
+    ],
+  );
 });
 
 t.test('the path of a volume', async (t) => {

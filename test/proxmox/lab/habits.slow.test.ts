@@ -34,7 +34,7 @@ t.test('a VM on node3', needsRoot, async (t) => {
     await pve.startBackup(100);
     await pve.qmSet(100, 'ide2', null);
     await lab.until('the lock', async () =>
-      (await lab.holdfast(1, 'explain', 'vm:100')).out.includes('it is locked: backup'),
+      (await lab.holdfast(1, 'explain', 'vm:100')).out.includes('it is locked (backup)'),
     );
     await pve.endBackup(100);
     await lab.untilStarted('vm:100', (node) => node !== 3);

@@ -23,6 +23,15 @@ t.test('a container on node3 with a replica on node2', needsRoot, async (t) => {
     t.match((await lab.holdfast(1, 'explain', sid)).out, /its move to node2 failed.*offline migration/);
   });
 
+  await t.test('starts where its data is if that could not follow while it was stopped', async (t) => {
+    await pve.qmShutdown(200);
+    await lab.untilStopped(sid);
+    await pve.qmMigrate(200, 2);
+    await lab.until('the move', async () => (await lab.service(sid))?.node === 'node2');
+    await pve.qmStart(200);
+    t.equal(await lab.untilStarted(sid), 3);
+  });
+
   await t.test('waits for a node that was shut down before it could send the data', async (t) => {
     await lab.run('shutdown', 3);
     await lab.until('the reason', async () =>

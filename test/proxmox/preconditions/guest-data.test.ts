@@ -32,7 +32,7 @@ t.test('a local medium or path blocks every migration, and a start only where it
 });
 
 t.test("a lock ends by itself, and that of a migration is Holdfast's own", async (t) => {
-  t.strictSame(blockerOf(guest({ lock: 'backup' }), nodeNames), { reason: 'it is locked: backup' });
+  t.strictSame(blockerOf(guest({ lock: 'backup' }), nodeNames), { reason: 'it is locked (backup)' });
   t.equal(blockerOf(guest({ lock: 'migrate' }), nodeNames), null);
   t.match(blockerOf(guest({}, 'tank'), nodeNames), { remedy: /replicate/ });
   t.equal(blockerOf(guest({ replicaNodes: ['node2'] }, 'tank'), nodeNames), null);

@@ -46,7 +46,7 @@ t.test('with a lasting blocker it runs on its node in maintenance, and fails ove
     statusOf(world.node(1))
       .warnings.map(({ text }) => text)
       .join('\n'),
-    /cannot leave node3 \(simulated: it is in use\).*free it/,
+    /cannot leave node3, because simulated: it is in use: free it/,
   );
   for (const requested of ['stopped', 'started'] as const) {
     await request(world, { type: 'resource-set', sid: 'ct:1', changes: { requested }, unset: [] });
