@@ -192,4 +192,10 @@ export const regressions: Readonly<Record<string, Regression>> = {
     code: "fault.kind === 'cable' && !fault.plugged",
     replacement: 'false',
   },
+  'validation-before-shutdown': {
+    title: 'a node whose fence devices are being validated stays off while the cluster is shut down',
+    file: 'src/sim/invariants/rules/fence-devices.ts',
+    code: " && (this.#world.state.shutdown?.phase ?? 'starting') === 'starting'",
+    replacement: '',
+  },
 };
