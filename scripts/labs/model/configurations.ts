@@ -12,6 +12,8 @@ export type Property =
   | 'survivorRuns'
   | 'forcedRuns'
   | 'changeEnds'
+  | 'currentRuns'
+  | 'noSplitBrain'
   | 'terminates'
   | 'noFailover';
 
@@ -24,6 +26,8 @@ export interface Configuration {
   readonly properties: readonly Property[];
   /** The property that must be violated; null if all must hold. */
   readonly violates: Property | null;
+  /** Default: cluster.pml. */
+  readonly file?: string;
 }
 
 function holds(name: string, events: number, switches: string, properties: readonly Property[]): Configuration {
@@ -32,6 +36,10 @@ function holds(name: string, events: number, switches: string, properties: reado
 
 function fails(name: string, events: number, switches: string, violates: Property): Configuration {
   return { name, events, switches: switches.split(' '), properties: [violates], violates };
+}
+
+function ofDrbd(configuration: Configuration): Configuration {
+  return { ...configuration, switches: configuration.switches.filter((each) => each !== ''), file: 'drbd.pml' };
 }
 
 const safety: readonly Property[] = ['oneCopy', 'ownerStarts', 'logStable'];
@@ -92,6 +100,7 @@ export const configurations: readonly Configuration[] = [
   holds('halt-device', 2, `HALT ${twoNodes}`, leased),
   holds('two-logs', 2, `${twoLogs} NETWORK RESTART`, [...safety, 'logKept']),
   holds('two-logs-asked', 1, 'FORCE TWO_LOGS OUTAGE_MIXED AFTER_FORCE', [...safety, 'logKept']),
+  ofDrbd(holds('drbd', 5, '', ['currentRuns', 'noSplitBrain'])),
 
   // Planted bugs, each within the bounds of a configuration that holds without it, except `bug-votes` with two events.
   fails('bug-hand-over', 3, `${flapping} BUG_HAND_OVER`, 'oneCopy'),
@@ -136,6 +145,11 @@ export const configurations: readonly Configuration[] = [
   fails('bug-force-always-wins', 1, `${twoLogs} BUG_FORCE_ALWAYS_WINS`, 'logKept'),
   fails('bug-overrules-running', 2, `${twoLogs} BUG_OVERRULES_RUNNING`, 'oneCopy'),
   fails('bug-discards-running', 2, `${twoLogs} BUG_DISCARDS_RUNNING`, 'oneCopy'),
+  ofDrbd(fails('bug-drbd-no-record', 2, 'BUG_NO_RECORD', 'currentRuns')),
+  ofDrbd(fails('bug-drbd-no-disk-check', 2, 'BUG_NO_DISK_CHECK', 'currentRuns')),
+  ofDrbd(fails('bug-drbd-stale-vouches', 2, 'BUG_STALE_VOUCHES', 'currentRuns')),
+  ofDrbd(fails('bug-drbd-no-index', 2, 'BUG_NO_INDEX', 'currentRuns')),
+  ofDrbd(fails('bug-drbd-skips-commit', 2, 'BUG_SKIPS_COMMIT', 'currentRuns')),
 
   // Each proof leads to a failover, so the properties do not hold merely because nothing moves.
   fails('reach-takeover', 1, 'NETWORK PROOF=BY_TAKEOVER', 'noFailover'),
@@ -146,6 +160,7 @@ export const configurations: readonly Configuration[] = [
   fails('reach-both-devices', 1, 'DEVICE FENCE NETWORK PROOF=BY_DEVICE', 'noFailover'),
   fails('reach-force', 0, 'FORCE OUTAGE_POWER NETWORK PROOF=BY_PROBE', 'noFailover'),
   fails('reach-new-votes', 1, 'DEVICE POWER NEW_NODES=5', 'noFailover'),
+  ofDrbd(fails('reach-drbd', 1, '', 'noFailover')),
 ];
 
 /** Returns the configurations that have one of these names, or whose name begins with one and a hyphen; all for none. */

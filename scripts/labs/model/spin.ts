@@ -28,10 +28,10 @@ export interface Result {
 }
 
 const modelDirectory = join(root, 'src/model');
-const defaultLimits: Limits = { depth: 10_000, memoryMb: 5_000 };
+const defaultLimits: Limits = { depth: 1_000_000, memoryMb: 5_000 };
 
 export async function check(configuration: Configuration, limits = defaultLimits): Promise<Result> {
-  const { events, switches, properties, violates } = configuration;
+  const { events, switches, properties, violates, file = 'cluster.pml' } = configuration;
   checkSwitches(switches);
   const directory = mkdtempSync(join(tmpdir(), 'holdfast-model-'));
   const abort = new AbortController();
@@ -45,7 +45,7 @@ export async function check(configuration: Configuration, limits = defaultLimits
     const beforeS = childrenCpuS();
     cpSync(modelDirectory, directory, { recursive: true });
     const macros = [`EVENTS=${events}`, ...switches, ...properties.map((property) => `CHECK_${property}`)];
-    await run('spin', ...macros.map((macro) => `-D${macro}`), '-a', 'cluster.pml');
+    await run('spin', ...macros.map((macro) => `-D${macro}`), '-a', file);
     // The model has no progress labels, so every cycle is a non-progress cycle.
     const findsCycles = properties.includes('terminates');
     // A counterexample is found sooner than the optimizer would finish. Partial order reduction saves nothing, since
