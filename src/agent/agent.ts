@@ -25,6 +25,7 @@ import type { IncidentBook } from '../incidents/book.js';
 import type { Clock } from '../ports/clock.js';
 import type { Cluster, ClusterEvent } from '../ports/cluster.js';
 import type { CorosyncService } from '../ports/corosync-service.js';
+import type { Drbd } from '../ports/drbd.js';
 import type { FenceDevices } from '../ports/fence-devices.js';
 import type { GuestNetworks } from '../ports/guest-networks.js';
 import type { HeartbeatDisk } from '../ports/heartbeat-disk.js';
@@ -42,6 +43,7 @@ import { type MessageCodec, type MessageDecoder, wireCodec } from '../wire/codec
 import { type ArchivePorts, ArchiveReports } from './archive-reports.js';
 import { Checks } from './checks.js';
 import { Definitions, resourceOf } from './definitions.js';
+import { AgentDrbd } from './drbd/drbd.js';
 import { afterDriverBug, operate, ShutdownPreparation, WatchdogCommands } from './effects.js';
 import { type AgentLog, EventLog } from './event-log.js';
 import { HealthWatch } from './health/watch.js';
@@ -69,6 +71,8 @@ export interface AgentPorts extends ArchivePorts {
   readonly loads: LoadMeter | null;
   /** Records the incidents. If absent, none are recorded. */
   readonly incidents?: Pick<IncidentBook, 'follow' | 'news' | 'hear'>;
+  /** If absent, DRBD is not promoted. */
+  readonly drbd?: Drbd;
   /** If absent, VM storage is not monitored. */
   readonly storageWatch?: StorageWatch;
   /** If absent, VM networks are not monitored. */
@@ -130,6 +134,7 @@ export class Agent {
   #stopped = false;
   readonly #onFailure: (error: Error) => void;
   readonly checks: Checks;
+  readonly drbd: AgentDrbd | undefined;
   readonly #definitions: Definitions;
   readonly forecast = new LossForecast();
   readonly supplies: HealthWatch;
@@ -154,17 +159,19 @@ export class Agent {
     this.#events = new EventLog(this.node, ports, this.counts);
     this.#archiveReports = new ArchiveReports(this.node, ports, (notice) => this.#events.notice(notice));
     this.#startRulings = ports.startGuard && new StartRulings(ports.startGuard);
-    this.checks = new Checks(ports.drivers, (command) => this.request(command));
+    const request = (command: Command): Promise<number> => this.request(command);
+    this.drbd = ports.drbd && new AgentDrbd(this.node, { ...ports, drbd: ports.drbd }, request);
+    this.checks = new Checks(ports.drivers, request, this.drbd);
     this.#definitions = new Definitions({
       node: this.node,
       drivers: ports.drivers,
       clock: ports.clock,
-      request: (command) => this.request(command),
+      request,
       check: (resource) => this.checks.of(resource),
       warn: (sid, text) => ports.log.warn({ sid }, text),
     });
     this.supplies = new HealthWatch(ports);
-    this.#reporter = new NodeReporter(this.node, ports, this.checks, this.supplies);
+    this.#reporter = new NodeReporter(this.node, ports, this.checks, this.supplies, this.drbd?.recorder);
     this.#report('history', () => this.#events.replay());
     const { watchdog } = ports;
     this.#watchdogCommands = watchdog && new WatchdogCommands(watchdog, this.node, listener);
@@ -369,6 +376,11 @@ export class Agent {
     if (this.#connected && cluster !== null && !isIdleWitness(cluster)) {
       this.#report('checks', () => this.checks.advance(log.committed, cluster.selfId, this.#ports.clock.bootMs()));
       this.#report('definitions', () => this.#definitions.tick());
+      this.#report('drbd', () =>
+        this.drbd?.recorder
+          .advance(this.#ports.clock.bootMs())
+          ?.catch((error: unknown) => this.noteBug('reporting', 'drbd', error)),
+      );
       this.#report('health', () =>
         this.supplies.advance(log.committed, cluster.configuration, this.#ports.clock.bootMs(), () => ({
           nodeName: nodeName(cluster.electorate, cluster.selfId),
@@ -584,7 +596,7 @@ export class Agent {
     const resource = resourceOf(this.node, service);
     const watch = operation === 'migrate' ? this.#watchMove(operationId) : undefined;
     // The promise settles after the other effects of this step have been executed, as the core requires.
-    operate(this.#ports.drivers, effect, resource, this.#events.nodeName(effect.targetId), watch)
+    operate(this.#ports.drivers, effect, resource, this.#events.nodeName(effect.targetId), watch, this.drbd)
       .finally(() => this.#moves.delete(operationId))
       .then(({ definition, summary = '', paused, ...outcome }) => {
         this.#report('operations', () => {

@@ -10,6 +10,8 @@ import { type ClusterState, type Command, limits, type ServiceRecord } from '../
 import { dependsOnOthers, type LocatedDisks } from '../core/state/disk-locations.js';
 import { tracksOwnership } from '../core/state/needed-version.js';
 import { type Finding, type ResourceDefinition, type ResourceDriver, runsTwice } from '../ports/resource-driver.js';
+import type { AgentDrbd } from './drbd/drbd.js';
+import { findingsOn } from './drbd/replica.js';
 import { nextRecord, sharingFindings } from './health/shared-disks.js';
 
 /** The interval between two checks, so that a thousand resources cost next to nothing. */
@@ -40,12 +42,15 @@ export class Checks {
     lists: [],
   };
   readonly #request: (command: Command) => Promise<unknown>;
+  readonly #drbd: AgentDrbd | undefined;
 
   /** @param request submits a command to the log */
   constructor(
     drivers: ReadonlyMap<string, ResourceDriver>,
     request: (command: Command) => Promise<unknown> = async () => undefined,
+    drbd?: AgentDrbd,
   ) {
+    this.#drbd = drbd;
     this.#drivers = drivers;
     this.#request = request;
     this.#blocking = [...drivers.values()].filter(({ migrationBlockers }) => migrationBlockers !== undefined);
@@ -146,7 +151,10 @@ export class Checks {
   }
 
   async #check(resource: ResourceDefinition, isRecorder: boolean) {
-    const own = (await driverOf(this.#drivers, resource.sid)?.check?.(resource).catch(unanswered)) ?? [];
+    // These come first, because they explain a missing disk.
+    const ofDrbd = this.#drbd?.uses(resource) ? findingsOn(resource, (await this.#drbd.finder())(resource)) : [];
+    const ofDriver = (await driverOf(this.#drivers, resource.sid)?.check?.(resource).catch(unanswered)) ?? [];
+    const own = [...ofDrbd, ...ofDriver];
     const located = isRecorder || resource.diskLocations !== undefined ? await this.locateDisks(resource) : null;
     const found = located === null ? own : [...own, ...sharingFindings(resource, located, this.#selfId)];
     this.#found.delete(resource.sid);

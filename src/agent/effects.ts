@@ -13,6 +13,7 @@ import type { Effect } from '../core/protocol/effects.js';
 import { isCalledBack, isToBeKilled } from '../core/state/cluster-state.js';
 import type { MoveWatch, OperationResult, ResourceDefinition, ResourceDriver } from '../ports/resource-driver.js';
 import type { Watchdog } from '../ports/watchdog.js';
+import type { AgentDrbd } from './drbd/drbd.js';
 
 // ---- resources ----
 
@@ -31,6 +32,7 @@ export async function operate(
   resource: ResourceDefinition,
   targetName: string,
   watch: MoveWatch | undefined,
+  drbd?: AgentDrbd,
 ): Promise<OperationOutcome & Pick<OperationResult, 'definition' | 'summary' | 'paused'>> {
   const { operationId } = effect;
   const service = {
@@ -45,8 +47,9 @@ export async function operate(
     const detail = `this node has no driver for resources of type '${type}'`;
     return { operationId, outcome: 'unable', detail, monitorIntervalMs: driverlessIntervalMs };
   }
+  const run = (): Promise<OperationResult> => drive(driver, effect, service, targetName, watch);
   const [{ durationMs: _, definition, ...result }, monitorIntervalMs] = await Promise.all([
-    drive(driver, effect, service, targetName, watch),
+    drbd === undefined || effect.operation === 'migrate' ? run() : drbd.run(effect.operation, service, run),
     driver.monitorIntervalMs(service).catch(() => defaultIntervalMs),
   ]);
   // Only the owner according to the log may change the definition, because that of a duplicate may be years old.

@@ -12,6 +12,7 @@ import type { HeartbeatDisk } from '../ports/heartbeat-disk.js';
 import type { LoadMeter } from '../ports/load-meter.js';
 import { storageReport } from '../status/heartbeat-disk/report.js';
 import type { Checks } from './checks.js';
+import type { DrbdRecorder } from './drbd/record.js';
 import type { HealthWatch } from './health/watch.js';
 import type { HostChecks } from './host-checks.js';
 import type { Inquiries } from './inquiries.js';
@@ -57,6 +58,7 @@ export class NodeReporter {
   readonly #ports: ReportPorts;
   readonly #checks: Checks;
   readonly #health: HealthWatch;
+  readonly #drbd: DrbdRecorder | undefined;
   #attemptedMs = Number.NEGATIVE_INFINITY;
   /** The commit index at the last measurement, where the next measured period begins. */
   #measuredIndex: number;
@@ -64,7 +66,8 @@ export class NodeReporter {
   #failures = 0;
   #recountedMs = Number.NEGATIVE_INFINITY;
 
-  constructor(node: LocalNode, ports: ReportPorts, checks: Checks, supplies: HealthWatch) {
+  constructor(node: LocalNode, ports: ReportPorts, checks: Checks, supplies: HealthWatch, drbd?: DrbdRecorder) {
+    this.#drbd = drbd;
     this.#node = node;
     this.#ports = ports;
     this.#checks = checks;
@@ -72,7 +75,7 @@ export class NodeReporter {
     this.#measuredIndex = node.log.record.commitIndex;
   }
 
-  /** Returns a new report if the periodic one is due, or if it has a new question, answer or blocker; otherwise null. */
+  /** Returns a new report if the periodic one is due, or if it has a new question, answer, blocker or DRBD state; otherwise null. */
   periodic(): NodeReport | null {
     const { cluster } = this.#node;
     const host = (cluster && this.#ports.hostChecks?.advance(cluster)) ?? undefined;
@@ -82,13 +85,15 @@ export class NodeReporter {
     if (!base) return null;
     const migrationBlockers = this.#checks.migrationBlockers();
     const isSame = base.host === host && base.inquiry === inquiry && base.migrationBlockers === migrationBlockers;
-    if (isSame) return due;
-    const { inquiry: _inquiry, migrationBlockers: _blockers, ...rest } = base;
+    const drbd = this.#drbd?.reports;
+    if (isSame && base.drbd === drbd) return due;
+    const { inquiry: _inquiry, migrationBlockers: _blockers, drbd: _drbd, ...rest } = base;
     return {
       ...rest,
       ...(host && { host }),
       ...(inquiry && { inquiry }),
       ...(migrationBlockers && { migrationBlockers }),
+      ...(drbd && { drbd }),
     };
   }
 

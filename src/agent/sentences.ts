@@ -76,6 +76,7 @@ export function describe(command: Command, name: Name): string {
     case 'service-rescue-expired':
     case 'service-disks-located':
     case 'service-tpm-changed':
+    case 'service-drbd-changed':
     case 'service-forget':
       return describeService(command, name);
     case 'fence-device-set':
@@ -137,6 +138,8 @@ function describeService(command: Extract<Command, { type: `service-${string}` }
       return `Holdfast may move ${command.sid} again: its evacuation was more than an hour ago`;
     case 'service-tpm-changed':
       return `the TPM state of ${command.sid} was stored`;
+    case 'service-drbd-changed':
+      return describeReplicas(command, name);
     case 'service-disks-located': {
       const places = command.diskLocations.map(({ storage, node }) => `${storage} (seen by ${node})`);
       return `the disks of ${command.sid} are on ${list([...new Set(places)]) || 'no storage with a path'}`;
@@ -144,6 +147,14 @@ function describeService(command: Extract<Command, { type: `service-${string}` }
     case 'service-forget':
       return `${command.sid} was removed`;
   }
+}
+
+function describeReplicas({ sid, nodeId, claim }: Command & { type: 'service-drbd-changed' }, name: Name): string {
+  if (claim.kind === 'unused') return `${sid} no longer has a disk on DRBD`;
+  if (claim.kind === 'accepted')
+    return `the DRBD replica of ${sid} on ${name(nodeId)} was accepted, although it may be stale`;
+  if (claim.kind === 'alone' || !claim.isInSync) return `${name(nodeId)} has the only current DRBD replica of ${sid}`;
+  return `the DRBD replicas of ${sid} on ${name(nodeId)} and ${name(claim.peerId)} are in sync`;
 }
 
 function newState(state: ServiceState, host: string, target: string): string {

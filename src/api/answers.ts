@@ -80,6 +80,7 @@ export interface Acts {
   '/v1/store/set-aside': { readonly archive: string | null };
   '/v1/fence-check': { readonly devices: Awaited<ReturnType<AgentControl['checkFenceDevices']>> };
   '/v1/check': CheckReport;
+  '/v1/drbd/fence-peer': { readonly sid: string };
   '/v1/node/shutdown': { readonly prepared: boolean };
   '/v1/node/shutdown/preview': { readonly staying: ReturnType<AgentControl['previewShutdown']> };
   '/v1/configuration/preview': ApplyPreview;

@@ -3,6 +3,7 @@
  * resources with a fault are named, and only so many, so the number of time series does not grow with the cluster.
  */
 
+import type { ReplicaStatus } from '../status/drbd.js';
 import type { NodeHeartbeatDisk, StatusSummary } from '../status/report.js';
 import type { ResourceFaults } from '../status/resource-faults.js';
 
@@ -66,6 +67,32 @@ const metrics: readonly Metric[] = [
     'holdfast_resource_duplicate_timestamp_seconds',
     'Time at which this node was last found to run a second copy of the resource.',
     ({ counts }) => Object.fromEntries(Object.entries(counts.duplicates ?? {}).map(([sid, ms]) => [sid, ms / 1_000])),
+    'sid',
+  ],
+
+  // The DRBD replicas of this node.
+  [
+    'holdfast_drbd_current',
+    "Whether this node's DRBD replica of the resource has all data, so that it may be promoted.",
+    (status) => ownReplicas(status, ({ state }) => state === 'current'),
+    'sid',
+  ],
+  [
+    'holdfast_drbd_connected',
+    'Whether it is connected to its peer.',
+    (status) => ownReplicas(status, ({ connection }) => connection === 'Connected'),
+    'sid',
+  ],
+  [
+    'holdfast_drbd_frozen',
+    'Whether DRBD holds back its I/O.',
+    (status) => ownReplicas(status, ({ isFrozen, isPrimary }) => isFrozen && isPrimary),
+    'sid',
+  ],
+  [
+    'holdfast_drbd_resync_ratio',
+    'Progress of its resync, from 0 to 1. Absent unless it is the target of one.',
+    (status) => ownReplicas(status, ({ resyncPercent }) => (resyncPercent === null ? null : resyncPercent / 100)),
     'sid',
   ],
 
@@ -178,6 +205,18 @@ export function metricsText(status: MetricsInput, nowMs: number = Date.now()): s
 
 function named(sids: readonly string[] | null | undefined): Record<string, number> {
   return Object.fromEntries((sids ?? []).slice(0, mostNamed).map((sid) => [sid, 1]));
+}
+
+function ownReplicas(
+  { drbd = [], local }: StatusSummary,
+  read: (replica: ReplicaStatus) => number | boolean | null,
+): Record<string, number> {
+  const samples = drbd.slice(0, mostNamed).flatMap(({ sid, replicas }) => {
+    const own = replicas.find(({ node }) => node === local.name);
+    const value = own === undefined ? null : read(own);
+    return value === null ? [] : [[sid, Number(value)] as const];
+  });
+  return Object.fromEntries(samples);
 }
 
 function ownDisk({ pulseDisk, local }: StatusSummary): NodeHeartbeatDisk | undefined {

@@ -36,6 +36,12 @@ export function parseFenceCheck(body: unknown): string | null {
   return parseBody(fenceCheckSchema, body).node ?? null;
 }
 
+const fencePeerSchema = z.strictObject({ name: z.string().min(1).max(limits.text) });
+
+export function parseFencePeer(body: unknown): string {
+  return parseBody(fencePeerSchema, body).name;
+}
+
 const shutdownSchema = z.strictObject({ kind: word(['reboot', 'poweroff']) });
 
 export function parseShutdown(body: unknown): 'reboot' | 'poweroff' {

@@ -30,6 +30,7 @@ import {
   parseChangeList,
   parseCheck,
   parseFenceCheck,
+  parseFencePeer,
   parseIds,
   parseNothing,
   parseShutdown,
@@ -243,6 +244,11 @@ export const routes: readonly Route[] = [
     '/v1/node/shutdown',
     'prepares the shutdown of this node: {kind: reboot or poweroff}; repeat it until it is prepared',
     (body, control) => prepareShutdown(control, body),
+  ),
+  act(
+    '/v1/drbd/fence-peer',
+    'records that this node writes to a DRBD resource without its peer: {name}',
+    async (body, control) => ({ sid: await control.fenceDrbdPeer(parseFencePeer(body)) }),
   ),
   act(
     '/v1/store/set-aside',

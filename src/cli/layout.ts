@@ -5,6 +5,7 @@ import { addForceQuorum, addSetupCommands, armChange, disarmChange, disarmMode }
 import { addUpgradeCommands } from './cluster/upgrade.js';
 import { addConfigurationCommands } from './configuration/commands.js';
 import { addDoctor } from './doctor/commands.js';
+import { addDrbdCommands } from './drbd/commands.js';
 import { addFenceCommands } from './fence-devices/commands.js';
 import { addDiskCommands } from './heartbeat-disk/commands.js';
 import { changing, type Finish, isHaManager, run } from './kit/command-line.js';
@@ -52,6 +53,7 @@ export function addClusterCommands(program: Command, finish: Finish): void {
   if (!isHaManager(program)) addForceQuorum(program, finish);
   if (!isHaManager(program)) addFenceCommands(program, finish);
   addDiskCommands(program, finish);
+  if (!isHaManager(program)) addDrbdCommands(program, finish);
   addNotifyCommands(program, finish);
   if (!isHaManager(program)) addConfigurationCommands(program, finish);
   if (!isHaManager(program)) addUpgradeCommands(program, finish);

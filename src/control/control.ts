@@ -132,6 +132,8 @@ export interface AgentControl {
    * @param user who requests it, for the log, because a fix may change the resource
    */
   check(request: CheckRequest, user?: string): Promise<CheckReport>;
+  /** See `DrbdRecorder.fencePeer`. */
+  fenceDrbdPeer(name: string): Promise<string>;
   /** Asks the fence devices of a node, or all, for the power state. Rejects with HF_NOT_FOUND. */
   checkFenceDevices(node: string | null): Promise<readonly CheckedDevice[]>;
   /** Returns the names of the resource agents on this node, sorted. */

@@ -1,15 +1,20 @@
 /** The part of the agent that control/ depends on, and the lookups that reads, checks and changes share. */
 
 import type { Checks } from '../agent/checks.js';
+import type { AgentDrbd } from '../agent/drbd/drbd.js';
 import type { Decision } from '../agent/history.js';
 import { HoldfastError } from '../core/errors.js';
 import type { ManagerInput } from '../core/manager/input.js';
 import type { ClusterPart, LocalNode } from '../core/node/local-node.js';
 import { isWitness } from '../core/node/members.js';
 import { stallOf } from '../core/node/progress.js';
+import { problem } from '../core/problem.js';
 import type { Obstacle } from '../core/protocol/messages.js';
 import type { Command } from '../core/state/cluster-state.js';
+import { remedyForReplica, wordsForReplica } from '../core/state/drbd.js';
+import { nodeName } from '../core/state/electorate.js';
 import type { FenceDevices } from '../ports/fence-devices.js';
+import { drbdStatus } from '../status/drbd.js';
 import { healthObstacles } from '../status/health.js';
 import type { AgentEvent } from '../status/report.js';
 
@@ -19,6 +24,7 @@ export interface ControlledAgent {
   /** To corosync. */
   readonly connected: boolean;
   readonly checks: Checks;
+  readonly drbd?: AgentDrbd | undefined;
   readonly fenceDevices: FenceDevices;
   managerInput(): ManagerInput | null;
   request(command: Command, user: string | null): Promise<number>;
@@ -65,9 +71,20 @@ export function obstaclesOf(agent: ControlledAgent, nodeId: number, sid: string)
   return [...checked.filter((each) => each.sid === sid), ...lacksOf(agent, nodeId, sid)];
 }
 
-/** Returns the storage and networks that the resource needs and the node has lost. */
+/** Returns the storage, networks and DRBD replica that the resource needs and the node has lost. */
 export function lacksOf(agent: ControlledAgent, nodeId: number, sid: string): Obstacle[] {
-  return healthObstacles(agent.managerInput()?.loads ?? new Map(), nodeId, sid);
+  const input = agent.managerInput();
+  const lacks = healthObstacles(input?.loads ?? new Map(), nodeId, sid);
+  const [{ cluster }, service] = [agent.node, input?.state.services[sid]];
+  if (input === null || cluster === null || service === undefined) return lacks;
+  const name = nodeName(cluster.electorate, nodeId);
+  const replica = drbdStatus(input.state, cluster, input.nowMs, [service])[0]?.replicas.find(
+    ({ node }) => node === name,
+  );
+  if (replica === undefined || replica.state === 'current') return lacks;
+  const words = wordsForReplica(replica.state, replica.resyncPercent);
+  const { text } = problem(`its DRBD replica ${words}`, remedyForReplica(replica.state, name));
+  return [...lacks, { sid, text, prevents: true }];
 }
 
 export function clusterUnknown(): HoldfastError {

@@ -199,6 +199,12 @@ export class LocalControl implements AgentControl {
     return checkResource(this.#agent, this.#drivers, request, user);
   }
 
+  async fenceDrbdPeer(name: string): Promise<string> {
+    const { drbd } = this.#agent;
+    if (drbd === undefined) throw new HoldfastError('HF_NOT_FOUND', 'this agent does not manage DRBD: use holdfastd');
+    return drbd.recorder.fencePeer(name);
+  }
+
   checkFenceDevices(node: string | null): Promise<readonly CheckedDevice[]> {
     return checkFenceDevices(this.#agent, node);
   }

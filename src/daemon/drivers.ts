@@ -1,10 +1,13 @@
 /** Creates the resource drivers of this node. */
 
 import { dirname, join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { Logger } from 'pino';
 import { type ClusterOptions, migrateUriOf } from '../core/state/settings.js';
 import type { Config } from '../host/config.js';
+import { HostDrbd } from '../host/drbd/drbd.js';
 import { Bus } from '../host/drivers/dbus/bus.js';
+import { DrbdDriver } from '../host/drivers/drbd-driver.js';
 import { withProbes } from '../host/drivers/health-probes.js';
 import { Libvirt } from '../host/drivers/libvirt/libvirt.js';
 import { VmDriver } from '../host/drivers/libvirt/vm-driver.js';
@@ -16,6 +19,7 @@ import { UnitDriver } from '../host/drivers/systemd/unit-driver.js';
 import { type CommandRunner, runChild } from '../host/os/process.js';
 import { isService } from '../host/os/systemd-notify.js';
 import type { HostStartGuard } from '../host/start-guard.js';
+import type { Drbd } from '../ports/drbd.js';
 import type { ResourceDriver } from '../ports/resource-driver.js';
 import { proxmoxDefaultsOf } from '../proxmox/defaults.js';
 
@@ -28,6 +32,7 @@ export interface HostServices {
   readonly services: TransientServices | null;
   /** Runs programs outside the sandbox. */
   readonly run: CommandRunner;
+  readonly drbd: Drbd;
 }
 
 /** The connection to D-Bus is made when a resource or a command needs it. */
@@ -37,7 +42,7 @@ export function connectHost({ socket }: Config): HostServices {
   const operationsDirectory = join(dirname(socket), 'operations');
   const services = isService() ? new TransientServices(systemd, operationsDirectory) : null;
   const run: CommandRunner = services === null ? runChild : (name, request) => services.run(name, request, true);
-  return { bus, systemd, operationsDirectory, services, run };
+  return { bus, systemd, operationsDirectory, services, run, drbd: new HostDrbd(run) };
 }
 
 /**
@@ -47,7 +52,7 @@ export function connectHost({ socket }: Config): HostServices {
 export function createDrivers(
   { ocfRoot, migrateUri, stateDir }: Config,
   options: () => ClusterOptions,
-  { bus, systemd, operationsDirectory, services, run }: HostServices,
+  { bus, systemd, operationsDirectory, services, run, drbd }: HostServices,
   guard: HostStartGuard,
   proxmox: { readonly drivers: readonly ResourceDriver[] } | null,
   log: Logger,
@@ -68,6 +73,7 @@ export function createDrivers(
   const drivers = [
     new OcfDriver({ ocfRoot, ...(services && { operations: services }), onLeftover: warn }),
     new UnitDriver(systemd, { notesDirectory: operationsDirectory }),
+    new DrbdDriver(drbd, () => sleep(1_000)),
     ...guestDrivers,
   ].map(
     (driver): ResourceDriver =>

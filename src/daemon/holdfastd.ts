@@ -197,6 +197,7 @@ async function main(argv: readonly string[]): Promise<void> {
       noteArchive: (incident) => incidents.noteArchive(incident),
       watchdog: watchdog.keeper,
       drivers,
+      drbd: host.drbd,
       fenceDevices: isObserving ? withoutPowerOff(fenceDevices) : fenceDevices,
       loads: new HostLoadMeter(drivers),
       incidents,

@@ -78,6 +78,18 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} has lost VM storage or a VM network: 'holdfast status' says which"
+      - alert: HoldfastDrbdFrozen
+        expr: holdfast_drbd_frozen == 1
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "DRBD has frozen the I/O of {{ $labels.sid }} on {{ $labels.instance }}: 'holdfast status' there says why"
+      - alert: HoldfastDrbdDegraded
+        expr: holdfast_drbd_current == 0 or holdfast_drbd_connected == 0
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "The DRBD replica of {{ $labels.sid }} on {{ $labels.instance }} is stale or disconnected: see 'holdfast status'"
       - alert: HoldfastNoSpare
         expr: max by (node) (holdfast_loss_homeless_resources + holdfast_loss_cramped_resources) > 0
         for: 30m

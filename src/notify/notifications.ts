@@ -20,6 +20,7 @@ import type { ProxmoxStatus } from '../status/proxmox.js';
 import type { AgentEvent } from '../status/report.js';
 import { type Account, type Alert, alertFor, type Knowledge, localAlerts } from './alerts.js';
 import { shutdownAlert } from './cluster-shutdown.js';
+import { drbdAlert } from './drbd.js';
 import { duplicateAlert } from './duplicates.js';
 import { proxmoxAlert } from './proxmox.js';
 import { archiveAlert, replicaAlerts } from './replicas.js';
@@ -178,6 +179,7 @@ export class Notifications {
     for (const alert of [
       ...localAlerts(this.#known, name),
       ...replicaAlerts(this.#known.node, name),
+      drbdAlert(this.#known, () => this.#options.clock.bootMs()),
       ...(this.#proxmoxAlert ? [this.#proxmoxAlert] : []),
     ]) {
       const isKnown = this.#followed.some(

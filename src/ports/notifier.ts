@@ -62,6 +62,8 @@ export type NotificationEvent =
   | 'fence-device-failed'
   /** A node has lost storage or a network that VMs need. */
   | 'supply-lost'
+  /** A DRBD replica is stale or disconnected, or its I/O is frozen. */
+  | 'drbd-degraded'
   /** On Proxmox VE, guests are not protected as configured, or /etc/pve does not work. */
   | 'proxmox-problem'
   /** The whole cluster is shutting down. */

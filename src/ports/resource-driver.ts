@@ -298,6 +298,8 @@ export interface ResourceDriver {
    * the type has no disks.
    */
   locateDisks?(definition: ResourceDefinition): Promise<LocatedDisks>;
+  /** Returns the DRBD devices that it opens, which the agent then promotes. Must not block, and is called often. */
+  drbdDevicesOf?(definition: ResourceDefinition): readonly string[];
   /** Checks the definition for a flaw. Absent if the type keeps no definition in the cluster. */
   flawOf?(definition: ResourceDefinition): Flaw | null;
   /**

@@ -151,6 +151,9 @@ export class FaultInjection {
           if (then !== undefined) world.after(secondStepMs, () => void this.#ask(node, then));
         });
         break;
+      case 'drbd':
+        world.drbd?.inject(node.nodeId, fault.what);
+        break;
       case 'unfit':
         world.resources.unfit.push({ nodeId: node.nodeId, sid: fault.sid, isReported: fault.isReported });
         break;
@@ -520,6 +523,7 @@ export class FaultInjection {
     world.configure({ nodes, deviceVotes: own > deviceVotes ? deviceVotes : 0, quorumOptions: [] });
     world.heal();
     world.quorumDevice.putRight();
+    world.drbd?.putRight();
   }
 
   #putRight(node: SimNode): void {
@@ -558,9 +562,10 @@ export class FaultInjection {
 }
 
 /** A node stays unfit for good if each set has one that is fit, and nothing else restricts where it may run. */
-function keepsUnfit({ state, resources: { unfit }, nodes, witnessIds }: World): boolean {
+function keepsUnfit({ state, resources: { unfit }, nodes, witnessIds, drbd }: World): boolean {
   const rules = rulesInForce(state);
   const isFree =
+    drbd === null &&
     rules.allowed.size + rules.apart.length === 0 &&
     Object.values(state.services).every(({ memoryMiB }) => memoryMiB === 0);
   const hasFitNode = ({ sid }: Unfitness): boolean => {

@@ -6,6 +6,7 @@
 import type { ChangePath } from '../control/changes/table.js';
 import type { Command } from '../core/state/cluster-state.js';
 import type { PlantedBug } from './world/bugs.js';
+import type { DrbdFault } from './world/drbd.js';
 import type { BmcBehaviour } from './world/fence-devices/bmcs.js';
 import type { ForeignStore } from './world/foreign-store.js';
 import type { StorageName, StorageState, UplinkState } from './world/health.js';
@@ -99,6 +100,7 @@ export type Fault =
   | { readonly kind: 'storage'; readonly node: number; readonly name: StorageName; readonly how: StorageState }
   /** The uplink of the bridge to which this node's VMs are connected. */
   | { readonly kind: 'uplink'; readonly node: number; readonly how: UplinkState }
+  | { readonly kind: 'drbd'; readonly node: number; readonly what: DrbdFault }
   | { readonly kind: 'resource-dies'; readonly sid: string }
   /** The resource fails if it runs on this node, and cannot be stopped there until a reset or a clean-up. */
   | { readonly kind: 'resource-sticks'; readonly node: number; readonly sid: string }

@@ -15,6 +15,7 @@ import type { ServiceState } from '../core/state/service-states.js';
 import type { ClusterOptions, RequestedState } from '../core/state/settings.js';
 import type { Incident } from '../incidents/story.js';
 import type { KeeperState, Protection, SecondaryWatchdog } from '../ports/watchdog.js';
+import type { DrbdStatus } from './drbd.js';
 import type { EventCounts } from './event-counts.js';
 
 export interface NodeStatus {
@@ -295,6 +296,8 @@ export interface StatusReport {
   /** The nodes whose loss has been simulated, by name. Each takes up to ten seconds to be refreshed. */
   readonly losses: readonly NodeLoss[];
   readonly lostSupplies: readonly HealthFaultStatus[];
+  /** The resources for which Holdfast promotes DRBD. Absent if there are none. */
+  readonly drbd?: readonly DrbdStatus[];
   /** Unacknowledged failures, oldest first. */
   readonly incidents: readonly Pick<Incident, 'id' | 'beganMs' | 'endedMs' | 'title' | 'outcome'>[];
   /** The HA manager that is in charge of a Proxmox VE cluster. Absent on other hosts. */

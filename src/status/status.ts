@@ -29,6 +29,7 @@ import { nodeName, quorumVotes, type Votes, votesOf } from '../core/state/electo
 import { mayRun, needsFencing, serviceStates } from '../core/state/service-states.js';
 import type { Protection } from '../ports/watchdog.js';
 import { type BlockedByNode, blockedIn } from './blocked.js';
+import { drbdStatus } from './drbd.js';
 import { zeros } from './event-counts.js';
 import { currentBoundRisks, shorterBound, shortestBound, whyBoundLags } from './fence-bound.js';
 import { fenceDeviceStatus, fenceTimes } from './fence-devices.js';
@@ -106,6 +107,7 @@ export function statusSummary(input: ReportInput, blocked?: BlockedByNode, gaps:
   const { cluster } = node;
   const electorate = cluster?.electorate ?? { nodes: [], expectedVotes: 0 };
   const view = cluster?.replica.view ?? null;
+  const drbd = cluster === null ? [] : drbdStatus(node.log.committed, cluster, input.nowMs);
   return {
     version: input.version,
     versions: versionStatus(node, input.nowMs),
@@ -141,6 +143,7 @@ export function statusSummary(input: ReportInput, blocked?: BlockedByNode, gaps:
     fenceDevices: fenceDeviceStatus(node, cluster),
     losses: lossStatus(node, input.losses ?? new Map()),
     lostSupplies: cluster === null ? [] : lostSupplies(node.log.committed, cluster, input.nowMs),
+    ...(drbd.length > 0 && { drbd }),
     incidents: unseenIncidents(input),
     warnings: [...bugs, ...orElse([], gaps, () => warnings(input, staying)), ...gaps],
     disarm: node.log.committed.disarm && disarmStatus(node.log.committed.disarm),

@@ -22,6 +22,7 @@ import type { KeeperStats, Protection, SecondaryWatchdog, WatchdogInfo } from '.
 import { type BlockedByNode, blockedWarnings } from './blocked.js';
 import { shutdownWarnings } from './cluster-shutdown.js';
 import { confWarning, keyWarning } from './corosync-files.js';
+import { drbdStatus, drbdWarnings } from './drbd.js';
 import { duplicateWarnings } from './duplicates.js';
 import type { EventCounts } from './event-counts.js';
 import { currentBoundRisks, whyBoundLags } from './fence-bound.js';
@@ -155,6 +156,9 @@ function clusterWarnings(input: ReportInput, cluster: ClusterPart): Line[] {
     ...each('services', 'problem', findingsOfChecks(cluster)),
     ...each('services', 'problem', healthWarnings(lostSupplies(node.log.committed, cluster, nowMs))),
     ...each('services', 'problem', ioErrorWarnings(node.log.committed, cluster, nowMs)),
+    ...drbdWarnings(drbdStatus(node.log.committed, cluster, nowMs))
+      .slice(0, maxFindings)
+      .map(({ sid: _, isDown, ...found }): Line => ['services', isDown ? 'problem' : 'warning', found]),
     ['services', 'warning', input.unwatched && local(input.unwatched)],
     ...each('services', 'warning', overdueWarnings(cluster)),
     ...each('nodes', 'warning', crashWarnings(node)),

@@ -13,6 +13,7 @@ import { type ErrorCode, errorCodes } from '../core/errors.js';
 import { bugLimits } from '../core/protocol/bugs.js';
 import { findingLevels, type Message, proxmoxStages } from '../core/protocol/messages.js';
 import { limits } from '../core/state/cluster-state.js';
+import { drbdConnections, drbdDisks } from '../core/state/drbd.js';
 import { diskHearing } from './disk-hearing.js';
 import { forOlderAgents } from './older-agents.js';
 import {
@@ -247,6 +248,21 @@ const nodeReport = z.object({
         }),
       )
       .max(limits.obstacles),
+  ),
+  drbd: z.exactOptional(
+    z
+      .array(
+        z.object({
+          sid,
+          pair: z.string().max(limits.text),
+          isPrimary: z.boolean(),
+          disk: z.enum(drbdDisks),
+          connection: z.enum(drbdConnections),
+          isFrozen: z.boolean(),
+          resyncPercent: z.int().min(0).max(100).nullable(),
+        }),
+      )
+      .max(limits.drbdReports),
   ),
   incidents: z.exactOptional(
     z.object({ digest: shortText, records: z.array(z.string().max(maxRecordCharacters)).max(maxRecords) }),

@@ -89,6 +89,10 @@ const tpm = z.strictObject({
   isOutdated: z.exactOptional(z.literal(true)),
   nodeId: count,
 });
+const drbdClaim = z.discriminatedUnion('kind', [
+  z.strictObject({ kind: z.enum(['alone', 'accepted', 'unused']) }),
+  z.strictObject({ kind: z.literal('connected'), peerId: count, isInSync: z.boolean(), expectIndex: count }),
+]);
 const options = shapeOf(clusterOptions);
 const channels = z.strictObject({
   command: z.array(longText).min(1).max(limits.commandWords).nullable(),
@@ -315,6 +319,7 @@ export const commandSchema: z.ZodType<Command> = z.discriminatedUnion('type', [
   z.strictObject({ type: z.literal('service-rescue-expired'), sid, expectUid: count }),
   z.strictObject({ type: z.literal('service-disks-located'), sid, expectUid: count, diskLocations }),
   z.strictObject({ type: z.literal('service-tpm-changed'), sid, tpm, claimUid: count.nullable() }),
+  z.strictObject({ type: z.literal('service-drbd-changed'), sid, nodeId: count, claim: drbdClaim }),
   z.strictObject({ type: z.literal('service-forget'), sid, expectUid: count }),
 ]);
 
@@ -375,6 +380,14 @@ const serviceRecord = z.strictObject({
     }),
   ),
   diskLocations: z.exactOptional(diskLocations),
+  drbd: z.exactOptional(
+    z.strictObject({
+      nodeIds: z.array(count).max(maxNodes),
+      currentIds: z.array(count).max(maxNodes),
+      index: count,
+      isAccepted: z.exactOptional(z.literal(true)),
+    }),
+  ),
 });
 
 const disarm = z.strictObject({

@@ -27,6 +27,22 @@ const report = {
   lostSupplies: ['node1', 'node2'].map((node) => {
     return { kind: 'storage', name: '/srv/nas', node, isElsewhere: false, sids: [], text: '' } as const;
   }),
+  drbd: [
+    {
+      sid: 'vm:1',
+      replicas: [
+        {
+          node: 'node1',
+          state: 'resyncing',
+          disk: 'Inconsistent',
+          connection: 'Connected',
+          isPrimary: false,
+          isFrozen: false,
+          resyncPercent: 42,
+        },
+      ],
+    } as const,
+  ],
   faults: { down: Array.from({ length: 10_000 }, (_, i) => `vm:${i}`), stray: ['vm:7'] },
   counts,
   losses: [{ node: 'node2', nowhere: ['vm:1'], lackingMemory: ['vm:2', 'vm:3'] }],

@@ -1,6 +1,7 @@
 /** `npm run hosts` is not part of the tests, so this notices when the manual and the lab drift apart. */
 
 import t from 'tap';
+import { planDrbdGuide } from '../../scripts/labs/hosts/drbd/guide.js';
 import { planGuide } from '../../scripts/labs/hosts/guide.js';
 import { commandsOf, manualPage } from '../../scripts/labs/hosts/manual.js';
 import { type Heading, recipe, recipes } from '../../scripts/labs/hosts/volumes.js';
@@ -9,6 +10,7 @@ const page = manualPage('holdfast-guide.7');
 
 t.test('the lab runs every example of the guide', async (t) => {
   t.doesNotThrow(() => planGuide(page));
+  t.doesNotThrow(() => planDrbdGuide());
 });
 
 t.test('an example that the lab does not know is refused', async (t) => {

@@ -40,6 +40,7 @@ const events: Readonly<Record<NotificationEvent, true>> = {
   'pulse-disk-failed': true,
   'fence-device-failed': true,
   'supply-lost': true,
+  'drbd-degraded': true,
   test: true,
 };
 

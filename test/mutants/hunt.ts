@@ -16,6 +16,7 @@ const [needs, word] = process.argv[4]?.split(' with ') ?? [];
 const mix = {
   hasFenceDevices: needs === 'fence-devices',
   hasSupplies: needs === 'supplies',
+  hasDrbd: needs === 'drbd',
   ...(needs !== undefined && needs in namedOutages && { outage: needs as OutageName }),
   ...(needs === 'two-nodes' && { nodes: 2 }),
   ...((needs === 'stack' || needs === 'busy' || needs === 'large') && { workload: needs as Workload }),

@@ -13,6 +13,7 @@ export interface Bug extends Change {
   readonly needs?:
     | 'fence-devices'
     | 'supplies'
+    | 'drbd'
     | 'two-nodes'
     | 'storms'
     | 'stack'

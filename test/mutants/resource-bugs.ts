@@ -327,4 +327,23 @@ export const resourceBugs: Readonly<Record<string, Bug>> = {
     replacement: 'test: () => null }',
     needs: 'unfitTarget',
   },
+  'drbd-record-ignored': {
+    flaw: 'A DRBD replica counts as current although the log does not list it.',
+    file: 'src/core/state/drbd.ts',
+    code: 'return drbd.currentIds;',
+    replacement: 'return drbd.nodeIds;',
+  },
+  'drbd-disk-ignored': {
+    flaw: 'A DRBD replica that the log lists counts as current although its disk is not UpToDate.',
+    file: 'src/core/state/drbd.ts',
+    code: '(record?.isAccepted && isAcceptable(disk))',
+    replacement: 'isAcceptable(disk)',
+  },
+  'drbd-never-readded': {
+    flaw: 'A DRBD replica that has resynced is not recorded as current again.',
+    file: 'src/agent/drbd/record.ts',
+    code: '(isInSync ? !currentIds.includes(peerId) : currentIds.length === 0)',
+    replacement: 'currentIds.length === 0',
+    needs: 'drbd',
+  },
 };

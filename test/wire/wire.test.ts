@@ -316,6 +316,10 @@ const examples: { readonly [T in Command['type']]: readonly Omit<Extract<Command
   'service-tpm-changed': [
     { sid: 'vm:100', tpm: { id: 'a/tpm2/tpm2-00.permall', data: 'AAAA', nodeId: 2 }, claimUid: 3 },
   ],
+  'service-drbd-changed': [
+    { sid: 'vm:100', nodeId: 1, claim: { kind: 'alone' } },
+    { sid: 'vm:100', nodeId: 1, claim: { kind: 'connected', peerId: 2, isInSync: true, expectIndex: 7 } },
+  ],
   'service-disks-located': [
     {
       sid: 'vm:100',

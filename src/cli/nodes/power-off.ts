@@ -128,11 +128,26 @@ function checkPresent(report: StatusReport, node: NodeStatus, remaining: readonl
   if (remaining.length > 0)
     return waits(`${list(remaining)} ${plural(remaining.length, 'is', 'are')} still on ${name}`);
   if (node.empty !== true) return waits(`${name} has not yet confirmed that nothing runs there`);
+  const needed = checkReplicas(report, name);
+  if (needed !== null) return needed;
   const { otherGuests } = node;
   if (otherGuests === null || otherGuests === 0) return checkQuorum(report, node, `${name} is empty`);
   const verdict = checkQuorum(report, node, `${name} no longer runs any managed resources`);
   const others = `unmanaged guests are still running on ${name} (${otherGuests}): stop or move them first`;
   return { ...verdict, warnings: [...(verdict.warnings ?? []), others] };
+}
+
+/** Returns null unless the node has the only current DRBD replica of a resource. */
+function checkReplicas({ drbd = [] }: StatusReport, name: string): Verdict | null {
+  const only = drbd.filter(({ replicas }) =>
+    replicas.every(({ node, state }) => (node === name) === (state === 'current')),
+  );
+  const needed = only.filter(({ replicas }) => replicas.some(({ node }) => node === name));
+  if (needed.length === 0) return null;
+  const fact = `has the only current DRBD replica of ${list(needed.map(({ sid }) => sid))}`;
+  return needed.every(({ replicas }) => replicas.some(({ state }) => state === 'resyncing'))
+    ? waits(`${name} ${fact} until the resync is complete`)
+    : refuses(`do not power off ${name}, because it ${fact}: 'holdfast status' says why`);
 }
 
 /** The node itself is empty. Without its vote, the others could lose their quorum and self-fence. */

@@ -4,6 +4,7 @@ import { counted, list, plural } from '../../core/text.js';
 import type { HeartbeatDiskStatus, NodeStatus, ServiceStatus, StatusReport, StoreState } from '../../status/report.js';
 import { isOutdated, isUnderWay, runningOf } from '../../status/running.js';
 import { renderOptions } from '../cluster/options.js';
+import { drbdLines } from '../drbd/render.js';
 import { fenceLine, hasFenceDevice } from '../fence-devices/render.js';
 import { seconds } from '../kit/format.js';
 import { type Paint, printable, type Tone } from '../kit/output.js';
@@ -19,6 +20,7 @@ export function renderStatus(report: StatusReport, paint: Paint, verbose: boolea
     ...countLine(report, paint),
     ...report.nodes.map((node) => lrmLine(node, report, paint, verbose)),
     ...report.services.map((service) => serviceLine(service, report, paint, verbose)),
+    ...drbdLines(report.drbd ?? [], paint),
     ...report.rulesDropped.map(
       ({ ruleId, reason }) => `rule ${printable(ruleId)} (${paint('bad', 'NOT IN FORCE')}, ${printable(reason)})`,
     ),

@@ -171,14 +171,18 @@ function isOn({ state }: ChangeContext, sid: string, { nodeId }: NodeRecord): bo
   return service?.nodeId === nodeId && service.targetId === null;
 }
 
-function migratesLive({ lrmOf }: ChangeContext, { sid, nodeId }: ServiceRecord): boolean {
-  return lrmOf(nodeId ?? 0)?.migratesLive.includes(typeOf(sid)) ?? true;
+function migratesLive({ lrmOf }: ChangeContext, { sid, nodeId, drbd }: ServiceRecord): boolean {
+  return drbd === undefined && (lrmOf(nodeId ?? 0)?.migratesLive.includes(typeOf(sid)) ?? true);
 }
 
 function liveWarnings(context: ChangeContext, service: ServiceRecord, kind: string): string[] {
   if (kind !== 'migrate' || service.nodeId === null || !mayRun(service.state)) return [];
-  const live = migratesLive(context, service);
-  return live ? [] : [`${service.sid} will be stopped and restarted, because its type does not support live migration`];
+  if (migratesLive(context, service)) return [];
+  const why =
+    service.drbd !== undefined && typeOf(service.sid) === 'vm'
+      ? 'a live migration needs two DRBD primaries, and a link failure at the switch-over could freeze it for good'
+      : 'its type does not support live migration';
+  return [`${service.sid} will be stopped and restarted, because ${why}`];
 }
 
 /** Warns if a rule prefers other nodes, one of which is online, because the resource would fail back to it. */

@@ -42,7 +42,9 @@ export async function planAdd(
   const { definition = '', ...found } = (await driver.find?.(sid)) ?? {};
   const resource = { sid, agent, parameters, definition };
   await driver.validate(resource);
-  const nodeId = place ?? firstOwner(context, { definition, requested });
+  // Until its replicas are recorded, the manager does not know which nodes have one.
+  const replicaId = context.agent?.drbd?.uses(resource) ? context.selfId : null;
+  const nodeId = place ?? replicaId ?? firstOwner(context, { definition, requested });
   const given = { ...rest, ...dependenciesOf(context, options) };
   const settings = {
     ...settingDefaults,

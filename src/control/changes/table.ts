@@ -15,6 +15,7 @@ import { type BodySchema, parseBody } from '../parse-body.js';
 import { planRetry } from '../retry.js';
 import { fenceAdd, fenceSet, groupAdd, groupSet, resourceAdd, resourceSet, ruleAdd, ruleSet } from './bodies.js';
 import { planClusterShutdown, planClusterStart } from './cluster-shutdown.js';
+import { planAcceptReplica, refuseUnconfirmedLoss } from './drbd.js';
 import { planFenceAdd, planFenceRemove, planFenceSet, planFenceValidate } from './fence-devices.js';
 import { planForcedQuorum } from './forced-quorum.js';
 import { planCancel, planConfirmOff, planMaintenance, planMove } from './nodes.js';
@@ -118,6 +119,13 @@ const rows = {
     subject: 'sid',
     body: z.strictObject({ node }),
     plan: (context, sid, { node }) => planMove(context, sid, node, 'relocate'),
+  }),
+  '/v1/resources/{sid}/accept-replica': row({
+    description: 'uses its DRBD replica on {node} although that may be stale: {node, confirmed}',
+    subject: 'sid',
+    body: z.strictObject({ node, confirmed: boolean.default(false) }),
+    check: (sid, { confirmed }) => refuseUnconfirmedLoss(sid, confirmed),
+    plan: (context, sid, body) => planAcceptReplica(context, sid, body.node),
   }),
   '/v1/groups': row({
     description: 'adds a group: {name, nodes, restricted, nofailback, comment}',

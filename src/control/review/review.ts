@@ -8,6 +8,7 @@ import { type ClusterState, type Command, isBatchPart, partsOf } from '../../cor
 import type { Finding } from '../../ports/resource-driver.js';
 import type { ChangeContext } from '../changes/planned-change.js';
 import { reviewChannels } from './channels.js';
+import { reviewDrbd } from './drbd.js';
 import { reviewDevices } from './fence-devices.js';
 import { reviewOptions } from './options.js';
 import { reviewPolicies } from './policies.js';
@@ -27,6 +28,7 @@ const checks: readonly ((scene: Scene) => Promise<void>)[] = [
   reviewOptions,
   reviewDevices,
   reviewWorkloads,
+  reviewDrbd,
   reviewResources,
   reviewPolicies,
   reviewVms,

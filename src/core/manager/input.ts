@@ -94,7 +94,11 @@ export function isHalted({ loads }: ManagerInput, { sid, nodeId }: ServiceRecord
   return loads.get(nodeId ?? 0)?.supplies?.halted?.includes(sid) ?? false;
 }
 
-/** True if the resource's node can migrate it live. */
-export function movesLive({ sid }: ServiceRecord, host: Heartbeat | undefined): boolean {
+/**
+ * True if the resource's node can migrate it live. On DRBD that would need two primaries, and if their link failed at the
+ * switch-over, the log could not tell which of them has the VM and may go on writing.
+ */
+export function movesLive({ sid, drbd }: ServiceRecord, host: Heartbeat | undefined): boolean {
+  if (drbd !== undefined) return false;
   return host?.lrm.migratesLive.includes(typeOf(sid)) ?? false;
 }

@@ -7,6 +7,7 @@
 import { assert } from '../errors.js';
 import { compareText } from '../names.js';
 import type { MigrationBlocker } from '../protocol/messages.js';
+import type { ReplicaState } from '../state/drbd.js';
 import type { NodeLoad, ServiceLoad } from '../state/load.js';
 import { type MemoryLack, type PlacementPool, Pools } from './pools.js';
 import type { AntiAffinity, ColocationSet, CompiledRules, NodeChoice } from './rules.js';
@@ -33,6 +34,8 @@ export interface PlacementNode {
   readonly obstacles: ReadonlyMap<string, string>;
   /** What keeps resources on it, by sid. */
   readonly migrationBlockers?: ReadonlyMap<string, Omit<MigrationBlocker, 'sid'>> | undefined;
+  /** Returns its DRBD replica of a resource: null if it has none, and undefined if the resource needs none. */
+  readonly replicaOf?: (sid: string) => Replica | null | undefined;
   readonly faults: readonly NodeFault[];
   /** True if it has yet to check the storage and networks that the resource may need. */
   readonly isUnchecked: (sid: string) => boolean;
@@ -40,6 +43,11 @@ export interface PlacementNode {
   readonly instability: string | null;
   /** A resource that it cannot stop. It will reset itself as soon as that is safe. */
   readonly unstoppableSid: string | null;
+}
+
+export interface Replica {
+  readonly state: ReplicaState;
+  readonly resyncPercent: number | null;
 }
 
 export interface Unavailability {

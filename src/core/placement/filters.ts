@@ -3,6 +3,7 @@
  * `explain`, dry runs and refusals print what it returns. See README.md.
  */
 
+import { remedyForReplica, wordsForReplica } from '../state/drbd.js';
 import { list } from '../text.js';
 import { headingFor, isPresentOn, type NodeFault, type PlacedResource, type PlacementNode } from './context.js';
 import { lackOfFreeMemory, lackOfMemory, lackText } from './memory.js';
@@ -26,6 +27,8 @@ export interface Filter {
   readonly forbidsUpTo: (typeof urgencies)[number] | null;
   /** It also forbids a node that an operator has chosen. */
   readonly refusesRequest?: true;
+  /** No start could succeed against it, so a resource that is down may not even try its own node, or that of its set. */
+  readonly isCertain?: true;
   /** A running resource has to leave a node that fails it. */
   readonly evicts?: true;
   readonly test: (situation: Situation, node: PlacementNode, member: PlacedResource) => Reason | null;
@@ -44,6 +47,7 @@ export const filters = {
   colocation: { scope: 'set', forbidsUpTo: 'down', test: colocation },
   // The report may be a second old. The driver refuses a request itself.
   'migration-blocker': { scope: 'member', forbidsUpTo: 'down', test: migrationBlocker },
+  replica: { scope: 'member', ...always, isCertain: true, test: replica },
   preflight: { scope: 'newcomer', ...always, test: preflight },
   storage: { scope: 'member', ...always, test: fault('storage', 'lasting') },
   network: { scope: 'member', forbidsUpTo: 'down', test: fault('network', 'lasting') },
@@ -135,6 +139,16 @@ function migrationBlocker(situation: Situation, node: PlacementNode, member: Pla
   const reason =
     member === situation.asker ? blocker.reason : `${member.sid} cannot leave ${host.name} (${blocker.reason})`;
   return because(reason, blocker.remedy);
+}
+
+function replica(situation: Situation, { name, replicaOf }: PlacementNode, member: PlacedResource): Reason | null {
+  const found = replicaOf?.(member.sid);
+  if (found === undefined || found?.state === 'current') return null;
+  if (found === null)
+    return because(`${name} has no DRBD replica of ${subject(situation, member)}`, 'use another node');
+  const whose = member === situation.asker ? 'its DRBD replica' : `the DRBD replica of ${member.sid}`;
+  const words = wordsForReplica(found.state, found.resyncPercent);
+  return because(`${whose} on ${name} ${words}`, remedyForReplica(found.state, name));
 }
 
 function preflight(situation: Situation, { name, obstacles }: PlacementNode, member: PlacedResource): Reason | null {

@@ -61,9 +61,11 @@ function objectionOf(kind: FilterKind, filter: Filter, situation: Situation, nod
   }
   let mildest: Objection | null = null;
   for (const member of members) {
-    const found = isConcerned(filter, situation, node.nodeId, member) ? filter.test(situation, node, member) : null;
+    const isBound = filter.isCertain && member === asker && !member.occupies;
+    const found =
+      isBound || isConcerned(filter, situation, node.nodeId, member) ? filter.test(situation, node, member) : null;
     if (found === null) continue;
-    const urgency = urgencyOf(situation, node, member);
+    const urgency = isBound ? query.urgency : urgencyOf(situation, node, member);
     if (urgency !== null && forbids(filter, urgency)) return { ...found, kind, forbids: true };
     mildest ??= { ...found, kind, forbids: false };
   }

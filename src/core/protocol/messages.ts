@@ -8,6 +8,7 @@ import type { ErrorCode } from '../errors.js';
 import type { DiskHearing } from '../links/heartbeat-disk.js';
 import type { Problem } from '../problem.js';
 import type { ClusterState, Command } from '../state/cluster-state.js';
+import type { DrbdReport } from '../state/drbd.js';
 import type { Electorate } from '../state/electorate.js';
 import type { Lineage } from '../state/lineage.js';
 import type { NodeLoad, ServiceLoad } from '../state/load.js';
@@ -262,6 +263,8 @@ export interface NodeReport {
   readonly obstacles: readonly Obstacle[];
   /** Absent if there are none. */
   readonly migrationBlockers?: readonly MigrationBlocker[];
+  /** Absent if the node has no replica that Holdfast promotes. */
+  readonly drbd?: readonly DrbdReport[];
   /** For the agents only (src/incidents/book.ts). Older ones do not send it. */
   readonly incidents?: IncidentGossip;
   /**

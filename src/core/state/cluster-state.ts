@@ -7,6 +7,7 @@
 import type { ErrorCode } from '../errors.js';
 import type { ClusterShutdown, ShutdownSettings } from './cluster-shutdown.js';
 import type { RecordedLocation } from './disk-locations.js';
+import type { DrbdClaim, DrbdRecord } from './drbd.js';
 import type { Electorate } from './electorate.js';
 import type { DeviceSettings, FenceDevice, PowerCycle, PowerStep } from './fence-devices.js';
 import { mayRun, needsFencing, type ServiceState } from './service-states.js';
@@ -194,6 +195,8 @@ export interface ServiceRecord extends ResourceSettings, ServiceMemo {
   readonly addedIndex: number;
   /** Where the data of its disks is. Absent until a node has recorded that. */
   readonly diskLocations?: readonly RecordedLocation[];
+  /** Absent unless Holdfast promotes DRBD for it, and until its replicas have been connected. */
+  readonly drbd?: DrbdRecord;
   /**
    * The node that ran it last, and the `uid` of that run. An edit of its definition that another node made before then is
    * stale. Absent if it has no definition, or has not run since cluster version 3.
@@ -462,6 +465,7 @@ export type SingleCommand =
       readonly tpm: StoredTpm;
       readonly claimUid: number | null;
     }
+  | { readonly type: 'service-drbd-changed'; readonly sid: string; readonly nodeId: number; readonly claim: DrbdClaim }
   | { readonly type: 'service-forget'; readonly sid: string; readonly expectUid: number };
 
 export function emptyState(): ClusterState {
@@ -591,6 +595,8 @@ export const limits = {
   tpmState: 65_536,
   /** Disks of one resource whose location is recorded. */
   diskLocations: 256,
+  /** Resources whose DRBD replicas a node reports. Others cannot start there. */
+  drbdReports: 1_024,
   /** The highest priority of a node in a rule or group. */
   nodePriority: 1_000_000,
   /** Shortest and longest fence bound of a node. The others wait for as long as a lost node has announced. */

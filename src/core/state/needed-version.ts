@@ -60,6 +60,7 @@ const commandsSince: Readonly<Record<Command['type'], number>> = {
   'cluster-started': 3,
   'service-tpm-changed': 4,
   'resource-restart': 4,
+  'service-drbd-changed': 4,
 };
 
 export const forcedQuorumSince = commandsSince['quorum-forced'];
@@ -198,6 +199,8 @@ function needsOfFields(command: Command): Need[] {
       return command.memo.rescue === undefined ? [] : [{ version: 2, feature: 'the evacuation of a degraded node' }];
     case 'resource-restart':
       return [{ version: commandsSince[command.type], feature: "'holdfast restart'" }];
+    case 'service-drbd-changed':
+      return [{ version: commandsSince[command.type], feature: 'DRBD' }];
     case 'cluster-shutdown':
       return [{ version: commandsSince[command.type], feature: "'holdfast cluster shutdown'" }];
     case 'quorum-forced':

@@ -32,6 +32,7 @@ const proposers: Readonly<Record<Exclude<Command['type'], 'node-fenced' | 'node-
   // The resource's node requests this, as it does for a changed definition.
   'service-disks-located': 'user',
   'service-tpm-changed': 'user',
+  'service-drbd-changed': 'user',
   // It begins a view, and is never ordered in one.
   'quorum-forced': 'user',
   'cluster-version': 'both',

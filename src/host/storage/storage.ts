@@ -3,6 +3,7 @@
 import { type CommandRunner, runChild } from '../os/process.js';
 import { DiskReads } from './disk-reads.js';
 import { Inspections } from './inspections.js';
+import { DrbdKind } from './kinds/drbd.js';
 import { FileKind } from './kinds/file.js';
 import { IscsiKind } from './kinds/iscsi.js';
 import { LunKind } from './kinds/lun.js';
@@ -13,7 +14,7 @@ import { inspectPath } from './paths.js';
 import type { Monitoring, StorageHost, StorageKind, Volume, WatchedDisk } from './volume.js';
 
 /** The first kind that recognizes a disk gets it. Whatever is left is a file. */
-const kinds = [RbdKind, IscsiKind, LvmKind, LunKind, NfsKind];
+const kinds = [RbdKind, IscsiKind, DrbdKind, LvmKind, LunKind, NfsKind];
 
 export class Storage {
   readonly #host: StorageHost;

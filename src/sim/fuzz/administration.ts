@@ -42,6 +42,10 @@ const changes: Readonly<Record<ChangePath, (scene: Scene) => Drawn>> = {
   '/v1/resources/{sid}/migrate': move,
   '/v1/resources/{sid}/cancel': ofResource,
   '/v1/resources/{sid}/relocate': move,
+  '/v1/resources/{sid}/accept-replica': ({ plan, sid, node }) => ({
+    name: plan.drbd?.sid ?? sid,
+    body: { node, confirmed: true },
+  }),
   '/v1/groups': (scene) => ({ body: { name: group(scene), nodes: someNodes(scene) } }),
   '/v1/groups/{group}': (scene) => ({ name: group(scene), body: { restricted: scene.random.chance(0.5) } }),
   '/v1/groups/{group}/remove': (scene) => ({ name: group(scene) }),

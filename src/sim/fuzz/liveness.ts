@@ -16,6 +16,7 @@ import {
   type ServiceRecord,
 } from '../../core/state/cluster-state.js';
 import { allRequirementsOf } from '../../core/state/dependencies.js';
+import { currentIdsOf } from '../../core/state/drbd.js';
 import { sameVotes } from '../../core/state/electorate.js';
 import { mayRun } from '../../core/state/service-states.js';
 import {
@@ -192,7 +193,11 @@ function unsettled(world: World, pleasOf: (sid: string) => Pleas): Problem[] {
       problem(text, { ...own, ...pleas }),
     );
   });
-  return [...ofNodes(world).map((text) => problem(text)), ...services, ...scattered(state, rules, pleasOf)];
+  return [
+    ...[...ofNodes(world), ...ofReplicas(world)].map((text) => problem(text)),
+    ...services,
+    ...scattered(state, rules, pleasOf),
+  ];
 }
 
 /** Resources that a rule keeps together run on one node. */
@@ -251,6 +256,13 @@ function ofNodes(world: World): string[] {
     else if (agent.node.log.record.commitIndex < world.invariants.committedIndex) problems.push(`${name} lags behind`);
   }
   return problems;
+}
+
+function ofReplicas({ drbd, state }: World): string[] {
+  const service = state.services[drbd?.sid ?? ''];
+  if (drbd === null || service === undefined) return [];
+  const isRecorded = drbd.nodeIds.every((nodeId) => currentIdsOf(state, service).includes(nodeId));
+  return drbd.isInSync && isRecorded ? [] : [`not both DRBD replicas of ${service.sid} are current`];
 }
 
 function differing(world: World): string[] {

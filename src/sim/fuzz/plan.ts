@@ -3,6 +3,7 @@
  */
 
 import type { TimedFault } from '../faults.js';
+import type { DrbdOptions } from '../world/drbd.js';
 import type { CorosyncTimes } from '../world/network/corosync.js';
 import type { NetworkOptions, SimNodeOptions } from '../world/options.js';
 import type { ResourceBehaviour } from '../world/resources.js';
@@ -25,6 +26,8 @@ export interface FuzzPlan {
   readonly hasFenceDevices?: boolean;
   /** VMs need storage and a network, see health-faults.ts. */
   readonly hasSupplies?: boolean;
+  /** One resource is on DRBD, see drbd-faults.ts. */
+  readonly drbd?: DrbdOptions;
   /** Absent: the short times that a `World` has by default. */
   readonly times?: CorosyncTimes & { readonly bootMs: Range };
   readonly network: Partial<NetworkOptions>;

@@ -76,6 +76,7 @@ class FuzzRun {
       network: plan.network,
       hasPulseDisk: plan.hasPulseDisk ?? false,
       hasChecks: plan.faults.some(({ fault }) => fault.kind === 'unfit' && fault.isReported),
+      drbd: plan.drbd,
       monitorsHealth: plan.hasSupplies ?? false,
       ...(plan.hasFenceDevices ? { initial: recordWithDevices() } : {}),
       resources: () => ({ migrateMs: plan.migrateMs, ...plan.behaviour }),

@@ -9,6 +9,7 @@ import { protocolVersion } from '../../core/versions.js';
 import type { TimedFault } from '../faults.js';
 import { Random } from '../world/time.js';
 import { withAdministration } from './administration.js';
+import { withDrbd } from './drbd-faults.js';
 import { withFenceDevices } from './fence-device-faults.js';
 import { withHealthFaults } from './health-faults.js';
 import { withHeartbeatDisk } from './heartbeat-disk-faults.js';
@@ -28,6 +29,8 @@ export interface FuzzMix {
   readonly hasSupplies?: boolean;
   /** The cluster has two nodes and a witness. */
   readonly hasWitness?: boolean;
+  /** One resource is on DRBD, unless the seed has older agents. */
+  readonly hasDrbd?: boolean;
   readonly workload?: Workload;
   readonly outage?: OutageName;
 }
@@ -70,7 +73,7 @@ export function swarmPlan(seed: number, mix: FuzzMix = {}): FuzzPlan {
   plan = withOptions(plan, drawn, random);
   plan = outage === undefined ? withStorm(plan, random) : withOutages(plan, outage, random);
   if (hasDefaultBound && !drawn.hasOlderAgents && random.chance(0.25)) plan = withBoundChanges(plan, random);
-  if (outage?.isAlone !== true) plan = withReplicaFaults(plan);
+  if (outage?.isAlone !== true) plan = withDrbd(withReplicaFaults(plan), mix.hasDrbd);
   if (outage?.isAlone !== true) plan = withMigrationBlockers(withUnfitNodes(withAdministration(plan)));
   return afterBoot(withWorkloads(plan, mix.workload));
 }

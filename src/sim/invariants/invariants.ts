@@ -22,6 +22,8 @@ export interface Violation {
 export type Rule =
   /** A resource runs on two nodes. */
   | 'runs-twice'
+  /** A resource runs on a DRBD replica that lacks an acknowledged write, or DRBD reports a split brain. */
+  | 'stale-replica'
   /** A node has been out of quorum for its fence bound, and still runs a resource. */
   | 'outlives-bound'
   /** A node is declared fenced, or reports that it runs nothing, while it runs a resource or has an armed watchdog. */

@@ -487,7 +487,7 @@ export class SimNode implements Machine {
   }
 
   #ports(cluster: SimCluster, pulses: SimPulses, keeper: SimKeeper | null, state: ProcessState): AgentPorts {
-    const { timeline, random, resources, supplies, resourceTypes, codec, invariants } = this.#world;
+    const { timeline, random, resources, supplies, drbd, resourceTypes, codec, invariants } = this.#world;
     const {
       clock,
       boots,
@@ -505,6 +505,7 @@ export class SimNode implements Machine {
       random,
       resources,
       supplies,
+      drbd,
       nodeId: this.nodeId,
       node: this.name,
       nodeIdOf: (name) => this.#world.nodeByName(name)?.nodeId ?? null,
@@ -564,6 +565,7 @@ export class SimNode implements Machine {
       watchdog: keeper,
       fenceDevices: this.#world.bmcs.portFor(this.name, state.deliver),
       drivers,
+      ...(drbd && { drbd: drbd.portFor(this.nodeId, state.deliver) }),
       loads: this.loads,
       ...(this.options.incidents === undefined ? {} : { incidents: this.options.incidents(inLoop) }),
       log: agentLog((level, detail, text) => this.#log(level, detail, text)),
@@ -684,6 +686,7 @@ export class SimNode implements Machine {
     if (target === undefined || !target.up || target.bootId !== targetBootId) return `${targetNode} is not there`;
     const linked = network.isLinked(this.nodeId, target.nodeId) && network.isLinked(target.nodeId, this.nodeId);
     if (!linked || this.corosync.unplugged) return `${targetNode} is unreachable`;
+    if (sid === this.#world.drbd?.sid) return `${targetNode} is not DRBD's primary`;
     if (target.running.has(sid)) return `${sid} is already running on ${targetNode}`;
     this.#setRunning(sid, false, 'migrated');
     target.#setRunning(sid, true, 'migrated');

@@ -6,6 +6,7 @@ import type { Entry, Message } from '../../core/protocol/messages.js';
 import type { ApplyResult } from '../../core/state/cluster-state.js';
 import type { Clock } from '../../ports/clock.js';
 import type { Violation } from '../invariants/invariants.js';
+import type { DrbdOptions } from './drbd.js';
 import type { SimPowerOff } from './fence-devices/bmcs.js';
 import type { CorosyncConf } from './network/corosync.js';
 import type { OperationCall } from './resource-faults.js';
@@ -15,6 +16,8 @@ import type { Range } from './time.js';
 export interface WorldOptions {
   readonly seed: number;
   readonly nodes: readonly SimNodeOptions[];
+  /** Default: no resource is on DRBD. */
+  readonly drbd?: DrbdOptions | undefined;
   /** Returns ports that replace the simulated ones, or add to them. Called for each agent that starts. */
   readonly portsOf?: (process: AgentProcess) => Partial<AgentPorts>;
   /** Default 60 000. */

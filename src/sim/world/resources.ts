@@ -12,6 +12,7 @@ import type {
   ResourceDriver,
   ResourceOperation,
 } from '../../ports/resource-driver.js';
+import { drbdDevice, type SimDrbd } from './drbd.js';
 import { healthNeedsOf, needsStorageAndNetwork, type SimHealth, storageOf } from './health.js';
 import type { OperationCall, ResourceFault, SimOperation } from './resource-faults.js';
 import type { Random, Range, Timeline } from './time.js';
@@ -164,6 +165,7 @@ export interface DriverSurroundings {
   readonly random: Random;
   readonly resources: SimResources;
   readonly supplies: SimHealth;
+  readonly drbd: SimDrbd | null;
   readonly nodeId: number;
   readonly node: string;
   readonly nodeIdOf: (name: string) => number | null;
@@ -239,6 +241,10 @@ class SimDriver implements ResourceDriver {
   /** The list has all types, so one driver reports it. */
   migrationBlockers(): readonly MigrationBlocker[] {
     return this.type === 'vm' ? this.#world.resources.blockersOn(this.#world.nodeId) : noBlockers;
+  }
+
+  drbdDevicesOf({ sid }: ResourceDefinition): readonly string[] {
+    return sid === this.#world.drbd?.sid ? [drbdDevice] : [];
   }
 
   async monitorIntervalMs({ sid }: ResourceDefinition): Promise<number> {
@@ -329,6 +335,7 @@ class SimDriver implements ResourceDriver {
     const runs = isRunning(sid);
     const call = { sid, operation, nodeId, node, atMs: timeline.nowMs, target: target?.node ?? null, runs };
     const fault =
+      this.#drbdFault(call) ??
       resources.fault({ targetId: target === null ? null : nodeIdOf(target.node), ...call }) ??
       this.#world.supplies.faultOf(call);
     if (fault !== null && fault.kind !== 'locked' && (operation !== 'start' || fault.kind !== 'fail'))
@@ -342,6 +349,16 @@ class SimDriver implements ResourceDriver {
     else if (fault.kind === 'lie') answer(said(fault.outcome, 'simulated: a lie'));
     else if (fault.kind === 'slow' || fault.kind === 'timeout') this.#endLater(fault, operation, sid, target, answer);
     else answer(this.#fail(host, operation, sid, target, fault));
+  }
+
+  #drbdFault({ sid, operation, nodeId, runs }: OperationCall): ResourceFault | null {
+    const { drbd, resources } = this.#world;
+    if (sid !== drbd?.sid) return null;
+    // A process that waits for frozen I/O survives SIGKILL.
+    if (operation === 'stop' && runs && drbd.isFrozen(nodeId)) return { kind: 'unbegun' };
+    if (operation !== 'start' || drbd.nodeIds.includes(nodeId)) return null;
+    resources.refused.add(sid);
+    return { kind: 'fail', permanent: true, detail: missingDevice };
   }
 
   #kill(host: Truth, sid: string, waitMs: number): OperationResult {

@@ -1,4 +1,5 @@
 import type { Invariants } from '../invariants/invariants.js';
+import type { SimDrbd } from './drbd.js';
 import type { SimBmcs } from './fence-devices/bmcs.js';
 import type { SimHealth } from './health.js';
 import type { SimHeartbeatDisk } from './heartbeat-disk.js';
@@ -28,6 +29,7 @@ export interface Surroundings<Node> {
   readonly pulseDisk: () => SimHeartbeatDisk | null;
   readonly bmcs: SimBmcs;
   readonly supplies: SimHealth;
+  readonly drbd: SimDrbd | null;
   readonly monitorsHealth: boolean;
   readonly portsOf: WorldOptions['portsOf'];
   /** The nodes whose agents are running. */

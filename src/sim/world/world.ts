@@ -11,6 +11,7 @@ import { quorumVotes, votesOf } from '../../core/state/electorate.js';
 import type { ServiceLoad } from '../../core/state/load.js';
 import type { ClusterNode } from '../../ports/cluster.js';
 import { Invariants, type Violation } from '../invariants/invariants.js';
+import { SimDrbd } from './drbd.js';
 import { SimBmcs } from './fence-devices/bmcs.js';
 import { GivenBmcs } from './fence-devices/registration.js';
 import { SimHealth } from './health.js';
@@ -54,6 +55,7 @@ export class World {
   readonly quorumDevice: SimQuorumDevice;
   readonly bmcs: SimBmcs;
   readonly supplies: SimHealth;
+  readonly drbd: SimDrbd | null;
   readonly #givenBmcs = new GivenBmcs(this);
   #pulseDisk: SimHeartbeatDisk | null;
   /** See `setTimes`. */
@@ -113,6 +115,7 @@ export class World {
       quorumOptions: options.quorumOptions ?? [],
     };
     this.invariants = this.#newInvariants();
+    this.drbd = this.#newDrbd();
     this.#surroundings = this.#newSurroundings();
     for (const node of options.nodes) this.nodes.push(this.#newNode(node));
     for (const node of this.nodes) if (!node.options.startsPoweredOff && !node.options.isSpare) node.powerOn();
@@ -546,6 +549,27 @@ export class World {
     });
   }
 
+  #newDrbd(): SimDrbd | null {
+    const { drbd } = this.#options;
+    if (drbd === undefined) return null;
+    const reaches = (from: number, to: number): boolean =>
+      this.network.isLinked(from, to) && !this.node(from).corosync.unplugged;
+    return new SimDrbd(drbd, {
+      timeline: this.#timeline,
+      random: this.random,
+      hostOf: (nodeId) => this.node(nodeId),
+      isLinked: (a, b) => reaches(a, b) && reaches(b, a),
+      isAccepted: (nodeId) => {
+        const record = this.state.services[drbd.sid]?.drbd;
+        return record?.isAccepted === true && record.currentIds.includes(nodeId);
+      },
+      violate: (text) => this.invariants.violate('stale-replica', text),
+      settle: () => {
+        this.#unsettled = true;
+      },
+    });
+  }
+
   #newSurroundings(): Surroundings<SimNode> {
     const { bootMs = [500, 1_500], offAfterResetMs = null, restartAgentMs = [1_000, 2_000] } = this.#options;
     const { saveMs = [1, 30], codec, log, observer } = this.#options;
@@ -572,6 +596,7 @@ export class World {
       pulseDisk: () => this.#pulseDisk,
       bmcs: this.bmcs,
       supplies: this.supplies,
+      drbd: this.drbd,
       monitorsHealth: this.#options.monitorsHealth ?? false,
       portsOf: this.#options.portsOf,
       beaconSenders: () => this.nodes.flatMap(({ nodeId, agent }) => (agent === null ? [] : nodeId)),
@@ -585,6 +610,7 @@ export class World {
       onTruth: (change) => {
         observer?.truth?.(change);
         if (!change.runs) return;
+        if (change.sid === this.drbd?.sid) this.drbd.noteStart();
         for (const node of this.nodes) if (node.nodeId === change.nodeId) this.#checkBound(node);
       },
       onReset: (reset) => {

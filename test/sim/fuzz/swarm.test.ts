@@ -61,6 +61,7 @@ t.test('every pair of features is drawn together', async (t) => {
     'fence devices': /"hasFenceDevices":true/,
     'storage faults': /"kind":"storage"/,
     'quorum device': /"fenceBoundMs":\d+,"deviceVotes":[1-9]/,
+    DRBD: /"drbd":{/,
     witness: /"isWitness":true/,
     stack: /"stack":"db"/,
     'memory sizes': /"memoryMiB":[1-9]/,

@@ -1,8 +1,9 @@
 /** Describes the cluster's nodes to placement: what the log and their reports say about each. */
 
-import type { NodeFault, PlacementNode, Unavailability } from '../../placement/context.js';
+import type { NodeFault, PlacementNode, Replica, Unavailability } from '../../placement/context.js';
 import type { NodeReport } from '../../protocol/messages.js';
 import type { NodeRecord, ServiceRecord } from '../../state/cluster-state.js';
+import { currentIdsOf, replicaStateOf } from '../../state/drbd.js';
 import { votesOf } from '../../state/electorate.js';
 import { healthFaults, lastingS, recentHealthFaults, wordsForLack } from '../health/faults.js';
 import { type ManagerInput, presentLoads } from '../input.js';
@@ -41,12 +42,22 @@ export function placementNodes(
       otherGuests: report?.otherGuests ?? 0,
       obstacles: new Map(report?.obstacles.flatMap(({ sid, text, prevents }) => (prevents ? [[sid, text]] : []))),
       migrationBlockers: blockers && new Map(blockers.map((each) => [each.sid, each])),
+      replicaOf: (sid) => replicaOn(nodeId, sid, input),
       faults: faults.get(nodeId) ?? [],
       isUnchecked: (sid) => isChecking && mayNeedCheck(sid),
       instability: instabilityOf(record),
       unstoppableSid: mayReset ? null : stuckSid,
     };
   });
+}
+
+function replicaOn(nodeId: number, sid: string, { state, loads }: ManagerInput): Replica | null | undefined {
+  const service = state.services[sid];
+  if (service?.drbd === undefined) return undefined;
+  const report = loads.get(nodeId)?.drbd?.find((each) => each.sid === sid);
+  if (report === undefined && !service.drbd.nodeIds.includes(nodeId)) return null;
+  const found = replicaStateOf(service.drbd, currentIdsOf(state, service), nodeId, report);
+  return { state: found, resyncPercent: report?.resyncPercent ?? null };
 }
 
 function faultsByNode(loads: ReadonlyMap<number, NodeReport>): Map<number, NodeFault[]> {

@@ -7,6 +7,7 @@ import { type ApplyResult, type ClusterState, type Command, done } from '../clus
 import { keepingTotals } from '../settings-size.js';
 import { applyBatch } from './batch.js';
 import { beginShutdown, beginStart, finishShutdown, finishStart } from './cluster-shutdown.js';
+import { changeReplicas } from './drbd.js';
 import { markDevices, removeDevice, setDevice, stepPower } from './fence-devices.js';
 import {
   exposeNode,
@@ -181,6 +182,8 @@ function dispatch(state: ClusterState, command: Command, index: number): ApplyRe
       return expireEvacuation(state, command.sid, command.expectUid);
     case 'service-tpm-changed':
       return recordTpm(state, command);
+    case 'service-drbd-changed':
+      return changeReplicas(state, command, index);
     case 'service-disks-located':
       return recordDisks(state, command);
     case 'service-running':

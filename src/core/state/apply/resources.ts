@@ -41,7 +41,15 @@ const blank: ServiceRecord = {
   ...settingDefaults,
 };
 
-type Flag = 'rescue' | 'hasVanished' | 'isToResume' | 'wasForced' | 'isInterrupted' | 'isRestarting' | 'removal';
+type Flag =
+  | 'rescue'
+  | 'hasVanished'
+  | 'isToResume'
+  | 'wasForced'
+  | 'isInterrupted'
+  | 'isRestarting'
+  | 'removal'
+  | 'drbd';
 
 /** Copies the record only if it has such a field. V8 gives each such copy its own hidden class, which slows down every round. */
 export function without(service: ServiceRecord, names: readonly Flag[]): ServiceRecord {

@@ -45,6 +45,7 @@ import { findSightings } from './definitions/sightings.js';
 import { TpmFiles } from './definitions/tpm-files.js';
 import { UefiTracker } from './definitions/uefi-tracker.js';
 import { UefiVariables } from './definitions/uefi-variables.js';
+import { drbdDevicesIn } from './disks/drbd-devices.js';
 import { policyFlawOf, withPolicy } from './disks/error-policy.js';
 import { VmDisks } from './disks/vm-disks.js';
 import { type Domain, readDomain } from './domain.js';
@@ -255,6 +256,10 @@ export class VmDriver implements ResourceDriver {
 
   async locateDisks(resource: ResourceDefinition): Promise<LocatedDisks> {
     return this.#disks.locate(resource, readDomain(resource.definition));
+  }
+
+  drbdDevicesOf({ definition }: ResourceDefinition): readonly string[] {
+    return drbdDevicesIn(definition);
   }
 
   flawOf(resource: ResourceDefinition): Flaw | null {

@@ -13,6 +13,7 @@ import type {
   Rule,
   ServiceRecord,
 } from '../../../core/state/cluster-state.js';
+import { currentIdsOf } from '../../../core/state/drbd.js';
 import { mayRun, seeksNode } from '../../../core/state/service-states.js';
 import type { World } from '../../world/world.js';
 
@@ -28,7 +29,10 @@ export interface RulesInForce {
   readonly isUnfit: (sid: string, nodeId: number) => boolean;
 }
 
-export function rulesInForce(state: ClusterState, world?: Pick<World, 'witnessIds' | 'resources'>): RulesInForce {
+export function rulesInForce(
+  state: ClusterState,
+  world?: Pick<World, 'witnessIds' | 'resources' | 'drbd'>,
+): RulesInForce {
   const services = Object.values(state.services);
   const nodeNames = Object.values(state.nodes).map(({ name }) => name);
   const rules = Object.values(state.rules);
@@ -47,13 +51,22 @@ export function rulesInForce(state: ClusterState, world?: Pick<World, 'witnessId
   const voteless = state.electorate?.isForced ? state.electorate.nodes.filter(({ votes }) => votes === 0) : [];
   return {
     isUnfit: (sid, nodeId) =>
-      world?.resources.isUnfit(sid, nodeId) === true || (world?.resources.blockingId(sid) ?? nodeId) !== nodeId,
+      world?.resources.isUnfit(sid, nodeId) === true ||
+      lacksReplica(state, world?.drbd, sid, nodeId) ||
+      (world?.resources.blockingId(sid) ?? nodeId) !== nodeId,
     idleIds: [...(world?.witnessIds ?? []), ...voteless.map(({ nodeId }) => nodeId)],
     allowed,
     nodeRules,
     apart: inForce.filter((rule) => rule.type === 'resource-affinity' && rule.affinity === 'negative'),
     together: inForce.filter((rule) => rule.type === 'resource-affinity' && rule.affinity === 'positive'),
   };
+}
+
+/** The liveness check demands that the record lists both nodes again in the end. */
+function lacksReplica(state: ClusterState, drbd: World['drbd'] | undefined, sid: string, nodeId: number): boolean {
+  const service = state.services[sid];
+  if (sid !== drbd?.sid || service === undefined) return false;
+  return !drbd.isUpToDate(nodeId) || !currentIdsOf(state, service).includes(nodeId);
 }
 
 function allowedBy(rule: NodeAffinityRule, nodeNames: readonly string[]): ReadonlySet<string> {

@@ -87,7 +87,9 @@ export class StopChecker {
     if (command.state !== 'request_stop' && command.state !== 'relocate') return;
     const { sid } = before;
     const bases = allRequirementsOf(this.#world.state, before).filter((each) => matesOf(sid, rules).includes(each.sid));
-    const isLive = [before, ...bases].every((each) => migratesLive(typeOf(each.sid)));
+    const isLive = [before, ...bases].every(
+      (each) => migratesLive(typeOf(each.sid)) && each.sid !== this.#world.drbd?.sid,
+    );
     const mayMove = this.#mayMove.heldWithin(sid, causeLastsMs);
     const mayRelocate = command.memo.rescue === 'kill' || this.#mayRelocate.heldWithin(sid, causeLastsMs);
     if (command.state === 'relocate' && mayMove && (!isLive || mayRelocate))

@@ -54,11 +54,12 @@ for (const [cause, trigger] of Object.entries(triggers)) {
         `${shape.name}: without a fault, node2 is best`,
       );
       for (const [kind, fault] of Object.entries(faults)) {
-        if (fault === null) continue;
+        if (fault === null || (fault.preventsLive && trigger.needsLive)) continue;
         for (const sid of fault.isOfMember ? sids : sids.slice(0, 1)) {
           const allowedIds = allowedEnds(cause, fault, !mayStop(sid), trigger.isDown?.(sids).includes(sid) !== true);
           const maxMoves = fault.isLearnt ? 4 : cause === 'request' ? 2 : 1;
-          const flaws = flawsOf(play(trigger, shape, fault, sid), allowedIds, maxMoves, mayStop);
+          const stops = (each: string): boolean => mayStop(each) || (fault.preventsLive === true && each === sid);
+          const flaws = flawsOf(play(trigger, shape, fault, sid), allowedIds, maxMoves, stops);
           t.same(flaws, [], `${shape.name}, ${kind} of ${sid}`);
         }
       }

@@ -1,0 +1,47 @@
+/** The agent's part in DRBD, for resources of type `drbd` and for VMs alike. See holdfast-drbd(7). */
+
+import type { LocalNode } from '../../core/node/local-node.js';
+import type { Command } from '../../core/state/cluster-state.js';
+import type { Clock } from '../../ports/clock.js';
+import type { Drbd } from '../../ports/drbd.js';
+import type { OperationResult, ResourceDriver, ResourceOperation } from '../../ports/resource-driver.js';
+import { DrbdPromotion } from './promotion.js';
+import { DrbdRecorder } from './record.js';
+import { type DrbdUser, devicesOf, type Replica, replicaOf } from './replica.js';
+
+export interface DrbdPorts {
+  readonly drbd: Drbd;
+  readonly drivers: ReadonlyMap<string, ResourceDriver>;
+  readonly clock: Clock;
+}
+
+export class AgentDrbd {
+  readonly recorder: DrbdRecorder;
+  readonly #promotion: DrbdPromotion;
+  readonly #ports: DrbdPorts;
+
+  constructor(node: LocalNode, ports: DrbdPorts, request: (command: Command) => Promise<number>) {
+    const { drbd, drivers, clock } = ports;
+    this.#ports = ports;
+    this.#promotion = new DrbdPromotion(node, drbd, clock);
+    const onLeftover = (sid: string, replica: Replica): void => this.#promotion.release(sid, replica);
+    this.recorder = new DrbdRecorder({ node, drbd, drivers, request, onLeftover });
+  }
+
+  /** Carries out a driver's operation, with the promotion or demotion that it needs. */
+  run(operation: ResourceOperation, resource: DrbdUser, run: () => Promise<OperationResult>): Promise<OperationResult> {
+    const devices = devicesOf(this.#ports.drivers, resource);
+    return devices.length === 0 ? run() : this.#promotion.around(operation, resource, devices, run);
+  }
+
+  uses(resource: DrbdUser): boolean {
+    return devicesOf(this.#ports.drivers, resource).length > 0;
+  }
+
+  /** Returns what this node has of each resource, by its present settings. Rejects with a HoldfastError. */
+  async finder(): Promise<(resource: DrbdUser) => Replica> {
+    const { drbd, drivers } = this.#ports;
+    const all = await drbd.read(true);
+    return (resource) => replicaOf(resource, devicesOf(drivers, resource), all);
+  }
+}

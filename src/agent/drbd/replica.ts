@@ -1,0 +1,69 @@
+/** Finds the DRBD resources behind a resource on this node, and what is wrong with them. */
+
+import { typeOf } from '../../core/names.js';
+import { type Problem, problem } from '../../core/problem.js';
+import type { DrbdRecord, DrbdReport } from '../../core/state/drbd.js';
+import { type DrbdResource, worstOf } from '../../ports/drbd.js';
+import type { Finding, ResourceDefinition, ResourceDriver } from '../../ports/resource-driver.js';
+
+export type DrbdUser = ResourceDefinition & { readonly drbd?: DrbdRecord };
+
+/** What this node has of a resource. */
+export interface Replica {
+  /** Without those that a resource of type `drbd`, which it requires, promotes for it. */
+  readonly parts: readonly DrbdResource[];
+  /** A device that DRBD's configuration lacks here; null if there is none. */
+  readonly missing: string | null;
+  /** Holdfast promotes it. An operator opts in by configuring the handler, so a VM on any other DRBD is left alone. */
+  readonly isManaged: boolean;
+}
+
+export function devicesOf(drivers: ReadonlyMap<string, ResourceDriver>, resource: DrbdUser): readonly string[] {
+  return drivers.get(typeOf(resource.sid))?.drbdDevicesOf?.(resource) ?? [];
+}
+
+export function replicaOf(resource: DrbdUser, devices: readonly string[], all: readonly DrbdResource[]): Replica {
+  const used = all.filter((each) => devices.some((device) => each.devices.includes(device)));
+  const parts = used.filter(({ name }) => !resource.requires?.includes(`drbd:${name}`));
+  const isOptedIn = typeOf(resource.sid) === 'drbd' || parts.some((each) => each.hasHandler && !each.isShared);
+  return {
+    parts,
+    missing: devices.find((device) => !used.some((each) => each.devices.includes(device))) ?? null,
+    isManaged: isOptedIn || (resource.drbd !== undefined && devices.length > 0),
+  };
+}
+
+/** Returns undefined if this node has no replica that Holdfast promotes. */
+export function reportOf(sid: string, { parts, missing, isManaged }: Replica): DrbdReport | undefined {
+  if (!isManaged || parts.length === 0 || parts.some(({ isShared }) => isShared)) return undefined;
+  const { peer: _, disk, ...state } = worstOf(parts.map((part) => part.state));
+  return { sid, pair: parts.map(({ pair }) => pair).sort()[0] ?? '', ...state, disk: missing === null ? disk : 'Down' };
+}
+
+/** Returns what keeps Holdfast from promoting it here until an operator acts; null if nothing does. */
+export function obstacleTo({ parts, missing }: Replica): Problem | null {
+  if (missing !== null)
+    return problem(`DRBD has no device ${missing} on this node`, 'check /etc/drbd.d, and see holdfast-drbd(7)');
+  const shared = parts.find(({ isShared }) => isShared);
+  if (shared === undefined) return parts.find(({ flaw }) => flaw !== null)?.flaw ?? null;
+  return problem(
+    `DRBD 9 promotes ${shared.name} by itself`,
+    'use its device like shared storage, see holdfast-drbd(7)',
+  );
+}
+
+export function findingsOn(resource: DrbdUser, replica: Replica): Finding[] {
+  if (replica.isManaged) {
+    const obstacle = obstacleTo(replica);
+    // The status shows only what does not prevent a start. On the primary, it endangers the next failover.
+    const prevents = !replica.parts.some(({ state }) => state.isPrimary);
+    return obstacle === null ? [] : [{ ...obstacle, prevents, isFinal: true }];
+  }
+  // With `replicated`, the operator has taken on the promotion, or keeps both nodes primary.
+  const isVouchedFor = resource.unsharedDisks === 'replicated';
+  return replica.parts.flatMap(({ flaw, state }) =>
+    flaw === null || (isVouchedFor && state.isPrimary)
+      ? []
+      : { ...flaw, prevents: false, ...(isVouchedFor && { isAdvisory: true }) },
+  );
+}

@@ -1,0 +1,22 @@
+/** The commands for DRBD. */
+
+import type { Command } from 'commander';
+import type { CommonOptions } from '../kit/agent-client.js';
+import { changeOptions, changing, type Finish } from '../kit/command-line.js';
+
+export function addDrbdCommands(program: Command, finish: Finish): void {
+  const drbd = program.command('drbd').description('decide about DRBD replicas');
+  changing(drbd, 'accept <sid> <node>', 'use the replica on that node although it may be stale')
+    .option('--yes', 'I accept that data may be lost')
+    .action(async (sid: string, node: string, { yes }, command: Command) => {
+      const { acceptReplica } = await import('./accept.js');
+      finish(await acceptReplica(sid, node, yes === true, changeOptions(command)));
+    });
+  drbd
+    .command('fence-peer <name>')
+    .description("record that this node writes without its peer; DRBD's handler calls this")
+    .action(async (name: string, _options, command: Command) => {
+      const { fencePeer } = await import('./fence-peer.js');
+      finish(await fencePeer(name, command.optsWithGlobals<CommonOptions>()));
+    });
+}

@@ -1,0 +1,56 @@
+/** Checks the DRBD resources behind new resources, and says what is left behind by removed ones. */
+
+import type { Replica } from '../../agent/drbd/replica.js';
+import { HoldfastError } from '../../core/errors.js';
+import { textsOf } from '../../core/problem.js';
+import { type Part, partsIn, type Scene } from './scene.js';
+
+export async function reviewDrbd(scene: Scene): Promise<void> {
+  for (const { sid } of partsIn(scene, 'resource-remove')) {
+    if (scene.state.services[sid]?.drbd === undefined) continue;
+    scene.warn(
+      `DRBD keeps Holdfast's fence-peer handler for the disks of ${sid}, which now freezes their I/O when the peer is lost: remove it from /etc/drbd.d before you use them again`,
+    );
+  }
+  const drbd = scene.agent?.drbd;
+  const added = partsIn(scene, 'resource-add').filter((part) => drbd?.uses(part));
+  if (drbd == null || added.length === 0) return;
+  const replicaOf = await drbd.finder();
+  const users = Object.values(scene.after().services).filter((each) => drbd.uses(each));
+  for (const part of added) {
+    const replica = replicaOf(part);
+    scene.warn(...textsOf(replica.parts.flatMap(({ remarks }) => remarks)));
+    if (!replica.isManaged) continue;
+    const names = replica.parts.map(({ name }) => name);
+    const twin = users.find(
+      (each) => each.sid !== part.sid && replicaOf(each).parts.some(({ name }) => names.includes(name)),
+    );
+    if (twin === undefined) reviewReplica(scene, part, replica);
+    else {
+      const remedy = `give each its own, or put them in a stack on drbd:${names[0]}`;
+      const text = `${part.sid} would use the same DRBD resource as ${twin.sid}, and each would demote it for the other: ${remedy}`;
+      scene.refuse(part, new HoldfastError('HF_EXISTS', text));
+    }
+  }
+}
+
+/** The first record needs a connection, because nothing else shows which replica is the newer one. */
+function reviewReplica(scene: Scene, part: Part<'resource-add'>, { parts }: Replica): void {
+  const { sid } = part;
+  const because = (text: string) => new HoldfastError('HF_CONFLICT', `${sid} was not added, because ${text}`);
+  const tooNew = scene.agent?.whyTooNew({ type: 'service-drbd-changed', sid, nodeId: 0, claim: { kind: 'alone' } });
+  const flaw = parts.find((each) => each.flaw !== null)?.flaw;
+  if (tooNew) scene.refuse(part, new HoldfastError('HF_CONFLICT', tooNew));
+  else if (flaw) scene.refuse(part, because(flaw.text));
+  else {
+    for (const { name, state } of parts.filter(({ isShared }) => !isShared)) {
+      const hasData = state.disk === 'UpToDate' || state.peer?.disk === 'UpToDate';
+      if (state.peer !== null && hasData) continue;
+      const text =
+        state.peer === null
+          ? `the DRBD resource ${name} is not connected: bring it up on both nodes, and check 'drbdadm status'`
+          : `no replica of the DRBD resource ${name} has data yet: run 'drbdadm primary --force ${name}' on one node`;
+      scene.object(part, because(text), `${sid} cannot start yet, because ${text}`);
+    }
+  }
+}

@@ -1,0 +1,62 @@
+/** The command that changes the record of a resource's DRBD replicas. See ../drbd.ts. */
+
+import type { ApplyResult, ClusterState, Command, ServiceRecord } from '../cluster-state.js';
+import { done, provedDead, refuse } from '../cluster-state.js';
+import { currentIdsOf, type DrbdRecord } from '../drbd.js';
+import { mayRun } from '../service-states.js';
+import { noSuchResource, without } from './resources.js';
+
+type Change = Command & { type: 'service-drbd-changed' };
+
+export function changeReplicas(state: ClusterState, command: Change, index: number): ApplyResult {
+  const { sid, nodeId, claim } = command;
+  const service = state.services[sid];
+  if (service === undefined) return noSuchResource(sid);
+  const obstacle = whyClaimFails(state, service, command);
+  if (obstacle !== null) return refuse('HF_CONFLICT', obstacle);
+  const alone = { nodeIds: sorted(...(service.drbd?.nodeIds ?? []), nodeId), currentIds: [nodeId], index };
+  const store = (drbd: DrbdRecord): ApplyResult => {
+    state.services[sid] = { ...service, drbd };
+    return done;
+  };
+  switch (claim.kind) {
+    case 'alone':
+      return store(alone);
+    case 'accepted':
+      return store({ ...alone, isAccepted: true });
+    case 'connected': {
+      const nodeIds = sorted(nodeId, claim.peerId);
+      return store({ nodeIds, currentIds: claim.isInSync ? nodeIds : [nodeId], index });
+    }
+    case 'unused':
+      state.services[sid] = without(service, ['drbd']);
+      return done;
+  }
+}
+
+/** Returns the `expectIndex` of a claim. It differs for a resource that was removed and added again. */
+export function recordIndexOf({ drbd, addedIndex }: ServiceRecord): number {
+  return drbd?.index ?? addedIndex;
+}
+
+/** Returns why the log would refuse the claim, with the remedy; null if it would not. */
+export function whyClaimFails(state: ClusterState, service: ServiceRecord, { nodeId, claim }: Change): string | null {
+  const { sid, nodeId: hostId, bootId } = service;
+  const nameOf = (id: number | null): string => state.nodes[id ?? 0]?.name ?? `node ${id}`;
+  const currentIds = currentIdsOf(state, service);
+  const isListed = currentIds.includes(nodeId);
+  const unlisted = `the replica of ${sid} on ${nameOf(nodeId)} may be stale: connect it to its peer, or see 'holdfast drbd accept'`;
+  if (claim.kind === 'connected') {
+    // A secondary still looks connected for seconds after a cut, while its peer may already write alone.
+    if (!isListed && currentIds.length > 0) return unlisted;
+    // An `alone` that was committed since the node looked at DRBD wins.
+    return claim.expectIndex === recordIndexOf(service) ? null : `the replicas of ${sid} have changed in the meantime`;
+  }
+  if (mayRun(service.state) && hostId !== nodeId && !provedDead(state, hostId, bootId))
+    return `${sid} may be running on ${nameOf(hostId)}: stop it there, or wait until that node is fenced`;
+  return claim.kind === 'alone' && !isListed ? unlisted : null;
+}
+
+function sorted(...nodeIds: readonly number[]): number[] {
+  return [...new Set(nodeIds)].sort((a, b) => a - b);
+}

@@ -1,0 +1,73 @@
+/** Puts one resource on DRBD, and adds the faults that make a replica stale. */
+
+import type { Fault, TimedFault } from '../faults.js';
+import type { DrbdFault } from '../world/drbd.js';
+import { Random } from '../world/time.js';
+import { bootstrapMs, type FuzzPlan, withFaults } from './plan.js';
+
+/** Keeps these draws independent of all others. */
+const drbdSalt = 137 * 2 ** 32;
+
+/** The faults of a pattern, each with the longest delay after the one before. `one` may or may not be the primary. */
+type Pattern = (one: number, other: number) => readonly (readonly [delayMs: number, fault: Fault])[];
+
+const drbd = (node: number, what: DrbdFault): Fault => ({ kind: 'drbd', node, what });
+const off = (...nodes: number[]): Fault => ({ kind: 'power-off', nodes });
+const on = (...nodes: number[]): Fault => ({ kind: 'power-on', nodes });
+
+const patterns: readonly Pattern[] = [
+  (one) => [
+    [0, drbd(one, 'cut')],
+    [25_000, off(one)],
+    [90_000, on(one)],
+    [30_000, drbd(one, 'heal')],
+  ],
+  (one, other) => [
+    [0, drbd(other, 'disk-fails')],
+    [1_500, off(one, other)],
+    [5_000, on(other)],
+    [120_000, on(one)],
+  ],
+  (one, other) => [
+    [0, drbd(other, 'down')],
+    [1_500, off(one)],
+    [5_000, drbd(other, 'up')],
+    [120_000, on(one)],
+  ],
+  (one) => Array.from({ length: 6 }, (_, at) => [15_000, drbd(one, at % 2 === 0 ? 'cut' : 'heal')]),
+  (one) => [
+    [0, drbd(one, 'cut')],
+    [12_000, { kind: 'kill-agent', node: one, restartMs: 500 }],
+    [40_000, drbd(one, 'heal')],
+  ],
+  (one) => [
+    [0, drbd(one, 'disk-fails')],
+    [30_000, drbd(one, 'up')],
+  ],
+];
+
+/** @param isWanted otherwise the seed decides */
+export function withDrbd(plan: FuzzPlan, isWanted = false): FuzzPlan {
+  const random = new Random(plan.seed + drbdSalt);
+  const hosts = plan.nodes.flatMap(({ nodeId, isWitness }) => (isWitness ? [] : nodeId));
+  const first = random.pick(hosts);
+  const second = random.pick(hosts.filter((each) => each !== first));
+  const isOlder = plan.nodes.some(({ protocol }) => protocol !== undefined);
+  if (!(random.chance(0.15) || isWanted) || first === undefined || second === undefined || isOlder) return plan;
+  // The container is the base of a stack, like a resource of type `drbd`.
+  const sid = plan.sids.includes('ct:201') && random.chance(0.5) ? 'ct:201' : 'vm:101';
+  const nodeIds = [first, second] as const;
+  // Nobody can start it by hand on a secondary, and nothing can bring back the data of a discarded host.
+  const isPossible = ({ fault }: TimedFault): boolean =>
+    !(fault.kind === 'by-hand' && fault.sid === sid) && !(fault.kind === 'replace' && nodeIds.includes(fault.node));
+  const added = Array.from({ length: random.int(0, 3) }, (): TimedFault[] => {
+    let atMs = random.int(bootstrapMs, (bootstrapMs + plan.faultsEndMs) / 2);
+    const steps = random.pick(patterns)?.(...(random.chance(0.5) ? nodeIds : ([second, first] as const))) ?? [];
+    return steps.map(([delayMs, fault]) => {
+      atMs += random.int(0, delayMs);
+      return { atMs, fault };
+    });
+  });
+  const drbd = { sid, nodeIds, sharesNetwork: random.chance(0.5) };
+  return withFaults({ ...plan, drbd, faults: plan.faults.filter(isPossible) }, added.flat());
+}
