@@ -13,13 +13,13 @@ import { nodes, storageServer } from './rack.js';
 import { lostConnection, Reader, webhookPort } from './reader.js';
 import { attachLun, trustEachOther } from './setup.js';
 
-type Action = (reader: Reader, text: string) => Promise<unknown>;
+export type Action = (reader: Reader, text: string) => Promise<unknown>;
 /** How an example begins, and what the reader does with it. */
-type Row = readonly [beginning: string, action: Action];
+export type Row = readonly [beginning: string, action: Action];
 
-const onNode1: Action = (reader, text) => reader.type(1, text);
-const onEveryNode: Action = (reader, text) => Promise.all(nodes.map((node) => reader.type(node, text)));
-const isOutput: Action = (reader, text) => reader.see(text);
+export const onNode1: Action = (reader, text) => reader.type(1, text);
+export const onEveryNode: Action = (reader, text) => Promise.all(nodes.map((node) => reader.type(node, text)));
+export const isOutput: Action = (reader, text) => reader.see(text);
 /** The lab's hosts have no time server, of which it warns. */
 const doctor: Action = async (reader, text) => {
   const printed = await reader.type(1, text, [exitCodes.done, exitCodes.warned]);
@@ -31,7 +31,7 @@ function prints(node: number, pattern: RegExp): Action {
 }
 
 /** `scripts/package` needs the npm registry, so it has run on this machine. */
-function copyPackage(to: readonly number[], directory: string): Action {
+export function copyPackage(to: readonly number[], directory: string): Action {
   return async ({ lab, deb }) => {
     for (const node of to) {
       await lab.shell(node, `mkdir -p ${directory}`);
@@ -122,9 +122,8 @@ const numbered: readonly Row[] = [
   ['holdfast status', onNode1],
   ['fencing armed', isOutput],
   ['holdfast doctor', doctor],
-  ['holdfast migrate', onNode1],
-  ['service vm:web (node2', seeMigration],
-  ['holdfast explain', onNode1],
+  ['holdfast migrate', prints(1, /^vm:web is running on node2/m)],
+  ['vm:web is running on node2', seeMigration],
   ['holdfast watch', async (reader, text) => (reader.watch = reader.open(1, text))],
   ['systemctl poweroff', failOver],
   ['holdfast incidents', prints(3, /vm:web/)],
@@ -133,11 +132,11 @@ const numbered: readonly Row[] = [
   ['virsh undefine', undefine],
 ];
 
-async function createCluster(reader: Reader, text: string): Promise<void> {
+export async function createCluster(reader: Reader, text: string): Promise<void> {
   reader.token = /^\S{100,}$/m.exec(await reader.type(1, text))?.[0] ?? assert.fail('no token was printed');
 }
 
-async function joinCluster(reader: Reader, text: string): Promise<void> {
+export async function joinCluster(reader: Reader, text: string): Promise<void> {
   for (const node of [2, 3]) await reader.type(node, text);
 }
 
@@ -146,8 +145,7 @@ async function validateEachWatchdog(reader: Reader, text: string): Promise<void>
   await assertValidated(reader.lab);
 }
 
-async function seeMigration(reader: Reader, text: string): Promise<void> {
-  await reader.see(text);
+async function seeMigration(reader: Reader): Promise<void> {
   assert.match(await reader.lab.shell(2, 'virsh domstate web --reason'), /^running \(migrated\)/);
   assert.match(await reader.lab.shell(2, 'virsh dominfo web'), /^Security label: libvirt-\S+ \(enforcing\)/m);
 }
@@ -178,7 +176,7 @@ async function undefine(reader: Reader, text: string): Promise<void> {
 
 // --- the page
 
-type Plan = readonly { readonly text: string; readonly action: Action }[];
+export type Plan = readonly { readonly text: string; readonly action: Action }[];
 
 /** Gives each example of the page its action. Throws if the page has one that the tables lack, or the other way round. */
 export function planGuide(page = manualPage('holdfast-guide.7')): Record<'inShort' | 'numbered', Plan> {
@@ -188,8 +186,8 @@ export function planGuide(page = manualPage('holdfast-guide.7')): Record<'inShor
   return { inShort: paired(short, inShort), numbered: paired(rest, numbered) };
 }
 
-function paired(texts: readonly string[], rows: readonly Row[]): Plan {
-  const remedy = 'change the tables in scripts/labs/hosts/guide.ts';
+export function paired(texts: readonly string[], rows: readonly Row[]): Plan {
+  const remedy = 'change its table in scripts/labs/hosts';
   const plan = texts.map((text, i) => {
     const [beginning = '', action] = rows[i] ?? [];
     if (action !== undefined && text.startsWith(beginning)) return { text, action };
@@ -200,7 +198,7 @@ function paired(texts: readonly string[], rows: readonly Row[]): Plan {
   return plan;
 }
 
-async function follow(plan: Plan, reader: Reader, step: Step): Promise<void> {
+export async function follow(plan: Plan, reader: Reader, step: Step): Promise<void> {
   for (const { text, action } of plan) await step(text.replace(/\n.*/s, ' ...'), () => action(reader, text));
 }
 

@@ -104,7 +104,7 @@ export class HostLab extends Agents {
 
   /** With Debian's defaults the kernel then hangs, until a hardware watchdog or a BMC resets it. */
   async panic(host: number): Promise<void> {
-    const panics = () => this.#logOf(host, 'console').split('Kernel panic').length;
+    const panics = () => this.consoleOf(host).split('Kernel panic').length;
     const before = panics();
     void this.succeeds(host, 'echo c >/proc/sysrq-trigger');
     await until(`the kernel of ${nameOf(host)} to panic`, () => panics() > before, patienceMs);
@@ -113,6 +113,11 @@ export class HostLab extends Agents {
   /** Counts what QEMU has reported of a host. `STOP` is a loss of power. The firmware may repeat a `RESET`. */
   events(host: number, name: 'RESET' | 'STOP' | 'WATCHDOG'): number {
     return this.#logOf(host, 'events').split(` ${name}\n`).length - 1;
+  }
+
+  /** What its kernels have printed, in all boots. */
+  consoleOf(host: number): string {
+    return this.#logOf(host, 'console');
   }
 
   #logOf(host: number, kind: 'console' | 'events'): string {
@@ -126,10 +131,10 @@ export class HostLab extends Agents {
 
   // --- networks
 
-  /** Drops all frames between a host and these others. No NIC loses its carrier. */
-  async cut(host: number, others: readonly number[]): Promise<void> {
+  /** Drops all frames between a host and these others, on one NIC or on all. No NIC loses its carrier. */
+  async cut(host: number, others: readonly number[], nic: number | '*' = '*'): Promise<void> {
     const drop = (from: number, to: number) =>
-      `add rule bridge lab faults iifname "${nameOf(from)}-*" oifname "${nameOf(to)}-*" drop`;
+      `add rule bridge lab faults iifname "${nameOf(from)}-${nic}" oifname "${nameOf(to)}-*" drop`;
     await this.#nft(others.flatMap((other) => [drop(host, other), drop(other, host)]).join(';'));
   }
 

@@ -9,6 +9,7 @@ import { chooseAccelerator } from '../qemu/workshop.js';
 import { print, printTo, step } from '../steps.js';
 import { faultNames } from '../storage/faults.js';
 import type { Downtime } from '../storage/scenario.js';
+import { drbdFaultNames } from './drbd/faults.js';
 import { prepareImage } from './image.js';
 import { HostLab } from './lab.js';
 import { Rack } from './rack.js';
@@ -24,7 +25,8 @@ const usage = `usage: npm run hosts -- [--only NAME[,NAME...]] [--faults NAME,..
 Starts three Debian 13 hosts and a storage server as QEMU guests, installs the package, and runs scenarios. Needs root
 and Debian on x86-64. Without KVM it takes hours, and needs an idle machine.
   --only NAME      runs only these scenarios: ${names.join(', ')}
-  --faults NAME    only these faults in 'storage': ${faultNames.join(', ')}
+  --faults NAME    only these faults in 'storage': ${faultNames.join(', ')};
+                   in 'drbd': ${drbdFaultNames.join(', ')}
   --volumes NAME   VMs only on these kinds of storage: ${volumeNames.join(', ')}
   --deb FILE       the package; by default it is built from this checkout
   --stay           leaves the hosts running until Ctrl-C, also after a failure; runs only what --only names
@@ -46,7 +48,7 @@ const options = readOptions(
     if (values.stay && values.in !== undefined) throw new Error('the hosts of --in stay anyway: omit --stay');
     if (isOneLab && groupsOf(chosen).length > 1) throw new Error(`${only[0]} needs hosts of its own: run it alone`);
     if (values.deb !== undefined && !existsSync(values.deb)) throw new Error(`--deb ${values.deb} does not exist`);
-    const faults = chosenNames('--faults', values.faults ?? [], faultNames);
+    const faults = chosenNames('--faults', values.faults ?? [], [...new Set([...faultNames, ...drbdFaultNames])]);
     return { ...values, chosen, faults, volumes: chosenNames('--volumes', values.volumes ?? [], volumeNames) };
   },
 );

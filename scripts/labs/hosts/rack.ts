@@ -6,7 +6,16 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
-import { appendFileSync, existsSync, openSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import {
+  appendFileSync,
+  existsSync,
+  openSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  truncateSync,
+  writeFileSync,
+} from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { bmcCommands, bmcConfiguration } from '../bmcs/ipmi-simulator.js';
@@ -37,6 +46,8 @@ const reconnectMs = 1_000;
 /** A host that has to wait for a processor misses its heartbeats. */
 const niceValue = '-10';
 const nics = [0, 1, 2, 3, 4];
+/** Each node has a second, empty disk of its own. */
+const localDiskBytes = 2 ** 30;
 
 export class Rack {
   readonly directory = ownTemporaryDirectory('holdfast-hosts-');
@@ -61,6 +72,8 @@ export class Rack {
     symlinkSync(`/proc/${switches.pid}/ns/net`, this.#path('net'));
     // Commands share the login of `#stayLoggedIn`, and fail at once while there is none.
     writeFileSync(this.#path('ssh'), `ControlPath ${this.#path('%n.login')}\nProxyCommand false\nLogLevel error\n`);
+    writeFileSync(this.#path('empty.disk'), '');
+    truncateSync(this.#path('empty.disk'), localDiskBytes);
     for (const node of nodes) this.#startBmc(node);
     await Promise.all(hosts.map((host) => this.#startHost(host)));
   }
@@ -148,6 +161,8 @@ export class Rack {
       `virtio-net-pci,netdev=nic${i},romfile=,speed=1000,duplex=full,mac=52:54:00:77:0${i}:0${host.toString(16)}`,
     ];
     const nodeDevices = [
+      // Behind the system disk, so that it is /dev/vdb.
+      ...['-drive', `file=${this.#path('empty.disk')},format=raw,if=virtio,snapshot=on`],
       ...['-device', 'i6300esb'],
       ...['-chardev', `socket,id=bmc,host=${bmcAddress(host)},port=${bmcPort},reconnect=1`],
       ...['-device', 'ipmi-bmc-extern,id=bmc,chardev=bmc', '-device', 'isa-ipmi-kcs,bmc=bmc'],

@@ -2,6 +2,7 @@
 
 import type { Step } from '../steps.js';
 import type { Downtime } from '../storage/scenario.js';
+import { drbd } from './drbd/scenario.js';
 import { guide, shortGuide } from './guide.js';
 import type { HostLab } from './lab.js';
 import { lvm } from './lvm.js';
@@ -22,6 +23,7 @@ export interface Scenario {
 export const scenarios: readonly Scenario[] = [
   { name: 'guide', isFresh: true, run: (lab, step, { deb }) => guide(lab, step, deb) },
   { name: 'guide-short', isFresh: true, run: (lab, step, { deb }) => shortGuide(lab, step, deb) },
+  { name: 'drbd', isFresh: true, run: (lab, step, { deb, faults }) => drbd(lab, step, deb, faults) },
   { name: 'lvm', run: lvm },
   { name: 'storage', run: storage },
   // These two leave their settings behind.
