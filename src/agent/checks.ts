@@ -11,7 +11,6 @@ import { dependsOnOthers, type LocatedDisks } from '../core/state/disk-locations
 import { tracksOwnership } from '../core/state/needed-version.js';
 import { type Finding, type ResourceDefinition, type ResourceDriver, runsTwice } from '../ports/resource-driver.js';
 import type { AgentDrbd } from './drbd/drbd.js';
-import { findingsOn } from './drbd/replica.js';
 import { nextRecord, sharingFindings } from './health/shared-disks.js';
 
 /** The interval between two checks, so that a thousand resources cost next to nothing. */
@@ -152,7 +151,7 @@ export class Checks {
 
   async #check(resource: ResourceDefinition, isRecorder: boolean) {
     // These come first, because they explain a missing disk.
-    const ofDrbd = this.#drbd?.uses(resource) ? findingsOn(resource, (await this.#drbd.finder())(resource)) : [];
+    const ofDrbd = this.#drbd?.uses(resource) ? await this.#drbd.findingsOn(resource) : [];
     const ofDriver = (await driverOf(this.#drivers, resource.sid)?.check?.(resource).catch(unanswered)) ?? [];
     const own = [...ofDrbd, ...ofDriver];
     const located = isRecorder || resource.diskLocations !== undefined ? await this.locateDisks(resource) : null;

@@ -150,7 +150,7 @@ function describeService(command: Extract<Command, { type: `service-${string}` }
 }
 
 function describeReplicas({ sid, nodeId, claim }: Command & { type: 'service-drbd-changed' }, name: Name): string {
-  if (claim.kind === 'unused') return `${sid} no longer has a disk on DRBD`;
+  if (claim.kind === 'unused') return `${sid} no longer uses ${list(claim.names)} on DRBD`;
   if (claim.kind === 'accepted')
     return `the DRBD replica of ${sid} on ${name(nodeId)} was accepted, although it may be stale`;
   if (claim.kind === 'alone' || !claim.isInSync) return `${name(nodeId)} has the only current DRBD replica of ${sid}`;

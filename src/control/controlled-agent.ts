@@ -83,7 +83,10 @@ export function lacksOf(agent: ControlledAgent, nodeId: number, sid: string): Ob
   );
   if (replica === undefined || replica.state === 'current') return lacks;
   const words = wordsForReplica(replica.state, replica.resyncPercent);
-  const { text } = problem(`its DRBD replica ${words}`, remedyForReplica(replica.state, name));
+  const { text } = problem(
+    `its DRBD replica ${words}`,
+    remedyForReplica(replica.state, name, service.drbd?.names ?? []),
+  );
   return [...lacks, { sid, text, prevents: true }];
 }
 

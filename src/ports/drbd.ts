@@ -3,7 +3,7 @@
 import type { Problem } from '../core/problem.js';
 import { type DrbdDisk, type DrbdReport, drbdConnections, drbdDisks } from '../core/state/drbd.js';
 
-export interface DrbdState extends Omit<DrbdReport, 'sid' | 'pair'> {
+export interface DrbdState extends Omit<DrbdReport, 'sid' | 'names' | 'pair'> {
   /** Null unless it is connected. */
   readonly peer: { readonly isPrimary: boolean; readonly disk: DrbdDisk } | null;
 }

@@ -19,6 +19,8 @@ import { nodeName } from '../core/state/electorate.js';
 
 export interface DrbdStatus {
   readonly sid: string;
+  /** Its DRBD resources. */
+  readonly names: readonly string[];
   readonly replicas: readonly ReplicaStatus[];
 }
 
@@ -61,7 +63,7 @@ export function drbdStatus(
         resyncPercent: found === 'resyncing' ? (report?.resyncPercent ?? null) : null,
       };
     });
-    return { sid, replicas };
+    return { sid, names: record?.names ?? [], replicas };
   });
 }
 
@@ -82,6 +84,10 @@ export function drbdWarnings(all: readonly DrbdStatus[]): DrbdWarning[] {
 
 function outageOf({ sid, replicas }: DrbdStatus): Problem | null {
   const frozen = replicas.find(({ isFrozen, isPrimary }) => isFrozen && isPrimary);
+  if (frozen?.state === 'diskless') {
+    const cause = `DRBD has frozen the I/O of ${sid} on ${frozen.node}, which has lost its disk and its peer`;
+    return problem(cause, `restore the replication link, or reset ${frozen.node}`);
+  }
   if (frozen !== undefined) {
     const cause = `DRBD has frozen the I/O of ${sid} on ${frozen.node}, which may not write without its peer yet`;
     return problem(cause, `restore the replication link or the quorum, or see 'journalctl -t holdfast' there`);
@@ -94,18 +100,24 @@ function outageOf({ sid, replicas }: DrbdStatus): Problem | null {
   return problem(cause, `bring back its peer, or if that is lost for good, run '${accept}'`);
 }
 
-function weaknessOf({ sid, replicas }: DrbdStatus): Problem | null {
+function weaknessOf({ sid, names, replicas }: DrbdStatus): Problem | null {
   const exposed = `${sid} cannot fail over, because`;
   const alone = replicas.find(({ connection, disk }) => connection === 'StandAlone' && disk !== 'Down');
   if (alone !== undefined) {
-    const remedy = "run 'drbdadm connect' there, and after a split brain see holdfast-drbd(7)";
+    const remedy = `run 'drbdadm connect ${names.join(' ')}' there, and after a split brain see holdfast-drbd(7)`;
     return problem(`${exposed} DRBD on ${alone.node} is StandAlone`, remedy);
   }
   const weak = replicas.find(({ state }) => state !== 'current');
+  const other = replicas.find(({ state }) => state === 'current');
+  if (weak?.isPrimary && weak.state === 'diskless' && other !== undefined)
+    return problem(
+      `${sid} depends on the replication link, because ${clauseOn(weak)}`,
+      `run 'holdfast relocate ${sid} ${other.node}'`,
+    );
   if (weak?.disk === null) return problem(`${exposed} ${clauseOn(weak)}`, `bring back ${weak.node}`);
   const isConnected = replicas.every(({ connection }) => connection === 'Connected');
   if (weak !== undefined && (isConnected || weak.state === 'down' || weak.state === 'diskless'))
-    return problem(`${exposed} ${clauseOn(weak)}`, remedyForReplica(weak.state, weak.node) ?? 'wait for the resync');
+    return problem(`${exposed} ${clauseOn(weak)}`, remedyForReplica(weak.state, weak.node, names) ?? 'wait');
   if (isConnected) return null;
   const link = 'check the replication link';
   if (weak === undefined) return problem(`the DRBD replicas of ${sid} are not connected`, link);

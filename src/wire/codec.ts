@@ -254,6 +254,7 @@ const nodeReport = z.object({
       .array(
         z.object({
           sid,
+          names: z.array(shortText).max(limits.drbdNames),
           pair: z.string().max(limits.text),
           isPrimary: z.boolean(),
           disk: z.enum(drbdDisks),

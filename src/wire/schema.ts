@@ -89,9 +89,16 @@ const tpm = z.strictObject({
   isOutdated: z.exactOptional(z.literal(true)),
   nodeId: count,
 });
+const drbdNames = z.array(shortText).max(limits.drbdNames);
 const drbdClaim = z.discriminatedUnion('kind', [
-  z.strictObject({ kind: z.enum(['alone', 'accepted', 'unused']) }),
-  z.strictObject({ kind: z.literal('connected'), peerId: count, isInSync: z.boolean(), expectIndex: count }),
+  z.strictObject({ kind: z.enum(['alone', 'accepted', 'unused']), names: drbdNames }),
+  z.strictObject({
+    kind: z.literal('connected'),
+    names: drbdNames,
+    peerId: count,
+    isInSync: z.boolean(),
+    expectIndex: count,
+  }),
 ]);
 const options = shapeOf(clusterOptions);
 const channels = z.strictObject({
@@ -382,6 +389,7 @@ const serviceRecord = z.strictObject({
   diskLocations: z.exactOptional(diskLocations),
   drbd: z.exactOptional(
     z.strictObject({
+      names: drbdNames,
       nodeIds: z.array(count).max(maxNodes),
       currentIds: z.array(count).max(maxNodes),
       index: count,

@@ -30,6 +30,7 @@ const report = {
   drbd: [
     {
       sid: 'vm:1',
+      names: ['r0'],
       replicas: [
         {
           node: 'node1',

@@ -342,8 +342,8 @@ export const resourceBugs: Readonly<Record<string, Bug>> = {
   'drbd-never-readded': {
     flaw: 'A DRBD replica that has resynced is not recorded as current again.',
     file: 'src/agent/drbd/record.ts',
-    code: '(isInSync ? !currentIds.includes(peerId) : currentIds.length === 0)',
-    replacement: 'currentIds.length === 0',
+    code: ' || (isInSync && !currentIds.includes(peerId))',
+    replacement: '',
     needs: 'drbd',
   },
 };

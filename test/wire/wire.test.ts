@@ -317,8 +317,12 @@ const examples: { readonly [T in Command['type']]: readonly Omit<Extract<Command
     { sid: 'vm:100', tpm: { id: 'a/tpm2/tpm2-00.permall', data: 'AAAA', nodeId: 2 }, claimUid: 3 },
   ],
   'service-drbd-changed': [
-    { sid: 'vm:100', nodeId: 1, claim: { kind: 'alone' } },
-    { sid: 'vm:100', nodeId: 1, claim: { kind: 'connected', peerId: 2, isInSync: true, expectIndex: 7 } },
+    { sid: 'vm:100', nodeId: 1, claim: { kind: 'alone', names: ['r0'] } },
+    {
+      sid: 'vm:100',
+      nodeId: 1,
+      claim: { kind: 'connected', names: ['r0'], peerId: 2, isInSync: true, expectIndex: 7 },
+    },
   ],
   'service-disks-located': [
     {

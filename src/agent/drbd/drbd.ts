@@ -4,10 +4,10 @@ import type { LocalNode } from '../../core/node/local-node.js';
 import type { Command } from '../../core/state/cluster-state.js';
 import type { Clock } from '../../ports/clock.js';
 import type { Drbd } from '../../ports/drbd.js';
-import type { OperationResult, ResourceDriver, ResourceOperation } from '../../ports/resource-driver.js';
+import type { Finding, OperationResult, ResourceDriver, ResourceOperation } from '../../ports/resource-driver.js';
 import { DrbdPromotion } from './promotion.js';
 import { DrbdRecorder } from './record.js';
-import { type DrbdUser, devicesOf, type Replica, replicaOf } from './replica.js';
+import { type DrbdUser, devicesOf, findingsOn, type Replica, replicaOf } from './replica.js';
 
 export interface DrbdPorts {
   readonly drbd: Drbd;
@@ -31,11 +31,27 @@ export class AgentDrbd {
   /** Carries out a driver's operation, with the promotion or demotion that it needs. */
   run(operation: ResourceOperation, resource: DrbdUser, run: () => Promise<OperationResult>): Promise<OperationResult> {
     const devices = devicesOf(this.#ports.drivers, resource);
-    return devices.length === 0 ? run() : this.#promotion.around(operation, resource, devices, run);
+    const isOnDrbd = devices.length > 0 || resource.drbd !== undefined;
+    const result = isOnDrbd ? this.#promotion.around(operation, resource, devices, run) : run();
+    const mayFreeze = operation === 'monitor' && this.recorder.reports !== undefined;
+    return mayFreeze ? result.then((found) => this.#unlessFrozen(resource, found)) : result;
+  }
+
+  /** A freeze makes monitors and probes time out. A restart would not help, and its stop could get the node reset. */
+  async #unlessFrozen({ sid, requires = [] }: DrbdUser, result: OperationResult): Promise<OperationResult> {
+    const hasFailed = result.outcome === 'failed' || result.outcome === 'error';
+    if (!hasFailed || !(await this.recorder.wasFrozen([sid, ...requires], this.#ports.clock.bootMs()))) return result;
+    return { outcome: 'unclear', detail: `DRBD has frozen its I/O (${result.detail})`, durationMs: result.durationMs };
   }
 
   uses(resource: DrbdUser): boolean {
     return devicesOf(this.#ports.drivers, resource).length > 0;
+  }
+
+  /** Rejects with a HoldfastError if it has a record, and DRBD's settings cannot be read. */
+  async findingsOn(resource: DrbdUser): Promise<readonly Finding[]> {
+    const replicaOf = await this.finder().catch((error: unknown) => (resource.drbd ? Promise.reject(error) : null));
+    return replicaOf === null ? [] : findingsOn(resource, replicaOf(resource));
   }
 
   /** Returns what this node has of each resource, by its present settings. Rejects with a HoldfastError. */

@@ -7,13 +7,18 @@ import { currentIdsOf, remedyForReplica, replicaStateOf, wordsForReplica } from 
 import type { Clock } from '../../ports/clock.js';
 import type { Drbd } from '../../ports/drbd.js';
 import type { DriverOutcome, OperationResult, ResourceOperation } from '../../ports/resource-driver.js';
-import { type DrbdUser, obstacleTo, type Replica, replicaOf, reportOf } from './replica.js';
+import { type DrbdUser, managedIn, obstacleTo, type Replica, replicaOf, reportOf } from './replica.js';
 
 /** After a boot, DRBD needs up to ten seconds to connect. When this wait is over, the manager tries the other node. */
 const longestWaitMs = 30_000;
 const retryMs = 1_000;
 /** A demotion that has failed is repeated after this time. */
 const demotionGapMs = 5_000;
+
+const unrecorded = problem(
+  'the cluster has not seen its DRBD replicas connected yet',
+  'connect them, and finish any upgrade',
+);
 
 export class DrbdPromotion {
   readonly #node: LocalNode;
@@ -36,7 +41,10 @@ export class DrbdPromotion {
     devices: readonly string[],
     run: () => Promise<OperationResult>,
   ): Promise<OperationResult> {
-    const refusal = operation === 'start' ? await this.#promote(resource, devices).catch(unreadable) : null;
+    const refusal =
+      operation === 'start'
+        ? await this.#promote(resource, devices).catch((error) => unreadable(resource, error))
+        : null;
     const result = refusal === null ? await run() : { ...refusal, durationMs: 0 };
     const hasEnded = result.outcome === 'stopped' || (operation === 'start' && result.outcome === 'unable');
     // The next node must not be promoted first: two primaries that meet refuse to connect until an operator steps in.
@@ -53,9 +61,8 @@ export class DrbdPromotion {
     this.#releases.set(sid, this.#demote(replica).then(forget, forget));
   }
 
-  async #demote({ parts, isManaged }: Replica): Promise<void> {
-    for (const { name, state, isShared } of parts)
-      if (isManaged && state.isPrimary && !isShared) await this.#drbd.demote(name);
+  async #demote(replica: Replica): Promise<void> {
+    for (const { name, state } of managedIn(replica)) if (state.isPrimary) await this.#drbd.demote(name);
   }
 
   /** Returns why the resource cannot start now; null if it can. */
@@ -73,12 +80,20 @@ export class DrbdPromotion {
     const report = reportOf(sid, replica);
     const currentIds = currentIdsOf(log.committed, service);
     const state = replicaStateOf(service.drbd, currentIds, cluster.selfId, report);
-    const waiting = replica.parts.filter((part) => !part.state.isPrimary);
+    // The forced ones come first, because the handler's claim for any other ends the acceptance.
+    const waiting = replica.parts
+      .filter((part) => !part.state.isPrimary)
+      .sort((a, b) => Number(a.state.disk === 'UpToDate') - Number(b.state.disk === 'UpToDate'));
     // A primary that has lost its disk works on that of its peer.
     const isServed = waiting.length === 0 && currentIds.includes(cluster.selfId);
+    if (service.drbd === undefined) return this.#wait(sid, service.uid, unrecorded.text);
     if (state !== 'current' && !isServed) {
       const cause = `its DRBD replica on this node ${wordsForReplica(state, report?.resyncPercent)}`;
-      return this.#wait(sid, service.uid, problem(cause, remedyForReplica(state, 'this node')).text);
+      return this.#wait(
+        sid,
+        service.uid,
+        problem(cause, remedyForReplica(state, 'this node', report?.names ?? [])).text,
+      );
     }
     for (const { name, state: own } of waiting) {
       if (own.peer?.isPrimary)
@@ -101,7 +116,8 @@ export class DrbdPromotion {
   }
 }
 
-function unreadable(error: unknown): DriverOutcome {
-  if (error instanceof HoldfastError) return { outcome: 'unclear', detail: error.message };
-  throw error;
+/** Without a record, Holdfast may have nothing to do with its DRBD. If it has, the start fails on the secondary. */
+function unreadable({ drbd }: DrbdUser, error: unknown): DriverOutcome | null {
+  if (!(error instanceof HoldfastError)) throw error;
+  return drbd === undefined ? null : { outcome: 'unclear', detail: error.message };
 }

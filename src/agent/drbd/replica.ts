@@ -1,6 +1,6 @@
 /** Finds the DRBD resources behind a resource on this node, and what is wrong with them. */
 
-import { typeOf } from '../../core/names.js';
+import { sortedUnique, typeOf } from '../../core/names.js';
 import { type Problem, problem } from '../../core/problem.js';
 import type { DrbdRecord, DrbdReport } from '../../core/state/drbd.js';
 import { type DrbdResource, worstOf } from '../../ports/drbd.js';
@@ -12,6 +12,8 @@ export type DrbdUser = ResourceDefinition & { readonly drbd?: DrbdRecord };
 export interface Replica {
   /** Without those that a resource of type `drbd`, which it requires, promotes for it. */
   readonly parts: readonly DrbdResource[];
+  /** Those that the definition has lost while this node is still primary. An edit takes effect only at the next start. */
+  readonly leftovers: readonly DrbdResource[];
   /** A device that DRBD's configuration lacks here; null if there is none. */
   readonly missing: string | null;
   /** Holdfast promotes it. An operator opts in by configuring the handler, so a VM on any other DRBD is left alone. */
@@ -24,20 +26,35 @@ export function devicesOf(drivers: ReadonlyMap<string, ResourceDriver>, resource
 
 export function replicaOf(resource: DrbdUser, devices: readonly string[], all: readonly DrbdResource[]): Replica {
   const used = all.filter((each) => devices.some((device) => each.devices.includes(device)));
-  const parts = used.filter(({ name }) => !resource.requires?.includes(`drbd:${name}`));
+  const isOwn = ({ name }: DrbdResource): boolean => !resource.requires?.includes(`drbd:${name}`);
+  const parts = used.filter(isOwn);
+  const isRecorded = ({ name }: DrbdResource): boolean => resource.drbd?.names.includes(name) === true;
+  const missing = devices.find((device) => !used.some((each) => each.devices.includes(device))) ?? null;
   const isOptedIn = typeOf(resource.sid) === 'drbd' || parts.some((each) => each.hasHandler && !each.isShared);
   return {
     parts,
-    missing: devices.find((device) => !used.some((each) => each.devices.includes(device))) ?? null,
-    isManaged: isOptedIn || (resource.drbd !== undefined && devices.length > 0),
+    leftovers: all.filter((each) => isRecorded(each) && isOwn(each) && each.state.isPrimary && !parts.includes(each)),
+    missing,
+    isManaged: isOptedIn || (resource.drbd !== undefined && (parts.length > 0 || missing !== null)),
   };
 }
 
+/** Returns the DRBD resources that Holdfast answers for on this node. */
+export function managedIn({ parts, leftovers, isManaged }: Replica): DrbdResource[] {
+  return [...(isManaged ? parts : []), ...leftovers].filter(({ isShared }) => !isShared);
+}
+
+export function namesOf(resources: readonly DrbdResource[]): string[] {
+  return sortedUnique(resources.map(({ name }) => name));
+}
+
 /** Returns undefined if this node has no replica that Holdfast promotes. */
-export function reportOf(sid: string, { parts, missing, isManaged }: Replica): DrbdReport | undefined {
-  if (!isManaged || parts.length === 0 || parts.some(({ isShared }) => isShared)) return undefined;
-  const { peer: _, disk, ...state } = worstOf(parts.map((part) => part.state));
-  return { sid, pair: parts.map(({ pair }) => pair).sort()[0] ?? '', ...state, disk: missing === null ? disk : 'Down' };
+export function reportOf(sid: string, replica: Replica): DrbdReport | undefined {
+  const managed = managedIn(replica);
+  if (managed.length === 0) return undefined;
+  const { peer: _, disk, ...state } = worstOf(managed.map((each) => each.state));
+  const [pair = ''] = replica.parts.map((each) => each.pair).sort();
+  return { sid, names: namesOf(replica.parts), pair, ...state, disk: replica.missing === null ? disk : 'Down' };
 }
 
 /** Returns what keeps Holdfast from promoting it here until an operator acts; null if nothing does. */
@@ -59,11 +76,10 @@ export function findingsOn(resource: DrbdUser, replica: Replica): Finding[] {
     const prevents = !replica.parts.some(({ state }) => state.isPrimary);
     return obstacle === null ? [] : [{ ...obstacle, prevents, isFinal: true }];
   }
-  // With `replicated`, the operator has taken on the promotion, or keeps both nodes primary.
+  // Nobody promotes a secondary for it. With `replicated`, the operator keeps both nodes primary.
   const isVouchedFor = resource.unsharedDisks === 'replicated';
-  return replica.parts.flatMap(({ flaw, state }) =>
-    flaw === null || (isVouchedFor && state.isPrimary)
-      ? []
-      : { ...flaw, prevents: false, ...(isVouchedFor && { isAdvisory: true }) },
-  );
+  return replica.parts.flatMap(({ flaw, isShared, state }) => {
+    const prevents = !isShared && !state.isPrimary;
+    return flaw === null || (isVouchedFor && !prevents) ? [] : { ...flaw, prevents };
+  });
 }

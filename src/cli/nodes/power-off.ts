@@ -145,7 +145,7 @@ function checkReplicas({ drbd = [] }: StatusReport, name: string): Verdict | nul
   const needed = only.filter(({ replicas }) => replicas.some(({ node }) => node === name));
   if (needed.length === 0) return null;
   const fact = `has the only current DRBD replica of ${list(needed.map(({ sid }) => sid))}`;
-  return needed.every(({ replicas }) => replicas.some(({ state }) => state === 'resyncing'))
+  return needed.every(({ replicas }) => replicas.some(({ state }) => state === 'resyncing' || state === 'synced'))
     ? waits(`${name} ${fact} until the resync is complete`)
     : refuses(`do not power off ${name}, because it ${fact}: 'holdfast status' says why`);
 }

@@ -26,14 +26,15 @@ export function planAcceptReplica({ state, agent }: RowContext, name: string, no
   const refuse = (text: string): never => {
     throw new HoldfastError('HF_CONFLICT', `nothing was changed, because ${text}`);
   };
-  const { disk } = reportOf(nodeId) ?? refuse(`${host} reports no DRBD replica of ${sid}: see 'holdfast status'`);
+  const { disk, names } =
+    reportOf(nodeId) ?? refuse(`${host} reports no DRBD replica of ${sid}: see 'holdfast status'`);
   const current = [...loads.keys()].find((id) => stateOf(id) === 'current');
   if (current !== undefined)
     refuse(
       `the replica of ${sid} on ${state.nodes[current]?.name} is current: use that, or take its DRBD resource down`,
     );
   if (!isAcceptable(disk)) refuse(`the replica of ${sid} on ${host} is ${disk}, and unusable: bring back its peer`);
-  const command = { type: 'service-drbd-changed', sid, nodeId, claim: { kind: 'accepted' } } as const;
+  const command = { type: 'service-drbd-changed', sid, nodeId, claim: { kind: 'accepted', names } } as const;
   const obstacle = whyClaimFails(state, service, command);
   if (obstacle !== null) refuse(obstacle);
   const loss =

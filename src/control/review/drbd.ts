@@ -16,11 +16,14 @@ export async function reviewDrbd(scene: Scene): Promise<void> {
   const added = partsIn(scene, 'resource-add').filter((part) => drbd?.uses(part));
   if (drbd == null || added.length === 0) return;
   const replicaOf = await drbd.finder();
-  const users = Object.values(scene.after().services).filter((each) => drbd.uses(each));
+  const users = Object.values(scene.after().services).filter((each) => !each.removing && drbd.uses(each));
   for (const part of added) {
     const replica = replicaOf(part);
     scene.warn(...textsOf(replica.parts.flatMap(({ remarks }) => remarks)));
-    if (!replica.isManaged) continue;
+    const flaw = replica.parts.find((each) => each.flaw !== null)?.flaw;
+    if (flaw && (replica.isManaged || part.unsharedDisks !== 'replicated'))
+      scene.refuse(part, notAdded(part, flaw.text));
+    if (flaw || !replica.isManaged) continue;
     const names = replica.parts.map(({ name }) => name);
     const twin = users.find(
       (each) => each.sid !== part.sid && replicaOf(each).parts.some(({ name }) => names.includes(name)),
@@ -37,20 +40,20 @@ export async function reviewDrbd(scene: Scene): Promise<void> {
 /** The first record needs a connection, because nothing else shows which replica is the newer one. */
 function reviewReplica(scene: Scene, part: Part<'resource-add'>, { parts }: Replica): void {
   const { sid } = part;
-  const because = (text: string) => new HoldfastError('HF_CONFLICT', `${sid} was not added, because ${text}`);
-  const tooNew = scene.agent?.whyTooNew({ type: 'service-drbd-changed', sid, nodeId: 0, claim: { kind: 'alone' } });
-  const flaw = parts.find((each) => each.flaw !== null)?.flaw;
+  const claim = { kind: 'alone', names: [] } as const;
+  const tooNew = scene.agent?.whyTooNew({ type: 'service-drbd-changed', sid, nodeId: 0, claim });
   if (tooNew) scene.refuse(part, new HoldfastError('HF_CONFLICT', tooNew));
-  else if (flaw) scene.refuse(part, because(flaw.text));
-  else {
-    for (const { name, state } of parts.filter(({ isShared }) => !isShared)) {
-      const hasData = state.disk === 'UpToDate' || state.peer?.disk === 'UpToDate';
-      if (state.peer !== null && hasData) continue;
-      const text =
-        state.peer === null
-          ? `the DRBD resource ${name} is not connected: bring it up on both nodes, and check 'drbdadm status'`
-          : `no replica of the DRBD resource ${name} has data yet: run 'drbdadm primary --force ${name}' on one node`;
-      scene.object(part, because(text), `${sid} cannot start yet, because ${text}`);
-    }
+  for (const { name, state } of parts.filter(({ isShared }) => !isShared)) {
+    const hasData = state.disk === 'UpToDate' || state.peer?.disk === 'UpToDate';
+    if (state.peer !== null && hasData) continue;
+    const text =
+      state.peer === null
+        ? `the DRBD resource ${name} is not connected: bring it up on both nodes, and check 'drbdadm status'`
+        : `no replica of the DRBD resource ${name} has data yet: run 'drbdadm primary --force ${name}' on one node`;
+    scene.object(part, notAdded(part, text), `${sid} cannot start yet, because ${text}`);
   }
+}
+
+function notAdded({ sid }: Part<'resource-add'>, reason: string): HoldfastError {
+  return new HoldfastError('HF_CONFLICT', `${sid} was not added, because ${reason}`);
 }

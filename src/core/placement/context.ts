@@ -48,6 +48,7 @@ export interface PlacementNode {
 export interface Replica {
   readonly state: ReplicaState;
   readonly resyncPercent: number | null;
+  readonly names: readonly string[];
 }
 
 export interface Unavailability {

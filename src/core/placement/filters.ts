@@ -27,7 +27,10 @@ export interface Filter {
   readonly forbidsUpTo: (typeof urgencies)[number] | null;
   /** It also forbids a node that an operator has chosen. */
   readonly refusesRequest?: true;
-  /** No start could succeed against it, so a resource that is down may not even try its own node, or that of its set. */
+  /**
+   * No start could succeed against it. So a member that is down may not even try its own node, and the rest of its set does
+   * not start where it could not follow.
+   */
   readonly isCertain?: true;
   /** A running resource has to leave a node that fails it. */
   readonly evicts?: true;
@@ -148,7 +151,7 @@ function replica(situation: Situation, { name, replicaOf }: PlacementNode, membe
     return because(`${name} has no DRBD replica of ${subject(situation, member)}`, 'use another node');
   const whose = member === situation.asker ? 'its DRBD replica' : `the DRBD replica of ${member.sid}`;
   const words = wordsForReplica(found.state, found.resyncPercent);
-  return because(`${whose} on ${name} ${words}`, remedyForReplica(found.state, name));
+  return because(`${whose} on ${name} ${words}`, remedyForReplica(found.state, name, found.names));
 }
 
 function preflight(situation: Situation, { name, obstacles }: PlacementNode, member: PlacedResource): Reason | null {

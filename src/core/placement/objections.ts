@@ -61,7 +61,8 @@ function objectionOf(kind: FilterKind, filter: Filter, situation: Situation, nod
   }
   let mildest: Objection | null = null;
   for (const member of members) {
-    const isBound = filter.isCertain && member === asker && !member.occupies;
+    const isFirstStart = query.kind === 'start' && !situation.homes.has(node.nodeId);
+    const isBound = filter.isCertain && !member.occupies && (member === asker || isFirstStart);
     const found =
       isBound || isConcerned(filter, situation, node.nodeId, member) ? filter.test(situation, node, member) : null;
     if (found === null) continue;

@@ -597,6 +597,8 @@ export const limits = {
   diskLocations: 256,
   /** Resources whose DRBD replicas a node reports. Others cannot start there. */
   drbdReports: 1_024,
+  /** DRBD resources of one VM. */
+  drbdNames: 256,
   /** The highest priority of a node in a rule or group. */
   nodePriority: 1_000_000,
   /** Shortest and longest fence bound of a node. The others wait for as long as a lost node has announced. */

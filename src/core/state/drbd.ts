@@ -4,8 +4,9 @@
  * that it misses writes while the link is cut, and nothing is recorded in time when a disk fails. See src/model/drbd.pml.
  */
 
-/** One record covers all DRBD disks of a VM. */
 export interface DrbdRecord {
+  /** The DRBD resources that it covers. It says nothing about a disk that was added to the VM since. */
+  readonly names: readonly string[];
   /** The nodes that are known to have a replica. */
   readonly nodeIds: readonly number[];
   /** Read it with `currentIdsOf`. */
@@ -16,16 +17,16 @@ export interface DrbdRecord {
   readonly isAccepted?: true;
 }
 
-/** What a node says about the replicas. apply/drbd.ts has the conditions of each. */
-export type DrbdClaim =
-  /** It writes without its peer, or is about to. */
+/** What a node says about these DRBD resources. apply/drbd.ts has the conditions of each. */
+export type DrbdClaim = { readonly names: readonly string[] } /** It writes without its peer, or is about to. */ & (
   | { readonly kind: 'alone' }
   /** It has seen its peer connected, after it had read the record at `expectIndex`. */
   | { readonly kind: 'connected'; readonly peerId: number; readonly isInSync: boolean; readonly expectIndex: number }
   /** An operator has accepted its replica. */
   | { readonly kind: 'accepted' }
-  /** The VM no longer has a disk on DRBD. */
-  | { readonly kind: 'unused' };
+  /** The resource no longer uses them. */
+  | { readonly kind: 'unused' }
+);
 
 /** DRBD's own names, from the best to the worst. `Down`: the DRBD resource is not up. */
 export const drbdDisks = ['UpToDate', 'Consistent', 'Outdated', 'Inconsistent', 'Diskless', 'Down'] as const;
@@ -38,6 +39,8 @@ export type DrbdConnection = (typeof drbdConnections)[number];
 /** A node's replica of a resource. With several DRBD disks, it has the worst state of each kind. */
 export interface DrbdReport {
   readonly sid: string;
+  /** The DRBD resources that a start needs. */
+  readonly names: readonly string[];
   /** The addresses of both hosts, by which they recognize each other's reports. */
   readonly pair: string;
   readonly isPrimary: boolean;
@@ -77,6 +80,7 @@ export function isAcceptable(disk: DrbdDisk): boolean {
 export const replicaStates = {
   current: 'is current',
   resyncing: 'is resyncing',
+  synced: 'is in sync, but not recorded as current yet',
   stale: 'is stale',
   unconfirmed: 'may be stale',
   diskless: 'has lost its disk',
@@ -90,15 +94,17 @@ export function replicaStateOf(
   record: DrbdRecord | undefined,
   currentIds: readonly number[],
   nodeId: number,
-  report: Pick<DrbdReport, 'disk' | 'connection'> | undefined,
+  report: Pick<DrbdReport, 'names' | 'disk' | 'connection'> | undefined,
 ): ReplicaState {
   const isListed = currentIds.includes(nodeId);
   const isBehind = !isListed && currentIds.length > 0;
   if (report === undefined) return isBehind ? 'stale' : 'unknown';
-  const { disk, connection } = report;
-  if (isListed && (disk === 'UpToDate' || (record?.isAccepted && isAcceptable(disk)))) return 'current';
+  const { names, disk, connection } = report;
+  const isCovered = isListed && names.every((name) => record?.names.includes(name));
+  if (isCovered && (disk === 'UpToDate' || (record?.isAccepted && isAcceptable(disk)))) return 'current';
   if (disk === 'Down' || disk === 'Diskless') return disk === 'Down' ? 'down' : 'diskless';
-  if (connection === 'Connected') return 'resyncing';
+  if (connection === 'Connected')
+    return disk === 'UpToDate' ? 'synced' : disk === 'Inconsistent' ? 'resyncing' : 'unconfirmed';
   return isBehind || disk === 'Outdated' || disk === 'Inconsistent' ? 'stale' : 'unconfirmed';
 }
 
@@ -108,8 +114,8 @@ export function wordsForReplica(state: ReplicaState, resyncPercent: number | nul
 }
 
 /** Returns undefined if the state ends by itself. */
-export function remedyForReplica(state: ReplicaState, node: string): string | undefined {
+export function remedyForReplica(state: ReplicaState, node: string, names: readonly string[]): string | undefined {
   if (state === 'stale' || state === 'unconfirmed') return 'connect it to its peer, see holdfast-drbd(7)';
-  if (state === 'diskless') return `repair the disk of ${node}, then run 'drbdadm attach' there`;
-  return state === 'down' ? `start its unit drbd@NAME.target on ${node}` : undefined;
+  if (state === 'diskless') return `repair the disk of ${node}, then run 'drbdadm attach ${names.join(' ')}' there`;
+  return state === 'down' ? `run 'drbdadm adjust ${names.join(' ')}' on ${node}` : undefined;
 }

@@ -24,6 +24,7 @@ const dumpMs = 30_000;
 /** A promotion calls the handler up to four times, and each call waits ten seconds for a commit. */
 const changeMs = 90_000;
 const settingsLastMs = 60_000;
+const retryMs = 3_000;
 
 export class HostDrbd implements Drbd {
   readonly #run: CommandRunner;
@@ -71,9 +72,13 @@ export class HostDrbd implements Drbd {
   }
 
   #refresh(): Promise<unknown> {
-    this.#loading ??= this.#load().finally(() => {
+    const end = (): void => {
       this.#loading = null;
-    });
+    };
+    if (this.#loading !== null) return this.#loading;
+    this.#loading = this.#load();
+    // Until then, reads get the same error, and do not start the tools again.
+    this.#loading.then(end, () => setTimeout(end, retryMs).unref());
     return this.#loading;
   }
 
@@ -81,8 +86,6 @@ export class HostDrbd implements Drbd {
     this.#loadedMs = performance.now();
     const end = await this.#tool('drbd:settings', 'sh', ['-c', dump, join(this.#root, 'proc/drbd')], dumpMs);
     if ('failure' in end) {
-      // Without this, the next read would start the tools again at once.
-      this.#settings ??= [];
       throw new HoldfastError('HF_BUSY', `DRBD's settings cannot be read (${end.failure}): see 'drbdadm dump'`);
     }
     const all = parseSections(end.stdout);

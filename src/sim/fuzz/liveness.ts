@@ -19,6 +19,7 @@ import { allRequirementsOf } from '../../core/state/dependencies.js';
 import { currentIdsOf } from '../../core/state/drbd.js';
 import { sameVotes } from '../../core/state/electorate.js';
 import { mayRun } from '../../core/state/service-states.js';
+import { protocolVersion } from '../../core/versions.js';
 import {
   couldTake,
   fitsInMemory,
@@ -132,6 +133,9 @@ export class Settling {
     const { state } = this.#world;
     const commands: Command[] = [];
     if (state.disarm !== null) commands.push({ type: 'arm' });
+    // A user's `add` would have been refused until then.
+    if (this.#world.drbd !== null && (state.clusterVersion ?? 0) < protocolVersion)
+      commands.push({ type: 'cluster-version', version: protocolVersion });
     if (isShutDown(state)) commands.push({ type: 'cluster-start', nodeWaitS: 0 });
     for (const { nodeId, maintenance } of Object.values(state.nodes)) {
       if (maintenance) commands.push({ type: 'node-maintenance', nodeId, enabled: false });

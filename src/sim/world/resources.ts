@@ -351,7 +351,7 @@ class SimDriver implements ResourceDriver {
     else answer(this.#fail(host, operation, sid, target, fault));
   }
 
-  #drbdFault({ sid, operation, nodeId, runs }: OperationCall): ResourceFault | null {
+  #drbdFault({ sid, operation, nodeId, runs }: Omit<OperationCall, 'targetId'>): ResourceFault | null {
     const { drbd, resources } = this.#world;
     if (sid !== drbd?.sid) return null;
     // A process that waits for frozen I/O survives SIGKILL.

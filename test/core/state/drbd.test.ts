@@ -8,6 +8,7 @@ import { add } from '../../fixtures/core/add-resource.js';
 import { serviceState } from '../../fixtures/core/service-commands.js';
 
 const sid = 'vm:web';
+const names = ['r0'];
 
 function cluster() {
   const state: ClusterState = emptyState();
@@ -21,13 +22,13 @@ function cluster() {
   /** Reads the record now, and returns the claim to make later. */
   const connected = (peerId: number): DrbdClaim => {
     const { drbd, addedIndex = 0 } = state.services[sid] ?? {};
-    return { kind: 'connected', peerId, isInSync: true, expectIndex: drbd?.index ?? addedIndex };
+    return { kind: 'connected', names, peerId, isInSync: true, expectIndex: drbd?.index ?? addedIndex };
   };
   const current = () => Object.values(state.services).flatMap((each) => currentIdsOf(state, each));
   return { state, run, claim, connected, current, index: () => index };
 }
 
-const alone = { kind: 'alone' } as const;
+const alone = { kind: 'alone', names } as const;
 
 t.test('only a connection creates the record, and only a listed node changes it', async (t) => {
   const { claim, connected, current } = cluster();
@@ -57,7 +58,7 @@ t.test('no node takes the record from the one that runs the resource, until that
   claim(1, connected(2));
   run(serviceState(state, sid, 'started', 1));
   t.notOk(claim(2, alone));
-  t.notOk(claim(2, { kind: 'accepted' }));
+  t.notOk(claim(2, { kind: 'accepted', names }));
   run({ type: 'node-state', nodeId: 1, state: 'unknown' });
   run({ type: 'node-fenced', nodeId: 1, bootId: 'b1', proof: 'operator' });
   t.ok(claim(2, alone));
@@ -78,9 +79,13 @@ t.test('after a forced quorum, only the node that still runs the resource is tru
 });
 
 t.test('a replica is current only if the log and DRBD both say so, or an operator does', async (t) => {
-  const record = { nodeIds: [1, 2], currentIds: [1], index: 1 };
+  const record = { names, nodeIds: [1, 2], currentIds: [1], index: 1 };
   const stateOf = (nodeId: number, disk: 'UpToDate' | 'Consistent' | 'Outdated' | 'Inconsistent', isAccepted = false) =>
-    replicaStateOf({ ...record, ...(isAccepted && { isAccepted }) }, [1], nodeId, { disk, connection: 'Connecting' });
+    replicaStateOf({ ...record, ...(isAccepted && { isAccepted }) }, [1], nodeId, {
+      names,
+      disk,
+      connection: 'Connecting',
+    });
   t.strictSame(
     [stateOf(1, 'UpToDate'), stateOf(2, 'UpToDate'), stateOf(1, 'Consistent'), stateOf(1, 'Outdated')],
     ['current', 'stale', 'unconfirmed', 'stale'],

@@ -3,8 +3,10 @@
 import { readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import t from 'tap';
+import { HostDrbd } from '../../../src/host/drbd/drbd.js';
 import { DrbdDriver } from '../../../src/host/drivers/drbd-driver.js';
 import { drbdDevicesIn } from '../../../src/host/drivers/libvirt/disks/drbd-devices.js';
+import { runChild } from '../../../src/host/os/process.js';
 import { dumpOf, fakeDrbd, inSync, procOf, safeLines, shownOf } from '../../fixtures/host/fake-drbd.js';
 import { vmWith } from '../../fixtures/host/storage-host.js';
 
@@ -98,6 +100,8 @@ t.test('a broken configuration is an error, and the last good one still serves t
   rmSync(join(root, 'dump'));
   await t.rejects(drbd.read(true), { code: 'HF_BUSY' });
   t.match(await drbd.read(), [{ name: 'db' }]);
+  const restarted = new HostDrbd(runChild, root, 'node1');
+  for (const _ of [1, 2]) await t.rejects(restarted.read(), { code: 'HF_BUSY' }, 'it never reads as no resource');
 });
 
 t.test('drbd:NAME runs where DRBD is primary, and a failed demotion is a failed stop', async (t) => {

@@ -1,64 +1,15 @@
-/** A VM on DRBD, on two servers with a witness. */
+/** What happens to a VM on DRBD in each fault, and what the status says. */
 
 import t from 'tap';
 import { metricsText } from '../../../src/api/metrics.js';
-import { drbdLines } from '../../../src/cli/drbd/render.js';
 import { maySwitchOff } from '../../../src/cli/nodes/power-off.js';
-import { parseMutation } from '../../../src/control/changes/table.js';
 import { drbdAlert } from '../../../src/notify/drbd.js';
 import type { DrbdResource } from '../../../src/ports/drbd.js';
-import type { WorldOptions } from '../../../src/sim/world/options.js';
-import { World } from '../../../src/sim/world/world.js';
 import { add } from '../../fixtures/core/add-resource.js';
 import { within } from '../../fixtures/sim/cluster-shutdown.js';
-import { controlOf, statusOf } from '../../fixtures/sim/simulated-status.js';
+import { running, servers, sid } from '../../fixtures/sim/drbd.js';
+import { statusOf } from '../../fixtures/sim/simulated-status.js';
 import { hostsOf, request } from '../../fixtures/sim/workloads.js';
-
-const sid = 'vm:1';
-
-async function servers(more: Partial<WorldOptions> = {}) {
-  const operations: string[] = [];
-  const world = new World({
-    seed: 1,
-    fenceBoundMs: 60_000,
-    nodes: [1, 2, 3].map((nodeId) => ({ nodeId, name: `node${nodeId}`, isWitness: nodeId === 3 })),
-    drbd: { sid, nodeIds: [1, 2], sharesNetwork: false },
-    observer: {
-      operation: ({ operation, nodeId }) => operation !== 'monitor' && operations.push(`${operation}@${nodeId}`),
-    },
-    ...more,
-  });
-  await world.run(15_000);
-  const { drbd } = world;
-  if (drbd === null) throw new Error('the world has no DRBD');
-  /** Sends a request to the socket of a node, and lets time pass until it is answered. */
-  const ask = async (nodeId: number, path: string, name: string, body: object) => {
-    const node = world.node(nodeId);
-    const answer = controlOf(node, node.drivers).changes.mutate(parseMutation(path as '/v1/arm', name, body));
-    let isOver = false;
-    const end = () => {
-      isOver = true;
-    };
-    answer.then(end, end);
-    while (!isOver) await world.runFor(100).then(() => new Promise(setImmediate));
-    return answer;
-  };
-  const status = () => statusOf(world.node(3));
-  const line = () => drbdLines(status().drbd ?? [], (_, text) => text).join();
-  const warnings = () =>
-    status()
-      .warnings.map(({ text }) => text)
-      .join('\n');
-  return { world, drbd, operations, ask, status, line, warnings };
-}
-
-async function running() {
-  const cluster = await servers();
-  await request(cluster.world, { ...add(sid), nodeId: 1 });
-  await cluster.world.runFor(20_000);
-  cluster.operations.length = 0;
-  return cluster;
-}
 
 t.test('it moves by a restart, and says why', async (t) => {
   const { world, operations, ask, line } = await running();
@@ -180,17 +131,7 @@ t.test(
   "'add' refuses unsafe settings and replicas that are not connected, and a start refuses the former",
   async (t) => {
     let changes: Partial<DrbdResource> = {};
-    const worlds: World[] = [];
-    const { world, drbd, ask, operations } = await servers({
-      portsOf: ({ nodeId, deliver }) => {
-        const port = worlds[0]?.drbd?.portFor(nodeId, deliver);
-        const read = async () => (await port?.read())?.map((each) => ({ ...each, ...changes })) ?? [];
-        return port ? { drbd: { ...port, read } } : {};
-      },
-    });
-    worlds.push(world);
-    for (const nodeId of [1, 2]) world.node(nodeId).endAgent(500);
-    await world.runFor(15_000);
+    const { world, drbd, ask, operations } = await servers((all) => all.map((each) => ({ ...each, ...changes })));
     const addVm = (more: object = {}) => ask(1, '/v1/resources', '', { sid, ...more });
     const flaw = { text: 'it could lose data: set fencing' };
     for (const hasHandler of [true, false]) {
@@ -214,3 +155,41 @@ t.test(
     );
   },
 );
+
+t.test('a monitor that fails during a freeze restarts nothing', async (t) => {
+  const { world, drbd, operations } = await running();
+  const timesOut = () => (drbd.isFrozen(1) ? ({ kind: 'lie', outcome: 'failed' } as const) : null);
+  world.setBehaviour(sid, {
+    monitorIntervalMs: 2_000,
+    fault: ({ operation }) => (operation === 'monitor' ? timesOut() : null),
+  });
+  // Without the witness, the commit has to wait.
+  world.node(3).stallAgent(30_000);
+  world.node(2).powerOff();
+  await world.runFor(25_000);
+  t.ok(drbd.isFrozen(1));
+  await world.runFor(60_000);
+  t.strictSame([operations, drbd.isFrozen(1), hostsOf(world, sid)], [[], false, '1']);
+});
+
+t.test('the base of its stack waits for a current replica too, so that both start when that is back', async (t) => {
+  const { world, drbd } = await servers();
+  await request(world, { ...add('ocf:ip', { stack: 's' }), nodeId: 1 }, add(sid, { stack: 's', requires: ['ocf:ip'] }));
+  await world.runFor(20_000);
+  drbd.inject(1, 'cut');
+  await world.runFor(20_000);
+  world.node(1).powerOff();
+  await world.runFor(120_000);
+  world.node(1).powerOn();
+  t.ok(await within(world, 30, () => hostsOf(world, 'ocf:ip', sid) === '1 1'));
+});
+
+t.test('a primary that has lost its disk is told to move, and can', async (t) => {
+  const { world, drbd, ask, warnings } = await running();
+  drbd.inject(1, 'disk-fails');
+  await world.runFor(5_000);
+  t.match(warnings(), /replica on node1 has lost its disk: run 'holdfast relocate vm:1 node2'/);
+  await ask(1, '/v1/resources/{sid}/relocate', sid, { node: 'node2' });
+  t.ok(await within(world, 15, () => hostsOf(world, sid) === '2'));
+  t.strictSame(world.violations, []);
+});

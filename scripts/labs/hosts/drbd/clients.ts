@@ -44,7 +44,7 @@ export class Clients {
     const [vm, stack] = [await listen(observer, this.#logs.vm), await listen(observer, this.#logs.stack)];
     this.#sockets.push(vm, stack);
     const present = (await this.status()).services.map(({ sid }) => sid);
-    const earlier = ['vm:web', 'unit:writer'].filter((sid) => present.includes(sid));
+    const earlier = ['vm:web', 'unit:writer.service'].filter((sid) => present.includes(sid));
     for (const sid of earlier) await lab.shell(1, `holdfast remove ${sid} --wait`);
     const { address, port } = stack.address();
     const prepare = async (node: number) => {
@@ -68,7 +68,7 @@ export class Clients {
       echo ${(await bootSector()).toString('base64')} | base64 --decode | dd of=${vmDisk} conv=fsync status=none
       virsh define /dev/stdin <<'END'\n${xml}END
       holdfast add vm:web
-      holdfast add unit:writer --stack db`,
+      holdfast add unit:writer.service --stack db`,
     );
     await this.untilWriting(servers);
   }

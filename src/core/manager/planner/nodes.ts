@@ -57,7 +57,7 @@ function replicaOn(nodeId: number, sid: string, { state, loads }: ManagerInput):
   const report = loads.get(nodeId)?.drbd?.find((each) => each.sid === sid);
   if (report === undefined && !service.drbd.nodeIds.includes(nodeId)) return null;
   const found = replicaStateOf(service.drbd, currentIdsOf(state, service), nodeId, report);
-  return { state: found, resyncPercent: report?.resyncPercent ?? null };
+  return { state: found, resyncPercent: report?.resyncPercent ?? null, names: report?.names ?? [] };
 }
 
 function faultsByNode(loads: ReadonlyMap<number, NodeReport>): Map<number, NodeFault[]> {

@@ -1,8 +1,9 @@
 /** The command that changes the record of a resource's DRBD replicas. See ../drbd.ts. */
 
+import { sortedUnique } from '../../names.js';
 import type { ApplyResult, ClusterState, Command, ServiceRecord } from '../cluster-state.js';
 import { done, provedDead, refuse } from '../cluster-state.js';
-import { currentIdsOf, type DrbdRecord } from '../drbd.js';
+import { currentIdsOf, type DrbdClaim, type DrbdRecord } from '../drbd.js';
 import { mayRun } from '../service-states.js';
 import { noSuchResource, without } from './resources.js';
 
@@ -14,23 +15,33 @@ export function changeReplicas(state: ClusterState, command: Change, index: numb
   if (service === undefined) return noSuchResource(sid);
   const obstacle = whyClaimFails(state, service, command);
   if (obstacle !== null) return refuse('HF_CONFLICT', obstacle);
-  const alone = { nodeIds: sorted(...(service.drbd?.nodeIds ?? []), nodeId), currentIds: [nodeId], index };
-  const store = (drbd: DrbdRecord): ApplyResult => {
-    state.services[sid] = { ...service, drbd };
-    return done;
-  };
+  const drbd = recordAfter(service.drbd, nodeId, claim, index);
+  state.services[sid] = drbd === undefined ? without(service, ['drbd']) : { ...service, drbd };
+  return done;
+}
+
+function recordAfter(
+  before: DrbdRecord | undefined,
+  nodeId: number,
+  claim: DrbdClaim,
+  index: number,
+): DrbdRecord | undefined {
+  const { names } = claim;
+  const alone = { nodeIds: sorted(...(before?.nodeIds ?? []), nodeId), currentIds: [nodeId], index };
   switch (claim.kind) {
     case 'alone':
-      return store(alone);
+      return { ...alone, names: sortedUnique([...(before?.names ?? []), ...names]) };
     case 'accepted':
-      return store({ ...alone, isAccepted: true });
+      return { ...alone, names, isAccepted: true };
     case 'connected': {
       const nodeIds = sorted(nodeId, claim.peerId);
-      return store({ nodeIds, currentIds: claim.isInSync ? nodeIds : [nodeId], index });
+      return { names, nodeIds, currentIds: claim.isInSync ? nodeIds : [nodeId], index };
     }
-    case 'unused':
-      state.services[sid] = without(service, ['drbd']);
-      return done;
+    case 'unused': {
+      // The index stays, because this confirms nothing about the others.
+      const left = before?.names.filter((name) => !names.includes(name)) ?? [];
+      return before === undefined || left.length === 0 ? undefined : { ...before, names: left };
+    }
   }
 }
 
