@@ -146,6 +146,7 @@ export const configurations: readonly Configuration[] = [
   fails('bug-overrules-running', 2, `${twoLogs} BUG_OVERRULES_RUNNING`, 'oneCopy'),
   fails('bug-discards-running', 2, `${twoLogs} BUG_DISCARDS_RUNNING`, 'oneCopy'),
   ofDrbd(fails('bug-drbd-no-record', 2, 'BUG_NO_RECORD', 'currentRuns')),
+  ofDrbd(fails('bug-drbd-split-brain', 2, 'BUG_NO_RECORD', 'noSplitBrain')),
   ofDrbd(fails('bug-drbd-no-disk-check', 2, 'BUG_NO_DISK_CHECK', 'currentRuns')),
   ofDrbd(fails('bug-drbd-stale-vouches', 2, 'BUG_STALE_VOUCHES', 'currentRuns')),
   ofDrbd(fails('bug-drbd-no-index', 2, 'BUG_NO_INDEX', 'currentRuns')),
