@@ -196,7 +196,8 @@ const changes: readonly Change[] = [
 ];
 
 /** These change nothing that a file holds. */
-const operations = /\/(retry|restart|migrate|cancel|relocate|arm|disarm|force-quorum|finish)$|^\/v1\/(nodes|cluster)\//;
+const operations =
+  /\/(retry|restart|migrate|cancel|relocate|accept-replica|arm|disarm|force-quorum|finish)$|^\/v1\/(nodes|cluster)\//;
 
 t.test('the list has every change of the configuration', async (t) => {
   const covered = new Set(changes.map(({ path }) => path));
