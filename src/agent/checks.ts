@@ -4,8 +4,9 @@
  */
 
 import { HoldfastError } from '../core/errors.js';
+import type { MigrationBlocker } from '../core/migration-blocker.js';
 import { typeOf } from '../core/names.js';
-import type { MigrationBlocker, Obstacle } from '../core/protocol/messages.js';
+import type { Obstacle } from '../core/protocol/messages.js';
 import { type ClusterState, type Command, limits, type ServiceRecord } from '../core/state/cluster-state.js';
 import { dependsOnOthers, type LocatedDisks } from '../core/state/disk-locations.js';
 import { tracksOwnership } from '../core/state/needed-version.js';

@@ -1,9 +1,10 @@
 /** Starts, stops and monitors the resources of one type, such as `ocf` or `vm`. */
 
 import type { Outcome } from '../core/lrm/outcome.js';
+import type { MigrationBlocker } from '../core/migration-blocker.js';
 import type { Problem } from '../core/problem.js';
 import { problem } from '../core/problem.js';
-import type { MigrationBlocker, Obstacle, Sighting, VmOutline } from '../core/protocol/messages.js';
+import type { Obstacle, Sighting, VmOutline } from '../core/protocol/messages.js';
 import type { LocatedDisks, RecordedLocation } from '../core/state/disk-locations.js';
 import type { CommonSettings } from '../core/state/settings.js';
 import type { TpmState } from '../core/state/tpm.js';

@@ -3,12 +3,13 @@
 import { badPulses } from '../core/links/links.js';
 import { hasCaughtUp } from '../core/log/replica.js';
 import type { Standing } from '../core/lrm/standing.js';
+import type { MigrationBlocker } from '../core/migration-blocker.js';
 import { refusalOf } from '../core/node/configuration.js';
 import type { LocalNode } from '../core/node/local-node.js';
 import { isInView, isWitness } from '../core/node/members.js';
 import { stallOf } from '../core/node/progress.js';
 import { linkReports } from '../core/node/pulses.js';
-import type { MigrationBlocker, ProxmoxReport } from '../core/protocol/messages.js';
+import type { ProxmoxReport } from '../core/protocol/messages.js';
 import type { ClusterState, ServiceRecord } from '../core/state/cluster-state.js';
 import { hasDevice, isDeviceQuorum, isQuorum } from '../core/state/electorate.js';
 import { isGuest } from './formats/guests.js';

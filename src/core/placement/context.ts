@@ -5,8 +5,8 @@
  */
 
 import { assert } from '../errors.js';
+import type { MigrationBlocker } from '../migration-blocker.js';
 import { compareText } from '../names.js';
-import type { MigrationBlocker } from '../protocol/messages.js';
 import type { ReplicaState } from '../state/drbd.js';
 import type { NodeLoad, ServiceLoad } from '../state/load.js';
 import { type MemoryLack, type PlacementPool, Pools } from './pools.js';

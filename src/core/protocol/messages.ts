@@ -6,6 +6,7 @@
 
 import type { ErrorCode } from '../errors.js';
 import type { DiskHearing } from '../links/heartbeat-disk.js';
+import type { MigrationBlocker } from '../migration-blocker.js';
 import type { Problem } from '../problem.js';
 import type { ClusterState, Command } from '../state/cluster-state.js';
 import type { DrbdReport } from '../state/drbd.js';
@@ -469,15 +470,6 @@ export interface Obstacle {
   readonly remedyAt?: number;
   /** The resource cannot start there. If false, it can, but something is still wrong. */
   readonly prevents: boolean;
-}
-
-/** Keeps a resource on the node that reports it, whether it runs or not, until that node shuts down or fails. */
-export interface MigrationBlocker {
-  readonly sid: string;
-  /** A clause about "it": `it is locked (backup)`. */
-  readonly reason: string;
-  /** Absent if it ends by itself. */
-  readonly remedy?: string;
 }
 
 export interface Versioned {

@@ -3,8 +3,8 @@
 import { uptime } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
 import * as z from 'zod';
+import type { MigrationBlocker } from '../../core/migration-blocker.js';
 import { type Problem, prefixed, problem } from '../../core/problem.js';
-import type { MigrationBlocker } from '../../core/protocol/messages.js';
 import { durationText } from '../../core/text.js';
 import { unable, unclear } from '../../host/drivers/outcomes.js';
 import type { DriverOutcome } from '../../ports/resource-driver.js';

@@ -7,9 +7,9 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
 import { HoldfastError } from '../../core/errors.js';
 import { freezeLimitOf } from '../../core/manager/services/freeze-limit.js';
+import type { MigrationBlocker } from '../../core/migration-blocker.js';
 import { typeOf } from '../../core/names.js';
 import { type Problem, problem } from '../../core/problem.js';
-import type { MigrationBlocker } from '../../core/protocol/messages.js';
 import { carryOut, forcedOff, running, stopped, unclear } from '../../host/drivers/outcomes.js';
 import { controlGroupUsage } from '../../host/drivers/systemd/control-group.js';
 import type {

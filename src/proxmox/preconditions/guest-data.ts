@@ -1,7 +1,7 @@
 /** Works out from Proxmox VE's answers which nodes have a guest's data, and what keeps it where it is. */
 
+import type { MigrationBlocker } from '../../core/migration-blocker.js';
 import { type Problem, problem } from '../../core/problem.js';
-import type { MigrationBlocker } from '../../core/protocol/messages.js';
 import { list } from '../../core/text.js';
 import type { Guest } from '../files/snapshot.js';
 import type { Volume } from './answer.js';

@@ -1,7 +1,7 @@
 /** The simulated resources: how long their operations take, what goes wrong with them, and how much load they cause. */
 
+import type { MigrationBlocker } from '../../core/migration-blocker.js';
 import type { Failpoint } from '../../core/protocol/bugs.js';
-import type { MigrationBlocker } from '../../core/protocol/messages.js';
 import type { HugePagePool, NodeLoad, ServiceLoad } from '../../core/state/load.js';
 import type { LoadMeter } from '../../ports/load-meter.js';
 import type {
