@@ -198,4 +198,10 @@ export const regressions: Readonly<Record<string, Regression>> = {
     code: " && (this.#world.state.shutdown?.phase ?? 'starting') === 'starting'",
     replacement: '',
   },
+  'rename-after-power-cycle': {
+    title: 'a node that is renamed during a power cycle gets its name when that has ended',
+    file: 'src/sim/fuzz/liveness.ts',
+    code: 'record.name !== name',
+    replacement: 'false',
+  },
 };

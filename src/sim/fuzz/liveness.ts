@@ -18,6 +18,7 @@ import {
 import { allRequirementsOf } from '../../core/state/dependencies.js';
 import { currentIdsOf } from '../../core/state/drbd.js';
 import { sameVotes } from '../../core/state/electorate.js';
+import { renamesNodes } from '../../core/state/needed-version.js';
 import { mayRun } from '../../core/state/service-states.js';
 import { protocolVersion } from '../../core/versions.js';
 import {
@@ -256,6 +257,7 @@ function ofNodes(world: World): string[] {
       problems.push(`${name} is ${record?.state ?? 'unknown'}`);
     else if (record.unprotected) problems.push(`${name} still counts as unprotected`);
     else if (record.maintenance) problems.push(`${name} is in maintenance`);
+    else if (renamesNodes(world.state) && record.name !== name) problems.push(`${name} is still called ${record.name}`);
     if (agent?.node.log.record.valid !== true) problems.push(`the store of ${name} does not count`);
     else if (agent.node.log.record.commitIndex < world.invariants.committedIndex) problems.push(`${name} lags behind`);
   }
