@@ -65,7 +65,7 @@ t.test('it has what it needs, and neither tests nor labs', async (t) => {
       'src',
       'src/package',
       'src/package/drbd-fence-peer',
-      'src/package/drbd-order.conf',
+      'src/package/drbd-unit.conf',
       'src/package/lvm-volume',
       'src/package/proxmox-helper',
       ...['', '-hook', '.conf'].map((end) => `src/package/start-guard${end}`),
