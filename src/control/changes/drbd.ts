@@ -43,6 +43,6 @@ export function planAcceptReplica({ state, agent }: RowContext, name: string, no
       : `the replica on ${host} may be stale: nothing is lost if it was in sync when its peer failed, and otherwise everything that ${sid} has written without it`;
   return planned(sid, command, [
     loss,
-    'if the peer comes back with newer data, DRBD reports a split brain and keeps both replicas: see holdfast-drbd(7)',
+    'if the peer comes back, DRBD reports a split brain and keeps both replicas: see holdfast-drbd(7)',
   ]);
 }
