@@ -123,6 +123,5 @@ export class Clients {
       const [first] = violations(acks, Buffer.from(await this.#lab.shell(node, read), 'base64'));
       assert.equal(first, undefined, `${file} on node${node}: ${first?.text}`);
     }
-    for (const node of servers) assert.doesNotMatch(this.#lab.consoleOf(node), /Split-Brain detected/);
   }
 }

@@ -5,6 +5,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { ReplicaState } from '../../../../src/core/state/drbd.js';
 import { eventually, type HostLab } from '../lab.js';
 import { bases, type Clients, witness } from './clients.js';
+import { servers } from './guide.js';
 
 export interface Scene {
   readonly lab: HostLab;
@@ -20,6 +21,8 @@ export interface Fault {
   readonly restarts: number;
   /** The servers that reboot. */
   readonly reboots: readonly ('primary' | 'standby')[];
+  /** DRBD reports one, which the operator resolves. */
+  readonly isSplitBrain?: true;
   readonly course: (scene: Scene) => Promise<void>;
 }
 
@@ -83,18 +86,19 @@ export const faults: readonly Fault[] = [
     course: diskThenPowerCut,
   },
   {
-    name: 'accept',
-    sentence: 'both lose power, only the standby returns, and an operator accepts its replicas',
-    restarts: 1,
-    reboots: ['primary', 'standby'],
-    course: accept,
-  },
-  {
     name: 'rolling-reboot',
     sentence: 'each server in turn enters maintenance and reboots',
     restarts: 2,
     reboots: ['primary', 'standby'],
     course: rollingReboot,
+  },
+  {
+    name: 'accept',
+    sentence: 'both lose power, only the standby returns, and an operator accepts its replicas',
+    restarts: 1,
+    reboots: ['primary', 'standby'],
+    isSplitBrain: true,
+    course: accept,
   },
 ];
 
@@ -122,6 +126,8 @@ async function staysDown({ lab, clients, standby }: Scene): Promise<void> {
 
 async function agentRestart(scene: Scene): Promise<void> {
   const { lab, clients, primary, standby } = scene;
+  // An emulated host that also runs a VM and two handlers needs longer to start an agent than the default bound allows.
+  await setFenceBound(lab, 200);
   await lab.shell(primary, 'rm /run/holdfast/holdfast.sock');
   await lab.cut(primary, [standby], replicationNic);
   await eventually('the status to show frozen I/O', async () => {
@@ -131,6 +137,13 @@ async function agentRestart(scene: Scene): Promise<void> {
   await lab.shell(primary, "pgrep -f '^/bin/sh /usr/lib/holdfast/drbd-fence-peer'; systemctl restart holdfast");
   await untilReplicas(scene, standby, ['stale']);
   await clients.untilWriting([primary]);
+  await setFenceBound(lab, 60);
+}
+
+async function setFenceBound(lab: HostLab, seconds: number): Promise<void> {
+  await lab.shell(witness, `holdfast options fence-bound=${seconds}`);
+  for (const node of servers)
+    await eventually(`node${node} to use a fence bound of ${seconds} s`, () => lab.succeeds(node, 'holdfast timing'));
 }
 
 async function cutThenLoss(scene: Scene): Promise<void> {
@@ -165,6 +178,13 @@ async function accept(scene: Scene): Promise<void> {
   await staysDown(scene);
   for (const sid of bases) await lab.shell(standby, `holdfast drbd accept ${sid} node${standby} --yes`);
   await clients.untilWriting([standby]);
+  await lab.boot(primary);
+  await eventually('DRBD to refuse the old primary', async () => {
+    const replicas = (await clients.status()).drbd?.flatMap((each) => each.replicas) ?? [];
+    return replicas.length > 0 && replicas.every(({ connection }) => connection === 'StandAlone');
+  });
+  await lab.shell(primary, 'drbdadm connect --discard-my-data web db');
+  await lab.shell(standby, 'drbdadm connect web db');
 }
 
 async function rollingReboot({ lab, primary, standby }: Scene): Promise<void> {

@@ -41,19 +41,22 @@ export async function drbd(lab: HostLab, step: Step, deb: string, names: readonl
   }
 }
 
-async function suffer(lab: HostLab, clients: Clients, { name, course, restarts, reboots }: Fault): Promise<Downtime[]> {
+async function suffer(lab: HostLab, clients: Clients, fault: Fault): Promise<Downtime[]> {
+  const { name, course, restarts, reboots, isSplitBrain = false } = fault;
   await clients.untilSteady();
   const primary = clients.node;
   await clients.moveTo(primary);
   await clients.untilSteady();
   const scene = { lab, clients, primary, standby: servers.find((node) => node !== primary) ?? primary };
   const bootIds = () => lab.onAllNodes('cat /proc/sys/kernel/random/boot_id');
-  const [before, sinceMs] = [await bootIds(), performance.now()];
+  const splitBrains = () => servers.flatMap((node) => lab.consoleOf(node).match(/Split-Brain detected/g) ?? []).length;
+  const [before, earlierSplitBrains, sinceMs] = [await bootIds(), splitBrains(), performance.now()];
   await course(scene);
   await lab.heal();
   await Promise.all(servers.map((node) => lab.boot(node)));
   await clients.untilSteady();
   await clients.check();
+  assert.equal(splitBrains() > earlierSplitBrains, isSplitBrain, 'whether DRBD has reported a split brain');
   const rebooted = (await bootIds()).flatMap((id, at) => (id === before[at] ? [] : at + 1));
   assert.deepEqual(rebooted, reboots.map((role) => scene[role]).sort(), 'the nodes that have rebooted');
   return clients.all.map(({ name: volume, acks }) => {
