@@ -1,9 +1,9 @@
 /** Puts one resource on DRBD, and adds the faults that make a replica stale. */
 
 import type { Fault, TimedFault } from '../faults.js';
-import type { DrbdFault } from '../world/drbd.js';
+import type { DrbdFault, DrbdOptions } from '../world/drbd.js';
 import { Random } from '../world/time.js';
-import { bootstrapMs, type FuzzPlan, withFaults } from './plan.js';
+import { bootstrapMs, type FuzzPlan, startedMs, withFaults } from './plan.js';
 
 /** Keeps these draws independent of all others. */
 const drbdSalt = 137 * 2 ** 32;
@@ -15,19 +15,24 @@ const drbd = (node: number, what: DrbdFault): Fault => ({ kind: 'drbd', node, wh
 const off = (...nodes: number[]): Fault => ({ kind: 'power-off', nodes });
 const on = (...nodes: number[]): Fault => ({ kind: 'power-on', nodes });
 
-const patterns: readonly Pattern[] = [
+/** The primary is lost while its peer lacks writes. Only the log knows that after the first, and only DRBD after the second. */
+const staleSurvivors: readonly Pattern[] = [
   (one) => [
     [0, drbd(one, 'cut')],
     [25_000, off(one)],
-    [90_000, on(one)],
+    [150_000, on(one)],
     [30_000, drbd(one, 'heal')],
   ],
   (one, other) => [
     [0, drbd(other, 'disk-fails')],
-    [1_500, off(one, other)],
+    [500, off(one, other)],
     [5_000, on(other)],
     [120_000, on(one)],
   ],
+];
+
+const patterns: readonly Pattern[] = [
+  ...staleSurvivors,
   (one, other) => [
     [0, drbd(other, 'down')],
     [1_500, off(one)],
@@ -57,6 +62,8 @@ export function withDrbd(plan: FuzzPlan, isWanted = false): FuzzPlan {
   // The container is the base of a stack, like a resource of type `drbd`.
   const sid = plan.sids.includes('ct:201') && random.chance(0.5) ? 'ct:201' : 'vm:101';
   const nodeIds = [first, second] as const;
+  const drbd = { sid, nodeIds, sharesNetwork: random.chance(0.5) };
+  if (random.chance(0.5)) return withStaleSurvivor({ ...plan, drbd }, drbd, random);
   // Nobody can start it by hand on a secondary, and nothing can bring back the data of a discarded host.
   const isPossible = ({ fault }: TimedFault): boolean =>
     !(fault.kind === 'by-hand' && fault.sid === sid) && !(fault.kind === 'replace' && nodeIds.includes(fault.node));
@@ -68,6 +75,25 @@ export function withDrbd(plan: FuzzPlan, isWanted = false): FuzzPlan {
       return { atMs, fault };
     });
   });
-  const drbd = { sid, nodeIds, sharesNetwork: random.chance(0.5) };
   return withFaults({ ...plan, drbd, faults: plan.faults.filter(isPossible) }, added.flat());
+}
+
+/** Amid other faults, a stale replica is hardly ever the only one left for as long as a failover takes. */
+function withStaleSurvivor(
+  plan: FuzzPlan,
+  { sid, nodeIds: [primary, standby] }: DrbdOptions,
+  random: Random,
+): FuzzPlan {
+  const setUp = plan.faults.flatMap(({ atMs, fault }): TimedFault[] => {
+    if (atMs !== bootstrapMs || fault.kind !== 'ask') return [];
+    const { command } = fault;
+    const isOnDrbd = command.type === 'resource-add' && command.sid === sid;
+    return [{ atMs, fault: isOnDrbd ? { ...fault, command: { ...command, nodeId: primary } } : fault }];
+  });
+  let atMs = startedMs + random.int(0, 10_000);
+  const added = (random.pick(staleSurvivors)?.(primary, standby) ?? []).map(([delayMs, fault]) => {
+    atMs += random.int(delayMs / 2, delayMs);
+    return { atMs, fault };
+  });
+  return { ...plan, spares: [], faults: [...setUp, ...added], faultsEndMs: atMs + 10_000 };
 }

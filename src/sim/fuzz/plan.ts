@@ -44,6 +44,8 @@ export interface FuzzPlan {
 
 /** The nodes have formed a cluster by this time. */
 export const bootstrapMs = 4_000;
+/** The resources are running by then. */
+export const startedMs = bootstrapMs + 16_000;
 const bounds = [15_000, 15_000, 15_000, 20_000, 36_000, 60_000] as const;
 /** With a quorum device the lease has to outlast the device's timeouts as well. */
 const deviceBounds = [20_000, 25_000, 60_000] as const;

@@ -15,7 +15,7 @@ import { withHealthFaults } from './health-faults.js';
 import { withHeartbeatDisk } from './heartbeat-disk-faults.js';
 import type { Features, Outage, OutageName } from './outages.js';
 import { drawOutage, namedOutages, outages, outagesFor, rareOutages } from './outages.js';
-import { bootstrapMs, type FuzzPlan, newPlan } from './plan.js';
+import { bootstrapMs, type FuzzPlan, newPlan, startedMs } from './plan.js';
 import { withReplicaFaults } from './replica-faults.js';
 import { withMigrationBlockers, withUnfitNodes } from './unfit-nodes.js';
 import { type Workload, withWorkloads } from './workloads.js';
@@ -39,8 +39,6 @@ export interface FuzzMix {
 const swarmSalt = 19 * 2 ** 32;
 const lateSalt = 101 * 2 ** 32;
 const rareSalt = 97 * 2 ** 32;
-/** The resources are running by then. */
-const startedMs = bootstrapMs + 16_000;
 
 export function swarmPlan(seed: number, mix: FuzzMix = {}): FuzzPlan {
   const random = new Random(seed + swarmSalt);
