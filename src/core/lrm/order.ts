@@ -98,7 +98,9 @@ function activityOf(
     return isEnding ? 'remote' : wasUnmanaged(record) ? 'uncertain' : null;
   }
   if (cannotStop(local) || (record.stopFailed && !isStopped(local))) return 'stuck';
-  const mayBeUp = (!isStopped(local) && !isUnanswered(local.request)) || local.operationId !== null;
+  // An isolated node keeps monitoring what it has stopped. Two such monitors may overlap until the lease has expired.
+  const isRoutine = standing === 'isolated' && isStopped(local) && operationOf(lrm, local) === 'monitor';
+  const mayBeUp = (!isStopped(local) && !isUnanswered(local.request)) || (local.operationId !== null && !isRoutine);
   if (!mayBeUp || !(stopsAll || isEnding)) return null;
   const isAsked =
     stopsAll ||
