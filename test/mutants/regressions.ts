@@ -204,4 +204,16 @@ export const regressions: Readonly<Record<string, Regression>> = {
     code: 'record.name !== name',
     replacement: 'false',
   },
+  'slow-ocf-stop': {
+    title: 'an isolated node self-fences if the stop of an OCF resource outlasts a short lease',
+    file: 'src/sim/invariants/rules/resets.ts',
+    code: 'startMs <= forcedAtMs',
+    replacement: 'false',
+  },
+  'monitors-delay-stop': {
+    title: 'an isolated node stops a resource while it monitors the dependants that it has stopped',
+    file: 'src/core/lrm/order.ts',
+    code: ' && !isRoutine',
+    replacement: '',
+  },
 };

@@ -10,6 +10,8 @@ export const excuses = {
 
   // The reset of a healthy node.
   unstoppable: 'a stop has failed on the node, or an operation hangs there, so only a reset ends the resource',
+  'slow-ocf-stop':
+    'the stop of an OCF resource has used up the time that is left for forced stops, and a resource agent cannot be forced',
   'fenced-while-empty': 'it was declared fenced while it ran nothing, and has to reboot before it runs anything',
   'equal-rival': 'another group is at least as large, and one end of a bad link has to go',
   'recent-rival': 'such a group existed until a moment ago, and corosync needs time to form a new ring',

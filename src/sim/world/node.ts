@@ -18,7 +18,7 @@ import { SimPulses, simCorosyncService } from './network/pulses.js';
 import { checkArrival, checkFailure, checkFencedBoot, checkLogLine, checkStart } from './node-checks.js';
 import type { LogLine, NodeDefaults, SimNodeOptions, TruthChange } from './options.js';
 import type { SimOperation } from './resource-faults.js';
-import { defaultCapacity, migratesLive, SimLoadMeter, simDrivers, type Truth } from './resources.js';
+import { defaultCapacity, migratesLive, type OcfStop, SimLoadMeter, simDrivers, type Truth } from './resources.js';
 import { SelfResets } from './self-resets.js';
 import { SimDisk, SimStore } from './store.js';
 import type { Surroundings } from './surroundings.js';
@@ -84,7 +84,7 @@ export class SimNode implements Machine {
   readonly #running = new Set<string>();
   readonly #byHand = new Set<string>();
   readonly #busyUntilMs = new Map<string, number>();
-  #stops = { unstopped: new Set<string>(), obstructed: new Set<string>() };
+  #stops = { unstopped: new Set<string>(), obstructed: new Set<string>(), ocfStops: new Map<string, OcfStop>() };
   readonly writesUntilMs = new Map<string, number>();
   #process: Process | null = null;
   /** Null: no agent of this boot has had a heartbeat disk yet. */
@@ -246,7 +246,7 @@ export class SimNode implements Machine {
     this.boots++;
     this.isHeldOff = false;
     this.#selfResets.cause = { forSid: null };
-    this.#stops = { unstopped: new Set(), obstructed: new Set() };
+    this.#stops = { unstopped: new Set(), obstructed: new Set(), ocfStops: new Map() };
     this.#upSinceMs = this.#world.timeline.nowMs;
     const wallSkewMs = this.clock.wallSkewMs;
     this.clock = this.#newClock();
@@ -295,7 +295,8 @@ export class SimNode implements Machine {
     const sincePetMs = this.watchdog === null ? 0 : timeline.nowMs - this.watchdog.petMs;
     const { nodeId, name, bootId } = this;
     const [unstopped, obstructed] = [[...this.#stops.unstopped], [...this.#stops.obstructed]];
-    const resources = { ran: [...this.#running], unstopped, obstructed, ...this.#selfResets.cause };
+    const ocfStops = [...this.#stops.ocfStops.values()];
+    const resources = { ran: [...this.#running], unstopped, obstructed, ocfStops, ...this.#selfResets.cause };
     this.powerOff();
     onReset({ atMs: timeline.nowMs, node: name, nodeId, bootId, sincePetMs, why, ...resources });
     const { boots } = this;

@@ -10,7 +10,7 @@ import type { DrbdOptions } from './drbd.js';
 import type { SimPowerOff } from './fence-devices/bmcs.js';
 import type { CorosyncConf } from './network/corosync.js';
 import type { OperationCall } from './resource-faults.js';
-import type { Capacity, ResourceBehaviour } from './resources.js';
+import type { Capacity, OcfStop, ResourceBehaviour } from './resources.js';
 import type { Range } from './time.js';
 
 export interface WorldOptions {
@@ -170,6 +170,8 @@ export interface Reset {
    * they run.
    */
   readonly obstructed: readonly string[];
+  /** The last stop of each OCF resource in this boot. */
+  readonly ocfStops: readonly OcfStop[];
   /** The resource that the node has recorded as the reason for resetting itself; null if it has recorded none. */
   readonly forSid: string | null;
   /**

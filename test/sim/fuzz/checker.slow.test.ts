@@ -41,7 +41,7 @@ async function checked(count: number, options: Partial<WorldOptions> = {}) {
   };
   const reset = (nodeId: number, forSid: string | null = null): string | undefined => {
     const { name: node, bootId } = world.node(nodeId);
-    const resources = { ran: [], unstopped: forSid === null ? [] : [forSid], obstructed: [], forSid };
+    const resources = { ran: [], unstopped: forSid === null ? [] : [forSid], obstructed: [], ocfStops: [], forSid };
     checker.noteReset({ nodeId, node, bootId, why: 'planted', atMs: world.nowMs, sincePetMs: 0, ...resources });
     return checker.verdict.violation?.rule;
   };
