@@ -185,7 +185,7 @@ const metrics: readonly Metric[] = [
   ],
   [
     'holdfast_fences_total',
-    'Nodes that this node declared fenced as the leader, by proof: takeover time, reboot, operator confirmation, or fence device.',
+    'Nodes that this node declared fenced as the leader, by proof: takeover time, reboot, operator confirmation, or a fence device that powered it off or found it off.',
     ({ counts }) => counts.fences,
     'proof',
   ],

@@ -182,6 +182,7 @@ function whatHappened({ isPlanned, proved, back, cause }: IncidentRecord): strin
   if (isPlanned) return back?.hasBooted === true ? 'was rebooted' : 'ran without its agent for a while';
   if (cause !== undefined) return `was reset: ${cause}`;
   if (proved?.proof === 'withdrawal') return 'was isolated, and released its resources';
+  if (proved?.proof === 'found-off') return 'was lost, and was found powered off';
   if (back?.hasBooted === true) return proved?.proof === 'device' ? 'was lost, and was power-cycled' : 'was reset';
   if (proved?.proof === 'operator') return 'was lost, and is confirmed to be off';
   if (proved?.proof === 'device') return 'was lost, and was powered off by its fence devices';

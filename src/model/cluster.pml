@@ -185,6 +185,10 @@ end:
       stepForEach(canEndRun, endRun)
       stepForEach(canEndCycle, endCycle)
 #endif
+#ifdef FOUND_OFF
+      step(canRead(me), read(me))
+      step(canProveOff(me), proveOff(me))
+#endif
 #ifdef NEW_NODES
       step(canExpire(me, BY_VOTE), expire(me, BY_VOTE))
       step(canReload(me), reload())

@@ -28,6 +28,9 @@ inline forgetMemory(i) {
   n[i].isolation = NONE;
   n[i].others = 0;
   n[i].poweredOn = 0;
+#ifdef FOUND_OFF
+  n[i].foundOff = 0;
+#endif
 #ifdef DEVICE
   n[i].confirmed = 0;
 #endif

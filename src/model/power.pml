@@ -74,6 +74,30 @@ inline confirm(i) {
   printf("node%d proposes entry %d: node%d is fenced by its device\n", i + 1, entryNumber(n[i].last), holder(i) + 1)
 }
 
+#ifdef FOUND_OFF
+/* readSilentNodes. Any node may read, in a view or not. */
+#define canRead(i) (has(up, i) && isOwned(i) && isOff(holder(i)) && n[i].foundOff == 0)
+inline read(i) {
+  n[i].foundOff = bit(holder(i));
+  printf("node%d finds node%d off\n", i + 1, holder(i) + 1)
+}
+
+/* isFoundOff. An assignment that names the present boot is younger than the reading, so their boot ids differ. */
+#ifdef BUG_OLD_READING
+#define isSameBoot(i) true
+#else
+#define isSameBoot(i) ((committed(i) & LIVE) == 0)
+#endif
+#define canProveOff(i) \
+  (cycles > 0 && isSilent(i) && has(n[i].foundOff, holder(i)) && isSameBoot(i) && cycleOf(committed(i), holder(i)) == NONE)
+inline proveOff(i) {
+  cycles--;
+  entry = withFence(committed(i), BY_DEVICE);
+  propose(i, withCycle(entry, holder(i), ON));
+  printf("node%d proposes entry %d: node%d was found off\n", i + 1, entryNumber(n[i].last), holder(i) + 1)
+}
+#endif
+
 /* The device has failed or is slow, the lease is near its end, or the node is back. */
 #define canGiveUp(i, target) (isQuiet && isSettled(i) && cycleOf(committed(i), target) == OFF)
 inline giveUp(i, target) {

@@ -126,6 +126,9 @@ typedef Node {
   byte ownCycles;   /* power cycles that this leadership began */
   byte tried;       /* nodes that it has sent `off` for */
   byte sending;     /* those of them whose command has not landed */
+#ifdef FOUND_OFF
+  byte foundOff;    /* nodes that it has read as off, in the boot that its log had then */
+#endif
   byte poweredOn;   /* nodes for which its run without a quorum has ended */
 #ifdef DEVICE
   byte confirmed;   /* the peers that were still in its view after its last gap */

@@ -341,6 +341,7 @@ const provedOff = label('provedOff');
 const causes: Readonly<Record<Proof, string>> = {
   takeover: fenced,
   device: shot,
+  'found-off': provedOff,
   reboot: provedOff,
   operator: provedOff,
   withdrawal: provedOff,

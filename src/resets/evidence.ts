@@ -225,6 +225,11 @@ export function powerFencingIn(
     else if (command.type === 'node-fenced' && isSameBoot(command.bootId, bootId) && command.proof === 'device') {
       const summary = 'the other nodes had lost the node, and its fence devices powered it off';
       return { cause: 'switched-off', summary: `${summary}, unless it had already lost power` };
+    } else if (command.type === 'node-fenced' && isSameBoot(command.bootId, bootId) && command.proof === 'found-off') {
+      return {
+        cause: 'switched-off',
+        summary: 'the other nodes had lost the node, and its fence devices found it powered off',
+      };
     }
   }
   if (!isAsked) return null;

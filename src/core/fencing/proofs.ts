@@ -35,6 +35,11 @@ export const proofWords: Readonly<Record<Proof, ProofWords>> = {
     title: 'was lost, and its fence devices have powered it off',
     evidence: 'its fence devices had powered it off',
   },
+  'found-off': {
+    event: 'is fenced: its fence devices have found it powered off',
+    title: 'was lost, and its fence devices have found it powered off',
+    evidence: 'its fence devices had found it powered off',
+  },
   withdrawal: {
     event: 'has released its resources, so they can start elsewhere',
     title: 'is isolated',

@@ -44,6 +44,15 @@ export function presenceOf(node: NodeRecord, isHolder: boolean, input: ManagerIn
   return isSilent ? 'silent' : 'heard';
 }
 
+/** A node that was found off has been silent for longer. If a member has heard it since, its device has misread it. */
+const foundOffSilenceMs = 2_000;
+
+/** True if the node's devices have found it off, and nothing contradicts them. */
+export function isFoundOff(node: NodeRecord, isHolder: boolean, input: ManagerInput): boolean {
+  if (!input.foundOffBootIds?.includes(node.bootId)) return false;
+  return presenceOf(node, isHolder, { ...input, fenceSilenceMs: foundOffSilenceMs }) === 'silent';
+}
+
 /**
  * Returns how long a device may take to power the node off now, in milliseconds; null if it must not be powered off.
  * Near the end of its lease the node is about to self-fence, and a late power-off would hit its next boot. A view that

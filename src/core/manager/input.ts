@@ -43,6 +43,8 @@ export interface ManagerInput {
   readonly witnessIds: readonly number[];
   /** A node that no member has heard for this long may be powered off. */
   readonly fenceSilenceMs: number;
+  /** The boots that this node's readings of their fence devices have proved dead. */
+  readonly foundOffBootIds?: readonly string[];
   /** For how long this node has known of the cluster's shutdown or start. Absent if there is none. */
   readonly shutdownAgeMs?: number;
   readonly nowMs: number;

@@ -17,7 +17,7 @@ import type { ClusterState, Command, NodeRecord } from '../state/cluster-state.j
 import { holdersOf, isFenced, isSameHost, isWaitedFor, provedDead } from '../state/cluster-state.js';
 import { isVoter, nodeName } from '../state/electorate.js';
 import type { Withdrawal } from '../state/withdrawal.js';
-import { powerFencingLimitMs, presenceOf } from './fence-devices.js';
+import { isFoundOff, powerFencingLimitMs, presenceOf } from './fence-devices.js';
 import type { ManagerInput } from './input.js';
 
 /** A node that was removed from corosync's node list is remembered for this long, as in Proxmox VE. */
@@ -144,6 +144,8 @@ function absentNode(node: NodeRecord, isHolder: boolean, input: ManagerInput): C
   if (withdrawal?.bootId === bootId && coversAll(withdrawal, nodeId, input)) {
     return { type: 'node-released', nodeId, bootId };
   }
+  if (node.power === undefined && isFoundOff(node, isHolder, input))
+    return { type: 'node-fenced', nodeId, bootId, proof: 'found-off' };
   const mayBePowerFenced = node.power === undefined && powerFencingLimitMs(node, input) !== null;
   if (mayBePowerFenced && presenceOf(node, isHolder, input) === 'silent')
     return { type: 'node-power', nodeId, bootId, phase: 'off', testedLevel: null };

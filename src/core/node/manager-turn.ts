@@ -14,6 +14,7 @@ import { decideNodes } from '../manager/nodes.js';
 import { hasThrown } from '../protocol/bugs.js';
 import type { Heartbeat } from '../protocol/messages.js';
 import type { Command } from '../state/cluster-state.js';
+import { foundOffBootIds } from './fence-devices/found-off.js';
 import { requiredSilenceMs } from './fence-devices/hearing.js';
 import { withdrawnFrom } from './heartbeat-disk/isolation.js';
 import { awaitedNodes } from './heartbeats.js';
@@ -144,6 +145,7 @@ export function managerInput(node: LocalNode, cluster: ClusterPart, nowMs: numbe
     inRing: node.membership.quorum?.members ?? [],
     witnessIds: cluster.configuration.witnessIds ?? [],
     fenceSilenceMs: requiredSilenceMs(node, cluster),
+    foundOffBootIds: foundOffBootIds({ node, cluster }),
     ...(node.log.committed.shutdown && { shutdownAgeMs: nowMs - cluster.shutdownWatch.sinceMs }),
     nowMs,
     leader,

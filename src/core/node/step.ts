@@ -25,6 +25,7 @@ import { onConfiguration, reconfigure } from './configuration.js';
 import { actWithoutLrm, restartIfBroken, withLrm } from './containment.js';
 import { onPowered } from './fence-devices/calls.js';
 import { checkDevices, onChecked } from './fence-devices/checks.js';
+import { readSilentNodes } from './fence-devices/found-off.js';
 import { afterDiskPulse, beforeHearing } from './fence-devices/hearing.js';
 import { nodesToPing, onPing, sendPings } from './fence-devices/pings.js';
 import { continuePowerCycles } from './fence-devices/power-cycles.js';
@@ -437,6 +438,8 @@ function afterEvent(turn: Turn): void {
   noteProgress(turn);
   // Before `manage`, which reads the age of the shutdown, and `act`. It reads the progress.
   withLrm(turn, followClusterShutdown);
+  // Before `manage`, which uses what it has found.
+  contain(turn, 'fence-devices', 'readings', readSilentNodes);
 
   // These five propose only while nothing awaits its commit (`isSettledLeader`), so their order is their priority. A new cluster
   // needs its version before the manager's first decision.

@@ -292,7 +292,7 @@ export interface Group {
   readonly comment: string;
 }
 
-export const fencingProofs = ['takeover', 'reboot', 'operator', 'device'] as const;
+export const fencingProofs = ['takeover', 'reboot', 'operator', 'device', 'found-off'] as const;
 export type FencingProof = (typeof fencingProofs)[number];
 
 /** An entry of the log. `proposers.ts` says who may propose which. */

@@ -128,6 +128,9 @@ export const resumeSince = 3;
 /** The version that introduced `endsMaintenance` in `node-power`. */
 export const ownValidationSince = 3;
 
+/** The version that introduced the proof `found-off`. */
+export const foundOffSince = 4;
+
 /** The version that introduced pings (node/fence-devices/pings.ts). Without them, `fence-silence` has to be four missing pulses. */
 export const pingsSince = 3;
 const shortestSilenceS = clusterOptions.fenceSilenceS.default;
@@ -189,6 +192,7 @@ function needsOfFields(command: Command): Need[] {
     case 'fence-device-remove':
       return [{ version: commandsSince[command.type], feature: 'fence devices' }];
     case 'node-fenced':
+      if (command.proof === 'found-off') return [{ version: foundOffSince, feature: 'fencing a node that is off' }];
       return command.proof === 'device' ? [{ version: 2, feature: 'fence devices' }] : [];
     case 'node-unprotected':
       return command.isEnded === true ? [{ version: 2, feature: 'fence devices' }] : [];

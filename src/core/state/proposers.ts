@@ -65,6 +65,7 @@ const proofGivers: Readonly<Record<FencingProof, Proposer>> = {
   reboot: 'leader',
   operator: 'user',
   device: 'leader',
+  'found-off': 'leader',
 };
 
 export function mayPropose(proposer: Proposer, command: Command): boolean {

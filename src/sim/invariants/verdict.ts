@@ -78,7 +78,7 @@ export interface FuzzViolation {
 }
 
 /** The ways in which a boot is proved to run nothing (core/README.md, §2.4). */
-export const proofs = ['takeover', 'reboot', 'operator', 'device', 'shutdown', 'hand-over'] as const;
+export const proofs = ['takeover', 'reboot', 'operator', 'device', 'found-off', 'shutdown', 'hand-over'] as const;
 export type Proof = (typeof proofs)[number];
 
 export class Verdict {

@@ -16,6 +16,11 @@ export function networkMs({ heartbeats, links, hearing }: ClusterPart, nodeId: n
   return Math.max(heartbeats.heardMs.get(nodeId) ?? 0, pulseMs, hearing.pingMs.get(nodeId) ?? 0);
 }
 
+/** Returns when the node was last heard over the network or the heartbeat disk; 0 if never. */
+export function lastHeardMs(cluster: ClusterPart, nodeId: number): number {
+  return Math.max(networkMs(cluster, nodeId), cluster.hearing.diskMs.get(nodeId) ?? 0);
+}
+
 /**
  * The heartbeat disk does not count here, because it says nothing about this node's own network. A quorum device cannot be heard,
  * so its vote is assumed: with one, `silenceTowards` counts only while this node holds quorum.
@@ -54,8 +59,8 @@ export function afterDiskPulse(
  */
 export function unheardMs(node: LocalNode, cluster: ClusterPart, nodeId: number, nowMs: number): number {
   if (!hearsQuorum(cluster, nowMs)) return 0;
-  const { quorumSinceMs, diskMs } = cluster.hearing;
-  const lastMs = Math.max(networkMs(cluster, nodeId), diskMs.get(nodeId) ?? 0);
+  const { quorumSinceMs } = cluster.hearing;
+  const lastMs = lastHeardMs(cluster, nodeId);
   if (lastMs === 0) {
     // If no member has heard it since starting, all may have lost power, and that node may still be booting.
     const graceMs = isSilenceReported(cluster, nodeId) ? 0 : bootSpreadMs;

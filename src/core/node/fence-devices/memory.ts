@@ -31,6 +31,21 @@ export interface PowerOff {
   result: 'off' | 'failed' | null;
 }
 
+/** The readings of a silent node's power state, with no command before them (found-off.ts). */
+export interface Readings {
+  readonly nodeId: number;
+  readonly bootId: string;
+  readonly devices: readonly FenceDevice[];
+  /** When the node was last heard before them. */
+  readonly heardMs: number;
+  readonly beganMs: number;
+  /** The calls in flight. */
+  round: Round | null;
+  /** When the next round is due; null if there is none. */
+  nextMs: number | null;
+  offReadings: number;
+}
+
 export interface Failure {
   readonly device: FenceDevice;
   /** A clause about the device; null if it works and reports the wrong power state. */
@@ -83,6 +98,7 @@ export interface PowerMemory {
   /** By node id. */
   readonly jobs: Map<number, PowerJob>;
   readonly powerOns: Map<number, PowerOn>;
+  readonly readings: Map<number, Readings>;
   /** The latest leadership of this node that has checked the power cycles in the log. */
   epoch: number;
   /** Number of calls so far. */
@@ -94,7 +110,15 @@ export interface PowerMemory {
 }
 
 export function newPowerMemory(): PowerMemory {
-  return { jobs: new Map(), powerOns: new Map(), epoch: 0, calls: 0, unanswered: new Map(), idleIndex: null };
+  return {
+    jobs: new Map(),
+    powerOns: new Map(),
+    readings: new Map(),
+    epoch: 0,
+    calls: 0,
+    unanswered: new Map(),
+    idleIndex: null,
+  };
 }
 
 /** See hearing.ts. */

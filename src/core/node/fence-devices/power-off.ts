@@ -12,8 +12,8 @@ import { describe, failuresOf, linkOutageMs, send, statusLimitMs } from './calls
 import type { PowerMemory, PowerOff } from './memory.js';
 
 /** Some BMCs report `off` too early, so it takes two readings, this far apart. */
-const confirmMs = 1_000;
-const neededReadings = 2;
+export const confirmMs = 1_000;
+export const neededReadings = 2;
 /** Between readings after a failure. A BMC has few sessions. */
 const pollMs = 2_000;
 
@@ -53,11 +53,12 @@ function nextReadingMs({ answeredMs, failures }: PowerOff): number {
 }
 
 /** Returns the time until the next reading is due, which a failover may be waiting for; infinity if there is none. */
-export function untilReadingMs({ jobs }: PowerMemory, nowMs: number): number {
+export function untilReadingMs({ jobs, readings }: PowerMemory, nowMs: number): number {
   const waiting = [...jobs.values()].flatMap(({ attempts }) =>
     attempts.filter(({ round, result }) => round === null && result === null),
   );
-  return Math.min(...waiting.map((attempt) => nextReadingMs(attempt) - nowMs).filter((leftMs) => leftMs > 0));
+  const dueMs = [...waiting.map(nextReadingMs), ...[...readings.values()].map(({ nextMs }) => nextMs ?? 0)];
+  return Math.min(...dueMs.map((atMs) => atMs - nowMs).filter((leftMs) => leftMs > 0));
 }
 
 /** Returns why the attempt has failed, as clauses about its devices. */

@@ -102,7 +102,7 @@ export function fenceNode(state: ClusterState, command: Command & { type: 'node-
   if (proof === 'operator' && node.state === 'online') {
     return refuse('HF_CONFLICT', `${node.name} is online, so it is not powered off: check the node name`);
   }
-  if (proof === 'device' && node.state === 'online') {
+  if ((proof === 'device' || proof === 'found-off') && node.state === 'online') {
     return refuse('HF_CONFLICT', `${node.name} is online, although its fence devices report it as off`);
   }
   const fencedBootIds = [...node.fencedBootIds.filter((id) => id !== bootId), bootId].slice(-limits.fencedBootsKept);
@@ -113,6 +113,8 @@ export function fenceNode(state: ClusterState, command: Command & { type: 'node-
     state: node.state === 'gone' ? 'gone' : 'unknown',
     fencedBootIds,
     ...(isCrash && { crashes: (node.crashes ?? 0) + 1 }),
+    // It is powered on like any node that its devices have fenced.
+    ...(proof === 'found-off' && { power: node.power ?? { bootId, phase: 'on', testedLevel: null } }),
   };
   // The start of the cluster does not wait for a node that is confirmed to be off.
   if (proof === 'operator' && state.shutdown?.phase === 'starting' && hasStartGate(state))

@@ -96,6 +96,9 @@ export class PowerChecker {
       this.#on.restart(command.nodeId);
       this.#provenOnMs.delete(command.nodeId);
       this.#validation = command.testedLevel !== null && this.#isValidatable(command.nodeId) ? command.nodeId : null;
+    } else if (command.type === 'node-fenced' && command.proof === 'found-off') {
+      this.#on.restart(command.nodeId);
+      this.#provenOnMs.delete(command.nodeId);
     } else if (command.type === 'fence-device-judged' && this.#validation !== null) {
       this.#verdict.exercised.add('not-validated');
       this.#validation = null;

@@ -1,0 +1,89 @@
+/**
+ * Reads the power state of a node as soon as it falls silent, while corosync is still forming its ring (§2.7).
+ * `fence-silence` protects a live node from being powered off. A node that is found off needs no such protection, and a
+ * reading harms nobody.
+ *
+ * Invariant: a reading counts only for the boot that the log had before it was sent. That boot cannot outlive a moment
+ * in which its host was off, so the proof never expires.
+ */
+
+import { overdueMs } from '../../links/links.js';
+import { provingLevels } from '../../state/fence-devices.js';
+import { foundOffSince } from '../../state/needed-version.js';
+import type { ClusterPart, Turn } from '../local-node.js';
+import { isHolder, isWitness } from '../members.js';
+import { failuresOf, send, statusLimitMs } from './calls.js';
+import { hearsQuorum, lastHeardMs } from './hearing.js';
+import type { Readings } from './memory.js';
+import { nodesToPing } from './pings.js';
+import { confirmMs, neededReadings } from './power-off.js';
+
+/** The first ping has been answered by then. */
+const silentMs = overdueMs + 250;
+/** A bad link must not keep a BMC busy. */
+const restMs = 30_000;
+
+/** Called after every event, on every node. */
+export function readSilentNodes(turn: Turn): void {
+  const { node, cluster, nowMs } = turn;
+  const { fenceDevices, clusterVersion = 0 } = node.log.committed;
+  if (fenceDevices === undefined || clusterVersion < foundOffSince) return;
+  for (const readings of cluster.power.readings.values()) continueReading(turn, readings);
+  for (const nodeId of nodesToPing(node, cluster, nowMs)) beginReading(turn, nodeId);
+}
+
+function beginReading(turn: Turn, nodeId: number): void {
+  const { node, cluster, nowMs } = turn;
+  const record = node.log.committed.nodes[nodeId];
+  const heardMs = lastHeardMs(cluster, nodeId);
+  if (record === undefined || record.power !== undefined || heardMs === 0 || nowMs - heardMs < silentMs) return;
+  const last = cluster.power.readings.get(nodeId);
+  if (last !== undefined && (last.heardMs === heardMs || nowMs - last.beganMs < restMs)) return;
+  if (!isHolder(node, cluster, nodeId) || !hearsQuorum(cluster, nowMs, silentMs) || !isNextLeader(turn)) return;
+  const { bootId } = record;
+  const [devices] = provingLevels(node.log.committed, nodeId, bootId);
+  // It may have misread a running node, or lock the account after another wrong password.
+  if (devices === undefined || devices.some(({ id }) => cluster.deviceChecks.done.get(id)?.problem != null)) return;
+  const round = send(turn, 'status', devices, statusLimitMs);
+  cluster.power.readings.set(nodeId, {
+    ...{ nodeId, bootId, devices, heardMs, beganMs: nowMs },
+    ...{ round, nextMs: null, offReadings: 0 },
+  });
+}
+
+/** A BMC has few sessions, so only one node reads. After a wrong guess, the leader waits for `fence-silence`. */
+function isNextLeader({ cluster, nowMs }: Turn): boolean {
+  const { selfId, otherIds, replica } = cluster;
+  const precedes = (nodeId: number): boolean =>
+    nodeId < selfId && !isWitness(cluster, nodeId) && nowMs - lastHeardMs(cluster, nodeId) < silentMs;
+  return replica.leadership !== null || (!isWitness(cluster, selfId) && !otherIds.some(precedes));
+}
+
+/** Any answer but `off` ends the readings. */
+function continueReading(turn: Turn, readings: Readings): void {
+  const { cluster, nowMs } = turn;
+  if (readings.round !== null) {
+    const failures = failuresOf(readings.round, 'off', nowMs);
+    if (failures === null) return;
+    readings.round = null;
+    if (failures.length === 0 && ++readings.offReadings < neededReadings) readings.nextMs = nowMs + confirmMs;
+  } else if (readings.nextMs !== null && nowMs >= readings.nextMs) {
+    readings.nextMs = null;
+    if (isStillSilent(cluster, readings)) readings.round = send(turn, 'status', readings.devices, statusLimitMs);
+  }
+}
+
+function isStillSilent(cluster: ClusterPart, { nodeId, heardMs }: Readings): boolean {
+  return lastHeardMs(cluster, nodeId) === heardMs;
+}
+
+/** Returns the boots that were found off by devices that are still trusted, and have not been heard since. */
+export function foundOffBootIds({ node, cluster }: Pick<Turn, 'node' | 'cluster'>): string[] {
+  const isProof = (readings: Readings): boolean => {
+    const { nodeId, bootId, devices, offReadings } = readings;
+    if (offReadings < neededReadings || !isStillSilent(cluster, readings)) return false;
+    const [trusted = []] = provingLevels(node.log.committed, nodeId, bootId);
+    return trusted.length === devices.length && trusted.every((device, i) => device === devices[i]);
+  };
+  return [...cluster.power.readings.values()].filter(isProof).map(({ bootId }) => bootId);
+}
