@@ -33,6 +33,7 @@ const pulseSchema: z.ZodType<Pulse> = z.object({
   seq: count,
   electorate: shortText,
   echo: z.object({ incarnation: shortText, seq: count }).nullable(),
+  currentSeq: z.exactOptional(count),
   isOdd: z.exactOptional(z.boolean()),
   ping: z.exactOptional(z.enum(['request', 'reply'])),
   ...lineage,

@@ -21,6 +21,8 @@ export interface Pulse extends Lineage, PacketGossip {
   readonly electorate: string;
   /** The newest heartbeat or pulse of the receiver for which the sender has granted a lease; null if there is none. */
   readonly echo: { readonly incarnation: string; readonly seq: number } | null;
+  /** The sender's heartbeat with this number is still current, and it needs none repeated (node/quiet.ts). */
+  readonly currentSeq?: number;
   /** According to the sender's log, the receiver is one of the nodes that should leave the ring. */
   readonly isOdd?: boolean;
   /** It is sent between two pulses, only as a sign of life (node/fence-devices/pings.ts). Absent from a pulse. */
@@ -131,14 +133,14 @@ export function newLinks(startedMs: number): Links {
   };
 }
 
-/** Records a pulse that has just arrived. Reports of unknown nodes are ignored. */
+/** Records a pulse that has just arrived, and returns true if it is its sender's newest. Reports of unknown nodes are ignored. */
 export function hear(
   links: Links,
   fromId: number,
   pulse: Pulse,
   isKnown: (nodeId: number) => boolean,
   nowMs: number,
-): void {
+): boolean {
   noteArrival(links.paths, fromId, pulse);
   const known = links.heard.get(fromId);
   let isNewest = true;
@@ -158,7 +160,7 @@ export function hear(
     if (isNewest) known.saysExcluded = pulse.isOdd ?? false;
   }
   // The age of its reports is unknown if the pulse was delayed.
-  if (!isNewest) return;
+  if (!isNewest) return false;
   for (const report of pulse.reports) {
     if (!isKnown(report.nodeId)) continue;
     const madeMs = nowMs - report.ageMs;
@@ -168,6 +170,7 @@ export function hear(
     const large = report.large ?? (report.nodeId === fromId ? undefined : present?.report.large);
     links.reports.set(report.nodeId, { report: large === undefined ? report : { ...report, large }, madeMs });
   }
+  return true;
 }
 
 /** Returns which of these nodes' pulses are missing here, for this node's own report. Some of the nodes may be off. */

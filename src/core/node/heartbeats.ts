@@ -23,6 +23,7 @@ import { grantFor, recallMember } from './grants.js';
 import { type ClusterPart, isLrmBroken, type LocalNode, type NodeEvent, type Turn } from './local-node.js';
 import { isHolder, isIdleWitness, isInView, isMissing, isWitness } from './members.js';
 import type { Heartbeats, SentHeartbeat } from './memory.js';
+import { skipHeartbeat } from './quiet.js';
 import { confirmAfterGap } from './quorum-device/confirmation.js';
 import { noteWaiver, waiveEchoes } from './quorum-device/lease.js';
 import { lacksDeviceVote } from './quorum-device/vote.js';
@@ -51,8 +52,13 @@ export function sendHeartbeat({ node, cluster, nowMs, effects }: Turn): void {
   // The manager waits for the first heartbeat of each member, and then needs the capacity of their nodes.
   const load = isFirstInView || report !== last.report ? report : null;
   const message = heartbeat(node, cluster, load, nowMs);
-  heartbeats.last = { atMs: nowMs, epoch, facts, report, awaitsNone: message.silences.length === 0 };
   heartbeats.isDue = false;
+  if (!hasChanged && skipHeartbeat(node, cluster, message, nowMs)) {
+    heartbeats.last = { ...last, atMs: nowMs };
+    return;
+  }
+  const awaitsNone = message.silences.length === 0;
+  heartbeats.last = { atMs: nowMs, sentMs: nowMs, message, epoch, facts, report, awaitsNone };
   effects.push({ type: 'send', message });
 }
 

@@ -24,6 +24,7 @@ import type {
   LeaseWatch,
   Managing,
   Progress,
+  Quiet,
   RiskWatch,
   ShutdownWatch,
   Times,
@@ -175,6 +176,7 @@ export interface ClusterPart {
   readonly leaseWatch: Readonly<LeaseWatch>;
   readonly progress: Readonly<Progress>;
   readonly badLinks: Readonly<BadLinkWatch>;
+  readonly quiet: Quiet;
   readonly risks: Readonly<RiskWatch>;
   readonly shutdownWatch: Readonly<ShutdownWatch>;
 

@@ -11,7 +11,7 @@ import type { Standing } from '../lrm/standing.js';
 import { LeaderState } from '../manager/leader.js';
 import { ResourceIndex } from '../manager/resource-index.js';
 import type { DurableRecord } from '../protocol/durable-record.js';
-import type { NodeReport } from '../protocol/messages.js';
+import type { Heartbeat, NodeReport } from '../protocol/messages.js';
 import type { ServiceLoad } from '../state/load.js';
 
 /** Owned by heartbeats.ts. */
@@ -21,14 +21,17 @@ export interface Heartbeats {
   isDue: boolean;
   /** The newest report of this node; null until the agent has made one. */
   report: NodeReport | null;
-  /** When corosync delivered the last heartbeat of each node. */
+  /** When corosync delivered the last heartbeat of each node, or a pulse repeated it (quiet.ts). */
   readonly heardMs: Map<number, number>;
   /** The load of each resource, as last reported by the node that ran it. It is still needed when that node is lost. */
   readonly serviceLoads: Map<string, ServiceLoad>;
 }
 
 export interface SentHeartbeat {
+  /** When it was last sent, or skipped as a repetition. */
   readonly atMs: number;
+  readonly sentMs: number;
+  readonly message: Heartbeat | null;
   readonly epoch: number;
   /** The facts in it that the other nodes should learn at once when they change. */
   readonly facts: readonly (string | number | boolean | undefined)[];
@@ -40,12 +43,26 @@ export interface SentHeartbeat {
 
 export function newHeartbeats(): Heartbeats {
   return {
-    last: { atMs: 0, epoch: 0, facts: [], report: null, awaitsNone: false },
+    last: { atMs: 0, sentMs: 0, message: null, epoch: 0, facts: [], report: null, awaitsNone: false },
     isDue: true,
     report: null,
     heardMs: new Map(),
     serviceLoads: new Map(),
   };
+}
+
+/** Owned by quiet.ts. */
+export interface Quiet {
+  /** When this node last needed heartbeats. */
+  troubleMs: number;
+  /** Its last pulses have named its heartbeat as current. */
+  isOffered: boolean;
+  /** The nodes whose newest pulse has done so. */
+  readonly offeringIds: Set<number>;
+}
+
+export function newQuiet(startedMs: number): Quiet {
+  return { troubleMs: startedMs, isOffered: false, offeringIds: new Set() };
 }
 
 /** Owned by times.ts. */

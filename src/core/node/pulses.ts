@@ -37,6 +37,7 @@ import { grantFor, stuckMsOf } from './grants.js';
 import { hearLineage } from './lineage.js';
 import { type ClusterPart, hasHeartbeatDisk, type LocalNode } from './local-node.js';
 import type { BadLinkWatch } from './memory.js';
+import { currentSeqOf, hearCurrent } from './quiet.js';
 
 /**
  * Sends a pulse to every other node, and considers whether this node should be in the ring. It is called once a second.
@@ -154,6 +155,7 @@ function sendPulses(
   const seq = stamp(lease, nowMs);
   const version = electorate.version ?? '';
   const outgoing = reportsToSend(reports);
+  const currentSeq = currentSeqOf(node, cluster, nowMs);
   for (const toId of new Set([...otherIds, ...links.outdatedIds])) {
     const echo = otherIds.includes(toId) ? (grants.echoes.get(toId) ?? null) : null;
     const isOdd = nodesToExclude(reports, electorate, toId).includes(toId);
@@ -168,6 +170,7 @@ function sendPulses(
         electorate: version,
         echo,
         reports: outgoing,
+        ...(currentSeq !== undefined && { currentSeq }),
         ...(isOdd && { isOdd }),
         ...lineageOf(cluster.replica),
       },
@@ -202,7 +205,7 @@ export function onPulse(
   }
   const isKnown = (id: number): boolean =>
     otherIds.includes(id) || (id !== selfId && electorate.nodes.some(({ nodeId }) => nodeId === id));
-  hear(links, fromId, pulse, isKnown, nowMs);
+  if (hear(links, fromId, pulse, isKnown, nowMs)) hearCurrent(cluster, fromId, pulse, nowMs);
   hearLineage(cluster, { fromId, lineage: pulse, isCurrent: true }, nowMs, effects);
   if (grantFor(node, cluster, { fromId, sender: pulse, path: 'network', nowMs }) !== null)
     grant(grants, fromId, pulse.incarnation, pulse.seq, nowMs);

@@ -131,6 +131,9 @@ export const ownValidationSince = 3;
 /** The version that introduced the proof `found-off`. */
 export const foundOffSince = 4;
 
+/** The version from which an idle cluster skips heartbeats (node/quiet.ts). */
+export const quietSince = 4;
+
 /** The version that introduced pings (node/fence-devices/pings.ts). Without them, `fence-silence` has to be four missing pulses. */
 export const pingsSince = 3;
 const shortestSilenceS = clusterOptions.fenceSilenceS.default;
