@@ -18,8 +18,23 @@ const sizes = [1_500, 1_400, 1_280];
 /** Each of the smaller sizes is sent once within this many pulses. */
 const knownFor = 2 * interval * sizes.length;
 
+/** An idle cluster probes in one of this many intervals. It is coprime to 2 and 3, so each smaller size has its turn. */
+const idleIntervals = 7;
+
+/** What both ends know of a pulse. Only an idle node's pulses have `currentSeq` (node/quiet.ts). */
+interface Numbered {
+  readonly number: number;
+  readonly currentSeq?: number;
+}
+
+function isProbing({ number, currentSeq }: Numbered): boolean {
+  return currentSeq === undefined || Math.floor(number / interval) % idleIntervals === 0;
+}
+
 /** Returns the size of the probe that precedes this pulse; null if there is none. */
-export function probeBytes(number: number, largest: number): number | null {
+export function probeBytes(pulse: Numbered, largest: number): number | null {
+  const { number } = pulse;
+  if (!isProbing(pulse)) return null;
   if (number % interval === 0) return largest;
   if (number % interval !== interval / 2) return null;
   const smaller = sizes.filter((bytes) => bytes < largest);
@@ -40,7 +55,7 @@ export interface PacketGossip {
 interface Path {
   readonly incarnation: string;
   readonly largest: number;
-  /** Number of pulses that have arrived. */
+  /** Number of pulses that have arrived while their sender was probing. */
   count: number;
   /** For each size, the value of `count` when such a probe last arrived. */
   readonly arrived: Map<number, number>;
@@ -53,8 +68,9 @@ export type Paths = Map<number, Map<number, Path>>;
 export function noteArrival(
   paths: Paths,
   fromId: number,
-  { incarnation, largest, arrival }: PacketGossip & { readonly incarnation: string },
+  pulse: PacketGossip & Numbered & { readonly incarnation: string },
 ): void {
+  const { incarnation, largest, arrival } = pulse;
   if (arrival === undefined) return;
   const links = paths.get(fromId) ?? new Map<number, Path>();
   paths.set(fromId, links);
@@ -68,7 +84,7 @@ export function noteArrival(
     path = { incarnation, largest, count: 0, arrived: new Map() };
     links.set(arrival.link, path);
   }
-  path.count++;
+  if (isProbing(pulse)) path.count++;
   for (const bytes of arrival.probes) {
     if (bytes === largest || sizes.includes(bytes)) path.arrived.set(bytes, path.count);
   }

@@ -173,7 +173,7 @@ export interface LrmReport {
   readonly revision: number;
 }
 
-/** Sent every second, and at once when the others should hear of a change. */
+/** Sent at once when the others should hear of a change, and every second unless pulses repeat it (node/quiet.ts). */
 export interface Heartbeat extends Versioned, Lineage {
   readonly type: 'heartbeat';
   /** Identifies this run of the agent: a random number, a slash and the agent's version. */

@@ -97,7 +97,7 @@ export class PulseSocket implements Pulses {
       if (address === undefined) continue;
       // An unreachable network is reported here. The receiver notices that the pulse is missing.
       const sendData = (data: Buffer) => socket.send(data, this.#options.port, address, () => undefined);
-      const bytes = largest === null || pulse.ping !== undefined ? null : probeBytes(pulse.number, largest);
+      const bytes = largest === null || pulse.ping !== undefined ? null : probeBytes(pulse, largest);
       // The kernel does not fragment a datagram that fits the MTU, and forbids routers to do so.
       if (bytes !== null) sendData(encodeProbe({ fromId, toId }, this.#key, bytes - headBytes));
       sendData(encodePulse({ fromId, toId, pulse: largest === null ? pulse : { ...pulse, largest } }, this.#key));

@@ -7,10 +7,10 @@ function sender(largest: number | undefined, link = 0) {
   let number = 0;
   const send = (count: number, passes: (bytes: number, number: number) => boolean, more: object = {}): void => {
     for (let i = 0; i < count; i++) {
-      const probe = probeBytes(++number, largest ?? 0);
+      const probe = probeBytes({ number: ++number, ...more }, largest ?? 0);
       const probes = probe !== null && passes(probe, number) ? [probe] : [];
       const gossip = largest === undefined ? {} : { largest };
-      noteArrival(paths, 2, { incarnation: 'a', arrival: { link, probes }, ...gossip, ...more });
+      noteArrival(paths, 2, { incarnation: 'a', number, arrival: { link, probes }, ...gossip, ...more });
     }
   };
   return { send, lost: () => lostHere(paths, [2, 3]) };
@@ -65,9 +65,20 @@ t.test('a NIC whose MTU has changed is assessed again', async (t) => {
 });
 
 t.test('every fourth pulse follows a probe of the largest size, and the usual smaller ones come in turn', async (t) => {
-  const sizes = (largest: number) => Array.from({ length: 16 }, (_, i) => probeBytes(i + 1, largest));
+  const sizes = (largest: number) => Array.from({ length: 16 }, (_, i) => probeBytes({ number: i + 1 }, largest));
   t.strictSame(sizes(9_000).filter((bytes) => bytes === 9_000).length, 4);
   t.strictSame([...new Set(sizes(9_000))], [null, 1_500, 9_000, 1_400, 1_280]);
   t.strictSame([...new Set(sizes(1_500))], [null, 1_400, 1_500, 1_280]);
   t.strictSame([...new Set(sizes(1_280))], [null, 1_280]);
+});
+
+t.test('an idle node sends a seventh of the probes, and their loss is still noticed', async (t) => {
+  const { send, lost } = sender(9_000);
+  const idle = { currentSeq: 1 };
+  const sent: number[] = [];
+  send(280, (bytes) => sent.push(bytes) > 0, idle);
+  t.equal(sent.length, 20);
+  t.strictSame(lost(), [], 'the probes that it has left out are not missed');
+  send(200, (bytes) => bytes <= 1_400, idle);
+  t.strictSame(lost(), [{ nodeId: 2, link: 0, bytes: 9_000, passes: 1_400 }]);
 });

@@ -47,7 +47,7 @@ export class SimPulses implements Pulses {
   send(toId: number, pulse: Pulse): void {
     const { timeline, random, network, nodeId, portOf, isPlugged } = this.#world;
     if (!isPlugged() || network.options.blocksPulses || !network.passes(nodeId, toId)) return;
-    const probe = probeBytes(pulse.number, mtuBytes);
+    const probe = probeBytes(pulse, mtuBytes);
     const probes = probe !== null && network.passes(nodeId, toId, probe) ? [probe] : [];
     const arriving = { largest: mtuBytes, arrival: { link: 0, probes }, ...pulse };
     timeline.after(random.within(travelMs), () => portOf(toId)?.receive(nodeId, arriving));
