@@ -7,6 +7,7 @@
 import { createHmac, timingSafeEqual } from 'node:crypto';
 import * as z from 'zod';
 import type { Pulse } from '../core/links/links.js';
+import { compiled } from './compiled.js';
 import { count, lineage, shortText } from './schema.js';
 
 /** The first bytes of each datagram. The digit is the version of the format. */
@@ -34,6 +35,7 @@ const pulseSchema: z.ZodType<Pulse> = z.object({
   electorate: shortText,
   echo: z.object({ incarnation: shortText, seq: count }).nullable(),
   currentSeq: z.exactOptional(count),
+  isIdle: z.exactOptional(z.literal(true)),
   isOdd: z.exactOptional(z.boolean()),
   ping: z.exactOptional(z.enum(['request', 'reply'])),
   ...lineage,
@@ -58,6 +60,7 @@ const pulseSchema: z.ZodType<Pulse> = z.object({
   largest: z.exactOptional(count),
 });
 const envelope = z.object({ fromId: count, toId: count, pulse: pulseSchema });
+const compiledEnvelope = compiled(envelope);
 const probeSchema = z.object({ fromId: count, toId: count });
 
 export type PulseEnvelope = z.infer<typeof envelope>;
@@ -84,7 +87,7 @@ export function encodePulse(message: PulseEnvelope, key: Uint8Array): Buffer {
 
 /** Returns null for anything but a pulse of this cluster for the node `selfId`. */
 export function decodePulse(data: Buffer, key: Uint8Array, selfId: number): PulseEnvelope | null {
-  return decode(data, magic, envelope, key, selfId);
+  return decode(data, magic, compiledEnvelope(), key, selfId);
 }
 
 /**

@@ -213,8 +213,8 @@ function noteUnrest(aside: Aside, situation: RingSituation): void {
   const passedMs = Math.min(nowMs - aside.checkedMs, lateMs);
   aside.checkedMs = nowMs;
   const isUrgent = reports.some(({ inRing, hasLease }) => !inRing && hasLease);
-  const isExcluded = believesOthers(situation) || nodesToExclude(reports, electorate).includes(selfId);
-  const isUnrest = (nowMs - deliveredMs > lateMs || isUrgent) && isExcluded;
+  const isExcluded = (): boolean => believesOthers(situation) || nodesToExclude(reports, electorate).includes(selfId);
+  const isUnrest = (nowMs - deliveredMs > lateMs || isUrgent) && isExcluded();
   const speed = isUnrest ? (isUrgent ? 2 : 1) : -1 / 4;
   // A silence is detected only after `lateMs`. That time counts too, or a series of short outages would never add up.
   const unseenMs = isUnrest && !isUrgent && nowMs - passedMs - deliveredMs <= lateMs ? lateMs : 0;

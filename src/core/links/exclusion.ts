@@ -28,7 +28,7 @@ const maxSteps = 5_000;
  * @param returningId a node outside the ring that is considered even without a lease
  */
 export function nodesToExclude(reports: readonly LinkReport[], electorate: Electorate, returningId?: number): number[] {
-  const inRing = reports.filter((report) => report.inRing || report.hasLease || report.nodeId === returningId);
+  const inRing = reports.filter((report) => isConsidered(report) || report.nodeId === returningId);
   const links = badLinks(inRing);
   if (links.length === 0) return [];
   const costs = costsOf(inRing, links);
@@ -47,8 +47,19 @@ export function nodesToExclude(reports: readonly LinkReport[], electorate: Elect
   return (able.length < inRing.length ? keepingQuorumOf(able) : null) ?? keepingQuorumOf(inRing) ?? [];
 }
 
+/** Returns the nodes that should leave, and those outside the ring that should stay there. */
+export function unwantedIds(reports: readonly LinkReport[], electorate: Electorate): number[] {
+  const outside = reports.filter((report) => !isConsidered(report)).map(({ nodeId }) => nodeId);
+  const stayOut = outside.filter((nodeId) => nodesToExclude(reports, electorate, nodeId).includes(nodeId));
+  return [...nodesToExclude(reports, electorate), ...stayOut];
+}
+
+function isConsidered({ inRing, hasLease }: LinkReport): boolean {
+  return inRing || hasLease;
+}
+
 function idsWithout(reports: readonly LinkReport[], gone: readonly number[]): number[] {
-  return reports.flatMap(({ nodeId }) => (gone.includes(nodeId) ? [] : nodeId));
+  return reports.map(({ nodeId }) => nodeId).filter((nodeId) => !gone.includes(nodeId));
 }
 
 /**
@@ -87,19 +98,30 @@ interface Search {
 const similarPulses = 12;
 
 function costsOf(reports: readonly LinkReport[], links: readonly BadLink[]): Map<number, Cost> {
-  const missingAt = (id: number): number =>
-    links.reduce((sum, { a, b, pulses }) => (a === id || b === id ? sum + pulses : sum), 0);
-  const lossy = badLinks(reports, reportedPulses);
+  const missingAt = sumsByEnd(links, ({ pulses }) => pulses);
+  const lossyAt = sumsByEnd(badLinks(reports, reportedPulses), () => 1);
   return new Map(
     reports.map(({ nodeId, hasLease, inRing, services }) => {
-      const lossyLinks = lossy.filter(({ a, b }) => a === nodeId || b === nodeId).length;
-      const missing = Math.floor(missingAt(nodeId) / similarPulses);
+      const lossyLinks = lossyAt.get(nodeId) ?? 0;
+      const missing = Math.floor((missingAt.get(nodeId) ?? 0) / similarPulses);
       return [nodeId, [hasLease ? 1 : 0, 1, -lossyLinks, inRing ? 1 : 0, -missing, services, -nodeId]];
     }),
   );
 }
 
-/** Tries both ends of the first remaining link, starting with the one that has more bad links. */
+function sumsByEnd(links: readonly BadLink[], amountOf: (link: BadLink) => number): Map<number, number> {
+  const sums = new Map<number, number>();
+  for (const link of links) {
+    sums.set(link.a, (sums.get(link.a) ?? 0) + amountOf(link));
+    sums.set(link.b, (sums.get(link.b) ?? 0) + amountOf(link));
+  }
+  return sums;
+}
+
+/**
+ * Takes the end of the first remaining link that has more bad links: either it leaves, or the other ends of all its links
+ * do. So the search is short even if all links are bad, as they seem to be to overloaded nodes.
+ */
 function leave(search: Search, links: readonly BadLink[], gone: readonly number[]): void {
   if (++search.steps > maxSteps || !search.mayLeave(gone)) return;
   const cost = totalCost(search.costs, gone);
@@ -110,10 +132,12 @@ function leave(search: Search, links: readonly BadLink[], gone: readonly number[
     if (search.best === null || compareCosts(cost, search.best.cost) < 0) search.best = { nodeIds: gone, cost };
     return;
   }
-  const degree = (id: number): number => links.filter(({ a, b }) => a === id || b === id).length;
-  for (const id of degree(link.a) >= degree(link.b) ? [link.a, link.b] : [link.b, link.a]) {
-    const others = links.filter(({ a, b }) => a !== id && b !== id);
-    leave(search, others, [...gone, id]);
+  const endsOf = (id: number): number[] =>
+    links.filter(({ a, b }) => a === id || b === id).map(({ a, b }) => (a === id ? b : a));
+  const nodeId = endsOf(link.a).length >= endsOf(link.b).length ? link.a : link.b;
+  for (const ids of [[nodeId], endsOf(nodeId)]) {
+    const others = links.filter(({ a, b }) => !ids.includes(a) && !ids.includes(b));
+    leave(search, others, [...gone, ...ids]);
   }
 }
 

@@ -21,13 +21,15 @@ export interface Pulse extends Lineage, PacketGossip {
   readonly electorate: string;
   /** The newest heartbeat or pulse of the receiver for which the sender has granted a lease; null if there is none. */
   readonly echo: { readonly incarnation: string; readonly seq: number } | null;
-  /** The sender's heartbeat with this number is still current, and it needs none repeated (node/quiet.ts). */
+  /** The sender's heartbeat with this number is still current (node/quiet.ts). */
   readonly currentSeq?: number;
+  /** The sender needs no heartbeat repeated. */
+  readonly isIdle?: true;
   /** According to the sender's log, the receiver is one of the nodes that should leave the ring. */
   readonly isOdd?: boolean;
   /** It is sent between two pulses, only as a sign of life (node/fence-devices/pings.ts). Absent from a pulse. */
   readonly ping?: 'request' | 'reply';
-  /** The sender's own report first. The others are relayed from nodes with bad links. */
+  /** The sender's own report first. The others are relayed from nodes whose link to the receiver is bad. */
   readonly reports: readonly LinkReport[];
 }
 
@@ -151,7 +153,8 @@ export function hear(
   } else {
     const steps = pulse.number - known.newest;
     isNewest = steps > 0;
-    if (nowMs - known.atMs > silentMs)
+    // If none was lost, the link is not to blame for a silence: one of the two agents had no CPU time.
+    if (nowMs - known.atMs > silentMs && steps !== 1)
       known.arrived = zerosIn(known.arrived) >= badPulses - 1 ? afterFlap : afterOutage;
     else if (steps > 0) known.arrived = steps >= countedPulses ? 1 : (known.arrived << steps) | 1;
     else if (steps > -countedPulses) known.arrived |= 1 << -steps;
@@ -220,11 +223,29 @@ export function presentReports(links: Links, own: LinkReport, nowMs: number): Li
   return present;
 }
 
-/** Returns the reports for a pulse: this node's own, and those of other nodes that have a bad link. */
-export function reportsToSend(present: readonly LinkReport[]): LinkReport[] {
-  if (present.every(({ missing }) => missing.length === 0)) return present.slice(0, 1);
-  const mentioned = new Set(present.flatMap(({ missing }) => missing.map(({ nodeId }) => nodeId)));
-  return present.filter(({ nodeId, missing }, i) => i === 0 || missing.length > 0 || mentioned.has(nodeId));
+/** Without limits, the pulses of an overloaded cluster would grow until they caused the loss that they report. */
+const mostRelayed = { reports: 4, missing: 32 } as const;
+
+/**
+ * Returns a function for the reports in a pulse to one node: this node's own, and some that the receiver may not get
+ * directly. If there are many, the senders share them, and each takes others with every pulse.
+ * @param number of the pulse
+ */
+export function reportsToSend(present: readonly LinkReport[], number: number): (toId: number) => LinkReport[] {
+  const [own, ...others] = present;
+  const longest = Math.max(...present.map(({ missing }) => missing.length));
+  if (own === undefined || longest === 0) return () => present.slice(0, 1);
+  const room = Math.min(mostRelayed.reports, Math.ceil(mostRelayed.missing / longest));
+  const turn = own.nodeId * (reportLifeMs / pulseMs - 1) + number;
+  const missedBy = new Map(others.map(({ nodeId, missing }) => [nodeId, new Set(missing.map((each) => each.nodeId))]));
+  others.sort((a, b) => a.nodeId - b.nodeId);
+  return (toId) => {
+    const missed = missedBy.get(toId);
+    const wanted = others.filter(({ nodeId }) => !missed || missed.has(nodeId) || missedBy.get(nodeId)?.has(toId));
+    if (wanted.length <= room) return [own, ...wanted];
+    const first = (turn * room) % wanted.length;
+    return [own, ...wanted.concat(wanted).slice(first, first + room)];
+  };
 }
 
 /** A link between two nodes that are both alive. */
@@ -242,17 +263,24 @@ export interface BadLink {
  */
 export function badLinks(reports: readonly LinkReport[], leastPulses = badPulses): BadLink[] {
   if (reports.every(({ missing }) => missing.length === 0)) return [];
-  const alive = new Set(reports.map(({ nodeId }) => nodeId));
-  const links = new Map<string, BadLink>();
+  const ids = reports.map(({ nodeId }) => nodeId).sort((a, b) => a - b);
+  const rankOf = new Map(ids.map((nodeId, rank) => [nodeId, rank]));
+  // A table, because all 496 links of 32 nodes may seem bad at once, when their hosts have no CPU time to spare.
+  const worst = new Uint8Array(ids.length ** 2);
   for (const { nodeId, missing } of reports) {
+    const own = rankOf.get(nodeId) ?? 0;
     for (const { nodeId: otherId, pulses } of missing) {
-      if (pulses < leastPulses || !alive.has(otherId)) continue;
-      const [a, b] = nodeId < otherId ? [nodeId, otherId] : [otherId, nodeId];
-      const key = `${a}-${b}`;
-      if (pulses > (links.get(key)?.pulses ?? 0)) links.set(key, { a, b, pulses });
+      const other = rankOf.get(otherId);
+      if (pulses < leastPulses || other === undefined) continue;
+      const cell = Math.min(own, other) * ids.length + Math.max(own, other);
+      worst[cell] = Math.max(worst[cell] ?? 0, pulses);
     }
   }
-  return [...links.values()].sort((x, y) => x.a - y.a || x.b - y.b);
+  const links: BadLink[] = [];
+  worst.forEach((pulses, cell) => {
+    if (pulses > 0) links.push({ a: ids[Math.floor(cell / ids.length)] ?? 0, b: ids[cell % ids.length] ?? 0, pulses });
+  });
+  return links;
 }
 
 /**

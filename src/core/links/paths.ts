@@ -18,10 +18,10 @@ const sizes = [1_500, 1_400, 1_280];
 /** Each of the smaller sizes is sent once within this many pulses. */
 const knownFor = 2 * interval * sizes.length;
 
-/** An idle cluster probes in one of this many intervals. It is coprime to 2 and 3, so each smaller size has its turn. */
+/** A node whose corosync is known to work probes in one of this many intervals. It is coprime to 2 and 3, so each smaller size has its turn. */
 const idleIntervals = 7;
 
-/** What both ends know of a pulse. Only an idle node's pulses have `currentSeq` (node/quiet.ts). */
+/** What both ends know of a pulse. Only the pulses of such a node have `currentSeq` (node/quiet.ts). */
 interface Numbered {
   readonly number: number;
   readonly currentSeq?: number;
@@ -57,6 +57,8 @@ interface Path {
   readonly largest: number;
   /** Number of pulses that have arrived while their sender was probing. */
   count: number;
+  /** A full-size probe was sent with the last pulse that could have one. */
+  isProbed: boolean;
   /** For each size, the value of `count` when such a probe last arrived. */
   readonly arrived: Map<number, number>;
 }
@@ -81,10 +83,11 @@ export function noteArrival(
   }
   let path = links.get(arrival.link);
   if (path === undefined || path.incarnation !== incarnation || path.largest !== largest) {
-    path = { incarnation, largest, count: 0, arrived: new Map() };
+    path = { incarnation, largest, count: 0, isProbed: true, arrived: new Map() };
     links.set(arrival.link, path);
   }
-  if (isProbing(pulse)) path.count++;
+  if (pulse.number % interval === 0) path.isProbed = isProbing(pulse);
+  if (path.isProbed && isProbing(pulse)) path.count++;
   for (const bytes of arrival.probes) {
     if (bytes === largest || sizes.includes(bytes)) path.arrived.set(bytes, path.count);
   }

@@ -97,7 +97,7 @@ export interface Peer {
   /** When that report arrived. */
   readonly loadMs: number;
   /** When it was last heard, or became reachable. */
-  readonly heardMs: number;
+  heardMs: number;
 }
 
 export type Peers = Map<number, Peer>;

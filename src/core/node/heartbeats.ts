@@ -23,7 +23,7 @@ import { grantFor, recallMember } from './grants.js';
 import { type ClusterPart, isLrmBroken, type LocalNode, type NodeEvent, type Turn } from './local-node.js';
 import { isHolder, isIdleWitness, isInView, isMissing, isWitness } from './members.js';
 import type { Heartbeats, SentHeartbeat } from './memory.js';
-import { skipHeartbeat } from './quiet.js';
+import { echoesOf, skipHeartbeat } from './quiet.js';
 import { confirmAfterGap } from './quorum-device/confirmation.js';
 import { noteWaiver, waiveEchoes } from './quorum-device/lease.js';
 import { lacksDeviceVote } from './quorum-device/vote.js';
@@ -32,10 +32,14 @@ import { isLeaving, isReleased, lrmMode, runsNothing } from './shutdown/shutdown
 import { effectiveMsOf } from './times.js';
 
 export const heartbeatMs = 1_000;
+
 /**
- * The shortest time between two heartbeats. Only the first one in a view is sent at once, because leases depend on it.
+ * Returns the shortest time between two heartbeats. Only the first one in a view is sent at once, because leases depend
+ * on it. When all nodes have news, each handles those of all others, so the work grows with the square of their number.
  */
-const heartbeatGapMs = 10;
+function heartbeatGapMs({ peers }: ClusterPart): number {
+  return Math.min(Math.max(10, peers.size ** 2 / 4), heartbeatMs / 2);
+}
 
 /** Sends a heartbeat if one is due. It is called after every event. */
 export function sendHeartbeat({ node, cluster, nowMs, effects }: Turn): void {
@@ -48,22 +52,20 @@ export function sendHeartbeat({ node, cluster, nowMs, effects }: Turn): void {
   const hasChanged = facts.some((fact, i) => fact !== last.facts[i]);
   if (hasChanged || isTakeoverDue(node, cluster, nowMs, sinceMs)) heartbeats.isDue = true;
   const isFirstInView = epoch !== last.epoch;
-  if (!isFirstInView && sinceMs < (heartbeats.isDue ? heartbeatGapMs : heartbeatMs)) return;
+  if (!isFirstInView && sinceMs < (heartbeats.isDue ? heartbeatGapMs(cluster) : heartbeatMs)) return;
   // The manager waits for the first heartbeat of each member, and then needs the capacity of their nodes.
   const load = isFirstInView || report !== last.report ? report : null;
   const message = heartbeat(node, cluster, load, nowMs);
+  if (!heartbeats.isDue && skipHeartbeat(node, cluster, message, nowMs)) return;
   heartbeats.isDue = false;
-  if (!hasChanged && skipHeartbeat(node, cluster, message, nowMs)) {
-    heartbeats.last = { ...last, atMs: nowMs };
-    return;
-  }
   const awaitsNone = message.silences.length === 0;
   heartbeats.last = { atMs: nowMs, sentMs: nowMs, message, epoch, facts, report, awaitsNone };
   effects.push({ type: 'send', message });
 }
 
-export function hastenHeartbeat(heartbeats: Heartbeats): void {
-  heartbeats.isDue = true;
+/** Makes the periodic heartbeat due now. */
+export function hastenHeartbeat(heartbeats: Heartbeats, nowMs: number): void {
+  heartbeats.last.atMs = nowMs - heartbeatMs;
 }
 
 /** Keeps the agent's new report for the next heartbeat. */
@@ -155,7 +157,7 @@ export function protectionOf({ options }: LocalNode, cluster: ClusterPart): stri
 }
 
 function heartbeat(node: LocalNode, cluster: ClusterPart, load: NodeReport | null, nowMs: number): Heartbeat {
-  const { replica, grants, lease } = cluster;
+  const { replica, lease } = cluster;
   const resets = recentResets(node, nowMs);
   return {
     type: 'heartbeat',
@@ -174,7 +176,7 @@ function heartbeat(node: LocalNode, cluster: ClusterPart, load: NodeReport | nul
     electorate: cluster.electorate.version ?? '',
     configured: fingerprint(cluster.configured),
     stored: replica.stored,
-    echoes: [...grants.echoes].map(([nodeId, echo]) => ({ nodeId, ...echo })),
+    echoes: echoesOf(cluster, nowMs),
     silences: awaitedNodes(node, cluster).map((nodeId) => ({
       nodeId,
       silenceMs: silenceTowards(cluster, nodeId, nowMs),
@@ -253,19 +255,19 @@ function noteLoads({ log }: LocalNode, { serviceLoads }: Heartbeats, { load }: H
 }
 
 /**
- * Is this event a heartbeat with nothing new for this node, while all is well? Most events are. While a node is missing
- * or this node has no lease, any heartbeat may be the awaited one.
+ * Is this event a heartbeat with nothing new for this node, while all is well? Most events are. While this node has no
+ * lease, any echo may be the awaited one.
  */
 export function isRepetition(cluster: ClusterPart, event: NodeEvent, nowMs: number): boolean {
   if (event.type !== 'message' || event.message.type !== 'heartbeat') return false;
   const { message } = event;
   const last = cluster.peers.get(event.fromId)?.heartbeat ?? null;
+  const isLoadRoutine = message.load === null || cluster.quiet.isIdle;
   return (
     last !== null &&
-    // Only the leader places resources by their load.
-    (message.load === null || cluster.replica.leadership === null) &&
-    message.silences.length === 0 &&
-    isHeld(cluster.lease, nowMs) &&
+    // Only the leader places resources by their load, and fences a silent node.
+    (cluster.replica.leadership === null || (isLoadRoutine && message.silences.length === 0)) &&
+    (isHeld(cluster.lease, nowMs) || message.echoes.length === 0) &&
     saysTheSame(message, last) &&
     ((hasStoredTheSame(message, last) && reportsTheSame(message.lrm, last.lrm)) || isForLeader(cluster, event.fromId))
   );
@@ -333,6 +335,7 @@ export function onHeartbeat(turn: Turn, fromId: number, heartbeat: Heartbeat): v
   const { replica, grants, lease, selfId } = cluster;
   const heartbeats: Heartbeats = cluster.heartbeats;
   heartbeats.heardMs.set(fromId, nowMs);
+  cluster.quiet.deliveredMs = nowMs;
   replica.protocols.set(fromId, protocolOf(heartbeat));
   if (heard(cluster.peers, fromId, heartbeat, nowMs)) heartbeats.isDue = true;
   if (replica.conflicts.has(fromId)) return;

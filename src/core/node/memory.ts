@@ -29,7 +29,7 @@ export interface Heartbeats {
 
 export interface SentHeartbeat {
   /** When it was last sent, or skipped as a repetition. */
-  readonly atMs: number;
+  atMs: number;
   readonly sentMs: number;
   readonly message: Heartbeat | null;
   readonly epoch: number;
@@ -53,16 +53,23 @@ export function newHeartbeats(): Heartbeats {
 
 /** Owned by quiet.ts. */
 export interface Quiet {
-  /** When this node last needed heartbeats. */
+  /** When this node last saw anything unusual. */
   troubleMs: number;
-  /** Its last pulses have named its heartbeat as current. */
-  isOffered: boolean;
-  /** The nodes whose newest pulse has done so. */
-  readonly offeringIds: Set<number>;
+  /** Its last pulses have said that it is idle. */
+  isIdle: boolean;
+  /** The nodes whose newest pulse has said so. */
+  readonly idleIds: Set<number>;
+  /** When corosync last delivered a heartbeat of any node. */
+  deliveredMs: number;
 }
 
 export function newQuiet(startedMs: number): Quiet {
-  return { troubleMs: startedMs, isOffered: false, offeringIds: new Set() };
+  return {
+    troubleMs: startedMs,
+    isIdle: false,
+    idleIds: new Set(),
+    deliveredMs: Number.NEGATIVE_INFINITY,
+  };
 }
 
 /** Owned by times.ts. */

@@ -12,7 +12,7 @@ import {
   recentRestarts,
   restartTakesMs,
 } from '../links/aside.js';
-import { nodesToExclude } from '../links/exclusion.js';
+import { unwantedIds } from '../links/exclusion.js';
 import { forcedStopLeadMs } from '../links/heartbeat-disk.js';
 import { largePacketProblems } from '../links/large-packets.js';
 import {
@@ -37,7 +37,7 @@ import { grantFor, stuckMsOf } from './grants.js';
 import { hearLineage } from './lineage.js';
 import { type ClusterPart, hasHeartbeatDisk, type LocalNode } from './local-node.js';
 import type { BadLinkWatch } from './memory.js';
-import { currentSeqOf, hearCurrent } from './quiet.js';
+import { hearCurrent, offerOf } from './quiet.js';
 
 /**
  * Sends a pulse to every other node, and considers whether this node should be in the ring. It is called once a second.
@@ -154,11 +154,12 @@ function sendPulses(
   // The lease counts from here, before the pulse is sent.
   const seq = stamp(lease, nowMs);
   const version = electorate.version ?? '';
-  const outgoing = reportsToSend(reports);
-  const currentSeq = currentSeqOf(node, cluster, nowMs);
+  const reportsFor = reportsToSend(reports, number);
+  // Only a node without a lease believes the others (links/aside.ts).
+  const unwanted = reports.every(({ hasLease }) => hasLease) ? [] : unwantedIds(reports, electorate);
+  const offer = offerOf(node, cluster, nowMs);
   for (const toId of new Set([...otherIds, ...links.outdatedIds])) {
     const echo = otherIds.includes(toId) ? (grants.echoes.get(toId) ?? null) : null;
-    const isOdd = nodesToExclude(reports, electorate, toId).includes(toId);
     effects.push({
       type: 'pulse',
       toId,
@@ -169,9 +170,9 @@ function sendPulses(
         seq,
         electorate: version,
         echo,
-        reports: outgoing,
-        ...(currentSeq !== undefined && { currentSeq }),
-        ...(isOdd && { isOdd }),
+        reports: reportsFor(toId),
+        ...offer,
+        ...(unwanted.includes(toId) && { isOdd: true }),
         ...lineageOf(cluster.replica),
       },
     });

@@ -149,7 +149,7 @@ function onTick(
   if (isEarly || nowMs - cluster.links.sentMs >= pulseMs) {
     writeDiskPulse(node, cluster, attendLinks(node, cluster, nowMs, effects), effects);
     // The heartbeat shares this tick from now on.
-    if (wasCalm) hastenHeartbeat(cluster.heartbeats);
+    if (wasCalm) hastenHeartbeat(cluster.heartbeats, nowMs);
     return true;
   }
   if (reliesOnDisk(node, cluster, nowMs)) writeDiskPulse(node, cluster, stamp(cluster.lease, nowMs), effects);

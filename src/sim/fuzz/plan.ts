@@ -60,13 +60,15 @@ export function newPlan(seed: number, nodes?: number, boundMs?: number): FuzzPla
   // Drawn even if `nodes` is given. Otherwise all later draws would change, and a run would get a different plan when
   // it is repeated with the number of nodes that it had.
   const drawn = random.pick([3, 3, 3, 3, 3, 3, 3, 2, 4, 5]) ?? 3;
-  const count = nodes ?? drawn;
+  const isLarge = new Random(seed + largeSalt).chance(0.04);
+  const count = nodes ?? (isLarge ? 6 + (seed % 2) : drawn);
   const hasDevice = random.chance(count === 2 ? 0.9 : 0.05);
   // If the device has one vote less than all nodes together, it forms a quorum with any single node. This is what the
   // algorithm lms does.
   const isLastManStanding = hasDevice && random.chance(0.2);
   const drawnMs = (hasDevice ? random.pick(deviceBounds) : random.pick(bounds)) ?? 15_000;
-  const fenceBoundMs = boundMs ?? drawnMs;
+  // A large cluster skips heartbeats only if its leases are long (core/node/quiet.ts).
+  const fenceBoundMs = boundMs ?? (isLarge && count > 5 && !hasDevice ? 60_000 : drawnMs);
   const hosts = Array.from({ length: count }, (_, i) => newNode(i + 1, count, random));
   const nodeVotes = hosts.reduce((sum, { votes = 1 }) => sum + votes, 0);
   const deviceVotes = hasDevice ? (isLastManStanding ? Math.max(1, nodeVotes - 1) : 1) : 0;
@@ -105,6 +107,7 @@ export function withFaults(plan: FuzzPlan, added: readonly TimedFault[]): FuzzPl
 
 /** Keeps the plan of a seed from drawing the same numbers as the world of that seed. */
 const planSalt = 7 * 2 ** 32;
+const largeSalt = 71 * 2 ** 32;
 
 function newNode(nodeId: number, count: number, random: Random): SimNodeOptions {
   const kappa = random.chance(0.5) ? 2 : 1;

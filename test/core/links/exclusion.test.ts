@@ -1,5 +1,5 @@
 import t from 'tap';
-import { nodesToExclude } from '../../../src/core/links/exclusion.js';
+import { nodesToExclude, unwantedIds } from '../../../src/core/links/exclusion.js';
 import { badLinks, type LinkReport } from '../../../src/core/links/links.js';
 import { type Electorate, isQuorum } from '../../../src/core/state/electorate.js';
 import { reportOf, reportsOf, voters } from '../../fixtures/core/link-reports.js';
@@ -178,4 +178,19 @@ t.test('the search ends soon in a cluster of 32 nodes, and finds several lossy n
   const { electorate, steps } = counting(32);
   t.strictSame(nodesToExclude(reportsOf(32, pairs), electorate), [], 'too many bad links');
   t.ok(steps() < 20_000, `${steps()} steps`);
+});
+
+t.test('it ends at once if all links seem bad, so that it cannot overload a busy cluster further', async (t) => {
+  const ids = idsOf(reportsOf(32, []));
+  const links = ids.flatMap((a) => ids.filter((b) => a < b).map((b) => [a, b] as const));
+  const { electorate, steps } = counting(32);
+  t.strictSame(unwantedIds(reportsOf(32, links), electorate), []);
+  t.ok(steps() < 100, `${steps()} steps`);
+});
+
+t.test('a node outside the ring is told to stay there while its links are bad', async (t) => {
+  const reports = reportsOf(5, [[1, 2]], (nodeId) =>
+    nodeId === 1 || nodeId === 5 ? { inRing: false, hasLease: false } : {},
+  );
+  t.strictSame(unwantedIds(reports, voters(5)), [1]);
 });

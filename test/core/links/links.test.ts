@@ -86,7 +86,7 @@ t.test('the newest report of each node is relayed until it is stale', async (t) 
     Object.fromEntries(
       presentReports(links, reportOf(selfId), nowMs).map((report) => [report.nodeId, report.services]),
     );
-  const hearFrom = (nodeId: number, reports: readonly LinkReport[], nowMs: number): void =>
+  const hearFrom = (nodeId: number, reports: readonly LinkReport[], nowMs: number): boolean =>
     hear(links, nodeId, pulseOf(nodeId, { number: nowMs, reports }), isOther, nowMs);
   hearFrom(2, [reportOf(2, { services: 2 }), reportOf(3, { services: 3, ageMs: 1_000 })], 10_000);
   t.strictSame(services(10_000), { 1: 0, 2: 2, 3: 3 });
@@ -105,11 +105,30 @@ t.test('the newest report of each node is relayed until it is stale', async (t) 
   t.strictSame(services(15_300), { 1: 0, 4: 0 });
 });
 
-t.test("a pulse carries its sender's report, and those of all ends of bad links", async (t) => {
+t.test("a pulse carries its sender's report, and those that its receiver may be missing", async (t) => {
   const lost = (nodeId: number): Partial<LinkReport> => ({ missing: [{ nodeId, pulses: 32 }] });
-  const sent = (reports: readonly LinkReport[]): number[] => reportsToSend(reports).map(({ nodeId }) => nodeId);
-  t.strictSame(sent([reportOf(1), reportOf(2), reportOf(3)]), [1]);
-  t.strictSame(sent([reportOf(1), reportOf(2, lost(4)), reportOf(3), reportOf(4)]), [1, 2, 4]);
+  const sent = (reports: readonly LinkReport[]): number[][] =>
+    [2, 3, 4].map((toId) => reportsToSend(reports, 1)(toId).map(({ nodeId }) => nodeId));
+  t.strictSame(sent([reportOf(1), reportOf(2), reportOf(3)]), [[1], [1], [1]]);
+  t.strictSame(
+    sent([reportOf(1), reportOf(2, lost(4)), reportOf(3), reportOf(4)]),
+    [[1, 4], [1], [1, 2]],
+    'a bad link',
+  );
+  t.strictSame(sent([1, 2, 3].map((id) => reportOf(id, lost(4)))), [[1], [1], [1, 2, 3]], 'a node that is not heard');
+});
+
+t.test('a pulse stays small if all links are bad, and every report still arrives before it is stale', async (t) => {
+  const ids = Array.from({ length: 32 }, (_, i) => i + 1);
+  const report = (id: number) =>
+    reportOf(id, { missing: ids.filter((nodeId) => nodeId !== id).map((nodeId) => ({ nodeId, pulses: 32 })) });
+  const pulsesOf = (id: number) => {
+    const present = [id, ...ids.filter((other) => other !== id)].map(report);
+    return [7, 8, 9, 10].map((number) => reportsToSend(present, number)(32).map(({ nodeId }) => nodeId));
+  };
+  const pulses = [1, 2, 3, 4].flatMap(pulsesOf);
+  t.equal(Math.max(...pulses.map(({ length }) => length)), 3);
+  t.equal(new Set(pulses.flat()).size, 31);
 });
 
 t.test('a link is bad if one end misses too many pulses, and both ends are alive', async (t) => {
@@ -132,4 +151,14 @@ t.test('a bad link is recovering once its last four pulses have arrived', async 
     [{ nodeId: 2, pulses: 32 }],
     'a silent one is not',
   );
+});
+
+t.test('a silence in which no pulse was lost does not count against the link', async (t) => {
+  const missingAfter = (numbers: readonly number[]) => {
+    const links = newLinks(0);
+    for (const [i, number] of numbers.entries()) hear(links, 2, pulseOf(2, { number }), isOther, 6_000 * i);
+    return missingHere(links, [2], 6_000 * (numbers.length - 1));
+  };
+  t.strictSame(missingAfter([1, 2, 3]), []);
+  t.match(missingAfter([1, 7, 13]), [{ nodeId: 2, pulses: 5 }]);
 });

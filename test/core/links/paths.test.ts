@@ -82,3 +82,12 @@ t.test('an idle node sends a seventh of the probes, and their loss is still noti
   send(200, (bytes) => bytes <= 1_400, idle);
   t.strictSame(lost(), [{ nodeId: 2, link: 0, bytes: 9_000, passes: 1_400 }]);
 });
+
+t.test('nor are probes missed whose sender leaves out just the largest ones', async (t) => {
+  const { send, lost } = sender(9_000);
+  for (let number = 1; number <= 200; number++) {
+    send(1, () => true, number % 4 === 0 ? { currentSeq: 1 } : {});
+    if (lost().length > 0) t.fail(`at pulse ${number}`);
+  }
+  t.strictSame(lost(), []);
+});

@@ -1,6 +1,8 @@
 /** An idle cluster skips its heartbeats, and sends them again at the first sign of trouble. */
 
 import t from 'tap';
+import { takeoverMs } from '../../../src/core/fencing/budget.js';
+import { isFenced } from '../../../src/core/state/cluster-state.js';
 import type { WorldOptions } from '../../../src/sim/world/options.js';
 import { clusterAtHome, lostIn } from '../../fixtures/corosync/cluster-at-home.js';
 
@@ -60,4 +62,39 @@ t.test('some clusters need every heartbeat', async (t) => {
     const { rateIn } = await idle(more, nodes);
     t.ok((await rateIn(30_000)) >= 58, why);
   }
+});
+
+t.test('a large cluster takes turns while it waits for a lost node, and fails over no later', async (t) => {
+  const { world, rateIn, clusterOn } = await idle({}, 9);
+  world.node(9).powerOff();
+  const lostMs = world.nowMs;
+  await world.runFor(20_000);
+  const epoch = clusterOn(1)?.replica.view?.epoch;
+  const rate = await rateIn(30_000);
+  t.ok(rate >= 15 && rate <= 35, `${rate} in a minute`);
+  t.strictSame(clusterOn(1)?.heartbeats.last.message?.echoes, [], 'pulses carry the echoes');
+  const isOver = () => {
+    const state = world.node(1).agent?.node.log.committed;
+    return state !== undefined && isFenced(state, 9, state.nodes[9]?.bootId ?? '');
+  };
+  t.ok(await world.runUntil(isOver, lostMs + takeoverMs(60_000) + 100));
+  t.equal(clusterOn(1)?.replica.view?.epoch, epoch);
+});
+
+t.test('its heartbeats carry the leases again when pulses are blocked', async (t) => {
+  const { world, rateIn, clusterOn, epoch } = await idle({}, 9);
+  world.setNetworkOptions({ blocksPulses: true });
+  await world.runFor(3_000);
+  t.ok((await rateIn(90_000)) >= 59);
+  t.equal(clusterOn(1)?.replica.view?.epoch, epoch);
+  t.strictSame(lostIn(world), []);
+});
+
+t.test('and it notices within seconds that corosync has stopped delivering', async (t) => {
+  const { world, clusterOn } = await idle({}, 9);
+  world.node(9).powerOff();
+  await world.runFor(20_000);
+  for (const node of world.nodes.slice(0, -1)) node.corosync.stop();
+  await world.runFor(6_000);
+  t.ok((clusterOn(2)?.progress.stalledMs ?? 0) >= 3_500);
 });
