@@ -101,7 +101,7 @@ export class NodeReporter {
     const { loads, clock, incidents, pulseDisk, sharedStorage } = this.#ports;
     const { cluster, log } = this.#node;
     const nowMs = clock.bootMs();
-    if (loads === null || cluster === null || nowMs - this.#attemptedMs < intervalMs) return null;
+    if (loads === null || cluster === null || !this.#isDue(nowMs)) return null;
     const measurement = this.#measure(loads, cluster, nowMs);
     if (measurement === null) return null;
     const fenceProblems = deviceProblems(cluster);
@@ -117,6 +117,12 @@ export class NodeReporter {
       ...(proxmox && { proxmox }),
       ...this.#health.report(nowMs),
     };
+  }
+
+  /** Corosync passes its token around several times after a multicast. It does so once if all report in the same second. */
+  #isDue(nowMs: number): boolean {
+    const isFirstSecond = this.#ports.clock.wallMs() % intervalMs < 1_000;
+    return nowMs - this.#attemptedMs >= (isFirstSecond ? intervalMs / 2 : intervalMs);
   }
 
   /** Returns the last report with the number of unmanaged guests if that has changed, and a reset depends on it. */

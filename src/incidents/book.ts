@@ -287,6 +287,7 @@ export class IncidentBook {
   }
 
   hear({ digest, records }: IncidentGossip): void {
+    if (digest === this.#digest) return;
     for (const line of records) {
       const record = parseRecord(line);
       if (record === null) continue;

@@ -20,8 +20,8 @@ export type Losses = ReadonlyMap<number, Omit<NodeLoss, 'node'>>;
 
 /** The pause between two passes over all nodes. */
 const gapMs = 10_000;
-/** A cluster with at most this many resources simulates all its nodes at once. A larger one takes one step per tick. */
-const servicesAtOnce = 100;
+/** A cluster that is at most this large simulates all its nodes at once. A larger one takes one step per tick. */
+const atOnce = { services: 100, nodes: 8 } as const;
 /**
  * Simulating one node iterates over all resources, so the pause before the next node grows with their number: 10 s for
  * 10 000.
@@ -56,7 +56,7 @@ export class LossForecast {
       return;
     }
     const input = managerInput(node, cluster, nowMs);
-    if (input.index.order.length <= servicesAtOnce) {
+    if (input.index.order.length <= atOnce.services && members.length <= atOnce.nodes) {
       for (const nodeId of members) this.#losses.set(nodeId, summaryOf(lossOf(input, nodeId)));
       return;
     }

@@ -14,6 +14,7 @@ import { bugLimits } from '../core/protocol/bugs.js';
 import { findingLevels, type Message, proxmoxStages } from '../core/protocol/messages.js';
 import { limits } from '../core/state/cluster-state.js';
 import { drbdConnections, drbdDisks } from '../core/state/drbd.js';
+import { compiled } from './compiled.js';
 import { diskHearing } from './disk-hearing.js';
 import { forOlderAgents } from './older-agents.js';
 import {
@@ -280,44 +281,46 @@ const nodeReport = z.object({
 const protocol = z.exactOptional(count);
 const ack = z.object({ type: z.literal('ack'), epoch: count, index: count, valid: z.boolean() });
 
+const heartbeat = z.object({
+  type: z.literal('heartbeat'),
+  incarnation: shortText,
+  bootId: shortText,
+  protocol,
+  logVersion: z.exactOptional(count),
+  fenceBoundMs: fenceBound,
+  protection: shortText,
+  seq: count,
+  epoch: count,
+  enteredEpoch: count,
+  commitIndex: count,
+  storing: z.boolean(),
+  digest: z.exactOptional(count),
+  resyncFrom: z.exactOptional(count),
+  isLogHalted: flag,
+  bugs: z.exactOptional(
+    z.array(z.object({ part: shortText, subject: longText, message: longText })).max(bugLimits.reports),
+  ),
+  slowSaveMs: z.exactOptional(count),
+  inheritedEpoch: z.exactOptional(count),
+  leadsLast: flag,
+  ...lineage,
+  electorate: shortText,
+  configured: longText,
+  deviceIsVoting: z.exactOptional(z.boolean()),
+  wantsNewView: z.literal(true).exactOptional(),
+  apart: z.exactOptional(z.array(z.object({ nodeId: count, ms: count })).max(maxGroupMembers)),
+  stored: ack.nullable(),
+  echoes: z.array(z.object({ nodeId: count, incarnation: shortText, seq: count })).max(maxGroupMembers),
+  silences: z
+    .array(z.object({ nodeId: count, silenceMs: count, unheardMs: z.exactOptional(count) }))
+    .max(maxGroupMembers),
+  lrm: lrmReport,
+  resetFor: z.exactOptional(z.array(sid).max(limits.selfResetsKept)),
+  load: nodeReport.nullable(),
+});
+
 const message: z.ZodType<Message> = z.discriminatedUnion('type', [
-  z.object({
-    type: z.literal('heartbeat'),
-    incarnation: shortText,
-    bootId: shortText,
-    protocol,
-    logVersion: z.exactOptional(count),
-    fenceBoundMs: fenceBound,
-    protection: shortText,
-    seq: count,
-    epoch: count,
-    enteredEpoch: count,
-    commitIndex: count,
-    storing: z.boolean(),
-    digest: z.exactOptional(count),
-    resyncFrom: z.exactOptional(count),
-    isLogHalted: flag,
-    bugs: z.exactOptional(
-      z.array(z.object({ part: shortText, subject: longText, message: longText })).max(bugLimits.reports),
-    ),
-    slowSaveMs: z.exactOptional(count),
-    inheritedEpoch: z.exactOptional(count),
-    leadsLast: flag,
-    ...lineage,
-    electorate: shortText,
-    configured: longText,
-    deviceIsVoting: z.exactOptional(z.boolean()),
-    wantsNewView: z.literal(true).exactOptional(),
-    apart: z.exactOptional(z.array(z.object({ nodeId: count, ms: count })).max(maxGroupMembers)),
-    stored: ack.nullable(),
-    echoes: z.array(z.object({ nodeId: count, incarnation: shortText, seq: count })).max(maxGroupMembers),
-    silences: z
-      .array(z.object({ nodeId: count, silenceMs: count, unheardMs: z.exactOptional(count) }))
-      .max(maxGroupMembers),
-    lrm: lrmReport,
-    resetFor: z.exactOptional(z.array(sid).max(limits.selfResetsKept)),
-    load: nodeReport.nullable(),
-  }),
+  heartbeat,
   z.object({ type: z.literal('start-view-change'), epoch: count, protocol, ...lineage }),
   z.object({
     type: z.literal('do-view-change'),
@@ -469,6 +472,8 @@ export class Decoder implements MessageDecoder {
 
 export const wireCodec: MessageCodec = { encode, newDecoder: () => new Decoder() };
 
+const compiledHeartbeat = compiled(heartbeat);
+
 function refused(detail: string): Decoded {
   return { type: 'refused', detail };
 }
@@ -480,7 +485,8 @@ function parse(body: Uint8Array): Decoded {
   } catch {
     return refused('it is not JSON');
   }
-  const checked = message.safeParse(value);
+  const isHeartbeat = typeof value === 'object' && value !== null && 'type' in value && value.type === 'heartbeat';
+  const checked = isHeartbeat ? compiledHeartbeat().safeParse(value) : message.safeParse(value);
   if (checked.success) return { type: 'message', message: checked.data };
   const issue = checked.error.issues[0];
   return refused(`its field ${issue?.path.join('.') || '(top level)'} is malformed: ${issue?.message ?? 'no details'}`);

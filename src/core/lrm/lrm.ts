@@ -174,7 +174,7 @@ export function wake({ mine, awake, dependants }: Lrm, sid: string): void {
 
 /** Returns this node's resources, without most of those that simply run. */
 export function awakeOf({ mine, awake }: Lrm): ServiceRecord[] {
-  return [...awake].flatMap((sid) => mine.get(sid) ?? []);
+  return [...awake].map((sid) => mine.get(sid)).filter((resource) => resource !== undefined);
 }
 
 /** Must be called after a monitor has found a settled resource still running. That only reschedules it. */

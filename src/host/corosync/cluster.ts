@@ -13,6 +13,8 @@ import {
   loadNative,
 } from '../os/native.js';
 
+const eventsPerTurn = 16;
+
 /** Half of the CPG's limit for one message (1 047 552 bytes), so that corosync never sends a message in fragments. */
 const maxMessageBytes = 512 * 1024;
 /** Time for the thread to leave the group. It never answers while corosync is stopped. */
@@ -137,8 +139,8 @@ class LinkedCluster implements CorosyncCluster {
   }
 
   /**
-   * Delivers one batch per turn of the event loop, so that timers and sockets are served in between. If the handler
-   * throws, the rest of the batch is delivered in the next turn.
+   * Delivers a few events per turn of the event loop, so that timers and sockets are served in between: Node reads at
+   * most 32 pulses in a turn. If the handler throws, the rest is delivered in the next turn.
    */
   #takeTurn(): void {
     if (this.#next >= this.#batch.length) {
@@ -147,7 +149,8 @@ class LinkedCluster implements CorosyncCluster {
       if (this.#batch.length === 0) return;
     }
     try {
-      for (let event = this.#batch[this.#next++]; event !== undefined; event = this.#batch[this.#next++]) {
+      for (const event of this.#batch.slice(this.#next, this.#next + eventsPerTurn)) {
+        this.#next++;
         this.#deliver(event);
       }
     } finally {

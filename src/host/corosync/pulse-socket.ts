@@ -95,8 +95,8 @@ export class PulseSocket implements Pulses {
     for (const { socket, addresses, strangers, largest, headBytes } of this.#links.values()) {
       const address = addresses.get(toId) ?? strangers.get(toId);
       if (address === undefined) continue;
-      // An unreachable network is reported here. The receiver notices that the pulse is missing.
-      const sendData = (data: Buffer) => socket.send(data, this.#options.port, address, () => undefined);
+      // If the network is unreachable, the receiver notices that the pulse is missing.
+      const sendData = (data: Buffer) => socket.send(data, this.#options.port, address);
       const bytes = largest === null || pulse.ping !== undefined ? null : probeBytes(pulse, largest);
       // The kernel does not fragment a datagram that fits the MTU, and forbids routers to do so.
       if (bytes !== null) sendData(encodeProbe({ fromId, toId }, this.#key, bytes - headBytes));
@@ -187,7 +187,12 @@ export class PulseSocket implements Pulses {
 
   #bind(address: string, selfId: number): Promise<Socket> {
     const { port } = this.#options;
-    const socket = createSocket({ type: isIP(address) === 6 ? 'udp6' : 'udp4' });
+    const family = isIP(address);
+    // All addresses are resolved already, and Node's own lookup would defer each datagram.
+    const socket = createSocket({
+      type: family === 6 ? 'udp6' : 'udp4',
+      lookup: (to, _, done) => done(null, to, family),
+    });
     socket.unref();
     socket.on('message', (data, sender) => this.#receive(data, selfId, this.#links.get(address), sender.address));
     return new Promise((done, failed) => {
