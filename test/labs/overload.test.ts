@@ -29,6 +29,7 @@ t.test("the token is that of corosync.conf, or else corosync's default", async (
   t.match(tokenIn('totem {\n  token_coefficient: 125\n  token: 1500\n}'), { TOKEN: '1500', COEF: '125' });
   t.match(tokenIn('totem {\n  # token: 1\n}'), { TOKEN: '3000', COEF: '650' });
   t.equal(createdToken().EXTRA_TOTEM, 'seqno_unchanged_const: 5');
+  t.equal(createdToken(32).EXTRA_TOTEM, 'seqno_unchanged_const: 5\njoin: 341');
 });
 
 t.test('an hour has 30 restarts and 6 switch reboots, and the shortest test has one of each', async (t) => {

@@ -51,18 +51,18 @@ export const defaultToken = { TOKEN: '3000', COEF: '650', PING: '0' } as const;
 /** Returns the token settings of a corosync.conf. What it does not set is corosync's default. */
 export function tokenIn(conf: string): Settings {
   const value = (key: string) => new RegExp(`^\\s*${key}: *(\\d+)`, 'm').exec(conf)?.[1];
-  const rotations = value('seqno_unchanged_const');
+  const others = conf.match(/\b(seqno_unchanged_const|join): *\d+/g);
   return {
     ...defaultToken,
-    ...(rotations !== undefined && { EXTRA_TOTEM: `seqno_unchanged_const: ${rotations}` }),
+    ...(others !== null && { EXTRA_TOTEM: others.join('\n') }),
     TOKEN: value('token') ?? defaultToken.TOKEN,
     COEF: value('token_coefficient') ?? defaultToken.COEF,
   };
 }
 
-/** The token that `holdfast cluster create` writes for three nodes. */
-export function createdToken(): Settings {
-  const nodes = machines.map((node) => ({ name: `node${node}`, addresses: [`10.77.0.${node}`] }));
+/** The token settings that `holdfast cluster create` writes. */
+export function createdToken(size: number = machines.length): Settings {
+  const nodes = Array.from({ length: size }, (_, i) => ({ name: `node${i + 1}`, addresses: [`10.77.0.${i + 1}`] }));
   return tokenIn(newConf('lab', nodes).text);
 }
 

@@ -155,6 +155,13 @@ export type NewNode = Omit<ConfNode, 'nodeId'>;
  */
 const newTokenMs = { base: 1_500, perNode: 125 } as const;
 
+/** While a ring forms, each node repeats a message to all others every `join` ms: 20,000 packets a second with 32 nodes. */
+function joinSetting(nodes: number): string {
+  const [defaultMs, joinMs] = [50, Math.round(nodes ** 2 / 3)];
+  const why = '# With the default, a ring of this many nodes floods the network while it forms.';
+  return joinMs > defaultMs ? `\n  ${why}\n  join: ${joinMs}` : '';
+}
+
 /**
  * Returns the configuration of a new cluster.
  * @throws HF_ARGUMENT
@@ -172,7 +179,7 @@ totem {
   token: ${newTokenMs.base}
   token_coefficient: ${newTokenMs.perNode}
   # The token rests after this many rotations without a message. The default of 30 costs more CPU time than the messages.
-  seqno_unchanged_const: 5
+  seqno_unchanged_const: 5${joinSetting(nodes.length)}
 }
 quorum {
   provider: corosync_votequorum
