@@ -13,6 +13,7 @@ import { Libvirt } from '../host/drivers/libvirt/libvirt.js';
 import { VmDriver } from '../host/drivers/libvirt/vm-driver.js';
 import { OcfDriver } from '../host/drivers/ocf/driver.js';
 import { ContainerDriver } from '../host/drivers/systemd/container-driver.js';
+import { MonitorServices } from '../host/drivers/systemd/monitor-services.js';
 import { Systemd } from '../host/drivers/systemd/systemd.js';
 import { TransientServices } from '../host/drivers/systemd/transient-services.js';
 import { UnitDriver } from '../host/drivers/systemd/unit-driver.js';
@@ -71,7 +72,11 @@ export function createDrivers(
     }),
   ];
   const drivers = [
-    new OcfDriver({ ocfRoot, ...(services && { operations: services }), onLeftover: warn }),
+    new OcfDriver({
+      ocfRoot,
+      ...(services && { operations: new MonitorServices(services, operationsDirectory) }),
+      onLeftover: warn,
+    }),
     new UnitDriver(systemd, { notesDirectory: operationsDirectory }),
     new DrbdDriver(drbd, () => sleep(1_000)),
     ...guestDrivers,

@@ -113,7 +113,7 @@ function trySetPriority(priority: number): void {
 }
 
 /** Resolves with undefined if `result` is late. */
-function within<T>(limitMs: number, result: Promise<T>): Promise<T | undefined> {
+export function within<T>(limitMs: number, result: Promise<T>): Promise<T | undefined> {
   return new Promise((resolve, reject) => {
     // If the event loop was blocked, the timer fires before input is read. One more turn reads it.
     const timer = setTimeout(() => setImmediate(resolve, undefined), limitMs);

@@ -47,8 +47,8 @@ export interface Operations {
    * begin.
    */
   settle(sid: string): Promise<string[]>;
-  /** @param isQuiet if true, the operation leaves no trace in the journal */
-  run(sid: string, request: ProcessRequest, isQuiet: boolean): Promise<ProcessEnd & ProcessOutput>;
+  /** @param isMonitor if true, the operation leaves no trace in the journal */
+  run(sid: string, request: ProcessRequest, isMonitor: boolean): Promise<ProcessEnd & ProcessOutput>;
 }
 
 /** Runs operations as child processes. */

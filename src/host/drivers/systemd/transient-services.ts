@@ -109,12 +109,12 @@ export class TransientServices {
       if ((await readFile(file, 'latin1')) !== '') {
         return { ...client, ...notStarted(client.stderr.trim() || 'no answer from systemd') };
       }
-      await this.#systemd.waitFor(unit, isOver, deadlineMs);
+      await this.waitFor(unit, deadlineMs);
       status = await readStatus();
     }
     if (status !== noStatus) return { ...client, ...exitOf(Number(status)) };
     const isLate = performance.now() >= deadlineMs;
-    const survivors = await this.#end(unit, request.killGraceMs);
+    const survivors = await this.end(unit, request.killGraceMs);
     return { ...client, ...(isLate ? { kind: 'timeout' } : { kind: 'signal', signal: 'a signal' }), survivors };
   }
 
@@ -125,18 +125,23 @@ export class TransientServices {
   async settle(name: string): Promise<string[]> {
     const survivors: GroupMember[] = [];
     for (const unit of await this.#systemd.find(`holdfast:${name}:*`, ['activating', 'deactivating', 'failed'])) {
-      const state = await this.#systemd.waitFor(unit, isOver, Number.POSITIVE_INFINITY);
+      const state = await this.waitFor(unit, Number.POSITIVE_INFINITY);
       // A service that has not failed may have left daemons of the resource, which must keep running.
       if (state.active !== 'failed') continue;
       // So may one of an older release whose restart has failed for lack of its environment file.
       if ((await this.#systemd.property(state, 'Service', 'Result')) === 'resources') continue;
-      survivors.push(...(await this.#end(unit, this.#killGraceMs)));
+      survivors.push(...(await this.end(unit)));
     }
     return survivors.map(({ text }) => text);
   }
 
+  /** Waits until the program of a service has exited, but at most until this time of `performance.now()`. */
+  waitFor(unit: string, deadlineMs: number): Promise<UnitState> {
+    return this.#systemd.waitFor(unit, isOver, deadlineMs);
+  }
+
   /** Kills all processes of a service. Returns the survivors. */
-  async #end(unit: string, graceMs: number): Promise<GroupMember[]> {
+  async end(unit: string, graceMs = this.#killGraceMs): Promise<GroupMember[]> {
     const endsMs = performance.now() + graceMs;
     await this.#systemd.kill(unit, 'SIGTERM');
     for (let isKilled = false; ; await sleep(pollMs)) {
@@ -173,7 +178,7 @@ function environmentFile(environment: ProcessRequest['environment']): string {
     .join('');
 }
 
-function notStarted(code: string): ProcessEnd {
+export function notStarted(code: string): ProcessEnd {
   return { kind: 'unstartable', code };
 }
 
