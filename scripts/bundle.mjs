@@ -19,6 +19,15 @@ const zodAsNamespace = {
     })),
 };
 
+/** Commander needs this module only for subcommands in other executables, and it takes long to load. */
+const commanderWithoutChildren = {
+  name: 'commander-without-children',
+  setup: ({ onLoad }) =>
+    onLoad({ filter: /commander\/lib\/command\.js$/ }, ({ path }) => ({
+      contents: readFileSync(path, 'utf8').replace("require('node:child_process')", 'null'),
+    })),
+};
+
 const prologue = "'use strict';const bundleUrl=require('node:url').pathToFileURL(__filename).href;";
 const options = {
   outdir,
@@ -36,7 +45,7 @@ const options = {
   logLevel: 'warning',
   minifyWhitespace: true,
   minifySyntax: true,
-  plugins: [zodAsNamespace],
+  plugins: [zodAsNamespace, commanderWithoutChildren],
 };
 
 mkdirSync(outdir, { recursive: true });
@@ -54,7 +63,11 @@ const programs = await build({
 // The launcher calls each of these as a function.
 const launched = await build({
   ...options,
-  entryPoints: { 'holdfast.main': 'src/cli/holdfast.ts', 'holdfastd.main': 'src/daemon/holdfastd.ts' },
+  entryPoints: {
+    'holdfast.main': 'src/cli/holdfast.ts',
+    'holdfast-status.main': 'src/cli/holdfast-status.ts',
+    'holdfastd.main': 'src/daemon/holdfastd.ts',
+  },
   banner: { js: `(function(require,__filename){${prologue}` },
   footer: { js: '})' },
   write: false,

@@ -4,18 +4,22 @@ import { execFileSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { resolve } from 'node:path';
+import { setFlagsFromString } from 'node:v8';
 import { Script } from 'node:vm';
 
 const [, self, directory, name] = process.argv;
 if (name === undefined) {
   const unit = readFileSync(new URL('../src/package/holdfast.service', import.meta.url), 'utf8');
-  const options = { holdfast: [], holdfastd: /^ExecStart=.*/m.exec(unit)[0].match(/--\S+/g) };
+  const options = { holdfast: [], 'holdfast-status': [], holdfastd: /^ExecStart=.*/m.exec(unit)[0].match(/--\S+/g) };
   for (const [each, own] of Object.entries(options)) execFileSync(process.execPath, [...own, self, directory, each]);
 } else {
   const filename = resolve(directory, `${name}.main.js`);
   const source = readFileSync(filename, 'latin1');
   const stamp = Buffer.from(source.slice(0, source.indexOf('\n') + 1));
+  // The status needs nearly all of its bundle. V8 accepts bytecode only under the options with which it was stored.
+  if (name === 'holdfast-status') setFlagsFromString('--no-lazy');
   const script = new Script(source, { filename });
+  if (name === 'holdfast-status') setFlagsFromString('--lazy');
   process.on('exit', () => {
     writeFileSync(resolve(directory, `${name}.bytecode`), Buffer.concat([stamp, script.createCachedData()]));
   });

@@ -5,12 +5,13 @@
  * rejects the bytecode of another version of Node, or of other options, and then parses the source.
  */
 
-import { readFileSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { fileURLToPath } from 'node:url';
 import { Script } from 'node:vm';
 
-const program = fileURLToPath(import.meta.url).replace(/\.js$/, '');
+const called = fileURLToPath(import.meta.url).replace(/\.js$/, '');
+const program = process.argv[2] === 'status' && existsSync(`${called}-status.main.js`) ? `${called}-status` : called;
 const filename = `${program}.main.js`;
 // The bundle is ASCII, and this is the fastest decoding.
 const source = readFileSync(filename, 'latin1');

@@ -22,6 +22,14 @@ t.test('the bytecode is used only with the source that it was compiled from', as
   t.match(help(), 'SHOW THIS HELP', 'without bytecode');
 });
 
+t.test('the status has a bundle of its own, which answers like the whole program', async (t) => {
+  const status = () => execFileSync(process.execPath, [file('holdfast.js'), 'status', '--help'], { encoding: 'utf8' });
+  const small = status();
+  t.match(small, 'show this help', 'the whole program has been edited above');
+  rmSync(file('holdfast-status.main.js'));
+  t.equal(status(), small.replace('show this help', 'SHOW THIS HELP'));
+});
+
 t.test('the declarations of the commands load no zod', async (t) => {
   const program = `
     await import(${JSON.stringify(packageFile('dist/src/cli/program.js'))});

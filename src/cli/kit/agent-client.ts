@@ -216,11 +216,12 @@ export class AgentClient {
   }
 
   async #reply(call: Call, lost: (cause: string) => HoldfastError): Promise<Reply> {
-    for (const startMs = performance.now(); ; await sleep(retryMs)) {
+    // The first use of `performance` would take longer than the request.
+    for (const startS = process.uptime(); ; await sleep(retryMs)) {
       try {
         return await this.#callOnce(call, lost);
       } catch (error) {
-        if (!isFull(error) || performance.now() - startMs > patienceMs) throw error;
+        if (!isFull(error) || (process.uptime() - startS) * 1_000 > patienceMs) throw error;
       }
     }
   }

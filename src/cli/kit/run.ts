@@ -1,17 +1,14 @@
-/** The program as a whole: it reads the command line, runs the command, and reports errors. */
+/** Reads the command line, runs the command, and reports errors. */
 
+import { basename } from 'node:path';
 import { Command, CommanderError, Option } from 'commander';
-import { packageVersion } from '../api/version.js';
-import { type ErrorCode, HoldfastError } from '../core/errors.js';
-import { nearestName } from '../core/names.js';
-import { parseBoolean } from '../core/state/settings.js';
-import type { Finish } from './kit/command-line.js';
-import { crashFromOlderAgent, olderAgentContact } from './kit/older-agent.js';
-import { exitCodeOf, exitCodes, output, paintFor, print, printable, printJson } from './kit/output.js';
-import { addClusterCommands, addLocalCommands } from './layout.js';
-import { addGroupCommands, addOptionsCommand, addRuleCommands } from './placement/commands.js';
-import { addResourceCommands } from './resources/commands.js';
-import { addInformationCommands } from './status/commands.js';
+import { packageVersion } from '../../api/version.js';
+import { type ErrorCode, HoldfastError } from '../../core/errors.js';
+import { nearestName } from '../../core/names.js';
+import { parseBoolean } from '../../core/state/settings.js';
+import type { Finish } from './command-line.js';
+import { crashFromOlderAgent, olderAgentContact } from './older-agent.js';
+import { exitCodeOf, exitCodes, output, paintFor, print, printable, printJson } from './output.js';
 
 const exitCodeHelp = `
 Exit codes:
@@ -29,16 +26,32 @@ Exit codes:
   7    only warnings (doctor)
   130  simulate --fuzz or maintenance enable --wait was interrupted`;
 
+type AddCommands = (program: Command, finish: Finish) => void;
+
+/** Runs the command line of this process. Its other name is `ha-manager`, for scripts that were written for Proxmox VE. */
+export function runAndExit(addCommands: AddCommands): void {
+  // Without a listener, writing to a closed pipe (`| head -1`) would crash the process with a stack trace.
+  process.stdout.on('error', () => undefined);
+  process.stderr.on('error', () => undefined);
+  const name = basename(process.argv[1] ?? '').startsWith('ha-manager') ? 'ha-manager' : 'holdfast';
+  const words = process.argv.slice(2);
+  // Replaces the command line of this process. Every user can read it, and it may contain a password for a resource.
+  process.title = name;
+  // Exits immediately, although the connection of a timed-out request may still be open.
+  void runCommand(addCommands, name, words).then((exitCode) => process.exit(exitCode));
+}
+
 /**
  * Runs one command and prints its result, or its error.
  * @param name the name that the program was called by
  * @returns the exit code
  */
-export async function runProgram(name: string, typed: readonly string[]): Promise<number> {
+export async function runCommand(addCommands: AddCommands, name: string, typed: readonly string[]): Promise<number> {
   let exitCode: number = exitCodes.done;
   let help = '';
   Object.assign(olderAgentContact, { hasAnswered: false, hasCommitted: false });
   const program = createProgram(
+    addCommands,
     name,
     (code) => {
       exitCode = code;
@@ -62,7 +75,12 @@ export async function runProgram(name: string, typed: readonly string[]): Promis
   }
 }
 
-function createProgram(name: string, finish: Finish, writeHelp: (text: string) => void): Command {
+function createProgram(
+  addCommands: AddCommands,
+  name: string,
+  finish: Finish,
+  writeHelp: (text: string) => void,
+): Command {
   const program = new Command(name)
     .description('High availability for VMs, containers and services on a corosync cluster')
     .version(packageVersion, '--version', 'show the version')
@@ -79,21 +97,10 @@ function createProgram(name: string, finish: Finish, writeHelp: (text: string) =
     .configureOutput({
       writeOut: writeHelp,
       writeErr: (text) => output.stderr.write(text),
-      // `runProgram` reports errors.
+      // `runCommand` reports errors.
       outputError: () => undefined,
     });
-  program.commandsGroup('Information:');
-  addInformationCommands(program, finish);
-  program.commandsGroup('Resources:');
-  addResourceCommands(program, finish);
-  program.commandsGroup('Placement:');
-  addRuleCommands(program, finish);
-  addGroupCommands(program, finish);
-  program.commandsGroup('Nodes and cluster:');
-  addClusterCommands(program, finish);
-  addOptionsCommand(program, finish);
-  program.commandsGroup('This node:');
-  addLocalCommands(program, finish);
+  addCommands(program, finish);
   addHelpCommands(program);
   return program;
 }

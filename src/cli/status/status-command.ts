@@ -1,0 +1,34 @@
+/** Declares `holdfast status`, apart from the other commands because it has a bundle of its own. */
+
+import { type Command, Option } from 'commander';
+import { splitList } from '../../core/state/settings.js';
+import { common, type Finish, isHaManager } from '../kit/command-line.js';
+
+/** Only `holdfast` can filter the resources. */
+export function addStatusCommand(program: Command, finish: Finish): void {
+  const isPve = isHaManager(program);
+  const command = program
+    .command(isPve ? 'status' : 'status [sid...]')
+    .description(isPve ? 'show the cluster, its nodes and its resources' : 'show the cluster, or some of its resources')
+    .option('--verbose', 'also show the load of the nodes and the cluster options');
+  if (!isPve) {
+    command
+      .addOption(
+        new Option('--node <node>', 'only resources on this node; may be repeated').argParser(
+          (text, earlier: readonly string[] = []) => [...earlier, ...splitList(text)],
+        ),
+      )
+      .addOption(
+        new Option('--state <state>', 'only resources in this state, such as error; may be repeated').argParser(
+          (text, earlier: readonly string[] = []) => [...earlier, ...splitList(text)],
+        ),
+      )
+      .addOption(new Option('--sort <order>', 'the sort order of the resources').choices(['name', 'node', 'state']));
+  }
+  command.action(async (...given: readonly unknown[]) => {
+    const { status } = await import('./status.js');
+    const { verbose, node: on, state: states, sort } = command.opts();
+    const filter = { names: isPve ? [] : (given[0] as readonly string[]), nodes: on, states, sort };
+    finish(await status(filter, { ...common(command), verbose: verbose === true }));
+  });
+}
