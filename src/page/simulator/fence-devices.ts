@@ -6,6 +6,7 @@ import type { Command } from '../../core/state/cluster-state.js';
 import type { SimNode } from '../../sim/world/node.js';
 import type { World } from '../../sim/world/world.js';
 import { poweredOff, poweredOn, shot, silent } from '../text/fence-devices.js';
+import { label } from '../text/labels.js';
 import type { Mark, Phase, PowerPhase } from '../view.js';
 
 export class PowerFencing {
@@ -28,7 +29,8 @@ export class PowerFencing {
   }
 
   onCommitted(command: Command, world: World): void {
-    if (command.type === 'node-fenced' && command.proof === 'device') this.#fenced.set(command.nodeId, command.bootId);
+    if (command.type === 'node-fenced' && (command.proof === 'device' || command.proof === 'found-off'))
+      this.#fenced.set(command.nodeId, command.bootId);
     const isOff = command.type === 'node-power' && command.phase === 'off';
     if (isOff && world.bmcs.isSilent(world.node(command.nodeId).name)) this.#mark(command.nodeId, silent);
   }
@@ -43,7 +45,8 @@ export class PowerFencing {
   causeOf(phase: Phase, node: SimNode, world: World): string | null {
     // A mark already shows that it is powered off.
     if (phase === 'lost' && this.#ended.get(node.nodeId) === node.bootId) return '';
-    return phase === 'proved' && this.hasFenced(node, world) ? shot : null;
+    if (phase !== 'proved' || !this.hasFenced(node, world)) return null;
+    return this.#ended.get(node.nodeId) === this.#fenced.get(node.nodeId) ? shot : label('provedOff');
   }
 
   /** True if the node was declared fenced because of its device, and is not back yet. */
