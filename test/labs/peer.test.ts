@@ -3,10 +3,10 @@
 import { spawnSync } from 'node:child_process';
 import { join } from 'node:path';
 import t from 'tap';
+import { childrenMsIn, kindOf, memoryMibIn, usedBetween } from '../../scripts/labs/cluster/usage.js';
 import { root } from '../../scripts/labs/command.js';
 import { membershipIn } from '../../scripts/labs/peer/cib.js';
 import { compare, type Product, type Sample, tableOf } from '../../scripts/labs/peer/figures.js';
-import { childrenMsIn, kindOf, memoryMibIn, usedBetween } from '../../scripts/labs/peer/usage.js';
 import { spreadOf } from '../../scripts/labs/spread.js';
 
 t.test('the median is that of the numbers, not of their text', async (t) => {

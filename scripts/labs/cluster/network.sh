@@ -12,7 +12,7 @@ hub() {
 }
 
 make_bridge() {
-  local i chain rules=
+  local i chain side rules= jumps
   hub ip link add br0 type bridge stp_state 0 forward_delay 0
   hub ip link set br0 up
   hub nft -f - <<'RULES'
@@ -30,8 +30,16 @@ table bridge lab {
   }
 }
 RULES
-  for ((i = 1; i <= N; i++)); do
-    for chain in loss size; do rules+="add chain bridge lab $chain$i; add rule bridge lab forward jump $chain$i; "; done
+  # A packet visits only the chains of its two ports, which matters with 32 nodes.
+  for chain in loss size; do
+    for side in iifname oifname; do
+      jumps=
+      for ((i = 1; i <= N; i++)); do
+        rules+="add chain bridge lab $chain$side$i; "
+        jumps+="\"v$i\" : jump $chain$side$i, "
+      done
+      rules+="add rule bridge lab forward $side vmap { ${jumps%, } }; "
+    done
   done
   hub nft "$rules"
   for ((i = 1; i <= N; i++)); do limit_port "$i" $usual_mtu; done
@@ -100,19 +108,20 @@ link_ports() {
 # lose_at NODE PERCENT: drops this share of the packets that the node sends, and of those that it receives. This
 # replaces an earlier share.
 lose_at() {
-  local side rules="flush chain bridge lab loss$1; "
-  if (($2 > 0)); then
-    for side in iifname oifname; do rules+="add rule bridge lab loss$1 $side v$1 numgen random mod 100 < $2 drop; "; done
-  fi
+  local side rules=
+  for side in iifname oifname; do
+    rules+="flush chain bridge lab loss$side$1; "
+    (($2 == 0)) || rules+="add rule bridge lab loss$side$1 numgen random mod 100 < $2 drop; "
+  done
   hub nft "$rules"
 }
 
 # limit_port NODE BYTES: the switch drops larger packets that the node sends, and those that it would receive. This
 # replaces an earlier limit. Packets of TCP pass, because the kernel cuts them only when they reach a real card.
 limit_port() {
-  local side rules="flush chain bridge lab size$1; "
+  local side rules=
   for side in iifname oifname; do
-    rules+="add rule bridge lab size$1 $side v$1 meta l4proto != tcp meta length > $2 drop; "
+    rules+="flush chain bridge lab size$side$1; add rule bridge lab size$side$1 meta l4proto != tcp meta length > $2 drop; "
   done
   hub nft "$rules"
 }
@@ -120,7 +129,7 @@ limit_port() {
 heal_all() {
   local i rules=
   for i in pairs unlinked from to; do rules+="flush set bridge lab $i; "; done
-  for ((i = 1; i <= N; i++)); do rules+="flush chain bridge lab loss$i; "; done
+  for ((i = 1; i <= N; i++)); do rules+="flush chain bridge lab lossiifname$i; flush chain bridge lab lossoifname$i; "; done
   hub nft "$rules"
   for ((i = 1; i <= N; i++)); do limit_port "$i" $usual_mtu; done
 }

@@ -1,6 +1,7 @@
 /** The CPU time and memory that a product uses on a lab node, read from /proc. */
 
 import { readdirSync, readFileSync, readlinkSync } from 'node:fs';
+import { setTimeout as sleep } from 'node:timers/promises';
 
 /** USER_HZ is 100 on all architectures that Debian has. */
 const tickMs = 10;
@@ -49,7 +50,7 @@ export function memoryMibIn(allSmaps: readonly string[]): number {
 const read = (pid: number, name: string): string => readFileSync(`/proc/${pid}/${name}`, 'latin1');
 
 /** Returns the processes of the node whose PID 1 has this pid on the host. */
-export function processesOf(nodePid: number): ProcessUsage[] {
+function processesOf(nodePid: number): ProcessUsage[] {
   const namespace = readlinkSync(`/proc/${nodePid}/ns/pid`);
   const pids = readdirSync('/proc').map(Number).filter(Number.isInteger);
   return pids.flatMap((pid) => {
@@ -77,6 +78,26 @@ export function usedBetween(before: readonly ProcessUsage[], after: readonly Pro
   });
 }
 
-export function memoryMibOf(processes: readonly ProcessUsage[]): number {
-  return memoryMibIn(processes.map(({ pid }) => read(pid, 'smaps')));
+/** The means of several nodes. */
+export interface MeanUsage {
+  /** Per cent of a core. */
+  readonly percent: (msOf: (each: ProcessUsage) => number) => number;
+  /** Without corosync. */
+  readonly memoryMib: () => number;
+}
+
+/** Watches the nodes whose PID 1 have these pids on the host. */
+export async function usageDuring(nodePids: readonly number[], durationMs: number): Promise<MeanUsage> {
+  const fromMs = performance.now();
+  const before = nodePids.map(processesOf);
+  await sleep(durationMs);
+  const tookMs = performance.now() - fromMs;
+  const used = nodePids.map((pid, i) => usedBetween(before[i] ?? [], processesOf(pid)));
+  const mean = (values: readonly number[]) => values.reduce((sum, each) => sum + each, 0) / nodePids.length;
+  const memoryMibOf = (processes: readonly ProcessUsage[]) =>
+    memoryMibIn(processes.filter(({ kind }) => kind === 'daemon').map(({ pid }) => read(pid, 'smaps')));
+  return {
+    percent: (msOf) => (100 * mean(used.flat().map(msOf))) / tookMs,
+    memoryMib: () => mean(used.map(memoryMibOf)),
+  };
 }

@@ -191,6 +191,12 @@ export class GuestLab extends Agents {
     return join(rootOf(this.pid(node)), file);
   }
 
+  /** The CPU time of everything on a node, or of one of its slices. */
+  cpuMs(node: number, slice = ''): number {
+    const file = this.inside(node, join('/sys/fs/cgroup', slice, 'cpu.stat'));
+    return existsSync(file) ? Number(/usage_usec (\d+)/.exec(readFileSync(file, 'utf8'))?.[1]) / 1_000 : 0;
+  }
+
   /** The path of a node's system bus on this host. */
   busSocket(node: number): string {
     return this.inside(node, '/run/dbus/system_bus_socket');

@@ -46,14 +46,22 @@ function bmc(node: number): string {
   return `<primitive id="${id}" class="stonith" type="fence_ipmilan">${parameters}${meta}${monitor(id, 300)}</primitive>`;
 }
 
+const fencingOptions = {
+  // Like Holdfast, it does not wait for the node to be on again.
+  bmc: { 'stonith-action': 'off' },
+  // Twice the timeout of sbd, as recommended.
+  sbd: { 'stonith-watchdog-timeout': '10s' },
+  none: { 'stonith-enabled': 'false' },
+} as const;
+
 export interface Configuration {
-  readonly hasBmcs: boolean;
+  readonly fencing: keyof typeof fencingOptions;
   readonly resources: readonly string[];
   readonly constraints: readonly string[];
   readonly targetRole: 'Started' | 'Stopped';
 }
 
-export function cibOf({ hasBmcs, resources, constraints, targetRole }: Configuration): string {
+export function cibOf({ fencing, resources, constraints, targetRole }: Configuration): string {
   const options = {
     // Otherwise it slows down by the load of the whole host, which all three nodes share.
     'load-threshold': '10000%',
@@ -61,10 +69,9 @@ export function cibOf({ hasBmcs, resources, constraints, targetRole }: Configura
     'node-action-limit': 4,
     // Only shortens the first election.
     'dc-deadtime': '5s',
-    // Like Holdfast, it does not wait for the node to be on again. The timeout is twice sbd's, as recommended.
-    ...(hasBmcs ? { 'stonith-action': 'off' } : { 'stonith-watchdog-timeout': '10s' }),
+    ...fencingOptions[fencing],
   };
-  const fenced = hasBmcs ? machines : [];
+  const fenced = fencing === 'bmc' ? machines : [];
   const elsewhere = (node: number) =>
     `<rsc_location id="bmc${node}-elsewhere" rsc="bmc${node}" node="node${node}" score="-INFINITY"/>`;
   return `<cib validate-with="pacemaker-3.5" admin_epoch="0" epoch="1" num_updates="0"><configuration>

@@ -22,6 +22,10 @@ export interface Setup {
 }
 
 export const dummyNames = Array.from({ length: 200 }, (_, i) => `r${i + 1}`);
+/** Holdfast's configuration of the Dummies. */
+export const dummiesToml = dummyNames
+  .map((name) => `[resources."ocf:${name}"]\nagent = "ocf:heartbeat:Dummy"\nstate = "stopped"\n`)
+  .join('\n');
 /** The recording resource that prefers this node. */
 export const serviceOf = (node: number): string => `service${node}`;
 export const limitMs = 240_000;

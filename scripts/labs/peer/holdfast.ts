@@ -7,7 +7,7 @@ import { machines } from '../cluster/lab.js';
 import { type Settings, setOptions } from '../cluster/packaged.js';
 import { until } from '../command.js';
 import { expectValidatedBmcs } from '../faults/validated-bmcs.js';
-import { Contender, dummyNames, limitMs, type Setup, serviceOf } from './contender.js';
+import { Contender, dummiesToml, dummyNames, limitMs, type Setup, serviceOf } from './contender.js';
 
 /** What all of Holdfast's clusters start from. */
 export interface Prepared {
@@ -90,8 +90,7 @@ export class Holdfast extends Contender {
 
   async #addDummies(): Promise<void> {
     const file = this.lab.shared('dummies.toml');
-    const table = (name: string) => `[resources."ocf:${name}"]\nagent = "ocf:heartbeat:Dummy"\nstate = "stopped"\n`;
-    writeFileSync(file, dummyNames.map(table).join('\n'));
+    writeFileSync(file, dummiesToml);
     await this.#cli('apply', file, '--yes');
   }
 

@@ -8,6 +8,8 @@ import { createdToken, defaultToken, shortestToken } from '../cluster/packaged.j
 import { chosenNames, columns, endOnSignals, messageOf, readOptions, wholeNumber } from '../command.js';
 import { unpackedPackage } from '../debian-package.js';
 import { withValidatedBmcs } from '../faults/validated-bmcs.js';
+import { prepareImages } from '../guests/images.js';
+import { GuestLab } from '../guests/lab.js';
 import { run } from '../host.js';
 import { cachedPackages } from '../images.js';
 import { type Contender, dummyNames, type Setup } from './contender.js';
@@ -26,6 +28,7 @@ import {
   tolerance,
 } from './measurements.js';
 import { Pacemaker, pacemakerPackages } from './pacemaker.js';
+import { measureDummies, measureVms, systemdPackages } from './systemd.js';
 
 const rows = {
   idle: 'idle CPU and memory with 3 resources',
@@ -39,6 +42,8 @@ const rows = {
   'start-200': 'starting 200 resources',
   'idle-200': 'idle CPU, memory and the status command with 200 resources',
   'failover-200': 'failover of 200 resources from one node',
+  'systemd-200': 'starting 200 resources, and the idle CPU of a whole node, on nodes with systemd',
+  'vms-50': 'the idle CPU of such a node with 50 VMs; only Holdfast',
 } as const;
 type Row = keyof typeof rows;
 
@@ -55,7 +60,7 @@ ${columns(Object.entries(rows), 2)}`;
 
 const caveats = [
   "The nodes share this host's cores, their disks are in memory, and their BMCs are simulated and answer at once.",
-  'The nodes have no systemd. Holdfast runs from its Debian package, with the Node options, environment and priority of its unit. But it has no sandbox, and runs OCF operations itself: under systemd, each is a service, which costs more.',
+  'Unless a row says otherwise, the nodes have no systemd. Holdfast then runs from its Debian package, with the Node options, environment and priority of its unit, but without a sandbox. With systemd, it runs from this checkout with this Node, corosync has its default times, and there is no fencing.',
   "Pacemaker is tuned: stonith-action=off, power_wait=0, no throttling by load, and Holdfast's priority. Both run four operations at a time on a node.",
   'Holdfast avoids a node that was lost twice. Between faults, the lab clears that with maintenance.',
   'sbd has no watchdog device. It trusts one watchdog timeout of 5 s, and Pacemaker waits 10 s for it.',
@@ -76,7 +81,7 @@ const wants = (...names: readonly Row[]): boolean => names.some((name) => option
 const load = (): number => loadavg()[0] ?? 0;
 const samples: Sample[] = [];
 const failures: string[] = [];
-const running = new Set<Contender>();
+const running = new Set<{ readonly lab: { down(): void } }>();
 
 function say(text: string): void {
   process.stderr.write(`${(performance.now() / 1_000).toFixed(0).padStart(4)} s  load ${load().toFixed(1)}  ${text}\n`);
@@ -153,6 +158,22 @@ async function measureMany(packages: string, prepared: Prepared): Promise<void> 
   }
 }
 
+async function measureWithSystemd(): Promise<void> {
+  if (!wants('systemd-200', 'vms-50')) return;
+  const lab = new GuestLab(await prepareImages(say, { packages: systemdPackages }));
+  running.add({ lab });
+  try {
+    say('starting nodes with systemd');
+    await lab.up();
+    if (wants('systemd-200')) await measureDummies(lab, runs, note);
+    if (wants('vms-50')) await measureVms(lab, runs, note);
+  } catch (error) {
+    failures.push(`systemd: ${messageOf(error)}; logs: ${lab.saveLogs()}`);
+  }
+  lab.down();
+  running.clear();
+}
+
 async function main(): Promise<void> {
   const loadBefore = load();
   const build = await unpackedPackage(say);
@@ -160,9 +181,12 @@ async function main(): Promise<void> {
   const host = { cores: availableParallelism(), loadBefore, node };
   const packages = await cachedPackages(say, 'pacemaker', pacemakerPackages);
   const pacemaker = /^Version: (.*)/m.exec(await run('apt-cache', ['show', '--no-all-versions', 'pacemaker']))?.[1];
-  const withBmcs = options.only.some((row) => row !== 'no-bmc') ? await withValidatedBmcs(say) : {};
+  const withBmcs = options.only.some((row) => !['no-bmc', 'systemd-200', 'vms-50'].includes(row))
+    ? await withValidatedBmcs(say)
+    : {};
   await measureFew(packages, { build, withBmcs });
   await measureMany(packages, { build, withBmcs });
+  await measureWithSystemd();
   const comparisons = compare(samples);
   const token = { tokenMs: Number(created.token.TOKEN), coefficientMs: Number(created.token.COEF) };
   const lines = [

@@ -3,12 +3,12 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { loadNative } from '../../../src/host/os/native.js';
 import { machines } from '../cluster/lab.js';
+import { type ProcessUsage, usageDuring } from '../cluster/usage.js';
 import { spreadOf } from '../spread.js';
 import { type Contender, dummyNames } from './contender.js';
 import type { Measure } from './figures.js';
-import { memoryMibOf, type ProcessUsage, processesOf, usedBetween } from './usage.js';
 
-export type Note = (contender: Contender, measure: Measure, value: number) => void;
+export type Note = (contender: Pick<Contender, 'product'>, measure: Measure, value: number) => void;
 
 const { boottimeMs } = loadNative();
 const seconds = (title: string, digits = 1): Measure => ({ title, unit: 's', digits });
@@ -92,29 +92,19 @@ export async function shortCuts(contender: Contender, row: string, runs: number,
 /** After work, Node compiles and collects garbage for a while. */
 export const settleMs = 20_000;
 /** A multiple of the monitor interval, so that each window has the same number of monitors. */
-const idleMs = 20_000;
+export const idleMs = 20_000;
 const statusCalls = 5;
 
 /** Notes the mean of the three nodes. */
 export async function idle(contender: Contender, resources: number, note: Note): Promise<void> {
-  const look = () => machines.map((node) => processesOf(contender.lab.runningPidOf(node)));
-  const fromMs = performance.now();
-  const before = look();
-  await sleep(idleMs);
-  const tookMs = performance.now() - fromMs;
-  const used = look().map((after, i) => usedBetween(before[i] ?? [], after));
-  const mean = (values: readonly number[]) => values.reduce((sum, each) => sum + each, 0) / machines.length;
+  const pids = machines.map((node) => contender.lab.runningPidOf(node));
+  const { percent, memoryMib } = await usageDuring(pids, idleMs);
   const share = (title: string, msOf: (each: ProcessUsage) => number) =>
-    note(
-      contender,
-      { title: `${resources} resources: ${title}`, unit: '%', digits: 2 },
-      (100 * mean(used.flat().map(msOf))) / tookMs,
-    );
+    note(contender, { title: `${resources} resources: ${title}`, unit: '%', digits: 2 }, percent(msOf));
   share('idle CPU with corosync', ({ cpuMs }) => cpuMs);
   share('of that, corosync', ({ kind, cpuMs }) => (kind === 'corosync' ? cpuMs : 0));
   share('in addition, resource agents', ({ childrenMs }) => childrenMs);
-  const mib = mean(used.map((processes) => memoryMibOf(processes.filter(({ kind }) => kind === 'daemon'))));
-  note(contender, { title: `${resources} resources: memory without corosync`, unit: 'MiB', digits: 0 }, mib);
+  note(contender, { title: `${resources} resources: memory without corosync`, unit: 'MiB', digits: 0 }, memoryMib());
 }
 
 /** Times the command inside the node, because entering the node takes longer than a fast command does. */

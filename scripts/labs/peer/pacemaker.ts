@@ -74,14 +74,14 @@ export class Pacemaker extends Contender {
   }
 
   #cib(): string {
-    const { hasBmcs } = this.setup;
+    const fencing = this.setup.hasBmcs ? 'bmc' : 'sbd';
     if (this.setup.resources === 'many') {
       const resources = dummyNames.map((name) => ocfResource(name, 'heartbeat', 'Dummy'));
-      return cibOf({ hasBmcs, resources, constraints: [], targetRole: 'Stopped' });
+      return cibOf({ fencing, resources, constraints: [], targetRole: 'Stopped' });
     }
     const record = this.lab.shared();
     return cibOf({
-      hasBmcs,
+      fencing,
       resources: machines.map((node) => ocfResource(serviceOf(node), 'holdfast', 'patient', { record })),
       constraints: machines.map((node) => preference(`on-node${node}`, serviceOf(node), node)),
       targetRole: 'Started',
