@@ -138,12 +138,15 @@ for (const fenceBoundMs of [14_000, 60_000]) {
   const times = { fenceBoundMs, tokenMs: 1_000, consensusMs: 1_200 };
 
   t.test(`a migration that would outlast its isolated target's lease is cancelled (${fenceBoundMs} ms)`, async (t) => {
-    const world = await clusterAtHome(1, 3, times);
-    await isolateTarget(world);
-    await world.runFor(fenceBoundMs);
-    t.strictSame([world.resets, world.violations], [[], []]);
-    t.ok(isAtHome(world.node(2)));
-    t.equal(world.where('vm:3').length, 1);
+    // With a short lease, the phases of the pulses matter.
+    for (const seed of fenceBoundMs === 14_000 ? [1, 2, 3, 4] : [1]) {
+      const world = await clusterAtHome(seed, 3, times);
+      await isolateTarget(world);
+      await world.runFor(fenceBoundMs);
+      t.strictSame([world.resets, world.violations], [[], []]);
+      t.ok(isAtHome(world.node(2)));
+      t.equal(world.where('vm:3').length, 1);
+    }
   });
 
   t.test(`a kept target keeps its lease until its source is proved dead (${fenceBoundMs} ms)`, async (t) => {

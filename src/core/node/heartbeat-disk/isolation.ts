@@ -16,7 +16,7 @@
 import { isEnforced, releaseWatchdog } from '../../fencing/watchdog-control.js';
 import { isAboutToReturn } from '../../links/aside.js';
 import { type DiskPulse, forcedStopLeadMs, type Isolation, type IsolationPhase } from '../../links/heartbeat-disk.js';
-import { type BadLink, badLinks } from '../../links/links.js';
+import { type BadLink, badLinks, overdueMs } from '../../links/links.js';
 import { hasCaughtUp } from '../../log/replica.js';
 import { mayBeHere, probeAll } from '../../lrm/lrm.js';
 import { allStopped, isSomethingRunning } from '../../lrm/report.js';
@@ -171,6 +171,9 @@ function stopsWithLeftMs({ log }: LocalNode, cluster: ClusterPart, leaderId: num
 
 /** Do pulses pass in both directions between this node and that one? */
 function areLinked(cluster: ClusterPart, nodeId: number, nowMs: number): boolean {
+  // Reports show a cut only after seconds, which the source of a migration needs to cancel it within a short lease.
+  const silentMs = nowMs - (cluster.links.heard.get(nodeId)?.atMs ?? 0);
+  if (cluster.lrm.incoming.length > 0 && silentMs > Math.max(overdueMs, cluster.lease.leaseMs * patience)) return false;
   const reports = linkReports(cluster, nowMs);
   const isBad = ({ a, b }: BadLink): boolean => [a, b].includes(nodeId) && [a, b].includes(cluster.selfId);
   return reports.some((report) => report.nodeId === nodeId) && !badLinks(reports).some(isBad);
