@@ -65,7 +65,7 @@ t.test('one reading of off proves nothing', async (t) => {
   t.strictSame(proofsOn(world, 1), []);
 });
 
-t.test('readings do not count once the node has been heard', async (t) => {
+t.test('readings do not count once the node has been heard, and their device is distrusted', async (t) => {
   const { world } = await withDevices(1, 3, { tokenMs: 5_000, consensusMs: 6_000 });
   await ask(world, { type: 'cluster-version', version: protocolVersion });
   await ask(world, { type: 'options-set', changes: { fenceSilenceS: 30 } });
@@ -74,7 +74,8 @@ t.test('readings do not count once the node has been heard', async (t) => {
   await world.runFor(4_500);
   t.equal(world.node(1).agent?.node.cluster?.power.readings.get(3)?.offReadings, 2);
   world.networkOn(3);
-  await world.runFor(5_000);
+  await world.runFor(35_000);
+  t.equal(world.state.fenceDevices?.['node3/2']?.machine, null);
   world.networkOff(3);
   await world.runFor(20_000);
   t.match(world.state.nodes[3], { state: 'unknown' });

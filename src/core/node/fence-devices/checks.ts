@@ -19,7 +19,7 @@ const repeatMs = 30_000;
 /** A fault counts from its second occurrence. */
 const certainFailures = 2;
 /** A message may arrive this long after its sender has died. */
-const heardAfterMs = 2_000;
+export const heardAfterMs = 2_000;
 /** A BMC has few sessions, so the nodes check a new device one at a time. */
 const staggerMs = 3_000;
 
@@ -122,6 +122,18 @@ function distrust(turn: Turn): void {
     propose(replica, [{ command, origin: null }], turn, effects);
     return;
   }
+}
+
+/** Records devices that have twice reported a running node as off, by this time. The leader then distrusts them. */
+export function noteMisread(
+  { deviceChecks }: ClusterPart,
+  devices: readonly FenceDevice[],
+  name: string,
+  atMs: number,
+): void {
+  const counts = { failures: certainFailures, misreadings: certainFailures };
+  for (const device of devices)
+    deviceChecks.done.set(device.id, { device, atMs, problem: misreading(name), hasWorked: true, ...counts });
 }
 
 /** Records devices that failed when they were needed. */

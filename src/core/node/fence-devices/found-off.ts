@@ -8,11 +8,13 @@
  */
 
 import { overdueMs } from '../../links/links.js';
+import { nodeName } from '../../state/electorate.js';
 import { provingLevels } from '../../state/fence-devices.js';
 import { foundOffSince } from '../../state/needed-version.js';
 import type { ClusterPart, Turn } from '../local-node.js';
 import { isHolder, isWitness } from '../members.js';
 import { failuresOf, send, statusLimitMs } from './calls.js';
+import { heardAfterMs, noteMisread } from './checks.js';
 import { hearsQuorum, lastHeardMs } from './hearing.js';
 import type { Readings } from './memory.js';
 import { nodesToPing } from './pings.js';
@@ -47,7 +49,7 @@ function beginReading(turn: Turn, nodeId: number): void {
   const round = send(turn, 'status', devices, statusLimitMs);
   cluster.power.readings.set(nodeId, {
     ...{ nodeId, bootId, devices, heardMs, beganMs: nowMs },
-    ...{ round, nextMs: null, offReadings: 0 },
+    ...{ round, nextMs: null, answeredMs: nowMs, offReadings: 0 },
   });
 }
 
@@ -66,11 +68,21 @@ function continueReading(turn: Turn, readings: Readings): void {
     const failures = failuresOf(readings.round, 'off', nowMs);
     if (failures === null) return;
     readings.round = null;
+    readings.answeredMs = nowMs;
     if (failures.length === 0 && ++readings.offReadings < neededReadings) readings.nextMs = nowMs + confirmMs;
   } else if (readings.nextMs !== null && nowMs >= readings.nextMs) {
     readings.nextMs = null;
     if (isStillSilent(cluster, readings)) readings.round = send(turn, 'status', readings.devices, statusLimitMs);
+  } else if (readings.offReadings >= neededReadings && isRefuted(cluster, readings)) {
+    readings.offReadings = 0;
+    noteMisread(cluster, readings.devices, nodeName(cluster.electorate, readings.nodeId), readings.answeredMs);
   }
+}
+
+/** True if the boot that was found off has been heard since. */
+function isRefuted({ peers }: ClusterPart, { nodeId, bootId, answeredMs }: Readings): boolean {
+  const peer = peers.get(nodeId);
+  return peer?.heartbeat?.bootId === bootId && peer.heardMs > answeredMs + heardAfterMs;
 }
 
 function isStillSilent(cluster: ClusterPart, { nodeId, heardMs }: Readings): boolean {

@@ -43,6 +43,7 @@ export interface Readings {
   round: Round | null;
   /** When the next round is due; null if there is none. */
   nextMs: number | null;
+  answeredMs: number;
   offReadings: number;
 }
 
