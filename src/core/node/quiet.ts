@@ -80,8 +80,14 @@ function isLarge({ otherIds }: ClusterPart): boolean {
   return otherIds.length + 1 >= largeClusterNodes;
 }
 
+/** A new agent reports a missing node only after a few seconds, and cannot wait that long for its first lease. */
+const firstPulses = 6;
+
 /** True if the node has just said that this node's pulses arrive. */
-function getsPulses({ links, selfId }: ClusterPart, nodeId: number, nowMs: number): boolean {
+function getsPulses({ links, peers, selfId }: ClusterPart, nodeId: number, nowMs: number): boolean {
+  const heard = links.heard.get(nodeId);
+  if (heard === undefined || heard.newest <= firstPulses) return false;
+  if (heard.incarnation !== peers.get(nodeId)?.incarnation) return false;
   const known = links.reports.get(nodeId);
   if (known === undefined || nowMs - known.madeMs > lateMs) return false;
   return !known.report.missing.some((missing) => missing.nodeId === selfId);

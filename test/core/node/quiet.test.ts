@@ -98,3 +98,10 @@ t.test('and it notices within seconds that corosync has stopped delivering', asy
   await world.runFor(6_000);
   t.ok((clusterOn(2)?.progress.stalledMs ?? 0) >= 3_500);
 });
+
+t.test('an agent that has crashed gets its echoes with the heartbeats at first', async (t) => {
+  const { world, clusterOn } = await idle({}, 9);
+  world.node(9).killAgent(500);
+  await world.runFor(3_500);
+  t.match(clusterOn(1)?.heartbeats.last.message?.echoes, { length: 1, 0: { nodeId: 9 } });
+});
