@@ -10,7 +10,7 @@ import { mkdir, readdir, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { ProcessEnd, ProcessOutput, ProcessRequest } from '../../os/process.js';
 import { MonitorShell } from './monitor-shell.js';
-import { notStarted, type TransientServices } from './transient-services.js';
+import { exitOf, notStarted, type TransientServices } from './transient-services.js';
 
 const prefix = 'holdfast:monitors:';
 /** A shell that has had no work for this long is ended. Resources are normally monitored more often. */
@@ -63,8 +63,7 @@ export class MonitorServices {
     // A service of its own says why it cannot be started.
     if (shell === null) return this.#services.run(sid, request, true).finally(() => this.#settled.delete(sid));
     const end = await shell.run(sid, request);
-    // A shell reports a signal as 128 plus its number.
-    if (typeof end === 'object' && end.status <= 128) {
+    if (typeof end === 'object' && exitOf(end.status).kind === 'exit') {
       this.#keep(shell);
       return { ...end, kind: 'exit' };
     }
@@ -113,7 +112,7 @@ export class MonitorServices {
   /** Lets a monitor finish in its time, and kills it otherwise. Returns the processes that survive. */
   async #await({ unit, deadlineMs }: Unfinished): Promise<string[]> {
     const note = join(this.#directory, unit);
-    await this.#services.waitFor(unit, deadlineMs);
+    await this.#services.waitFor(unit, deadlineMs, ({ active }) => active === 'inactive' || active === 'failed');
     const hasFinished = (await readFile(note, 'utf8').catch(() => '')) === '';
     const survivors = hasFinished ? [] : await this.#services.end(unit);
     if (survivors.length === 0) await rm(note, { force: true });

@@ -37,9 +37,9 @@ export class MonitorShell {
     readonly unit: string,
     readonly note: string,
   ) {
-    // As for any operation, see transient-services.ts.
+    // As for any operation, see transient-services.ts. But the job of a oneshot service would keep a boot from finishing.
     const properties = ['DefaultDependencies=no', 'KillMode=process', 'LogLevelMax=notice'];
-    const options = ['--quiet', '--pipe', '--wait', '--collect', '--service-type=oneshot', `--unit=${unit}`];
+    const options = ['--quiet', '--pipe', '--wait', '--collect', '--service-type=exec', `--unit=${unit}`];
     options.push('--description=Holdfast: monitors', ...properties.map((property) => `--property=${property}`));
     const env = { PATH: process.env.PATH ?? '', LC_ALL: 'C' };
     this.#client = spawn('systemd-run', [...options, '--', '/bin/sh', '-s'], { env, cwd: '/' });

@@ -136,8 +136,8 @@ export class TransientServices {
   }
 
   /** Waits until the program of a service has exited, but at most until this time of `performance.now()`. */
-  waitFor(unit: string, deadlineMs: number): Promise<UnitState> {
-    return this.#systemd.waitFor(unit, isOver, deadlineMs);
+  waitFor(unit: string, deadlineMs: number, isEnded = isOver): Promise<UnitState> {
+    return this.#systemd.waitFor(unit, isEnded, deadlineMs);
   }
 
   /** Kills all processes of a service. Returns the survivors. */
@@ -182,9 +182,11 @@ export function notStarted(code: string): ProcessEnd {
   return { kind: 'unstartable', code };
 }
 
-/** A shell reports a signal as 128 plus its number. */
-function exitOf(status: number): ProcessEnd {
-  return status > 128 ? { kind: 'signal', signal: `signal ${status - 128}`, survivors: [] } : { kind: 'exit', status };
+/** A shell reports a signal as 128 plus its number. OCF has meanings for some statuses above those of the usual signals. */
+export function exitOf(status: number): ProcessEnd {
+  return status > 128 && status < 160
+    ? { kind: 'signal', signal: `signal ${status - 128}`, survivors: [] }
+    : { kind: 'exit', status };
 }
 
 async function asMember(text: string): Promise<GroupMember> {

@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import t, { type Test } from 'tap';
 import { MonitorServices } from '../../../../src/host/drivers/systemd/monitor-services.js';
+import type { UnitState } from '../../../../src/host/drivers/systemd/systemd.js';
 import { TransientServices } from '../../../../src/host/drivers/systemd/transient-services.js';
 import { listPids, type ProcessRequest, readLiving } from '../../../../src/host/os/process.js';
 
@@ -46,9 +47,12 @@ function stage(t: Test) {
   };
   const systemd = {
     find: async () => [],
-    waitFor: async (id: string, _: unknown, endMs: number) => {
-      while ((await membersOf(id)).includes(pidOf(id)) && performance.now() < endMs) await sleep(20);
-      return { id, load: 'loaded', active: 'inactive', sub: '', path: '', hasJob: false };
+    waitFor: async (id: string, isOver: (state: UnitState) => boolean, endMs: number) => {
+      for (; ; await sleep(20)) {
+        const active = (await membersOf(id)).includes(pidOf(id)) ? 'active' : 'inactive';
+        const state = { id, load: 'loaded', active, sub: '', path: '', hasJob: false };
+        if (isOver(state) || performance.now() >= endMs) return state;
+      }
     },
     kill,
     processes: async (unit: string) => (await membersOf(unit)).map((pid) => `${pid} (sh)`),
@@ -83,6 +87,7 @@ t.test('monitors share a service, and nothing else', async (t) => {
   t.strictSame([second.stdout, second.stderr], ['x\n', '']);
   const long = await monitors.run('ocf:a', request('seq 100000'), true);
   t.strictSame([long.stdout.length, long.stdout.endsWith('\n100000\n'), long.truncated], [1_000, true, true]);
+  t.match(await monitors.run('ocf:a', request('exit 190'), true), { kind: 'exit', status: 190 }, 'degraded');
   t.equal(started().length, 1);
   t.match(await monitors.run('ocf:a', request('exit 0'), false), { kind: 'exit', status: 0 });
   t.match(started()[1], /^holdfast:ocf:a:/, 'a start has its own');
