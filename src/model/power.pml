@@ -83,13 +83,14 @@ inline read(i) {
 }
 
 /* isFoundOff. An assignment that names the present boot is younger than the reading, so their boot ids differ. */
-#ifdef BUG_OLD_READING
-#define isSameBoot(i) true
-#else
 #define isSameBoot(i) ((committed(i) & LIVE) == 0)
+#ifdef BUG_NO_READING
+#define wasFoundOff(i) true
+#else
+#define wasFoundOff(i) (has(n[i].foundOff, holder(i)) && isSameBoot(i))
 #endif
 #define canProveOff(i) \
-  (cycles > 0 && isSilent(i) && has(n[i].foundOff, holder(i)) && isSameBoot(i) && cycleOf(committed(i), holder(i)) == NONE)
+  (cycles > 0 && isSilent(i) && wasFoundOff(i) && cycleOf(committed(i), holder(i)) == NONE)
 inline proveOff(i) {
   cycles--;
   entry = withFence(committed(i), BY_DEVICE);

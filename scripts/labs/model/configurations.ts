@@ -104,13 +104,13 @@ export const configurations: readonly Configuration[] = [
   holds('two-logs-asked', 1, 'FORCE TWO_LOGS OUTAGE_MIXED AFTER_FORCE', [...safety, 'logKept']),
   ofDrbd(holds('drbd', 5, '', ['currentRuns', 'noSplitBrain'])),
 
-  // Planted bugs, each within the bounds of a configuration that holds without it, except `bug-votes` and `bug-old-reading`, which need one more event.
+  // Planted bugs, each within the bounds of a configuration that holds without it, except `bug-votes` with two events.
   fails('bug-hand-over', 3, `${flapping} BUG_HAND_OVER`, 'oneCopy'),
   fails('bug-early-catch-up', 3, 'DISK NETWORK BUG_EARLY_CATCH_UP', 'oneCopy'),
   fails('bug-any-view', 3, `${flapping} HELD_BACK BUG_ANY_VIEW`, 'oneCopy'),
   fails('bug-one-report', 1, 'NETWORK BUG_ONE_REPORT', 'oneCopy'),
   fails('bug-unconfirmed-off', 1, `${fencing} BUG_UNCONFIRMED_OFF`, 'oneCopy'),
-  fails('bug-old-reading', 3, `${reading} BUG_OLD_READING`, 'oneCopy'),
+  fails('bug-no-reading', 1, `${reading} BUG_NO_READING`, 'oneCopy'),
   fails('bug-no-device-wait', 3, `${twoNodes} BUG_NO_DEVICE_WAIT`, 'oneCopy'),
   fails('bug-old-slot', 3, `${flapping} BUG_OLD_SLOT`, 'ownerStarts'),
   fails('bug-counts-lost-store', 3, 'NETWORK LOST_STORE BUG_COUNTS_LOST_STORE', 'logStable'),
