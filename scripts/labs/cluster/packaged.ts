@@ -66,7 +66,7 @@ export function createdToken(size: number = machines.length): Settings {
   return tokenIn(newConf('lab', nodes).text);
 }
 
-/** The shortest token that holdfast-fencing(7) recommends. */
+/** The shortest token that holdfast-tuning(7) recommends. */
 export function shortestToken(): Settings {
   return { ...createdToken(), TOKEN: '1000', COEF: '0' };
 }

@@ -23,7 +23,7 @@ Exit codes:
   4    unknown outcome: the change may or may not have been made
   5    holdfastd does not answer on its socket
   6    permission denied: changes need root or the admin group
-  7    only warnings (doctor)
+  7    a check found only warnings, as doctor may
   130  simulate --fuzz or maintenance enable --wait was interrupted`;
 
 type AddCommands = (program: Command, finish: Finish) => void;
