@@ -59,6 +59,8 @@ export abstract class Contender {
   abstract startAll(): Promise<void>;
   /** Makes all Dummies prefer one node. */
   abstract gather(node: number): Promise<void>;
+  /** Ends that preference, so that nothing fails back to the node while the failover is measured. */
+  abstract endGathering(): Promise<void>;
   /** Brings back the nodes that are off. */
   protected abstract powerOn(): Promise<void>;
 

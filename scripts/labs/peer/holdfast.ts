@@ -66,6 +66,10 @@ export class Holdfast extends Contender {
     );
   }
 
+  endGathering(): Promise<void> {
+    return this.#cli('rules', 'remove', 'gather');
+  }
+
   protected async powerOn(): Promise<void> {
     // With BMCs, the cluster does this itself.
     if (!this.setup.hasBmcs) for (const node of this.offNodes()) await this.lab.run('boot', node);

@@ -140,6 +140,7 @@ export async function failOverMany(contender: Contender, note: Note): Promise<vo
   const node = await contender.member();
   await contender.gather(node);
   await contender.untilDummiesOn([node]);
+  await contender.endGathering();
   await contender.untilIdle();
   await contender.untilDummiesOn(machines); // none may be left on another node
   const atMs = await contender.strike(node, 'power-off');

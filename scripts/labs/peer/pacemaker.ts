@@ -66,6 +66,10 @@ export class Pacemaker extends Contender {
     await this.lab.run('in', 2, 'cibadmin', '--create', '--scope', 'constraints', '--xml-text', xml);
   }
 
+  async endGathering(): Promise<void> {
+    await this.lab.run('in', 2, 'cibadmin', '--delete', '--xml-text', '<rsc_location id="gather"/>');
+  }
+
   protected async powerOn(): Promise<void> {
     for (const node of this.offNodes()) {
       await this.lab.run('boot', node);

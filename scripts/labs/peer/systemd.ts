@@ -124,7 +124,7 @@ export async function measureVms(lab: GuestLab, runs: number, note: Note): Promi
     await lab.run(1, 'virsh', `define /shared/idle.xml; start ${name}`);
   }
   writeFileSync(lab.shared('idle.toml'), names.map((name) => `[resources."vm:${name}"]\n`).join(''));
-  await lab.run(1, 'holdfast', 'apply', '/shared/idle.toml', '--yes');
+  await lab.run(1, 'holdfast', 'apply', '/shared/idle.toml', '--yes', '--prune-all');
   const areManaged = async () => {
     await sleep(1_000);
     const resources = (await lab.status(1))?.services ?? [];
