@@ -15,7 +15,7 @@ function hasTools() {
 }
 
 if (hasTools()) {
-  for (const script of ['bundle', 'page', 'manuals']) await import(`./${script}.mjs`);
+  for (const script of ['bundle', 'answer-schemas', 'page', 'manuals']) await import(`./${script}.mjs`);
 } else if (!isBuilt) {
   // For a global installation from git, many versions of npm forget the modules of the clone.
   const isGlobal = process.env.npm_config_global === 'true';

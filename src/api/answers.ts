@@ -18,7 +18,9 @@ import type {
 import type { DecisionAnswer } from '../control/decision-search.js';
 import type { NameKind } from '../control/fields.js';
 import type { CheckReport } from '../control/resource-check.js';
+import type { ErrorCode } from '../core/errors.js';
 import type { Explanation } from '../core/explain/explanation.js';
+import type { Preview } from '../core/explain/preview.js';
 import type { Spread } from '../core/explain/spreading.js';
 import type { Group } from '../core/state/cluster-state.js';
 import type { ClusterOptions } from '../core/state/settings.js';
@@ -27,6 +29,7 @@ import type { ResetsReport } from '../resets/report.js';
 import type { ShutdownStatus } from '../status/cluster-shutdown.js';
 import type { ProxmoxStatus } from '../status/proxmox.js';
 import type {
+  AgentEvent,
   CheckedHost,
   DiskReport,
   FenceDeviceStatus,
@@ -41,6 +44,7 @@ export interface Reads {
   '/v1': {
     readonly routes: readonly { readonly method: string; readonly path: string; readonly description: string }[];
   };
+  '/v1/openapi.json': Readonly<Record<string, unknown>>;
   '/metrics': string;
   '/v1/status': StatusReport;
   '/v1/timing': TimingReport;
@@ -93,3 +97,17 @@ export interface Acts {
 
 /** The answer to a committed change. The full name of what was changed is in the field for its kind. */
 export type ChangeAnswer = Omit<Committed, 'subject'> & { readonly [Kind in NameKind]?: string };
+
+/** What the other routes answer. Only the OpenAPI document needs them in one place. */
+export interface OtherAnswers {
+  readonly change: ChangeAnswer;
+  /** With `dry-run=1`. */
+  readonly preview: Preview;
+  /** The `data` of each event. */
+  readonly event: AgentEvent;
+  readonly error: ErrorAnswer;
+}
+
+export interface ErrorAnswer {
+  readonly error: { readonly code: ErrorCode; readonly message: string };
+}

@@ -3,12 +3,14 @@
 import { z } from 'zod';
 import type { Rehearsal } from '../control/changes/cluster-changes.js';
 import { type Mutation, parseMutation } from '../control/changes/table.js';
+import { applyRequest } from '../control/configuration/configuration.js';
 import { agent, boolean, list, type NameKind, node, parameters, pathNames, sid, word } from '../control/fields.js';
 import { parseBody, quoted } from '../control/parse-body.js';
 import type { CheckRequest } from '../control/resource-check.js';
 import { HoldfastError } from '../core/errors.js';
 import { limits } from '../core/state/cluster-state.js';
 import type { Changes } from './agent-access.js';
+import type { Acts } from './answers.js';
 import type { NameInPath } from './paths.js';
 
 const checkSchema = z.strictObject({
@@ -76,6 +78,26 @@ const rehearsalSchema = z.strictObject({
     limits.groups + limits.services + limits.rules,
   ),
 });
+
+/** The body of each request that is not a change. */
+export const actBodies: Readonly<Record<keyof Acts, z.ZodObject>> = {
+  '/v1/resets/acknowledge': nothingSchema,
+  '/v1/incidents/acknowledge': idsSchema,
+  '/v1/notifications/test': nothingSchema,
+  '/v1/balance': balanceSchema,
+  '/v1/store/set-aside': nothingSchema,
+  '/v1/fence-check': fenceCheckSchema,
+  '/v1/check': checkSchema,
+  '/v1/drbd/fence-peer': fencePeerSchema,
+  '/v1/node/shutdown': shutdownSchema,
+  '/v1/node/shutdown/preview': shutdownSchema,
+  '/v1/configuration/preview': applyRequest,
+  '/v1/configuration/apply': applyRequest,
+  '/v1/preview': rehearsalSchema,
+  '/v1/rehearsal': rehearsalSchema,
+  '/v1/proxmox/take-over': nothingSchema,
+  '/v1/proxmox/give-back': nothingSchema,
+};
 
 export function parseChangeList(body: unknown): readonly { readonly path: string; readonly body?: unknown }[] {
   return parseBody(rehearsalSchema, body).changes;

@@ -22,8 +22,10 @@ import type { StatusReport } from '../status/report.js';
 import { type Changes, serverLimits } from './agent-access.js';
 import type { Acts, Reads } from './answers.js';
 import { metricsMediaType, metricsText } from './metrics.js';
+import { openApiDocument } from './openapi.js';
 import { matchPath } from './paths.js';
 import {
+  actBodies,
   decodeName,
   maxRehearsalBytes,
   parseBalance,
@@ -37,56 +39,8 @@ import {
   rehearse,
 } from './requests.js';
 import { revealedExplanation, revealedIncident, revealedMessage, revealedStatus } from './revealed.js';
+import type { ActRoute, AskRoute, ChangeRoute, Read, ReadRoute, Route } from './route.js';
 import { withoutValues } from './shown-resource.js';
-
-interface Described {
-  /** A part in braces stands for a name. */
-  readonly path: string;
-  readonly description: string;
-}
-
-/** Reads something. */
-export interface ReadRoute extends Described {
-  readonly method: 'GET';
-  readonly read: Read<unknown>;
-  /** The names of the query parameters that it accepts. */
-  readonly query: readonly string[];
-  /** The answer comes from the replicated state, so it may be stale on a node without quorum. */
-  readonly replicated: boolean;
-  /** Only privileged clients see the whole answer. `seesAll` is false for the others. */
-  readonly confidential: boolean;
-  /** The media type of a text answer. All others are JSON. */
-  readonly mediaType?: string;
-}
-
-/** Inspects the node, which takes a while. Privileged clients only. */
-export interface AskRoute extends Described {
-  readonly method: 'GET';
-  readonly ask: (control: AgentControl, changes: Changes, name: string) => Promise<unknown>;
-}
-
-/** Changes the cluster, or returns a preview of the change if the query has `dry-run=1`. Privileged clients only. */
-export interface ChangeRoute extends Described {
-  readonly method: 'POST';
-  readonly change: ChangePath;
-}
-
-/** Any other action that is limited to privileged clients. */
-export interface ActRoute extends Described {
-  readonly method: 'POST';
-  readonly act: (body: unknown, control: AgentControl, changes: Changes, user: string) => Promise<unknown>;
-  /** The limit for the body, if it is not that of a change. */
-  readonly maxBodyBytes?: number;
-}
-
-export interface EventsRoute extends Described {
-  readonly method: 'GET';
-  readonly events: true;
-}
-
-export type Route = ReadRoute | AskRoute | ChangeRoute | ActRoute | EventsRoute;
-
-type Read<Answer> = (control: AgentControl, name: string, query: URLSearchParams, seesAll: boolean) => Answer;
 
 function read<Path extends keyof Reads>(
   path: Path,
@@ -131,11 +85,12 @@ function act<Path extends keyof Acts>(
   answer: (body: unknown, control: AgentControl, changes: Changes, user: string) => Promise<Acts[Path]>,
   more: Pick<ActRoute, 'maxBodyBytes'> = {},
 ): ActRoute {
-  return { method: 'POST', path, description, act: answer, ...more };
+  return { method: 'POST', path, description, act: answer, body: actBodies[path], ...more };
 }
 
 export const routes: readonly Route[] = [
   local('/v1', 'lists all requests', () => ({ routes: listed() })),
+  local('/v1/openapi.json', 'describes all requests and answers in OpenAPI 3.1', () => openApiDocument(routes)),
   local('/v1/status', 'the status of the cluster and of this node', status, true),
   {
     ...local('/metrics', 'the Prometheus metrics', (control) => metricsText(control.reports.summary())),

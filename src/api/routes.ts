@@ -13,7 +13,8 @@ import { HttpRefusal, jsonBytes, readJson, send } from './http-messages.js';
 import { matchPath } from './paths.js';
 import { decodeName } from './requests.js';
 import { revealedMessage } from './revealed.js';
-import { type ChangeRoute, type Route, routes } from './route-table.js';
+import type { ChangeRoute, Route } from './route.js';
+import { routes } from './route-table.js';
 
 export interface RouteContext {
   readonly control: AgentControl;

@@ -1,0 +1,81 @@
+/**
+ * Describes the status socket in OpenAPI 3.1. Paths and requests come from the route table, and answers from the types
+ * in answers.ts, which `scripts/answer-schemas.mjs` translates during the build.
+ */
+
+import { readFileSync } from 'node:fs';
+import * as z from 'zod';
+import { changeTable } from '../control/changes/table.js';
+import type { Route } from './route.js';
+import { packageVersion } from './version.js';
+
+type Schema = Readonly<Record<string, unknown>>;
+type Schemas = Readonly<Record<string, Schema>>;
+
+interface AnswerSchemas {
+  readonly reads: Schemas;
+  readonly acts: Schemas;
+  readonly others: Schemas;
+  readonly schemas: Schemas;
+}
+
+const description =
+  'HTTP on the Unix socket /run/holdfast/holdfast.sock. Releases may add routes, fields and enumerated values. See holdfast-api(7).';
+
+const json = (schema: Schema | undefined) => ({ 'application/json': { schema } });
+
+export function openApiDocument(routes: readonly Route[]): Schema {
+  const file = new URL('../../../dist/bundle/bin/answer-schemas.json', import.meta.url);
+  const answers = JSON.parse(readFileSync(file, 'utf8')) as AnswerSchemas;
+  const paths: Record<string, Schema> = {};
+  for (const route of routes)
+    paths[route.path] = { ...paths[route.path], [route.method.toLowerCase()]: operationOf(route, answers) };
+  return {
+    openapi: '3.1.0',
+    info: { title: 'Holdfast', version: packageVersion, description },
+    paths,
+    components: { schemas: answers.schemas },
+  };
+}
+
+function operationOf(route: Route, answers: AnswerSchemas): Schema {
+  const body = 'change' in route ? changeTable[route.change].body : 'act' in route ? route.body : undefined;
+  const isPrivileged = route.method === 'POST' || 'ask' in route;
+  return {
+    operationId: `${route.method.toLowerCase()}${route.path.replace(/\W+(\w?)/g, (_, first: string) => first.toUpperCase())}`,
+    summary: route.description,
+    ...(isPrivileged && { description: 'Needs root or the admin group.' }),
+    parameters: parametersOf(route),
+    ...(body && { requestBody: { content: json(requestSchemaOf(body)) } }),
+    responses: {
+      200: { description: 'The answer.', content: contentOf(route, answers) },
+      default: { description: 'An error.', content: json(answers.others.error) },
+    },
+  };
+}
+
+function parametersOf(route: Route): Schema[] {
+  const text = { type: 'string' };
+  const inPath = [...route.path.matchAll(/\{(\w+)\}/g)].map(([, name]) => ({
+    name,
+    in: 'path',
+    required: true,
+    schema: text,
+  }));
+  if ('change' in route) return [...inPath, { name: 'dry-run', in: 'query', schema: { enum: ['0', '1'] } }];
+  return [...inPath, ...('read' in route ? route.query : []).map((name) => ({ name, in: 'query', schema: text }))];
+}
+
+/** The agent checks more than JSON Schema can express, such as the form of names. */
+function requestSchemaOf(body: z.ZodType): Schema {
+  const { $schema: _dialect, ...schema } = z.toJSONSchema(body, { io: 'input', unrepresentable: 'any' });
+  return schema;
+}
+
+function contentOf(route: Route, { reads, acts, others }: AnswerSchemas): Schema {
+  if ('change' in route) return json({ anyOf: [others.change, others.preview] });
+  if ('act' in route) return json(acts[route.path]);
+  if ('events' in route) return { 'text/event-stream': { schema: { type: 'string' }, 'x-data': others.event } };
+  const { mediaType = 'application/json' } = 'read' in route ? route : {};
+  return { [mediaType]: { schema: reads[route.path] } };
+}
