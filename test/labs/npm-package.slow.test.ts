@@ -68,6 +68,7 @@ t.test('it has what it needs, and neither tests nor labs', async (t) => {
       'src/package/drbd-unit.conf',
       'src/package/lvm-volume',
       'src/package/proxmox-helper',
+      'src/package/proxmox-helper.licence',
       ...['', '-hook', '.conf'].map((end) => `src/package/start-guard${end}`),
     ],
   );
@@ -103,6 +104,19 @@ t.test('it carries the licence of each library that it bundles', async (t) => {
         `${name} in ${file}`,
       );
   }
+});
+
+t.test('each library in the programs is a dependency, so that an audit of what ships sees it', async (t) => {
+  const { packages } = JSON.parse(readFileSync(join(root, 'package-lock.json'), 'utf8')) as {
+    packages: Record<string, { dev?: boolean } | undefined>;
+  };
+  const notices = ['programs', 'page'].map((name) => readFileSync(join(place, `dist/licences/${name}.txt`), 'utf8'));
+  const names = [...notices.join('').matchAll(/^==== (\S+)/gm)].map(([, name]) => name);
+  t.ok(names.includes('pino'));
+  t.same(
+    names.filter((name) => packages[`node_modules/${name}`]?.dev ?? !(`node_modules/${name}` in packages)),
+    [],
+  );
 });
 
 t.test('the commands and the simulator run', async (t) => {
