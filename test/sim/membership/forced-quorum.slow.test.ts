@@ -404,7 +404,8 @@ t.test('a node that comes between the request and the view is not declared off',
 t.test('a majority starts nothing until the node that it has overruled is reset', async (t) => {
   const { world } = await clusterWithService({ seed: 1, nodes: 3, ...short }, 1);
   for (const nodeId of [2, 3]) world.node(nodeId).powerOff();
-  await world.runFor(25_000);
+  // It self-fences, and the time until it is back varies.
+  await world.runFor(45_000);
   await force(world, 1);
   world.partition([[1], [2, 3]]);
   for (const nodeId of [2, 3]) world.node(nodeId).powerOn();
