@@ -58,8 +58,10 @@ t.equal(status, 0, stderr);
 
 t.test('it has what it needs, and neither tests nor labs', async (t) => {
   const files = readdirSync(place, { recursive: true, encoding: 'utf8' });
+  // Bundled dependencies come as their makers have packed them.
+  const own = files.filter((name) => !name.startsWith('node_modules/'));
   t.same(
-    files.filter((name) => /^(src|test|scripts\/labs)|^native\/emulator\/.*\.cc$|\.test\./.test(name)).sort(),
+    own.filter((name) => /^(src|test|scripts\/labs)|^native\/emulator\/.*\.cc$|\.test\./.test(name)).sort(),
     // Installations without the Debian package copy these by hand.
     [
       'src',
