@@ -6,7 +6,7 @@
 import { readFileSync } from 'node:fs';
 import * as z from 'zod';
 import { changeTable } from '../control/changes/table.js';
-import type { Route } from './route.js';
+import { allowedQuery, isPrivileged, type Route } from './route.js';
 import { packageVersion } from './version.js';
 
 type Schema = Readonly<Record<string, unknown>>;
@@ -40,11 +40,10 @@ export function openApiDocument(routes: readonly Route[]): Schema {
 
 function operationOf(route: Route, answers: AnswerSchemas): Schema {
   const body = 'change' in route ? changeTable[route.change].body : 'act' in route ? route.body : undefined;
-  const isPrivileged = route.method === 'POST' || 'ask' in route;
   return {
     operationId: `${route.method.toLowerCase()}${route.path.replace(/\W+(\w?)/g, (_, first: string) => first.toUpperCase())}`,
     summary: route.description,
-    ...(isPrivileged && { description: 'Needs root or the admin group.' }),
+    ...(isPrivileged(route) && { description: 'Needs root or the admin group.' }),
     parameters: parametersOf(route),
     ...(body && { requestBody: { content: json(requestSchemaOf(body)) } }),
     responses: {
@@ -62,8 +61,8 @@ function parametersOf(route: Route): Schema[] {
     required: true,
     schema: text,
   }));
-  if ('change' in route) return [...inPath, { name: 'dry-run', in: 'query', schema: { enum: ['0', '1'] } }];
-  return [...inPath, ...('read' in route ? route.query : []).map((name) => ({ name, in: 'query', schema: text }))];
+  const schema = 'change' in route ? { enum: ['0', '1'] } : text;
+  return [...inPath, ...allowedQuery(route).map((name) => ({ name, in: 'query', schema }))];
 }
 
 /** The agent checks more than JSON Schema can express, such as the form of names. */

@@ -54,3 +54,13 @@ export interface EventsRoute extends Described {
 export type Route = ReadRoute | AskRoute | ChangeRoute | ActRoute | EventsRoute;
 
 export type Read<Answer> = (control: AgentControl, name: string, query: URLSearchParams, seesAll: boolean) => Answer;
+
+/** True if only root and the admin group may use the route. */
+export function isPrivileged(route: Route): boolean {
+  return route.method === 'POST' || 'ask' in route;
+}
+
+export function allowedQuery(route: Route): readonly string[] {
+  if ('change' in route) return ['dry-run'];
+  return 'read' in route ? route.query : [];
+}

@@ -13,7 +13,7 @@ import { HttpRefusal, jsonBytes, readJson, send } from './http-messages.js';
 import { matchPath } from './paths.js';
 import { decodeName } from './requests.js';
 import { revealedMessage } from './revealed.js';
-import type { ChangeRoute, Route } from './route.js';
+import { allowedQuery, type ChangeRoute, isPrivileged, type Route } from './route.js';
 import { routes } from './route-table.js';
 
 export interface RouteContext {
@@ -80,11 +80,6 @@ function findRoute(method: string, path: string): Match {
     throw new HttpRefusal(405, `${path} supports ${allow}, not ${method}`, { allow });
   }
   return { route: match.route, name: match.name === null ? '' : decodeName(match.name) };
-}
-
-function allowedQuery(route: Route): readonly string[] {
-  if ('change' in route) return ['dry-run'];
-  return 'read' in route ? route.query : [];
 }
 
 /** Parses the part after the `?`. @throws HF_ARGUMENT for an unknown or repeated parameter */
@@ -156,7 +151,7 @@ export async function serve(
   const [path = '', queryText = ''] = (request.url ?? '').split('?', 2);
   const { route, name } = findRoute(method, path);
   const query = parseQuery(route, queryText);
-  if ((route.method === 'POST' || 'ask' in route) && !asker.mayChange()) {
+  if (isPrivileged(route) && !asker.mayChange()) {
     throw new HoldfastError(
       'HF_FORBIDDEN',
       `only root and members of the admin group may ${'ask' in route ? 'request this' : 'make changes'}: run this as root`,
