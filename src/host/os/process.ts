@@ -52,7 +52,7 @@ const drainMs = 50;
  * program writes would take a whole core. It cannot be left unread either, since the program would block for ever, and
  * closing the pipe would kill a working program.
  */
-const slow = { afterBytes: 4 * 1024 * 1024, pauseMs: 20 } as const;
+export const throttle = { afterBytes: 4 * 1024 * 1024, pauseMs: 20 } as const;
 
 /**
  * Runs a program without a shell, in its own session, with `/` as working directory. Never rejects.
@@ -141,7 +141,7 @@ class Tail {
   #kept: Buffer = Buffer.alloc(0);
   #leftBytes: number;
   /** Bytes that are read without throttling. */
-  #fastBytes: number = slow.afterBytes;
+  #fastBytes: number = throttle.afterBytes;
   #pause: NodeJS.Timeout | undefined;
 
   constructor(stream: Readable | null, { keepBytes, maxBytes = Number.POSITIVE_INFINITY }: ProcessRequest) {
@@ -178,7 +178,7 @@ class Tail {
     if (this.#leftBytes < 0) this.close();
     else if (this.#fastBytes < 0) {
       this.#stream?.pause();
-      this.#pause = setTimeout(() => this.#stream?.resume(), slow.pauseMs);
+      this.#pause = setTimeout(() => this.#stream?.resume(), throttle.pauseMs);
     }
     const all = Buffer.concat([this.#kept, chunk]);
     this.truncated ||= all.length > this.#keepBytes;

@@ -55,13 +55,13 @@ export class MonitorServices {
   /** See `Operations`. */
   async run(sid: string, request: ProcessRequest, isMonitor: boolean): Promise<ProcessEnd & ProcessOutput> {
     // A shell cannot export every name that a parameter may have.
-    if (!isMonitor || !Object.keys(request.environment).every((name) => /^[A-Za-z_]\w*$/.test(name))) {
+    const isShared = isMonitor && Object.keys(request.environment).every((name) => /^[A-Za-z_]\w*$/.test(name));
+    const shell = isShared ? (this.#takeIdle() ?? (await this.#start(request.timeoutMs))) : null;
+    if (shell === null) {
+      // If no shell could be started, a service of its own says why.
       this.#settled.delete(sid);
       return this.#services.run(sid, request, isMonitor);
     }
-    const shell = this.#takeIdle() ?? (await this.#start(request.timeoutMs));
-    // A service of its own says why it cannot be started.
-    if (shell === null) return this.#services.run(sid, request, true).finally(() => this.#settled.delete(sid));
     const end = await shell.run(sid, request);
     if (typeof end === 'object' && exitOf(end.status).kind === 'exit') {
       this.#keep(shell);

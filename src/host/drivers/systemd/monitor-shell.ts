@@ -2,7 +2,8 @@
 
 import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
-import { type ProcessOutput, type ProcessRequest, within } from '../../os/process.js';
+import { type ProcessOutput, type ProcessRequest, throttle, within } from '../../os/process.js';
+import { quietProperty, serviceOptions } from './transient-services.js';
 
 /**
  * Defines how the shell reports: with the marker on both outputs. Unless it is known to be alone in its control group, it
@@ -14,10 +15,6 @@ is_alone() { { read -r line && ! read -r line; } <"/sys/fs/cgroup$group/cgroup.p
 report() { echo "$marker $1 $2"; echo "$marker" >&2; }
 finish() { : >"$note"; if is_alone; then report "$1" more; else report "$1" last; exit; fi; }
 `;
-
-/** A program that writes more is slowed down, so that reading it cannot take a whole core. */
-const fastCharacters = 4 * 1024 * 1024;
-const pauseMs = 20;
 
 const quoted = (text: string): string => `'${text.replaceAll("'", "'\\''")}'`;
 
@@ -37,10 +34,11 @@ export class MonitorShell {
     readonly unit: string,
     readonly note: string,
   ) {
-    // As for any operation, see transient-services.ts. But the job of a oneshot service would keep a boot from finishing.
-    const properties = ['DefaultDependencies=no', 'KillMode=process', 'LogLevelMax=notice'];
-    const options = ['--quiet', '--pipe', '--wait', '--collect', '--service-type=exec', `--unit=${unit}`];
-    options.push('--description=Holdfast: monitors', ...properties.map((property) => `--property=${property}`));
+    // The job of a oneshot service would keep a boot from finishing.
+    const options = [
+      ...serviceOptions(unit, 'exec', ['KillMode=process', quietProperty]),
+      '--description=Holdfast: monitors',
+    ];
     const env = { PATH: process.env.PATH ?? '', LC_ALL: 'C' };
     this.#client = spawn('systemd-run', [...options, '--', '/bin/sh', '-s'], { env, cwd: '/' });
     const lose = () => {
@@ -97,9 +95,9 @@ export class MonitorShell {
   #read(name: 'stdout' | 'stderr', text: string): void {
     const output = this.#output;
     this.#readCharacters += text.length;
-    if (this.#readCharacters > fastCharacters) {
+    if (this.#readCharacters > throttle.afterBytes) {
       this.#client[name].pause();
-      setTimeout(() => this.#client[name].resume(), pauseMs);
+      setTimeout(() => this.#client[name].resume(), throttle.pauseMs);
     }
     // What a leftover process writes after the report must not push the report out.
     const all = output[name] + text;

@@ -158,16 +158,23 @@ const isOver = ({ active }: UnitState): boolean => !active.endsWith('activating'
 
 function optionsFor(unit: string, record: string, request: ProcessRequest, isQuiet: boolean): string[] {
   const { timeoutMs, endsGroup } = request;
-  const properties = [
-    // Once the node is shutting down, systemd starts no more ordinary services, not even one that stops a resource.
-    'DefaultDependencies=no',
+  return serviceOptions(unit, 'oneshot', [
     `EnvironmentFile=-${record}`,
     `KillMode=${endsGroup === true ? 'control-group' : 'process'}`,
     `TimeoutStartSec=${Math.ceil((timeoutMs + lateMs) / 1_000)}`,
-    ...(isQuiet ? ['LogLevelMax=notice'] : []),
-  ];
-  const options = ['--quiet', '--pipe', '--wait', '--collect', '--service-type=oneshot', `--unit=${unit}`];
-  return [...options, ...properties.map((property) => `--property=${property}`)];
+    ...(isQuiet ? [quietProperty] : []),
+  ]);
+}
+
+/** Keeps a service out of the journal. */
+export const quietProperty = 'LogLevelMax=notice';
+
+/** Returns the options with which `systemd-run` starts a service, and passes on its input and output until it ends. */
+export function serviceOptions(unit: string, type: 'oneshot' | 'exec', properties: readonly string[]): string[] {
+  // Once the node is shutting down, systemd starts no more ordinary services, not even one that stops a resource.
+  const all = ['DefaultDependencies=no', ...properties];
+  const options = ['--quiet', '--pipe', '--wait', '--collect', `--service-type=${type}`, `--unit=${unit}`];
+  return [...options, ...all.map((property) => `--property=${property}`)];
 }
 
 /** Returns the content of a file for EnvironmentFile= (systemd.exec(5)). */
