@@ -63,7 +63,7 @@ export function replicaGroups(replica: Replica, peers: Peers): number[][] {
   return [...groups.values()];
 }
 
-/** Must be called at least once a second. */
+/** Must be called once a second, unless the node rests (node/rest.ts). */
 export function considerResync(replica: Replica, context: ViewContext, effects: Effect[]): void {
   const { log, view, resync, bugs, selfId } = replica;
   const { nowMs, participants } = context;

@@ -128,6 +128,7 @@ function newClusterPart(node: LocalNode, derived: Derived): ClusterPart {
     connected: node.options.aside === null,
     connectedMs: 0,
     busyMs: 0,
+    fullTickMs: 0,
     peers: new Map(),
     replica: newReplica(
       selfId,

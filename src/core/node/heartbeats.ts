@@ -23,7 +23,7 @@ import { grantFor, recallMember } from './grants.js';
 import { type ClusterPart, isLrmBroken, type LocalNode, type NodeEvent, type Turn } from './local-node.js';
 import { isHolder, isIdleWitness, isInView, isMissing, isWitness } from './members.js';
 import type { Heartbeats, SentHeartbeat } from './memory.js';
-import { echoesOf, skipHeartbeat } from './quiet.js';
+import { echoesOf, skipHeartbeat, skipHeartbeatAtRest } from './quiet.js';
 import { confirmAfterGap } from './quorum-device/confirmation.js';
 import { noteWaiver, waiveEchoes } from './quorum-device/lease.js';
 import { lacksDeviceVote } from './quorum-device/vote.js';
@@ -42,7 +42,7 @@ function heartbeatGapMs({ peers }: ClusterPart): number {
 }
 
 /** Sends a heartbeat if one is due. It is called after every event. */
-export function sendHeartbeat({ node, cluster, nowMs, effects }: Turn): void {
+export function sendHeartbeat({ node, cluster, nowMs, effects }: Turn, isResting = false): void {
   if (!cluster.peers.has(cluster.selfId)) return;
   const heartbeats: Heartbeats = cluster.heartbeats;
   const { last, report } = heartbeats;
@@ -55,6 +55,7 @@ export function sendHeartbeat({ node, cluster, nowMs, effects }: Turn): void {
   if (!isFirstInView && sinceMs < (heartbeats.isDue ? heartbeatGapMs(cluster) : heartbeatMs)) return;
   // The manager waits for the first heartbeat of each member, and then needs the capacity of their nodes.
   const load = isFirstInView || report !== last.report ? report : null;
+  if (isResting && !heartbeats.isDue && load === null && skipHeartbeatAtRest(node, cluster, nowMs)) return;
   const message = heartbeat(node, cluster, load, nowMs);
   if (!heartbeats.isDue && skipHeartbeat(node, cluster, message, nowMs)) return;
   heartbeats.isDue = false;

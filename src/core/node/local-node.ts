@@ -155,6 +155,8 @@ export interface ClusterPart {
   connectedMs: number;
   /** When something other than routine last happened here, see `isCalm`. */
   busyMs: number;
+  /** When a tick last did all its work. See rest.ts. */
+  fullTickMs: number;
 
   // The state of the other folders of the core.
   readonly peers: Peers;

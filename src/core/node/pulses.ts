@@ -157,27 +157,24 @@ function sendPulses(
   const reportsFor = reportsToSend(reports, number);
   // Only a node without a lease believes the others (links/aside.ts).
   const unwanted = reports.every(({ hasLease }) => hasLease) ? [] : unwantedIds(reports, electorate);
-  const offer = offerOf(node, cluster, nowMs);
-  for (const toId of new Set([...otherIds, ...links.outdatedIds])) {
+  // Copying a whole pulse is many times faster than spreading its optional fields into each.
+  const common: Pulse = {
+    incarnation,
+    bootId,
+    number,
+    seq,
+    electorate: version,
+    echo: null,
+    reports: [],
+    ...offerOf(node, cluster, nowMs),
+    ...lineageOf(cluster.replica),
+  };
+  for (const toId of links.outdatedIds.size === 0 ? otherIds : new Set([...otherIds, ...links.outdatedIds])) {
     const echo = otherIds.includes(toId) ? (grants.echoes.get(toId) ?? null) : null;
-    effects.push({
-      type: 'pulse',
-      toId,
-      pulse: {
-        incarnation,
-        bootId,
-        number,
-        seq,
-        electorate: version,
-        echo,
-        reports: reportsFor(toId),
-        ...offer,
-        ...(unwanted.includes(toId) && { isOdd: true }),
-        ...lineageOf(cluster.replica),
-      },
-    });
+    const pulse = { ...common, echo, reports: reportsFor(toId) };
+    effects.push({ type: 'pulse', toId, pulse: unwanted.includes(toId) ? { ...pulse, isOdd: true } : pulse });
   }
-  links.outdatedIds.clear();
+  if (links.outdatedIds.size > 0) links.outdatedIds.clear();
   return seq;
 }
 

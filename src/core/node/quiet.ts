@@ -59,9 +59,20 @@ export function skipHeartbeat(node: LocalNode, cluster: ClusterPart, next: Heart
   if (message === null || next.load !== null) return false;
   if (!areAllIdle(node, cluster, nowMs) && !isTurnOfOthers(node, cluster, nowMs)) return false;
   if (hasNews(next, message)) return false;
+  noteSkipped(cluster, nowMs);
+  return true;
+}
+
+/** The same for a resting node, which does not build the heartbeat. The next full pass compares it (rest.ts). */
+export function skipHeartbeatAtRest(node: LocalNode, cluster: ClusterPart, nowMs: number): boolean {
+  if (!areAllIdle(node, cluster, nowMs)) return false;
+  noteSkipped(cluster, nowMs);
+  return true;
+}
+
+function noteSkipped(cluster: ClusterPart, nowMs: number): void {
   cluster.heartbeats.last.atMs = nowMs;
   noteRepetition(cluster, cluster.selfId, nowMs);
-  return true;
 }
 
 /** Returns the echoes for a heartbeat. A large cluster leaves out those that arrive with its pulses. */
@@ -116,11 +127,16 @@ function isTurnOfOthers(node: LocalNode, cluster: ClusterPart, nowMs: number): b
   return [...peers.keys()].every((nodeId) => nodeId === selfId || getsPulses(cluster, nodeId, nowMs));
 }
 
-function areAllIdle(node: LocalNode, cluster: ClusterPart, nowMs: number): boolean {
-  const { quiet, heartbeats, peers, selfId } = cluster;
-  if (!quiet.isIdle || nowMs - heartbeats.last.sentMs >= longestQuietMs) return false;
+/** True if the newest pulses of all reachable agents say that they are idle. */
+export function haveAllSaidIdle({ quiet, peers, selfId }: ClusterPart): boolean {
+  if (!quiet.isIdle) return false;
   for (const nodeId of peers.keys()) if (nodeId !== selfId && !quiet.idleIds.has(nodeId)) return false;
-  return isAllWell(node, cluster, nowMs);
+  return true;
+}
+
+function areAllIdle(node: LocalNode, cluster: ClusterPart, nowMs: number): boolean {
+  const isRecent = nowMs - cluster.heartbeats.last.sentMs < longestQuietMs;
+  return isRecent && haveAllSaidIdle(cluster) && isAllWell(node, cluster, nowMs);
 }
 
 function isAllWell(node: LocalNode, cluster: ClusterPart, nowMs: number): boolean {

@@ -41,6 +41,7 @@ import { noteProgress, stallOf } from './progress.js';
 import { attendLinks, onPulse } from './pulses.js';
 import { echoersOf } from './quorum-device/lease.js';
 import { followsDeviceVote } from './quorum-device/vote.js';
+import { isRoutine, keepResting } from './rest.js';
 import { logRisks } from './risks.js';
 import { onSetAside } from './set-aside.js';
 import { awaitsEcho, reliesOnDisk } from './short-lease.js';
@@ -75,12 +76,15 @@ export function step(node: LocalNode, event: NodeEvent, now: Now): Effect[] {
   if (event.type === 'tick' && !onTick(node, cluster, event, nowMs, effects)) return effects;
   if (isAckForOther(cluster, event)) return effects;
   const isRepeated = isRepetition(cluster, event, nowMs);
-  onEvent(newTurn(node, cluster, now, effects), event);
+  const first = newTurn(node, cluster, now, effects);
+  onEvent(first, event);
   // Such a heartbeat only extends leases. The next turn does that in time, with everything else that has become due.
   if (isRepeated && effects.length === 0 && !cluster.heartbeats.isDue) {
     if (shouldTickEarly(node, cluster, nowMs)) return step(node, { type: 'tick', isEarly: true }, now);
     if (!awaitsEcho(cluster, nowMs)) return effects;
   }
+  const isQuiet = isRepeated || quietEvents.has(event.type) || (event.type === 'report' && cluster.quiet.isIdle);
+  if (isQuiet && keepResting(first, event)) return effects;
   if (changesMembership.has(event.type)) {
     settleReach(node.membership);
     syncPeers(node, cluster, nowMs);
@@ -89,8 +93,7 @@ export function step(node: LocalNode, event: NodeEvent, now: Now): Effect[] {
   const turn = newTurn(node, cluster, now, effects);
   afterEvent(turn);
   if (event.type === 'tick') afterTick(turn);
-  const isQuiet = isRepeated || quietEvents.has(event.type);
-  if (!isQuiet || cluster.heartbeats.isDue || !effects.every(isRoutine)) cluster.busyMs = nowMs;
+  if (!isQuiet || !isRoutine(turn)) cluster.busyMs = nowMs;
   return effects;
 }
 
@@ -111,6 +114,7 @@ function isOfThisLog(
 
 /** Does what is never urgent. */
 function afterTick(turn: Turn): void {
+  turn.cluster.fullTickMs = turn.nowMs;
   considerResync(turn.cluster.replica, turn, turn.effects);
   contain(turn, 'reporting', 'risks', logRisks);
   expireBugs(turn.bugs, turn.node.log.halt !== null, turn.nowMs);
@@ -169,17 +173,6 @@ function shouldTickEarly(node: LocalNode, cluster: ClusterPart, nowMs: number): 
 function isAckForOther({ replica }: ClusterPart, event: NodeEvent): boolean {
   const isAck = event.type === 'message' && event.message.type === 'ack';
   return isAck && replica.leadership === null && replica.refusedView === null;
-}
-
-/** Is this effect part of a healthy cluster's once-a-second routine? */
-function isRoutine(effect: Effect): boolean {
-  if (effect.type === 'operate') return effect.operation === 'monitor';
-  return (
-    effect.type === 'send' ||
-    effect.type === 'pulse' ||
-    effect.type === 'disk-pulse' ||
-    effect.type === 'watchdog-extend'
-  );
 }
 
 /** Follow-up work from an event is done by then, since all gaps between two turns of the same work are shorter. */

@@ -96,6 +96,7 @@ export function meetsEveryQuorum(electorate: Electorate, nodeIds: Iterable<numbe
 
 /** Returns the highest value that a quorum of nodes has reached, or undefined if there is none. */
 export function quorumValue(electorate: Electorate, reached: ReadonlyMap<number, number>): number | undefined {
+  if (!electorate.former) return quorumValueOf(electorate, reached);
   return leastOf(sides(electorate).map((side) => quorumValueOf(side, reached)));
 }
 
