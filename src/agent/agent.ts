@@ -37,7 +37,7 @@ import type { StorageWatch } from '../ports/storage-watch.js';
 import type { Store } from '../ports/store.js';
 import type { Watchdog } from '../ports/watchdog.js';
 import { EventCounts } from '../status/event-counts.js';
-import { LossForecast } from '../status/losses.js';
+import { type Losses, LossForecast } from '../status/losses.js';
 import type { AgentEvent } from '../status/report.js';
 import { type MessageCodec, type MessageDecoder, wireCodec } from '../wire/codec.js';
 import { type ArchivePorts, ArchiveReports } from './archive-reports.js';
@@ -136,7 +136,7 @@ export class Agent {
   readonly checks: Checks;
   readonly drbd: AgentDrbd | undefined;
   readonly #definitions: Definitions;
-  readonly forecast = new LossForecast();
+  readonly #forecast = new LossForecast();
   readonly supplies: HealthWatch;
   readonly counts = new EventCounts();
   readonly #logError = (error: Error): void => this.#ports.log.error({ err: error }, error.message);
@@ -219,6 +219,12 @@ export class Agent {
   /** Returns why the last save failed, or null if it succeeded. */
   get storeProblem(): string | null {
     return this.#saver.problem;
+  }
+
+  /** Returns the resources that could not fail over, by node. A small cluster works that out only when it is asked. */
+  losses(): Losses {
+    if (this.#failed === null && !this.#forecast.needsSteps(this.node)) this.#advanceForecast();
+    return this.#forecast.losses;
   }
 
   get failed(): Error | null {
@@ -394,8 +400,12 @@ export class Agent {
     this.#publish(() => this.#reporter.afterProxmoxChange());
     this.dispatch({ type: 'tick' });
     this.#report('archives', () => this.#stopped || this.#archiveReports.advance());
-    this.#report('forecast', () => this.forecast.advance(this.node, this.#ports.clock.bootMs()));
+    if (this.#forecast.needsSteps(this.node)) this.#advanceForecast();
     this.#report('events', () => this.#logWaiting());
+  }
+
+  #advanceForecast(): void {
+    this.#report('forecast', () => this.#forecast.advance(this.node, this.#ports.clock.bootMs()));
   }
 
   #planTick(atMs: number, nowMs: number): void {

@@ -7,7 +7,7 @@
 import { hasCaughtUp } from '../core/log/replica.js';
 import { typeOf } from '../core/names.js';
 import type { LocalNode } from '../core/node/local-node.js';
-import { type Command, limits, type ServiceRecord } from '../core/state/cluster-state.js';
+import { type Command, isCalledBack, isToBeKilled, limits, type ServiceRecord } from '../core/state/cluster-state.js';
 import { storesRevisions, storesTpm, tracksOwnership } from '../core/state/needed-version.js';
 import { mayRun } from '../core/state/service-states.js';
 import { hasRoomForTpm } from '../core/state/settings-size.js';
@@ -49,6 +49,9 @@ export function resourceOf(node: LocalNode, service: ServiceRecord): ResourceDef
     isAssigned,
     isHere: isAssigned && service.state === 'started' && service.running,
     isElsewhere: mayRun(service.state) && service.bootId !== bootId && service.targetBootId !== bootId,
+    isCalledBack: isCalledBack(service),
+    isStoppedForStorage: isToBeKilled(service),
+    isToResume: false,
     ...service,
     ...(service.definition !== '' && { custody: custodyOf(node, service) }),
   };

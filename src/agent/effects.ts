@@ -10,7 +10,6 @@ import type { LocalNode, NodeEvent } from '../core/node/local-node.js';
 import { runsNothing } from '../core/node/shutdown/shutdown.js';
 import { effectiveMsOf, longestLeaseMs } from '../core/node/times.js';
 import type { Effect } from '../core/protocol/effects.js';
-import { isCalledBack, isToBeKilled } from '../core/state/cluster-state.js';
 import type { MoveWatch, OperationResult, ResourceDefinition, ResourceDriver } from '../ports/resource-driver.js';
 import type { Watchdog } from '../ports/watchdog.js';
 import type { AgentDrbd } from './drbd/drbd.js';
@@ -35,12 +34,7 @@ export async function operate(
   drbd?: AgentDrbd,
 ): Promise<OperationOutcome & Pick<OperationResult, 'definition' | 'summary' | 'paused'>> {
   const { operationId } = effect;
-  const service = {
-    isCalledBack: isCalledBack(effect.service),
-    isStoppedForStorage: isToBeKilled(effect.service),
-    ...resource,
-    isToResume: effect.isToResume,
-  };
+  const service = { ...resource, isToResume: effect.isToResume };
   const type = typeOf(service.sid);
   const driver = drivers.get(type);
   if (driver === undefined) {

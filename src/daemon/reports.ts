@@ -53,7 +53,7 @@ export function createReports(sources: ReportSources): Omit<Reports, 'testNotifi
     hypervisor,
     resourceTypes,
     counts: agent.counts,
-    losses: agent.forecast.losses,
+    losses: agent.losses(),
     unwatched: agent.supplies.problem,
     otherKeyIds: sources.otherKeyIds(),
     incidents,

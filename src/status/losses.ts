@@ -1,5 +1,5 @@
 /**
- * Periodically simulates the loss of each node, to find the resources that would have no failover target, or none with
+ * Simulates the loss of each node, to find the resources that would have no failover target, or none with
  * enough memory. The operator needs to know that before a node fails.
  */
 
@@ -39,6 +39,12 @@ export class LossForecast {
     return this.#losses;
   }
 
+  /** True if a pass takes too long to be made when the status is read, so that `advance` has to be called all the time. */
+  needsSteps({ cluster }: LocalNode): boolean {
+    if (this.#foresight !== null || this.#waiting.length > 0) return true;
+    return cluster !== null && (cluster.lrm.resources.size > atOnce.services || cluster.peers.size > atOnce.nodes);
+  }
+
   /** Takes the next step if one is due. */
   advance(node: LocalNode, nowMs: number): void {
     if (this.#foresight !== null) this.#step(this.#foresight);
@@ -58,6 +64,7 @@ export class LossForecast {
     const input = managerInput(node, cluster, nowMs);
     if (input.index.order.length <= atOnce.services && members.length <= atOnce.nodes) {
       for (const nodeId of members) this.#losses.set(nodeId, summaryOf(lossOf(input, nodeId)));
+      this.#waiting = [];
       return;
     }
     const left = this.#waiting.filter((nodeId) => members.includes(nodeId));

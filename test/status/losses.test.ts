@@ -45,6 +45,20 @@ t.test('each node knows which loss would leave a resource without a failover tar
   t.notOk(forecast.losses.has(1), 'it has failed already');
 });
 
+t.test('an agent of a small cluster works the losses out when it is asked', async (t) => {
+  const { world } = await forecastWith(['node1']);
+  t.same(world.node(2).agent?.losses().get(1), { nowhere: ['vm:1'], lackingMemory: [] });
+});
+
+t.test('an agent of a large cluster has them ready', async (t) => {
+  const { world } = await forecastWith(['node1']);
+  const sids = Array.from({ length: 110 }, (_, i) => `vm:${100 + i}`);
+  await Promise.all([...sids.map((sid) => world.request('node1', add(sid))), world.runFor(30_000)]);
+  t.equal(world.node(2).agent?.losses().size, 3);
+  await Promise.all([world.request('node1', { type: 'rule-remove', id: 'db' }), world.runFor(30_000)]);
+  t.same(world.node(2).agent?.losses().get(1)?.nowhere, []);
+});
+
 t.test('there is no warning while all is well, or before the next pass is due', async (t) => {
   const { world, node, forecast } = await forecastWith(['node1', 'node2']);
   forecast.advance(node, world.nowMs);
