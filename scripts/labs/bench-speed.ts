@@ -3,6 +3,7 @@
  * from the code that V8 has optimized for an earlier one.
  */
 
+import { limitInlining } from '../../src/cli/simulate/jit.js';
 import { additionMs } from './bench-adding.js';
 import { foresights, managerRounds, simulatedHoursPerMinute } from './benchmarks.js';
 
@@ -14,6 +15,8 @@ foresights(8, 500);
 const losses = foresights(32, 10_000);
 await additionMs(200);
 const adding = { fewMs: await additionMs(200), manyMs: await additionMs(10_000) };
+// As `holdfast simulate` does. Agents do not, so it comes after their figures.
+limitInlining();
 await simulatedHoursPerMinute(1);
 const speed = { manager, losses, adding, hoursPerMinute: await simulatedHoursPerMinute(5) };
 

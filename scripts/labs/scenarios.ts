@@ -2,6 +2,7 @@
 
 import { parseArgs } from 'node:util';
 import { parseSeeds } from '../../src/cli/simulate/fuzz.js';
+import { limitInlining } from '../../src/cli/simulate/jit.js';
 import { HoldfastError } from '../../src/core/errors.js';
 import { differences } from '../../src/sim/scenarios/differences.js';
 import {
@@ -11,6 +12,8 @@ import {
   usualSeeds,
 } from '../../src/sim/scenarios/suite.js';
 import { messageOf } from './command.js';
+
+limitInlining();
 
 const usage = 'usage: npm run scenarios -- DIRECTORY... [--seeds A-B] [--json] [--verbose]';
 

@@ -96,6 +96,7 @@ function refuseIneffective(command: Command, { fuzz, ui, init }: SimulateFlags):
 
 async function simulate(directory: string | undefined, options: SimulateFlags, json: boolean): Promise<ExitCode> {
   const { seed, seeds, nodes, jobs, disk = false, fenceDevices = false, health = false } = options;
+  (await import('./jit.js')).limitInlining();
   if (options.fuzz === true) {
     if (directory !== undefined) throw new HoldfastError('HF_ARGUMENT', '--fuzz takes no directory: omit it');
     const { fuzz } = await import('./fuzz.js');

@@ -83,13 +83,16 @@ export class HostedAgent extends Agent {
       this.#isMember = true;
       this.#watch.onMember();
     }
-    const mayChange = event.type === 'outcome' || log.record.commitIndex !== this.#checkedIndex;
+    const hasCommit = log.record.commitIndex !== this.#checkedIndex;
+    const mayChange = hasCommit || event.type === 'outcome';
     if (cluster !== null && mayChange && cluster.lrm.resources.size <= mostDerived) {
       this.#checkedIndex = log.record.commitIndex;
       if (++this.#events % deriveEvery === 0) {
         // A broken LRM is given up, and no longer follows the log.
         if (!isLrmBroken(this.node)) this.#checkDerived(cluster.lrm);
         if (isSettledLeader(cluster.replica)) this.#checkShortcuts(cluster);
+        // Nobody reads the status of a simulated agent, so its forecast would never run.
+        if (hasCommit) this.losses();
       }
     }
     // The agent sends commands to the watchdog in continuations of promises.
@@ -107,7 +110,7 @@ export class HostedAgent extends Agent {
       this.#watch.onStale('its choice of the resources to report');
     const { mine, incoming, state } = lrm;
     if (state !== null && lrm.index >= 0) {
-      const copy = structuredClone({ ...lrm, state: null });
+      const copy = { ...copyOf(lrm), state: null };
       follow(copy, state, lrm.index);
       if (!isDeepStrictEqual([mine, incoming], [copy.mine, copy.incoming]))
         this.#watch.onStale('its list of resources');
@@ -126,7 +129,7 @@ export class HostedAgent extends Agent {
       isDraining,
     };
     // A resource may be monitored a little later.
-    reconcile({ ...structuredClone(lrm), idle: null, nextRoutine: null }, permission, nowMs - monitorGapMs, due);
+    reconcile({ ...copyOf(lrm), idle: null, nextRoutine: null }, permission, nowMs - monitorGapMs, due);
     if (due.length > 0) this.#watch.onStale('the time of its next operation');
   }
 
@@ -196,6 +199,24 @@ export class HostedAgent extends Agent {
       this.#watch.settle();
     });
   }
+}
+
+/** Returns a copy that may be changed. It shares the cluster state and its records, which nobody changes. */
+function copyOf(lrm: Lrm): Lrm {
+  const shared = new Set<unknown>([lrm.state, ...lrm.mine.values()]);
+  for (const { record } of lrm.resources.values()) shared.add(record);
+  return deepCopy(lrm, shared) as Lrm;
+}
+
+/** Many times faster than `structuredClone`. */
+function deepCopy(value: unknown, shared: ReadonlySet<unknown>): unknown {
+  if (typeof value !== 'object' || value === null || shared.has(value)) return value;
+  if (Array.isArray(value)) return value.map((each) => deepCopy(each, shared));
+  if (value instanceof Set) return new Set(value);
+  if (value instanceof Map) return new Map([...value].map(([key, each]) => [key, deepCopy(each, shared)]));
+  const copy: Record<string, unknown> = { ...value };
+  for (const key in copy) if (typeof copy[key] === 'object') copy[key] = deepCopy(copy[key], shared);
+  return copy;
 }
 
 /** One process of the agent, which may be stopped by a signal, or have a stalled event loop. */
