@@ -99,6 +99,12 @@ export const regressions: Readonly<Record<string, Regression>> = {
     code: 'isStoppable(each) && round.hostOf(each) !== undefined',
     replacement: 'false',
   },
+  'stray-died': {
+    title: 'a resource that was started manually is not adopted after it has died',
+    file: 'src/core/lrm/duplicates.ts',
+    code: 'isDue : isStale',
+    replacement: 'isDue : false',
+  },
   'void-stop': {
     title: 'a stop that waits for a stuck dependant is withdrawn when it is no longer needed',
     file: 'src/core/manager/services/services.ts',

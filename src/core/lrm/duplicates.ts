@@ -141,7 +141,9 @@ function followStray(lrm: Lrm, state: ClusterState, sid: string, stray: Stray, n
     return;
   }
   const isDue = nowMs >= stray.nextProbeMs || stray.sighting?.phase === 'confirmed';
-  if (isDue && (isHeld || stray.isReported)) probe(lrm, state, sid, effects);
+  // The manager adopts a stray only once this node is protected, which may take long. It must still be running then.
+  const isStale = nowMs >= local.checkedMs + strayIntervalMs && isForeign(lrm, resource) && hasWorker(lrm, state, sid);
+  if (isHeld || stray.isReported ? isDue : isStale) probe(lrm, state, sid, effects);
 }
 
 function isCurrent({ uid, atMs }: Sighting, resource: ServiceRecord, nowMs: number): boolean {
