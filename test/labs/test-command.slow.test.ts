@@ -10,8 +10,9 @@ import { isAlive } from '../fixtures/host/live-process.js';
 
 const guests = 'dist/scripts/labs/qemu/main.js';
 const sanitizers = 'dist/scripts/labs/sanitizers/main.js';
+const runner = 'dist/scripts/test-runner/main.js';
 const total = '# { total: 3, pass: 3 }';
-const counted = `echo 'ok 1 - a file'; echo '${total}'`;
+const counted = `console.log('ok - a file\\n${total}');`;
 
 function repository(t: { teardown(end: () => void): void }, programs: Readonly<Record<string, string>>) {
   const dir = mkdtempSync(join(tmpdir(), 'scripts-test-'));
@@ -24,7 +25,7 @@ function repository(t: { teardown(end: () => void): void }, programs: Readonly<R
   program('scripts/setup', '#!/bin/sh\n');
   program('package.json', JSON.stringify({ scripts: { lint: './lint' } }));
   program('lint', '#!/bin/sh\n');
-  program('node_modules/.bin/tap', `#!/bin/bash\n${counted}\n`);
+  program(runner, counted);
   program(sanitizers, '');
   program(guests, `console.log('ok     one');`);
   for (const [path, text] of Object.entries(programs)) program(path, text);
@@ -67,14 +68,16 @@ t.test('it counts what passed and failed, and says what was skipped', async (t) 
   const reports = { [sanitizers]: `console.log('ok     a\\nFAILED b\\nFAILED c'); process.exit(1);` };
   t.same(await outcome(reports, '--all'), [1, ['ok     one', '6 passed, 2 failed']]);
   t.same(await outcome({ [sanitizers]: 'process.exit(1);' }, '--all'), [1, ['ok     one', '5 passed, 1 failed']]);
-  const tap = { 'node_modules/.bin/tap': `#!/bin/bash\n${counted}\nexit 1\n` };
+  const tap = { [runner]: `${counted} process.exitCode = 1;` };
   t.same(await outcome(tap, 'a'), [1, [total, '4 passed, 1 failed']]);
+  const skipping = { [runner]: `console.log('# { total: 5, pass: 3, fail: 0, skip: 2 }');` };
+  t.same(await outcome(skipping, 'a'), [0, ['2 skipped, as listed above', '4 passed, 0 failed']]);
 });
 
 t.test('it finds test files by the beginning of a folder or a file', async (t) => {
   const program = (name: string) => ({ [`dist/test/${name}.test.js`]: '' });
   const files = { ...program('core/log/views'), ...program('core/fencing/lease'), ...program('host/release.slow') };
-  const tap = { 'node_modules/.bin/tap': `#!/bin/bash\nprintf '%s\\n' "$@" >files\n${counted}\n` };
+  const tap = { [runner]: `require('node:fs').writeFileSync('files', process.argv.join('\\n')); ${counted}` };
   const { dir, run } = repository(t, { ...files, ...tap });
   const chosen = async (...names: readonly string[]) => {
     const { code } = await run(...names).ended;
@@ -95,8 +98,9 @@ t.test('it finds test files by the beginning of a folder or a file', async (t) =
 
 t.test('at a signal it ends at once, with everything that it has started', async (t) => {
   const endless = '#!/bin/bash\nsleep 600 &\necho $$ $! >pids.new; mv pids.new pids; wait\n';
-  for (const path of ['scripts/setup', 'lint', 'node_modules/.bin/tap']) {
-    const { dir, run } = repository(t, { [path]: endless });
+  const startsIt = { endless, [runner]: "require('node:child_process').spawn('./endless');" };
+  for (const path of ['scripts/setup', 'lint', runner]) {
+    const { dir, run } = repository(t, path === runner ? startsIt : { [path]: endless });
     const pids = join(dir, 'pids');
     const { child, ended } = run();
     await until(`${path} to run`, () => existsSync(pids), 10_000);
