@@ -9,10 +9,11 @@ import { cpus, totalmem } from 'node:os';
 import { fileURLToPath } from 'node:url';
 import type { Speed } from './bench-speed.js';
 import { failover, recovery } from './benchmarks.js';
-import { columns, endOnSignals } from './command.js';
+import { columns, endOnSignals, seconds } from './command.js';
 import { prepareImages } from './guests/images.js';
 import { GuestLab } from './guests/lab.js';
 import { idleAgent } from './guests/many.js';
+import { using } from './runner/runner.js';
 import { spreadOf, spreadText } from './spread.js';
 
 const json = process.argv.includes('--json');
@@ -86,12 +87,7 @@ function scenarioCount(output: string): number | null {
 async function idleAgents() {
   const lab = new GuestLab(await prepareImages(progress));
   endOnSignals(() => lab.down());
-  try {
-    await lab.up();
-    return await idleAgent(lab, [3, 1_000]);
-  } finally {
-    lab.down();
-  }
+  return using(lab, () => lab.up().then(() => idleAgent(lab, [3, 1_000])));
 }
 
 const machine = {
@@ -116,7 +112,6 @@ const [calm, full] = process.getuid?.() === 0 ? await idleAgents() : [];
 if (json) {
   console.log(JSON.stringify({ machine, ...first, runs, few, many, follower, leader, suite, calm, full }));
 } else {
-  const seconds = (ms: number) => `${(ms / 1_000).toFixed(2)} s`;
   const percent = (value?: number) => (value === undefined ? 'needs root' : `${value.toFixed(2)} %`);
   const ofRuns = (figure: (run: Speed) => number, digits: number) => spreadText(spreadOf(runs.map(figure)), digits);
   const milliseconds = (figure: (run: Speed) => number) => `${ofRuns(figure, 1)} ms`;
@@ -150,13 +145,13 @@ if (json) {
     ['idle agent, 3 running units: of a core', percent(calm?.cpu), '<= 0.5 %'],
     ['idle agent, 1 000 running units: of a core', percent(full?.cpu), '<= 2 %'],
     ['  memory of its own', full === undefined ? 'needs root' : `${full.memoryMb.toFixed(0)} MB`, '<= 60 MB'],
-    ['node dead -> declared fenced (simulated, bound 60 s)', seconds(follower.declaredMs)],
-    ['node dead -> its resources run elsewhere', seconds(follower.recoveredMs), '<= 65 s'],
-    ['leader dead -> declared fenced', seconds(leader.declaredMs)],
-    ['leader dead -> its resources run elsewhere', seconds(leader.recoveredMs), '<= 65 s'],
+    ['node dead -> declared fenced (simulated, bound 60 s)', seconds(follower.declaredMs, 2)],
+    ['node dead -> its resources run elsewhere', seconds(follower.recoveredMs, 2), '<= 65 s'],
+    ['leader dead -> declared fenced', seconds(leader.declaredMs, 2)],
+    ['leader dead -> its resources run elsewhere', seconds(leader.recoveredMs, 2), '<= 65 s'],
     [
       `all ${suite?.scenarios ?? '?'} scenarios below ${directory}`,
-      suite === null ? 'not there' : seconds(suite.wallMs),
+      suite === null ? 'not there' : seconds(suite.wallMs, 2),
     ],
   ].map(([name = '', value = '', aim]) => [name, value, aim === undefined ? '' : `aim ${aim}`]);
   console.log(`${columns(rows)}\n\nA figure with a range is the median of ${speedRuns} runs.`);

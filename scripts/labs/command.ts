@@ -99,3 +99,8 @@ export function columns(rows: readonly (readonly string[])[], left = 1): string 
     row.map((cell, i) => (i < left ? cell.padEnd(widths[i] ?? 0) : cell.padStart(widths[i] ?? 0))).join('  ');
   return rows.map((row) => line(row).trimEnd()).join('\n');
 }
+
+/** Such as `1.5 s`; a dash for what was not measured. */
+export function seconds(ms: number | null | undefined, digits = 1): string {
+  return typeof ms === 'number' && Number.isFinite(ms) ? `${(ms / 1_000).toFixed(digits)} s` : '-';
+}

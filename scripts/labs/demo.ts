@@ -5,28 +5,19 @@ import { fileURLToPath } from 'node:url';
 import { loadNative } from '../../src/host/os/native.js';
 import { numberOf } from './agents.js';
 import { LogTail, type Visit, WatchdogRecord } from './cluster/records.js';
-import { endOnSignals, messageOf, until } from './command.js';
+import { seconds, until } from './command.js';
 import { prepareImages } from './guests/images.js';
+import { nodeFaults, repair } from './runner/node-faults.js';
+import { runLab, using } from './runner/runner.js';
 import { type Stage, VirtualMachine, WebServer } from './stages.js';
+import { print } from './steps.js';
 
 /** On a busy host, a step may take this much longer than the protocol needs, above all to boot an emulated VM. */
 const patienceMs = 240_000;
 
 const visitor = fileURLToPath(new URL('cluster/visitor.js', import.meta.url));
 const { boottimeMs } = loadNative();
-const seconds = (ms: number) => `${(ms / 1_000).toFixed(1)} s`;
 const verdict = (isKept: boolean) => (isKept ? 'kept  ' : 'BROKEN');
-const print = (text: string) => process.stdout.write(`${text}\n`);
-
-async function main(isVm: boolean): Promise<boolean> {
-  const stage = isVm ? new VirtualMachine(await prepareImages((text) => print(`demo: ${text}`))) : new WebServer();
-  endOnSignals(() => stage.lab.down());
-  try {
-    return await failover(stage);
-  } finally {
-    stage.lab.down();
-  }
-}
 
 /** Returns whether Holdfast kept its promises. */
 async function failover(stage: Stage): Promise<boolean> {
@@ -50,19 +41,19 @@ async function failover(stage: Stage): Promise<boolean> {
   print(
     `         The other nodes cannot tell whether ${name} still runs the ${service}, so they must not start it yet.`,
   );
-  await stage.cut(victim);
+  await nodeFaults['link-cut'].strike(lab, victim);
   const reset = await until(`${name} to be reset`, () => watchdog.resetAfter(cutMs), boundMs + patienceMs);
   tell(reset.atMs, `${name} is reset by its watchdog: without the other nodes its agent may not keep it alive.`);
   print(`         The other nodes cannot see that either. They wait until ${name} must have been reset.`);
   const takenOver = () => answerOtherThan(first.node);
   const back = await until('another node to take over', takenOver, boundMs + patienceMs);
-  const witness = lab.machines.find((node) => node !== victim) ?? victim;
+  const witness = lab.othersOf(victim)[0] ?? victim;
   const hostOfService = async () =>
     (await lab.status(witness))?.services.find((each) => each.sid === sid && each.node !== name)?.node;
   const successor = await until(`node${witness} to say who took over`, hostOfService, patienceMs);
   tell(back.doneMs, `${successor} has started the ${service}. The visitor gets answers again.`);
   const startedMs = await stage.startedMs(numberOf(successor));
-  await stage.restore(victim);
+  await repair(lab, victim);
   await lab.untilWhole();
   tell(boottimeMs(), `${name} has its network back, has booted, and is a member of the cluster again.\n`);
 
@@ -81,9 +72,8 @@ async function failover(stage: Stage): Promise<boolean> {
   return isInTime && isSafe;
 }
 
-try {
-  process.exitCode = (await main(process.argv.includes('--vm'))) ? 0 : 1;
-} catch (error) {
-  process.stderr.write(`demo: ${messageOf(error)}\n`);
-  process.exitCode = 1;
-}
+await runLab('demo', async () => {
+  const isVm = process.argv.includes('--vm');
+  const stage = isVm ? new VirtualMachine(await prepareImages((text) => print(`demo: ${text}`))) : new WebServer();
+  return using(stage.lab, () => failover(stage));
+});

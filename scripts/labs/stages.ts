@@ -22,9 +22,6 @@ export interface Stage {
   addService(): Promise<void>;
   /** The time between two requests of the visitor. */
   readonly visitEveryMs: number;
-  cut(node: number): Promise<void>;
-  /** Gives a node its network back and waits until it has booted. */
-  restore(node: number): Promise<void>;
   /** Returns when the service was last started on this node; null if it was seen to run twice at once. */
   startedMs(node: number): Promise<number | null>;
 }
@@ -47,15 +44,6 @@ They live in namespaces, so nothing else on this host is affected.`;
     this.#record = new ResourceRecord(this.lab.shared('web.log'));
     const parameters = [`ip=${this.address}`, 'cidr_netmask=24', 'nic=eth0', `record=${this.lab.shared()}`];
     await this.lab.run('cli', 1, 'add', this.sid, '--agent', 'ocf:holdfast:web', ...parameters);
-  }
-
-  async cut(node: number): Promise<void> {
-    await this.lab.run('cut', node);
-  }
-
-  async restore(node: number): Promise<void> {
-    await this.lab.run('uncut', node);
-    await this.lab.run('boot', node);
   }
 
   async startedMs(node: number): Promise<number | null> {
@@ -86,15 +74,6 @@ They live in containers, so nothing else on this host is affected.`;
   async addService(): Promise<void> {
     await this.lab.addVm('web', { ip: this.address });
     await this.lab.run(1, 'holdfast', 'add', this.sid);
-  }
-
-  cut(node: number): Promise<void> {
-    return this.lab.cut(node);
-  }
-
-  async restore(node: number): Promise<void> {
-    await this.lab.heal();
-    await this.lab.boot(node);
   }
 
   /** The reset of a node ends its QEMU, so the start of the next one tells whether both ran at once. */

@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import t, { type Test } from 'tap';
 import { root, until } from '../../scripts/labs/command.js';
+import { repair } from '../../scripts/labs/runner/node-faults.js';
 import { WebServer } from '../../scripts/labs/stages.js';
 import { needsRoot } from '../fixtures/needs-root.js';
 import { browserFor, headline } from '../fixtures/page/browser.js';
@@ -50,12 +51,12 @@ t.test('the page shows a failover, and changes the cluster if it may', needsRoot
   const calm = /^1 of 1 resource is running, but node1, node2 and node3 are not protected$/;
   await headline(page, calm);
 
-  await stage.cut(victim);
+  await lab.cut(victim);
   await headline(page, new RegExp(`^node${victim} is unreachable. ocf:web starts elsewhere in \\d+ s$`));
   await headline(page, new RegExp(`^ocf:web is running again, \\d+ s after node${victim} failed$`));
   const elsewhere = await lab.runsOn(sid, [witness]);
   t.match((await page.getByRole('list', { name: `Resources on node${elsewhere}` }).textContent()) ?? '', sid);
-  await stage.restore(victim);
+  await repair(lab, victim);
   await headline(page, calm);
 
   const [other = 0] = lab.machines.filter((node) => node !== elsewhere);

@@ -4,8 +4,8 @@ import { type ChildProcess, execFile, spawn, spawnSync } from 'node:child_proces
 import { cpSync, existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { Agents } from '../agents.js';
 import { root } from '../command.js';
+import { Cluster } from '../runner/cluster.js';
 
 const script = join(root, 'scripts', 'lab');
 const commandMs = 90_000;
@@ -20,7 +20,7 @@ export interface Outcome {
   readonly err: string;
 }
 
-export class Lab extends Agents {
+export class Lab extends Cluster {
   /** The directory LAB of `scripts/lab`. */
   readonly dir: string;
   readonly env: NodeJS.ProcessEnv;
@@ -56,6 +56,10 @@ export class Lab extends Agents {
     // In its own session, or a second signal to this process group could end it and leave the nodes running.
     spawnSync('setsid', ['--wait', script, 'down'], { env: this.env, stdio: 'ignore', timeout: commandMs });
     rmSync(this.#parent, { recursive: true, force: true });
+  }
+
+  halt(): Promise<unknown> {
+    return this.try('down');
   }
 
   /** Copies all logs to a new temporary directory and returns its path. */
@@ -97,6 +101,37 @@ export class Lab extends Agents {
 
   protected override socketOf(node: number): string {
     return this.path(node, 'run/holdfast.sock');
+  }
+
+  // --- nodes
+
+  shell(node: number, script: string): Promise<string> {
+    return this.run('in', node, 'sh', '-ec', script);
+  }
+
+  async powerOff(...nodes: readonly number[]): Promise<void> {
+    await this.run('power-off', ...nodes);
+  }
+
+  async boot(...nodes: readonly number[]): Promise<void> {
+    const off = nodes.filter((node) => this.pidOf(node) === null);
+    if (off.length > 0) await this.run('boot', ...off);
+  }
+
+  async reboot(node: number): Promise<void> {
+    await this.run('reboot', node);
+  }
+
+  async cut(node: number): Promise<void> {
+    await this.run('cut', node);
+  }
+
+  async isolate(node: number): Promise<void> {
+    await this.run('unlink', ...this.othersOf(node).map((other) => `${node} ${other}`));
+  }
+
+  async heal(): Promise<void> {
+    await this.run('heal');
   }
 
   // --- scripts/lab

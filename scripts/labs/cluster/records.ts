@@ -3,7 +3,9 @@
  * records and the visitor's. All instants are CLOCK_BOOTTIME in milliseconds.
  */
 
+import assert from 'node:assert/strict';
 import { closeSync, existsSync, fstatSync, openSync, readSync, statSync } from 'node:fs';
+import { overlaps } from '../runner/double-runs.js';
 
 /** The JSON lines that are appended to a file after this object was made. The file need not exist yet. */
 export class LogTail<T> {
@@ -142,6 +144,25 @@ export class WatchdogRecord {
   }
 }
 
+/** The watchdogs of all nodes, from now on. */
+export class Watchdogs {
+  readonly #records: readonly WatchdogRecord[];
+
+  constructor(lab: { readonly machines: readonly number[]; path(node: number, name: string): string }) {
+    this.#records = lab.machines.map((node) => new WatchdogRecord(lab.path(node, 'emulator.log')));
+  }
+
+  of(node: number): WatchdogRecord {
+    return this.#records[node - 1] ?? assert.fail(`there is no node ${node}`);
+  }
+
+  /** The oldest comes first. */
+  resets(): { node: number; atMs: number }[] {
+    const all = this.#records.flatMap((record, i) => record.resetTimes().map((atMs) => ({ node: i + 1, atMs })));
+    return all.sort((a, b) => a.atMs - b.atMs);
+  }
+}
+
 // --- resources
 
 /** Written by ocf:holdfast:exclusive and ocf:holdfast:web about themselves. */
@@ -194,14 +215,8 @@ export class ResourceRecord {
 
   /** One sentence for each time that the resource ran twice at once, or was about to. */
   doubleRuns(): string[] {
-    const instances = this.instances();
-    const overlaps = instances.flatMap((later, i) =>
-      instances
-        .slice(0, i)
-        .filter((earlier) => later.fromMs <= earlier.toMs)
-        .map((earlier) => `ran on ${earlier.node} until ${earlier.toMs} and on ${later.node} from ${later.fromMs}`),
-    );
-    return [...this.#refused, ...overlaps];
+    const found = overlaps(this.instances());
+    return [...this.#refused, ...found];
   }
 
   /** The longest time within these limits in which it ran nowhere. */

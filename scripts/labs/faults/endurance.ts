@@ -2,7 +2,7 @@
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Lab } from '../cluster/lab.js';
-import { columns, messageOf } from '../command.js';
+import { columns, messageOf, seconds } from '../command.js';
 import { type LastingFault, Strike } from './lasting-faults.js';
 import { causeOf, type Incident, tooManyLost } from './verdict.js';
 import { addServices, Watch } from './watch.js';
@@ -66,7 +66,7 @@ export async function endure(lab: Lab, lasting: LastingFault, number: number, no
 const nothing = { resets: 0, interrupted: 0, leaseMs: Number.NaN, elsewhereMs: Number.NaN, backMs: Number.NaN };
 
 function judge(watch: Watch, strike: Strike, result: Endured): void {
-  const resets = watch.resets();
+  const resets = watch.watchdogs.resets();
   const interruptions = watch.interruptions();
   const isHealthy = (incident: Incident) => causeOf([strike], incident) === undefined;
   const [first] = strike.nodes;
@@ -94,22 +94,10 @@ function judge(watch: Watch, strike: Strike, result: Endured): void {
 
 // --- the report
 
-export function enduredLine({
-  name,
-  number,
-  size,
-  nodes,
-  resets,
-  leaseMs,
-  elsewhereMs,
-  backMs,
-  failures,
-}: Endured): string {
+export function enduredText({ name, number, size, nodes, resets, leaseMs, elsewhereMs, backMs }: Endured): string {
   const facts = `${nodes.map((node) => `node${node}`).join(' ')} of ${size}, ${resets} resets, `;
-  const elsewhere = Number.isNaN(elsewhereMs) ? '' : `all resources run again after ${seconds(elsewhereMs)} s, `;
-  const times = `lowest lease ${seconds(leaseMs)} s, ${elsewhere}all online after ${seconds(backMs)} s`;
-  const verdict = failures.length === 0 ? 'ok    ' : 'FAILED';
-  return [`${verdict} ${name} ${number}: ${facts}${times}`, ...failures.map((text) => `       ${text}`)].join('\n');
+  const elsewhere = Number.isNaN(elsewhereMs) ? '' : `all resources run again after ${seconds(elsewhereMs)}, `;
+  return `${name} ${number}: ${facts}lowest lease ${seconds(leaseMs)}, ${elsewhere}all online after ${seconds(backMs)}`;
 }
 
 export function enduredTable(lastingFaults: readonly LastingFault[], all: readonly Endured[]): string {
@@ -134,8 +122,4 @@ export function enduredTable(lastingFaults: readonly LastingFault[], all: readon
     'back after',
   ];
   return columns([head, ...rows]);
-}
-
-function seconds(ms: number): string {
-  return Number.isFinite(ms) ? (ms / 1_000).toFixed(1) : '-';
 }

@@ -6,6 +6,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Lab } from '../cluster/lab.js';
 import { until } from '../command.js';
+import { nodeFaults } from '../runner/node-faults.js';
 import { lateStorage } from './late-storage.js';
 import type { Run } from './run.js';
 import { backlog, diskFull, powerLoss } from './write-faults.js';
@@ -30,11 +31,11 @@ const newViewMs = 6_200;
 type Injection = (lab: Lab, node: number) => Promise<unknown>;
 
 export const faults: readonly Fault[] = [
-  {
-    name: 'link-cut',
-    note: 'the node neither receives nor sends',
-    course: resetAndTakeover((lab, node) => lab.run('cut', node)),
-  },
+  ...(['link-cut', 'isolation'] as const).map((name) => ({
+    name,
+    note: `the node ${nodeFaults[name].text}`,
+    course: resetAndTakeover(nodeFaults[name].strike),
+  })),
   {
     name: 'cut-in',
     note: 'the node receives nothing',
@@ -136,7 +137,7 @@ function resetOrRideThrough(injection: Injection): Fault['course'] {
   return async (run) => {
     await run.inject(() => injection(run.lab, run.node));
     const watchMs = run.boundMs + 5_000;
-    const isReset = () => run.watchdog(run.node).resetAfter(run.injectedMs) !== null;
+    const isReset = () => run.watchdogs.of(run.node).resetAfter(run.injectedMs) !== null;
     const isOver = () => isReset() || run.nowMs() - run.injectedMs > watchMs;
     await until('a reset, or none within the bound', isOver, watchMs + 5_000);
     if (isReset()) {
@@ -164,7 +165,7 @@ async function agentRestarted(run: Run): Promise<void> {
   await sleep(Math.max(0, run.injectedMs + 0.7 * run.boundMs - run.nowMs()));
   run.expectUndisturbed();
   run.expectResets();
-  run.figures.petGapMs = run.watchdog(run.node).longestPetGapMs();
+  run.figures.petGapMs = run.watchdogs.of(run.node).longestPetGapMs();
 }
 
 /** The death of an agent may pet the watchdog. However often it dies, that must not save a node that is isolated. */
@@ -194,7 +195,7 @@ async function continuedAfterTakeover(run: Run): Promise<void> {
   const { lab, node } = run;
   await lab.run('emulator', node, 'no-reboot', 'on');
   await run.inject(() => lab.run('pause', node));
-  const withheld = () => run.watchdog(node).resetWithheldAfter(run.injectedMs);
+  const withheld = () => run.watchdogs.of(node).resetWithheldAfter(run.injectedMs);
   const reset = await until('the watchdog to fire', withheld, run.boundMs + 5_000);
   await lab.run('in', node, 'kill', '-KILL', run.before.pid);
   run.recordReset(reset);
@@ -203,13 +204,13 @@ async function continuedAfterTakeover(run: Run): Promise<void> {
   await lab.run('resume', node);
   const knows = () => run.agentSaid(node, 'this boot was declared fenced');
   await until('the node to learn that it was declared fenced', knows, 15_000);
-  const asks = () => run.watchdog(node).resetRequestedAfter(continuedMs);
+  const asks = () => run.watchdogs.of(node).resetRequestedAfter(continuedMs);
   await until('the node to ask for its reset', asks, 10_000);
   await sleep(2_000);
-  const pets = run.watchdog(node).petsBetween(reset.atMs, Number.POSITIVE_INFINITY);
+  const pets = run.watchdogs.of(node).petsBetween(reset.atMs, Number.POSITIVE_INFINITY);
   run.expect(pets === 0, `the node petted ${pets} times after its lease had ended`);
   await lab.run('emulator', node, 'no-reboot', 'off');
-  await until('the reset', () => run.watchdog(node).resetAfter(continuedMs), run.boundMs);
+  await until('the reset', () => run.watchdogs.of(node).resetAfter(continuedMs), run.boundMs);
   run.expect(run.instances().length === 2, 'the resource was started again after the takeover');
   run.expectResets(node);
 }
@@ -220,7 +221,7 @@ async function sameBootId(run: Run): Promise<void> {
   await run.inject(() => lab.run('cut', node));
   await run.awaitReset(node);
   await run.awaitTakeover();
-  await lab.run('heal');
+  await lab.heal();
   const backMs = run.nowMs();
   await lab.run('boot', node, '--same-boot-id');
   await run.awaitReset(node, backMs);

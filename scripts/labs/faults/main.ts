@@ -7,8 +7,19 @@ import { writeFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { loadNative } from '../../../src/host/os/native.js';
 import { Lab } from '../cluster/lab.js';
-import { chosenNames, columns, endOnSignals, messageOf, positiveNumber, readOptions, wholeNumber } from '../command.js';
-import { type Endured, endure, enduredLine, enduredTable, sizeOf } from './endurance.js';
+import { chosenNames, columns, messageOf, positiveNumber, readOptions, seconds, wholeNumber } from '../command.js';
+import {
+  hasPassed,
+  inParallel,
+  judge,
+  runLab,
+  runScenario,
+  using,
+  type Verdict,
+  verdictText,
+} from '../runner/runner.js';
+import { print } from '../steps.js';
+import { type Endured, endure, enduredTable, enduredText, sizeOf } from './endurance.js';
 import { faults } from './faults.js';
 import { diskFaults } from './heartbeat-disk-faults.js';
 import { type LastingFault, lastingFaults } from './lasting-faults.js';
@@ -18,7 +29,7 @@ import { addProbe, type Figure, heal, placeOn, Run } from './run.js';
 import { Storm, type StormResult, stormSize } from './storm.js';
 import { twoNodeFaults } from './two-node-faults.js';
 import { type Setup, setups } from './two-node-run.js';
-import { clusterOf, strikeTwoNodes, type TwoNodeResult, twoNodeLine, twoNodeTable } from './two-nodes.js';
+import { clusterOf, strikeTwoNodes, twoNodeTable } from './two-nodes.js';
 import { defaultTimes } from './watch.js';
 
 const allLasting: readonly LastingFault[] = [...lastingFaults, ...diskFaults];
@@ -57,12 +68,11 @@ The faults of --two-nodes: ${twoNodeNames.join(', ')}`;
 const diskKb = 65_536;
 const hook = fileURLToPath(new URL('../cluster/block-javascript.js', import.meta.url));
 
-interface Result {
+interface Result extends Verdict {
   readonly name: string;
   readonly number: number;
   readonly node: number | null;
   readonly figures: Run['figures'];
-  readonly failures: string[];
   readonly notes: string[];
 }
 
@@ -108,53 +118,44 @@ const options = readOptions(
   }),
 );
 const { boottimeMs } = loadNative();
-const labs = new Set<Lab>();
 const results: Result[] = [];
-let isEnding = false;
+const newLab = (settings: Readonly<Record<string, string>>, size?: number) =>
+  new Lab('holdfast-faults', settings, size);
+const numbers = (count: number): number[] => Array.from({ length: count }, (_, i) => i + 1);
 
-async function newLab(settings: Readonly<Record<string, string>>, size?: number): Promise<Lab> {
-  const lab = new Lab('holdfast-faults', settings, size);
-  labs.add(lab);
-  await lab.up();
-  return lab;
-}
+// --- faults that strike once
 
-async function newProbedLab(): Promise<Lab> {
-  const lab = await newLab({
-    BOUND: String(options.boundMs),
-    DISK_KB: String(diskKb),
-    AGENT_ENV: `NODE_OPTIONS=--import=${hook}`,
-  });
-  await addProbe(lab);
-  return lab;
-}
-
-function endLab(lab: Lab): void {
-  labs.delete(lab);
-  lab.down();
-}
-
-/** Takes jobs from the queue until it is empty. A lab in which a run failed is replaced by a new one. */
+/** Takes jobs from the queue until it is empty. A cluster in which a run has failed is replaced by a new one. */
 async function work(queue: Job[]): Promise<void> {
-  let lab: Lab | null = null;
   for (let job = queue.shift(); job !== undefined; job = queue.shift()) {
-    let result: Result = { ...identity(job), node: null, figures: {}, failures: [], notes: [] };
-    try {
-      lab ??= await newProbedLab();
-      result = await runOnce(lab, job);
-    } catch (error) {
-      result.failures.push(messageOf(error));
-    }
-    results.push(result);
-    if (isEnding) return;
-    if (result.failures.length > 0 && lab !== null) {
-      result.notes.push(`logs: ${lab.saveLogs()}`);
-      endLab(lab);
-      lab = null;
-    }
-    process.stdout.write(`${progress(result)}\n`);
+    const lab = newLab({
+      BOUND: String(options.boundMs),
+      DISK_KB: String(diskKb),
+      AGENT_ENV: `NODE_OPTIONS=--import=${hook}`,
+    });
+    let result = newResult(job);
+    const verdict = await runScenario(lab, async (failures) => {
+      await lab.up();
+      await addProbe(lab);
+      for (; job !== undefined; job = queue.shift()) {
+        result = newResult(job);
+        result = await runOnce(lab, job);
+        failures.push(...result.failures);
+        if (failures.length > 0) return;
+        record(result);
+      }
+    });
+    if (!hasPassed(verdict)) record({ ...result, ...verdict });
   }
-  if (lab !== null) endLab(lab);
+}
+
+function newResult({ fault, number }: Job): Result {
+  return { name: fault.name, number, node: null, figures: {}, failures: [], notes: [] };
+}
+
+function record(result: Result): void {
+  results.push(result);
+  print(verdictText(progress(result), result));
 }
 
 async function runOnce(lab: Lab, job: Job): Promise<Result> {
@@ -172,7 +173,7 @@ async function runOnce(lab: Lab, job: Job): Promise<Result> {
     await run.stopClients();
     run.expectNoDoubleRuns();
   }
-  return { ...identity(job), node: run.node, figures: run.figures, failures: run.failures, notes: run.notes };
+  return { ...newResult(job), node: run.node, figures: run.figures, failures: run.failures, notes: run.notes };
 }
 
 // --- faults that last
@@ -180,30 +181,26 @@ async function runOnce(lab: Lab, job: Job): Promise<Result> {
 /** Nearly all of their time is spent on waiting, so this many clusters more can run at the same time. */
 const enduringLabs = 3;
 
-async function endureAll(wanted: readonly LastingFault[]): Promise<Endured[]> {
+async function endureAll(wanted: readonly LastingFault[]): Promise<boolean> {
   const all: Endured[] = [];
-  const queue = Array.from({ length: options.times }, (_, i) =>
-    wanted.map((lasting) => ({ lasting, number: i + 1 })),
-  ).flat();
-  const work = async () => {
-    for (let job = queue.shift(); job !== undefined && !isEnding; job = queue.shift()) {
-      const settings = {
-        ...defaultTimes,
-        PULSE_DISK: job.lasting.hasPulseDisk ? '1' : '',
-        BMC: options.hasBmcs ? '1' : '',
-      };
-      const lab = await newLab(settings, options.size ?? sizeOf(job.number));
+  const jobs = numbers(options.times).flatMap((number) => wanted.map((lasting) => ({ lasting, number })));
+  const verdicts = await inParallel(jobs, options.labs * enduringLabs, async ({ lasting, number }) => {
+    const settings = { ...defaultTimes, PULSE_DISK: lasting.hasPulseDisk ? '1' : '', BMC: options.hasBmcs ? '1' : '' };
+    const lab = newLab(settings, options.size ?? sizeOf(number));
+    let text = `${lasting.name} ${number}`;
+    const verdict = await runScenario(lab, async (failures) => {
+      await lab.up();
       if (options.hasBmcs) await addBmcs(lab);
-      const result = await endure(lab, job.lasting, job.number, boottimeMs);
-      if (isEnding) return;
+      const result = await endure(lab, lasting, number, boottimeMs);
       all.push(result);
-      const logs = result.failures.length > 0 ? `\n       logs: ${lab.saveLogs()}` : '';
-      endLab(lab);
-      process.stdout.write(`${enduredLine(result)}${logs}\n`);
-    }
-  };
-  await Promise.all(Array.from({ length: Math.min(options.labs * enduringLabs, queue.length) }, work));
-  return all;
+      failures.push(...result.failures);
+      text = enduredText(result);
+    });
+    print(verdictText(text, verdict));
+    return verdict;
+  });
+  print(`\n${enduredTable(wanted, all)}`);
+  return verdicts.every(hasPassed);
 }
 
 // --- losses of nodes that have a BMC
@@ -211,102 +208,83 @@ async function endureAll(wanted: readonly LastingFault[]): Promise<Endured[]> {
 /** Returns the rows of the table. Each kind of cluster is set up once. */
 async function shoot(wanted: readonly PowerFault[]): Promise<string[][]> {
   const rows = new Map(wanted.map((fault) => [fault, { tookMs: [] as number[], failed: 0 }]));
-  const work = async (settings: PowerFault['settings']): Promise<void> => {
-    const lab = await newLab(settings);
+  const strikeAll = async (lab: Lab, settings: PowerFault['settings']): Promise<void> => {
+    await lab.up();
     await addBmcs(lab);
     await addProbe(lab);
-    for (let number = 1; number <= options.times && !isEnding; number++) {
+    for (const number of numbers(options.times)) {
       for (const [fault, row] of rows) {
         if (fault.settings !== settings) continue;
-        try {
+        let text = `${fault.name} ${number}`;
+        const verdict = await judge(lab, async () => {
           const tookMs = await strikePower(lab, fault, boottimeMs);
           if (tookMs !== null) row.tookMs.push(tookMs);
-          const fact = tookMs === null ? 'keeps running' : `runs elsewhere after ${Math.round(tookMs)} ms`;
-          process.stdout.write(`ok     ${fault.name} ${number}: ${fact}\n`);
-        } catch (error) {
-          row.failed++;
-          process.stdout.write(`FAILED ${fault.name} ${number}: ${messageOf(error)}\n       logs: ${lab.saveLogs()}\n`);
-        }
+          text += tookMs === null ? ': keeps running' : `: runs elsewhere after ${Math.round(tookMs)} ms`;
+        });
+        if (!hasPassed(verdict)) row.failed++;
+        print(verdictText(text, verdict));
       }
     }
-    endLab(lab);
   };
-  await Promise.all([...new Set(wanted.map(({ settings }) => settings))].map(work));
+  const kinds = [...new Set(wanted.map(({ settings }) => settings))];
+  await inParallel(kinds, kinds.length, (settings) => {
+    const lab = newLab(settings);
+    return using(lab, () => strikeAll(lab, settings));
+  });
   return [...rows].map(([{ name }, { tookMs, failed }]) => {
     const sorted = tookMs.sort((a, b) => a - b);
-    const seconds = (at: number): string => (sorted.length === 0 ? '-' : `${((sorted[at] ?? 0) / 1_000).toFixed(1)} s`);
-    return [name, String(options.times), String(failed), seconds(sorted.length >> 1), seconds(sorted.length - 1)];
+    return [name, String(options.times), String(failed), seconds(sorted[sorted.length >> 1]), seconds(sorted.at(-1))];
   });
 }
 
 // --- one cluster for a long time
 
-function say(line: string): void {
-  process.stdout.write(`${line}\n`);
+async function runLong(title: string, lab: Lab, run: () => Promise<StormResult>): Promise<boolean> {
+  const verdict = await runScenario(lab, async (failures) => {
+    const result = await run();
+    print(`\n${result.text}\n`);
+    failures.push(...result.failures);
+  });
+  print(verdictText(title, verdict));
+  return hasPassed(verdict);
 }
 
-async function storm(minutes: number): Promise<void> {
-  say(`Storm of ${minutes} min with seed ${options.seed}`);
-  const lab = await newLab({ ...defaultTimes, WATCHDOG: '--nowayout' }, stormSize);
-  conclude(lab, await new Storm(lab, minutes, options.seed, boottimeMs, say).run());
+function storm(minutes: number): Promise<boolean> {
+  print(`Storm of ${minutes} min with seed ${options.seed}`);
+  const lab = newLab({ ...defaultTimes, WATCHDOG: '--nowayout' }, stormSize);
+  const run = () => lab.up().then(() => new Storm(lab, minutes, options.seed, boottimeMs, print).run());
+  return runLong('only the nodes that were struck may be lost', lab, run);
 }
 
-async function overload(minutes: number): Promise<void> {
+async function overload(minutes: number): Promise<boolean> {
   const { fenceBoundS, fenceSilenceS, seed } = options;
-  const settings = await overloadSettings(say);
+  const settings = await overloadSettings(print);
   const token = `token ${settings.TOKEN} ms with a coefficient of ${settings.COEF} ms`;
-  say(
+  print(
     `Load test of ${minutes} min with seed ${seed}: fence-bound=${fenceBoundS}, fence-silence=${fenceSilenceS}, ${token}`,
   );
-  const lab = new Lab('holdfast-faults', settings);
-  labs.add(lab);
-  const test = new Overload(lab, { minutes, fenceBoundS, fenceSilenceS, seed }, boottimeMs, say);
-  conclude(
-    lab,
-    await test.run().catch((error) => ({ text: 'The cluster could not be set up.', failures: [messageOf(error)] })),
+  const lab = newLab(settings);
+  const test = new Overload(lab, { minutes, fenceBoundS, fenceSilenceS, seed }, boottimeMs, print);
+  return runLong('no node may be reset or powered off, and no resource interrupted or run twice', lab, () =>
+    test.run(),
   );
-  if (process.exitCode === 0) say('No node was reset or powered off, and no resource was interrupted or ran twice.');
-}
-
-function conclude(lab: Lab, { text, failures }: StormResult): void {
-  say(`\n${text}\n`);
-  for (const failure of failures) say(`FAILED ${failure}`);
-  if (failures.length > 0) say(`logs: ${lab.saveLogs()}`);
-  endLab(lab);
-  process.exitCode = failures.length > 0 ? 1 : 0;
 }
 
 // --- two servers
 
-async function twoNodes(wantedSetups: readonly Setup[]): Promise<void> {
+async function twoNodes(wantedSetups: readonly Setup[]): Promise<boolean> {
   const wanted = twoNodeFaults.filter(({ name }) => options.only.includes(name));
   const jobs = wanted.flatMap((fault) =>
     wantedSetups.filter((setup) => (fault.only ?? setup) === setup).map((setup) => ({ setup, fault })),
   );
-  const queue = Array.from({ length: options.times }, () => jobs).flat();
-  const all: TwoNodeResult[] = [];
-  const work = async () => {
-    for (let job = queue.shift(); job !== undefined && !isEnding; job = queue.shift()) {
-      const lab = new Lab('holdfast-faults', ...clusterOf(job));
-      labs.add(lab);
-      const result = await strikeTwoNodes(lab, job, boottimeMs);
-      if (isEnding) return;
-      all.push(result);
-      const logs = result.failures.length > 0 ? `\n       logs: ${lab.saveLogs()}` : '';
-      endLab(lab);
-      process.stdout.write(`${twoNodeLine(result)}${logs}\n`);
-    }
-  };
-  await Promise.all(Array.from({ length: Math.min(options.labs, queue.length) }, work));
-  process.stdout.write(`\n${twoNodeTable(wanted, all)}\n`);
+  const all = await inParallel(
+    numbers(options.times).flatMap(() => jobs),
+    options.labs,
+    (job) => strikeTwoNodes(newLab(...clusterOf(job)), job, boottimeMs),
+  );
+  print(`\n${twoNodeTable(wanted, all)}`);
   if (options.json !== null) writeFileSync(options.json, `${JSON.stringify({ runs: all }, null, 2)}\n`);
-  process.exitCode = all.length > 0 && all.every(({ failures }) => failures.length === 0) ? 0 : 1;
-}
-
-// --- faults that strike once
-
-function identity({ fault, number }: Job) {
-  return { name: fault.name, number };
+  return all.length > 0 && all.every(hasPassed);
 }
 
 // --- the report
@@ -327,15 +305,11 @@ const otherFigures = [
   ['cpu', 'CPU of the agent', '%'],
 ] as const satisfies readonly (readonly [Figure, string, string])[];
 
-/** Describes one run in a line, with a further line for each failure. */
-function progress({ name, number, node, figures, failures, notes }: Result): string {
+function progress({ name, number, node, figures, notes }: Result): string {
   const facts = times.flatMap(([key, words]) =>
     figures[key] === undefined ? [] : [`${words} ${milliseconds(figures[key])} ms`],
   );
-  const verdict = failures.length === 0 ? 'ok    ' : 'FAILED';
-  const place = node === null ? [] : [`node${node}`];
-  const line = `${verdict} ${name} ${number}: ${[...place, ...facts, ...notes].join(', ')}`;
-  return [line, ...failures.map((sentence) => `       ${sentence}`)].join('\n');
+  return `${name} ${number}: ${[...(node === null ? [] : [`node${node}`]), ...facts, ...notes].join(', ')}`;
 }
 
 function milliseconds(value: number | null): string {
@@ -393,22 +367,17 @@ ${results.length} runs in ${Math.round(tookMs / 1_000)} s: ${failed === 0 ? 'eve
     const all = { boundMs: options.boundMs, tookMs: Math.round(tookMs), rows, runs: results };
     writeFileSync(options.json, `${JSON.stringify(all, null, 2)}\n`);
   }
-  process.exitCode = failed === 0 ? 0 : 1;
 }
 
-endOnSignals(() => {
-  isEnding = true;
-  for (const lab of labs) lab.down();
-});
-
-async function injectAll(): Promise<void> {
+async function injectAll(): Promise<boolean> {
   const startedMs = performance.now();
   const wanted = faults.filter(({ name }) => options.only.includes(name));
   const queue = wanted.flatMap((fault) =>
-    Array.from({ length: Math.ceil(options.times * (fault.timesFactor ?? 1)) }, (_, i) => ({ fault, number: i + 1 })),
+    numbers(Math.ceil(options.times * (fault.timesFactor ?? 1))).map((number) => ({ fault, number })),
   );
-  await Promise.all(Array.from({ length: Math.min(options.labs, queue.length) }, () => work(queue)));
+  await Promise.all(numbers(options.labs).map(() => work(queue)));
   if (wanted.length > 0) report(wanted, performance.now() - startedMs);
+  let held = results.every(hasPassed);
   const losses = powerFaults.filter(({ name }) => options.only.includes(name));
   if (losses.length > 0) {
     const rows = await shoot(losses);
@@ -417,19 +386,14 @@ async function injectAll(): Promise<void> {
     process.stdout.write(
       `\nThe times are those from the fault until the resource runs elsewhere.\n\n${columns([head, ...rows])}\n\n${notes.join('\n')}\n`,
     );
-    if (rows.some(([, , failed]) => failed !== '0')) process.exitCode = 1;
+    held &&= rows.every(([, , failed]) => failed === '0');
   }
   const lasting = allLasting.filter(({ name }) => options.only.includes(name));
-  if (lasting.length === 0) return;
-  const endured = await endureAll(lasting);
-  process.stdout.write(`\n${enduredTable(lasting, endured)}\n`);
-  if (endured.some(({ failures }) => failures.length > 0)) process.exitCode = 1;
+  return (lasting.length === 0 || (await endureAll(lasting))) && held;
 }
 
-try {
-  if (options.setups !== null) await twoNodes(options.setups);
-  else if (options.load !== null) await overload(options.load);
-  else await (options.storm === null ? injectAll() : storm(options.storm));
-} finally {
-  for (const lab of labs) lab.down();
-}
+await runLab('faults', () => {
+  if (options.setups !== null) return twoNodes(options.setups);
+  if (options.load !== null) return overload(options.load);
+  return options.storm === null ? injectAll() : storm(options.storm);
+});

@@ -8,8 +8,8 @@ import { availableParallelism, loadavg } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Lab } from '../cluster/lab.js';
 import { asPackaged, type Settings, setOptions, shortestToken } from '../cluster/packaged.js';
-import { WatchdogRecord } from '../cluster/records.js';
-import { columns, messageOf, until } from '../command.js';
+import { Watchdogs } from '../cluster/records.js';
+import { columns, messageOf, seconds, until } from '../command.js';
 import { unpackedPackage } from '../debian-package.js';
 import { outageMs, planOverload, type Step } from './overload-plan.js';
 import { expectValidatedBmcs, withValidatedBmcs } from './validated-bmcs.js';
@@ -41,7 +41,7 @@ function startBusyProcess(): ChildProcess {
 
 export class Overload {
   readonly #failures = new Set<string>();
-  readonly #watchdogs: readonly WatchdogRecord[];
+  readonly #watchdogs: Watchdogs;
   #startedMs = 0;
 
   /** @param lab has `overloadSettings`, and is not up yet */
@@ -51,7 +51,7 @@ export class Overload {
     readonly nowMs: () => number,
     readonly say: (line: string) => void,
   ) {
-    this.#watchdogs = lab.machines.map((node) => new WatchdogRecord(lab.path(node, 'emulator.log')));
+    this.#watchdogs = new Watchdogs(lab);
   }
 
   async run(): Promise<{ readonly text: string; readonly failures: readonly string[] }> {
@@ -84,7 +84,7 @@ export class Overload {
     for (const each of busy) each.kill('SIGKILL');
     const failures = [
       ...this.#failures,
-      ...watch.resets().map(({ node, atMs }) => `the watchdog reset node${node} at ${this.#clock(atMs)}`),
+      ...watch.watchdogs.resets().map(({ node, atMs }) => `the watchdog reset node${node} at ${this.#clock(atMs)}`),
       ...watch
         .interruptions()
         .map(({ sid, node, atMs }) => `${sid} was interrupted on node${node} at ${this.#clock(atMs)}`),
@@ -149,10 +149,10 @@ export class Overload {
   }
 
   #margins(watch: Watch): string {
-    const rows = this.lab.machines.map((node, i) => {
+    const rows = this.lab.machines.map((node) => {
       const [least] = watch.leases.filter((each) => each.node === node).sort((a, b) => a.leaseMs - b.leaseMs);
       const lease = least === undefined ? ['-', '-'] : [seconds(least.leaseMs), this.#clock(least.atMs)];
-      return [`node${node}`, ...lease, seconds(this.#watchdogs[i]?.leastMarginMs() ?? Number.NaN)];
+      return [`node${node}`, ...lease, seconds(this.#watchdogs.of(node).leastMarginMs())];
     });
     const note =
       "The lease is sampled every second while the agent answers. The watchdog's margin is exact, and covers restarts.";
@@ -171,8 +171,4 @@ export class Overload {
   #tell(text: string): void {
     this.say(`${this.#clock(this.nowMs()).padStart(6)}  load ${loadavg()[0]?.toFixed(1)}  ${text}`);
   }
-}
-
-function seconds(ms: number): string {
-  return Number.isFinite(ms) ? `${(ms / 1_000).toFixed(1)} s` : '-';
 }

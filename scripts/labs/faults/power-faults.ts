@@ -7,6 +7,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { Lab } from '../cluster/lab.js';
 import { type Instance, ResourceRecord } from '../cluster/records.js';
 import { until } from '../command.js';
+import { expectNoDoubleRuns } from '../runner/double-runs.js';
 import { heal, placeOn, probe } from './run.js';
 import { defaultTimes } from './watch.js';
 
@@ -90,10 +91,10 @@ export const powerFaults: readonly PowerFault[] = [
     withinS: waitedS,
     strike: async (lab, node) => {
       await cut(lab, node);
-      await until('the power fencing', async () => !(await isOn(lab, node)), 20_000);
+      await until('the power fencing', () => lab.pidOf(node) === null, 20_000);
       await lab.run('power-off', 1);
       // Otherwise, the last node would have no quorum for ever.
-      await lab.run('heal');
+      await lab.heal();
     },
   },
   {
@@ -105,14 +106,10 @@ export const powerFaults: readonly PowerFault[] = [
     strike: async (lab, node) => {
       await cut(lab, node);
       await sleep(3_000);
-      await lab.run('heal');
+      await lab.heal();
     },
   },
 ];
-
-async function isOn(lab: Lab, node: number): Promise<boolean> {
-  return !(await lab.run('status')).includes(`node${node}  off`);
-}
 
 /** Adds the BMC of a node as its fence device. */
 export function addBmc(lab: Lab, node: number): Promise<void> {
@@ -167,15 +164,14 @@ export async function strikePower(lab: Lab, fault: PowerFault, nowMs: () => numb
   }
   const isNext = (each: Instance): boolean => each.instance !== before?.instance && each.fromMs > struckMs;
   const next = await until(`${probe} to run elsewhere`, () => record.instances().find(isNext), fault.withinS * 1_000);
-  const doubles = record.doubleRuns();
-  if (doubles.length > 0) throw new Error(doubles.join('; '));
+  expectNoDoubleRuns([[probe, record]]);
   await lab.run('bmc', node, 'works');
   if (fault.isFoundOut === true) {
     // An untrusted BMC is not used to power the node on again. Its watchdog has reset it by now.
     await heal(lab);
     await validate(lab, node, true);
   }
-  await until('the node to be on again', () => isOn(lab, node), 90_000);
+  await until('the node to be on again', () => lab.pidOf(node) !== null, 90_000);
   return next.fromMs - struckMs;
 }
 

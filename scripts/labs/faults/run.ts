@@ -3,7 +3,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { numberOf } from '../agents.js';
 import { type Lab, machines } from '../cluster/lab.js';
-import { type Instance, LogTail, type Reset, ResourceRecord, WatchdogRecord } from '../cluster/records.js';
+import { type Instance, LogTail, type Reset, ResourceRecord, Watchdogs } from '../cluster/records.js';
 import { until } from '../command.js';
 
 /** The resource whose record shows where it ran and when. */
@@ -38,7 +38,7 @@ export class Run {
   /** Only the figures that this fault has. */
   readonly figures: Partial<Record<Figure, number>> = {};
   injectedMs = 0;
-  readonly #watchdogs: readonly WatchdogRecord[];
+  readonly watchdogs: Watchdogs;
   readonly #agents: readonly LogTail<{ readonly msg?: string }>[];
   readonly #probe: ResourceRecord;
   readonly #background: Background[] = [];
@@ -51,7 +51,7 @@ export class Run {
     readonly number: number,
     readonly nowMs: () => number,
   ) {
-    this.#watchdogs = machines.map((node) => new WatchdogRecord(lab.path(node, 'emulator.log')));
+    this.watchdogs = new Watchdogs(lab);
     this.#agents = machines.map((node) => new LogTail(lab.path(node, 'agent.log')));
     this.#probe = new ResourceRecord(lab.shared(probeLog));
   }
@@ -96,12 +96,6 @@ export class Run {
 
   // --- what is seen from outside
 
-  watchdog(node: number): WatchdogRecord {
-    const watchdog = this.#watchdogs[node - 1];
-    if (watchdog === undefined) throw new Error(`there is no node ${node}`);
-    return watchdog;
-  }
-
   /** Whether an agent of this node has logged these words since the run began. */
   agentSaid(node: number, words: string): boolean {
     const records = this.#agents[node - 1]?.records() ?? [];
@@ -114,7 +108,7 @@ export class Run {
   }
 
   async awaitReset(node: number, sinceMs = this.injectedMs): Promise<void> {
-    const look = () => this.watchdog(node).resetAfter(sinceMs);
+    const look = () => this.watchdogs.of(node).resetAfter(sinceMs);
     this.recordReset(await until(`the reset of node${node}`, look, this.boundMs + 5_000), sinceMs);
   }
 
@@ -157,7 +151,7 @@ export class Run {
   /** Expects one reset for each time that a node is named, and no other. */
   expectResets(...nodes: readonly number[]): void {
     for (const node of machines) {
-      const resets = this.watchdog(node).resetsBetween(this.injectedMs, Number.POSITIVE_INFINITY);
+      const resets = this.watchdogs.of(node).resetsBetween(this.injectedMs, Number.POSITIVE_INFINITY);
       const expected = nodes.filter((each) => each === node).length;
       this.expect(resets === expected, `node${node} was reset ${resets} times, not ${expected}`);
     }
@@ -174,9 +168,8 @@ export class Run {
 
 /** Brings the cluster into the state in which every run begins: all nodes on and connected, the resource running. */
 export async function heal(lab: Lab): Promise<void> {
-  await lab.run('heal');
-  const off = [...(await lab.run('status')).matchAll(/^node(\d+) {2}off/gm)].map(([, node]) => Number(node));
-  if (off.length > 0) await lab.run('boot', ...off);
+  await lab.heal();
+  await lab.boot(...lab.machines);
   // After power fencing, the cluster may keep watching the node's power for a minute.
   await lab.untilWhole(120_000);
   const record = new ResourceRecord(lab.shared(probeLog));

@@ -103,7 +103,7 @@ export class Storm {
 
   #judge(watch: Watch): StormResult {
     const strikes = this.#strikes;
-    const resets = watch.resets();
+    const resets = watch.watchdogs.resets();
     const interruptions = watch.interruptions();
     const doubleRuns = watch.doubleRuns();
     const rows = resets.map((reset) => {

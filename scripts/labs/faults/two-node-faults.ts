@@ -50,7 +50,7 @@ async function expectNoHarm(run: TwoNodeRun): Promise<void> {
 
 /** Edits corosync.conf on the nodes that are on while node2 is off, and reloads it. */
 async function reconfigure(run: TwoNodeRun, edit: (text: string) => string): Promise<void> {
-  for (const node of run.lab.machines.filter((each) => each !== 2)) {
+  for (const node of run.lab.othersOf(2)) {
     const path = run.lab.path(node, 'corosync.conf');
     const text = readFileSync(path, 'utf8');
     if (edit(text) === text) throw new Error(`the edit does not change ${path}`);

@@ -3,7 +3,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { TimingReport } from '../../../src/status/report.js';
 import type { Lab } from '../cluster/lab.js';
-import { type Instance, ResourceRecord, WatchdogRecord } from '../cluster/records.js';
+import { type Instance, ResourceRecord, Watchdogs } from '../cluster/records.js';
 import { until } from '../command.js';
 import { probe } from './run.js';
 
@@ -44,7 +44,7 @@ export class TwoNodeRun {
   readonly failures: string[] = [];
   readonly notes: string[] = [];
   readonly measured: Partial<Record<Measure, Measured>> = {};
-  readonly #watchdogs: ReadonlyMap<Server, WatchdogRecord>;
+  readonly #watchdogs: Watchdogs;
   readonly #probe: ResourceRecord;
   #timing: TimingReport['lines'] = [];
   #before: Instance | null = null;
@@ -57,7 +57,7 @@ export class TwoNodeRun {
     readonly setup: Setup,
     readonly nowMs: () => number,
   ) {
-    this.#watchdogs = new Map(servers.map((node) => [node, new WatchdogRecord(lab.path(node, 'emulator.log'))]));
+    this.#watchdogs = new Watchdogs(lab);
     this.#probe = new ResourceRecord(lab.shared('exclusive.log'));
   }
 
@@ -167,7 +167,7 @@ export class TwoNodeRun {
 
   /** The servers that their watchdogs have reset. */
   resets(): Server[] {
-    return [...this.#watchdogs].flatMap(([node, watchdog]) => watchdog.resetTimes().map(() => node));
+    return this.#watchdogs.resets().flatMap(({ node }) => servers.filter((server) => server === node));
   }
 
   doubleRuns(): string[] {

@@ -1,7 +1,9 @@
 /** Runs one fault in a new cluster of two servers, and reports the results of `npm run faults -- --two-nodes`. */
 
 import type { Lab } from '../cluster/lab.js';
-import { columns, messageOf } from '../command.js';
+import { columns } from '../command.js';
+import { runScenario, verdictText } from '../runner/runner.js';
+import { print } from '../steps.js';
 import { addProbe, placeOn } from './run.js';
 import type { TwoNodeFault } from './two-node-faults.js';
 import { type Measure, type Measured, type Setup, seconds, TwoNodeRun } from './two-node-run.js';
@@ -30,25 +32,32 @@ export function clusterOf({ setup, fault }: TwoNodeJob): [Readonly<Record<string
   return setup === 'witness' ? [{ ...settings, WITNESS: '1' }, 3] : [{ ...settings, QDEVICE: '1' }, 2];
 }
 
-/** Starts the lab and runs the fault in it. Never rejects. */
-export async function strikeTwoNodes(lab: Lab, job: TwoNodeJob, nowMs: () => number): Promise<TwoNodeResult> {
-  const { setup, fault } = job;
+/** Starts the cluster, runs the fault in it, and prints the verdict. */
+export async function strikeTwoNodes(
+  lab: Lab,
+  { setup, fault }: TwoNodeJob,
+  nowMs: () => number,
+): Promise<TwoNodeResult> {
   const run = new TwoNodeRun(lab, setup, nowMs);
-  try {
-    await lab.up();
-    await addProbe(lab);
-    await placeOn(lab, fault.busy);
-    await fault.course(run);
-  } catch (error) {
-    run.failures.push(messageOf(error));
-  }
-  const resets = run.resets();
-  const isAllowed = resets.length <= 1 && resets.every((node) => fault.mayReset?.includes(node));
-  run.expect(isAllowed, `a healthy node was reset: ${nodeNames(resets)}`);
-  const doubles = run.doubleRuns();
-  const failures = [...run.failures, ...doubles];
+  const seen = { resets: [] as number[], doubleRuns: 0 };
+  const verdict = await runScenario(lab, async (failures) => {
+    try {
+      await lab.up();
+      await addProbe(lab);
+      await placeOn(lab, fault.busy);
+      await fault.course(run);
+    } finally {
+      const [resets, doubles] = [run.resets(), run.doubleRuns()];
+      const isAllowed = resets.length <= 1 && resets.every((node) => fault.mayReset?.includes(node));
+      run.expect(isAllowed, `a healthy node was reset: ${nodeNames(resets)}`);
+      failures.push(...run.failures, ...doubles);
+      Object.assign(seen, { resets, doubleRuns: doubles.length });
+    }
+  });
   const { measured, notes } = run;
-  return { setup, name: fault.name, measured: { ...measured }, resets, doubleRuns: doubles.length, failures, notes };
+  const facts = measures.flatMap((measure) => (measured[measure] ? [`${measure} ${cell(measured[measure])}`] : []));
+  print(verdictText(`${setup} ${fault.name}: ${[...facts, ...notes].join(', ')}`, verdict));
+  return { setup, name: fault.name, measured, notes, ...seen, ...verdict };
 }
 
 function nodeNames(nodes: readonly number[]): string {
@@ -58,13 +67,6 @@ function nodeNames(nodes: readonly number[]): string {
 function cell(time: Measured | undefined): string {
   if (time === undefined) return '-';
   return time.printedMs === undefined ? seconds(time.ms) : `${seconds(time.ms)} (${seconds(time.printedMs)})`;
-}
-
-/** Describes one run in a line, with a further line for each failure. */
-export function twoNodeLine({ setup, name, measured, failures, notes }: TwoNodeResult): string {
-  const facts = measures.flatMap((measure) => (measured[measure] ? [`${measure} ${cell(measured[measure])}`] : []));
-  const line = `${failures.length === 0 ? 'ok    ' : 'FAILED'} ${setup} ${name}: ${[...facts, ...notes].join(', ')}`;
-  return [line, ...failures.map((sentence) => `       ${sentence}`)].join('\n');
 }
 
 export function twoNodeTable(faults: readonly TwoNodeFault[], results: readonly TwoNodeResult[]): string {

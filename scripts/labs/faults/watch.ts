@@ -4,8 +4,9 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { StatusReport } from '../../../src/status/report.js';
 import { numberOf } from '../agents.js';
 import type { Lab } from '../cluster/lab.js';
-import { ResourceRecord, WatchdogRecord } from '../cluster/records.js';
+import { ResourceRecord, Watchdogs } from '../cluster/records.js';
 import { until } from '../command.js';
+import { doubleRunsOf } from '../runner/double-runs.js';
 import type { Incident } from './verdict.js';
 
 /** Corosync's default times, and the default bound. Lost nodes boot again after a while, as real ones do. */
@@ -17,7 +18,7 @@ const lastSignMs = 500;
 export class Watch {
   /** What remained of the lease, for each node that ran services. */
   readonly leases: (Incident & { readonly leaseMs: number })[] = [];
-  readonly #watchdogs: readonly WatchdogRecord[];
+  readonly watchdogs: Watchdogs;
   readonly #services: readonly { readonly sid: string; readonly record: ResourceRecord }[];
   #isEnding = false;
   #sampling: Promise<unknown> = Promise.resolve();
@@ -27,7 +28,7 @@ export class Watch {
     sids: readonly string[],
     readonly nowMs: () => number,
   ) {
-    this.#watchdogs = lab.machines.map((node) => new WatchdogRecord(lab.path(node, 'emulator.log')));
+    this.watchdogs = new Watchdogs(lab);
     this.#services = sids.map((sid) => ({
       sid,
       record: new ResourceRecord(lab.shared(`${sid.slice('ocf:'.length)}.log`)),
@@ -43,11 +44,6 @@ export class Watch {
     await this.#sampling;
   }
 
-  resets(): Incident[] {
-    const all = this.#watchdogs.flatMap((watchdog, i) => watchdog.resetTimes().map((atMs) => ({ node: i + 1, atMs })));
-    return all.sort((a, b) => a.atMs - b.atMs);
-  }
-
   /** The ends of all processes that were followed by another one of the same service, which began at `againMs`. */
   interruptions(): (Incident & { readonly sid: string; readonly againMs: number })[] {
     return this.#services.flatMap(({ sid, record }) =>
@@ -60,7 +56,7 @@ export class Watch {
   }
 
   doubleRuns(): string[] {
-    return this.#services.flatMap(({ sid, record }) => record.doubleRuns().map((text) => `${sid} ${text}`));
+    return doubleRunsOf(this.#services.map(({ sid, record }) => [sid, record]));
   }
 
   untilAllRun(limitMs: number): Promise<boolean> {

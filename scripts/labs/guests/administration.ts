@@ -4,7 +4,7 @@
  */
 
 import { cpSync, writeFileSync } from 'node:fs';
-import { WatchdogRecord } from '../cluster/records.js';
+import { Watchdogs } from '../cluster/records.js';
 import { until } from '../command.js';
 import type { Step } from '../steps.js';
 import { patienceMs } from './guests.js';
@@ -32,21 +32,19 @@ wait $! || echo "exit $?"
 cat /run/said`;
 
 export async function administration(lab: GuestLab, step: Step): Promise<void> {
-  const sh = async (node: number, script: string) => (await lab.run(node, 'sh', '-ec', script)).trim();
+  const sh = async (node: number, script: string) => (await lab.shell(node, script)).trim();
   const onAll = (script: (node: number) => string) => Promise.all(lab.machines.map((node) => sh(node, script(node))));
   const cluster = (...args: readonly string[]) => lab.run(1, 'holdfast', 'cluster', ...args);
   const placesIn = (network: string) =>
     lab.machines.map((node) => `${node === 2 ? 'hv2' : `node${node}`}=${network}.${node}`);
-  const countResets = () =>
-    lab.machines.flatMap((node) => new WatchdogRecord(lab.path(node, 'emulator.log')).resetTimes()).length;
+  const watchdogs = new Watchdogs(lab);
   let before = '';
-  const resetsBefore = countResets();
   const undisturbed = (title: string, work: () => Promise<unknown>) =>
     step(title, async () => {
       await work();
       await lab.untilWhole(patienceMs);
       await lab.change(3, '/v1/options', { shutdownPolicy: 'conditional' }, patienceMs);
-      if (countResets() > resetsBefore) throw new Error('a node was reset');
+      if (watchdogs.resets().length > 0) throw new Error('a node was reset');
       const now = (await onAll(() => processes)).join('\n');
       if (now !== before) throw new Error(`a resource was restarted:\n${before}\nand now:\n${now}`);
     });

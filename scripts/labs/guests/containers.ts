@@ -45,7 +45,7 @@ function recipes() {
 
 export async function containers(lab: GuestLab, step: Step): Promise<void> {
   const nodes = [1, 2];
-  const sh = async (node: number, script: string) => (await lab.run(node, 'sh', '-ec', script)).trim();
+  const sh = async (node: number, script: string) => (await lab.shell(node, script)).trim();
   const write = (file: string, text: string) => {
     for (const node of lab.machines) {
       mkdirSync(dirname(lab.inside(node, file)), { recursive: true });

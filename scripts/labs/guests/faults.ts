@@ -129,10 +129,7 @@ async function missingUnit(guests: Guests): Promise<void> {
   await lab.run(target, 'sh', '-c', `mv ${file} ${file}.away; systemctl daemon-reload`);
   await guests.move(unit, 'relocate', target);
   await until(`${unit} to stop`, async () => (await lab.runsOn(unit)) === null, patienceMs);
-  await guests.untilRunning(
-    [unit],
-    lab.machines.filter((node) => node !== target),
-  );
+  await guests.untilRunning([unit], lab.othersOf(target));
   await lab.run(target, 'sh', '-c', `mv ${file}.away ${file}; systemctl daemon-reload`);
   guests.judge();
 }
@@ -146,10 +143,7 @@ async function fullDisk(guests: Guests): Promise<void> {
   await guests.untilOff([vm]);
   await lab.run(host, 'mount', '-t', 'tmpfs', '-o', 'nr_inodes=1', 'full', directory);
   await guests.request(vm, 'enable');
-  await guests.untilRunning(
-    [vm],
-    lab.machines.filter((node) => node !== host),
-  );
+  await guests.untilRunning([vm], lab.othersOf(host));
   await lab.run(host, 'umount', directory);
   guests.judge();
 }

@@ -30,7 +30,7 @@ install /shared/agent-init init-agent
 find . | /srv/guests/container/bin/busybox cpio -o -H newc | gzip -1 | cat /srv/guests/initrd - >/shared/agent-initrd`;
 
 export async function guestAgent(lab: GuestLab, step: Step): Promise<void> {
-  const sh = async (script: string) => (await lab.run(1, 'sh', '-ec', script)).trim();
+  const sh = async (script: string) => (await lab.shell(1, script)).trim();
   const runId = () => sh('virsh domid agent');
   const command = (execute: string, rest: object = {}) =>
     lab.run(1, 'virsh', 'qemu-agent-command', 'agent', JSON.stringify({ execute, ...rest }));

@@ -1,7 +1,8 @@
 /** One guest of each type, which the scenarios start, stop, move and disturb. */
 
-import { WatchdogRecord } from '../cluster/records.js';
+import { Watchdogs } from '../cluster/records.js';
 import { until } from '../command.js';
+import { expectNoDoubleRuns } from '../runner/double-runs.js';
 import { type GuestLab, serialFile } from './lab.js';
 import { GuestWatch } from './watch.js';
 
@@ -24,7 +25,7 @@ export const sids = Object.keys(files) as Sid[];
 export class Guests {
   readonly lab: GuestLab;
   readonly #watches: ReadonlyMap<Sid, GuestWatch>;
-  readonly #watchdogs: readonly WatchdogRecord[];
+  readonly #watchdogs: Watchdogs;
   readonly #timer: NodeJS.Timeout;
   /** The lowest part of a lease that was left on any node since the last `judge`. */
   #lease = 1;
@@ -33,7 +34,7 @@ export class Guests {
   private constructor(lab: GuestLab) {
     this.lab = lab;
     this.#watches = new Map(sids.map((sid) => [sid, new GuestWatch(lab, files[sid])]));
-    this.#watchdogs = lab.machines.map((node) => new WatchdogRecord(lab.path(node, 'emulator.log')));
+    this.#watchdogs = new Watchdogs(lab);
     this.#timer = setInterval(() => this.#checkLeases(), 1_000);
   }
 
@@ -107,15 +108,12 @@ export class Guests {
    * come near its end. Returns true if a node was reset.
    */
   judge(mayReset = false): boolean {
-    for (const [sid, watch] of this.#watches) {
-      const doubleRun = watch.doubleRun();
-      if (doubleRun !== null) throw new Error(`${sid} ${doubleRun}`);
-    }
+    expectNoDoubleRuns(this.#watches);
     if (this.#lease < lowestLease && !mayReset)
       throw new Error(`only ${Math.round(this.#lease * 100)} % of a lease was left`);
     this.#lease = 1;
     const before = this.#resets;
-    this.#resets = this.#watchdogs.reduce((sum, record) => sum + record.resetTimes().length, 0);
+    this.#resets = this.#watchdogs.resets().length;
     const isReset = this.#resets > before;
     if (isReset && !mayReset) throw new Error('a watchdog has reset its node');
     return isReset;

@@ -18,7 +18,7 @@ const domain = `<domain type='qemu'><name>stuck</name><memory unit='MiB'>32</mem
 
 export async function hungRestart(lab: GuestLab, step: Step): Promise<void> {
   const supplies = new GuestNeeds(lab);
-  const sh = (command: string) => lab.run(host, 'sh', '-ec', command);
+  const sh = (command: string) => lab.shell(host, command);
   const request = (sid: string, verb: string, body = {}) =>
     lab.change(2, `/v1/resources/${sid}/${verb}`, body, patienceMs);
   const untilState = (sid: string, state: string | undefined) => {

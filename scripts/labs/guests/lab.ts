@@ -8,9 +8,9 @@ import { randomBytes, randomUUID } from 'node:crypto';
 import { chmodSync, cpSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, dirname, join } from 'node:path';
-import { Agents } from '../agents.js';
 import { root, until } from '../command.js';
 import { run } from '../host.js';
+import { Cluster } from '../runner/cluster.js';
 import { type Images, sources, systemOf } from './images.js';
 
 /** A busy host may need this long to boot a node, or to end one. */
@@ -34,7 +34,7 @@ export interface LabOptions {
   readonly isQuick?: boolean;
 }
 
-export class GuestLab extends Agents {
+export class GuestLab extends Cluster {
   /**
    * Has the directories node1, node2, ..., and `shared`, which all nodes see as /shared. The hub adds `storage`, a file system
    * that they see as /storage.
@@ -142,6 +142,14 @@ export class GuestLab extends Agents {
     await until(`node${node} to shut down`, () => hasEnded() && (how === 'reboot' || !this.#hasPower(node)), bootMs);
   }
 
+  reboot(node: number): Promise<void> {
+    return this.shutDown(node, 'reboot');
+  }
+
+  isolate(node: number): Promise<void> {
+    return this.cut(node, 'nodes');
+  }
+
   /** Drops everything that a node sends and receives, or only its traffic with `from`, until `heal`. */
   async cut(node: number, from?: 'nodes' | 'server'): Promise<void> {
     await this.inHub(
@@ -176,6 +184,10 @@ export class GuestLab extends Agents {
       limitMs: commandMs,
       name: `'${command.join(' ')}' on node${node}`,
     });
+  }
+
+  shell(node: number, script: string): Promise<string> {
+    return this.run(node, 'sh', '-ec', script);
   }
 
   /** The pid of a node's systemd on this host. */

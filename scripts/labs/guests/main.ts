@@ -1,8 +1,9 @@
 /** `npm run guests`: a cluster of virtualization hosts, on which VMs, containers and services run. */
 
 import { setTimeout as sleep } from 'node:timers/promises';
-import { chosenNames, endOnSignals, messageOf, readOptions, wholeNumber } from '../command.js';
+import { chosenNames, readOptions, wholeNumber } from '../command.js';
 import { debianVersion } from '../images.js';
+import { conclude, runLab, runScenario } from '../runner/runner.js';
 import { print, step } from '../steps.js';
 import { faultNames } from '../storage/faults.js';
 import { type Images, prepareImages } from './images.js';
@@ -64,20 +65,14 @@ async function stay(lab: GuestLab): Promise<void> {
   await sleep(2 ** 31 - 1);
 }
 
-/** Starts a lab for the time of `work`. Returns false if that has failed. */
+/** Starts a cluster for the time of `work`. Returns false if that has failed. */
 async function inLab(images: Images, isQuick: boolean, work: (lab: GuestLab) => Promise<void>): Promise<boolean> {
   const lab = new GuestLab(images, options.nodes, { isQuick });
-  current = lab;
-  try {
+  const verdict = await runScenario(lab, async () => {
     await step(`the nodes boot and form a cluster${isQuick ? ' with short timings' : ''}`, () => lab.up());
     await work(lab);
-    return true;
-  } catch (error) {
-    process.stderr.write(`guests: ${messageOf(error)}\nlogs: ${lab.saveLogs()}\n`);
-    return false;
-  } finally {
-    lab.down();
-  }
+  });
+  return conclude('guests', verdict);
 }
 
 async function show(images: Images, chosen: typeof scenarios): Promise<boolean> {
@@ -92,19 +87,13 @@ async function show(images: Images, chosen: typeof scenarios): Promise<boolean> 
   return true;
 }
 
-let current: GuestLab | null = null;
-try {
-  endOnSignals(() => current?.down());
+await runLab('guests', async () => {
   const all = scenarios.filter(({ name }) => options.only.includes(name));
   for (const debian of new Set(all.map((scenario) => scenario.debian ?? options.debian))) {
     const chosen = all.filter((scenario) => (scenario.debian ?? options.debian) === debian);
     const packages = chosen.flatMap((scenario) => scenario.packages ?? []);
     const images = await prepareImages((sentence) => print(`guests: ${sentence}`), { ...options, debian, packages });
-    if (await show(images, chosen)) continue;
-    process.exitCode = 1;
-    break;
+    if (!(await show(images, chosen))) return false;
   }
-} catch (error) {
-  process.stderr.write(`guests: ${messageOf(error)}\n`);
-  process.exitCode = 1;
-}
+  return true;
+});

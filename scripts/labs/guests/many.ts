@@ -56,7 +56,7 @@ async function prepare(lab: GuestLab): Promise<void> {
 
 /** Keeps the units off the other nodes. */
 async function setMaintenance(lab: GuestLab, enabled: boolean): Promise<void> {
-  const others = lab.machines.filter((each) => each !== node);
+  const others = lab.othersOf(node);
   for (const other of others) await lab.change(node, `/v1/nodes/node${other}/maintenance`, { enabled });
 }
 

@@ -13,7 +13,7 @@ const sid = 'unit:steady.service';
 const restartMs = 2_000;
 
 export async function noReset(lab: GuestLab, step: Step): Promise<void> {
-  const sh = async (command: string) => (await lab.run(host, 'sh', '-ec', command)).trim();
+  const sh = async (command: string) => (await lab.shell(host, command)).trim();
   const pidOf = (unit: string) => sh(`systemctl show --property=MainPID --value ${unit}`);
   const watchdog = new WatchdogRecord(lab.path(host, 'emulator.log'));
   const resetsBefore = watchdog.resetTimes().length;

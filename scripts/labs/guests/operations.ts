@@ -8,13 +8,12 @@ import type { GuestLab } from './lab.js';
 const vm = 'vm:beat';
 
 export async function operations(lab: GuestLab, step: Step): Promise<void> {
-  const others = (node: number) => lab.machines.filter((each) => each !== node);
   await Guests.use(lab, async (guests) => {
     for (const verb of ['relocate', 'migrate']) {
       await step(`a unit, a container and a VM move with '${verb}'`, async () => {
         const { name } = guests.place(vm);
         for (const sid of sids) {
-          const [target = 0] = others(guests.place(sid).node);
+          const [target = 0] = lab.othersOf(guests.place(sid).node);
           await guests.move(sid, verb, target);
           await guests.untilRunning([sid], [target]);
         }
@@ -24,7 +23,7 @@ export async function operations(lab: GuestLab, step: Step): Promise<void> {
     }
     await step('a migration shows how far it is, and can be cancelled', async () => {
       const { node, name } = guests.place(vm);
-      const [target = 0] = others(node);
+      const [target = 0] = lab.othersOf(node);
       const setSpeed = (mibPerS: number) => lab.run(node, 'virsh', 'migrate-setspeed', 'beat', String(mibPerS));
       await setSpeed(1);
       await guests.move(vm, 'migrate', target);
@@ -50,7 +49,7 @@ export async function operations(lab: GuestLab, step: Step): Promise<void> {
       await guests.gather(2);
       const { name } = guests.place(vm);
       await lab.change(1, '/v1/nodes/node2/maintenance', { enabled: true });
-      await guests.untilRunning(sids, others(2));
+      await guests.untilRunning(sids, lab.othersOf(2));
       await lab.change(1, '/v1/nodes/node2/maintenance', { enabled: false });
       await guests.untilRunning(sids, [2]);
       if (guests.place(vm).name !== name) throw new Error(`${vm} was restarted`);
@@ -70,7 +69,7 @@ const shutdowns = [
 
 export async function shutdown(lab: GuestLab, step: Step): Promise<void> {
   const victim = 2;
-  const others = lab.machines.filter((node) => node !== victim);
+  const others = lab.othersOf(victim);
   // As is usual under a cluster manager. Then only the agent's own unit keeps systemd from killing the VMs first.
   await lab.run(victim, 'systemctl', 'disable', 'libvirt-guests');
   await Guests.use(lab, async (guests) => {

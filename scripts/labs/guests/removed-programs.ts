@@ -3,6 +3,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { ResourceRecord } from '../cluster/records.js';
 import { until } from '../command.js';
+import { expectNoDoubleRuns } from '../runner/double-runs.js';
 import type { Step } from '../steps.js';
 import { Guests, patienceMs, sids } from './guests.js';
 import type { GuestLab } from './lab.js';
@@ -25,7 +26,7 @@ export async function removedPrograms(lab: GuestLab, step: Step): Promise<void> 
 export async function removePrograms(guests: Guests, step: Step): Promise<void> {
   const { lab } = guests;
   const record = new ResourceRecord(lab.shared('kept.log'));
-  const onVictim = (command: string) => lab.run(victim, 'sh', '-ec', command);
+  const onVictim = (command: string) => lab.shell(victim, command);
   const isThere = async () => (await lab.runsOn(ocf)) === victim;
   await step(`apt removes ${packages.join(' and ')} under what runs, and it runs on`, async () => {
     const add = ['holdfast', 'add', ocf, '--agent', 'ocf:heartbeat:anything', '--node', `node${victim}`];
@@ -49,8 +50,7 @@ export async function removePrograms(guests: Guests, step: Step): Promise<void> 
     await until(`${ocf} to be seen again`, isThere, patienceMs);
     if (record.instances().length !== before) throw new Error(`${ocf} was restarted`);
     if (sids.some((sid, i) => guests.place(sid).name !== names[i])) throw new Error('a guest was restarted');
-    const [twice] = record.doubleRuns();
-    if (twice !== undefined) throw new Error(`${ocf} ${twice}`);
+    expectNoDoubleRuns([[ocf, record]]);
     guests.judge();
   });
   await lab.run(1, 'holdfast', 'remove', ocf);

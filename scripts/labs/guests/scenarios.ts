@@ -6,6 +6,7 @@
 import { ResourceRecord } from '../cluster/records.js';
 import { until } from '../command.js';
 import type { Debian } from '../images.js';
+import { expectNoDoubleRuns } from '../runner/double-runs.js';
 import type { Step } from '../steps.js';
 import { administration, administrationPackages } from './administration.js';
 import { cephClientPackages } from './ceph/ceph.js';
@@ -158,8 +159,7 @@ async function failover(lab: GuestLab, step: Step): Promise<void> {
       await until('it to stop', async () => (await nodesOf(lab, resource)).length === 0, patienceMs);
     });
   }
-  const [twice] = records.flatMap((record) => record.doubleRuns());
-  if (twice !== undefined) throw new Error(`a resource ${twice}`);
+  expectNoDoubleRuns(records.map((record) => ['a resource', record]));
 }
 
 // --- libvirt itself

@@ -30,7 +30,7 @@ class Trial {
   }
 
   sh(node: number, command: string): Promise<string> {
-    return this.lab.run(node, 'sh', '-ec', command);
+    return this.lab.shell(node, command);
   }
 
   /** Throws unless the command fails and says `words`. */

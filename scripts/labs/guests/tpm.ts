@@ -77,7 +77,7 @@ async function defineSecret(lab: GuestLab): Promise<void> {
 }
 
 async function expectNoLeak(lab: GuestLab, { node, uuid, sid }: TpmVm): Promise<void> {
-  const sh = (script: string) => lab.run(node, 'sh', '-ec', script);
+  const sh = (script: string) => lab.shell(node, script);
   const isStored = async (): Promise<boolean> => {
     const bytes = readFileSync(lab.inside(node, `/var/lib/libvirt/swtpm/${uuid}/tpm2/tpm2-00.permall`));
     const samples = [deflateSync(bytes), bytes].map((form) => form.toString('base64').slice(600, 900));

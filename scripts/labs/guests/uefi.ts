@@ -49,7 +49,7 @@ export async function uefi(lab: GuestLab, step: Step): Promise<void> {
     await lab.run(1, 'holdfast', 'add', sid);
     return untilRunning(lab.machines);
   });
-  const others = lab.machines.filter((node) => node !== first);
+  const others = lab.othersOf(first);
   const second = await step(`node${first} loses its power, and another one has them`, async () => {
     await lab.powerOff(first);
     return untilRunning(others);

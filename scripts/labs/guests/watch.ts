@@ -4,6 +4,7 @@
  */
 
 import { closeSync, existsSync, fstatSync, openSync, readSync } from 'node:fs';
+import { overlaps } from '../runner/double-runs.js';
 import type { GuestLab } from './lab.js';
 
 /** One run of a guest on one node. A VM keeps its name across a live migration. */
@@ -42,13 +43,11 @@ export class GuestWatch {
     return this.runs.filter(({ toMs }) => performance.now() - toMs < lateMs);
   }
 
-  /** Says how the guest has run twice at a time; null if it has not. */
-  doubleRun(): string | null {
-    for (const [i, later] of this.runs.entries()) {
-      const earlier = this.runs.slice(0, i).find(({ toMs }) => toMs > later.fromMs + lateMs);
-      if (earlier !== undefined) return `ran on node${earlier.node} and on node${later.node} at the same time`;
-    }
-    return null;
+  doubleRuns(): string[] {
+    return overlaps(
+      this.runs.map((run) => ({ ...run, node: `node${run.node}` })),
+      lateMs,
+    );
   }
 
   #look(): void {

@@ -5,9 +5,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { StatusReport } from '../../../src/status/report.js';
-import { Agents, type Answer } from '../agents.js';
+import type { Answer } from '../agents.js';
 import { messageOf, until } from '../command.js';
 import { run } from '../host.js';
+import { Cluster } from '../runner/cluster.js';
 import { chassisOf, hosts, nameOf, nodes } from './rack.js';
 
 /** What a boot or a command may take on an emulated processor that has to share a real one. */
@@ -21,7 +22,7 @@ export function eventually<T>(what: string, look: () => T | Promise<T>, limitMs 
   return until<T | false>(what, async () => (await look()) || sleep(pollMs, false as const), limitMs);
 }
 
-export class HostLab extends Agents {
+export class HostLab extends Cluster {
   /** Runs the command that follows it in the network namespace of the switches. */
   readonly enter: readonly [string, string];
   /** The options with which ssh and scp reach a host by its name. */
@@ -103,7 +104,7 @@ export class HostLab extends Agents {
   }
 
   /** With Debian's defaults the kernel then hangs, until a hardware watchdog or a BMC resets it. */
-  async panic(host: number): Promise<void> {
+  override async panic(host: number): Promise<void> {
     const panics = () => this.consoleOf(host).split('Kernel panic').length;
     const before = panics();
     void this.succeeds(host, 'echo c >/proc/sysrq-trigger');
@@ -132,10 +133,18 @@ export class HostLab extends Agents {
   // --- networks
 
   /** Drops all frames between a host and these others, on one NIC or on all. No NIC loses its carrier. */
-  async cut(host: number, others: readonly number[], nic: number | '*' = '*'): Promise<void> {
+  async cut(
+    host: number,
+    others: readonly number[] = hosts.filter((each) => each !== host),
+    nic: number | '*' = '*',
+  ): Promise<void> {
     const drop = (from: number, to: number) =>
       `add rule bridge lab faults iifname "${nameOf(from)}-${nic}" oifname "${nameOf(to)}-*" drop`;
     await this.#nft(others.flatMap((other) => [drop(host, other), drop(other, host)]).join(';'));
+  }
+
+  isolate(node: number): Promise<void> {
+    return this.cut(node, this.othersOf(node));
   }
 
   async heal(): Promise<void> {

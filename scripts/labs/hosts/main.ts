@@ -3,9 +3,10 @@
 import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { chosenNames, endOnSignals, messageOf, readOptions } from '../command.js';
+import { chosenNames, messageOf, readOptions } from '../command.js';
 import { buildPackage } from '../debian-package.js';
 import { chooseAccelerator } from '../qemu/workshop.js';
+import { conclude, judge, runLab, using } from '../runner/runner.js';
 import { print, printTo, step } from '../steps.js';
 import { faultNames } from '../storage/faults.js';
 import type { Downtime } from '../storage/scenario.js';
@@ -62,29 +63,27 @@ function groupsOf(chosen: readonly Scenario[]): Scenario[][] {
 
 const say = (sentence: string) => print(`hosts: ${sentence}`);
 const results = { passed: [] as { name: string; downtimes: Downtime[] }[], failures: [] as string[] };
-let rack: Rack | undefined;
 
-function fail(message: string): void {
-  results.failures.push(message);
-  process.stderr.write(`hosts: ${message}\n`);
-  process.exitCode = 1;
-}
-
-/** Returns the directory of the new hosts. */
-async function startRack(): Promise<string> {
+/** Starts new hosts for the time of `work`, or with --stay until Ctrl-C. */
+async function inRack(work: (directory: string) => Promise<void>): Promise<void> {
   const image = await prepareImage(say);
   const { accelerator, reason } = await chooseAccelerator('auto', image);
   say(`${accelerator === 'kvm' ? 'using KVM' : 'emulating the processors'}: ${reason}`);
-  rack?.close();
-  rack = new Rack(image, accelerator);
-  await rack.start();
-  say(`to log in: ssh -F ${rack.directory}/ssh node1|node2|node3|storage`);
-  return rack.directory;
+  const rack = new Rack(image, accelerator);
+  await using({ down: () => rack.close() }, async () => {
+    await rack.start();
+    say(`to log in: ssh -F ${rack.directory}/ssh node1|node2|node3|storage`);
+    await work(rack.directory);
+    if (!options.stay) return;
+    printJson();
+    say(`the hosts stay until Ctrl-C: use them with --in ${rack.directory}`);
+    await sleep(2 ** 31 - 1);
+  });
 }
 
-async function runGroup(group: readonly Scenario[], deb: string): Promise<void> {
-  const lab = new HostLab(resolve(options.in ?? (await startRack())));
-  try {
+async function runGroup(directory: string, group: readonly Scenario[], deb: string): Promise<void> {
+  const lab = new HostLab(resolve(directory));
+  const verdict = await judge(lab, async () => {
     await step('the hosts are up', () => (options.in === undefined ? firstBoot(lab) : repair(lab)));
     if (!group.some(({ isFresh }) => isFresh)) {
       await step('apt installs the package', () => installPackage(lab, deb));
@@ -95,22 +94,27 @@ async function runGroup(group: readonly Scenario[], deb: string): Promise<void> 
       say(name);
       results.passed.push({ name, downtimes: (await run(lab, step, { ...options, deb })) ?? [] });
     }
-  } catch (error) {
-    fail(`${messageOf(error)}\nlogs: ${await lab.saveLogs()}`);
-  }
+  });
+  if (!conclude('hosts', verdict)) results.failures.push(`${verdict.failures.join('\n')}\nlogs: ${verdict.logs}`);
+}
+
+function printJson(): void {
+  if (options.json) process.stdout.write(`${JSON.stringify(results, null, 2)}\n`);
 }
 
 if (options.json) printTo(process.stderr);
-endOnSignals(() => rack?.close());
-try {
-  const deb = resolve(options.deb ?? (await step('the package is built', () => buildPackage())));
-  for (const group of groupsOf(options.chosen)) await runGroup(group, deb);
-} catch (error) {
-  fail(messageOf(error));
-}
-if (options.json) process.stdout.write(`${JSON.stringify(results, null, 2)}\n`);
-if (options.stay && rack !== undefined) {
-  say(`the hosts stay until Ctrl-C: use them with --in ${rack.directory}`);
-  await sleep(2 ** 31 - 1);
-}
-rack?.close();
+await runLab('hosts', async () => {
+  try {
+    const deb = resolve(options.deb ?? (await step('the package is built', () => buildPackage())));
+    for (const group of groupsOf(options.chosen)) {
+      const work = (directory: string) => runGroup(directory, group, deb);
+      await (options.in === undefined ? inRack(work) : work(options.in));
+    }
+  } catch (error) {
+    results.failures.push(messageOf(error));
+    throw error;
+  } finally {
+    printJson();
+  }
+  return results.failures.length === 0;
+});

@@ -13,30 +13,21 @@ export interface StorageOptions {
   readonly volumes: readonly VolumeName[];
 }
 
-const othersOf = (node: number) => nodes.filter((each) => each !== node);
-
 export function clusterOf(lab: HostLab, volumes: readonly Volume[]): StorageCluster {
   const wereCut = new Set<number>();
   return {
-    agents: lab,
+    lab,
     volumes,
     observer: { address: '10.77.0.254', enter: lab.enter },
     patienceMs,
-    shell: (node, script) => lab.shell(node, script),
-    powerOff: (node) => lab.powerOff(node),
-    boot: async (node) => {
-      await lab.boot(node);
+    afterBoot: async (node) => {
       // A node that has booted without its storage may have given up its logins and mounts.
       if (wereCut.delete(node)) await lab.shell(node, 'systemctl start open-iscsi.service remote-fs.target');
     },
-    reboot: (node) => lab.reboot(node),
-    panic: (node) => lab.panic(node),
-    isolate: (node) => lab.cut(node, othersOf(node)),
     cutStorage: (cut) => {
       for (const node of cut) wereCut.add(node);
       return lab.cut(storageServer, cut);
     },
-    heal: () => lab.heal(),
   };
 }
 
@@ -47,16 +38,15 @@ function setUp(lab: HostLab, step: Step, names: readonly VolumeName[]): Promise<
 /** With the defaults of Holdfast and of the servers. */
 export async function storage(lab: HostLab, step: Step, { faults, volumes }: StorageOptions): Promise<Downtime[]> {
   const cluster = clusterOf(lab, await setUp(lab, step, volumes));
-  const powerOff = async (node: number) => {
-    await lab.powerOff(node);
+  const afterPowerLoss = async (node: number) => {
     if (volumes.includes('nfs4')) await seeLockWait(lab, node);
   };
-  return storageFaults({ ...cluster, powerOff }, step, faults);
+  return storageFaults({ ...cluster, afterPowerLoss }, step, faults);
 }
 
 /** The server's lease outlasts the fence bound. So the start has to wait and say why, and must not fail. */
 async function seeLockWait(lab: HostLab, lost: number): Promise<void> {
-  const [survivor = lost] = othersOf(lost);
+  const [survivor = lost] = lab.othersOf(lost);
   let said: string | undefined;
   await eventually('vm:nfs4 to fail over', async () => {
     const vm = (await lab.status(survivor))?.services.find(({ sid }) => sid === 'vm:nfs4');
@@ -85,7 +75,7 @@ export async function powerFencing(lab: HostLab, step: Step, options: StorageOpt
   await step('the BMCs are added and validated', async () => {
     await lab.shell(1, `echo ${bmcPassword} | holdfast fence scan --add --ssh username=holdfast`);
     for (const node of nodes) {
-      const [other = node] = othersOf(node);
+      const [other = node] = lab.othersOf(node);
       const device = (await lab.status(other))?.fenceDevices.find((each) => each.node === `node${node}`);
       if (device?.state !== 'validated') await lab.shell(other, `holdfast fence validate node${node} --yes`);
       await lab.untilWhole();

@@ -53,7 +53,7 @@ export async function pulseDisk(
   });
   await step('a node is isolated: it stops its resources, they start elsewhere, and nothing is reset', async () => {
     const { node } = guests.place('vm:beat');
-    const rest = lab.machines.filter((each) => each !== node);
+    const rest = lab.othersOf(node);
     await lab.cut(node);
     await guests.untilRunning(sids, rest);
     await lab.heal();

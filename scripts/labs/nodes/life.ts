@@ -55,7 +55,7 @@ export async function life(lab: GuestLab, first: string, second: string): Promis
       if (!isSame) throw new Error('a guest was restarted');
     });
     await isolated('the start guard of the package refuses a second copy', async () => {
-      for (const node of lab.machines.filter((each) => each !== guests.place('vm:beat').node)) {
+      for (const node of lab.othersOf(guests.place('vm:beat').node)) {
         await lab.run(node, 'sh', '-c', "virsh create /shared/beat.xml 2>&1 | grep 'Holdfast has assigned vm:beat'");
         await lab.run(node, 'sh', '-c', "holdfast doctor | grep 'good .*start-guard'");
       }
@@ -89,7 +89,7 @@ export async function life(lab: GuestLab, first: string, second: string): Promis
       async () => {
         const { node } = guests.place('vm:beat');
         await lab.cut(node);
-        const rest = lab.machines.filter((each) => each !== node);
+        const rest = lab.othersOf(node);
         await until(`node${node} to be reset`, () => lab.status(node).then((status) => status === null), patienceMs);
         await guests.untilRunning(sids, rest);
         await lab.heal();
@@ -123,7 +123,7 @@ export async function life(lab: GuestLab, first: string, second: string): Promis
   await step('a node leaves the cluster, and its package leaves nothing', async () => {
     await lab.run(last, 'apt-get', 'purge', '-y', 'holdfast');
     await lab.run(last, 'systemctl', 'disable', '--now', 'corosync');
-    const rest = lab.machines.filter((node) => node !== last);
+    const rest = lab.othersOf(last);
     await join(lab, rest.slice(1), await lab.run(one, 'holdfast', 'cluster', 'remove', `node${last}`));
     const find = 'find /etc /usr /var/lib /run -name "*holdfast*" -not -path "/usr/lib/ocf/*" -not -name "*.service.d"';
     const left = (

@@ -1,10 +1,11 @@
 /** `npm run nodes`: installs the package on three new nodes with systemd, and on one with a watchdog. */
 
-import { endOnSignals, messageOf, readOptions } from '../command.js';
+import { readOptions } from '../command.js';
 import { buildPackage } from '../debian-package.js';
 import { prepareImages } from '../guests/images.js';
 import { GuestLab } from '../guests/lab.js';
 import { debianVersion } from '../images.js';
+import { conclude, runLab, runScenario } from '../runner/runner.js';
 import { print, step } from '../steps.js';
 import { life } from './life.js';
 import { tryMachine } from './machine.js';
@@ -17,7 +18,7 @@ VM whose watchdog is hardware to it. Needs root and Debian on x86-64.
   --debian VERSION   the Debian of the nodes, 12 or 13 (12)
 Exits with 0 only if everything held.`;
 
-try {
+await runLab('nodes', async () => {
   const debian = readOptions('nodes', usage, { debian: { type: 'string' } }, (values) => debianVersion(values.debian));
   const packages = await step('the package is built, and one with a newer version', async () => {
     return [await buildPackage('0.3.0'), await buildPackage('0.3.1')] as const;
@@ -25,17 +26,7 @@ try {
   const say = (sentence: string) => print(`nodes: ${sentence}`);
   const images = await prepareImages(say, { debian });
   const lab = new GuestLab(images, 3, { isBare: true });
-  endOnSignals(() => lab.down());
-  try {
-    await life(lab, ...packages);
-  } catch (error) {
-    process.stderr.write(`nodes: ${messageOf(error)}\nlogs: ${lab.saveLogs()}\n`);
-    process.exitCode = 1;
-  } finally {
-    lab.down();
-  }
+  const held = conclude('nodes', await runScenario(lab, () => life(lab, ...packages)));
   await step('an agent is killed and upgraded under a real watchdog', () => tryMachine(say, images, ...packages));
-} catch (error) {
-  process.stderr.write(`nodes: ${messageOf(error)}\n`);
-  process.exitCode = 1;
-}
+  return held;
+});

@@ -8,6 +8,7 @@ import { Lab, machines } from '../cluster/lab.js';
 import { asPackaged, type Settings } from '../cluster/packaged.js';
 import { ResourceRecord } from '../cluster/records.js';
 import { until } from '../command.js';
+import { expectNoDoubleRuns } from '../runner/double-runs.js';
 import type { Product } from './figures.js';
 
 export interface Setup {
@@ -70,7 +71,7 @@ export abstract class Contender {
 
   /** Ends all faults, and waits until each recording resource is back on its node. */
   async recover(): Promise<void> {
-    await this.lab.run('heal');
+    await this.lab.heal();
     await this.powerOn();
     if (this.setup.resources === 'few') {
       const isBack = () =>
@@ -78,10 +79,7 @@ export abstract class Contender {
       await until('each resource to run on its node', isBack, limitMs);
     }
     await this.untilIdle();
-    const [twice] = [...this.#records].flatMap(([node, record]) =>
-      record.doubleRuns().map((text) => `${serviceOf(node)} ${text}`),
-    );
-    if (twice !== undefined) throw new Error(twice);
+    expectNoDoubleRuns([...this.#records].map(([node, record]) => [serviceOf(node), record]));
   }
 
   /** Strikes at a random phase of the second, and returns the time of the fault in CLOCK_BOOTTIME. */
@@ -116,10 +114,6 @@ export abstract class Contender {
     };
     const files = await until(`all resources to run on node ${nodes.join(', ')}`, look, limitMs);
     return Math.max(...files.map(({ path }) => statSync(path).mtimeMs)) - Date.now() + boottimeMs();
-  }
-
-  protected offNodes(): number[] {
-    return machines.filter((node) => this.lab.pidOf(node) === null);
   }
 
   /** A Dummy runs while its state file exists. */

@@ -72,7 +72,7 @@ export class Holdfast extends Contender {
 
   protected async powerOn(): Promise<void> {
     // With BMCs, the cluster does this itself.
-    if (!this.setup.hasBmcs) for (const node of this.offNodes()) await this.lab.run('boot', node);
+    if (!this.setup.hasBmcs) await this.lab.boot(...machines);
     const areOnline = async () =>
       (await this.lab.statuses()).every((status) => status?.nodes.every(({ state }) => state === 'online'));
     await until('all nodes to be on again', areOnline, limitMs);

@@ -5,13 +5,14 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { machines } from '../cluster/lab.js';
 import { createdToken, defaultToken, shortestToken } from '../cluster/packaged.js';
-import { chosenNames, columns, endOnSignals, messageOf, readOptions, wholeNumber } from '../command.js';
+import { chosenNames, columns, readOptions, wholeNumber } from '../command.js';
 import { unpackedPackage } from '../debian-package.js';
 import { withValidatedBmcs } from '../faults/validated-bmcs.js';
 import { prepareImages } from '../guests/images.js';
 import { GuestLab } from '../guests/lab.js';
 import { run } from '../host.js';
 import { cachedPackages } from '../images.js';
+import { conclude, runLab, runScenario, type Verdict } from '../runner/runner.js';
 import { type Contender, dummyNames, type Setup } from './contender.js';
 import { compare, type Sample, tableOf } from './figures.js';
 import { Holdfast, type Prepared } from './holdfast.js';
@@ -81,7 +82,6 @@ const wants = (...names: readonly Row[]): boolean => names.some((name) => option
 const load = (): number => loadavg()[0] ?? 0;
 const samples: Sample[] = [];
 const failures: string[] = [];
-const running = new Set<{ readonly lab: { down(): void } }>();
 
 function say(text: string): void {
   process.stderr.write(`${(performance.now() / 1_000).toFixed(0).padStart(4)} s  load ${load().toFixed(1)}  ${text}\n`);
@@ -92,20 +92,22 @@ const note: Note = ({ product }, measure, value) => {
   say(`${product.padEnd(9)}  ${measure.title}: ${value.toFixed(measure.digits)} ${measure.unit}`);
 };
 
-/** Starts the clusters, does the work, and removes them. After a failure, the other rows are still measured. */
+/** After a failure, the other rows are still measured. */
+function noteFailures(title: string, verdict: Verdict): void {
+  if (!conclude(title, verdict)) failures.push(`${title}: ${verdict.failures.join('; ')}; logs: ${verdict.logs}`);
+}
+
+/** Starts the clusters, does the work, and removes them. */
 async function using(title: string, contenders: readonly Contender[], work: () => Promise<void>): Promise<void> {
   say(`starting ${contenders.map(({ product }) => product).join(' and ')}: ${title}`);
-  for (const contender of contenders) running.add(contender);
-  try {
-    await forAll(contenders, (contender) => contender.up().then(() => contender.recover()));
-    await work();
-  } catch (error) {
-    const logs = contenders.map(({ product, lab }) => `${product} ${lab.saveLogs()}`).join(', ');
-    failures.push(`${title}: ${messageOf(error)}; logs: ${logs}`);
-    say(`FAILED ${failures.at(-1)}`);
-  }
-  for (const contender of contenders) contender.lab.down();
-  running.clear();
+  const all = {
+    down: () => {
+      for (const { lab } of contenders) lab.down();
+    },
+    saveLogs: () => contenders.map(({ product, lab }) => `${product} ${lab.saveLogs()}`).join(', '),
+  };
+  const start = () => forAll(contenders, (contender) => contender.up().then(() => contender.recover()));
+  noteFailures(title, await runScenario(all, () => start().then(work)));
 }
 
 const created: Setup = { token: createdToken(), hasBmcs: true, options: [], resources: 'few' };
@@ -161,20 +163,16 @@ async function measureMany(packages: string, prepared: Prepared): Promise<void> 
 async function measureWithSystemd(): Promise<void> {
   if (!wants('systemd-200', 'vms-50')) return;
   const lab = new GuestLab(await prepareImages(say, { packages: systemdPackages }));
-  running.add({ lab });
-  try {
+  const verdict = await runScenario(lab, async () => {
     say('starting nodes with systemd');
     await lab.up();
     if (wants('systemd-200')) await measureDummies(lab, runs, note);
     if (wants('vms-50')) await measureVms(lab, runs, note);
-  } catch (error) {
-    failures.push(`systemd: ${messageOf(error)}; logs: ${lab.saveLogs()}`);
-  }
-  lab.down();
-  running.clear();
+  });
+  noteFailures('systemd', verdict);
 }
 
-async function main(): Promise<void> {
+async function main(): Promise<boolean> {
   const loadBefore = load();
   const build = await unpackedPackage(say);
   const node = (await run(join(build, 'bin/node'), ['--version'])).trim();
@@ -200,13 +198,7 @@ async function main(): Promise<void> {
   ];
   const all = { runs, host, pacemaker, token, rows: comparisons, samples, caveats, failures };
   process.stdout.write(`${options.isJson ? JSON.stringify(all, null, 2) : lines.join('\n')}\n`);
-  process.exitCode = failures.length === 0 ? 0 : 1;
+  return failures.length === 0;
 }
 
-endOnSignals(() => {
-  for (const { lab } of running) lab.down();
-});
-await main().catch((error) => {
-  process.stderr.write(`bench:peer: ${messageOf(error)}\n`);
-  process.exitCode = 1;
-});
+await runLab('bench:peer', main);

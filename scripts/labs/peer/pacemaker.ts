@@ -71,7 +71,7 @@ export class Pacemaker extends Contender {
   }
 
   protected async powerOn(): Promise<void> {
-    for (const node of this.offNodes()) {
+    for (const node of this.lab.machines.filter((each) => this.lab.pidOf(each) === null)) {
       await this.lab.run('boot', node);
       await this.#start(node);
     }

@@ -3,6 +3,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { messageOf } from '../command.js';
 import { monotonicMs } from '../host.js';
+import { inParallel } from '../runner/runner.js';
 import { checkReset, type SeenCase, seconds, untilMeasured, type Verdict } from './checker.js';
 import { type Case, cases, type Driver, drivers, type Prediction, predict, type Times, timesFor } from './drivers.js';
 import {
@@ -292,10 +293,7 @@ export async function runDrivers(
     results.push(result);
     tell(result);
   };
-  const work = async () => {
-    for (let job = queue.shift(); job !== undefined; job = queue.shift()) await runJob(job, workshop, take);
-  };
-  await Promise.all(Array.from({ length: Math.min(guests, queue.length) }, work));
+  await inParallel(queue, guests, (job) => runJob(job, workshop, take));
   return results.sort((a, b) => rank(a) - rank(b));
 }
 

@@ -5,6 +5,7 @@ import type { ResetsReport } from '../../../src/resets/report.js';
 import type { StatusReport } from '../../../src/status/report.js';
 import { messageOf } from '../command.js';
 import { monotonicMs } from '../host.js';
+import { overlaps, type Span } from '../runner/double-runs.js';
 import { checkFiring, checkReport, checkReset, seconds, untilMeasured, type Verdict } from './checker.js';
 import { cases, type Driver, drivers, predict, timesFor } from './drivers.js';
 import { agentIsThere, type Guest, isPet, isReady, isReset, isRun, type Reset, type Witnessed } from './guest.js';
@@ -143,12 +144,6 @@ function problemIn(status: StatusReport | null): string | null {
 
 // --- double runs
 
-interface Span {
-  readonly node: string;
-  readonly fromMs: number;
-  readonly toMs: number;
-}
-
 /**
  * Returns one sentence for each time that the resource ran on two nodes at once. The witness counts from its start. So
  * as long as the count keeps rising it is the same run, however long the silence in between.
@@ -164,13 +159,7 @@ export function doubleRuns(heard: Readonly<Record<string, readonly Pick<Witnesse
       lastCount = count;
     }
   }
-  spans.sort((a, b) => a.fromMs - b.fromMs);
-  return spans.flatMap((one, i) =>
-    spans
-      .slice(i + 1)
-      .filter((other) => other.node !== one.node && other.fromMs <= one.toMs)
-      .map((other) => `the resource ran on ${one.node} and ${other.node} at once`),
-  );
+  return overlaps(spans);
 }
 
 // --- faults

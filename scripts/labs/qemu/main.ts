@@ -6,6 +6,8 @@
 import { appendFileSync, writeFileSync } from 'node:fs';
 import { chosenNames, columns, endOnSignals, messageOf, readOptions, wholeNumber } from '../command.js';
 import { UnfitMachine } from '../host.js';
+import { verdictText } from '../runner/runner.js';
+import { print } from '../steps.js';
 import { type Choice, type DriverResult, runDrivers } from './bench.js';
 import { rangeText, seconds } from './checker.js';
 import { type ClusterResult, runCluster } from './cluster-part.js';
@@ -126,10 +128,6 @@ const results: {
 let accelerator: Accelerator | null = null;
 let workshop: Workshop | null = null;
 
-function print(line: string): void {
-  process.stdout.write(`${line}\n`);
-}
-
 function say(sentence: string): void {
   print(`watchdog-lab: ${sentence}`);
 }
@@ -205,13 +203,11 @@ function attemptsText({ attempts = 1 }: Judged): string {
   return attempts > 1 ? ` (${attempts} attempts)` : '';
 }
 
-/** One line for a result, and one more for each failure. scripts/test counts the first words. */
 function resultLine(words: string, result: Judged): string {
-  const head = `${result.failures.length === 0 ? 'ok    ' : 'FAILED'} ${words}${attemptsText(result)}`;
-  return [head, ...result.failures].join('\n       ');
+  return verdictText(`${words}${attemptsText(result)}`, result);
 }
 
-function verdictText(result: Judged): string {
+function cellOf(result: Judged): string {
   return `${result.failures.length === 0 ? 'ok' : 'FAILED'}${attemptsText(result)}`;
 }
 
@@ -237,7 +233,7 @@ function driverTable(all: readonly DriverResult[]): string {
     const expected = predicted ? `${predicted.after} + ${rangeText(predicted)}` : predicted === null ? 'no reset' : '?';
     const lastPet = result.lastPetMs === undefined ? '-' : `act ${signed(result.lastPetMs)}`;
     const measured = [measuredText(result), signed(result.differenceMs), lastPet];
-    return [result.driver, result.case, expected, ...measured, verdictText(result)];
+    return [result.driver, result.case, expected, ...measured, cellOf(result)];
   });
   return columns([head, ...rows], head.length);
 }
@@ -257,7 +253,7 @@ function validationLine(result: ValidationResult): string {
 
 function validationTable(all: readonly ValidationResult[]): string {
   const shortened = (told: string) => (told.length > 100 ? `${told.slice(0, 97)}...` : told);
-  const rows = all.map((result) => [result.driver, result.step, shortened(result.told), verdictText(result)]);
+  const rows = all.map((result) => [result.driver, result.step, shortened(result.told), cellOf(result)]);
   return columns([['driver', 'step', 'told', 'verdict'], ...rows], 4);
 }
 

@@ -8,6 +8,7 @@ import type { ResetsReport } from '../../../src/resets/report.js';
 import type { StatusReport } from '../../../src/status/report.js';
 import { messageOf } from '../command.js';
 import { monotonicMs } from '../host.js';
+import { inParallel } from '../runner/runner.js';
 import { Bench, boundMs, type Choice, type EndOfBoot, isChosen, patienceMs } from './bench.js';
 import { checkFiring, checkReport, type SeenReset, seconds, type Verdict } from './checker.js';
 import { type Driver, drivers, neverResets, timesFor } from './drivers.js';
@@ -58,10 +59,7 @@ export async function runValidation(
     results.push(result);
     tell(result);
   };
-  const work = async () => {
-    for (let job = jobs.shift(); job !== undefined; job = jobs.shift()) await runSteps(job, workshop, take);
-  };
-  await Promise.all(Array.from({ length: Math.min(guests, jobs.length) }, work));
+  await inParallel(jobs, guests, (job) => runSteps(job, workshop, take));
   return results;
 }
 

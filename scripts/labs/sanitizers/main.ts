@@ -5,8 +5,9 @@
 
 import { mkdirSync, rmSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
-import { root } from '../command.js';
+import { root, seconds } from '../command.js';
 import { run } from '../host.js';
+import { inParallel } from '../runner/runner.js';
 import { compilerFlags, failuresOf, linkerFlags, reportByDefaultTo, reportsIn, sanitizedNode } from './runtime.js';
 
 /**
@@ -61,8 +62,7 @@ async function build(): Promise<void> {
 async function test(name: string): Promise<void> {
   const startedMs = performance.now();
   const failures = await failuresOf(['env', 'TAP_TIMEOUT=600', sanitizedNode, `dist/test/${name}.test.js`], copy);
-  const seconds = Math.round((performance.now() - startedMs) / 1_000);
-  printVerdict(`${name} (${seconds} s)`, failures);
+  printVerdict(`${name} (${seconds(performance.now() - startedMs, 0)})`, failures);
 }
 
 function printVerdict(subject: string, failures: readonly string[]): void {
@@ -72,10 +72,5 @@ function printVerdict(subject: string, failures: readonly string[]): void {
 }
 
 await build();
-const queue = (process.argv.length > 2 ? process.argv.slice(2) : nativeTests).values();
-await Promise.all(
-  Array.from({ length: jobs }, async () => {
-    for (const name of queue) await test(name);
-  }),
-);
+await inParallel(process.argv.length > 2 ? process.argv.slice(2) : nativeTests, jobs, test);
 printVerdict('programs that were started with a clean environment', reportsIn(defaultReports));

@@ -6,8 +6,9 @@ import { loadNative } from '../../../src/host/os/native.js';
 import { numberOf } from '../agents.js';
 import { Lab } from '../cluster/lab.js';
 import { asPackaged, createdToken, type Settings } from '../cluster/packaged.js';
-import { ResourceRecord, WatchdogRecord } from '../cluster/records.js';
+import { ResourceRecord, Watchdogs } from '../cluster/records.js';
 import { until } from '../command.js';
+import { expectNoDoubleRuns } from '../runner/double-runs.js';
 
 const resourcesPerNode = 4;
 const limitMs = 180_000;
@@ -18,7 +19,7 @@ const { boottimeMs } = loadNative();
 export class ScaleCluster {
   readonly lab: Lab;
   readonly #records: ReadonlyMap<string, ResourceRecord>;
-  readonly #watchdogs: ReadonlyMap<number, WatchdogRecord>;
+  readonly #watchdogs: Watchdogs;
 
   /** @param slowdown what `settings` do to the nodes' clocks */
   constructor(
@@ -30,7 +31,7 @@ export class ScaleCluster {
     const names = Array.from({ length: size * resourcesPerNode }, (_, i) => `r${i + 1}`);
     this.lab = lab;
     this.#records = new Map(names.map((name) => [name, new ResourceRecord(lab.shared(`${name}.log`))]));
-    this.#watchdogs = new Map(lab.machines.map((node) => [node, new WatchdogRecord(lab.path(node, 'emulator.log'))]));
+    this.#watchdogs = new Watchdogs(lab);
   }
 
   /** Starts the nodes, and then the resources. */
@@ -99,7 +100,7 @@ export class ScaleCluster {
   }
 
   expectNoReset(nodes: readonly number[]): void {
-    const reset = nodes.filter((node) => this.#watchdogs.get(node)?.resetAfter(0));
+    const reset = nodes.filter((node) => this.#watchdogs.of(node).resetAfter(0));
     if (reset.length > 0) throw new Error(`node ${reset.join(', ')} was reset`);
   }
 
@@ -108,10 +109,7 @@ export class ScaleCluster {
     const checked = async () => {
       await sleep(lookMs);
       const found = await look();
-      const [twice] = [...this.#records].flatMap(([name, record]) =>
-        record.doubleRuns().map((how) => `${name} ${how}`),
-      );
-      if (twice !== undefined) throw new Error(twice);
+      expectNoDoubleRuns(this.#records);
       return found;
     };
     return until(what, checked, limitMs * this.slowdown);

@@ -5,8 +5,9 @@ import { availableParallelism } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { loadNative } from '../../../src/host/os/native.js';
 import { type ProcessUsage, usageDuring } from '../cluster/usage.js';
-import { columns, endOnSignals, messageOf, readOptions, wholeNumber } from '../command.js';
+import { columns, readOptions, wholeNumber } from '../command.js';
 import { unpackedPackage } from '../debian-package.js';
+import { runLab, runScenario } from '../runner/runner.js';
 import { print, printTo, step } from '../steps.js';
 import { ScaleCluster } from './cluster.js';
 import { withSlowClock } from './slow-clock.js';
@@ -83,9 +84,9 @@ async function measureIdle(cluster: ScaleCluster): Promise<Figures> {
 /** All nodes lose power, and boot together. Returns the seconds from the boot until all resources run. */
 async function coldStart(cluster: ScaleCluster): Promise<number> {
   const { lab } = cluster;
-  await lab.run('power-off', ...lab.machines);
+  await lab.powerOff(...lab.machines);
   const atMs = boottimeMs();
-  await lab.run('boot', ...lab.machines);
+  await lab.boot(...lab.machines);
   const doneMs = await cluster.untilRunningOn(lab.machines, atMs);
   await cluster.untilOnline();
   cluster.expectNoReset(lab.machines);
@@ -99,8 +100,8 @@ function inTime(tookS: number): number {
 
 async function loseLeader(cluster: ScaleCluster): Promise<number> {
   const leader = await cluster.leader();
-  const tookS = await cluster.failOver([leader], () => cluster.lab.run('power-off', leader));
-  await cluster.lab.run('boot', leader);
+  const tookS = await cluster.failOver([leader], () => cluster.lab.powerOff(leader));
+  await cluster.lab.boot(leader);
   await cluster.untilOnline();
   return inTime(tookS);
 }
@@ -109,7 +110,7 @@ async function loseLeader(cluster: ScaleCluster): Promise<number> {
 async function partition(cluster: ScaleCluster): Promise<number> {
   const { lab } = cluster;
   const leader = await cluster.leader();
-  const nodes = [leader, ...lab.machines.filter((node) => node !== leader)];
+  const nodes = [leader, ...lab.othersOf(leader)];
   const size = Math.floor((nodes.length - 1) / 2);
   const minority = size === 1 ? nodes.slice(1, 2) : nodes.slice(0, size);
   const majority = nodes.filter((node) => !minority.includes(node));
@@ -132,24 +133,20 @@ function tableOf(rows: readonly Figures[]): string {
   return columns([Object.values(titles), ...rows.map((figures) => keys.map((key) => cell(figures[key])))], 0);
 }
 
-let running: ScaleCluster | undefined;
-endOnSignals(() => running?.lab.down());
 printTo(process.stderr);
-const build = await unpackedPackage(print);
-const rows: Figures[] = [];
-const failures: string[] = [];
-for (const nodes of options.sizes) {
-  const slowdown = options.slowdown ?? (nodes > nodesPerCore * availableParallelism() ? 3 : 1);
-  const figures: Figures = { nodes, slowdown };
-  rows.push(figures);
-  running = new ScaleCluster(nodes, { BUILD: build, ...(await withSlowClock(print, slowdown)) }, slowdown);
-  try {
-    await measure(running, figures);
-  } catch (error) {
-    failures.push(`${nodes} nodes: ${messageOf(error)}; logs: ${running.lab.saveLogs()}`);
+await runLab('bench:scale', async () => {
+  const build = await unpackedPackage(print);
+  const rows: Figures[] = [];
+  const failures: string[] = [];
+  for (const nodes of options.sizes) {
+    const slowdown = options.slowdown ?? (nodes > nodesPerCore * availableParallelism() ? 3 : 1);
+    const figures: Figures = { nodes, slowdown };
+    rows.push(figures);
+    const cluster = new ScaleCluster(nodes, { BUILD: build, ...(await withSlowClock(print, slowdown)) }, slowdown);
+    const verdict = await runScenario(cluster.lab, () => measure(cluster, figures));
+    failures.push(...verdict.failures.map((text) => `${nodes} nodes: ${text}; logs: ${verdict.logs}`));
   }
-  running.lab.down();
-}
-const lines = [tableOf(rows), ...failures.map((text) => `FAILED ${text}`)];
-process.stdout.write(`${options.isJson ? JSON.stringify({ rows, failures }, null, 2) : lines.join('\n')}\n`);
-process.exitCode = failures.length === 0 ? 0 : 1;
+  const lines = [tableOf(rows), ...failures.map((text) => `FAILED ${text}`)];
+  process.stdout.write(`${options.isJson ? JSON.stringify({ rows, failures }, null, 2) : lines.join('\n')}\n`);
+  return failures.length === 0;
+});

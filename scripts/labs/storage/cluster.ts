@@ -1,6 +1,6 @@
-/** What the storage scenario needs from a lab. `npm run guests` and `npm run hosts` implement it. */
+/** What the storage scenario needs besides a cluster. `npm run guests` and `npm run hosts` provide it. */
 
-import type { Agents } from '../agents.js';
+import type { Cluster } from '../runner/cluster.js';
 
 export const volumeBytes = 32 * 1024 * 1024;
 
@@ -28,25 +28,14 @@ export interface Observer {
 
 /** Three or more nodes, called node1, node2, ..., that form a cluster and can migrate VMs. */
 export interface StorageCluster {
-  readonly agents: Agents;
+  readonly lab: Cluster;
   readonly volumes: readonly Volume[];
   readonly observer: Observer;
   /** How long a start, a migration or a boot may take. Holdfast's own waits are added to it. */
   readonly patienceMs: number;
-  /** Runs a shell script on a node as root, and returns its output. Rejects if it fails. */
-  shell(node: number, script: string): Promise<string>;
-  /** Cuts the power. The node closes no connection. */
-  powerOff(node: number): Promise<void>;
-  /** Powers a node on unless it is on, and resolves when `shell` works there. */
-  boot(node: number): Promise<void>;
-  /** Runs `systemctl reboot`, and resolves when the old system has ended. */
-  reboot(node: number): Promise<void>;
-  /** Crashes the kernel. Absent if the nodes have none of their own. */
-  panic?(node: number): Promise<void>;
-  /** Drops all packets between this node and the others. It still reaches the storage. */
-  isolate(node: number): Promise<void>;
-  /** Drops all packets between these nodes and the storage. They still reach each other. */
+  /** Drops all packets between these nodes and the storage, until `heal`. They still reach each other. */
   cutStorage(nodes: readonly number[]): Promise<void>;
-  /** Ends `isolate` and `cutStorage`. */
-  heal(): Promise<void>;
+  beforePowerLoss?(node: number): Promise<void>;
+  afterPowerLoss?(node: number): Promise<void>;
+  afterBoot?(node: number): Promise<void>;
 }

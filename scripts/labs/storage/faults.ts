@@ -1,6 +1,7 @@
 /** The faults of the storage scenario, and what must follow from each. */
 
 import { setTimeout as sleep } from 'node:timers/promises';
+import { nodeFaults, repair } from '../runner/node-faults.js';
 import type { StorageCluster } from './cluster.js';
 import type { Vms } from './vms.js';
 
@@ -42,18 +43,8 @@ export const faults: readonly Fault[] = [
       await vms.moveTo(node);
     },
   },
-  {
-    name: 'power-loss',
-    sentence: 'their node loses power',
-    isFailover: true,
-    course: failover(({ cluster, node }) => cluster.powerOff(node), fenceMs),
-  },
-  {
-    name: 'isolation',
-    sentence: 'their node is isolated, but still reaches the storage',
-    isFailover: true,
-    course: failover(({ cluster, node }) => cluster.isolate(node), fenceMs),
-  },
+  nodeLoss('power-loss'),
+  nodeLoss('isolation'),
   {
     name: 'storage-one',
     sentence: 'their node loses the storage, with on-degraded=restart',
@@ -68,50 +59,56 @@ export const faults: readonly Fault[] = [
     course: outage,
   },
   { name: 'rolling-reboot', sentence: 'each node in turn enters maintenance and reboots', course: rollingReboot },
-  {
-    name: 'panic',
-    sentence: 'the kernel of their node panics',
-    isFailover: true,
-    course: failover(async ({ cluster, node }) => cluster.panic?.(node), fenceMs),
-  },
+  nodeLoss('panic'),
 ];
 
 export const faultNames = faults.map(({ name }) => name);
+
+function nodeLoss(name: keyof typeof nodeFaults): Fault {
+  const { text, strike } = nodeFaults[name];
+  const course = failover(async ({ cluster, node }) => {
+    if (name === 'power-loss') await cluster.beforePowerLoss?.(node);
+    await strike(cluster.lab, node);
+    if (name === 'power-loss') await cluster.afterPowerLoss?.(node);
+  }, fenceMs);
+  return { name, sentence: `their node ${text}`, isFailover: true, course };
+}
 
 function failover(strike: (scene: Scene) => Promise<void>, waitMs: number): Fault['course'] {
   return async (scene) => {
     const { cluster, vms, node, others } = scene;
     await strike(scene);
     await vms.untilWriting(others, waitMs);
-    await cluster.heal();
-    await cluster.boot(node);
+    await repair(cluster.lab, node);
+    await cluster.afterBoot?.(node);
   };
 }
 
 async function outage({ cluster, vms }: Scene): Promise<void> {
-  const { agents } = cluster;
-  await cluster.cutStorage(agents.machines);
+  const { lab } = cluster;
+  await cluster.cutStorage(lab.machines);
   const endMs = performance.now() + outageMs;
   await vms.untilStatus('the status to name the outage for each VM', async () => {
-    const affected = (await agents.status(1))?.lostSupplies.flatMap(({ sids }) => sids);
+    const affected = (await lab.status(1))?.lostSupplies.flatMap(({ sids }) => sids);
     return vms.all.every(({ sid }) => affected?.includes(sid));
   });
   await sleep(Math.max(0, endMs - performance.now()));
   const unaffected = vms.all.find(({ acks }) => acks.some(({ atMs }) => atMs > endMs - outageMs / 2));
   if (unaffected !== undefined) throw new Error(`${unaffected.sid} has acknowledged writes without its storage`);
-  await cluster.heal();
-  await vms.untilWriting(agents.machines, reconnectMs);
+  await cluster.lab.heal();
+  await vms.untilWriting(lab.machines, reconnectMs);
 }
 
 /** As in holdfast-maintenance(7). */
 async function rollingReboot({ cluster, vms }: Scene): Promise<void> {
-  const { machines } = cluster.agents;
+  const { machines } = cluster.lab;
   for (const node of machines) {
     const other = (node % machines.length) + 1;
-    await cluster.shell(other, `holdfast maintenance enable node${node} --wait`);
-    await cluster.reboot(node);
-    await cluster.boot(node);
-    await cluster.shell(other, `holdfast maintenance disable node${node} --wait`);
+    await cluster.lab.shell(other, `holdfast maintenance enable node${node} --wait`);
+    await cluster.lab.reboot(node);
+    await cluster.lab.boot(node);
+    await cluster.afterBoot?.(node);
+    await cluster.lab.shell(other, `holdfast maintenance disable node${node} --wait`);
     const rebooted = await vms.checkResets([node]);
     if (rebooted.length === 0) throw new Error(`node${node} has not rebooted`);
   }

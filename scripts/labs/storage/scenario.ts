@@ -27,7 +27,7 @@ export async function storageFaults(
   try {
     await step(`a VM starts to write on ${kinds.join(', ')}`, () => start(vms));
     for (const fault of faults.filter(({ name }) => names.includes(name))) {
-      if (fault.name === 'panic' && cluster.panic === undefined) {
+      if (fault.name === 'panic' && cluster.lab.panic === undefined) {
         print(`skipped${' '.repeat(10)}panic: these nodes have no kernel of their own`);
         continue;
       }
@@ -59,7 +59,7 @@ async function start(vms: Vms): Promise<void> {
 /** Brings the VMs to the node that has most of them, and returns it. */
 async function gather(vms: Vms): Promise<number> {
   const count = (node: number) => vms.all.filter((vm) => nodeOf(vm) === node).length;
-  const node = vms.cluster.agents.machines.reduce((best, each) => (count(each) > count(best) ? each : best));
+  const node = vms.cluster.lab.machines.reduce((best, each) => (count(each) > count(best) ? each : best));
   const sinceMs = performance.now();
   await vms.moveTo(node);
   await vms.untilSteady();
@@ -73,7 +73,7 @@ async function suffer(vms: Vms, { name, course, isFailover, mayKill }: Fault) {
   await vms.change('/v1/options', { uselessNodes: mayKill ? 'all' : 'move' });
   const node = await gather(vms);
   const sinceMs = performance.now();
-  await course({ cluster, vms, node, others: cluster.agents.machines.filter((each) => each !== node) });
+  await course({ cluster, vms, node, others: cluster.lab.othersOf(node) });
   await vms.untilSteady();
   await vms.checkDisks();
   const rebooted = await vms.checkResets(isFailover ? [node] : []);

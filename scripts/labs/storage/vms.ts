@@ -36,22 +36,22 @@ export class Vms {
     this.#sockets.push(socket);
     await volume.create(await bootSector());
     const xml = writerXml(volume, socket.address());
-    await this.cluster.shell(node, `virsh define /dev/stdin <<'END'\n${xml}END`);
+    await this.cluster.lab.shell(node, `virsh define /dev/stdin <<'END'\n${xml}END`);
     const vm = { sid: `vm:${volume.name}`, volume, acks: log.acks };
     this.all.push(vm);
     return vm;
   }
 
   async remove(vms: readonly Vm[] = [...this.all]): Promise<void> {
-    const { agents } = this.cluster;
+    const { lab } = this.cluster;
     for (const { sid } of vms) await this.change(`/v1/resources/${sid}/remove`);
     await this.untilStatus('the VMs to be removed', async () =>
-      (await agents.status(1))?.services.every(({ sid }) => !vms.some((vm) => vm.sid === sid)),
+      (await lab.status(1))?.services.every(({ sid }) => !vms.some((vm) => vm.sid === sid)),
     );
     await this.checkDisks(vms);
     // Only the last owner of a VM still has its definition.
     const undefine = vms.map(({ volume }) => `virsh undefine ${volume.name} || :`).join('\n');
-    await Promise.all(agents.machines.map((node) => this.cluster.shell(node, undefine)));
+    await Promise.all(lab.machines.map((node) => this.cluster.lab.shell(node, undefine)));
     for (const vm of vms) this.all.splice(this.all.indexOf(vm), 1);
   }
 
@@ -60,7 +60,7 @@ export class Vms {
   }
 
   change(path: string, body: object = {}): Promise<void> {
-    return this.cluster.agents.change(1, path, body, this.cluster.patienceMs);
+    return this.cluster.lab.change(1, path, body, this.cluster.patienceMs);
   }
 
   /** Live-migrates those that run on other nodes. */
@@ -82,17 +82,17 @@ export class Vms {
 
   /** Waits until all nodes are online and have their storage, and the status shows each VM where it writes. */
   async untilSteady(): Promise<void> {
-    const { agents } = this.cluster;
-    await this.untilWriting(agents.machines);
+    const { lab } = this.cluster;
+    await this.untilWriting(lab.machines);
     await this.untilStatus('the cluster to be healthy', async () => {
-      const status = await agents.status(1);
+      const status = await lab.status(1);
       if (status === null || status.lostSupplies.length > 0) return false;
       const isShown = (vm: Vm) => {
         const shown = status.services.find(({ sid }) => sid === vm.sid);
         return shown?.state === 'started' && shown.running && shown.node === `node${nodeOf(vm)}`;
       };
       const hasStorage = status.nodes.every(({ storage = [] }) => storage.every(({ state }) => state !== 'failed'));
-      return hasStorage && this.all.every(isShown) && agents.isWhole();
+      return hasStorage && this.all.every(isShown) && lab.isWhole();
     });
   }
 
@@ -113,9 +113,9 @@ export class Vms {
   /** Returns the nodes that have booted since the last call. Rejects if one of them is not `excused`. */
   async checkResets(excused: readonly number[] = []): Promise<number[]> {
     const read = async (node: number) =>
-      [node, await this.cluster.shell(node, 'cat /proc/sys/kernel/random/boot_id')] as const;
+      [node, await this.cluster.lab.shell(node, 'cat /proc/sys/kernel/random/boot_id')] as const;
     const before = this.#bootIds;
-    this.#bootIds = new Map(await Promise.all(this.cluster.agents.machines.map(read)));
+    this.#bootIds = new Map(await Promise.all(this.cluster.lab.machines.map(read)));
     const rebooted = rebootedNodes(before, this.#bootIds);
     const healthy = rebooted.find((node) => !excused.includes(node));
     if (healthy !== undefined) throw new Error(`node${healthy} was reset, although it was healthy`);
@@ -131,7 +131,7 @@ export class Vms {
   }
 
   async #situation(): Promise<string[]> {
-    const status = (await this.cluster.agents.statuses()).find((each) => each?.cluster.quorate);
+    const status = (await this.cluster.lab.statuses()).find((each) => each?.cluster.quorate);
     const seen = this.all.map(({ sid, acks }) => {
       const last = acks.at(-1);
       if (last === undefined) return `${sid} has never written`;

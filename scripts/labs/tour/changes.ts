@@ -72,7 +72,7 @@ export async function maintenance(tour: Tour): Promise<void> {
   await tour.expect('node2 is empty, and everything runs elsewhere', isEmpty);
   const meanwhile = tour.instances();
   await tour.run('shutdown', 2);
-  tour.check(tour.watchdog(2).isReleased(), 'the watchdog of node2 was released before the power went');
+  tour.check(tour.watchdogs.of(2).isReleased(), 'the watchdog of node2 was released before the power went');
   await tour.refused(1, /online|maintenance/, 'migrate', 'ocf:batch', 'node2');
   await tour.run('boot', 2);
   await tour.expect('node2 is back, in maintenance', async () => {

@@ -36,7 +36,7 @@ async function prepare(tour: Tour, policy: string, kind: Kind) {
 }
 
 function checkReleased(tour: Tour, node: number): void {
-  tour.check(tour.watchdog(node).isReleased(), `the watchdog of node${node} was released before the power went`);
+  tour.check(tour.watchdogs.of(node).isReleased(), `the watchdog of node${node} was released before the power went`);
 }
 
 /** The first process of each resource since then. */
@@ -129,7 +129,7 @@ export async function stuckShutdown(tour: Tour): Promise<void> {
   tour.check(code !== 0 && /stopped/.test(err), `the shutdown fails because process ${pid} does not end`);
   await tour.expectSettled('mirror runs elsewhere', { nodes: others(node) }, 3 * tour.boundMs);
   const again = tour.running('mirror');
-  const reset = tour.watchdog(node).resetAfter(sinceMs);
+  const reset = tour.watchdogs.of(node).resetAfter(sinceMs);
   tour.check(again !== null && reset !== null && again.fromMs > reset.atMs, 'it started after the reset of its node');
   tour.expectedResets.push(node);
   await tour.run('boot', node);
@@ -216,7 +216,7 @@ async function death(tour: Tour, victim: number, rival: Resource): Promise<void>
 }
 
 function checkReset(tour: Tour, victim: number, cutMs: number, stack: readonly Resource[]): void {
-  const resetMs = tour.watchdog(victim).resetAfter(cutMs)?.atMs ?? Number.POSITIVE_INFINITY;
+  const resetMs = tour.watchdogs.of(victim).resetAfter(cutMs)?.atMs ?? Number.POSITIVE_INFINITY;
   const tookMs = Math.round(resetMs - cutMs);
   tour.check(tookMs <= tour.boundMs, `node${victim} was reset ${tookMs} ms after the cut, within the fence bound`);
   const early = stack.filter((name) => (tour.running(name)?.fromMs ?? 0) < resetMs);

@@ -6,7 +6,9 @@
 import { fileURLToPath } from 'node:url';
 import { loadNative } from '../../../src/host/os/native.js';
 import { Lab, machines } from '../cluster/lab.js';
-import { chosenNames, columns, endOnSignals, messageOf, readOptions, wholeNumber } from '../command.js';
+import { chosenNames, columns, messageOf, readOptions, wholeNumber } from '../command.js';
+import { conclude, runLab, runScenario } from '../runner/runner.js';
+import { print, printTo } from '../steps.js';
 import { disarmFreeze, disarmIgnore, maintenance, moves, rules, webAddress } from './changes.js';
 import {
   deathOfLeader,
@@ -100,7 +102,7 @@ async function runStep(tour: Tour, { name, run }: Step): Promise<Result> {
     tour.check(false, 'the step reaches its end', messageOf(error));
   }
   const toMs = tour.nowMs();
-  const resets = machines.map((node) => tour.watchdog(node).resetsBetween(fromMs, toMs));
+  const resets = machines.map((node) => tour.watchdogs.of(node).resetsBetween(fromMs, toMs));
   const expected = machines.map((node) => tour.expectedResets.filter((each) => each === node).length);
   tour.checkEqual(resets, expected, 'the watchdogs have reset the nodes that they had to reset, and no other');
   const doubles = tour.doubleRuns().slice(doublesBefore);
@@ -151,7 +153,7 @@ function summary(results: readonly Result[]) {
   };
 }
 
-async function walk(lab: Lab, print: (text: string) => void): Promise<Result[]> {
+async function walk(lab: Lab): Promise<Result[]> {
   const results: Result[] = [];
   const tour = new Tour(lab, options.boundMs, boottimeMs, print);
   tour.say(`$ scripts/lab up ${machines.length}   # fence bound ${options.boundMs} ms`);
@@ -165,28 +167,25 @@ async function walk(lab: Lab, print: (text: string) => void): Promise<Result[]> 
   }
   client.stdin?.end();
   const { held, checks, resets, doubleRuns, seconds } = summary(results);
-  const failures = results.flatMap(({ name, failures }) => failures.map((text) => `\n  ${name}: ${text}`));
   const figures = `${checks} checks, ${resets} resets, ${doubleRuns} double runs, ${Math.round(seconds)} s`;
-  print(`\n${table(results)}\n\n${figures}: ${held ? 'everything held' : 'FAILED'}${failures.join('')}`);
+  print(`\n${table(results)}\n\n${figures}: ${held ? 'everything held' : 'FAILED'}`);
   return results;
 }
 
-const lab = new Lab('holdfast-tour', { BOUND: String(options.boundMs) });
-endOnSignals(() => lab.down());
 setTimeout(() => {
   process.stderr.write(`tour: not finished after ${limitMs / 1_000} s\n`);
-  lab.down();
   process.exit(1);
 }, limitMs).unref();
-const output = options.json ? process.stderr : process.stdout;
-let results: Result[] = [];
-try {
-  results = await walk(lab, (text) => output.write(`${text}\n`));
-} catch (error) {
-  process.stderr.write(`tour: ${messageOf(error)}\n`);
-}
-const all = summary(results);
-if (!all.held || options.keepLogs) process.stderr.write(`logs: ${lab.saveLogs()}\n`);
-lab.down();
-if (options.json) process.stdout.write(`${JSON.stringify({ boundMs: options.boundMs, ...all, steps: results })}\n`);
-process.exitCode = all.held ? 0 : 1;
+if (options.json) printTo(process.stderr);
+await runLab('tour', async () => {
+  const lab = new Lab('holdfast-tour', { BOUND: String(options.boundMs) });
+  let results: Result[] = [];
+  const verdict = await runScenario(lab, async (failures) => {
+    results = await walk(lab);
+    failures.push(...results.flatMap(({ name, failures }) => failures.map((text) => `${name}: ${text}`)));
+    if (options.keepLogs && failures.length === 0) process.stderr.write(`logs: ${lab.saveLogs()}\n`);
+  });
+  const report = { boundMs: options.boundMs, ...summary(results), steps: results };
+  if (options.json) process.stdout.write(`${JSON.stringify(report)}\n`);
+  return conclude('tour', verdict);
+});

@@ -17,7 +17,7 @@ export async function night(tour: Tour): Promise<void> {
   const cutMs = tour.nowMs();
   await tour.run('cut', 3);
   tour.expectedResets.push(3);
-  const isReset = (): boolean => tour.watchdog(3).resetsBetween(cutMs, tour.nowMs()) > 0;
+  const isReset = (): boolean => tour.watchdogs.of(3).resetsBetween(cutMs, tour.nowMs()) > 0;
   await tour.expect('node3 is reset', isReset, 2 * tour.boundMs);
   const hasLeft = async (): Promise<boolean> =>
     (await tour.lab.status(1))?.services.every(({ node }) => node !== 'node3') === true;

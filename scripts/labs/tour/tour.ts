@@ -7,7 +7,8 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { ServiceStatus, StatusReport } from '../../../src/status/report.js';
 import { numberOf } from '../agents.js';
 import { type Lab, machines, type Outcome } from '../cluster/lab.js';
-import { type Instance, LogTail, ResourceRecord, type Visit, WatchdogRecord } from '../cluster/records.js';
+import { type Instance, LogTail, ResourceRecord, type Visit, Watchdogs } from '../cluster/records.js';
+import { doubleRunsOf } from '../runner/double-runs.js';
 
 /** The resources that the first step adds. */
 export const resources = ['web', 'db', 'app', 'mirror', 'batch', 'report'] as const;
@@ -39,7 +40,7 @@ export class Tour {
   expectedResets: number[] = [];
   readonly #startedMs = performance.now();
   readonly #records: ReadonlyMap<Resource, ResourceRecord>;
-  readonly #watchdogs: readonly WatchdogRecord[];
+  readonly watchdogs: Watchdogs;
   readonly #visits: LogTail<Visit>;
 
   constructor(
@@ -50,7 +51,7 @@ export class Tour {
     readonly print: (text: string) => void,
   ) {
     this.#records = new Map(resources.map((name) => [name, new ResourceRecord(lab.shared(`${name}.log`))]));
-    this.#watchdogs = machines.map((node) => new WatchdogRecord(lab.path(node, 'emulator.log')));
+    this.watchdogs = new Watchdogs(lab);
     this.#visits = new LogTail(lab.shared('visits.log'));
   }
 
@@ -149,19 +150,9 @@ export class Tour {
     this.checkEqual(this.instances(names), before, sentence);
   }
 
-  watchdog(node: number): WatchdogRecord {
-    const watchdog = this.#watchdogs[node - 1];
-    if (watchdog === undefined) throw new Error(`there is no node ${node}`);
-    return watchdog;
-  }
-
   /** One sentence for each time that a resource ran twice at once, since the beginning. */
   doubleRuns(): string[] {
-    return resources.flatMap((name) =>
-      this.#record(name)
-        .doubleRuns()
-        .map((sentence) => `${name} ${sentence}`),
-    );
+    return doubleRunsOf(resources.map((name) => [name, this.#record(name)]));
   }
 
   /** For each resource the longest time that it was away, in milliseconds. */

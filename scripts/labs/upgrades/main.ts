@@ -3,7 +3,8 @@
 import { availableParallelism } from 'node:os';
 import { loadNative } from '../../../src/host/os/native.js';
 import { Lab, machines } from '../cluster/lab.js';
-import { chosenNames, columns, endOnSignals, messageOf, readOptions, root, wholeNumber } from '../command.js';
+import { chosenNames, columns, readOptions, root, seconds, wholeNumber } from '../command.js';
+import { hasPassed, inParallel, runLab, runScenario, type Verdict, verdictText } from '../runner/runner.js';
 import { addBmc, expectFeaturesKept, hasFeatures } from './features.js';
 import { buildOf, type ReleaseName, releases } from './releases.js';
 import { Rollout } from './rollout.js';
@@ -49,8 +50,7 @@ interface Job {
   readonly build: string;
 }
 
-interface Result extends Job {
-  readonly faults: readonly string[];
+interface Result extends Job, Verdict {
   /** Null if the cluster has not come up. */
   readonly evidence: Evidence | null;
   readonly failoverMs: number | null;
@@ -58,10 +58,6 @@ interface Result extends Job {
 }
 
 const say = (text: string): void => void process.stderr.write(`upgrades: ${text}\n`);
-const labs = new Set<Lab>();
-endOnSignals(() => {
-  for (const lab of labs) lab.down();
-});
 
 async function perform(job: Job, nowMs: () => number): Promise<Result> {
   const release = releases[job.release];
@@ -70,36 +66,30 @@ async function perform(job: Job, nowMs: () => number): Promise<Result> {
   const settings = { ...times, BUILD: job.build, ...(isEquipped ? { PULSE_DISK: '1', BMC: '1' } : {}) };
   // `holdfastd --check` refuses a heartbeat disk below /tmp and /var/tmp.
   const lab = new Lab('holdfast-upgrades', settings, machines.length, '/var/lib');
-  labs.add(lab);
   const startMs = nowMs();
-  const faults: string[] = [];
-  let rollout: Rollout | null = null;
-  try {
+  const seen: Pick<Result, 'evidence' | 'failoverMs'> = { evidence: null, failoverMs: null };
+  const verdict = await runScenario(lab, async (failures) => {
     await lab.up();
     if (isEquipped) await addBmc(lab, subject);
-    rollout = new Rollout(lab, release, { old: job.build, new: root }, nowMs);
-    await rollout.begin(busy);
-    await course(rollout);
-    await expectOneClusterId(rollout);
-    if (isEquipped) await expectFeaturesKept(rollout);
-  } catch (error) {
-    faults.push(messageOf(error));
-  }
-  const evidence = (await rollout?.end()) ?? null;
-  if (evidence !== null) faults.push(...faultsIn(evidence));
-  const outcome = faults.length === 0 ? 'passed' : `FAILED, with logs in ${lab.saveLogs()}`;
-  say([`${job.name} from ${job.release} ${outcome}`, ...faults].join('\n  '));
-  // `down` blocks this process, which would show as a gap in the commits of the other clusters.
-  await lab.try('down');
-  lab.down();
-  labs.delete(lab);
-  return { ...job, faults, evidence, failoverMs: rollout?.failoverMs ?? null, tookMs: nowMs() - startMs };
+    const rollout = new Rollout(lab, release, { old: job.build, new: root }, nowMs);
+    try {
+      await rollout.begin(busy);
+      await course(rollout);
+      await expectOneClusterId(rollout);
+      if (isEquipped) await expectFeaturesKept(rollout);
+    } finally {
+      const evidence = await rollout.end();
+      Object.assign(seen, { evidence, failoverMs: rollout.failoverMs });
+      if (evidence !== null) failures.push(...faultsIn(evidence));
+    }
+  });
+  say(verdictText(`${job.name} from ${job.release}`, verdict));
+  return { ...job, ...verdict, ...seen, tookMs: nowMs() - startMs };
 }
 
 function table(results: readonly Result[]): string {
-  const seconds = (ms: number | null): string => (ms === null ? '-' : `${(ms / 1_000).toFixed(1)} s`);
-  const rows = results.map(({ release, name, faults, evidence, failoverMs, tookMs }) => {
-    const head = [release, name, faults.length === 0 ? 'passed' : 'FAILED'];
+  const rows = results.map(({ release, name, failures, evidence, failoverMs, tookMs }) => {
+    const head = [release, name, failures.length === 0 ? 'passed' : 'FAILED'];
     if (evidence === null) return head;
     const { nodes, resources, commits, views } = evidence;
     const through = (side: Side): number => commits.filter((commit) => commit.side === side).length;
@@ -140,21 +130,9 @@ async function main(): Promise<boolean> {
     const build = await buildOf(release, say);
     all.push(...only.map((name) => ({ release, name, build })));
   }
-  const results: Result[] = [];
-  // All workers take from the same iterator.
-  const queue = all.entries();
-  const work = async (): Promise<void> => {
-    for (const [i, job] of queue) results[i] = await perform(job, boottimeMs);
-  };
-  await Promise.all(Array.from({ length: jobs }, work));
+  const results = await inParallel(all, jobs, (job) => perform(job, boottimeMs));
   process.stdout.write(`${table(results)}\n`);
-  return results.every(({ faults }) => faults.length === 0);
+  return results.every(hasPassed);
 }
 
-try {
-  process.exitCode = (await main()) ? 0 : 1;
-} catch (error) {
-  say(messageOf(error));
-  for (const lab of labs) lab.down();
-  process.exit(1);
-}
+await runLab('upgrades', main);

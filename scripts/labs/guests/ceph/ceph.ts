@@ -75,7 +75,7 @@ export class Ceph {
       `echo "<secret private='yes'><uuid>${secret}</uuid>${usage}</secret>" | virsh secret-define /dev/stdin`,
       key === null ? '' : `printf %s ${key} | virsh secret-set-value ${secret} --file /dev/stdin`,
     ];
-    await this.#lab.run(node, 'sh', '-ec', script.join('\n'));
+    await this.#lab.shell(node, script.join('\n'));
   }
 
   /** Runs the recipe of holdfast-storage(7), and returns its image. Only the monitor's address is changed. */

@@ -105,7 +105,7 @@ async function cephDown(scene: Scene): Promise<void> {
     for (const node of lab.machines) await lab.run(node, 'systemctl', 'restart', 'holdfast');
   };
   await loseCeph(scene, lab.machines);
-  await vms.cluster.shell(1, `holdfast rules add node-affinity home --resources ${web.sid} --nodes node3`);
+  await vms.cluster.lab.shell(1, `holdfast rules add node-affinity home --resources ${web.sid} --nodes node3`);
   await crash(lab, db);
   await vms.untilStatus('the waiting start to name the storage', async () =>
     /rbd:|storage/.test((await statusOf(lab, db))?.detail ?? ''),
@@ -136,7 +136,7 @@ async function hungMigration(scene: Scene): Promise<void> {
 }
 
 async function hungRestart({ lab, vms, web }: Scene): Promise<void> {
-  const others = lab.machines.filter((node) => node !== nodeOf(web));
+  const others = lab.othersOf(nodeOf(web));
   await vms.change('/v1/options', { uselessNodes: 'all' });
   await vms.untilStatus('it to be killed', async () => (await qemuNodes(lab, web)).length === 0);
   await vms.untilStatus('the reason for the wait', async () => /writes/.test((await statusOf(lab, web))?.detail ?? ''));
@@ -149,7 +149,7 @@ async function hungRestart({ lab, vms, web }: Scene): Promise<void> {
 /** Starts a VM on node1 that is named after its user, and adds it. */
 async function add(vms: Vms, ceph: Ceph, user: CephUser): Promise<Vm> {
   const vm = await vms.define(ceph.volumeOf(user), 1);
-  await vms.cluster.shell(1, `virsh start ${user.name}; holdfast add ${vm.sid}`);
+  await vms.cluster.lab.shell(1, `virsh start ${user.name}; holdfast add ${vm.sid}`);
   await vms.untilSteady();
   return vm;
 }

@@ -16,22 +16,14 @@ export async function cephFaults(lab: GuestLab, step: Step, names: readonly stri
 
 export async function storageCluster(lab: GuestLab, volumes: readonly Volume[]): Promise<StorageCluster> {
   return {
-    agents: lab,
+    lab,
     volumes,
     observer: await lab.clientHost(),
     patienceMs,
-    shell: (node, script) => lab.run(node, 'sh', '-ec', script),
-    powerOff: async (node) => {
-      // The kernel outlives the node, and would close its connections.
-      await lab.cut(node);
-      await lab.powerOff(node);
-    },
-    boot: (node) => lab.boot(node),
-    reboot: (node) => lab.shutDown(node, 'reboot'),
-    isolate: (node) => lab.cut(node, 'nodes'),
+    // The kernel outlives the node, and would close its connections.
+    beforePowerLoss: (node) => lab.cut(node),
     cutStorage: async (nodes) => {
       for (const node of nodes) await lab.cut(node, 'server');
     },
-    heal: () => lab.heal(),
   };
 }

@@ -46,7 +46,7 @@ export async function createDatabase(lab: GuestLab): Promise<void> {
     echo 'CREATE TABLE commits (id integer PRIMARY KEY)' |
       runuser -u postgres -- ${programs}/postgres --single -D ${dataDirectory} postgres
     umount ${mountPoint}`;
-  await lab.run(1, 'sh', '-ec', script);
+  await lab.shell(1, script);
 }
 
 export async function addStack(lab: GuestLab): Promise<void> {

@@ -7,8 +7,8 @@
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
-import { LogTail, WatchdogRecord } from '../../cluster/records.js';
-import { columns, messageOf, until } from '../../command.js';
+import { LogTail, Watchdogs } from '../../cluster/records.js';
+import { columns, messageOf, seconds, until } from '../../command.js';
 import { print, type Step } from '../../steps.js';
 import { patienceMs } from '../guests.js';
 import { addHeartbeatDisk, removeHeartbeatDisk, untilHeartbeatDiskWorks } from '../heartbeat-disk.js';
@@ -116,13 +116,13 @@ class StackRun {
   readonly #lab: GuestLab;
   readonly #evidence: Evidence;
   readonly #commits: LogTail<Commit>;
-  readonly #watchdogs: readonly WatchdogRecord[];
+  readonly #watchdogs: Watchdogs;
 
   constructor(lab: GuestLab) {
     this.#lab = lab;
     this.#evidence = new Evidence(lab);
     this.#commits = new LogTail(lab.shared('commits.log'));
-    this.#watchdogs = lab.machines.map((node) => new WatchdogRecord(lab.path(node, 'emulator.log')));
+    this.#watchdogs = new Watchdogs(lab);
   }
 
   end(): void {
@@ -209,8 +209,7 @@ class StackRun {
   #expect(sinceMs: number, expected: Expected): void {
     const found = deviation(this.#evidence.since(sinceMs), expected);
     if (found !== null) throw new Error(found);
-    if (this.#watchdogs.some((record) => record.resetTimes().length > 0))
-      throw new Error('a watchdog has reset its node');
+    if (this.#watchdogs.resets().length > 0) throw new Error('a watchdog has reset its node');
   }
 
   /** Returns the number of acknowledged commits. Throws unless the database has all of them. */
@@ -235,8 +234,4 @@ class StackRun {
       .map(({ atMs }, i, all) => (atMs > sinceMs ? atMs - (all[i - 1]?.atMs ?? atMs) : 0));
     return gaps.reduce((longest, gap) => Math.max(longest, gap), 0);
   }
-}
-
-function seconds(ms: number): string {
-  return `${(ms / 1_000).toFixed(1)} s`;
 }

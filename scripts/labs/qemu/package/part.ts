@@ -3,6 +3,7 @@
 import { messageOf } from '../../command.js';
 import { buildPackage } from '../../debian-package.js';
 import type { Say } from '../../images.js';
+import { inParallel } from '../../runner/runner.js';
 import { type Choice, isChosen } from '../bench.js';
 import { drivers, i6300esb, neverResets, softdog } from '../drivers.js';
 import type { ValidationResult } from '../validate-part.js';
@@ -71,20 +72,14 @@ export async function runPackage(
   const root = await preparePackagedRoot(say, deb ?? (await buildPackage()));
   const tell: Tell = (bench, step, outcome) =>
     take({ driver: bench.driver.name, step, ...outcome, failures: [...outcome.failures, ...bench.unexpectedResets()] });
-  const work = async (queue: Scenario[]) => {
-    for (let next = queue.shift(); next !== undefined; next = queue.shift()) {
-      const { driver, name, run } = next;
-      const site = new Site(workshop, root, `${name}-${driver}`);
-      await run(site, tell).catch((error) =>
-        take({ driver, step: name, told: 'its other steps were not run', failures: [messageOf(error)] }),
-      );
-      await site.close();
-    }
+  const runOne = async ({ driver, name, run }: Scenario) => {
+    const site = new Site(workshop, root, `${name}-${driver}`);
+    await run(site, tell).catch((error) =>
+      take({ driver, step: name, told: 'its other steps were not run', failures: [messageOf(error)] }),
+    );
+    await site.close();
   };
-  const runAll = (queue: Scenario[], atOnce: number) => Promise.all(Array.from({ length: atOnce }, () => work(queue)));
-  await runAll(pairs(only), Math.max(1, Math.floor(guests / 2)));
-  await runAll(
-    singles.filter(({ driver, name }) => isChosen(only, driver, name)),
-    guests,
-  );
+  await inParallel(pairs(only), Math.max(1, Math.floor(guests / 2)), runOne);
+  const chosen = singles.filter(({ driver, name }) => isChosen(only, driver, name));
+  await inParallel(chosen, guests, runOne);
 }
