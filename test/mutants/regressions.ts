@@ -99,6 +99,12 @@ export const regressions: Readonly<Record<string, Regression>> = {
     code: 'isStoppable(each) && round.hostOf(each) !== undefined',
     replacement: 'false',
   },
+  'halted-behind': {
+    title: 'a forced quorum drops no entry that a member has applied',
+    file: 'src/core/log/forced-quorum.ts',
+    code: 'log.halt === null ? undefined :',
+    replacement: 'true ? undefined :',
+  },
   'stray-died': {
     title: 'a resource that was started manually is not adopted after it has died',
     file: 'src/core/lrm/duplicates.ts',

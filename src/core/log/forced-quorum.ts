@@ -125,12 +125,23 @@ export function whySuperseded(replica: Replica, context: ViewContext): string | 
 
 /**
  * Returns why quorum cannot be forced yet, as a sentence for the operator; null if every node has answered or is
- * confirmed to be off.
+ * confirmed to be off, and this node drops no entry that another one has applied.
  */
-export function whyNotForce({ offIds }: Force, { answers }: Leadership, context: ViewContext): string | null {
-  const unaccounted = context.configured.nodes.filter(({ nodeId }) => answers.has(nodeId) === offIds.includes(nodeId));
-  if (unaccounted.length === 0) return null;
-  return `quorum was not forced, because ${unaccounted.map(({ name }) => name).join(', ')} joined or left after the request`;
+export function whyNotForce(
+  { log, selfId }: Replica,
+  { offIds }: Force,
+  { answers }: Leadership,
+  context: ViewContext,
+): string | null {
+  const { configured, participants } = context;
+  const unaccounted = configured.nodes.filter(({ nodeId }) => answers.has(nodeId) === offIds.includes(nodeId));
+  if (unaccounted.length > 0)
+    return `quorum was not forced, because ${unaccounted.map(({ name }) => name).join(', ')} joined or left after the request`;
+  const isAhead = ({ heartbeat }: Peer): boolean => (heartbeat?.commitIndex ?? 0) > log.record.commitIndex;
+  const ahead = log.halt === null ? undefined : [...participants.values()].find(isAhead);
+  if (ahead === undefined) return null;
+  const [own, other] = [selfId, ahead.nodeId].map((nodeId) => nodeName(configured, nodeId));
+  return `quorum was not forced, because the log of ${own} is halted before changes that ${other} has applied: power ${own} off, and try again`;
 }
 
 export type ViewLog = Pick<StartView, 'snapshot' | 'afterIndex' | 'entries' | 'commitIndex'>;

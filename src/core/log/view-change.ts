@@ -301,7 +301,9 @@ function finishViewChange(replica: Replica, leadership: Leadership, context: Vie
   const entered = sinceLastForce([...leadership.answers].filter(([, reply]) => reply.entered));
   const { force } = replica;
   const whyNot = (answers: Answers): string | null =>
-    force === null ? whyNotStart(replica, leadership, answers, context) : whyNotForce(force, leadership, context);
+    force === null
+      ? whyNotStart(replica, leadership, answers, context)
+      : whyNotForce(replica, force, leadership, context);
   const valid = force === null ? countingAnswers(replica, entered, context) : entered;
   // Every quorum has all committed entries, so a node that does not deliver its log is not needed if there are others.
   const delivering = valid.filter(([nodeId]) => !replica.undelivered.has(nodeId));
