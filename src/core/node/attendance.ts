@@ -48,6 +48,7 @@ export function whyVoteIsUnusable(
   if (heartbeat === undefined) return problem(`the agent of ${name} is not taking part`, look);
   if (isDeparting(state, nodeId, heartbeat)) return problem(`the agent of ${name} is about to exit`, 'bring it back');
   if (heartbeat.isLogHalted) return problem(`the log of ${name} is halted`, look);
+  if (heartbeat.storing && heartbeat.stored === null) return problem(`${name} is still joining`, look);
   return canStore(heartbeat) ? null : problem(`${name} cannot store the log`, look);
 }
 

@@ -190,6 +190,21 @@ t.test('a host without an agent has no usable vote', async (t) => {
   ]);
 });
 
+t.test('a node that rejoins is not said to have a failing store', async (t) => {
+  const { world } = await ServedCluster.start(t, []);
+  await ask(world, { ...add('vm:1'), nodeId: 2 });
+  world.node(3).reset('test');
+  world.node(3).powerOn();
+  const said = new Set<string>();
+  const look = (): boolean => {
+    for (const text of risks(world)) said.add(text);
+    return false;
+  };
+  await world.runUntil(look, world.nowMs + 10_000);
+  t.match([...said].join(), 'node3 is still joining');
+  t.notMatch([...said].join(), 'cannot store');
+});
+
 t.test('every command knows that a full disk leaves no failover', async (t) => {
   const served = await ServedCluster.start(t, []);
   const { world } = served;
