@@ -11,7 +11,7 @@ import { mayShareProcess } from './sharing.js';
 import { type Tally, TapProcess } from './tap-process.js';
 
 const workerFile = fileURLToPath(new URL('worker.js', import.meta.url));
-const files = process.argv.slice(2);
+const files = [...new Set(process.argv.slice(2))];
 const shared = files.filter(mayShareProcess);
 const alone = files.filter((file) => !mayShareProcess(file));
 const total = { pass: 0, fail: 0, skip: 0 };

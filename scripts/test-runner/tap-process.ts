@@ -59,7 +59,7 @@ export class TapProcess {
     const [code, signal] = await this.#inTime(this.#closed);
     const summary = /^# \{ total: .*\}$/m.exec(this.#stdout)?.[0] ?? '';
     const count = (name: string): number => Number(new RegExp(`\\b${name}: (\\d+)`).exec(summary)?.[1] ?? 0);
-    const skipped = this.#stdout.match(/(?<=^ *ok \d+ - ).* # SKIP.*$/gm) ?? [];
+    const skipped = this.#stdout.match(/(?<=^ *(?:not )?ok \d+ - ).* # (?:SKIP|TODO).*$/gm) ?? [];
     const tally = { passed: count('pass'), failed: count('fail'), skipped, details: '' };
     const hasTests = tally.passed + skipped.length > 0;
     if (code === 0 && tally.failed === 0 && hasTests) return tally;

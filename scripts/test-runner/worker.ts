@@ -2,6 +2,7 @@
 
 import './untracked-promises.js';
 import { once } from 'node:events';
+import { setImmediate } from 'node:timers/promises';
 import { pathToFileURL } from 'node:url';
 import t from 'tap';
 import { limitInlining } from '../../src/cli/simulate/jit.js';
@@ -17,10 +18,12 @@ async function passes(file: string): Promise<boolean> {
     await import(pathToFileURL(file).href);
     if (!t.idle) await once(t, 'idle');
     if (t.count === count) t.fail(`${file} has no test`);
-    for (const run of teardowns.splice(0)) await run();
   } catch (error) {
     t.error(error);
   }
+  for (const run of teardowns.splice(0)) await run();
+  // A rejection that the file has left unhandled is reported by then, and must not count against the next one.
+  await setImmediate();
   return t.passing();
 }
 

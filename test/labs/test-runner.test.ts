@@ -23,18 +23,19 @@ t.test('each way to fail is counted for its file, and the other files still run'
     stuck: "t.test('a', () => new Promise(() => undefined));",
     gone: 'process.reallyExit(0);',
     empty: '',
+    rejecting: "t.test('a', async () => void Promise.reject(new Error('late')));",
     skipping: `t.test('b', { skip: 'no device' }, async () => undefined); ${passing}`,
     alone: "t.jobs = 1; t.test('a', async (t) => t.fail('a'));",
     last: passing,
   });
   const runner = join(root, 'dist/scripts/test-runner/main.js');
-  const { status, stdout } = spawnSync(process.execPath, [runner, ...files], { encoding: 'utf8' });
+  const { status, stdout } = spawnSync(process.execPath, [runner, ...files, ...files], { encoding: 'utf8' });
   const named = (verdict: string) =>
     [...stdout.matchAll(new RegExp(`^${verdict} - .*/(\\w+)\\.mjs`, 'gm'))].map(([, name]) => name).sort();
   t.equal(status, 1);
   t.strictSame(named('ok'), ['first', 'last', 'skipping']);
-  t.strictSame(named('not ok'), ['alone', 'broken', 'empty', 'gone', 'stuck', 'wrong']);
-  t.match(stdout, /^# \{ total: \d+, pass: 3, fail: ([6-9]|1\d), skip: 1 \}$/m);
+  t.strictSame(named('not ok'), ['alone', 'broken', 'empty', 'gone', 'rejecting', 'stuck', 'wrong']);
+  t.match(stdout, /^# \{ total: \d+, pass: [34], fail: ([7-9]|1\d), skip: 1 \}$/m);
   for (const text of ['one is two', 'it cannot be loaded', 'skipped: b # SKIP no device']) t.match(stdout, text);
 });
 
@@ -43,7 +44,8 @@ t.test('a file that changes its process runs alone', async (t) => {
     reads: 'process.env.SEED;',
     writes: "process.env.TZ = 'UTC';",
     spawns: "import 'node:child_process';",
+    patches: "import { output } from 'o'; output.stdout = null;",
     hooks: 't.beforeEach(() => undefined);',
   });
-  t.strictSame(files.map(mayShareProcess), [true, false, false, false]);
+  t.strictSame(files.map(mayShareProcess), [true, false, false, false, false]);
 });

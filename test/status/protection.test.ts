@@ -10,6 +10,7 @@ t.test('all nodes learn of a fallback to softdog, and the node warns of it', asy
   const world = await clusterAtHome(1);
   const protection = 'protected (not by hardware)';
   Object.assign(SimKeeper.prototype, { protection: () => protection });
+  t.teardown(() => Reflect.deleteProperty(SimKeeper.prototype, 'protection'));
   await world.runFor(3_000);
   const { nodes, warnings } = statusOf(world.node(1));
   t.same(
