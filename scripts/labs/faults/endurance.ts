@@ -3,6 +3,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Lab } from '../cluster/lab.js';
 import { columns, messageOf, seconds } from '../command.js';
+import type { Verdict } from '../runner/runner.js';
 import { type LastingFault, Strike } from './lasting-faults.js';
 import { causeOf, type Incident, tooManyLost } from './verdict.js';
 import { addServices, Watch } from './watch.js';
@@ -100,11 +101,15 @@ export function enduredText({ name, number, size, nodes, resets, leaseMs, elsewh
   return `${name} ${number}: ${facts}lowest lease ${seconds(leaseMs)}, ${elsewhere}all online after ${seconds(backMs)}`;
 }
 
-export function enduredTable(lastingFaults: readonly LastingFault[], all: readonly Endured[]): string {
+export function enduredTable(
+  lastingFaults: readonly LastingFault[],
+  all: readonly Endured[],
+  verdicts: readonly (Verdict & { name: string })[],
+): string {
   const rows = lastingFaults.map(({ name }) => {
     const runs = all.filter((run) => run.name === name);
     const sum = (key: 'resets' | 'interrupted') => String(runs.reduce((total, run) => total + run[key], 0));
-    const failed = runs.filter(({ failures }) => failures.length > 0).length;
+    const failed = verdicts.filter((each) => each.name === name && each.failures.length > 0).length;
     const lowest = seconds(Math.min(...runs.map(({ leaseMs }) => leaseMs)));
     const slowest = seconds(Math.max(...runs.map((run) => run.backMs)));
     const elsewhere = runs.map(({ elsewhereMs }) => elsewhereMs).filter((ms) => !Number.isNaN(ms));

@@ -197,9 +197,9 @@ async function endureAll(wanted: readonly LastingFault[]): Promise<boolean> {
       text = enduredText(result);
     });
     print(verdictText(text, verdict));
-    return verdict;
+    return { name: lasting.name, ...verdict };
   });
-  print(`\n${enduredTable(wanted, all)}`);
+  print(`\n${enduredTable(wanted, all, verdicts)}`);
   return verdicts.every(hasPassed);
 }
 

@@ -71,9 +71,14 @@ async function inRack(work: (directory: string) => Promise<void>): Promise<void>
   say(`${accelerator === 'kvm' ? 'using KVM' : 'emulating the processors'}: ${reason}`);
   const rack = new Rack(image, accelerator);
   await using({ down: () => rack.close() }, async () => {
-    await rack.start();
-    say(`to log in: ssh -F ${rack.directory}/ssh node1|node2|node3|storage`);
-    await work(rack.directory);
+    try {
+      await rack.start();
+      say(`to log in: ssh -F ${rack.directory}/ssh node1|node2|node3|storage`);
+      await work(rack.directory);
+    } catch (error) {
+      if (!options.stay) throw error;
+      say(messageOf(error));
+    }
     if (!options.stay) return;
     printJson();
     say(`the hosts stay until Ctrl-C: use them with --in ${rack.directory}`);
