@@ -33,6 +33,11 @@ export function canStore({ storing, stored, isLogHalted }: Heartbeat): boolean {
   return storing && stored?.valid === true && !isLogHalted;
 }
 
+/** True if the agent has just joined, and has stored nothing yet. That is no fault. */
+export function isJoining({ storing, stored }: Heartbeat): boolean {
+  return storing && stored === null;
+}
+
 /** True if the agent may be gone at any moment: it is being stopped, or its node is about to go down or to be reset. */
 export function isDeparting(state: ClusterState, nodeId: number, { lrm, bootId }: Heartbeat): boolean {
   const power = state.nodes[nodeId]?.power;

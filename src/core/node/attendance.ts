@@ -2,7 +2,7 @@
 
 import { isTooOld, protocolOf } from '../log/compatibility.js';
 import { isLive, silentAfterMs } from '../log/membership.js';
-import { type Attendance, canStore, isDeparting } from '../log/usable-votes.js';
+import { type Attendance, canStore, isDeparting, isJoining } from '../log/usable-votes.js';
 import { type Problem, problem } from '../problem.js';
 import type { Heartbeat } from '../protocol/messages.js';
 import { nodeName, votersOf } from '../state/electorate.js';
@@ -48,7 +48,7 @@ export function whyVoteIsUnusable(
   if (heartbeat === undefined) return problem(`the agent of ${name} is not taking part`, look);
   if (isDeparting(state, nodeId, heartbeat)) return problem(`the agent of ${name} is about to exit`, 'bring it back');
   if (heartbeat.isLogHalted) return problem(`the log of ${name} is halted`, look);
-  if (heartbeat.storing && heartbeat.stored === null) return problem(`${name} is still joining`, look);
+  if (isJoining(heartbeat)) return problem(`${name} is still joining`, look);
   return canStore(heartbeat) ? null : problem(`${name} cannot store the log`, look);
 }
 

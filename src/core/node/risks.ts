@@ -2,7 +2,7 @@
 
 import { forceQuorum } from '../log/forced-quorum.js';
 import { isQuorate } from '../log/membership.js';
-import { type Attendance, canStore, consequenceOf, mayGoDown } from '../log/usable-votes.js';
+import { type Attendance, canStore, consequenceOf, isJoining, mayGoDown } from '../log/usable-votes.js';
 import { type Problem, prefixed, problem, textsOf } from '../problem.js';
 import { notice } from '../protocol/effects.js';
 import { type Voter, votersOf } from '../state/electorate.js';
@@ -79,9 +79,7 @@ function remedyOf(node: LocalNode, cluster: ClusterPart, attendance: Attendance,
 /** The node itself has a warning with the cause. */
 function failingStores(node: LocalNode, cluster: ClusterPart, attendance: Attendance): Problem[] {
   return [...attendance.members].flatMap(([nodeId, heartbeat]) => {
-    // An agent that has just joined has stored nothing yet, which is no fault.
-    const isNew = heartbeat.storing && heartbeat.stored === null;
-    if (nodeId === cluster.selfId || isNew || canStore(heartbeat)) return [];
+    if (nodeId === cluster.selfId || isJoining(heartbeat) || canStore(heartbeat)) return [];
     const why = whyVoteIsUnusable(node, cluster, attendance, nodeId);
     return why === null ? [] : prefixed('a vote is missing, because ', why);
   });
