@@ -7,19 +7,18 @@
  */
 
 import { fileURLToPath } from 'node:url';
+import { seconds } from '../labs/command.js';
 import { mayShareProcess } from './sharing.js';
 import { type Tally, TapProcess } from './tap-process.js';
 
 const workerFile = fileURLToPath(new URL('worker.js', import.meta.url));
 const files = [...new Set(process.argv.slice(2))];
 const shared = files.filter(mayShareProcess);
-const alone = files.filter((file) => !mayShareProcess(file));
+const alone = files.filter((file) => !shared.includes(file));
 const total = { pass: 0, fail: 0, skip: 0 };
 
 function printVerdict(subject: string, hasPassed: boolean, startedMs: number): void {
-  console.log(
-    `${hasPassed ? 'ok' : 'not ok'} - ${subject} (${((performance.now() - startedMs) / 1_000).toFixed(1)} s)`,
-  );
+  console.log(`${hasPassed ? 'ok' : 'not ok'} - ${subject} (${seconds(performance.now() - startedMs)})`);
 }
 
 function count({ passed, failed, skipped, details }: Tally): void {
