@@ -22,12 +22,15 @@ async function start(t: Test) {
 }
 
 t.test('each command returns when its goal is reached', async (t) => {
-  const { world, holdfast, places } = await start(t);
+  const { cluster, world, holdfast, places } = await start(t);
+  // The resource is being relocated only while it stops.
+  cluster.betweenRequestsMs = 2_000;
   t.match(await holdfast('relocate ocf:a node2 --wait'), {
     exitCode: 0,
     stdout: /running on node2/,
     stderr: /being relocated to node2/,
   });
+  cluster.betweenRequestsMs = Number.POSITIVE_INFINITY;
   t.equal(places('ocf:a'), 'node2');
   t.match(await holdfast('stop ocf:a --wait'), { exitCode: 0, stdout: /ocf:a is stopped\n$/ });
   t.equal(places('ocf:a'), '');
