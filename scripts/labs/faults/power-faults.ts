@@ -134,8 +134,6 @@ async function validate(lab: Lab, node: number, isGood: boolean): Promise<void> 
   if ((code === 0) !== isGood) throw new Error(`the validation of node${node} ended with ${code}: ${out} ${err}`);
   // A BMC that has powered off the wrong node also powers it on again, and is watched for a minute after that.
   await lab.untilWhole(150_000);
-  // Its vote counts for the next validation only after its next heartbeat.
-  await sleep(2_000);
 }
 
 /**

@@ -83,6 +83,7 @@ function urgentFacts(node: LocalNode, cluster: ClusterPart, epoch: number, nowMs
     replica.conflicts.size,
     node.bugs.recent.size,
     replica.storing,
+    replica.stored?.valid,
     delayedEpoch(replica, nowMs),
     electorate.version,
     leadsLast(node, cluster),
