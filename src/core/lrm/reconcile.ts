@@ -355,6 +355,8 @@ function announce(
   const failed = failedRequirement(lrm, resource);
   const reasonToRestart = failed === null ? 'it is not in a clean state' : `it requires ${failed}, which has failed`;
   const ownReason = rightsOf[standing].stopsAll ? reasonToStopAll : reasonToRestart;
-  const reason = isRequested ? resource.reason : ownReason;
+  // The reason in the log is that of the first start.
+  const isRestart = operation === 'start' && resource.running;
+  const reason = isRestart ? 'it is no longer running' : isRequested ? resource.reason : ownReason;
   notice(effects, 'service', 'info', `${announcements[operation]} ${sid}${attempt}: ${reason}`, { sid, operation });
 }
