@@ -16,7 +16,7 @@ import { forcedQuorumSince, lineageSince, storesLineage } from '../state/needed-
 import type { ServiceState } from '../state/service-states.js';
 import { protocolOf } from './compatibility.js';
 import { describeConflict, isOverruled, lineageOf, overruledHere, plausibleWallMs } from './lineage.js';
-import { changedMsOf, forcedIndexOf, lastIndex, snapshotOf, withAllEntries } from './log.js';
+import { amend, changedMsOf, forcedIndexOf, lastIndex, snapshotOf, withAllEntries } from './log.js';
 import type { Peer } from './membership.js';
 import {
   type Answers,
@@ -65,14 +65,14 @@ export function isSuperseded(replica: Replica): boolean {
 export function yieldIfSuperseded(replica: Replica, effects: Effect[]): void {
   const { log, lastForced, overruled } = replica;
   if (overruled !== undefined && overruled !== log.record.overruled && storesLineage(log.committed)) {
-    log.record = { ...log.record, overruled, lastForced };
+    amend(log, { overruled, lastForced });
     save(replica, effects);
   }
   if (!isSuperseded(replica) || replica.force !== null) return;
   if (replica.view !== null) leaveView(replica);
   // Older agents could not read the store.
   if (log.committed.clusterVersion === undefined || log.record.lastForced?.index === lastForced.index) return;
-  log.record = { ...log.record, lastForced };
+  amend(log, { lastForced });
   save(replica, effects);
 }
 

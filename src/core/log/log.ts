@@ -61,6 +61,16 @@ export function blankRecord(lost: boolean): DurableRecord {
   };
 }
 
+/**
+ * Replaces the record with a changed copy. Nearly every event reads it, which is slow if V8 has seen many shapes of it.
+ * So the fields keep one order, and the literal does not begin with a spread, which makes a new shape each time.
+ */
+export function amend(log: Log, changes: Partial<DurableRecord>): void {
+  const changed = { ...log.record, ...changes };
+  const { enteredEpoch, enteredFor, viewEpoch, valid, lost, snapshot, entries, commitIndex, ...optional } = changed;
+  log.record = { enteredEpoch, enteredFor, viewEpoch, valid, lost, snapshot, entries, commitIndex, ...optional };
+}
+
 export function openLog(stored: DurableRecord, failpoint?: Failpoint): Log {
   const record = withPossibleEpochs(stored);
   const log: Log = {
@@ -138,7 +148,7 @@ export function committedAfter(
  */
 export function enterEpoch(log: Log, epoch: number, candidateId: number): void {
   assert(epoch > log.record.enteredEpoch, `epoch ${epoch} is entered after epoch ${log.record.enteredEpoch}`);
-  log.record = { ...log.record, enteredEpoch: epoch, enteredFor: candidateId };
+  amend(log, { enteredEpoch: epoch, enteredFor: candidateId });
 }
 
 /** Do these entries continue the log without a gap? A gap means that a message was lost. */
@@ -148,7 +158,7 @@ export function follows(record: DurableRecord, entries: readonly Entry[]): boole
 
 export function append(log: Log, entries: readonly Entry[]): void {
   assert(follows(log.record, entries), `entry ${entries[0]?.index} does not follow ${lastIndex(log.record)}`);
-  log.record = { ...log.record, entries: [...log.record.entries, ...entries] };
+  amend(log, { entries: [...log.record.entries, ...entries] });
   log.version = versionWith(entries, log.version);
   if (entries.some(({ command }) => command.type === 'electorate')) noteElectorate(log);
 }
@@ -208,7 +218,8 @@ export function install(log: Log, transfer: LogTransfer): boolean {
     follows({ ...base, entries: kept }, fresh),
     `the log of view ${transfer.viewEpoch} has a gap after ${base.commitIndex}`,
   );
-  log.record = { ...(storingIds ? { storingIds, ...base } : base), viewEpoch, entries: [...kept, ...fresh] };
+  log.record = base;
+  amend(log, { viewEpoch, entries: [...kept, ...fresh], ...(storingIds && { storingIds }) });
   log.version = versionOfRecord(log.record);
   noteElectorate(log);
   return true;
@@ -217,12 +228,7 @@ export function install(log: Log, transfer: LogTransfer): boolean {
 /** Replaces the committed state, and keeps the entries after it. */
 export function installSnapshot(log: Log, snapshot: Snapshot): void {
   log.committed = copyState(snapshot.state);
-  log.record = {
-    ...log.record,
-    snapshot,
-    entries: entriesAfter(log.record, snapshot.index),
-    commitIndex: snapshot.index,
-  };
+  amend(log, { snapshot, entries: entriesAfter(log.record, snapshot.index), commitIndex: snapshot.index });
   log.halt = null;
   log.version = versionOfRecord(log.record);
   noteElectorate(log);
@@ -325,7 +331,7 @@ export function commitTo(log: Log, index: number, onApplied: OnApplied): void {
     assert(entry !== undefined && entry.index === next, `entry ${next} is missing`);
     const result = applyOrHalt(log, entry);
     if (result === null) break;
-    log.record = { ...log.record, commitIndex: next };
+    amend(log, { commitIndex: next });
     onApplied(entry, result);
     isLarge ||= entry.command.type === 'batch' && entry.command.parts.length > partsKept;
   }
@@ -348,11 +354,10 @@ function compact(log: Log, isLarge: boolean): void {
   const { record } = log;
   const committedEntries = record.commitIndex - record.snapshot.index;
   if (!isLarge && (record.entries.length <= entriesKept || committedEntries <= entriesKept / 2)) return;
-  log.record = {
-    ...record,
+  amend(log, {
     snapshot: snapshotOf(record, record.commitIndex, copyState(log.committed)),
     entries: record.entries.slice(committedEntries),
-  };
+  });
   log.version = versionOfRecord(log.record);
 }
 
@@ -361,10 +366,9 @@ function compact(log: Log, isLarge: boolean): void {
  * it, so this boot must not be granted a lease any more (§2.4).
  */
 export function declaresFenced(log: Log, nodeId: number, bootId: string): boolean {
-  return (
-    isFenced(log.committed, nodeId, bootId) ||
-    entriesAfter(log.record, log.record.commitIndex).some((entry) => declares(entry.command, nodeId, bootId))
-  );
+  if (isFenced(log.committed, nodeId, bootId)) return true;
+  if (lastIndex(log.record) === log.record.commitIndex) return false;
+  return entriesAfter(log.record, log.record.commitIndex).some((entry) => declares(entry.command, nodeId, bootId));
 }
 
 /**

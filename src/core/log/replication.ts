@@ -28,7 +28,7 @@ import { adopt, setAside } from './archiving.js';
 import { whyTooNew } from './compatibility.js';
 import { storingIds } from './device-views.js';
 import { isSuperseded } from './forced-quorum.js';
-import { append, commitTo, flawOf, follows, lastIndex, withAllEntries } from './log.js';
+import { amend, append, commitTo, flawOf, follows, lastIndex, withAllEntries } from './log.js';
 import { refuseMessage } from './refusing.js';
 import {
   deviceCounts,
@@ -76,7 +76,7 @@ export function onStartView(
     return;
   }
   // In a new cluster no node can have forgotten anything, and with a forced quorum it no longer matters.
-  if (message.bootstrap) log.record = { ...log.record, valid: true, lost: false };
+  if (message.bootstrap) amend(log, { valid: true, lost: false });
   const baseIndex = lastIndex(log.record);
   const { epoch, members } = message;
   replica.view = { epoch, leaderId: fromId, members, baseIndex, isEstablished: false, storedBy: new Map() };
@@ -328,7 +328,7 @@ function advance(replica: Replica, commitIndex: number, effects: Effect[]): void
   const { log, view } = replica;
   commitTo(log, commitIndex, (entry: Entry, result: ApplyResult) => effects.push({ type: 'applied', entry, result }));
   if (!log.record.valid && log.record.viewEpoch === view?.epoch && log.record.commitIndex >= view.baseIndex) {
-    log.record = { ...log.record, valid: true, lost: false };
+    amend(log, { valid: true, lost: false });
     save(replica, effects);
   }
 }

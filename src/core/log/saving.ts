@@ -9,7 +9,7 @@ import { type Effect, notice } from '../protocol/effects.js';
 import type { DoViewChange } from '../protocol/messages.js';
 import { storesLineage } from '../state/needed-version.js';
 import { lineageOf } from './lineage.js';
-import { isBlank, lastIndex } from './log.js';
+import { amend, isBlank, lastIndex } from './log.js';
 import { confirmedIn, giveUpHold } from './quorum-hold.js';
 import type { Replica, ViewContext } from './replica.js';
 
@@ -25,7 +25,7 @@ const remeasureMs = 30_000;
 export function save(replica: Replica, effects: Effect[]): void {
   const { log, view } = replica;
   if (view !== null && log.record.lastView?.epoch !== view.epoch && storesLineage(log.committed))
-    log.record = { ...log.record, lastView: { epoch: view.epoch, members: view.members } };
+    amend(log, { lastView: { epoch: view.epoch, members: view.members } });
   replica.lastSave = replica.log.record;
   effects.push({ type: 'save', record: replica.lastSave });
 }

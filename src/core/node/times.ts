@@ -6,7 +6,7 @@
 
 import { afterLeaseMs, type BudgetInput, deriveBudget } from '../fencing/budget.js';
 import { badPulses, countedPulses, pulseMs } from '../links/links.js';
-import { registeredBoundMs } from '../log/log.js';
+import { amend, registeredBoundMs } from '../log/log.js';
 import { isLive } from '../log/membership.js';
 import { save } from '../log/saving.js';
 import { textsOf } from '../problem.js';
@@ -113,7 +113,7 @@ function storeBound({ node: { log, options }, cluster, effects }: Turn, boundMs:
   if (log.committed.clusterVersion === undefined) return true;
   const { bootId } = options;
   if (log.record.bound?.bootId !== bootId || log.record.bound.boundMs !== boundMs) {
-    log.record = { ...log.record, bound: { bootId, boundMs } };
+    amend(log, { bound: { bootId, boundMs } });
     save(cluster.replica, effects);
   }
   return cluster.times.storedBound === log.record.bound;

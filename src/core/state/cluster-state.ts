@@ -51,8 +51,8 @@ export interface ClusterState {
 
 /** Returns a copy that commands can change. Both share the records, which never change. */
 export function copyState(state: ClusterState): ClusterState {
-  const { nodes, services, groups, rules } = state;
-  return { ...state, nodes: { ...nodes }, services: { ...services }, groups: { ...groups }, rules: { ...rules } };
+  const { nodes, services, groups, rules, ...others } = state;
+  return { nodes: { ...nodes }, services: { ...services }, groups: { ...groups }, rules: { ...rules }, ...others };
 }
 
 /** Where notifications are sent. Null: none of that kind. */
