@@ -56,7 +56,9 @@ export class HostedAgent extends Agent {
   #record: DurableRecord;
   #protection: string | undefined;
   #requests = 0;
-  #events = 0;
+  #lrmEvents = 0;
+  #managerEvents = 0;
+  #lastRound: object | null = null;
   #checkedIndex = 0;
   #isMember = false;
 
@@ -83,18 +85,7 @@ export class HostedAgent extends Agent {
       this.#isMember = true;
       this.#watch.onMember();
     }
-    const hasCommit = log.record.commitIndex !== this.#checkedIndex;
-    const mayChange = hasCommit || event.type === 'outcome';
-    if (cluster !== null && mayChange && cluster.lrm.resources.size <= mostDerived) {
-      this.#checkedIndex = log.record.commitIndex;
-      if (++this.#events % deriveEvery === 0) {
-        // A broken LRM is given up, and no longer follows the log.
-        if (!isLrmBroken(this.node)) this.#checkDerived(cluster.lrm);
-        if (isSettledLeader(cluster.replica)) this.#checkShortcuts(cluster);
-        // Nobody reads the status of a simulated agent, so its forecast would never run.
-        if (hasCommit) this.losses();
-      }
-    }
+    if (cluster !== null && cluster.lrm.resources.size <= mostDerived) this.#sample(cluster, event);
     // The agent sends commands to the watchdog in continuations of promises.
     const protection = cluster?.watchdog.state;
     const isNews = protection !== this.#protection;
@@ -103,18 +94,39 @@ export class HostedAgent extends Agent {
     this.#protection = protection;
   }
 
+  #sample(cluster: ClusterPart, event: NodeEvent): void {
+    const { commitIndex } = this.node.log.record;
+    const { lastRound } = cluster.manager;
+    const hasCommit = commitIndex !== this.#checkedIndex;
+    const hasRound = lastRound !== this.#lastRound;
+    this.#checkedIndex = commitIndex;
+    this.#lastRound = lastRound;
+    if ((hasCommit || event.type === 'outcome') && ++this.#lrmEvents % deriveEvery === 0) {
+      // A broken LRM is given up, and no longer follows the log.
+      if (!isLrmBroken(this.node)) this.#checkDerived(cluster.lrm);
+      // Nobody reads the status of a simulated agent, so its forecast would never run.
+      if (hasCommit) this.losses();
+    }
+    if ((hasCommit || hasRound) && isSettledLeader(cluster.replica) && ++this.#managerEvents % deriveEvery === 0)
+      this.#checkShortcuts(cluster);
+  }
+
   #checkDerived(lrm: Lrm): void {
-    const { answers, idle } = lrm;
+    const { answers, mine, incoming, state } = lrm;
     if (answers !== null && answers !== answersOf(lrm)) this.#watch.onStale('its report of the resources');
     if (!isDeepStrictEqual(newsOf(lrm, 'active'), newsInFull(lrm, 'active')))
       this.#watch.onStale('its choice of the resources to report');
-    const { mine, incoming, state } = lrm;
-    if (state !== null && lrm.index >= 0) {
-      const copy = { ...copyOf(lrm), state: null };
-      follow(copy, state, lrm.index);
-      if (!isDeepStrictEqual([mine, incoming], [copy.mine, copy.incoming]))
-        this.#watch.onStale('its list of resources');
-    }
+    const copy = copyOf(lrm);
+    this.#checkNextOperation(copy);
+    if (state === null || lrm.index < 0) return;
+    copy.state = null;
+    follow(copy, state, lrm.index);
+    if (!isDeepStrictEqual([mine, incoming], [copy.mine, copy.incoming])) this.#watch.onStale('its list of resources');
+  }
+
+  /** @param lrm a copy, which this changes */
+  #checkNextOperation(lrm: Lrm): void {
+    const { idle } = lrm;
     const nowMs = this.#nowMs();
     if (idle === null || nowMs >= idle.untilMs) return;
     const isDraining = isLeaving(this.node) || lrm.state?.nodes[lrm.selfId]?.maintenance === true;
@@ -128,8 +140,10 @@ export class HostedAgent extends Agent {
       isOrderManaged: true,
       isDraining,
     };
+    lrm.idle = null;
+    lrm.nextRoutine = null;
     // A resource may be monitored a little later.
-    reconcile({ ...copyOf(lrm), idle: null, nextRoutine: null }, permission, nowMs - monitorGapMs, due);
+    reconcile(lrm, permission, nowMs - monitorGapMs, due);
     if (due.length > 0) this.#watch.onStale('the time of its next operation');
   }
 
