@@ -33,8 +33,8 @@ export async function operate(
   watch: MoveWatch | undefined,
   drbd?: AgentDrbd,
 ): Promise<OperationOutcome & Pick<OperationResult, 'definition' | 'summary' | 'paused'>> {
-  const { operationId } = effect;
-  const service = { ...resource, isToResume: effect.isToResume };
+  const { operationId, isToResume } = effect;
+  const service = resource.isToResume === isToResume ? resource : { ...resource, isToResume };
   const type = typeOf(service.sid);
   const driver = drivers.get(type);
   if (driver === undefined) {

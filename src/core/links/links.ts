@@ -171,20 +171,24 @@ export function hear(
     if (madeMs <= (present?.madeMs ?? Number.NEGATIVE_INFINITY)) continue;
     // An older agent that relays a report drops the fields that it does not know.
     const large = report.large ?? (report.nodeId === fromId ? undefined : present?.report.large);
-    links.reports.set(report.nodeId, { report: large === undefined ? report : { ...report, large }, madeMs });
+    const isComplete = large === undefined || large === report.large;
+    links.reports.set(report.nodeId, { report: isComplete ? report : { ...report, large }, madeMs });
   }
   return true;
 }
 
 /** Returns which of these nodes' pulses are missing here, for this node's own report. Some of the nodes may be off. */
 export function missingHere(links: Links, nodeIds: readonly number[], nowMs: number): LinkReport['missing'] {
-  return nodeIds
-    .map((nodeId) => ({ nodeId, pulses: missingPulses(links, nodeId, nowMs) }))
-    .filter(({ pulses }) => pulses >= reportedPulses)
-    .map((missing) => {
-      const arrived = missing.pulses === countedPulses ? 0 : (links.heard.get(missing.nodeId)?.arrived ?? 0);
-      return (arrived & newestPulses) === newestPulses ? { isRecovering: true, ...missing } : missing;
-    });
+  const missing: MissingPulses[] = [];
+  for (const nodeId of nodeIds) {
+    const pulses = missingPulses(links, nodeId, nowMs);
+    if (pulses < reportedPulses) continue;
+    const arrived = pulses === countedPulses ? 0 : (links.heard.get(nodeId)?.arrived ?? 0);
+    missing.push(
+      (arrived & newestPulses) === newestPulses ? { isRecovering: true, nodeId, pulses } : { nodeId, pulses },
+    );
+  }
+  return missing;
 }
 
 /** True if pulses are being lost now, in either direction, between this node and one of those. */
@@ -197,7 +201,8 @@ export function isLosingPulses(reports: readonly LinkReport[], selfId: number, o
 
 /** True if another node says that this one should leave the ring. */
 export function isExcludedByOthers({ heard }: Links, nowMs: number): boolean {
-  return [...heard.values()].some(({ saysExcluded, atMs }) => saysExcluded && nowMs - atMs <= silentMs);
+  for (const { saysExcluded, atMs } of heard.values()) if (saysExcluded && nowMs - atMs <= silentMs) return true;
+  return false;
 }
 
 /** Returns how many of the node's last 32 pulses are missing here. */
@@ -232,9 +237,11 @@ const mostRelayed = { reports: 4, missing: 32 } as const;
  * @param number of the pulse
  */
 export function reportsToSend(present: readonly LinkReport[], number: number): (toId: number) => LinkReport[] {
-  const [own, ...others] = present;
-  const longest = Math.max(...present.map(({ missing }) => missing.length));
-  if (own === undefined || longest === 0) return () => present.slice(0, 1);
+  const own = present[0];
+  if (own === undefined) return () => [];
+  const longest = present.reduce((most, { missing }) => Math.max(most, missing.length), 0);
+  if (longest === 0) return () => [own];
+  const others = present.slice(1);
   const room = Math.min(mostRelayed.reports, Math.ceil(mostRelayed.missing / longest));
   const turn = own.nodeId * (reportLifeMs / pulseMs - 1) + number;
   const missedBy = new Map(others.map(({ nodeId, missing }) => [nodeId, new Set(missing.map((each) => each.nodeId))]));

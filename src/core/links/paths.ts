@@ -75,7 +75,7 @@ export function noteArrival(
   const { incarnation, largest, arrival } = pulse;
   if (arrival === undefined) return;
   const links = paths.get(fromId) ?? new Map<number, Path>();
-  paths.set(fromId, links);
+  if (links.size === 0) paths.set(fromId, links);
   if (largest === undefined) {
     // An older agent sends no probes, and may have replaced one that did.
     links.delete(arrival.link);
@@ -106,11 +106,11 @@ export interface LostSize {
 export function lostHere(paths: Paths, nodeIds: readonly number[]): LostSize[] {
   const lost: LostSize[] = [];
   for (const nodeId of nodeIds) {
-    for (const [link, { largest, count, arrived }] of paths.get(nodeId) ?? []) {
-      if (count - (arrived.get(largest) ?? 0) < lostAfter) continue;
+    paths.get(nodeId)?.forEach(({ largest, count, arrived }, link) => {
+      if (count - (arrived.get(largest) ?? 0) < lostAfter) return;
       const passing = [...arrived].filter(([bytes, at]) => bytes < largest && count - at < knownFor);
       lost.push({ nodeId, link, bytes: largest, passes: Math.max(0, ...passing.map(([bytes]) => bytes)) });
-    }
+    });
   }
   return lost;
 }

@@ -85,7 +85,8 @@ export function giveUpHold(hold: QuorumHold, epoch: number): void {
 
 function dropProofs(hold: QuorumHold): void {
   hold.unbrokenEpoch = 0;
-  hold.confirmed.clear();
+  // An idle node gets here with most events, and `clear` allocates.
+  if (hold.confirmed.size > 0) hold.confirmed.clear();
 }
 
 /** Must be called when corosync has formed another ring. Quorum has to be proved in it again, but there was no gap. */
@@ -110,7 +111,7 @@ export function expireHold(hold: QuorumHold, view: ViewEntry, gapMs: number, now
   if (sinceProofMs > silentAfterMs) hold.sinceMs = null;
   if (sinceProofMs > gapMs) {
     dropProofs(hold);
-    hold.apartSinceMs.clear();
+    if (hold.apartSinceMs.size > 0) hold.apartSinceMs.clear();
   }
   // A view cannot start without quorum, so it counts as a proof until the first heartbeat comes back. That proof dates
   // from when this node entered the epoch, since the message that starts the view may have been held back too.

@@ -174,7 +174,12 @@ export function wake({ mine, awake, dependants }: Lrm, sid: string): void {
 
 /** Returns this node's resources, without most of those that simply run. */
 export function awakeOf({ mine, awake }: Lrm): ServiceRecord[] {
-  return [...awake].map((sid) => mine.get(sid)).filter((resource) => resource !== undefined);
+  const resources: ServiceRecord[] = [];
+  for (const sid of awake) {
+    const resource = mine.get(sid);
+    if (resource !== undefined) resources.push(resource);
+  }
+  return resources;
 }
 
 /** Must be called after a monitor has found a settled resource still running. That only reschedules it. */

@@ -119,7 +119,7 @@ export function linkReports(cluster: ClusterPart, nowMs: number): LinkReport[] {
   const stuckMs = stuckMsOf(cluster, nowMs);
   const isHung = stuckMs > budget.rideThroughMs + hungAfterMs;
   const newVotes = votesOf(cluster.configured, [selfId]);
-  const own: LinkReport = {
+  const own: { -readonly [Key in keyof LinkReport]: LinkReport[Key] } = {
     nodeId: selfId,
     ageMs: 0,
     inRing: connected,
@@ -132,9 +132,9 @@ export function linkReports(cluster: ClusterPart, nowMs: number): LinkReport[] {
       restarts: recentRestarts(aside, nowMs),
       mayRestart: lrm.mine.size === 0 || lease.leaseMs >= restartTakesMs(budget.rideThroughMs),
     },
-    ...((isHung || !(replica.storing && replica.log.record.valid)) && { cannotVote: true }),
-    ...(newVotes !== votesOf(cluster.electorate, [selfId]) && { newVotes }),
   };
+  if (isHung || !(replica.storing && replica.log.record.valid)) own.cannotVote = true;
+  if (newVotes !== votesOf(cluster.electorate, [selfId])) own.newVotes = newVotes;
   return presentReports(links, own, nowMs);
 }
 
@@ -157,21 +157,20 @@ function sendPulses(
   const reportsFor = reportsToSend(reports, number);
   // Only a node without a lease believes the others (links/aside.ts).
   const unwanted = reports.every(({ hasLease }) => hasLease) ? [] : unwantedIds(reports, electorate);
-  // Copying a whole pulse is many times faster than spreading its optional fields into each.
-  const common: Pulse = {
-    incarnation,
-    bootId,
-    number,
-    seq,
-    electorate: version,
-    echo: null,
-    reports: [],
-    ...offerOf(node, cluster, nowMs),
-    ...lineageOf(cluster.replica),
-  };
+  const offer = offerOf(node, cluster, nowMs);
+  const lineage = lineageOf(cluster.replica);
   for (const toId of links.outdatedIds.size === 0 ? otherIds : new Set([...otherIds, ...links.outdatedIds])) {
-    const echo = otherIds.includes(toId) ? (grants.echoes.get(toId) ?? null) : null;
-    const pulse = { ...common, echo, reports: reportsFor(toId) };
+    const pulse: Pulse = {
+      incarnation,
+      bootId,
+      number,
+      seq,
+      electorate: version,
+      echo: otherIds.includes(toId) ? (grants.echoes.get(toId) ?? null) : null,
+      reports: reportsFor(toId),
+      ...offer,
+      ...lineage,
+    };
     effects.push({ type: 'pulse', toId, pulse: unwanted.includes(toId) ? { ...pulse, isOdd: true } : pulse });
   }
   if (links.outdatedIds.size > 0) links.outdatedIds.clear();

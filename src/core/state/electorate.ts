@@ -42,9 +42,8 @@ export function quorumVotes(votes: Votes): number {
   return Math.floor(votes.expectedVotes / 2) + 1;
 }
 
-export function votesOf(votes: Votes, nodeIds: Iterable<number>): number {
-  const wanted = [...nodeIds];
-  return votes.nodes.reduce((sum, node) => (wanted.includes(node.nodeId) ? sum + node.votes : sum), 0);
+export function votesOf(votes: Votes, nodeIds: readonly number[]): number {
+  return votes.nodes.reduce((sum, node) => (nodeIds.includes(node.nodeId) ? sum + node.votes : sum), 0);
 }
 
 /** True if these nodes are a quorum without the help of a quorum device. */

@@ -24,6 +24,7 @@ const byUrgency: readonly Urgency[] = ['down', 'requested', 'must-leave', 'shoul
 
 /** @param largestFirst among equals, the sets that need the most memory are placed first */
 export function plan(intents: readonly Intent[], round: Round, largestFirst = false): void {
+  if (intents.length === 0) return;
   const { state, placement } = round;
   const resources = intents.map(({ resource }) => resource);
   const priorityOf = prioritiesOf(resources, state);
