@@ -18,7 +18,7 @@ const adding = { fewMs: await additionMs(200), manyMs: await additionMs(10_000) 
 // As `holdfast simulate` does. Agents do not, so it comes after their figures.
 limitInlining();
 await simulatedHoursPerMinute(1);
-const speed = { manager, losses, adding, hoursPerMinute: await simulatedHoursPerMinute(5) };
+const speed = { manager, losses, adding, hoursPerMinute: await simulatedHoursPerMinute(24) };
 
 export type Speed = typeof speed;
 console.log(JSON.stringify(speed));
