@@ -37,7 +37,6 @@ export class Checks {
   /** Resources with disks, as they were when their last check began. */
   readonly #checked = new Map<string, ServiceRecord>();
   #selfId: number | null = null;
-  readonly #hasChecks: boolean;
   readonly #blocking: readonly ResourceDriver[];
   #blockers: { readonly lists: readonly unknown[]; readonly all?: readonly MigrationBlocker[] | undefined } = {
     lists: [],
@@ -54,7 +53,6 @@ export class Checks {
     this.#drbd = drbd;
     this.#drivers = drivers;
     this.#request = request;
-    this.#hasChecks = [...drivers.values()].some(({ check }) => check !== undefined);
     this.#blocking = [...drivers.values()].filter(({ migrationBlockers }) => migrationBlockers !== undefined);
   }
 
@@ -70,7 +68,7 @@ export class Checks {
     }
     this.#lastMs = nowMs;
     // The simulated drivers check nothing, so listing thousands of resources would be wasted.
-    if (!this.#hasChecks) return;
+    if ([...this.#drivers.values()].every(({ check }) => check === undefined)) return;
     const sids = Object.keys(services);
     if (sids.length !== this.#known || (this.#waiting.length === 0 && nowMs - this.#roundMs >= roundMs)) {
       this.#roundMs = nowMs;

@@ -355,8 +355,8 @@ function announce(
   const failed = failedRequirement(lrm, resource);
   const reasonToRestart = failed === null ? 'it is not in a clean state' : `it requires ${failed}, which has failed`;
   const ownReason = rightsOf[standing].stopsAll ? reasonToStopAll : reasonToRestart;
-  // The reason in the log is that of the first start.
-  const isRestart = operation === 'start' && resource.running;
-  const reason = isRestart ? 'it is no longer running' : isRequested ? resource.reason : ownReason;
-  notice(effects, 'service', 'info', `${announcements[operation]} ${sid}${attempt}: ${reason}`, { sid, operation });
+  const reason = isRequested ? resource.reason : ownReason;
+  // The reason in the log is that of the first start. Why it has stopped since was logged then.
+  const text = operation === 'start' && resource.running ? ` again${attempt}` : `${attempt}: ${reason}`;
+  notice(effects, 'service', 'info', `${announcements[operation]} ${sid}${text}`, { sid, operation });
 }

@@ -11,5 +11,5 @@ t.test('a restart after a crash is not logged with the reason for the first star
   const { reason } = world.state.services['vm:1'] ?? {};
   host.setRunning('vm:1', false);
   await world.runFor(30_000);
-  t.strictSame(starts, [`starting vm:1: ${reason}`, 'starting vm:1: it is no longer running']);
+  t.strictSame(starts, [`starting vm:1: ${reason}`, 'starting vm:1 again']);
 });
