@@ -91,7 +91,10 @@ t.test('while the votes change, the former ones count as well', async (t) => {
     /^if node1 or node2 fails now, .*: wait about a minute, until the change of the votes is complete$/,
   ]);
   world.node(2).powerOff();
-  await world.runUntil(() => partOf(world).node.membership.quorum?.members.length === 2, world.nowMs + 10_000);
+  await world.runUntil(
+    () => !part.peers.has(2) && partOf(world).node.membership.quorum?.members.length === 2,
+    world.nowMs + 10_000,
+  );
   part.electorate = { ...part.electorate, former };
   t.match(risks(world), [
     /^the cluster cannot commit, because the votes were changing when node2 was lost: bring it back, or run 'holdfast force-quorum'$/,
