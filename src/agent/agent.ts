@@ -42,7 +42,7 @@ import type { AgentEvent } from '../status/report.js';
 import { type MessageCodec, type MessageDecoder, wireCodec } from '../wire/codec.js';
 import { type ArchivePorts, ArchiveReports } from './archive-reports.js';
 import { Checks } from './checks.js';
-import { Definitions, resourceOf } from './definitions.js';
+import { Definitions } from './definitions.js';
 import { AgentDrbd } from './drbd/drbd.js';
 import { afterDriverBug, operate, ShutdownPreparation, WatchdogCommands } from './effects.js';
 import { type AgentLog, EventLog } from './event-log.js';
@@ -603,7 +603,7 @@ export class Agent {
 
   #operate(effect: Effect & { type: 'operate' }): void {
     const { operationId, operation, service } = effect;
-    const resource = resourceOf(this.node, service);
+    const resource = this.#definitions.resourceOf(service);
     const watch = operation === 'migrate' ? this.#watchMove(operationId) : undefined;
     // The promise settles after the other effects of this step have been executed, as the core requires.
     operate(this.#ports.drivers, effect, resource, this.#events.nodeName(effect.targetId), watch, this.drbd)

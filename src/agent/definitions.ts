@@ -41,9 +41,7 @@ interface Followed {
 const backgroundMs = 60_000;
 const retryMs = 5_000;
 
-/** Returns the resource as drivers receive it, with what the log says about this node. */
-export function resourceOf(node: LocalNode, service: ServiceRecord): ResourceDefinition {
-  const { bootId } = node.options;
+function describe(service: ServiceRecord, bootId: string): ResourceDefinition {
   const isAssigned = mayRun(service.state) && service.bootId === bootId;
   return {
     isAssigned,
@@ -53,7 +51,6 @@ export function resourceOf(node: LocalNode, service: ServiceRecord): ResourceDef
     isStoppedForStorage: isToBeKilled(service),
     isToResume: false,
     ...service,
-    ...(service.definition !== '' && { custody: custodyOf(node, service) }),
   };
 }
 
@@ -83,6 +80,8 @@ export class Definitions {
   readonly #proposed = new Map<string, string>();
   /** The log index that `#followed` reflects. */
   #index = -1;
+  /** Every monitor needs one, and a record is replaced whenever it changes. */
+  readonly #described = new WeakMap<ServiceRecord, ResourceDefinition>();
   #isSyncing = false;
   #isStopped = false;
 
@@ -109,6 +108,17 @@ export class Definitions {
   stop(): void {
     this.#isStopped = true;
     for (const keeper of this.#keepers.values()) keeper.tpm?.connect(null);
+  }
+
+  /** Returns the resource as drivers receive it, with what the log says about this node. */
+  resourceOf(service: ServiceRecord): ResourceDefinition {
+    const { node } = this.#options;
+    let resource = this.#described.get(service);
+    if (resource === undefined) {
+      resource = describe(service, node.options.bootId);
+      this.#described.set(service, resource);
+    }
+    return service.definition === '' ? resource : { custody: custodyOf(node, service), ...resource };
   }
 
   /** Starts the syncs that are due, one at a time. A node whose log may be stale changes nothing. */
@@ -196,7 +206,7 @@ export class Definitions {
     const { service } = followed;
     followed.dueMs = clock.bootMs() + backgroundMs;
     try {
-      const resource = resourceOf(node, service);
+      const resource = this.resourceOf(service);
       const { change, againMs, changesFindings } = (await this.#keepers.get(typeOf(service.sid))?.sync(resource)) ?? {};
       followed.failures = 0;
       if (againMs !== undefined) this.#syncWithin(followed, againMs);

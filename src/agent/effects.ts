@@ -42,10 +42,10 @@ export async function operate(
     return { operationId, outcome: 'unable', detail, monitorIntervalMs: driverlessIntervalMs };
   }
   const run = (): Promise<OperationResult> => drive(driver, effect, service, targetName, watch);
-  const [{ durationMs: _, definition, ...result }, monitorIntervalMs] = await Promise.all([
-    drbd === undefined || effect.operation === 'migrate' ? run() : drbd.run(effect.operation, service, run),
-    driver.monitorIntervalMs(service).catch(() => defaultIntervalMs),
-  ]);
+  const ended = drbd === undefined || effect.operation === 'migrate' ? run() : drbd.run(effect.operation, service, run);
+  const interval = driver.monitorIntervalMs(service).catch(() => defaultIntervalMs);
+  const { durationMs: _, definition, ...result } = await ended;
+  const monitorIntervalMs = await interval;
   // Only the owner according to the log may change the definition, because that of a duplicate may be years old.
   const changed = definition === undefined || service.isElsewhere ? {} : { definition };
   return { operationId, ...result, ...changed, isHalted: result.paused === 'storage', monitorIntervalMs };
