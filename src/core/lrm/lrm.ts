@@ -164,6 +164,8 @@ export function noteChange(lrm: Lrm, changesAnswers = true): void {
 
 /** Must be called after every change to a resource. Its dependants may have to react too. */
 export function wake({ mine, awake, dependants }: Lrm, sid: string): void {
+  if (mine.has(sid)) awake.add(sid);
+  if (!dependants.has(sid)) return;
   // The loop also visits what it adds to the set.
   const all = new Set([sid]);
   for (const each of all) {

@@ -160,11 +160,10 @@ function probeAfterAbsence({ node, cluster, nowMs }: Turn): void {
 /** Returns the reports from this view that mention a second copy. */
 function duplicateReports(cluster: ClusterPart): PeerReport[] {
   const reports: PeerReport[] = [];
-  for (const { nodeId } of cluster.replica.view?.members ?? []) {
-    const heartbeat = nodeId === cluster.selfId ? null : reportOf(cluster, nodeId);
-    if (heartbeat === null) continue;
-    const { incarnation, lrm: report } = heartbeat;
-    if (report.copies !== undefined || report.confirmed !== undefined) reports.push({ nodeId, incarnation, report });
+  for (const { nodeId, heartbeat } of cluster.peers.values()) {
+    if (heartbeat === null || (heartbeat.lrm.copies ?? heartbeat.lrm.confirmed) === undefined) continue;
+    if (nodeId !== cluster.selfId && reportOf(cluster, nodeId) !== null)
+      reports.push({ nodeId, incarnation: heartbeat.incarnation, report: heartbeat.lrm });
   }
   return reports;
 }

@@ -65,7 +65,9 @@ export function skipHeartbeat(node: LocalNode, cluster: ClusterPart, next: Heart
 
 /** The same for a resting node, which does not build the heartbeat. The next full pass compares it (rest.ts). */
 export function skipHeartbeatAtRest(node: LocalNode, cluster: ClusterPart, nowMs: number): boolean {
-  if (!areAllIdle(node, cluster, nowMs)) return false;
+  // If it has just sent its pulses, `offerOf` has found all well.
+  if (!(cluster.links.sentMs === nowMs ? hasSentRecently(cluster, nowMs) : areAllIdle(node, cluster, nowMs)))
+    return false;
   noteSkipped(cluster, nowMs);
   return true;
 }
@@ -135,8 +137,11 @@ export function haveAllSaidIdle({ quiet, peers, selfId }: ClusterPart): boolean 
 }
 
 function areAllIdle(node: LocalNode, cluster: ClusterPart, nowMs: number): boolean {
-  const isRecent = nowMs - cluster.heartbeats.last.sentMs < longestQuietMs;
-  return isRecent && haveAllSaidIdle(cluster) && isAllWell(node, cluster, nowMs);
+  return hasSentRecently(cluster, nowMs) && haveAllSaidIdle(cluster) && isAllWell(node, cluster, nowMs);
+}
+
+function hasSentRecently({ heartbeats }: ClusterPart, nowMs: number): boolean {
+  return nowMs - heartbeats.last.sentMs < longestQuietMs;
 }
 
 function isAllWell(node: LocalNode, cluster: ClusterPart, nowMs: number): boolean {
