@@ -49,7 +49,8 @@ export class SimPulses implements Pulses {
     if (!isPlugged() || network.options.blocksPulses || !network.passes(nodeId, toId)) return;
     const probe = probeBytes(pulse, mtuBytes);
     const probes = probe !== null && network.passes(nodeId, toId, probe) ? [probe] : [];
-    const arriving = { largest: mtuBytes, arrival: { link: 0, probes }, ...pulse };
+    // Each pulse is made for one receiver, and its sender keeps none, so it need not be copied.
+    const arriving = Object.assign(pulse, { largest: mtuBytes, arrival: { link: 0, probes } });
     timeline.after(random.within(travelMs), () => portOf(toId)?.receive(nodeId, arriving));
   }
 
