@@ -30,8 +30,13 @@ export function save(replica: Replica, effects: Effect[]): void {
   effects.push({ type: 'save', record: replica.lastSave });
 }
 
-/** While commands keep coming, the save of the next one stores the commit index anyway. */
-const commitDelayMs = 500;
+/**
+ * While commands keep coming, the save of the next one stores the commit index anyway. A slow disk waits longer, or it
+ * would still be writing the index of each command when the next one comes.
+ */
+function commitDelayMs({ slowSaveMs }: Replica): number {
+  return 500 + 2 * slowSaveMs;
+}
 
 /**
  * Stores that the last entries are committed. The log does not depend on that. But an agent that is restarted without
@@ -39,7 +44,7 @@ const commitDelayMs = 500;
  */
 export function saveCommitIndex(replica: Replica, nowMs: number, effects: Effect[]): void {
   if (replica.lastSave.commitIndex === replica.log.record.commitIndex) replica.commitSavedMs = nowMs;
-  else if (replica.storing && nowMs - replica.commitSavedMs >= commitDelayMs) save(replica, effects);
+  else if (replica.storing && nowMs - replica.commitSavedMs >= commitDelayMs(replica)) save(replica, effects);
 }
 
 /**
