@@ -1,7 +1,7 @@
 /** Injects the faults of faults.ts into a world, and repairs them all afterwards. */
 
 import { openLog } from '../core/log/log.js';
-import { type Command, copyState } from '../core/state/cluster-state.js';
+import { type Command, copyState, hasBoundedProbeWait, type ServiceRecord } from '../core/state/cluster-state.js';
 import { isDeviceQuorum, isQuorum } from '../core/state/electorate.js';
 import { protocolVersion } from '../core/versions.js';
 import { bmcBehaviours, diskBehaviours, type Fault, type ResourceFaultKind } from './faults.js';
@@ -428,9 +428,7 @@ export class FaultInjection {
     this.#world.setBehaviour(sid, {
       fault: (call) => {
         const fault = drawn(call);
-        const { nodeId, targetId } = this.#world.state.services[sid] ?? {};
-        const isBystander = call.operation === 'monitor' && !call.runs && ![nodeId, targetId].includes(call.nodeId);
-        if (fault !== null && !isBystander)
+        if (fault !== null && !isBystander(this.#world.state.services[sid], call))
           this.failedMs.set(sid, call.atMs + (fault.kind === 'timeout' ? fault.byMs : 0));
         if (fault?.kind === 'lie') this.lies.note(sid, call.nodeId);
         return fault;
@@ -588,4 +586,13 @@ function upgrade(node: SimNode): void {
   if (node.protocol === protocolVersion) return;
   node.protocol = protocolVersion;
   node.endAgent(500);
+}
+
+/**
+ * True if the call is a probe whose failure must hold up nothing. Only a start that is no failover waits until every
+ * node knows that the resource is not running there.
+ */
+function isBystander(service: ServiceRecord | undefined, { operation, runs, nodeId }: OperationCall): boolean {
+  const isAwaited = service?.state === 'request_start' && !hasBoundedProbeWait(service);
+  return operation === 'monitor' && !runs && !isAwaited && ![service?.nodeId, service?.targetId].includes(nodeId);
 }

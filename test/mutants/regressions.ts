@@ -228,4 +228,16 @@ export const regressions: Readonly<Record<string, Regression>> = {
     code: ' && !isRoutine',
     replacement: '',
   },
+  'slow-commit-index': {
+    title: 'a slow disk does not keep each command waiting while it stores that the last one is committed',
+    file: 'src/core/log/saving.ts',
+    code: '500 + 2 * slowSaveMs',
+    replacement: '500',
+  },
+  'unprobed-start': {
+    title: 'a new resource is not started while its probes fail',
+    file: 'src/sim/fault-injection.ts',
+    code: ' && !isAwaited',
+    replacement: '',
+  },
 };
