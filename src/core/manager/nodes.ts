@@ -13,7 +13,7 @@
 import { mayDeclareFenced, untilTakeoverMs } from '../fencing/takeover.js';
 import type { Heartbeat } from '../protocol/messages.js';
 import { isMentioned } from '../state/apply/nodes.js';
-import type { ClusterState, Command, NodeRecord } from '../state/cluster-state.js';
+import type { ClusterState, Command, NodeRecord, ServiceRecord } from '../state/cluster-state.js';
 import { holdersOf, isFenced, isSameHost, isWaitedFor, provedDead } from '../state/cluster-state.js';
 import { isVoter, nodeName } from '../state/electorate.js';
 import type { Withdrawal } from '../state/withdrawal.js';
@@ -80,7 +80,10 @@ function coversAll(withdrawal: Withdrawal, nodeId: number, { state }: ManagerInp
   const open = Object.values(state.services).filter(
     ({ sid, addedIndex }) => addedIndex > commitIndex || sids.includes(sid),
   );
-  return open.every((resource) => resource.state === 'ignored' || (resource.running && resource.nodeId !== nodeId));
+  // Only a running resource is migrated live, although the log no longer says that it runs.
+  const runsElsewhere = (resource: ServiceRecord): boolean =>
+    resource.nodeId !== nodeId && (resource.running || (resource.state === 'migrate' && resource.targetId !== nodeId));
+  return open.every((resource) => resource.state === 'ignored' || runsElsewhere(resource));
 }
 
 /** True if the node no longer runs anything without its watchdog, and knows that the cluster is armed. */
