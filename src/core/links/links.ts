@@ -45,7 +45,10 @@ export interface LinkReport {
    * if the agent itself stopped corosync: such a node rejoins on its own when it may.
    */
   readonly hasLease: boolean;
-  /** Its store is lost or cannot be written, or its corosync hangs, so its vote helps no view. Absent if not, and from older agents. */
+  /**
+   * Its store is lost, cannot be written or is of another cluster, or its corosync hangs, so its vote helps no view.
+   * Absent if not, and from older agents.
+   */
   readonly cannotVote?: true;
   /** Its votes in its own corosync.conf, while its log has other ones. Absent otherwise, and from older agents. */
   readonly newVotes?: number;

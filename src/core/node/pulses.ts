@@ -17,6 +17,7 @@ import { forcedStopLeadMs } from '../links/heartbeat-disk.js';
 import { largePacketProblems } from '../links/large-packets.js';
 import {
   badLinks,
+  countedPulses,
   hear,
   isExcludedByOthers,
   type LinkReport,
@@ -26,7 +27,7 @@ import {
   reportsToSend,
 } from '../links/links.js';
 import { lostHere } from '../links/paths.js';
-import { lineageOf } from '../log/lineage.js';
+import { currentConflicts, lineageOf } from '../log/lineage.js';
 import { forcedIndexOf } from '../log/log.js';
 import { textsOf } from '../problem.js';
 import { contain } from '../protocol/bugs.js';
@@ -133,9 +134,18 @@ export function linkReports(cluster: ClusterPart, nowMs: number): LinkReport[] {
       mayRestart: lrm.mine.size === 0 || lease.leaseMs >= restartTakesMs(budget.rideThroughMs),
     },
   };
-  if (isHung || !(replica.storing && replica.log.record.valid)) own.cannotVote = true;
+  if (isHung || !(replica.storing && replica.log.record.valid) || isStranger(cluster, own, nowMs))
+    own.cannotVote = true;
   if (newVotes !== votesOf(cluster.electorate, [selfId])) own.newVotes = newVotes;
   return presentReports(links, own, nowMs);
+}
+
+/** True if all nodes that this one hears have the log of another cluster, so that none of them counts its vote. */
+function isStranger({ replica, otherIds }: ClusterPart, { missing }: LinkReport, nowMs: number): boolean {
+  if (replica.conflicts.size === 0) return false;
+  const foreignIds = currentConflicts(replica, nowMs).flatMap(({ nodeId, kind }) => (kind === 'foreign' ? nodeId : []));
+  const silentIds = missing.flatMap(({ nodeId, pulses }) => (pulses === countedPulses ? nodeId : []));
+  return foreignIds.length > 0 && otherIds.every((nodeId) => foreignIds.includes(nodeId) || silentIds.includes(nodeId));
 }
 
 /** Returns the sequence number of the pulses, see `stamp`. */
