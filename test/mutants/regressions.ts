@@ -240,4 +240,28 @@ export const regressions: Readonly<Record<string, Regression>> = {
     code: ' && !isAwaited',
     replacement: '',
   },
+  'unprobed-migration': {
+    title: 'an isolated node is not reset for a slow probe of a VM that migrates between other nodes',
+    file: 'src/core/manager/nodes.ts',
+    code: "resource.state === 'migrate' && resource.targetId !== nodeId",
+    replacement: 'false',
+  },
+  'stranger-in-the-ring': {
+    title: 'of the two ends of a bad link, the node with the log of another cluster leaves the ring',
+    file: 'src/core/node/pulses.ts',
+    code: 'foreignIds.length > 0 &&',
+    replacement: 'false &&',
+  },
+  'degraded-on-drbd': {
+    title: 'a VM on DRBD stays on a degraded node unless it may be restarted',
+    file: failover,
+    code: 'drbd !== undefined &&',
+    replacement: 'false &&',
+  },
+  'unprobed-failover': {
+    title: 'an isolated node self-fences if it cannot probe a resource that runs nowhere else within its lease',
+    file: 'src/sim/invariants/rules/resets.ts',
+    code: ' || isNowhere',
+    replacement: '',
+  },
 };

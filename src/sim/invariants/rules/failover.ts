@@ -270,11 +270,13 @@ export class FailoverChecker {
   }
 
   /** Only the faults that the default policy always acts on: a pulled cable, and a storage error that pauses the VM. */
-  #isDegraded({ sid, nodeId, state, rescue, failedMoves }: ServiceRecord, group: Group): boolean {
+  #isDegraded({ sid, nodeId, state, rescue, failedMoves, drbd }: ServiceRecord, group: Group): boolean {
     const { supplies } = this.#world;
     if (!needsStorageAndNetwork(sid) || nodeId === null || !group.includes(nodeId)) return false;
     // A VM is evacuated at most once an hour.
     if (state !== 'started' || rescue !== undefined || failedMoves > 0) return false;
+    // On DRBD it cannot migrate live, and only `on-degraded=restart` allows an interruption.
+    if (drbd !== undefined && this.#world.state.options.uselessNodes !== 'all') return false;
     const { running, writesUntilMs } = this.#world.node(nodeId);
     // A VM that was killed counts as running until its last writes have arrived, but there is nothing to evacuate.
     if (this.#world.state.options.uselessNodes === 'tell' || !running.has(sid) || writesUntilMs.has(sid)) return false;
