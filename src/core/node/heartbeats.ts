@@ -20,6 +20,7 @@ import { fingerprint, hasDevice, votersOf } from '../state/electorate.js';
 import { provingLevels } from '../state/fence-devices.js';
 import { requiredSilenceMs, unheardMs } from './fence-devices/hearing.js';
 import { grantFor, recallMember } from './grants.js';
+import { leadsLast } from './leads-last.js';
 import { type ClusterPart, isLrmBroken, type LocalNode, type NodeEvent, type Turn } from './local-node.js';
 import { isHolder, isIdleWitness, isInView, isMissing, isWitness } from './members.js';
 import type { Heartbeats, SentHeartbeat } from './memory.js';
@@ -143,12 +144,6 @@ function canRun(node: LocalNode, cluster: ClusterPart): boolean {
   if (isLrmBroken(node) || node.log.halt !== null) return false;
   const disarmed = node.log.committed.disarm?.phase === 'disarmed';
   return refusal === null && node.shutdown === null && !disarmed && !watchdog.declaredFenced && isUsable(watchdog);
-}
-
-/** Older agents follow the lowest id, whatever its role. */
-function leadsLast(node: LocalNode, cluster: ClusterPart): boolean {
-  const isUnfit = isWitness(cluster, cluster.selfId) || lacksDeviceVote(node, cluster);
-  return isUnfit && node.log.committed.clusterVersion !== undefined;
 }
 
 /** Returns a label for how well the watchdog protects this node now. */
