@@ -1,7 +1,7 @@
 /** The versions of the protocol between agents, which covers their messages, the log and its stored form (§7). */
 
 /** The newest version that this agent speaks. It reads all earlier ones. */
-export const protocolVersion = 4;
+export const protocolVersion = 5;
 
 /**
  * Agents of earlier versions cannot read the command that records the cluster version. Below this one, the version of a
@@ -15,6 +15,7 @@ const releases: Readonly<Record<number, string>> = {
   2: '0.1.0 (commit 69f8d10b)',
   3: '0.2.0',
   4: '0.3.0',
+  5: '0.4.0',
 };
 
 /** Names the oldest Holdfast that speaks this version. */

@@ -16,6 +16,7 @@ export const releases = {
   '380e5c8': { commit: '380e5c83a87df4b546df873b22a3d8bccbe3f8c5', protocol: 1 },
   '69f8d10b': { commit: '69f8d10bdc203e86805a49060e5fb431e58bc831', protocol: 2 },
   ed1af5eb: { commit: 'ed1af5eb9fe4ce3dafe0819febf468ac4b596e62', protocol: 3 },
+  '75c6278a': { commit: '75c6278a9ab22bb8110cd3a39815f626e940f994', protocol: 4 },
 } as const satisfies Readonly<Record<string, Release>>;
 
 export type ReleaseName = keyof typeof releases;
