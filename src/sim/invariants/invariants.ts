@@ -234,8 +234,10 @@ export class Invariants {
     const other = this.#otherBranch;
     if (this.#mayFork && other !== null && forcedIndex === (other.oracle.forcedIndex ?? 0)) this.#switchTo(other);
     if (forcedIndex > (this.oracle.forcedIndex ?? 0)) this.#forced(to.snapshot);
+    // `from` has the entries that were compacted in this step. But the snapshot of a later view replaces its uncommitted ones.
+    const earlier = from.viewEpoch === to.viewEpoch ? from : to;
     for (let index = Math.max(from.commitIndex, forcedIndex) + 1; index <= to.commitIndex; index++) {
-      this.#committed(node, index, entryAt(to, index) ?? entryAt(from, index), to.commitIndex);
+      this.#committed(node, index, entryAt(to, index) ?? entryAt(earlier, index), to.commitIndex);
     }
     const jumped = to.snapshot !== from.snapshot && to.snapshot.index > from.commitIndex;
     if (!jumped && ++this.#observed < compareEvery + this.#history.size) return;
