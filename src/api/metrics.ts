@@ -65,7 +65,7 @@ const metrics: readonly Metric[] = [
   ],
   [
     'holdfast_resource_duplicate_timestamp_seconds',
-    'Time at which this node was last found to run a second copy of the resource.',
+    'Time at which a second copy of the resource was last found on this node, or on a node that was declared fenced.',
     ({ counts }) => Object.fromEntries(Object.entries(counts.duplicates ?? {}).map(([sid, ms]) => [sid, ms / 1_000])),
     'sid',
   ],

@@ -57,6 +57,7 @@ import { ConfigurationHistory, historyIntervalMs } from '../host/store/history.j
 import { IncidentFile } from '../host/store/incident-file.js';
 import { loadLastView } from '../host/store/last-view.js';
 import { IncidentBook } from '../incidents/book.js';
+import { doubleRunText, likelyCause } from '../incidents/double-runs.js';
 import { Notifications } from '../notify/notifications.js';
 import type { Clock } from '../ports/clock.js';
 import type { ResourceDriver } from '../ports/resource-driver.js';
@@ -166,6 +167,10 @@ async function main(argv: readonly string[]): Promise<void> {
     log,
   });
   history.linkTo((bootId) => incidents.failureOfBoot(bootId));
+  history.learnFrom((bootId) => {
+    const run = incidents.outlived(bootId);
+    return run && { fact: doubleRunText('it', run), cause: likelyCause(run.proof) };
+  });
   const hostChecks = createHostChecks(
     { configFile, socket: config.socket, run },
     own.incarnation,

@@ -10,6 +10,7 @@ import type { ArchiveIncident } from '../ports/archives.js';
 import type { IncidentStore } from '../ports/incident-store.js';
 import type { Notification } from '../ports/notifier.js';
 import type { Committed, Records } from './committed.js';
+import { type DoubleRun, withResources } from './double-runs.js';
 import { endOf, type Folded, fold, idOf, isFailed, isUnseen, seriesFor } from './fold.js';
 import { follow } from './follow.js';
 import type { ViewStart } from './outage.js';
@@ -58,6 +59,10 @@ export interface OwnReset {
   readonly cause: string | null;
   /** Its last sign of life, if there is one. */
   readonly aliveMs?: number | null;
+}
+
+export interface Outlived extends DoubleRun {
+  readonly node: string | null;
 }
 
 /** A notification about something that is not in the log. */
@@ -180,6 +185,37 @@ export class IncidentBook {
     if (this.#kept.has(id) || atMs < this.#options.clock.wallMs() - keptMs) return;
     const archive = { name, count, changes: [...changes] };
     this.put({ id, kind: 'archive', atMs, endedMs: atMs, events: 1, throughIndex: 0, node, text: title, archive });
+  }
+
+  /**
+   * Records that a fenced boot was still running resources `agoMs` ago, when these had been started elsewhere. Returns
+   * null if its fencing is not known here yet.
+   */
+  noteOutlived(bootId: string, agoMs: number, sids: readonly string[]): Outlived | null {
+    const loss = this.all().findLast((record) => isAboutBoot(record, bootId) && record.proved !== undefined);
+    if (loss?.proved === undefined) return null;
+    const { node, proved, events } = loss;
+    const atMs = Math.max(proved.atMs, Math.round(this.#options.clock.wallMs() - agoMs));
+    if (loss.outlivedMs === undefined) this.put({ ...loss, outlivedMs: atMs - proved.atMs, events: events + 1 });
+    const run = { proof: proved.proof, afterMs: atMs - proved.atMs, sids };
+    if (sids.length === 0) return { node, ...run };
+    // Every survivor gives it the same id.
+    const id = `twice-${createHash('sha256').update(bootId).digest('hex').slice(0, 8)}`;
+    const known = this.#kept.get(id)?.record;
+    const first = { id, kind: 'double-run', atMs, endedMs: atMs, events: 0, throughIndex: 0, node, bootId };
+    const named = withResources(node, known?.doubleRun ?? run, sids);
+    const base = known ?? first;
+    if (named.doubleRun.sids.length !== known?.doubleRun?.sids.length)
+      this.put({ ...base, ...named, events: base.events + 1 });
+    return { node, ...named.doubleRun };
+  }
+
+  /** Returns what the survivors know if this boot has outlived its fencing; otherwise null. */
+  outlived(bootId: string): Outlived | null {
+    const loss = this.all().findLast((record) => isAboutBoot(record, bootId) && record.outlivedMs !== undefined);
+    if (loss?.proved === undefined) return null;
+    const run = this.all().find((record) => record.bootId === loss.bootId && record.doubleRun)?.doubleRun;
+    return { node: loss.node, proof: loss.proved.proof, afterMs: loss.outlivedMs ?? 0, sids: [], ...run };
   }
 
   observe(id: string, observation: Observation): void {

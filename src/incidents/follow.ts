@@ -6,6 +6,7 @@
 import { userOf } from '../core/protocol/origin.js';
 import { isShutDown, tookPart } from '../core/state/cluster-shutdown.js';
 import { type Command, partsOf, type ServiceRecord } from '../core/state/cluster-state.js';
+import { mayRun } from '../core/state/service-states.js';
 import type { Committed, Records } from './committed.js';
 import { followOutage, openOutage, type ViewStart } from './outage.js';
 import { type Fate, hasSeen, type IncidentRecord, recordLimits } from './record.js';
@@ -39,6 +40,10 @@ function followPart(records: Records, committed: Committed, command: Command): v
       break;
     case 'service-state':
       followService(records, committed, command);
+      if (command.state === 'started') noteTakeover(records, committed, command.sid);
+      break;
+    case 'service-found':
+      noteTakeover(records, committed, command.sid);
       break;
     case 'service-running':
       settle(records, committed, command.sid, 'runs');
@@ -134,11 +139,32 @@ function followNode(
     ...(command.type === 'node-fenced'
       ? { proved: record.proved ?? { atMs, proof: command.proof }, ...lostWith(records, record, committed, 'fence') }
       : {}),
+    ...(command.type === 'node-fenced' && command.proof !== 'reboot' && heldBy(command.bootId, record, committed)),
     ...(isReleased && !isNew
       ? { proved: { atMs, proof: 'withdrawal' }, ...lostWith(records, record, committed, 'recovery') }
       : {}),
   };
   records.put(isNew ? { ...record, ...known } : add(record, committed, known));
+}
+
+/** If the proof turns out to be wrong, these are the resources that may have run twice. */
+function heldBy(bootId: string, { takeovers }: IncidentRecord, { state }: Committed): Partial<IncidentRecord> {
+  const held = Object.values(state.services)
+    .filter((service) => mayRun(service.state) && (service.bootId === bootId || service.targetBootId === bootId))
+    .slice(0, recordLimits.services);
+  return held.length === 0
+    ? {}
+    : { takeovers: { ...Object.fromEntries(held.map(({ sid }) => [sid, false])), ...takeovers } };
+}
+
+/** The start counts from its request, because a resource may write long before it is reported running. */
+function noteTakeover(records: Records, { entry }: Committed, sid: string): void {
+  for (const record of records.open()) {
+    // A node that is catching up may have got the record by gossip, and still be following earlier starts.
+    if (record.takeovers?.[sid] !== false || record.back !== undefined || entry.index < Number(record.id)) continue;
+    // Released agents do not count this event, and `merge` keeps it either way.
+    records.put({ ...record, takeovers: { ...record.takeovers, [sid]: true } });
+  }
 }
 
 function notePowerOff(records: Records, committed: Committed, nodeId: number): void {

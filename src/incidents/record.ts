@@ -6,6 +6,7 @@
 import * as z from 'zod';
 import { sidPattern } from '../core/names.js';
 import type { Entry } from '../core/protocol/messages.js';
+import { withResources } from './double-runs.js';
 
 export const recordLimits = {
   /** Resources that are tracked individually. The others are only counted. */
@@ -42,6 +43,13 @@ const observationSchema = z.object({
 
 export type Observation = z.infer<typeof observationSchema>;
 
+/** See `DoubleRun`. */
+const doubleRunSchema = z.object({
+  proof: z.string().max(64),
+  afterMs: instant,
+  sids: z.array(z.string().regex(sidPattern)),
+});
+
 const userSchema = z.object({ user: name, node: name });
 
 /**
@@ -54,7 +62,7 @@ export const recordSchema = z.looseObject({
   /**
    * `node`: a node was lost. `services`: resources have failed. `trouble`: another fault. `change`: a user change.
    * `outage`: the whole cluster was down; it begins when a user shuts it down, or else when it is back, and ends when
-   * the resources are running again. `archive`: the log of a node was replaced.
+   * the resources are running again. `archive`: the log of a node was replaced. `double-run`: see double-runs.ts.
    */
   kind: z.string().max(64),
   atMs: instant,
@@ -91,6 +99,13 @@ export const recordSchema = z.looseObject({
   isPlanned: z.exactOptional(z.boolean()),
   /** Since when the node is known to run nothing, and how. */
   proved: z.exactOptional(z.object({ atMs: instant, proof: z.string().max(64) })),
+  /** The resources that its boot held when it was declared fenced, and whether each has been started elsewhere since. */
+  takeovers: z.exactOptional(z.record(z.string().regex(sidPattern), z.boolean())),
+  /** The boot was still running resources this long after it was declared fenced. */
+  outlivedMs: z.exactOptional(instant),
+  doubleRun: z.exactOptional(doubleRunSchema),
+  /** The last notification about a double run that has been sent. */
+  notified: z.exactOptional(z.enum(['problem', 'solved'])),
   /** When the node came back, and whether it had rebooted. */
   back: z.exactOptional(z.object({ atMs: instant, hasBooted: z.boolean() })),
   /** The cause of its reset, as determined by the node itself. */
@@ -126,8 +141,9 @@ export function parseRecord(line: string): IncidentRecord | null {
 }
 
 /** Failures have to be acknowledged. Changes do not, nor do planned shutdowns unless a resource was affected. */
-export function isFailure({ kind, isPlanned, services = {} }: IncidentRecord): boolean {
+export function isFailure({ kind, isPlanned, outlivedMs, services = {} }: IncidentRecord): boolean {
   if (kind === 'change') return false;
+  if (outlivedMs !== undefined) return true;
   return !isPlanned || Object.values(services).some(({ state, failure }) => state === 'away' || failure !== undefined);
 }
 
@@ -180,7 +196,7 @@ export function merge(a: IncidentRecord, b: IncidentRecord): IncidentRecord {
 /** Returns the facts that only some nodes know, as far as `other` knows them better. */
 function addedFacts(base: IncidentRecord, other: IncidentRecord): Partial<IncidentRecord> {
   const facts: Partial<IncidentRecord> = {};
-  for (const key of ['heardMs', 'aliveMs', 'powerOffAskedMs'] as const) {
+  for (const key of ['heardMs', 'aliveMs', 'powerOffAskedMs', 'outlivedMs'] as const) {
     const ms = other[key];
     if (ms !== undefined && ms > (base[key] ?? -1)) facts[key] = ms;
   }
@@ -188,7 +204,21 @@ function addedFacts(base: IncidentRecord, other: IncidentRecord): Partial<Incide
   const { series } = other;
   if (series !== undefined && series.count > (base.series?.count ?? 0) && subjectOf(base) === subjectOf(other))
     facts.series = series;
-  return facts;
+  return { ...facts, ...addedToDoubleRun(base, other) };
+}
+
+function addedToDoubleRun(base: IncidentRecord, other: IncidentRecord): Partial<IncidentRecord> {
+  const { doubleRun: run, takeovers: known } = base;
+  const takeovers = Object.entries(other.takeovers ?? {}).filter(
+    ([sid, isStarted]) => known?.[sid] === undefined || (isStarted && !known[sid]),
+  );
+  const sids = other.doubleRun?.sids.filter((sid) => !run?.sids.includes(sid)) ?? [];
+  const { notified } = other;
+  return {
+    ...(takeovers.length > 0 && { takeovers: { ...known, ...Object.fromEntries(takeovers) } }),
+    ...(run !== undefined && sids.length > 0 && withResources(base.node, run, sids)),
+    ...(notified !== undefined && notified !== base.notified && base.notified !== 'solved' && { notified }),
+  };
 }
 
 function isNewer(a: IncidentRecord, b: IncidentRecord): boolean {

@@ -8,7 +8,7 @@ import { type IncidentRecord, isFailure, lastEventMs, subjectOf } from './record
 export const keptMs = 365 * 86_400_000;
 /** Failures have a limit of their own, because a script may make thousands of changes. */
 export const mostKept = { failures: 1_000, others: 3_000 } as const;
-/** This many losses of each node, and outages of the cluster, outlast all other failures. */
+/** This many losses of each node, outages of the cluster and double runs outlast all other failures. */
 const protectedLosses = 100;
 
 /** @param all oldest first */
@@ -28,7 +28,8 @@ function excess(records: readonly IncidentRecord[], limit: number): readonly Inc
     const subject = subjectOf(record);
     const count = newer.get(subject) ?? 0;
     newer.set(subject, count + 1);
-    const isLoss = record.kind === 'outage' || (record.proved !== undefined && isFailure(record));
+    const isLoss =
+      record.kind === 'outage' || record.kind === 'double-run' || (record.proved !== undefined && isFailure(record));
     return { record, rank: isLoss ? count - protectedLosses : count };
   });
   return ranked

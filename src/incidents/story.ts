@@ -3,6 +3,7 @@
 import { isProof, proofWords } from '../core/fencing/proofs.js';
 import { sortedUnique } from '../core/names.js';
 import { counted, durationText, list, plural } from '../core/text.js';
+import { doubleRunText, likelyCause } from './double-runs.js';
 import { endOf, type Folded, type FoldedOutage, idOf, isFailed, stoppedMs } from './fold.js';
 import { lossText } from './lost-changes.js';
 import { type Fate, type IncidentRecord, type Observation, recordLimits } from './record.js';
@@ -36,7 +37,7 @@ export interface Incident {
 export function incidentFrom(folded: Folded): Incident {
   const { lead, records } = folded;
   const { kind, node, sid, by, acknowledged } = lead;
-  const sids = sid === undefined ? records.flatMap(({ services = {} }) => Object.keys(services)) : [sid];
+  const sids = sid === undefined ? records.flatMap(resourcesOf) : [sid];
   return {
     id: idOf(folded),
     kind: kind === 'change' ? 'change' : isFailed(folded) ? 'failure' : 'note',
@@ -53,6 +54,10 @@ export function incidentFrom(folded: Folded): Incident {
     by: by ?? null,
     acknowledged: acknowledged ?? null,
   };
+}
+
+function resourcesOf({ services = {}, doubleRun }: IncidentRecord): readonly string[] {
+  return doubleRun?.sids ?? Object.keys(services);
 }
 
 type Story = Pick<Incident, 'beganMs' | 'title' | 'outcome' | 'steps'>;
@@ -88,7 +93,8 @@ function outageStory(outage: FoldedOutage): Story {
   const stops = lead.stoppedMs === undefined ? [] : [{ atMs: lead.stoppedMs, text: 'all resources have stopped' }];
   const steps = parts.flatMap((part) => {
     const atMs = stoppedMs(part, lead);
-    const how = part.isPlanned ? 'shut down cleanly' : `went down${part.cause === undefined ? '' : `: ${part.cause}`}`;
+    const cause = part.outlivedMs === undefined ? part.cause : `it ${whatHappened(part)}`;
+    const how = part.isPlanned ? 'shut down cleanly' : `went down${cause === undefined ? '' : `: ${cause}`}`;
     return [
       ...(atMs === null ? [] : [{ atMs, text: `${part.node} ${how}` }]),
       ...(part.back === undefined ? [] : [{ atMs: part.back.atMs, text: `${part.node} is back` }]),
@@ -168,6 +174,7 @@ function unconfirmedPowerOff({ powerOffAskedMs, proved }: IncidentRecord): strin
 function titleOf(record: IncidentRecord): string {
   const { kind, node, text } = record;
   if (kind === 'node') return `${node} ${whatHappened(record)}`;
+  if (record.doubleRun !== undefined) return doubleRunText(node, record.doubleRun);
   if (kind !== 'services') return text ?? 'an incident of a kind that this version does not know';
   const failed = Object.entries(record.services ?? {});
   const [first] = failed;
@@ -177,7 +184,8 @@ function titleOf(record: IncidentRecord): string {
   return `${names} failed${failure === undefined ? '' : `: ${failure.reason}`}`;
 }
 
-function whatHappened({ isPlanned, proved, back, cause }: IncidentRecord): string {
+function whatHappened({ isPlanned, proved, back, cause, outlivedMs }: IncidentRecord): string {
+  if (outlivedMs !== undefined) return 'was declared fenced, but was still running';
   if (isPlanned && back === undefined) return 'was shut down, or its agent was stopped';
   if (isPlanned) return back?.hasBooted === true ? 'was rebooted' : 'ran without its agent for a while';
   if (cause !== undefined) return `was reset: ${cause}`;
@@ -202,6 +210,7 @@ function consequences(record: IncidentRecord, beganMs: number): (string | null)[
     runs.length === 0 ? null : `${whoRuns(runs)} again${placesOf(runs)} after ${durationText(lastOf(runs) - beganMs)}`,
     down.length === 0 ? null : `${whoRuns(down, 'not')} yet`,
     dependantsOf(record),
+    wrongProofOf(record),
     record.archive === undefined ? null : lossText(record.node, record.archive.name, record.archive),
     record.kind === 'trouble' && record.endedMs !== null
       ? `resolved after ${durationText(record.endedMs - record.atMs)}`
@@ -209,6 +218,11 @@ function consequences(record: IncidentRecord, beganMs: number): (string | null)[
     record.observed === undefined ? null : comparison(record.observed),
     record.uncounted === undefined ? null : 'further resources were affected, but not tracked individually',
   ];
+}
+
+function wrongProofOf({ doubleRun, outlivedMs, proved }: IncidentRecord): string | null {
+  const proof = outlivedMs === undefined ? doubleRun?.proof : proved?.proof;
+  return proof === undefined ? null : likelyCause(proof);
 }
 
 function dependantsOf({ node, dependants = {} }: IncidentRecord): string | null {
@@ -248,6 +262,8 @@ function stepsOf(record: IncidentRecord): Incident['steps'] {
   const { kind, node, atMs, endedMs, heardMs, powerOffAskedMs, proved, back, isPlanned, series, text } = record;
   if (kind === 'change') return [];
   if (record.archive !== undefined) return record.archive.changes.map((change) => ({ atMs, text: change }));
+  if (record.doubleRun !== undefined)
+    return record.doubleRun.sids.map((sid) => ({ atMs, text: `${sid} may have run on both ${node} and another node` }));
   if (kind === 'trouble' && series !== undefined)
     return [{ atMs, text: text ?? '' }, ...(endedMs === null ? [] : [{ atMs: endedMs, text: 'resolved' }])];
   const steps = Object.entries(record.services ?? {}).flatMap(([sid, fate]) => [
@@ -267,6 +283,8 @@ function stepsOf(record: IncidentRecord): Incident['steps'] {
         atMs: proved.atMs,
         text: `${node} ${isProof(proved.proof) ? proofWords[proved.proof].event : 'runs nothing'}`,
       });
+    if (proved !== undefined && record.outlivedMs !== undefined)
+      steps.push({ atMs: proved.atMs + record.outlivedMs, text: `${node} was still running resources` });
     if (back !== undefined) steps.push({ atMs: back.atMs, text: `${node} is back` });
   }
   return steps;

@@ -48,7 +48,7 @@ groups:
         expr: time() - holdfast_resource_duplicate_timestamp_seconds < 3600
         labels: { severity: critical }
         annotations:
-          summary: "A second copy of {{ $labels.sid }} ran on {{ $labels.instance }}: check its data"
+          summary: "{{ $labels.sid }} may have run twice: check its data, and see 'holdfast incidents' on {{ $labels.instance }}"
       - alert: HoldfastResourceStray
         expr: holdfast_resource_stray == 1
         for: 1m

@@ -9,7 +9,7 @@
 import { hostname } from 'node:os';
 import type { Agent } from '../agent/agent.js';
 import type { AgentLog } from '../agent/event-log.js';
-import type { AdoptedView } from '../core/log/replica.js';
+import { type AdoptedView, leads } from '../core/log/replica.js';
 import { isShutDown } from '../core/state/cluster-shutdown.js';
 import type { Channels } from '../core/state/cluster-state.js';
 import { nodeName } from '../core/state/electorate.js';
@@ -20,6 +20,7 @@ import type { ProxmoxStatus } from '../status/proxmox.js';
 import type { AgentEvent } from '../status/report.js';
 import { type Account, type Alert, alertFor, type Knowledge, localAlerts } from './alerts.js';
 import { shutdownAlert } from './cluster-shutdown.js';
+import { DoubleRunMessages } from './double-runs.js';
 import { drbdAlert } from './drbd.js';
 import { duplicateAlert } from './duplicates.js';
 import { proxmoxAlert } from './proxmox.js';
@@ -30,7 +31,7 @@ export interface NotificationOptions extends Pick<Knowledge, 'status'> {
   readonly agent: Pick<Agent, 'node' | 'subscribe'>;
   readonly notifier: Notifier;
   /** Records what is not in the log. */
-  readonly incidents?: Pick<IncidentBook, 'noteFault' | 'endFaultsOf'>;
+  readonly incidents?: Pick<IncidentBook, 'noteFault' | 'endFaultsOf' | 'all' | 'put'>;
   /** Absent unless this is a Proxmox VE host. */
   readonly proxmox?: () => ProxmoxStatus;
   readonly clock: Clock;
@@ -81,6 +82,7 @@ export class Notifications {
   readonly #decisions = new StallDetector();
   readonly #known: Knowledge;
   readonly #proxmoxAlert: Alert | undefined;
+  readonly #doubleRuns: DoubleRunMessages | undefined;
   #followed: Followed[] = [];
   #outgoing: Outgoing[] = [];
   #view: AdoptedView | null = null;
@@ -92,6 +94,7 @@ export class Notifications {
     this.#options = options;
     this.#known = { node: options.agent.node, status: options.status, decisions: this.#decisions };
     this.#proxmoxAlert = options.proxmox && proxmoxAlert(options.proxmox, this.#decisions, options.clock);
+    this.#doubleRuns = options.incidents && new DoubleRunMessages(options.incidents);
   }
 
   start(): void {
@@ -115,6 +118,7 @@ export class Notifications {
   #poll(): void {
     this.#options.clock.after(pollIntervalMs, () => this.#poll());
     try {
+      this.#sendDoubleRuns();
       this.#followView();
       this.#decisions.look(this.#known.node);
       this.#endEarlierFaults();
@@ -155,6 +159,17 @@ export class Notifications {
     if (detail.command === 'cluster-shutdown') this.#announce(detail, sender);
     const alert = alertFor(this.#known, detail);
     if (alert !== null) this.#follow(`${this.#cluster}-${detail.index}`, alert, sender);
+  }
+
+  /** They are sent even while the cluster is disarmed or shut down, because no planned work causes one. */
+  #sendDoubleRuns(): void {
+    const { notifier, clock } = this.#options;
+    const { cluster } = this.#known.node;
+    if (cluster === null) return;
+    for (const { record, status, account } of this.#doubleRuns?.take(leads(cluster.replica), clock.bootMs()) ?? []) {
+      const about = { id: `${this.#cluster}-${record.id}`, event: 'resource-duplicate', node: record.node } as const;
+      notifier.send(this.#notification(about, status, account));
+    }
   }
 
   /** It is sent at once, because this node may be about to power off. */

@@ -44,7 +44,7 @@ export type NotificationEvent =
   /** The network loses packets of the size that corosync sends. */
   | 'mtu-mismatch'
   | 'resource-error'
-  /** A resource is running on a node to which it is not assigned, so it may be running twice. */
+  /** A resource is running on a node to which it is not assigned, or that was declared fenced, so it may be running twice. */
   | 'resource-duplicate'
   /** A node has been unable for a while to determine whether its resources are running. */
   | 'resource-unknown'

@@ -65,6 +65,16 @@ export function causeOf(evidence: ResetEvidence): Pick<ResetReport, 'cause' | 's
   return { cause: 'unknown', summary: isWatched ? trace : 'there is no record of how the node stopped' };
 }
 
+/** Adds what the survivors know about a boot that has outlived its fencing. A cause that the node has found itself stays. */
+export function afterOutliving(reset: ResetReport, { fact, cause }: { fact: string; cause: string }): ResetReport {
+  const evidence = [...reset.evidence, { source: 'peers', text: `${fact}; ${cause}` } as const];
+  const known = { ...reset, evidence, hasOutlivedFencing: true } as const;
+  if (reset.cause !== 'unknown' && reset.cause !== 'switched-off')
+    return { ...known, summary: `${reset.summary}; before that, ${fact}` };
+  const reason = 'the other nodes had declared it fenced';
+  return { ...known, cause: 'self-fenced', reason, summary: `the node fenced itself because ${reason}; ${fact}` };
+}
+
 /** Whether the node stopped at about `dueMs`: its agent was alive until then, and its log ends soon after. */
 function endedAt(dueMs: number, notes: BootNotes, { log }: ResetEvidence): boolean {
   return notes.aliveMs >= dueMs - slackMs && (log?.lastMs ?? 0) <= dueMs + notes.fenceBoundMs;

@@ -9,7 +9,7 @@ import { isSameBoot } from '../host/os/boot-id.js';
 import { makeDirectory, storeError, writeDurably } from '../host/os/files.js';
 import { NewerFormat, nullUnlessNewer, parseStored, withFormat } from '../host/store/stored-format.js';
 import { type Validation, ValidationFiles } from '../host/watchdog/validation-record.js';
-import { causeOf, sentencesOf } from './cause.js';
+import { afterOutliving, causeOf, sentencesOf } from './cause.js';
 import { findPanic, type Machine, peersEvidence, powerFencingIn, readLog, type WatchdogWord } from './evidence.js';
 import { type BootNotes, notesSchema } from './notes.js';
 import { isIntended, type ResetReport, type ResetsReport, resetLimits, resetSchema } from './report.js';
@@ -136,6 +136,9 @@ export type IncidentOfBoot = (
   bootId: string,
 ) => { readonly id: string; readonly acknowledged: { readonly atMs: number } | null } | null;
 
+/** Finds what the survivors know if a boot has outlived its fencing: a clause about this node, and the likely cause. */
+export type OutlivingOfBoot = (bootId: string) => { readonly fact: string; readonly cause: string } | null;
+
 /** Released versions stored no `reason`, only a summary that begins with these words. */
 const releasedPrefix = 'the node fenced itself because ';
 
@@ -151,6 +154,7 @@ export class ResetHistory {
   /** The summary of the newest reset may still change. */
   #isAwaitingPeers = true;
   #incidentOf: IncidentOfBoot = () => null;
+  #outlivingOf: OutlivingOfBoot = () => null;
   #saved: Promise<string | null> = Promise.resolve(null);
 
   private constructor(
@@ -200,7 +204,8 @@ export class ResetHistory {
   addPeers(node: LocalNode): boolean {
     const [newest, ...earlier] = this.#resets;
     if (newest === undefined || newest.bootId !== node.options.bootId || newest.endedBootId === null) return true;
-    if (newest.evidence.some(({ source }) => source === 'peers')) return true;
+    const fromLog = newest.evidence.filter(({ source }) => source === 'peers').slice(newest.hasOutlivedFencing ? 1 : 0);
+    if (fromLog.length > 0) return true;
     const said = peersEvidence(node, newest.endedBootId, newest.cause === 'shutdown');
     if (said === null) return false;
     // A node that loses power leaves no trace of its own.
@@ -215,6 +220,21 @@ export class ResetHistory {
     this.#incidentOf = incidentOf;
   }
 
+  /** A node that finds itself fenced resets at once and leaves no notes, so only the survivors know the cause. */
+  learnFrom(outlivingOf: OutlivingOfBoot): void {
+    this.#outlivingOf = outlivingOf;
+  }
+
+  /** Their incident may arrive at any time after the reset has been examined. */
+  #addOutliving(): void {
+    const [newest, ...earlier] = this.#resets;
+    if (newest?.endedBootId == null || newest.hasOutlivedFencing) return;
+    const outliving = this.#outlivingOf(newest.endedBootId);
+    if (outliving === null) return;
+    this.#resets = [afterOutliving(newest, outliving), ...earlier];
+    void this.#save();
+  }
+
   /** Returns what this node contributes to the incidents of the cluster. */
   forIncidents(): { readonly bootId: string; readonly cause: string | null; readonly aliveMs: number | null }[] {
     return this.#linked().flatMap((reset, at) => {
@@ -226,6 +246,7 @@ export class ResetHistory {
 
   /** Returns the resets, the unacknowledged ones with their incidents. It stores acknowledgements, which outlive those. */
   #linked(): readonly ResetReport[] {
+    this.#addOutliving();
     return this.#resets.map((reset): ResetReport => {
       const isOpen = !isIntended(reset) && reset.acknowledgedMs === null;
       const incident = isOpen && reset.endedBootId !== null ? this.#incidentOf(reset.endedBootId) : null;

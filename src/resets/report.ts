@@ -53,6 +53,8 @@ export const resetSchema = z
     summary: z.string(),
     /** A shorter clause for its incident, such as why the node fenced itself. Released versions stored only the summary. */
     reason: z.exactOptional(z.string()),
+    /** The other nodes have heard that boot run resources after they had declared it fenced. */
+    hasOutlivedFencing: z.exactOptional(z.literal(true)),
     evidence: z.array(evidenceSchema).readonly(),
     /** End of the log of the boot that ended. */
     lastLines: z.array(logLineSchema).readonly(),

@@ -17,7 +17,7 @@ export class EventCounts {
   readonly fences = zeros<FencingProof>(fencingProofs);
   /** The number of times that resources have entered each state. */
   readonly transitions = zeros<ServiceState>(serviceStates);
-  /** When this node last ran a second copy of each resource, in wall-clock milliseconds. */
+  /** When each resource last ran twice, with a copy on this node or on a fenced one, in wall-clock milliseconds. */
   readonly duplicates: Record<string, number> = {};
   /**
    * The last epoch in which this agent has ordered commands. Those of its earlier epochs were committed by then. A node
@@ -27,6 +27,7 @@ export class EventCounts {
 
   /** Remembers that a resource ran twice. The second copy is stopped too quickly for a scrape to see it. */
   onDuplicate(sid: string, wallMs: number): void {
+    if (wallMs <= (this.duplicates[sid] ?? 0)) return;
     delete this.duplicates[sid];
     this.duplicates[sid] = wallMs;
     for (const old of Object.keys(this.duplicates).slice(0, -mostDuplicates)) delete this.duplicates[old];

@@ -9,7 +9,7 @@ import * as z from 'zod';
 import type { DiskPulse } from '../core/links/heartbeat-disk.js';
 import { diskHearing } from './disk-hearing.js';
 import { sign, signatureBytes } from './pulse.js';
-import { count, lineage, shortText, sid } from './schema.js';
+import { count, lastActive, lineage, shortText, sid } from './schema.js';
 
 export const slotBytes = 4_096;
 /** Block 0 of the disk is its header. So this is also the highest id of a node that has a slot. */
@@ -45,6 +45,7 @@ const slotSchema = z.object({
   isHandingOver: z.exactOptional(z.literal(true)),
   cannotRestart: z.exactOptional(z.literal(true)),
   ...lineage,
+  lastActive,
   hearing: z.exactOptional(diskHearing),
 });
 

@@ -8,7 +8,7 @@ import { createHmac, timingSafeEqual } from 'node:crypto';
 import * as z from 'zod';
 import type { Pulse } from '../core/links/links.js';
 import { compiled } from './compiled.js';
-import { count, lineage, shortText } from './schema.js';
+import { count, lastActive, lineage, shortText } from './schema.js';
 
 /** The first bytes of each datagram. The digit is the version of the format. */
 const magic = Buffer.from('HFP1');
@@ -39,6 +39,7 @@ const pulseSchema: z.ZodType<Pulse> = z.object({
   isOdd: z.exactOptional(z.boolean()),
   ping: z.exactOptional(z.enum(['request', 'reply'])),
   ...lineage,
+  lastActive,
   reports: z
     .array(
       z.object({

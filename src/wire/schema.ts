@@ -186,6 +186,8 @@ export const lineage = {
   contests: z.exactOptional(z.literal(true)),
 };
 
+export const lastActive = z.exactOptional(z.object({ atMs: count, agoMs: count }).nullable());
+
 /** The same range as the command line and holdfast.conf(5) accept. */
 export const fenceBound = z.int().min(limits.shortestFenceBoundMs).max(limits.longestFenceBoundMs);
 

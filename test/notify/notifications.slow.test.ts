@@ -48,6 +48,8 @@ function notificationsOf(world: World, host: SimNode, agent: HostedAgent, sent: 
     incidents: {
       noteFault: ({ id, status }, beganMs) => void (status === 'problem' && beginnings.set(id, beganMs)),
       endFaultsOf: () => undefined,
+      all: () => [],
+      put: () => undefined,
     },
     clock: {
       bootMs: () => world.nowMs,

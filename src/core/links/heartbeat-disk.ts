@@ -1,3 +1,4 @@
+import type { Activity } from '../state/activity.js';
 import type { Lineage } from '../state/lineage.js';
 import type { Withdrawal } from '../state/withdrawal.js';
 
@@ -7,7 +8,7 @@ import type { Withdrawal } from '../state/withdrawal.js';
  * and lets an isolated node hand over its resources.
  */
 
-export interface DiskPulse extends Lineage {
+export interface DiskPulse extends Lineage, Activity {
   readonly incarnation: string;
   readonly bootId: string;
   /** Counts the pulses of this incarnation on the disk, from 1. */

@@ -6,11 +6,12 @@
  * between two other nodes.
  */
 
+import type { Activity } from '../state/activity.js';
 import type { Lineage } from '../state/lineage.js';
 import { type LargePackets, noteArrival, type PacketGossip, type Paths } from './paths.js';
 
 /** What one agent sends to another directly. */
-export interface Pulse extends Lineage, PacketGossip {
+export interface Pulse extends Lineage, PacketGossip, Activity {
   readonly incarnation: string;
   readonly bootId: string;
   /** Counts the pulses of this incarnation, from 1. Gaps show the receiver how many were lost. */

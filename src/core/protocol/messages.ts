@@ -8,6 +8,7 @@ import type { ErrorCode } from '../errors.js';
 import type { DiskHearing } from '../links/heartbeat-disk.js';
 import type { MigrationBlocker } from '../migration-blocker.js';
 import type { Problem } from '../problem.js';
+import type { Activity } from '../state/activity.js';
 import type { ClusterState, Command } from '../state/cluster-state.js';
 import type { DrbdReport } from '../state/drbd.js';
 import type { Electorate } from '../state/electorate.js';
@@ -174,7 +175,7 @@ export interface LrmReport {
 }
 
 /** Sent at once when the others should hear of a change, and every second unless pulses repeat it (node/quiet.ts). */
-export interface Heartbeat extends Versioned, Lineage {
+export interface Heartbeat extends Versioned, Lineage, Activity {
   readonly type: 'heartbeat';
   /** Identifies this run of the agent: a random number, a slash and the agent's version. */
   readonly incarnation: string;
