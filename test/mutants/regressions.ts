@@ -264,4 +264,10 @@ export const regressions: Readonly<Record<string, Regression>> = {
     code: ' || isNowhere',
     replacement: '',
   },
+  'snapshot-over-stale-entry': {
+    title: 'an uncommitted entry that the snapshot of a later view replaces does not count as committed',
+    file: 'src/sim/invariants/invariants.ts',
+    code: 'from.viewEpoch === to.viewEpoch ? from : to',
+    replacement: 'from',
+  },
 };
