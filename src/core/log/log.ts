@@ -306,12 +306,23 @@ export function snapshotOf(record: DurableRecord, index: number, state: ClusterS
 
 const acceptedTails = new WeakMap<DurableRecord, readonly Entry[]>();
 
-/** Returns the uncommitted entries, except those that the state machine refuses wherever they are committed. */
+/**
+ * Returns the uncommitted entries, except those that the state machine refuses wherever they are committed. An entry that
+ * throws here may have been applied elsewhere, and leaves no state to judge the later ones by, so all of those count.
+ */
 export function acceptedTail({ record, committed }: Log): readonly Entry[] {
   let tail = acceptedTails.get(record);
   if (tail === undefined) {
     const state = copyState(committed);
-    tail = entriesAfter(record, record.commitIndex).filter(({ command, index }) => apply(state, command, index).ok);
+    let hasThrown = false;
+    tail = entriesAfter(record, record.commitIndex).filter(({ command, index }) => {
+      try {
+        return hasThrown || apply(state, command, index).ok;
+      } catch {
+        hasThrown = true;
+        return true;
+      }
+    });
     acceptedTails.set(record, tail);
   }
   return tail;

@@ -1,6 +1,7 @@
 /** The cluster has no quorum any more when a node has to be powered on again. */
 
 import t from 'tap';
+import { amend } from '../../../src/core/log/log.js';
 import { ask, beginTest, withDevices } from '../../fixtures/sim/cluster-with-devices.js';
 
 t.test('a node is not powered off for a validation if the others need its vote', async (t) => {
@@ -36,4 +37,26 @@ t.test('a lost node does not stay off if another one dies just after the power-o
   world.node(2).powerOff();
   await world.runFor(1_200_000);
   t.equal(world.node(3).up, true, 'with it, node1 has quorum again');
+});
+
+t.test('a lost node does not stay off if the state machine itself throws on every other node', async (t) => {
+  const { world, shots } = await withDevices(1);
+  world.networkOff(3);
+  await world.runUntil(() => shots.length > 0, world.nowMs + 20_000);
+  const logs = [1, 2].flatMap((nodeId) => world.node(nodeId).agent?.node.log ?? []);
+  for (const { disk } of world.nodes) disk.delayMs = 100;
+  world.request(1, { type: 'group-remove', name: 'any' }).catch(() => undefined);
+  await world.runFor(50);
+  // The entry has passed the leader's trial, and is being stored. No key can be made of this name.
+  const command = { type: 'group-remove', name: Object.create(null) } as const;
+  for (const log of logs) {
+    const entries = log.record.entries.map((each) =>
+      each.command.type === command.type ? { ...each, command } : each,
+    );
+    amend(log, { entries });
+  }
+  await world.runFor(20_000);
+  t.match([logs.map(({ halt }) => halt?.error instanceof TypeError), world.node(3).up], [[true, true], false]);
+  await world.runFor(60_000);
+  t.equal(world.node(3).up, true);
 });
