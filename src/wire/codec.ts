@@ -304,6 +304,7 @@ const heartbeat = z.object({
   slowSaveMs: z.exactOptional(count),
   inheritedEpoch: z.exactOptional(count),
   leadsLast: flag,
+  cannotDecide: z.exactOptional(shortText),
   ...lineage,
   lastActive,
   electorate: shortText,

@@ -182,7 +182,13 @@ export const lineage = {
   hosts: z.exactOptional(z.array(count).min(1).max(maxHosts)),
   forcedIndex,
   overruled: z.exactOptional(z.object({ afterIndex: forceIndex, throughIndex: forceIndex })),
-  provisional: z.exactOptional(z.object({ absentIds: z.array(count).max(maxVoters), isIdle: z.boolean() })),
+  provisional: z.exactOptional(
+    z.object({
+      absentIds: z.array(count).max(maxVoters),
+      isIdle: z.boolean(),
+      hearsAll: z.exactOptional(z.literal(true)),
+    }),
+  ),
   contests: z.exactOptional(z.literal(true)),
 };
 

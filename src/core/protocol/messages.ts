@@ -211,6 +211,8 @@ export interface Heartbeat extends Versioned, Lineage, Activity {
   readonly inheritedEpoch?: number;
   /** The sender leads only if no other node can, see log/candidates.ts. Absent while older agents may take part. */
   readonly leadsLast?: true;
+  /** Why the sender is a bad choice as the leader (node/leads-last.ts). Absent if it is not, or lacks the quorum device's vote. */
+  readonly cannotDecide?: string;
   /** Version of the electorate in the sender's log; empty if its log has none. */
   readonly electorate: string;
   /** Fingerprint of the votes in the sender's corosync configuration. */
