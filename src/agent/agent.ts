@@ -43,6 +43,7 @@ import { type MessageCodec, type MessageDecoder, wireCodec } from '../wire/codec
 import { type ArchivePorts, ArchiveReports } from './archive-reports.js';
 import { Checks } from './checks.js';
 import { Definitions } from './definitions.js';
+import { type DoubleRunBook, DoubleRuns } from './double-runs.js';
 import { AgentDrbd } from './drbd/drbd.js';
 import { afterDriverBug, operate, ShutdownPreparation, WatchdogCommands } from './effects.js';
 import { type AgentLog, EventLog } from './event-log.js';
@@ -70,7 +71,7 @@ export interface AgentPorts extends ArchivePorts {
   /** Null if loads are not measured, in which case placement only counts resources. */
   readonly loads: LoadMeter | null;
   /** Records the incidents. If absent, none are recorded. */
-  readonly incidents?: Pick<IncidentBook, 'follow' | 'news' | 'hear'>;
+  readonly incidents?: Pick<IncidentBook, 'follow' | 'news' | 'hear'> & DoubleRunBook;
   /** If absent, DRBD is not promoted. */
   readonly drbd?: Drbd;
   /** If absent, VM storage is not monitored. */
@@ -121,6 +122,7 @@ export class Agent {
   readonly #watchdogCommands: WatchdogCommands | null;
   readonly #startRulings: StartRulings | undefined;
   readonly #events: EventLog;
+  readonly #doubleRuns: DoubleRuns;
   readonly #shutdown = new ShutdownPreparation(() => this.#watchdogCommands?.done ?? Promise.resolve());
   readonly #reporter: NodeReporter;
   #revision = 0;
@@ -157,6 +159,7 @@ export class Agent {
     this.node = newNode(options, record);
     this.#onFailure = onFailure;
     this.#events = new EventLog(this.node, ports, this.counts);
+    this.#doubleRuns = new DoubleRuns(this.node, ports.incidents, this.counts, this.#events);
     this.#archiveReports = new ArchiveReports(this.node, ports, (notice) => this.#events.notice(notice));
     this.#startRulings = ports.startGuard && new StartRulings(ports.startGuard);
     const request = (command: Command): Promise<number> => this.request(command);
@@ -250,6 +253,7 @@ export class Agent {
       this.#ports.pulseDisk?.follow(this.node.log.committed.options.heartbeatDisk);
       if (this.#startRulings)
         this.#report('start guard', () => this.#startRulings?.follow(this.node, effects, now.bootMs));
+      this.#report('double runs', () => this.#doubleRuns.follow(event, effects, now.bootMs));
       for (const effect of effects) if (!this.#stopped) this.#carryOut(effect);
       const tickAtMs = now.bootMs + nextTickMs(this.node, now.bootMs);
       if (event.type === 'tick' || tickAtMs < this.#tickAtMs) this.#planTick(tickAtMs, now.bootMs);
