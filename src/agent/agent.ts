@@ -1,7 +1,8 @@
 import { AssertionError, type ErrorCode, HoldfastError } from '../core/errors.js';
 import { whyTooNew } from '../core/log/compatibility.js';
 import type { ManagerInput } from '../core/manager/input.js';
-import { type LocalNode, type NodeEvent, type NodeOptions, newNode } from '../core/node/local-node.js';
+import { outlivesBug } from '../core/node/lease-only.js';
+import { isLeaseOnly, type LocalNode, type NodeEvent, type NodeOptions, newNode } from '../core/node/local-node.js';
 import { managerInput } from '../core/node/manager-turn.js';
 import { isIdleWitness } from '../core/node/members.js';
 import { stallOf } from '../core/node/progress.js';
@@ -254,11 +255,37 @@ export class Agent {
       if (this.#startRulings)
         this.#report('start guard', () => this.#startRulings?.follow(this.node, effects, now.bootMs));
       this.#report('double runs', () => this.#doubleRuns.follow(event, effects, now.bootMs));
-      for (const effect of effects) if (!this.#stopped) this.#carryOut(effect);
-      const tickAtMs = now.bootMs + nextTickMs(this.node, now.bootMs);
+      this.#carryOutAll(effects);
+      const tickAtMs = now.bootMs + this.#nextTickMs(now.bootMs);
       if (event.type === 'tick' || tickAtMs < this.#tickAtMs) this.#planTick(tickAtMs, now.bootMs);
     } catch (error) {
       this.#fail(error instanceof Error ? error : new AssertionError(String(error)));
+    }
+  }
+
+  /** The core relies on its effects, so after one has thrown it only renews leases. */
+  #carryOutAll(effects: readonly Effect[]): void {
+    let isBroken = false;
+    for (const effect of effects) {
+      if (this.#stopped || (isBroken && !outlivesBug(effect))) continue;
+      try {
+        this.#carryOut(effect);
+      } catch (error) {
+        // The watchdog has to be in the state that the core has recorded.
+        if (effect.type.startsWith('watchdog-')) throw error;
+        // In that state, each step would otherwise lose the pulses that follow a failing effect.
+        isBroken ||= !isLeaseOnly(this.node);
+        this.noteBug('core', '', error);
+      }
+    }
+  }
+
+  #nextTickMs(nowMs: number): number {
+    try {
+      return nextTickMs(this.node, nowMs);
+    } catch (error) {
+      this.noteBug('core', '', error);
+      return nextTickMs(this.node, nowMs);
     }
   }
 
@@ -381,6 +408,15 @@ export class Agent {
   #tick(): void {
     this.#publish(() => this.#reporter.periodic());
     this.#report('watchdog', () => this.#watchdogCommands?.look());
+    this.#report('checks', () => this.#watchHost());
+    this.#publish(() => this.#reporter.afterProxmoxChange());
+    this.dispatch({ type: 'tick' });
+    this.#report('archives', () => this.#stopped || this.#archiveReports.advance());
+    this.#report('forecast', () => this.#forecast.needsSteps(this.node) && this.#advanceForecast());
+    this.#report('events', () => this.#logWaiting());
+  }
+
+  #watchHost(): void {
     const { cluster, log } = this.node;
     // A witness has neither the storage nor the networks of the resources.
     if (this.#connected && cluster !== null && !isIdleWitness(cluster)) {
@@ -401,11 +437,6 @@ export class Agent {
       );
       this.#publish(() => this.#reporter.afterHealthChange());
     }
-    this.#publish(() => this.#reporter.afterProxmoxChange());
-    this.dispatch({ type: 'tick' });
-    this.#report('archives', () => this.#stopped || this.#archiveReports.advance());
-    if (this.#forecast.needsSteps(this.node)) this.#advanceForecast();
-    this.#report('events', () => this.#logWaiting());
   }
 
   #advanceForecast(): void {

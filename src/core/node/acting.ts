@@ -5,9 +5,10 @@
 
 import { renew, renewalLateMs, slowRenewalMs } from '../fencing/lease.js';
 import { controlWatchdog, isEnforced, noteGuard, type WatchdogNeed } from '../fencing/watchdog-control.js';
+import { excessMs } from '../log/device-views.js';
 import { isSuperseded } from '../log/forced-quorum.js';
 import { committedAfter } from '../log/log.js';
-import { hasCaughtUp } from '../log/replica.js';
+import { electorateOf, hasCaughtUp } from '../log/replica.js';
 import { handleDuplicates, hearOfDuplicates, type PeerReport } from '../lrm/duplicates.js';
 import { follow } from '../lrm/follow.js';
 import { forgetRuns, notePausedOnError, type Permission, probeForeign } from '../lrm/lrm.js';
@@ -18,10 +19,11 @@ import { isShutDown } from '../state/cluster-shutdown.js';
 import { isFenced, type ServiceRecord } from '../state/cluster-state.js';
 import { managesWorkloads } from '../state/needed-version.js';
 import { forcedStopMs, isHandingOver } from './heartbeat-disk/isolation.js';
-import { type ClusterPart, hasHeartbeatDisk, type Turn } from './local-node.js';
+import { type ClusterPart, hasHeartbeatDisk, type LocalNode, type Turn } from './local-node.js';
 import { isInView, reportOf } from './members.js';
 import type { Acting, LeaseWatch } from './memory.js';
 import { stalledAfterMs } from './progress.js';
+import { echoersOf } from './quorum-device/lease.js';
 import { prepareEnd } from './shutdown/agent-end.js';
 import { beforeLeaseEndsMs, shutdownDeadlineMs } from './shutdown/cluster-shutdown.js';
 import { hasProbed, isEnding, isLeaving, prepareShutdown, runsNothing } from './shutdown/shutdown.js';
@@ -39,6 +41,19 @@ const absenceMs = 3_000;
 /** A late renewal is logged only when this little of the lease is left. Until then, it is usually still renewed. */
 const nearEndMs = 10_000;
 
+/** Updates who votes, and who has to echo. */
+export function followElectorate(turn: Turn): void {
+  const { cluster } = turn;
+  cluster.electorate = electorateOf(cluster.replica, turn);
+  cluster.lease.excessMs = excessMs(cluster.replica, turn);
+  cluster.lease.echoerIds = echoersOf(turn);
+}
+
+export function renewLease(node: LocalNode, cluster: ClusterPart): void {
+  const fenced = isFenced(node.log.committed, cluster.selfId, node.options.bootId);
+  if (!fenced && !isSuperseded(cluster.replica)) renew(cluster.lease, cluster.electorate);
+}
+
 /**
  * Extends the lease. If it is not renewed in time, the reason is written to disk now, since there may be no time for
  * that when the lease expires.
@@ -47,8 +62,7 @@ export function watchLease(turn: Turn): void {
   const { node, cluster, nowMs, effects } = turn;
   const { lease, watchdog } = cluster;
   const watch: LeaseWatch = cluster.leaseWatch;
-  const fenced = isFenced(node.log.committed, cluster.selfId, node.options.bootId);
-  if (!fenced && !isSuperseded(cluster.replica)) renew(lease, cluster.electorate);
+  renewLease(node, cluster);
   const armed = isEnforced(watchdog);
   const lateMs = hasHeartbeatDisk(node) ? slowRenewalMs(lease) : renewalLateMs;
   const isLate = lease.deadlineMs > 0 && nowMs - lease.echoedMs > lateMs;

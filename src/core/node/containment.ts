@@ -20,7 +20,11 @@ export function withLrm(turn: Turn, run: (turn: Turn) => void): boolean {
 
 /** Stands in for `act`. Whatever may be running here stays protected, and nothing is started or stopped. */
 export function actWithoutLrm(turn: Turn): void {
-  const { node, cluster, nowMs, effects } = turn;
+  guardWithoutLrm(turn);
+  if (!isEnding(turn.node)) prepareEnd(turn);
+}
+
+export function guardWithoutLrm({ node, cluster, nowMs, effects }: Turn): void {
   const { watchdog, lease, times, replica, selfId } = cluster;
   const acting: Acting = cluster.acting;
   acting.standing = 'detached';
@@ -38,7 +42,6 @@ export function actWithoutLrm(turn: Turn): void {
   };
   controlWatchdog(watchdog, need, effects);
   noteGuard(watchdog, need.needed, nowMs);
-  prepareEnd(turn);
 }
 
 /** Restarts the agent, but only at a moment when the next one will get a lease in time. */

@@ -11,11 +11,12 @@ import { lateMs } from '../links/aside.js';
 import type { Pulse } from '../links/links.js';
 import { isExcluded } from '../log/compatibility.js';
 import { declaresFenced, registrationOf } from '../log/log.js';
+import type { Peer } from '../log/membership.js';
 import { hasCaughtUp } from '../log/replica.js';
 import type { Heartbeat } from '../protocol/messages.js';
 import { isHeldByOther, limits } from '../state/cluster-state.js';
 import { isKeptByOption, isReleasedArmed, isStalled } from './heartbeat-disk/grants.js';
-import { type ClusterPart, hasHeartbeatDisk, type LocalNode } from './local-node.js';
+import { type ClusterPart, hasHeartbeatDisk, isLeaseOnly, type LocalNode } from './local-node.js';
 
 /** A heartbeat or a pulse, as a request for a lease. */
 export interface LeaseRequest {
@@ -26,7 +27,7 @@ export interface LeaseRequest {
 }
 
 interface GrantRule {
-  readonly reason: 'member' | 'joining' | 'unstable-ring' | 'handed-over' | 'stalled' | 'kept';
+  readonly reason: 'member' | 'joining' | 'unstable-ring' | 'handed-over' | 'stalled' | 'kept' | 'lease-only';
   readonly applies: (node: LocalNode, cluster: ClusterPart, request: LeaseRequest) => boolean;
   /** The longest break since the last grant; 0 while the rule is not in force. Absent if no failover rests on the break. */
   readonly longestBreakMs?: (node: LocalNode, cluster: ClusterPart, nowMs: number) => number;
@@ -41,6 +42,14 @@ const rules: readonly GrantRule[] = [
       const member = replica.grantees.find(({ nodeId }) => nodeId === request.fromId);
       return member !== undefined && (member.incarnation === request.sender.incarnation || isKnownBoot(node, request));
     },
+  },
+  {
+    // An agent that only renews leases joins no view (lease-only.ts), so no view can have both nodes.
+    reason: 'lease-only',
+    applies: (node, cluster, request) =>
+      (isLeaseOnly(node) || isPeerLeaseOnly(cluster.peers.get(request.fromId))) && isBreakKnown(node, cluster, request),
+    longestBreakMs: (node, { peers, lease }) =>
+      isLeaseOnly(node) || [...peers.values()].some(isPeerLeaseOnly) ? lease.leaseMs : 0,
   },
   {
     // It will be a member of the next view, which may have to wait for a slow disk.
@@ -131,12 +140,20 @@ function isKnownBoot({ log }: LocalNode, { fromId, sender }: LeaseRequest): bool
   return registrationOf(log, fromId)?.bootId === sender.bootId;
 }
 
+export function isPeerLeaseOnly(peer: Peer | undefined): boolean {
+  return peer?.heartbeat?.bugs?.some(({ part }) => part === 'core') === true;
+}
+
+function isKnownOnDisk(node: LocalNode, cluster: ClusterPart, request: LeaseRequest): boolean {
+  return request.path === 'disk' && isBreakKnown(node, cluster, request);
+}
+
 /**
  * A restarted agent counts the break from its start. Its predecessor may have reported a longer silence, so it first
  * has to catch up in a view, which settles any declaration that rests on that report.
  */
-function isKnownOnDisk(node: LocalNode, { grants, replica }: ClusterPart, request: LeaseRequest): boolean {
-  if (request.path !== 'disk' || !isKnownBoot(node, request)) return false;
+function isBreakKnown(node: LocalNode, { grants, replica }: ClusterPart, request: LeaseRequest): boolean {
+  if (!isKnownBoot(node, request)) return false;
   return grants.lastGrantMs.has(request.fromId) || hasCaughtUp(replica);
 }
 

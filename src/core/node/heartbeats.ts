@@ -7,7 +7,7 @@ import { protocolOf } from '../log/compatibility.js';
 import { holdsQuorum, wantsNewView } from '../log/device-views.js';
 import { lineageOf } from '../log/lineage.js';
 import { heard } from '../log/membership.js';
-import { proveHold } from '../log/quorum-hold.js';
+import { expireHold, proveHold } from '../log/quorum-hold.js';
 import { onRepeated } from '../log/replication.js';
 import { resyncFieldsOf } from '../log/resync.js';
 import { delayedEpoch } from '../log/saving.js';
@@ -18,6 +18,7 @@ import type { Heartbeat, LrmReport, NodeReport } from '../protocol/messages.js';
 import { isWaitedFor, limits, provedDead } from '../state/cluster-state.js';
 import { fingerprint, hasDevice, votersOf } from '../state/electorate.js';
 import { provingLevels } from '../state/fence-devices.js';
+import { withFenceDevices } from './fence-devices/contained.js';
 import { requiredSilenceMs, unheardMs } from './fence-devices/hearing.js';
 import { grantFor, recallMember } from './grants.js';
 import { leadsLast } from './leads-last.js';
@@ -108,9 +109,10 @@ function isTakeoverDue(node: LocalNode, cluster: ClusterPart, nowMs: number, sin
     const isJustDue = (dueSinceMs: number): boolean => dueSinceMs >= 0 && dueSinceMs < sinceMs;
     const silentMs = silenceTowards(cluster, nodeId, nowMs);
     const isTakeover = isJustDue(silentMs - neededSilenceMs(cluster.electorate, fenceBoundMs));
-    const isPowerFenced =
-      node.log.committed.fenceDevices !== undefined &&
+    const isPowerOffDue = (): boolean =>
       isJustDue(Math.min(silentMs, unheardMs(node, cluster, nodeId, nowMs)) - requiredSilenceMs(node, cluster));
+    const isPowerFenced =
+      node.log.committed.fenceDevices !== undefined && withFenceDevices(node, cluster, nowMs, isPowerOffDue, false);
     return (isTakeover || isPowerFenced) && isMissing(node, cluster, nodeId);
   });
 }
@@ -177,7 +179,7 @@ function heartbeat(node: LocalNode, cluster: ClusterPart, load: NodeReport | nul
     silences: awaitedNodes(node, cluster).map((nodeId) => ({
       nodeId,
       silenceMs: silenceTowards(cluster, nodeId, nowMs),
-      unheardMs: unheardMs(node, cluster, nodeId, nowMs),
+      unheardMs: withFenceDevices(node, cluster, nowMs, () => unheardMs(node, cluster, nodeId, nowMs), 0),
     })),
     lrm: lrmReport(node, cluster, nowMs),
     load,
@@ -351,8 +353,16 @@ export function onHeartbeat(turn: Turn, fromId: number, heartbeat: Heartbeat): v
   confirmAfterGap(cluster, fromId, heartbeat, echo);
 }
 
+/** Must be called before an event is handled, see `expireHold`. */
+export function watchHold({ replica, times, lease }: ClusterPart, nowMs: number): void {
+  const { hold, view, enteredMs } = replica;
+  // Longer timeouts prolong both a stale vote and the time for a new ring, and the others wait for neither.
+  const gapMs = times.budget.rideThroughMs - 2 * lease.excessMs;
+  expireHold(hold, { epoch: view?.epoch ?? 0, enteredMs }, gapMs, nowMs);
+}
+
 /** Corosync has delivered a heartbeat of this node, which proves that this node has quorum if its ring has (quorum-hold.ts). */
-function onOwnHeartbeat(turn: Turn, heartbeat: Heartbeat): void {
+export function onOwnHeartbeat(turn: Turn, heartbeat: Heartbeat): void {
   const { node, cluster, nowMs } = turn;
   const { lease, replica, electorate } = cluster;
   const sentMs = noteDelivery(lease, heartbeat.incarnation, heartbeat.seq);

@@ -333,7 +333,12 @@ export function hasHeartbeatDisk({ options: { pulseDisk }, log }: LocalNode, opt
   return pulseDisk !== null && (!pulseDisk.followsOption || options.heartbeatDisk !== '');
 }
 
-/** True after an exception in the LRM. Its state may be inconsistent, so it proves nothing any more (containment.ts). */
+/** True after an exception in the LRM or around it. Its state may be inconsistent, so it proves nothing any more (containment.ts). */
 export function isLrmBroken({ bugs }: LocalNode): boolean {
-  return bugs.broken.has('lrm');
+  return bugs.broken.has('lrm') || bugs.broken.has('core');
+}
+
+/** True after an exception that no smaller part has contained (lease-only.ts). */
+export function isLeaseOnly({ bugs }: LocalNode): boolean {
+  return bugs.broken.has('core');
 }

@@ -9,7 +9,7 @@ import { revisionOf } from '../lrm/report.js';
 import type { Effect } from '../protocol/effects.js';
 import { act, watchLease } from './acting.js';
 import { withLrm } from './containment.js';
-import { nodesToPing } from './fence-devices/pings.js';
+import { isPinging } from './fence-devices/contained.js';
 import { sendHeartbeat } from './heartbeats.js';
 import type { NodeEvent, Turn } from './local-node.js';
 import { isManagerWaiting } from './manager-turn.js';
@@ -49,7 +49,7 @@ function isResting(turn: Turn): boolean {
     isRoutine(turn) &&
     jobs.size + powerOns.size + node.bugs.recent.size + node.bugs.broken.size === 0 &&
     !isManagerWaiting(cluster) &&
-    nodesToPing(node, cluster, nowMs).length === 0
+    !isPinging(node, cluster, nowMs)
   );
 }
 

@@ -5,6 +5,7 @@
 
 import { isCounting } from '../fencing/watchdog-control.js';
 import { overdueMs } from '../links/links.js';
+import { withFenceDevices } from './fence-devices/contained.js';
 import { hearsQuorum } from './fence-devices/hearing.js';
 import { type ClusterPart, hasHeartbeatDisk, type LocalNode } from './local-node.js';
 
@@ -25,9 +26,9 @@ export function awaitsEcho(cluster: ClusterPart, nowMs: number): boolean {
  */
 export function reliesOnDisk(node: LocalNode, cluster: ClusterPart, nowMs: number): boolean {
   if (!hasHeartbeatDisk(node)) return false;
-  return (
-    (isLeaseShort(cluster, nowMs) && !hearsQuorum(cluster, nowMs, overdueMs)) || doesPeerAwaitAnswer(cluster, nowMs)
-  );
+  if (doesPeerAwaitAnswer(cluster, nowMs)) return true;
+  const hears = (): boolean => hearsQuorum(cluster, nowMs, overdueMs);
+  return isLeaseShort(cluster, nowMs) && !withFenceDevices(node, cluster, nowMs, hears, false);
 }
 
 /**

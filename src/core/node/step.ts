@@ -2,44 +2,52 @@ import { isHeld, stamp } from '../fencing/lease.js';
 import { isUnarmed, onWatchdog } from '../fencing/watchdog-control.js';
 import { pulseMs } from '../links/links.js';
 import { participants } from '../log/compatibility.js';
-import { excessMs } from '../log/device-views.js';
 import { beginForce, expireForce, yieldIfSuperseded } from '../log/forced-quorum.js';
 import { noteProvisional } from '../log/lineage.js';
 import { lastIndex } from '../log/log.js';
-import { isInquorate, isQuorate, joined, newMembership, ringVoteOf, sameRing, settleReach } from '../log/membership.js';
-import { breakHold, expireHold, startRing, suspendHold } from '../log/quorum-hold.js';
+import { isInquorate, isQuorate, ringVoteOf } from '../log/membership.js';
 import { refuseMessage } from '../log/refusing.js';
-import { electorateOf, leaveView } from '../log/replica.js';
+import { leaveView } from '../log/replica.js';
 import { onAck, onAppend, onCommit, onRefusal, onRequest, onStartView, refuse } from '../log/replication.js';
 import { considerResync, onStateTransfer } from '../log/resync.js';
 import { onSaved, onSaveFailed } from '../log/saving.js';
 import { considerView, onDoViewChange, onFetch, onLogPart, onStartViewChange } from '../log/view-change.js';
 import { onChanged, onOutcome, onProgress } from '../lrm/outcome.js';
-import { contain, expireBugs } from '../protocol/bugs.js';
-import { type Effect, notice } from '../protocol/effects.js';
+import { contain, expireBugs, noteBug } from '../protocol/bugs.js';
+import type { Effect } from '../protocol/effects.js';
 import type { Message } from '../protocol/messages.js';
 import { isQuorum } from '../state/electorate.js';
-import { act, resetIfFenced, watchLease } from './acting.js';
+import { act, followElectorate, resetIfFenced, watchLease } from './acting.js';
 import { raiseClusterVersion } from './cluster-version.js';
 import { onConfiguration, reconfigure } from './configuration.js';
 import { actWithoutLrm, restartIfBroken, withLrm } from './containment.js';
+import { onCorosyncEvent } from './corosync-events.js';
 import { onPowered } from './fence-devices/calls.js';
 import { checkDevices, onChecked } from './fence-devices/checks.js';
+import { isPinging, noteHearing, withFenceDevices } from './fence-devices/contained.js';
 import { readSilentNodes } from './fence-devices/found-off.js';
 import { afterDiskPulse, beforeHearing } from './fence-devices/hearing.js';
-import { nodesToPing, onPing, sendPings } from './fence-devices/pings.js';
+import { onPing, sendPings } from './fence-devices/pings.js';
 import { continuePowerCycles } from './fence-devices/power-cycles.js';
 import { untilReadingMs } from './fence-devices/power-off.js';
 import { limitEchoes } from './grants.js';
 import { onDiskPulse, writeDiskPulse } from './heartbeat-disk/exchange.js';
 import { considerIsolation } from './heartbeat-disk/isolation.js';
-import { hastenHeartbeat, heartbeatMs, isRepetition, onHeartbeat, onReport, sendHeartbeat } from './heartbeats.js';
+import {
+  hastenHeartbeat,
+  heartbeatMs,
+  isRepetition,
+  onHeartbeat,
+  onReport,
+  sendHeartbeat,
+  watchHold,
+} from './heartbeats.js';
+import { keepLeaseOnly, outlivesBug } from './lease-only.js';
 import { hearLineage } from './lineage.js';
-import type { ClusterPart, LocalNode, NodeEvent, Now, Turn } from './local-node.js';
+import { type ClusterPart, isLeaseOnly, type LocalNode, type NodeEvent, type Now, type Turn } from './local-node.js';
 import { manage } from './manager-turn.js';
 import { noteProgress, stallOf } from './progress.js';
 import { attendLinks, onPulse } from './pulses.js';
-import { echoersOf } from './quorum-device/lease.js';
 import { followsDeviceVote } from './quorum-device/vote.js';
 import { isRoutine, keepResting } from './rest.js';
 import { logRisks } from './risks.js';
@@ -57,44 +65,60 @@ import { followTimes, noteStoredBound, onRetimed } from './times.js';
  * same result, in production as in the simulator.
  */
 export function step(node: LocalNode, event: NodeEvent, now: Now): Effect[] {
-  const effects: Effect[] = [];
+  let effects: Effect[] = [];
   if (event.type === 'configuration') onConfiguration(node, event.configuration, effects);
   const { cluster } = node;
   if (cluster === null) return beforeConfiguration(event, effects);
+  const { bugs } = node;
+  bugs.failpoint?.('agent', '');
+  if (!isLeaseOnly(node)) {
+    try {
+      handle(node, cluster, event, now, effects);
+    } catch (error) {
+      effects = effects.filter(outlivesBug);
+      noteBug({ bugs, nowMs: now.bootMs, effects }, 'core', '', error);
+    }
+  }
+  if (isLeaseOnly(node)) {
+    onCorosyncEvent(node, cluster, event, now.bootMs, effects);
+    keepLeaseOnly(newTurn(node, cluster, now, effects), event);
+  }
+  if (bugs.notices.length > 0) effects.push(...bugs.notices.splice(0));
+  return effects;
+}
+
+/** Does all the work of a healthy node. Whatever throws in here, the node keeps its lease (lease-only.ts). */
+function handle(node: LocalNode, cluster: ClusterPart, event: NodeEvent, now: Now, effects: Effect[]): void {
   const nowMs = now.bootMs;
-  node.bugs.failpoint?.('agent', '');
-  if (event.type === 'message' && !isOfThisLog(cluster, event, nowMs, effects)) return effects;
+  node.bugs.failpoint?.('core', '');
+  if (event.type === 'message' && !isOfThisLog(cluster, event, nowMs, effects)) return;
   if (event.type === 'pulse' || event.type === 'disk-pulse') {
     onAnyPulse(node, cluster, event, nowMs, effects);
     // Nothing else can have become due, and the next tick checks soon.
-    if (!awaitsEcho(cluster, nowMs)) return effects;
+    if (!awaitsEcho(cluster, nowMs)) return;
   }
-  const { hold, view, enteredMs } = cluster.replica;
-  // Longer timeouts prolong both a stale vote and the time for a new ring, and the others wait for neither.
-  const gapMs = cluster.times.budget.rideThroughMs - 2 * cluster.lease.excessMs;
-  expireHold(hold, { epoch: view?.epoch ?? 0, enteredMs }, gapMs, nowMs);
-  if (event.type === 'tick' && !onTick(node, cluster, event, nowMs, effects)) return effects;
-  if (isAckForOther(cluster, event)) return effects;
+  watchHold(cluster, nowMs);
+  if (event.type === 'tick' && !onTick(node, cluster, event, nowMs, effects)) return;
+  if (isAckForOther(cluster, event)) return;
   const isRepeated = isRepetition(cluster, event, nowMs);
   const first = newTurn(node, cluster, now, effects);
   onEvent(first, event);
   // Such a heartbeat only extends leases. The next turn does that in time, with everything else that has become due.
   if (isRepeated && effects.length === 0 && !cluster.heartbeats.isDue) {
-    if (shouldTickEarly(node, cluster, nowMs)) return step(node, { type: 'tick', isEarly: true }, now);
-    if (!awaitsEcho(cluster, nowMs)) return effects;
+    if (shouldTickEarly(node, cluster, nowMs)) {
+      handle(node, cluster, { type: 'tick', isEarly: true }, now, effects);
+      return;
+    }
+    if (!awaitsEcho(cluster, nowMs)) return;
   }
   const isQuiet = isRepeated || quietEvents.has(event.type) || (event.type === 'report' && cluster.quiet.isIdle);
-  if (isQuiet && keepResting(first, event)) return effects;
-  if (changesMembership.has(event.type)) {
-    settleReach(node.membership);
-    syncPeers(node, cluster, nowMs);
-  }
+  if (isQuiet && keepResting(first, event)) return;
+  onCorosyncEvent(node, cluster, event, nowMs, effects);
   noteForce(node, cluster, nowMs);
   const turn = newTurn(node, cluster, now, effects);
   afterEvent(turn);
   if (event.type === 'tick') afterTick(turn);
   if (!isQuiet || !isRoutine(turn)) cluster.busyMs = nowMs;
-  return effects;
 }
 
 /**
@@ -132,12 +156,12 @@ function onAnyPulse(
 ): void {
   if (event.type === 'disk-pulse') {
     onDiskPulse(node, cluster, event.fromId, event.pulse, nowMs, effects);
-    afterDiskPulse(node, cluster, event.fromId, event.pulse, nowMs);
+    noteHearing(node, cluster, nowMs, () => afterDiskPulse(node, cluster, event.fromId, event.pulse, nowMs));
     return;
   }
-  beforeHearing(node, cluster, nowMs);
+  noteHearing(node, cluster, nowMs, beforeHearing);
   if (event.pulse.ping === undefined) onPulse(node, cluster, event.fromId, event.pulse, nowMs, effects);
-  else onPing(node, cluster, event, nowMs, effects);
+  else noteHearing(node, cluster, nowMs, () => onPing(node, cluster, event, nowMs, effects));
 }
 
 /** Sends what bypasses corosync. Returns false if the tick has nothing more to do. */
@@ -149,7 +173,7 @@ function onTick(
   effects: Effect[],
 ): boolean {
   const wasCalm = isCalm(node, cluster, nowMs);
-  if (!wasCalm) sendPings(node, cluster, nowMs, effects);
+  if (!wasCalm) noteHearing(node, cluster, nowMs, () => sendPings(node, cluster, nowMs, effects));
   if (isEarly || nowMs - cluster.links.sentMs >= pulseMs) {
     writeDiskPulse(node, cluster, attendLinks(node, cluster, nowMs, effects), effects);
     // The heartbeat shares this tick from now on.
@@ -195,7 +219,7 @@ function isCalm(node: LocalNode, cluster: ClusterPart, nowMs: number): boolean {
     node.end === null &&
     node.log.committed.shutdown?.phase !== 'stopping' &&
     lastIndex(node.log.record) === node.log.record.commitIndex &&
-    nodesToPing(node, cluster, nowMs).length === 0 &&
+    !isPinging(node, cluster, nowMs) &&
     !reliesOnDisk(node, cluster, nowMs)
   );
 }
@@ -208,17 +232,11 @@ export function nextTickMs(node: LocalNode, nowMs: number): number {
   const { cluster } = node;
   if (cluster === null) return busyTickMs;
   const pulseDueMs = Math.max(0, cluster.links.sentMs + pulseMs - nowMs);
-  if (!isCalm(node, cluster, nowMs)) return Math.min(busyTickMs, pulseDueMs, untilReadingMs(cluster.power, nowMs));
-  return Math.min(cluster.heartbeats.last.atMs + heartbeatMs - nowMs, pulseDueMs);
+  if (isLeaseOnly(node)) return Math.min(busyTickMs, pulseDueMs);
+  if (isCalm(node, cluster, nowMs)) return Math.min(cluster.heartbeats.last.atMs + heartbeatMs - nowMs, pulseDueMs);
+  const readingDueMs = withFenceDevices(node, cluster, nowMs, () => untilReadingMs(cluster.power, nowMs), busyTickMs);
+  return Math.min(busyTickMs, pulseDueMs, readingDueMs);
 }
-
-const changesMembership: ReadonlySet<NodeEvent['type']> = new Set<NodeEvent['type']>([
-  'configuration',
-  'quorum',
-  'ring',
-  'group',
-  'disconnected',
-]);
 
 /** Corosync has not answered yet, so this node does not even know its id. */
 function beforeConfiguration(event: NodeEvent, effects: Effect[]): Effect[] {
@@ -257,28 +275,8 @@ export function newTurn(node: LocalNode, cluster: ClusterPart, now: Now, effects
 }
 
 function onEvent(turn: Turn, event: NodeEvent): void {
-  const { node, cluster, nowMs, effects } = turn;
+  const { cluster, nowMs, effects } = turn;
   switch (event.type) {
-    case 'tick':
-    case 'pulse':
-    case 'disk-pulse':
-      return;
-    case 'configuration':
-      if (!cluster.connected) cluster.connectedMs = nowMs;
-      cluster.connected = !event.isRemembered;
-      return;
-    case 'quorum':
-      onQuorum(turn, event);
-      break;
-    case 'ring':
-      node.membership.ring = event.ring;
-      return;
-    case 'group':
-      onGroup(turn, event);
-      break;
-    case 'disconnected':
-      onDisconnected(turn, event.reason);
-      break;
     case 'message':
       onMessage(turn, event.fromId, event.message);
       break;
@@ -311,7 +309,7 @@ function onEvent(turn: Turn, event: NodeEvent): void {
       onRetimed(cluster.times, event.problem, nowMs, effects);
       break;
     case 'powered':
-      onPowered(cluster.power, event.callId, event.answer);
+      contain(turn, 'fence-devices', 'answers', () => onPowered(cluster.power, event.callId, event.answer));
       contain(turn, 'fence-devices', 'checks', () => onChecked(turn, event.callId, event.answer));
       break;
     case 'request':
@@ -337,7 +335,7 @@ function onMessage(turn: Turn, fromId: number, message: Message): void {
   const { replica } = cluster;
   switch (message.type) {
     case 'heartbeat':
-      beforeHearing(node, cluster, nowMs);
+      noteHearing(node, cluster, nowMs, beforeHearing);
       onHeartbeat(turn, fromId, message);
       break;
     case 'start-view-change':
@@ -386,39 +384,6 @@ function onLocalRequest(
   const stall = command.type === 'quorum-forced' ? null : stallOf(node, cluster);
   if (stall === null) effects.push({ type: 'send', message: { type: 'request', requestId, command } });
   else refuse(requestId, 'HF_NO_QUORUM', `nothing was changed: ${stall.text}`, effects);
-}
-
-function onQuorum({ node, cluster, effects }: Turn, event: NodeEvent & { type: 'quorum' }): void {
-  const before = node.membership.quorum;
-  if (!event.quorate) suspendHold(cluster.replica.hold);
-  else if (!sameRing(before?.ring ?? null, event.ring)) startRing(cluster.replica.hold, event.members);
-  node.membership.quorum = event;
-  const members = event.members.join(' ');
-  if (before?.quorate !== event.quorate || before.members.join(' ') !== members) {
-    const text = `this node has ${event.quorate ? 'quorum' : 'no quorum'} (reachable node ids: ${members})`;
-    notice(effects, 'cluster', event.quorate ? 'info' : 'error', text, { quorate: event.quorate, members });
-  }
-}
-
-function onGroup({ node, cluster, nowMs }: Turn, event: NodeEvent & { type: 'group' }): void {
-  node.membership.group = event.members.map((member) => member.nodeId);
-  for (const member of event.joined) joined(cluster.peers, member.nodeId, nowMs);
-}
-
-/** Keeps one peer for each reachable agent. */
-function syncPeers(node: LocalNode, cluster: ClusterPart, nowMs: number): void {
-  const present = node.membership.reach;
-  for (const nodeId of cluster.peers.keys()) if (!present.includes(nodeId)) cluster.peers.delete(nodeId);
-  for (const nodeId of present) if (!cluster.peers.has(nodeId)) joined(cluster.peers, nodeId, nowMs);
-}
-
-function onDisconnected({ node, cluster, effects }: Turn, reason: string): void {
-  node.membership = newMembership();
-  cluster.connected = false;
-  leaveView(cluster.replica);
-  breakHold(cluster.replica.hold);
-  cluster.peers.clear();
-  notice(effects, 'cluster', 'error', `the connection to corosync was lost (${reason}): reconnecting`);
 }
 
 /** Does everything that may have become due, whatever the event was. Each comment explains the position of its call. */
@@ -471,9 +436,7 @@ function updateView(turn: Turn): void {
   if (hasNoQuorum && !followsDeviceVote(node, cluster)) leaveView(cluster.replica);
   yieldIfSuperseded(cluster.replica, effects);
   noteProvisional(cluster.replica, cluster.otherIds, cluster.replica.view === null && isUnarmed(cluster.watchdog));
-  cluster.electorate = electorateOf(cluster.replica, turn);
-  cluster.lease.excessMs = excessMs(cluster.replica, turn);
-  // It reads the electorate, and the view that is left after the checks above.
-  cluster.lease.echoerIds = echoersOf(turn);
+  // It reads the view that is left after the checks above.
+  followElectorate(turn);
   considerView(cluster.replica, turn, effects);
 }

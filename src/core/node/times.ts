@@ -85,6 +85,13 @@ export function followTimes(turn: Turn): void {
     const isStored = storeBound(turn, mayShorten ? Math.min(times.boundMs, budget.fenceBoundMs) : times.boundMs);
     if (budget.fenceBoundMs > times.boundMs || (mayShorten && isStored)) times.boundMs = budget.fenceBoundMs;
   }
+  limitLease(node, cluster);
+}
+
+/** Sets the length of the next renewal, by rule 1 above. */
+export function limitLease({ log, options }: LocalNode, { lease, times, selfId }: ClusterPart): void {
+  const { budget } = times;
+  const registeredMs = registeredBoundMs(log, selfId, options.bootId);
   const allowedMs = Math.min(times.boundMs, registeredMs ?? times.boundMs) - afterLeaseMs(effectiveMsOf(times));
   // A shorter lease would only cost tolerance while the watchdog keeps the bound from following.
   const isBlocked = times.timeoutS > budget.timeoutS && (times.retiming === null || times.retimeFailure !== null);

@@ -30,6 +30,11 @@ const containments = {
     restartAfterMs: 20_000,
   },
   background: { name: 'a background task', consequence: 'the agent restarts itself', restartAfterMs: 600_000 },
+  core: {
+    name: 'the core of the agent',
+    consequence: 'it only renews leases until the agent has restarted itself',
+    restartAfterMs: 60_000,
+  },
   agent: { name: 'the agent', consequence: 'it has restarted itself' },
 } as const satisfies Record<string, Containment>;
 
@@ -49,6 +54,8 @@ export interface Bugs {
   readonly recent: Map<string, { readonly report: BugReport; atMs: number }>;
   /** The parts that only a restart repairs, each with its exception. */
   readonly broken: Map<BugPart, BugReport>;
+  /** Notices of exceptions in code that has no effects at hand. The next step returns them. */
+  readonly notices: Effect[];
   readonly failpoint: Failpoint | undefined;
 }
 
@@ -57,7 +64,7 @@ export const bugLimits = { reports: 64, perPart: 4, characters: 256, stackCharac
 const reportedMs = 120_000;
 
 export function newBugs(failpoint?: Failpoint): Bugs {
-  return { recent: new Map(), broken: new Map(), failpoint };
+  return { recent: new Map(), broken: new Map(), notices: [], failpoint };
 }
 
 export interface BugContext {
@@ -87,7 +94,7 @@ export function contain<C extends BugContext>(
 export function noteBug({ bugs, nowMs, effects }: BugContext, part: BugPart, subject: string, thrown: unknown): void {
   const error = thrown instanceof Error ? thrown : new Error(String(thrown));
   const report = { part, subject, message: error.message.slice(0, bugLimits.characters) };
-  if (containmentOf(part).restartAfterMs !== undefined) bugs.broken.set(part, report);
+  if (containmentOf(part).restartAfterMs !== undefined && !bugs.broken.has(part)) bugs.broken.set(part, report);
   const key = `${part} ${subject}`;
   const known = bugs.recent.get(key);
   if (known !== undefined) known.atMs = nowMs;

@@ -59,15 +59,16 @@ export function afterDiskPulse(
  */
 export function unheardMs(node: LocalNode, cluster: ClusterPart, nodeId: number, nowMs: number): number {
   if (!hearsQuorum(cluster, nowMs)) return 0;
-  const { quorumSinceMs } = cluster.hearing;
+  const { quorumSinceMs, doubtMs } = cluster.hearing;
   const lastMs = lastHeardMs(cluster, nodeId);
   if (lastMs === 0) {
     // If no member has heard it since starting, all may have lost power, and that node may still be booting.
     const graceMs = isSilenceReported(cluster, nodeId) ? 0 : bootSpreadMs;
-    return Math.max(0, nowMs - quorumSinceMs - graceMs);
+    return Math.max(0, nowMs - Math.max(quorumSinceMs + graceMs, doubtMs));
   }
   // Without pulses, no node hears a quorum while the ring forms. `requiredSilenceMs` already allows for that time.
-  return Math.max(0, nowMs - Math.max(lastMs, quorumSinceMs - ringAllowanceMs(node, cluster)));
+  const sinceMs = Math.max(lastMs, quorumSinceMs - ringAllowanceMs(node, cluster));
+  return Math.max(0, nowMs - Math.max(sinceMs, doubtMs));
 }
 
 function isSilenceReported({ peers }: ClusterPart, nodeId: number): boolean {

@@ -126,6 +126,8 @@ export function newPowerMemory(): PowerMemory {
 export interface Hearing {
   /** Since when this node has heard a quorum without a break, provided that it still does. */
   quorumSinceMs: number;
+  /** When this bookkeeping last threw (contained.ts). */
+  doubtMs: number;
   /** By node id, the last write to the heartbeat disk by the host that the log knows under that id. */
   readonly diskMs: Map<number, number>;
   /** By node id, the last ping or reply to one. */
@@ -133,7 +135,7 @@ export interface Hearing {
 }
 
 export function newHearing(startedMs: number): Hearing {
-  return { quorumSinceMs: startedMs, diskMs: new Map(), pingMs: new Map() };
+  return { quorumSinceMs: startedMs, doubtMs: Number.NEGATIVE_INFINITY, diskMs: new Map(), pingMs: new Map() };
 }
 
 export interface DeviceCheck {

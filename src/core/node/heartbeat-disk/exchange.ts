@@ -20,35 +20,40 @@ import { hearOfView, withdrawal } from './isolation.js';
 /** Writes a pulse with the number `seq`, which was stamped just now. */
 export function writeDiskPulse(node: LocalNode, cluster: ClusterPart, seq: number, effects: Effect[]): void {
   if (!followOption(node, cluster)) return;
-  const { disk, grants, electorate, replica, otherIds } = cluster;
-  const { incarnation, bootId } = node.options;
+  const { disk, replica } = cluster;
   const { view } = replica;
-  const echoes = [...grants.echoes].flatMap(([nodeId, echo]) =>
-    otherIds.includes(nodeId) ? [{ nodeId, ...echo }] : [],
-  );
-  disk.written++;
+  const pulse = plainDiskPulse(node, cluster, seq);
   disk.hearing = listen(cluster, cluster.links.sentMs);
   effects.push({
     type: 'disk-pulse',
-    pulse: {
-      incarnation,
-      bootId,
-      number: disk.written,
-      seq,
-      electorate: electorate.version ?? '',
-      echoes,
+    pulse: Object.assign(pulse, {
       leads: view !== null && leads(replica) ? ledView(node, cluster, view.epoch) : null,
       withdrawn: withdrawal(node, cluster),
+      hearing: disk.hearing,
       ...(cluster.isolation.phase === 'stopping' && { isHandingOver: true }),
       ...(cannotRestart(cluster) && { cannotRestart: true }),
-      ...lineageOf(replica),
-      hearing: disk.hearing,
-    },
+    } satisfies Partial<DiskPulse>),
   });
   if (view !== null && view.epoch > disk.rememberedEpoch) {
     disk.rememberedEpoch = view.epoch;
     effects.push({ type: 'remember-view', epoch: view.epoch, members: view.members });
   }
+}
+
+/** Returns the next pulse with only what leases need. */
+export function plainDiskPulse({ options }: LocalNode, cluster: ClusterPart, seq: number): DiskPulse {
+  const { disk, grants, electorate, replica, otherIds } = cluster;
+  return {
+    incarnation: options.incarnation,
+    bootId: options.bootId,
+    number: ++disk.written,
+    seq,
+    electorate: electorate.version ?? '',
+    echoes: [...grants.echoes].flatMap(([nodeId, echo]) => (otherIds.includes(nodeId) ? [{ nodeId, ...echo }] : [])),
+    leads: null,
+    withdrawn: null,
+    ...lineageOf(replica),
+  };
 }
 
 /**
@@ -96,11 +101,28 @@ function listen({ disk, peers, otherIds, selfId }: ClusterPart, nowMs: number): 
 }
 
 /**
- * Handles the content of another node's slot. For leases, it counts like a heartbeat.
- *
- * A slot keeps its content for years. So what this agent first finds there is not a sign of life: its writer may have
- * died long ago.
+ * Records the content of another node's slot; returns null if there is nothing new. A slot keeps its content for years.
+ * So what this agent has first `found` there is not a sign of life: its writer may have died long ago.
  */
+export function noteSlot(
+  node: LocalNode,
+  cluster: ClusterPart,
+  fromId: number,
+  pulse: DiskPulse,
+  nowMs: number,
+): 'found' | 'written' | null {
+  const { disk, otherIds } = cluster;
+  if (!followOption(node, cluster) || !otherIds.includes(fromId)) return null;
+  const { incarnation, number } = pulse;
+  const known = disk.slots.get(fromId);
+  const numbers = known?.numbers ?? new Map<string, number>();
+  if (number <= (numbers.get(incarnation) ?? 0)) return null;
+  numbers.set(incarnation, number);
+  disk.slots.set(fromId, { numbers, atMs: known === undefined ? null : nowMs, pulse });
+  return known === undefined ? 'found' : 'written';
+}
+
+/** Handles the content of another node's slot. For leases, it counts like a heartbeat. */
 export function onDiskPulse(
   node: LocalNode,
   cluster: ClusterPart,
@@ -109,20 +131,15 @@ export function onDiskPulse(
   nowMs: number,
   effects: Effect[],
 ): void {
-  const { disk, selfId, otherIds, grants, lease } = cluster;
-  if (!followOption(node, cluster) || !otherIds.includes(fromId)) return;
-  const { incarnation, number } = pulse;
-  const known = disk.slots.get(fromId);
-  const numbers = known?.numbers ?? new Map<string, number>();
-  if (number <= (numbers.get(incarnation) ?? 0)) return;
-  numbers.set(incarnation, number);
-  disk.slots.set(fromId, { numbers, atMs: known === undefined ? null : nowMs, pulse });
+  const { selfId, grants, lease } = cluster;
+  const news = noteSlot(node, cluster, fromId, pulse, nowMs);
+  if (news === null) return;
   // The disk lags behind the network.
-  const isCurrent = known !== undefined && !cluster.peers.has(fromId);
+  const isCurrent = news === 'written' && !cluster.peers.has(fromId);
   hearLineage(cluster, { fromId, lineage: pulse, isCurrent }, nowMs, effects);
-  if (known === undefined || cluster.replica.conflicts.has(fromId)) return;
+  if (news === 'found' || cluster.replica.conflicts.has(fromId)) return;
   if (grantFor(node, cluster, { fromId, sender: pulse, path: 'disk', nowMs }) !== null)
-    grant(grants, fromId, incarnation, pulse.seq, nowMs);
+    grant(grants, fromId, pulse.incarnation, pulse.seq, nowMs);
   const echo = pulse.echoes.find(({ nodeId }) => nodeId === selfId);
   if (echo !== undefined) noteEcho(lease, fromId, echo.incarnation, echo.seq, pulse.electorate);
   hearOfView(node, cluster, fromId, pulse, nowMs);
