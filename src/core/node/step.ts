@@ -76,7 +76,7 @@ export function step(node: LocalNode, event: NodeEvent, now: Now): Effect[] {
       handle(node, cluster, event, now, effects);
     } catch (error) {
       effects = effects.filter(outlivesBug);
-      noteBug({ bugs, nowMs: now.bootMs, effects }, 'core', '', error);
+      noteBug({ bugs, effects, nowMs: now.bootMs }, 'core', '', error);
     }
   }
   if (isLeaseOnly(node)) {
