@@ -14,6 +14,7 @@ import { decideNodes } from '../manager/nodes.js';
 import { hasThrown } from '../protocol/bugs.js';
 import type { HealthReport, Heartbeat } from '../protocol/messages.js';
 import type { Command } from '../state/cluster-state.js';
+import { withFenceDevices } from './fence-devices/contained.js';
 import { foundOffBootIds } from './fence-devices/found-off.js';
 import { requiredSilenceMs } from './fence-devices/hearing.js';
 import { withdrawnFrom } from './heartbeat-disk/isolation.js';
@@ -155,8 +156,8 @@ export function managerInput(node: LocalNode, cluster: ClusterPart, nowMs: numbe
     leaseMsOf: ({ fenceBoundMs }) => estimatedLeaseMs(cluster.times.budgetInput, fenceBoundMs),
     inRing: node.membership.quorum?.members ?? [],
     witnessIds: cluster.configuration.witnessIds ?? [],
-    fenceSilenceMs: requiredSilenceMs(node, cluster),
-    foundOffBootIds: foundOffBootIds({ node, cluster }),
+    fenceSilenceMs: withFenceDevices(node, cluster, nowMs, () => requiredSilenceMs(node, cluster), Infinity),
+    foundOffBootIds: withFenceDevices(node, cluster, nowMs, () => foundOffBootIds({ node, cluster }), []),
     ...(node.log.committed.shutdown && { shutdownAgeMs: nowMs - cluster.shutdownWatch.sinceMs }),
     nowMs,
     leader,

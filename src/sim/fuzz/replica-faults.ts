@@ -79,6 +79,8 @@ function bug({ random, plan, victim: node }: Scene): readonly [Fault, Fault] {
     { part: 'fence-devices' },
     { part: 'reporting' },
     { part: 'background' },
+    { part: 'core' },
+    { part: 'core', times: 1 },
     { part: 'agent', times: 1 },
     { part: 'agent', times: 1 },
   ];

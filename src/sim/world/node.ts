@@ -4,7 +4,7 @@ import type { AgentPorts } from '../../agent/agent.js';
 import { blankRecord } from '../../core/log/log.js';
 import type { LastView } from '../../core/log/replica.js';
 import { isIsolated } from '../../core/node/heartbeat-disk/isolation.js';
-import type { AsideMemory, NodeOptions } from '../../core/node/local-node.js';
+import { type AsideMemory, isLrmBroken, type NodeOptions } from '../../core/node/local-node.js';
 import type { DurableRecord } from '../../core/protocol/durable-record.js';
 import { protocolVersion } from '../../core/versions.js';
 import type { ResourceDriver } from '../../ports/resource-driver.js';
@@ -179,7 +179,7 @@ export class SimNode implements Machine {
 
   /** An exception is planted here, or has broken the LRM of the running agent. */
   get hasBug(): boolean {
-    return !this.bugs.isEmpty || this.agent?.node.bugs.broken.has('lrm') === true;
+    return !this.bugs.isEmpty || (this.agent !== null && isLrmBroken(this.agent.node));
   }
 
   get hasLostStore(): boolean {
