@@ -12,6 +12,9 @@ bool isQuiet;
 #ifdef HALT
 #include "halt.pml"
 #endif
+#ifdef BROKEN
+#include "broken.pml"
+#endif
 #include "lease.pml"
 #include "isolation.pml"
 #include "manager.pml"
@@ -89,6 +92,9 @@ inline renumber() {
 
 /* What follows at once from a step, like `afterEvent` in core/node/step.ts. */
 inline settle() {
+#ifdef BROKEN
+  unfit = unfit & up;
+#endif
   settleViews();
 #if defined(DEVICE) && !defined(NEW_NODES)
   confirmPeers();
@@ -162,6 +168,10 @@ end:
 #ifdef HALT
       step(canRetry(me), retry(me))
       stepForEach(canResync, resync)
+#endif
+#ifdef BROKEN
+      step(canGiveWay(me), giveWay(me))
+      step(canRetryOffice(me), retryOffice(me))
 #endif
 #ifdef HELD_BACK
       step(heldFor == me, joinLate(me))

@@ -73,6 +73,9 @@ inline loseStore(i) {
 /* The watchdog keeps counting, and the resource keeps running. The members of the last view are stored with the log. */
 inline restartAgent(i) {
   forgetMemory(i);
+#ifdef BROKEN
+  unfit = without(unfit, bit(i));
+#endif
 #ifdef BUG_FORGETS_MEMBERS
   n[i].grantees = 0;
 #endif
@@ -106,6 +109,10 @@ inline strike(i) {
 #endif
 #ifdef TWO_LOGS
   :: d_step { mayStrike && i == 0 && up != 0 -> blackOut() }
+#endif
+#ifdef BROKEN
+  :: d_step { mayStrike && !has(broken, i) -> broken = broken | bit(i); printf("EVENT: the manager of node%d throws\n", i + 1) }
+  :: d_step { mayStrike && i == 0 && broken == 0 -> broken = ALL; printf("EVENT: every manager throws\n") }
 #endif
 #ifdef RESTART
   :: d_step { mayStrike && has(up, i) -> restartAgent(i) }

@@ -1,12 +1,24 @@
 /*
  * Two logs that both progress: core/log/lineage.ts and forced-quorum.ts. Nodes that return while the forced ones are off
- * continue the old log. News travels in pulses, so it may cross a partition of the ring.
+ * continue the old log. News travels in pulses, so it may cross a partition of the ring. With REMOVED, the two sides
+ * never share a ring, and pulses are all that they exchange.
  */
+
+#ifdef BUG_REMOVED_GIVE_WAY
+#define mayOverrule(i) false
+#else
+#define mayOverrule(i) (hasProgressed(i) && has(without(leased, asked), i))
+#endif
+#ifdef BUG_REMOVED_UNHEARD
+#define isDeaf(i) isForced(i)
+#else
+#define isDeaf(i) false
+#endif
 
 #define canHearForce(i) (has(without(up, overruled), i) && n[i].news == 0 && without(up & forcedNodes, overruled) != 0)
 inline hearForce(i) {
   if
-  :: hasProgressed(i) && has(without(leased, asked), i) ->
+  :: mayOverrule(i) ->
     overruled = overruled | bit(i);
     printf("node%d OVERRULES the force\n", i + 1)
   :: else ->
@@ -16,7 +28,7 @@ inline hearForce(i) {
   fi
 }
 
-#define canHearOverruled(i) (has(without(up, overruled), i) && (up & overruled) != 0)
+#define canHearOverruled(i) (has(without(up, overruled), i) && (up & overruled) != 0 && !isDeaf(i))
 inline hearOverruled(i) {
   overruled = overruled | bit(i);
   n[i].news = n[i].generation;
@@ -58,7 +70,7 @@ inline blackOut() {
  * forced log, it also hears their replies to that news.
  */
 #define isDisputed ((up & contesting) != 0 || nodesWith(canHearForce) != 0)
-#define hasListened(i) (has(up, i) && !canHearForce(i) && !canHearOverruled(i) && !(isForced(i) && isDisputed))
+#define hasListened(i) (has(up, i) && !canHearForce(i) && !canHearOverruled(i) && !(isForced(i) && isDisputed && !isDeaf(i)))
 inline settleLineage() {
   each(a) { listening = without(listening, hasListened(a) << a) }
 }

@@ -7,7 +7,7 @@
 
 #define leaderOf(i) n[n[i].candidate]
 #define isSettled(i) \
-  (n[i].leadership == ACTIVE && appliedIndex(i) == n[i].last && has(quorate & storing & n[i].heard, i))
+  (n[i].leadership == ACTIVE && appliedIndex(i) == n[i].last && has(quorate & storing & mayDecide & n[i].heard, i))
 
 /* The agents that a view has to include. */
 #define participants(i) (n[i].ring & storing)
@@ -416,12 +416,18 @@ inline settleViews() {
     set = without((has(set, a) -> set : ALL ^ set), sidelined);
     n[a].ring = n[a].ring & (has(set, a) -> set : bit(a));
 #endif
+#ifdef REMOVED
+    n[a].ring = n[a].ring & (isForced(a) -> forcedNodes : ALL ^ forcedNodes);
+#endif
     set = n[a].ring & storing;
 #ifdef FORCE
     /* An agent of a newer generation precedes the others. */
     each(b) {
       each(k) { set = (has(n[a].ring, k) && n[k].generation > n[b].generation -> without(set, bit(b)) : set) }
     }
+#endif
+#ifdef BROKEN
+    set = (without(set, unfit) != 0 -> without(set, unfit) : set);
 #endif
     n[a].candidate = lowest(set);
 #ifdef DEVICE

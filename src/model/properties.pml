@@ -8,6 +8,9 @@ inline checkStep() {
 #ifdef CHECK_ownerStarts
   each(a) { check(ownerStarts, !has(mayStart, a) || !isCurrent(a) || names(chosen[chosenLast], a, OWNED)) }
 #endif
+#ifdef CHECK_logKept
+  check(logKept, (contesting & without(leased, asked)) == 0);
+#endif
 #ifdef CHECK_leaseKept
   /*
    * If no message is in flight, only a timer can still help, and the lease may expire first. A fenced boot has no
@@ -56,7 +59,7 @@ inline checkRest() {
   each(a) {
     set = n[a].ring & storing & valid;
 #ifdef CHECK_quorumRuns
-    check(quorumRuns, running != 0 || !(hasTwo(set) || has(set & quorate & unbroken, a)));
+    check(quorumRuns, running != 0 || (set & mayDecide) == 0 || !(hasTwo(set) || has(set & quorate & unbroken, a)));
 #endif
 #ifdef CHECK_survivorRuns
     check(survivorRuns, running != 0 || !has(set & quorate & sole, a));

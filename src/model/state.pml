@@ -196,6 +196,13 @@ byte asked;         /* was asked to take part in the force */
 byte overruled;     /* has stored that the force is overruled */
 byte listening;     /* has booted, and takes part in no view yet */
 #endif
+#ifdef BROKEN
+byte broken;        /* its manager throws */
+byte unfit;         /* the current agent reports that it cannot decide */
+#define mayDecide without(ALL, broken)
+#else
+#define mayDecide ALL
+#endif
 #ifdef NEW_NODES
 byte conf;
 byte holding;       /* derived: has quorum by the votes in its log, which is what a hold and a silence count */

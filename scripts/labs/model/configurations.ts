@@ -62,6 +62,7 @@ const shrinking = 'DEVICE NEW_NODES=1 NETWORK POWER RESTART';
 const leased: readonly Property[] = [...safety, 'leaseKept'];
 const slow = 'SLOW_STORE NETWORK POWER RESTART';
 const halting = 'HALT DISK NETWORK RESTART';
+const breaking = 'BROKEN NETWORK POWER RESTART';
 const twoLogs = 'FORCE TWO_LOGS OUTAGE_POWER FORCED_DIES SURVIVOR=2';
 
 export const configurations: readonly Configuration[] = [
@@ -100,8 +101,11 @@ export const configurations: readonly Configuration[] = [
   holds('halt', 2, 'HALT NETWORK POWER RESTART', [...leased, 'quorumRuns']),
   holds('halt-disk', 2, halting, leased),
   holds('halt-device', 2, `HALT ${twoNodes}`, leased),
+  holds('broken', 2, breaking, [...progress, 'leaseKept']),
+  holds('broken-device', 2, `${breaking} DEVICE`, [...progress, 'leaseKept']),
   holds('two-logs', 2, `${twoLogs} NETWORK RESTART`, [...safety, 'logKept']),
   holds('two-logs-asked', 1, 'FORCE TWO_LOGS OUTAGE_MIXED AFTER_FORCE', [...safety, 'logKept']),
+  holds('two-logs-removed', 2, `${twoLogs} REMOVED NETWORK RESTART`, [...safety, 'logKept']),
   ofDrbd(holds('drbd', 5, '', ['currentRuns', 'noSplitBrain'])),
 
   // Planted bugs, each within the bounds of a configuration that holds without it, except `bug-votes` with two events.
@@ -145,9 +149,14 @@ export const configurations: readonly Configuration[] = [
   fails('bug-slow-left-out', 2, `${slow} BUG_SLOW_LEFT_OUT`, 'leaseKept'),
   fails('bug-halted-starts', 2, `${halting} BUG_HALTED_STARTS`, 'oneCopy'),
   fails('bug-halted-no-grants', 2, `${halting} BUG_HALTED_NO_GRANTS`, 'leaseKept'),
+  fails('bug-keeps-office', 2, `${breaking} BUG_KEEPS_OFFICE`, 'quorumRuns'),
+  fails('bug-reclaims-office', 1, `${breaking} BUG_RECLAIMS_OFFICE`, 'terminates'),
+  fails('bug-rotates-office', 1, `${breaking} BUG_ROTATES_OFFICE`, 'terminates'),
   fails('bug-force-always-wins', 1, `${twoLogs} BUG_FORCE_ALWAYS_WINS`, 'logKept'),
   fails('bug-overrules-running', 2, `${twoLogs} BUG_OVERRULES_RUNNING`, 'oneCopy'),
   fails('bug-discards-running', 2, `${twoLogs} BUG_DISCARDS_RUNNING`, 'oneCopy'),
+  fails('bug-removed-give-way', 1, `${twoLogs} REMOVED BUG_REMOVED_GIVE_WAY`, 'logKept'),
+  fails('bug-removed-unheard', 1, `${twoLogs} REMOVED BUG_REMOVED_UNHEARD`, 'oneCopy'),
   ofDrbd(fails('bug-drbd-no-record', 2, 'BUG_NO_RECORD', 'currentRuns')),
   ofDrbd(fails('bug-drbd-split-brain', 2, 'BUG_NO_RECORD', 'noSplitBrain')),
   ofDrbd(fails('bug-drbd-no-disk-check', 2, 'BUG_NO_DISK_CHECK', 'currentRuns')),
