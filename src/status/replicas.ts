@@ -3,7 +3,9 @@
 import { forceQuorum } from '../core/log/forced-quorum.js';
 import { currentConflicts, describeConflict, isOverruled, overruledHere } from '../core/log/lineage.js';
 import { replicaGroups } from '../core/log/resync.js';
+import { describeCause, ignoresLeadsLast } from '../core/node/leads-last.js';
 import type { ClusterPart, LocalNode } from '../core/node/local-node.js';
+import { isWitness, reportOf } from '../core/node/members.js';
 import { type Problem, problem } from '../core/problem.js';
 import { describeBug, reportsOfBugs } from '../core/protocol/bugs.js';
 import type { BugReport } from '../core/protocol/messages.js';
@@ -24,9 +26,37 @@ export function bugWarnings({ bugs, cluster }: LocalNode): Problem[] {
   const own = reportsOfBugs(bugs);
   if (cluster === null) return own.map((bug) => bugProblem('this node', bug));
   const { configured, peers, selfId } = cluster;
-  return configured.nodes.flatMap(({ nodeId, name }) =>
+  const found = configured.nodes.flatMap(({ nodeId, name }) =>
     (nodeId === selfId ? own : (peers.get(nodeId)?.heartbeat?.bugs ?? [])).map((bug) => bugProblem(name, bug)),
   );
+  return [...found, ...configured.nodes.flatMap(({ nodeId }) => leadershipWarning(cluster, nodeId) ?? [])];
+}
+
+/** Says why the usual leader does not lead, or why one that is failing still does. */
+function leadershipWarning(cluster: ClusterPart, nodeId: number): Problem | null {
+  const { replica, configured, peers } = cluster;
+  const report = reportOf(cluster, nodeId);
+  if (report?.cannotDecide === undefined || replica.view === null) return null;
+  const { leaderId } = replica.view;
+  const [name, cause] = [nodeName(configured, nodeId), describeCause(report.cannotDecide)];
+  const hasThrown = report.cannotDecide === 'exceptions';
+  if (nodeId !== leaderId) {
+    const wouldLead = !isWitness(cluster, nodeId) && (nodeId < leaderId || isWitness(cluster, leaderId));
+    if (!report.leadsLast || !wouldLead) return null;
+    return problem(
+      `${name} leaves the lead to ${nodeName(configured, leaderId)}, because ${cause}`,
+      hasThrown ? `${reportBug}, and restart holdfast on ${name} once the cause is removed` : reportBug,
+    );
+  }
+  const isFailing = hasThrown ? report.bugs !== undefined : report.isLogHalted || report.resyncFrom !== undefined;
+  if (!isFailing || report.leadsLast) return null;
+  const older = [...peers.values()].filter(ignoresLeadsLast).map((peer) => nodeName(configured, peer.nodeId));
+  return older.length === 0
+    ? problem(`${name} still leads although ${cause}, because no other node can take over`, reportBug)
+    : problem(
+        `${name} still leads although ${cause}, because the release on ${list(older)} cannot follow another leader`,
+        `undo the upgrade of ${name}, or run 'systemctl stop holdfast' there`,
+      );
 }
 
 export function slowDiskWarnings({ peers, configured }: ClusterPart): Problem[] {

@@ -16,7 +16,7 @@ const surelyLiveMs = silentAfterMs / 2;
 
 /**
  * An agent that missed a forced quorum or lacks the quorum device's vote may not know that it is in a quorum. A witness may be
- * slow, and reach no BMC.
+ * slow, and reach no BMC. A broken node cannot decide (node/leads-last.ts).
  */
 function precedes(a: Peer, b: Peer): boolean {
   const byForce = (b.heartbeat?.forcedIndex ?? 0) - (a.heartbeat?.forcedIndex ?? 0);

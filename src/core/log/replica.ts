@@ -96,7 +96,10 @@ export interface Replica {
   announced: { readonly record: DurableRecord; readonly lastForced: object; readonly lineage: Lineage } | null;
   /** The nodes whose last message showed another log than this one, see lineage.ts. */
   readonly conflicts: Map<number, Conflict>;
+  /** The nodes outside corosync.conf that have missed a forced quorum, each with its last sign of work, if any. */
+  readonly removed: Map<number, Pick<Conflict, 'heardMs' | 'activeUntilMs'> | null>;
   readonly resync: Resync;
+  readonly fitness: Fitness;
   readonly bugs: Bugs;
 }
 
@@ -120,6 +123,23 @@ export interface Resync {
   /** When this node may next send its state, and retry a halted entry. */
   sendAtMs: number;
   retryAtMs: number;
+}
+
+/** Whether this node can decide. Owned by node/leads-last.ts. */
+export interface Fitness {
+  /** Why it cannot; null if it can. */
+  cause: string | null;
+  /** The last failure, and the first of those that have led up to it. */
+  failedMs: number;
+  failingSinceMs: number;
+  /** The present leader, while it reports no failure. */
+  workingLeader: { readonly nodeId: number; readonly sinceMs: number } | null;
+  /** Some leader has worked since the last failure, so not all nodes have this one's bug. */
+  hasSeenWorkingLeader: boolean;
+  /** It cannot decide, and another node can. */
+  givesWay: boolean;
+  /** It is a witness, and no server can decide. */
+  standsIn: boolean;
 }
 
 export interface Force {
@@ -271,7 +291,17 @@ export function newReplica(
     provisional: undefined,
     announced: null,
     conflicts: new Map(),
+    removed: new Map(),
     resync: { own: null, source: null, sendAtMs: 0, retryAtMs: 0 },
+    fitness: {
+      cause: null,
+      failedMs: Number.NEGATIVE_INFINITY,
+      failingSinceMs: 0,
+      workingLeader: null,
+      hasSeenWorkingLeader: false,
+      givesWay: false,
+      standsIn: false,
+    },
     bugs,
   };
 }

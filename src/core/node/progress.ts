@@ -59,8 +59,12 @@ export function stallOf(node: LocalNode, cluster: ClusterPart): Stall | null {
   if (!hasCurrentView(cluster))
     return { cause: 'no-view', text: replica.waitingFor ?? 'the cluster is still forming: try again' };
   if (progress.stalledMs < stalledAfterMs) return null;
-  if (node.log.halt !== null)
-    return { cause: 'no-commit', text: `the log is halted before entry ${node.log.record.commitIndex + 1}` };
+  if (node.log.halt !== null) {
+    const halted = `the log is halted before entry ${node.log.record.commitIndex + 1}`;
+    const leader = reportOf(cluster, replica.view?.leaderId ?? 0);
+    const isPast = leader !== null && !leader.isLogHalted && leader.commitIndex > node.log.record.commitIndex;
+    return { cause: 'no-commit', text: isPast ? `${halted} on this node: use another node` : halted };
+  }
   const text = `the cluster has committed nothing for ${Math.round(progress.stalledMs / 1_000)} s: check corosync and the nodes' disks`;
   return { cause: 'no-commit', text: replica.waitingFor ?? text };
 }

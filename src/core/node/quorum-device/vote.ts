@@ -18,7 +18,9 @@ export function lacksDeviceVote({ membership }: LocalNode, { electorate }: Clust
  * (fencing/takeover.ts).
  */
 export function reportsNoDeviceVote(cluster: ClusterPart, nodeId: number): boolean {
-  return hasDevice(cluster.electorate) && reportOf(cluster, nodeId)?.leadsLast === true && !isWitness(cluster, nodeId);
+  if (!hasDevice(cluster.electorate) || isWitness(cluster, nodeId)) return false;
+  const report = reportOf(cluster, nodeId);
+  return report?.leadsLast === true && report.cannotDecide === undefined;
 }
 
 /**
