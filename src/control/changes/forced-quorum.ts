@@ -2,6 +2,7 @@
 
 import { HoldfastError } from '../../core/errors.js';
 import { isSuperseded } from '../../core/log/forced-quorum.js';
+import { isOverruled, rivalRemovedIds } from '../../core/log/lineage.js';
 import { changedMsOf, entriesAfter, withAllEntries } from '../../core/log/log.js';
 import { sortedUnique } from '../../core/names.js';
 import { livesOutside } from '../../core/node/heartbeat-disk/exchange.js';
@@ -87,7 +88,10 @@ function attendance(node: LocalNode, cluster: ClusterPart, nowMs: number) {
   const knownIds = new Set([...configured.nodes, ...votersOf(electorate), ...holders].map(({ nodeId }) => nodeId));
   const offIds = [...knownIds].filter((nodeId) => !presentIds.includes(nodeId));
   const ringIds = node.membership.quorum?.members ?? [];
-  const alive = offIds.filter((nodeId) => ringIds.includes(nodeId) || livesOutside(cluster, nodeId, nowMs));
+  const alive = [
+    ...offIds.filter((nodeId) => ringIds.includes(nodeId) || livesOutside(cluster, nodeId, nowMs)),
+    ...rivalRemovedIds(replica, nowMs).filter((nodeId) => !knownIds.has(nodeId)),
+  ];
   if (isSuperseded(replica) && alive.includes(replica.lastForced.nodeId)) {
     const name = list(namesOf(cluster, [replica.lastForced.nodeId]));
     const text = `quorum was already forced without this node, and ${name} is running`;
@@ -142,6 +146,11 @@ function risksOf(
           `the log is halted, and this drops entry ${halting.index}, which cannot be applied (${labelOf(halting.command)})`,
         ]),
   ];
+  if (off.length === 0 && isOverruled(cluster.replica))
+    return [
+      'if a node that has overruled this log is still running, resources run twice and can destroy their data',
+      ...losses,
+    ];
   if (off.length === 0) return losses;
   const absent = list(off);
   const couldDecide = isDeviceQuorumWithout(electorate, presentIds);

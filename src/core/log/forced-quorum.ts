@@ -14,6 +14,7 @@ import { type Electorate, nodeName, votersOf } from '../state/electorate.js';
 import { isVoid, newClusterId } from '../state/lineage.js';
 import { forcedQuorumSince, lineageSince, storesLineage } from '../state/needed-version.js';
 import type { ServiceState } from '../state/service-states.js';
+import { list } from '../text.js';
 import { protocolOf } from './compatibility.js';
 import { describeConflict, isOverruled, lineageOf, overruledHere, plausibleWallMs } from './lineage.js';
 import { amend, changedMsOf, forcedIndexOf, lastIndex, snapshotOf, withAllEntries } from './log.js';
@@ -85,15 +86,35 @@ export function noteForcedIndex(replica: Replica, nodeId: number, forcedIndex = 
  * True while freshly booted nodes must not begin a view that lacks some node. Quorum may have been forced on that node
  * while they were off. Corosync can form their ring first, but that node's pulses reveal it. Where pulses are
  * blocked, only corosync can, so it gets the time for another ring.
+ *
+ * A forced log may lack nodes without knowing it: those that it has removed, and that have continued without it.
  */
 export function isListening(replica: Replica, live: readonly Peer[], context: ViewContext): boolean {
   const lacksPulses = live.some(({ nodeId }) => nodeId !== replica.selfId && !context.pulseSenders.has(nodeId));
   if (context.nowMs - replica.quorateSinceMs >= listenMs + (lacksPulses ? context.rideThroughMs : 0)) return false;
-  const wasUp = ({ nodeId, heartbeat }: Peer): boolean =>
-    heartbeat !== null &&
-    (heartbeat.stored !== null || heartbeat.bootId === replica.log.committed.nodes[nodeId]?.bootId);
   const known = [...votersOf(electorateOf(replica, context)), ...context.configured.nodes];
-  return !live.some(wasUp) && known.some(({ nodeId }) => !live.some((peer) => peer.nodeId === nodeId));
+  const lacksNode = known.some(({ nodeId }) => !live.some((peer) => peer.nodeId === nodeId));
+  return haveAllBooted(replica, live) && (lacksNode || forcedIndexOf(replica.log) > 0);
+}
+
+function haveAllBooted({ log }: Replica, live: readonly Peer[]): boolean {
+  return !live.some(
+    ({ nodeId, heartbeat }) =>
+      heartbeat !== null && (heartbeat.stored !== null || heartbeat.bootId === log.committed.nodes[nodeId]?.bootId),
+  );
+}
+
+/**
+ * Returns why freshly booted nodes wait for removed ones, as a sentence for the operator; null if they do not. Those may be
+ * running resources by the log from before the force, and no probe reaches them.
+ */
+export function whyAwaitRemoved(replica: Replica, live: readonly Peer[], context: ViewContext): string | null {
+  const names = [...replica.removed].flatMap(([nodeId, work]) =>
+    work !== null && context.nowMs < work.activeUntilMs ? nodeName(context.configured, nodeId) : [],
+  );
+  if (names.length === 0 || !haveAllBooted(replica, live)) return null;
+  const remedy = "power them off to keep this log, or stop holdfast here and run 'holdfast store set-aside --offline'";
+  return `nodes that were removed after a forced quorum may be running resources (${list(names.sort())}): ${remedy}`;
 }
 
 /**

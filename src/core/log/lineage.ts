@@ -93,6 +93,13 @@ export function currentConflicts({ conflicts }: Replica, nowMs: number): Conflic
   );
 }
 
+/** Returns the removed nodes that are heard now, and are working or have a log that conflicts with this one. */
+export function rivalRemovedIds({ removed, conflicts }: Replica, nowMs: number): number[] {
+  return [...removed].flatMap(([nodeId, work]) =>
+    [work, conflicts.get(nodeId)].some((sign) => sign != null && nowMs < sign.heardMs + conflictMs) ? nodeId : [],
+  );
+}
+
 /** True until an overruled node has stopped or been reset. Its lease came from its own votes, so no silence here proves that. */
 export function awaitsOverruled({ conflicts }: Replica, nowMs: number): boolean {
   return conflicts.size > 0 && [...conflicts.values()].some(({ activeUntilMs }) => nowMs < activeUntilMs);
@@ -130,9 +137,16 @@ export function whyInConflict(replica: Replica, liveIds: readonly number[], cont
 const setAside = "run 'holdfast store set-aside'";
 const compare = "compare 'holdfast export --store' on both sides";
 
+/** A working majority refuses to set its log aside, and an overruled force is void for good. So it takes another force. */
+function howToChoose(forced: string): string {
+  const restore = 'copy corosync.conf from the majority if nodes were removed';
+  const keepMajority = `to keep the majority's log, ${setAside} ${forced}, and ${restore}`;
+  return `${compare}; ${keepMajority}; to keep the forced log, power off the majority, and run 'holdfast force-quorum' ${forced}`;
+}
+
 export const overruledHere = problem(
   'quorum was forced on this node, but the others have continued without it, so it starts nothing',
-  `${compare}, apply on the others what you want to keep, and ${setAside} here`,
+  howToChoose('here'),
 );
 
 /** @param names the nodes with the other log */
@@ -151,12 +165,12 @@ export function describeConflict(
   if (kind === 'contested') {
     return problem(
       `the logs here and on ${names} have forked, because quorum was forced on one side and the other has accepted changes since`,
-      `${compare}, and ${setAside} on each node of the side that you give up`,
+      `${compare}, and ${setAside} on each node of the side that you give up, which also needs the other side's corosync.conf`,
     );
   }
   if (isOverruled(replica)) return overruledHere;
   return problem(
     `quorum was forced on ${names}, but the cluster has continued without that log, so nothing starts there`,
-    `${compare}, apply here what you want to keep, and ${setAside} there`,
+    howToChoose('there'),
   );
 }

@@ -38,6 +38,7 @@ import {
   sinceLastForce,
   type ViewLog,
   waitingFor,
+  whyAwaitRemoved,
   whyNotForce,
   whySuperseded,
 } from './forced-quorum.js';
@@ -161,7 +162,10 @@ function startViewChange(replica: Replica, context: ViewContext, effects: Effect
   if (replica.force === null && isListening(replica, peers, context)) return;
   const obstacle =
     replica.force === null
-      ? (whySuperseded(replica, context) ?? whyInConflict(replica, live, context) ?? whyNotAsk(replica, live, context))
+      ? (whySuperseded(replica, context) ??
+        whyInConflict(replica, live, context) ??
+        whyAwaitRemoved(replica, peers, context) ??
+        whyNotAsk(replica, live, context))
       : null;
   if (obstacle !== null) {
     replica.leadership = null;

@@ -2,14 +2,22 @@
 
 import { takeoverMs } from '../fencing/budget.js';
 import { isHeld, slowRenewalMs } from '../fencing/lease.js';
+import { isUnarmed } from '../fencing/watchdog-control.js';
 import { isSuperseded, noteForcedIndex } from '../log/forced-quorum.js';
-import { conflictWith, describeConflict, hasChangedSince, isOverruled, noteOverruled } from '../log/lineage.js';
+import {
+  conflictWith,
+  describeConflict,
+  hasChangedSince,
+  isOverruled,
+  lineageOf,
+  noteOverruled,
+} from '../log/lineage.js';
 import { forcedIndexOf } from '../log/log.js';
 import { type Effect, notice } from '../protocol/effects.js';
-import { nodeName } from '../state/electorate.js';
-import type { Lineage } from '../state/lineage.js';
+import { nodeName, votesOf } from '../state/electorate.js';
+import { areForeign, type Lineage } from '../state/lineage.js';
 import { lineageSince, storesLineage } from '../state/needed-version.js';
-import type { ClusterPart } from './local-node.js';
+import type { ClusterPart, Turn } from './local-node.js';
 
 /**
  * Must be called before a heartbeat, a pulse or a message of a view change is handled.
@@ -54,6 +62,61 @@ export function hearLineage(
     replica.lastForced = { index: 0, nodeId: cluster.selfId };
 }
 
+/** Bounds what a faulty member can make this node remember and announce. */
+const maxAbsent = 128;
+
+/**
+ * Handles a pulse or a disk slot of a node that corosync.conf does not list. Nodes that were removed after a forced quorum may be a
+ * quorum according to their own files, so they count for the choice between the two logs, and for nothing else. Returns true
+ * if the sender needs an answer.
+ * @param isWorking the sender may be running resources
+ */
+export function hearRemoved(
+  cluster: ClusterPart,
+  heard: {
+    readonly fromId: number;
+    readonly lineage: Lineage;
+    readonly isCurrent: boolean;
+    readonly isWorking: boolean;
+  },
+  nowMs: number,
+  effects: Effect[],
+): boolean {
+  const { replica, times } = cluster;
+  const { fromId, lineage, isCurrent, isWorking } = heard;
+  // A node that has set its forced log aside still has to say that this is void.
+  if ((lineage.forcedIndex ?? 0) >= forcedIndexOf(replica.log))
+    return (lineage.overruled?.throughIndex ?? 0) < (replica.overruled?.throughIndex ?? 0);
+  const { removed } = replica;
+  if (areForeign(lineageOf(replica), lineage) || (removed.size >= maxAbsent && !removed.has(fromId))) return true;
+  if (isCurrent && isWorking) removed.set(fromId, { heardMs: nowMs, activeUntilMs: nowMs + takeoverMs(times.boundMs) });
+  else if (!removed.has(fromId)) removed.set(fromId, null);
+  hearLineage(cluster, heard, nowMs, effects);
+  return true;
+}
+
+/**
+ * A forced log that has been in use for this long with corosync's votes is the working cluster. Removed nodes that were
+ * booted out of its earshot must not reset it.
+ */
+export const establishedMs = 86_400_000;
+
+/** Updates what this node announces about its forced log. It must be called after every event. */
+export function noteProvisional({ cluster, nowMs }: Turn): void {
+  const { replica, acting, watchdog, otherIds } = cluster;
+  const { forcedIndex, electorate } = replica.log.committed;
+  if (forcedIndex === undefined || electorate === undefined) return;
+  const isEstablished = !electorate.isForced && nowMs - (acting.knownAllSinceMs ?? nowMs) >= establishedMs;
+  const listenedIds = new Set([...otherIds, ...replica.removed.keys()]);
+  const absentIds = [...listenedIds].filter((id) => votesOf(electorate, [id]) === 0).slice(0, maxAbsent);
+  const isIdle = replica.view === null && isUnarmed(watchdog);
+  const next = isEstablished && !isIdle ? undefined : ({ absentIds, isIdle, hearsAll: true } as const);
+  const last = replica.provisional;
+  if (last?.isIdle === next?.isIdle && last?.absentIds.join() === next?.absentIds.join()) return;
+  replica.provisional = next;
+  replica.announced = null;
+}
+
 function hearOfForce(
   cluster: ClusterPart,
   fromId: number,
@@ -64,11 +127,9 @@ function hearOfForce(
   const afterIndex = forcedIndexOf(replica.log);
   if (overruled !== undefined) noteOverruled(replica, overruled);
   const isNews = forcedIndex > afterIndex && !isSuperseded(replica);
-  if (
-    isNews &&
-    provisional?.absentIds.includes(cluster.selfId) &&
-    hasContinued(cluster, forcedIndex, provisional.isIdle, nowMs)
-  )
+  // A forced side that cannot hear of the overruling would keep running the resources.
+  const isHeard = provisional !== undefined && (provisional.hearsAll || provisional.absentIds.includes(cluster.selfId));
+  if (isNews && isHeard && hasContinued(cluster, forcedIndex, provisional.isIdle, nowMs))
     noteOverruled(replica, { afterIndex, throughIndex: forcedIndex });
   noteForcedIndex(replica, fromId, forcedIndex);
 }

@@ -12,7 +12,7 @@ export interface Lineage {
   readonly hosts?: readonly number[];
   /** The index at which quorum was last forced in the log (log/forced-quorum.ts). Absent if it never was. */
   readonly forcedIndex?: number;
-  /** Absent unless the votes are still those of that force. Only then can it be overruled. */
+  /** Absent once that force can no longer be overruled (node/lineage.ts). */
   readonly provisional?: Provisional;
   /** Absent if the sender knows of none. */
   readonly overruled?: Overruled;
@@ -21,10 +21,12 @@ export interface Lineage {
 }
 
 export interface Provisional {
-  /** The nodes without which quorum was forced, except those removed since: the sender no longer listens to them. */
+  /** The nodes that have no vote in the forced log, and to which the sender listens. Agents of version 4 let no others overrule. */
   readonly absentIds: readonly number[];
   /** The sender has no view and no armed watchdog, so it runs nothing by the forced log. */
   readonly isIdle: boolean;
+  /** The sender also listens to the nodes that were removed since. Agents of version 4 do not. */
+  readonly hearsAll?: true;
 }
 
 /** The forced quorums in this range are void, because the cluster has continued the log that they were to replace. */
