@@ -48,7 +48,7 @@ const layers = {
   notify: [...allOfCore, 'ports', 'resets', 'incidents', 'status', 'agent'],
   api: [...allOfCore, ...running, 'resets', 'incidents'],
   proxmox: [...allOfCore, 'proxmox/formats', 'ports', 'wire', 'host', 'incidents', ...running],
-  sim: [...allOfCore, 'ports', 'wire', 'proxmox/formats', ...running],
+  sim: [...allOfCore, 'ports', 'wire', 'incidents', 'proxmox/formats', ...running],
   page: [...allOfCore, 'ports', 'incidents', ...running, 'sim'],
   daemon: [...allOfCore, 'ports', 'host', 'resets', 'incidents', ...running, 'notify', 'api', 'proxmox'],
   cli: [...allOfCore, 'proxmox/formats', 'proxmox', 'host', 'resets', 'incidents', ...running, 'api', 'sim', 'page'],

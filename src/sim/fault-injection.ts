@@ -36,6 +36,18 @@ const hangMs = 240_000;
 /** A request that takes two commands sends the second one after this time. */
 const secondStepMs = 2_000;
 
+/** A paused node runs no command. */
+const needsRunningHost: ReadonlySet<Fault['kind']> = new Set<Fault['kind']>([
+  'bound',
+  'continue-agent',
+  'continue-corosync',
+  'corosync',
+  'disk-lost',
+  'end-agent',
+  'kill-agent',
+  'restart-corosync',
+]);
+
 export class FaultInjection {
   readonly lies: Lies;
   /** When an operation on each resource last failed, other than the probe of a node that has nothing to do with it. */
@@ -135,7 +147,14 @@ export class FaultInjection {
 
   #injectInto(node: SimNode, fault: Extract<Fault, { node: number }>): void {
     const world = this.#world;
+    if (node.isPaused && needsRunningHost.has(fault.kind)) return;
     switch (fault.kind) {
+      case 'pause':
+        node.pause();
+        break;
+      case 'resume':
+        node.resume();
+        break;
       case 'replace':
         if (node.boots > 0 && this.#mayLoseStore(node)) world.replace(node.nodeId);
         break;
@@ -374,7 +393,7 @@ export class FaultInjection {
   #shutDown(node: SimNode, how: 'reboot' | 'poweroff', offMs: number | null): void {
     const world = this.#world;
     const { boots, agent } = node;
-    if (!node.up || agent === null) return;
+    if (!node.up || node.isPaused || agent === null) return;
     const off = (): void => {
       if (!node.up || node.boots !== boots) return;
       if (offMs === null) {
@@ -404,7 +423,7 @@ export class FaultInjection {
     );
     // It cannot be stopped on a host that was unplugged from the network.
     const isOutOfReach = replaced.some((host) => host.running.has(sid));
-    if (node.options.isWitness) return;
+    if (node.options.isWitness || nodes.some(({ isPaused }) => isPaused)) return;
     if (!node.up || !isLeftAlone || !allKnow || isOutOfReach || nodes.some((each) => each.isBusyWith(sid))) return;
     for (const other of nodes) if (other !== node) other.setRunning(sid, false);
     node.setRunning(sid, true);
@@ -536,6 +555,7 @@ export class FaultInjection {
     node.resetWorks = true;
     node.bugs.clear();
     node.loads.unmanagedGuests = 0;
+    node.resume();
     node.continueAgent();
     node.corosync.advance();
     upgrade(node);

@@ -369,5 +369,19 @@ export const bugs: Readonly<Record<string, Bug>> = {
     code: '? [...turn.participants.keys()] :',
     replacement: '? [] :',
   },
+  'double-run-unheard': {
+    flaw: 'A fenced boot that is heard again is ignored.',
+    file: 'src/agent/double-runs.ts',
+    code: 'if (boot === undefined) return;',
+    replacement: 'if (boot === undefined || nowMs > 0) return;',
+    needs: 'pausedNode',
+  },
+  'idle-boot-alarms': {
+    flaw: 'A fenced boot counts as active whenever it is heard.',
+    file: 'src/agent/double-runs.ts',
+    code: 'const isActiveNow = hasActiveResource(this.#node, cluster);',
+    replacement: 'const isActiveNow = hasActiveResource(this.#node, cluster) || nowMs > 0;',
+    needs: 'frozenOwner',
+  },
   ...resourceBugs,
 };

@@ -1,5 +1,5 @@
 import t from 'tap';
-import { Random, Timeline, VirtualClock } from '../../src/sim/world/time.js';
+import { HostTimeline, Random, Timeline, VirtualClock } from '../../src/sim/world/time.js';
 import { SimKeeper, SimWatchdogDevice } from '../../src/sim/world/watchdog.js';
 import { World } from '../../src/sim/world/world.js';
 import { add } from '../fixtures/core/add-resource.js';
@@ -7,7 +7,7 @@ import { add } from '../fixtures/core/add-resource.js';
 t.test('the keeper carries out a release and a later arming in order, even after a stall', async (t) => {
   for (let seed = 1; seed <= 20; seed++) {
     const timeline = new Timeline();
-    const clock = new VirtualClock(timeline, 1_000, 0);
+    const clock = new VirtualClock(new HostTimeline(timeline), 1_000, 0);
     const device = new SimWatchdogDevice(
       timeline,
       { kappa: 1, isKappaLogged: 1, minTimeoutS: 1, maxTimeoutS: 0, nowayout: false },

@@ -96,6 +96,8 @@ export const rareOutages: readonly Outage[] = [
   { draw: cutWhileStalled, needs: { hasPulseDisk: false, hasFenceDevices: false } },
   { draw: unfitTarget, needs: { hasSupplies: true } },
   { draw: isolatedBeforeStart, needs: { hasPulseDisk: true, keepsIsolated: true } },
+  { draw: pausedNode, needs: { hasFenceDevices: false } },
+  { draw: pausedNode, needs: { hasPulseDisk: true } },
 ];
 
 /** The outages that a mix can ask for. */
@@ -110,6 +112,7 @@ export const namedOutages = {
   looseCable,
   lostInMigration,
   lostNode,
+  pausedNode,
   repair,
   replacedHost,
   sharedOutage,
@@ -323,6 +326,30 @@ function frozenTarget({ random, plan, victim: node, leader }: Scene): TimedFault
     ...at(0, ...movesTo(leader)),
     ...at(idleMs, ...movesTo(node)),
     ...at(idleMs + random.int(0, 100), { kind: 'stop-agent', node }),
+  ];
+}
+
+/**
+ * The victim is a VM that is paused, mostly until its resources run elsewhere. It may have run nothing until a moment
+ * before, and may resume with no network, or with a link to a follower only.
+ */
+function pausedNode({ random, plan, victim: node, leader, bystander }: Scene): TimedFault[] {
+  const takeoverMs = 1.1 * plan.fenceBoundMs + (plan.deviceVotes > 0 ? 50_000 : 0);
+  const isIdle = random.chance(0.3);
+  const pausedMs = isIdle ? random.int(2_000, 40_000) : 0;
+  const resumedMs = pausedMs + (random.chance(0.75) ? takeoverMs + random.int(0, 40_000) : random.int(100, takeoverMs));
+  const idle = [
+    ...at(0, ...plan.sids.map((sid) => request(leader, sid, 'stopped'))),
+    ...at(pausedMs, ask(leader, { type: 'resource-add', sid: 'ct:295', nodeId: node, ...settings })),
+  ];
+  const toFollower: Fault = { kind: 'link', from: node, to: bystander, works: true };
+  const cuts = random.pick([[], [], [cable(node, false)], [cable(node, false), toFollower]]) ?? [];
+  // Alone with a quorum device, it would take its log for the newest one. That is a limit, see holdfast-limits(7).
+  const network = plan.deviceVotes > 0 ? [] : cuts;
+  return [
+    ...(isIdle ? idle : []),
+    ...at(pausedMs + (isIdle ? random.int(0, 100) : 0), { kind: 'pause', node }),
+    ...at(resumedMs, ...network, { kind: 'resume', node }),
   ];
 }
 

@@ -10,6 +10,7 @@ import type { Excuse } from '../invariants/excuses.js';
 import { deviceMs, takeoverMs } from '../invariants/promises.js';
 import { checkDryRun } from '../invariants/rules/dry-runs.js';
 import type { FuzzRule, FuzzViolation, Proof } from '../invariants/verdict.js';
+import { SimIncidents } from '../world/incidents.js';
 import type { SimNode } from '../world/node.js';
 import type { WorldOptions } from '../world/options.js';
 import { defaultCapacity } from '../world/resources.js';
@@ -58,6 +59,8 @@ class FuzzRun {
 
   constructor(plan: FuzzPlan, options: Pick<WorldOptions, 'log' | 'codec'>) {
     this.#plan = plan;
+    const nodeIds = [...plan.nodes.map(({ nodeId }) => nodeId), ...plan.spares];
+    const incidents = new Map(nodeIds.map((nodeId) => [nodeId, new SimIncidents()]));
     this.#world = new World({
       ...options,
       ...plan.times,
@@ -70,7 +73,7 @@ class FuzzRun {
           isSpare: true,
           load: plan.nodes[0]?.load ?? defaultCapacity,
         })),
-      ],
+      ].map((node) => ({ ...node, incidents: (incidents.get(node.nodeId) ?? new SimIncidents()).open })),
       fenceBoundMs: plan.fenceBoundMs,
       deviceVotes: plan.deviceVotes,
       network: plan.network,
@@ -104,7 +107,7 @@ class FuzzRun {
       },
     });
     this.#injection = new FaultInjection(this.#world, (node, command) => this.#ask(node, command));
-    this.#checker = new Checker(this.#world, this.#injection);
+    this.#checker = new Checker(this.#world, this.#injection, incidents);
     this.#triggers = new Triggers(this.#world, plan.faults, (fault) => this.#inject(fault));
   }
 

@@ -4,6 +4,7 @@ import type { Entry, Message } from '../../core/protocol/messages.js';
 import type { ApplyResult, ServiceRecord } from '../../core/state/cluster-state.js';
 import type { FaultInjection } from '../fault-injection.js';
 import type { Fault } from '../faults.js';
+import type { SimIncidents } from '../world/incidents.js';
 import type { BegunOperation, Reset, TruthChange } from '../world/options.js';
 import type { World } from '../world/world.js';
 import { Conditions } from './conditions.js';
@@ -12,6 +13,7 @@ import type { Rule, Violation } from './invariants.js';
 import type { Lies } from './lies.js';
 import { deviceMs, newViewMs } from './promises.js';
 import { DecisionChecker } from './rules/decisions.js';
+import { DoubleRunChecker } from './rules/double-runs.js';
 import { EvacuationChecker } from './rules/evacuations.js';
 import { FailoverChecker } from './rules/failover.js';
 import { PowerChecker } from './rules/fence-devices.js';
@@ -56,6 +58,7 @@ export class Checker {
   readonly #decisions: DecisionChecker;
   readonly #failover: FailoverChecker;
   readonly #evacuations: EvacuationChecker;
+  readonly #doubleRuns: DoubleRunChecker;
   readonly #stops: StopChecker;
   readonly #targets: TargetChecker;
   /** The rules in force, and the entries after which they were derived. */
@@ -71,7 +74,12 @@ export class Checker {
   /** Time at which each `sid/nodeId` ended last. */
   readonly #endedMs = new Map<string, number>();
 
-  constructor(world: World, { lies, hidden, failedMs }: Pick<FaultInjection, 'lies' | 'hidden' | 'failedMs'>) {
+  /** @param incidents by node id, for the nodes that record them */
+  constructor(
+    world: World,
+    { lies, hidden, failedMs }: Pick<FaultInjection, 'lies' | 'hidden' | 'failedMs'>,
+    incidents: ReadonlyMap<number, SimIncidents> = new Map(),
+  ) {
     const verdict = new Verdict(() => world.nowMs);
     const conditions = new Conditions(world);
     this.verdict = verdict;
@@ -90,6 +98,7 @@ export class Checker {
     this.#decisions = new DecisionChecker(world, conditions, verdict);
     this.#failover = new FailoverChecker(world, conditions, verdict, failedMs);
     this.#evacuations = new EvacuationChecker(world, verdict);
+    this.#doubleRuns = new DoubleRunChecker(world, conditions, verdict, incidents, (sid) => this.pleasOf(sid));
     this.#targets = new TargetChecker(world, conditions, verdict);
     this.#stops = new StopChecker(world, conditions, verdict, failedMs, (sid) => this.pleasOf(sid));
   }
@@ -103,6 +112,7 @@ export class Checker {
     this.#stops.sample(this.#rules);
     this.#decisions.check();
     this.#failover.check();
+    this.#doubleRuns.check();
     this.power.check();
     this.workloads.check();
   }
@@ -114,6 +124,7 @@ export class Checker {
     this.#decisions.noteFault(fault);
     this.#failover.noteFault(fault);
     this.power.noteFault(fault);
+    this.#doubleRuns.noteFault(fault);
     this.changes.watchDisks();
   }
 
@@ -139,6 +150,7 @@ export class Checker {
     this.#decisions.noteCommit();
     if (!result.ok) return;
     this.#noteProof(entry);
+    this.#doubleRuns.noteCommit(entry);
     this.power.noteCommit(entry);
     this.#unseen.noteCommit(entry, before);
     if (command.type === 'service-state' && Object.keys(state.rules).length > 0)
@@ -155,6 +167,7 @@ export class Checker {
 
   noteOperation(begun: BegunOperation): void {
     this.#lies.noteOperation(begun);
+    this.#doubleRuns.noteOperation(begun);
     this.workloads.noteOperation(begun);
     this.#stops.noteOperation(begun);
   }
@@ -173,6 +186,7 @@ export class Checker {
   noteTruth(change: TruthChange): void {
     const { sid, nodeId, runs } = change;
     this.workloads.noteTruth(change);
+    this.#doubleRuns.noteTruth(change);
     if (runs) return;
     this.#stops.sample(this.#rules);
     this.#endedMs.set(`${sid}/${nodeId}`, this.#world.nowMs);

@@ -7,6 +7,7 @@ export const excuses = {
   // Safety.
   'lying-resource': 'a node believes a wrong answer of its resource agent, or did so within two minutes',
   'started-unseen': 'it was started manually on a node that could not be probed',
+  'paused-unheard': 'a node was paused just as it became idle, and cannot tell on which side of the pause that was',
 
   // The reset of a healthy node.
   unstoppable: 'a stop has failed on the node, or an operation hangs there, so only a reset ends the resource',

@@ -20,7 +20,7 @@ export interface Violation {
 }
 
 export type Rule =
-  /** A resource runs on two nodes. */
+  /** A resource runs on two nodes, and neither is a fenced one that a pause has delayed. */
   | 'runs-twice'
   /** A resource runs on a DRBD replica that lacks an acknowledged write, or DRBD reports a split brain. */
   | 'stale-replica'
@@ -64,6 +64,8 @@ export interface Machine {
   readonly nodeId: number;
   readonly name: string;
   readonly up: boolean;
+  /** It is paused, or has resumed within its fence bound. So its watchdog may not have been able to reset it yet. */
+  readonly isDelayed: boolean;
   readonly bootId: string;
   readonly running: ReadonlySet<string>;
   /** The running resources that Holdfast has not started. */
@@ -181,8 +183,9 @@ export class Invariants {
     this.#overlaps.set(copyKey(sid, on), new Set(others.map(({ bootId }) => bootId)));
     for (const node of others) this.#overlaps.get(copyKey(sid, node))?.add(on.bootId);
     this.exercised.add('runs-twice');
-    const [other] = others;
-    if (other !== undefined) this.violate('runs-twice', `${sid} runs on ${other.name} and on ${on.name}`, [sid]);
+    const other = others.find((node) => !this.#outlivesFencing(node));
+    if (other !== undefined && !this.#outlivesFencing(on))
+      this.violate('runs-twice', `${sid} runs on ${other.name} and on ${on.name}`, [sid]);
     if (!on.up) this.violate('acts-after-death', `${sid} begins to run on ${on.name}, which is off`);
   }
 
@@ -367,7 +370,7 @@ export class Invariants {
   #declared(nodeId: number, bootId: string, index: number): void {
     this.#input.onDeclared(nodeId, bootId, index);
     const node = this.#alive(nodeId, bootId);
-    if (node === undefined) return;
+    if (node === undefined || node.isDelayed) return;
     this.exercised.add('fenced-alive');
     const watched = this.watched(node);
     if (watched.length === 0 && !node.isWatchdogArmed) return;
@@ -409,7 +412,7 @@ export class Invariants {
         sid,
       ]);
     }
-    if (operation === 'start' && this.#isFenced(node)) {
+    if (operation === 'start' && this.#isFenced(node) && !node.isDelayed) {
       this.violate('unjustified', `${node.name} begins to start ${sid} in a boot that was declared fenced`);
     }
   }
@@ -417,6 +420,11 @@ export class Invariants {
   /** True if the node's copy has truly run at the same time as the one on the boot that the log names. */
   #isSecondCopy({ sid, state, bootId }: ServiceRecord, node: Machine): boolean {
     return state === 'started' && bootId !== null && this.#overlaps.get(copyKey(sid, node))?.has(bootId) === true;
+  }
+
+  /** No protocol can prevent what such a node does. It has to be reported, see rules/double-runs.ts. */
+  #outlivesFencing(node: Machine): boolean {
+    return node.isDelayed && this.#isFenced(node);
   }
 
   #isFenced(node: Machine): boolean {

@@ -22,6 +22,10 @@ const fuzzRules = [
   'answer-lost',
   /** An acknowledged change has left a store without an archive that has it, or without an incident. */
   'change-lost',
+  /** A survivor can hear a fenced boot that runs a resource twice, and does not report that. */
+  'double-run-unreported',
+  /** A double run is reported, although the fenced boot has run nothing since the resource was started elsewhere. */
+  'double-run-invented',
   /** A dry run accepts what the real request refuses. */
   'dry-run-differs',
   /** A healthy node was reset although it reached a quorum, over the network or the heartbeat disk. */

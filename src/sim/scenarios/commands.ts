@@ -1,4 +1,4 @@
-/** Parses the commands of a scenario, which are those of Proxmox VE's simulator. */
+/** Parses the commands of a scenario, which are those of Proxmox VE's simulator, and `pause` and `resume`. */
 
 import { sidPattern } from '../../core/names.js';
 import type { Command } from '../../core/state/cluster-state.js';
@@ -12,6 +12,7 @@ export type ScenarioAction =
   | { readonly type: 'delay'; readonly seconds: number }
   | { readonly type: 'power' | 'network'; readonly node: string; readonly on: boolean }
   | { readonly type: 'shutdown'; readonly node: string; readonly kind: 'reboot' | 'poweroff' }
+  | { readonly type: 'pause' | 'resume'; readonly node: string }
   | { readonly type: 'restart-agent'; readonly node: string }
   /** The store of a node becomes writable or unwritable. */
   | { readonly type: 'store'; readonly node: string; readonly works: boolean }
@@ -61,6 +62,8 @@ const parsers: Readonly<Record<string, (words: Words) => ScenarioAction>> = {
   network: (words) => ({ type: 'network', node: words.node(), on: words.choice(['on', 'off']) === 'on' }),
   reboot: (words) => ({ type: 'shutdown', node: words.node(), kind: 'reboot' }),
   shutdown: (words) => ({ type: 'shutdown', node: words.node(), kind: 'poweroff' }),
+  pause: (words) => ({ type: 'pause', node: words.node() }),
+  resume: (words) => ({ type: 'resume', node: words.node() }),
   'restart-lrm': (words) => ({ type: 'restart-agent', node: words.node() }),
   cfs: parseStore,
   crm: parseManager,

@@ -25,6 +25,7 @@ Commands:
   service SID migrate|relocate NODE   service SID stop SECONDS
   service SID add NODE [STATE]        service SID delete
   service SID lock|unlock             delay SECONDS
+  pause|resume NODE                   (the whole node with its clocks, like a VM)
   service SID set-static-stats maxcpu CORES maxmem MIB
   service SID set-dynamic-stats cpu CORES mem MIB
 `,

@@ -10,6 +10,7 @@ import { managerInput } from '../../core/node/manager-turn.js';
 import type { Entry } from '../../core/protocol/messages.js';
 import type { ApplyResult, ClusterState, Command, ServiceRecord } from '../../core/state/cluster-state.js';
 import type { ServiceLoad } from '../../core/state/load.js';
+import { SimIncidents } from '../world/incidents.js';
 import type { LogLine, TruthChange } from '../world/options.js';
 import type { OperationCall, ResourceFault } from '../world/resource-faults.js';
 import type { Capacity } from '../world/resources.js';
@@ -139,7 +140,13 @@ class Simulation {
         snapshot: { index: initialIndex, state: scenario.initial },
         commitIndex: initialIndex,
       },
-      nodes: scenario.nodes.map(({ nodeId, name, load }) => ({ nodeId, name, load, startsPoweredOff: true })),
+      nodes: scenario.nodes.map(({ nodeId, name, load }) => ({
+        nodeId,
+        name,
+        load,
+        startsPoweredOff: true,
+        incidents: new SimIncidents().open,
+      })),
       // Nodes that are powered on together boot at the same speed, so that no race decides where resources start.
       bootMs: [0, 0],
       resources: () => ({
@@ -249,6 +256,10 @@ class Simulation {
         return;
       case 'shutdown':
         this.#shutDown(command.node, command.kind);
+        return;
+      case 'pause':
+      case 'resume':
+        this.#world.node(command.node)[command.type]();
         return;
       case 'restart-agent':
         this.#say('info', 'hardware', `the agent of ${command.node} restarts`);

@@ -6,7 +6,7 @@
 import type { DiskPulse } from '../../core/links/heartbeat-disk.js';
 import type { LastView } from '../../core/log/replica.js';
 import type { DiskCondition, HeartbeatDisk } from '../../ports/heartbeat-disk.js';
-import type { Random, Timeline } from './time.js';
+import type { Random, Scheduler } from './time.js';
 
 /** The behaviour of the disk on one node. */
 export interface DiskBehaviour {
@@ -58,7 +58,7 @@ export class SimHeartbeatDisk {
 }
 
 export interface DiskSurroundings {
-  readonly timeline: Timeline;
+  readonly timeline: Scheduler;
   readonly random: Random;
   readonly disk: SimHeartbeatDisk;
   readonly nodeId: number;

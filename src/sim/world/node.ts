@@ -22,7 +22,7 @@ import { defaultCapacity, migratesLive, type OcfStop, SimLoadMeter, simDrivers, 
 import { SelfResets } from './self-resets.js';
 import { SimDisk, SimStore } from './store.js';
 import type { Surroundings } from './surroundings.js';
-import { VirtualClock } from './time.js';
+import { HostTimeline, VirtualClock } from './time.js';
 import { SimKeeper, SimWatchdogDevice } from './watchdog.js';
 
 /** Corosync's client considers an event loop stuck if it handles no event for this long (host/corosync/cluster.ts). */
@@ -81,6 +81,11 @@ export class SimNode implements Machine {
   resetWorks = true;
   clock: VirtualClock;
   readonly #world: Surroundings<SimNode>;
+  readonly #timers: HostTimeline;
+  /** When the last pause in this boot ended. */
+  #resumedMs = Number.NEGATIVE_INFINITY;
+  /** What the pause has stopped, and was not stopped before. */
+  #paused = { agent: false, corosync: false };
   readonly #running = new Set<string>();
   readonly #byHand = new Set<string>();
   readonly #busyUntilMs = new Map<string, number>();
@@ -98,6 +103,7 @@ export class SimNode implements Machine {
 
   constructor(world: Surroundings<SimNode>, options: SimNodeOptions, defaults: NodeDefaults) {
     this.#world = world;
+    this.#timers = new HostTimeline(world.timeline);
     this.options = options;
     this.#generation = defaults.generation ?? 0;
     this.nodeId = options.nodeId;
@@ -125,23 +131,23 @@ export class SimNode implements Machine {
    * The process keeps running when an agent exits. The next agent gets a new one only if there is another disk by then.
    */
   #presentDiskProcess(): SimDiskProcess | null {
-    const { timeline, random, pulseDisk } = this.#world;
+    const { random, pulseDisk } = this.#world;
     const disk = this.options.isWitness ? null : pulseDisk();
     if (disk === null || this.#diskProcess?.disk === disk) return disk && this.#diskProcess;
     const isPlugged = (): boolean => !this.corosync.unplugged && pulseDisk() === disk;
-    return new SimDiskProcess({ timeline, random, disk, nodeId: this.nodeId, isPlugged });
+    return new SimDiskProcess({ timeline: this.#timers, random, disk, nodeId: this.nodeId, isPlugged });
   }
 
   #newClock(): VirtualClock {
-    const { timeline, random } = this.#world;
+    const { random } = this.#world;
     const ppm = this.options.clockPpm ?? random.int(-500, 500);
-    return new VirtualClock(timeline, random.int(5_000, 1_000_000), ppm);
+    return new VirtualClock(this.#timers, random.int(5_000, 1_000_000), ppm);
   }
 
   #newWatchdog(): SimWatchdogDevice {
     const { kappa = 1, isKappaLogged = kappa, minTimeoutS = 1, maxTimeoutS = 0, nowayout = false } = this.options;
     const facts = { kappa, isKappaLogged, minTimeoutS, maxTimeoutS, nowayout };
-    return new SimWatchdogDevice(this.#world.timeline, facts, () => this.reset('watchdog'));
+    return new SimWatchdogDevice(this.#timers, facts, () => this.reset('watchdog'));
   }
 
   // ---- its state ----
@@ -241,8 +247,10 @@ export class SimNode implements Machine {
   /** Corosync starts a random time later, and then the agent. */
   powerOn(): void {
     if (this.up) return;
-    const { timeline, random, bootMs } = this.#world;
+    const { random, bootMs } = this.#world;
+    const timeline = this.#timers;
     this.up = true;
+    this.#resumedMs = Number.NEGATIVE_INFINITY;
     this.boots++;
     this.isHeldOff = false;
     this.#selfResets.cause = { forSid: null };
@@ -276,12 +284,45 @@ export class SimNode implements Machine {
     const { random, network } = this.#world;
     this.up = false;
     this.isRestarting = false;
+    this.#timers.resume();
     this.#endProcess();
     this.disk.cutOff(random, true);
     this.watchdog?.stop();
     this.corosync.kill('power off');
     for (const sid of [...this.#running]) this.#setRunning(sid, false, 'died');
     network.changed();
+  }
+
+  /** Stops the whole node with its clocks and its watchdog, as a hypervisor does with a VM. */
+  pause(): void {
+    if (!this.up || this.isPaused) return;
+    this.#paused = { agent: this.#process?.state.stopped === false, corosync: this.corosync.state === 'running' };
+    this.#timers.pause();
+    this.stopAgent();
+    this.corosync.stop();
+    this.#world.onView();
+  }
+
+  resume(): void {
+    if (!this.isPaused) return;
+    const pausedMs = this.#timers.resume();
+    this.#resumedMs = this.#timers.nowMs;
+    for (const ends of [this.#busyUntilMs, this.writesUntilMs])
+      for (const [sid, atMs] of ends) if (atMs > this.#resumedMs - pausedMs) ends.set(sid, atMs + pausedMs);
+    if (this.watchdog !== null) this.watchdog.petMs += pausedMs;
+    const state = this.#process?.state;
+    if (state !== undefined) state.stalledUntilMs += pausedMs;
+    if (this.#paused.corosync) this.corosync.advance();
+    if (this.#paused.agent) this.continueAgent();
+    this.#world.onView();
+  }
+
+  get isPaused(): boolean {
+    return this.#timers.isPaused;
+  }
+
+  get isDelayed(): boolean {
+    return this.isPaused || this.#timers.nowMs - this.#resumedMs <= this.longestBoundMs;
   }
 
   holdOff(): void {
@@ -310,6 +351,10 @@ export class SimNode implements Machine {
 
   startAgent(): void {
     if (!this.up || this.#process !== null) return;
+    if (this.isPaused) {
+      this.#startLater(0);
+      return;
+    }
     this.#agentStarts++;
     this.agentSinceMs = this.#world.timeline.nowMs;
     if (!this.isRestarting) this.servedSinceMs = this.agentSinceMs;
@@ -331,7 +376,7 @@ export class SimNode implements Machine {
 
   #startLater(delayMs: number): void {
     const { boots } = this;
-    this.#world.timeline.after(delayMs, () => {
+    this.#timers.after(delayMs, () => {
       if (this.boots === boots) this.startAgent();
     });
   }
@@ -358,7 +403,7 @@ export class SimNode implements Machine {
         .stop()
         .then(() => process.agent.handOver())
         .then(ended, ended);
-      this.#world.timeline.after(4_000, ended);
+      this.#timers.after(4_000, ended);
     });
   }
 
@@ -401,7 +446,7 @@ export class SimNode implements Machine {
   stallAgent(whileMs: number): void {
     const process = this.#process;
     if (process === null) return;
-    const { timeline } = this.#world;
+    const timeline = this.#timers;
     const { state, cluster } = process;
     state.stalledUntilMs = Math.max(state.stalledUntilMs, timeline.nowMs + whileMs);
     timeline.after(whileMs, () => state.catchUp());
@@ -488,7 +533,8 @@ export class SimNode implements Machine {
   }
 
   #ports(cluster: SimCluster, pulses: SimPulses, keeper: SimKeeper | null, state: ProcessState): AgentPorts {
-    const { timeline, random, resources, supplies, drbd, resourceTypes, codec, invariants } = this.#world;
+    const { random, resources, supplies, drbd, resourceTypes, codec, invariants } = this.#world;
+    const timeline = this.#timers;
     const {
       clock,
       boots,
@@ -584,7 +630,8 @@ export class SimNode implements Machine {
   }
 
   #newKeeper(device: SimWatchdogDevice, state: ProcessState): SimKeeper {
-    const { timeline, random, invariants } = this.#world;
+    const { random, invariants } = this.#world;
+    const timeline = this.#timers;
     return new SimKeeper({
       timeline,
       random,
@@ -684,7 +731,8 @@ export class SimNode implements Machine {
   #migrate(sid: string, targetNode: string, targetBootId: string | null): string | null {
     const { network, nodeByName } = this.#world;
     const target = nodeByName(targetNode);
-    if (target === undefined || !target.up || target.bootId !== targetBootId) return `${targetNode} is not there`;
+    if (target === undefined || !target.up || target.isPaused || target.bootId !== targetBootId)
+      return `${targetNode} is not there`;
     const linked = network.isLinked(this.nodeId, target.nodeId) && network.isLinked(target.nodeId, this.nodeId);
     if (!linked || this.corosync.unplugged) return `${targetNode} is unreachable`;
     if (sid === this.#world.drbd?.sid) return `${targetNode} is not DRBD's primary`;

@@ -15,7 +15,7 @@ import type {
 import { drbdDevice, type SimDrbd } from './drbd.js';
 import { healthNeedsOf, needsStorageAndNetwork, type SimHealth, storageOf } from './health.js';
 import type { OperationCall, ResourceFault, SimOperation } from './resource-faults.js';
-import type { Random, Range, Timeline } from './time.js';
+import type { Random, Range, Scheduler } from './time.js';
 
 export interface ResourceBehaviour {
   readonly startMs: Range;
@@ -167,7 +167,7 @@ export class SimResources {
 }
 
 export interface DriverSurroundings {
-  readonly timeline: Timeline;
+  readonly timeline: Scheduler;
   readonly random: Random;
   readonly resources: SimResources;
   readonly supplies: SimHealth;

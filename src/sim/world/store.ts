@@ -6,7 +6,7 @@ import { type ClusterState, emptyState } from '../../core/state/cluster-state.js
 import { type Loss, lossOf } from '../../core/state/configured.js';
 import type { ArchiveIncident, ArchiveNote, Archives } from '../../ports/archives.js';
 import type { LoadResult, Store } from '../../ports/store.js';
-import type { Random, Range, Timeline } from './time.js';
+import type { Random, Range, Scheduler } from './time.js';
 
 export class SimDisk {
   record: DurableRecord | null;
@@ -83,7 +83,7 @@ export class SimDisk {
 }
 
 export interface StoreSurroundings {
-  readonly timeline: Timeline;
+  readonly timeline: Scheduler;
   readonly random: Random;
   readonly disk: SimDisk;
   readonly saveMs: Range;

@@ -8,7 +8,12 @@ export interface SimEvent {
   order: number;
   /** Null: the event was cancelled, or has happened. */
   run: (() => void) | null;
+  /** Null unless it stands still with a host. */
+  readonly host: HostTimeline | null;
 }
+
+/** The part of a timeline that schedules events. */
+export type Scheduler = Pick<Timeline, 'nowMs' | 'at' | 'after' | 'cancel'>;
 
 /** Virtual time: a heap of events. Simultaneous events happen in the order in which they were scheduled. */
 export class Timeline {
@@ -20,8 +25,8 @@ export class Timeline {
   #order = 0;
 
   /** An event that is due in the past happens now. */
-  at(atMs: number, run: () => void): SimEvent {
-    const event = { atMs: Math.max(atMs, this.nowMs), order: this.#order++, run };
+  at(atMs: number, run: () => void, host: HostTimeline | null = null): SimEvent {
+    const event = { atMs: Math.max(atMs, this.nowMs), order: this.#order++, run, host };
     this.#push(event);
     return event;
   }
@@ -32,6 +37,19 @@ export class Timeline {
 
   cancel(event: SimEvent): void {
     event.run = null;
+  }
+
+  /** Removes the pending events of a host, and returns them. */
+  withdraw(host: HostTimeline): SimEvent[] {
+    const all = this.#heap.splice(0);
+    for (const event of all) if (event.host !== host) this.#push(event);
+    return all.filter((event) => event.host === host);
+  }
+
+  /** Schedules a withdrawn event again, this much later. */
+  restore(event: SimEvent, laterMs: number): void {
+    event.atMs = Math.max(event.atMs + laterMs, this.nowMs);
+    this.#push(event);
   }
 
   /** Runs the next event if it is due by then; false: none is. */
@@ -91,9 +109,65 @@ function isBefore(a: SimEvent, b: SimEvent): boolean {
   return a.atMs < b.atMs || (a.atMs === b.atMs && a.order < b.order);
 }
 
+/** The timers of one host, which stand still while it is paused. Its instants are true time. */
+export class HostTimeline implements Scheduler {
+  readonly #timeline: Timeline;
+  #pause: { readonly sinceMs: number; readonly held: SimEvent[] } | null = null;
+  #missedMs = 0;
+
+  constructor(timeline: Timeline) {
+    this.#timeline = timeline;
+  }
+
+  get nowMs(): number {
+    return this.#timeline.nowMs;
+  }
+
+  get isPaused(): boolean {
+    return this.#pause !== null;
+  }
+
+  /** The time for which the host has not been paused. */
+  get runMs(): number {
+    return (this.#pause?.sinceMs ?? this.#timeline.nowMs) - this.#missedMs;
+  }
+
+  at(atMs: number, run: () => void): SimEvent {
+    if (this.#pause === null) return this.#timeline.at(atMs, run, this);
+    const event = this.#timeline.at(atMs, run, this);
+    this.#pause.held.push(...this.#timeline.withdraw(this));
+    event.atMs -= this.nowMs - this.#pause.sinceMs;
+    return event;
+  }
+
+  after(delayMs: number, run: () => void): SimEvent {
+    return this.at(this.nowMs + delayMs, run);
+  }
+
+  cancel(event: SimEvent): void {
+    this.#timeline.cancel(event);
+  }
+
+  pause(): void {
+    this.#pause ??= { sinceMs: this.nowMs, held: this.#timeline.withdraw(this) };
+  }
+
+  /** Returns the length of the pause. */
+  resume(): number {
+    const { sinceMs, held } = this.#pause ?? { sinceMs: this.nowMs, held: [] };
+    const pausedMs = this.nowMs - sinceMs;
+    this.#pause = null;
+    this.#missedMs += pausedMs;
+    for (const event of held) this.#timeline.restore(event, pausedMs);
+    return pausedMs;
+  }
+}
+
 /** The clock of one node during one boot. Each clock has its own offset and rate. */
 export class VirtualClock implements Clock {
-  readonly #timeline: Timeline;
+  readonly #timeline: HostTimeline;
+  /** The time that earlier boots have missed. A new boot reads the wall clock from the hardware. */
+  readonly #missedBeforeMs: number;
   readonly #bootedAtMs: number;
   readonly #offsetMs: number;
   readonly #rate: number;
@@ -104,9 +178,10 @@ export class VirtualClock implements Clock {
    * @param offsetMs what the clock shows at the boot
    * @param ppm how much faster than true time the clock runs, in millionths
    */
-  constructor(timeline: Timeline, offsetMs: number, ppm: number) {
+  constructor(timeline: HostTimeline, offsetMs: number, ppm: number) {
     this.#timeline = timeline;
-    this.#bootedAtMs = timeline.nowMs;
+    this.#missedBeforeMs = timeline.nowMs - timeline.runMs;
+    this.#bootedAtMs = timeline.runMs;
     this.#offsetMs = offsetMs;
     this.#rate = 1 + ppm / 1_000_000;
   }
@@ -117,11 +192,11 @@ export class VirtualClock implements Clock {
 
   /** The same as `bootMs` with fractions, as the keeper thread reads the clock. */
   exactMs(): number {
-    return this.#offsetMs + (this.#timeline.nowMs - this.#bootedAtMs) * this.#rate;
+    return this.#offsetMs + (this.#timeline.runMs - this.#bootedAtMs) * this.#rate;
   }
 
   wallMs(): number {
-    return wallStartMs + Math.floor(this.#timeline.nowMs) + this.wallSkewMs;
+    return wallStartMs + Math.floor(this.#timeline.runMs + this.#missedBeforeMs) + this.wallSkewMs;
   }
 
   after(delayMs: number, run: () => void): () => void {

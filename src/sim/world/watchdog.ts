@@ -2,7 +2,7 @@
 
 import { HoldfastError } from '../../core/errors.js';
 import type { ArmOptions, KeeperStats, Watchdog, WatchdogInfo } from '../../ports/watchdog.js';
-import type { Random, SimEvent, Timeline, VirtualClock } from './time.js';
+import type { Random, Scheduler, SimEvent, VirtualClock } from './time.js';
 
 export interface DeviceFacts {
   /** The device resets the node after this many timeouts without a pet. */
@@ -43,11 +43,11 @@ export class SimWatchdogDevice {
   #fault: WatchdogFault | null = null;
   /** The last attempt to arm it failed because of the fault. */
   hasRefused = false;
-  readonly #timeline: Timeline;
+  readonly #timeline: Scheduler;
   readonly #fires: () => void;
   #expiry: SimEvent | null = null;
 
-  constructor(timeline: Timeline, facts: DeviceFacts, fires: () => void) {
+  constructor(timeline: Scheduler, facts: DeviceFacts, fires: () => void) {
     this.#timeline = timeline;
     this.facts = facts;
     this.#fires = fires;
@@ -127,7 +127,7 @@ export class SimWatchdogDevice {
 }
 
 export interface KeeperSurroundings {
-  readonly timeline: Timeline;
+  readonly timeline: Scheduler;
   readonly random: Random;
   readonly clock: VirtualClock;
   readonly device: SimWatchdogDevice;

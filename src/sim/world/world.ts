@@ -440,7 +440,7 @@ export class World {
 
   #grants(giver: SimNode, node: SimNode): boolean {
     if (giver === node) return node.up;
-    if (node.corosync.unplugged) return false;
+    if (node.corosync.unplugged || giver.isPaused) return false;
     const agent = giver.agent?.node;
     const receiver = node.agent?.node;
     if (!agent?.cluster || !receiver?.cluster) return false;
@@ -466,7 +466,8 @@ export class World {
   #noteCut(node: SimNode): void {
     const reachableIds = this.#reachable(node);
     const lastGrantMs = this.#noteGrants(node, new Set(reachableIds.map(({ nodeId }) => nodeId)));
-    if (!node.up || this.#isQuorate(node, reachableIds)) {
+    // The bound of a paused node begins when it resumes.
+    if (!node.up || node.isPaused || this.#isQuorate(node, reachableIds)) {
       node.cutSinceMs = null;
       return;
     }

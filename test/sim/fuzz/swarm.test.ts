@@ -18,6 +18,7 @@ t.test('each feature is drawn in some seeds and missing in many', async (t) => {
     'all three': (plan) => plan.hasPulseDisk && plan.hasFenceDevices && plan.hasSupplies,
     'quorum device': (plan) => plan.deviceVotes > 0,
     'older agents': (plan) => plan.nodes.some(({ protocol }) => protocol !== undefined),
+    'a paused node': (plan) => plan.faults.some(({ fault }) => fault.kind === 'pause'),
     'blocked pulses': (plan) => plan.network.blocksPulses,
     "corosync's defaults": (plan) => plan.times?.tokenMs === 3_650 && plan.fenceBoundMs === 60_000,
     'faults at protocol steps': (plan) => plan.faults.some(({ trigger }) => trigger !== undefined),

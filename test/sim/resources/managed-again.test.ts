@@ -91,6 +91,7 @@ t.test('a resource must not run unprotected on a node that knows that it is mana
   const witness: Machine = {
     ...seen,
     ...unarmed,
+    isDelayed: false,
     running: new Set([sid]),
     runningByHand: new Set(),
     commitIndex: addedIndex,
