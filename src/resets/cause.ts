@@ -69,7 +69,8 @@ export function causeOf(evidence: ResetEvidence): Pick<ResetReport, 'cause' | 's
 export function afterOutliving(reset: ResetReport, { fact, cause }: { fact: string; cause: string }): ResetReport {
   const evidence = [...reset.evidence, { source: 'peers', text: `${fact}; ${cause}` } as const];
   const known = { ...reset, evidence, hasOutlivedFencing: true } as const;
-  if (reset.cause !== 'unknown' && reset.cause !== 'switched-off')
+  // Some watchdogs also report a reset that the agent has asked the kernel for.
+  if (!['unknown', 'switched-off', 'watchdog-fired'].includes(reset.cause))
     return { ...known, summary: `${reset.summary}; before that, ${fact}` };
   const reason = 'the other nodes had declared it fenced';
   return { ...known, cause: 'self-fenced', reason, summary: `the node fenced itself because ${reason}; ${fact}` };

@@ -63,6 +63,25 @@ t.test('a reset is found once, and kept', async (t) => {
   t.strictSame((await readdir(join(node.stateDir, 'resets'))).sort(), ['boot.json', 'history.json']);
 });
 
+t.test('the survivors explain a reset that has left no trace, whenever their incident arrives', async (t) => {
+  const node = await newNode();
+  await node.boot('one');
+  const history = await node.boot('two');
+  let known: { fact: string; cause: string } | null = null;
+  history.learnFrom((bootId) => (bootId === 'one' ? known : null));
+  t.match(history.report().resets, [{ cause: 'unknown', summary: /power loss/ }]);
+  known = { fact: 'it was still running', cause: 'a pause' };
+  history.report();
+  const [reset] = history.report().resets;
+  t.match(reset, { cause: 'self-fenced', summary: /declared it fenced; it was still running$/ });
+  t.strictSame(
+    reset?.evidence.filter(({ source }) => source === 'peers'),
+    [{ source: 'peers', text: 'it was still running; a pause' }],
+  );
+  await history.acknowledge(bootedMs);
+  t.match((await node.boot('two')).report().resets, [{ cause: 'self-fenced' }], 'it is stored');
+});
+
 t.test('the report shows that the last reset is still being examined', async (t) => {
   const { files } = await newNode();
   t.equal((await ResetHistory.open(files)).report().examining, true);
