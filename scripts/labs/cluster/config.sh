@@ -1,5 +1,5 @@
 # The settings of scripts/lab, and the configuration files that `up` writes for each node. Sourced by scripts/lab.
-settings='N NODE TOKEN COEF PING EXTRA_TOTEM EXTRA_QUORUM BOUND KAPPA WATCHDOG NOAGENT AGENT AGENT_ENV NODE_FLAGS AGENT_NICE DISK_NICE SCHED_RR RESTART_MS BOOT_DELAY_MS DISK_KB PULSE_DISK BMC QDEVICE EXTRA_DEVICE WITNESS PROXMOX LOG_LEVEL PRELOAD'
+settings='N NODE TOKEN COEF PING EXTRA_TOTEM EXTRA_QUORUM BOUND KAPPA WATCHDOG NOAGENT AGENT AGENT_ENV NODE_FLAGS AGENT_NICE DISK_NICE SCHED_RR RESTART_MS BOOT_DELAY_MS DISK_KB PULSE_DISK BMC QDEVICE EXTRA_DEVICE WITNESS PROXMOX LOG_LEVEL PRELOAD PAUSABLE'
 
 default_settings() {
   NODE=$(readlink -f "$(type -P node)") || die 'Node is missing: run scripts/setup'
@@ -7,7 +7,7 @@ default_settings() {
   : "${TOKEN:=1000}" "${COEF:=0}" "${PING:=100}" "${EXTRA_TOTEM:=}" "${EXTRA_QUORUM:=}" "${BOUND:=18000}" "${KAPPA:=}" "${WATCHDOG:=}"
   : "${NOAGENT:=}" "${AGENT:=$root/dist/bundle/bin/holdfastd.js}" "${AGENT_ENV:=}" "${RESTART_MS:=300}" "${BOOT_DELAY_MS:=3000}" "${DISK_KB:=16384}" "${PULSE_DISK:=}" "${BMC:=}" "${LOG_LEVEL:=info}"
   : "${QDEVICE:=}" "${EXTRA_DEVICE:=}" "${WITNESS:=}" "${PROXMOX:=}"
-  : "${NODE_FLAGS:=}" "${AGENT_NICE:=-10}" "${DISK_NICE:=0}" "${SCHED_RR:=}" "${PRELOAD:=}"
+  : "${NODE_FLAGS:=}" "${AGENT_NICE:=-10}" "${DISK_NICE:=0}" "${SCHED_RR:=}" "${PRELOAD:=}" "${PAUSABLE:=}"
   local name
   for name in TOKEN COEF PING BOUND RESTART_MS BOOT_DELAY_MS DISK_KB; do
     [[ ${!name} =~ ^[0-9]{1,9}$ ]] || die "$name is '${!name}', not a whole number of at most 9 digits"
