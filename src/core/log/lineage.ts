@@ -5,7 +5,7 @@
  */
 
 import { type Problem, problem } from '../problem.js';
-import { isDeviceQuorum, isQuorum, nodeName, votesOf } from '../state/electorate.js';
+import { isDeviceQuorum, isQuorum, nodeName } from '../state/electorate.js';
 import { areForeign, identityOf, isVoid, type Lineage, type Overruled } from '../state/lineage.js';
 import { lineageSince, storesLineage } from '../state/needed-version.js';
 import { changedMsOf, entriesAfter, forcedIndexOf, type Log } from './log.js';
@@ -37,17 +37,6 @@ export function lineageOf(replica: Replica): Lineage {
   };
   replica.announced = { record: log.record, lastForced, lineage };
   return lineage;
-}
-
-/** Must be called after every event. */
-export function noteProvisional(replica: Replica, listedIds: readonly number[], isIdle: boolean): void {
-  const { electorate } = replica.log.committed;
-  if (!electorate?.isForced && replica.provisional === undefined) return;
-  replica.provisional = electorate?.isForced && {
-    absentIds: listedIds.filter((id) => votesOf(electorate, [id]) === 0),
-    isIdle,
-  };
-  replica.announced = null;
 }
 
 /** True if a user has changed this log after quorum was forced elsewhere. A forced index is a time, unless a clock was wrong. */

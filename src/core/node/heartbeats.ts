@@ -21,7 +21,7 @@ import { provingLevels } from '../state/fence-devices.js';
 import { withFenceDevices } from './fence-devices/contained.js';
 import { requiredSilenceMs, unheardMs } from './fence-devices/hearing.js';
 import { grantFor, recallMember } from './grants.js';
-import { leadsLast } from './leads-last.js';
+import { leadershipFieldsOf, leadsLast } from './leads-last.js';
 import { type ClusterPart, isLrmBroken, type LocalNode, type NodeEvent, type Turn } from './local-node.js';
 import { isHolder, isIdleWitness, isInView, isMissing, isWitness } from './members.js';
 import type { Heartbeats, SentHeartbeat } from './memory.js';
@@ -186,7 +186,7 @@ function heartbeat(node: LocalNode, cluster: ClusterPart, load: NodeReport | nul
     // Spreads come last: V8 adds every field that follows one by a slow path.
     ...(replica.stored === null && replica.inheritedEpoch > 0 && { inheritedEpoch: replica.inheritedEpoch }),
     ...(replica.slowSaveMs > 0 && { slowSaveMs: replica.slowSaveMs }),
-    ...(leadsLast(node, cluster) && { leadsLast: true }),
+    ...leadershipFieldsOf(node, cluster),
     ...lineageOf(replica),
     ...resyncFieldsOf(replica),
     ...(node.bugs.recent.size > 0 && { bugs: reportsOfBugs(node.bugs) }),
@@ -297,6 +297,7 @@ function saysTheSame(a: Heartbeat, b: Heartbeat): boolean {
     a.enteredEpoch === b.enteredEpoch &&
     a.storing === b.storing &&
     a.leadsLast === b.leadsLast &&
+    a.cannotDecide === b.cannotDecide &&
     a.electorate === b.electorate &&
     a.configured === b.configured &&
     a.deviceIsVoting === b.deviceIsVoting &&

@@ -7,10 +7,10 @@
  */
 
 import { grant, noteDelivery, noteEcho, slowRenewalMs, stamp } from '../fencing/lease.js';
-import { isCounting, isExposed, isUnarmed, onWatchdog } from '../fencing/watchdog-control.js';
+import { isCounting, isExposed, onWatchdog } from '../fencing/watchdog-control.js';
 import type { DiskPulse } from '../links/heartbeat-disk.js';
 import { type Pulse, pulseMs } from '../links/links.js';
-import { lineageOf, noteProvisional } from '../log/lineage.js';
+import { lineageOf } from '../log/lineage.js';
 import { forcedIndexOf } from '../log/log.js';
 import { heard } from '../log/membership.js';
 import { leaveView } from '../log/replica.js';
@@ -22,7 +22,7 @@ import { guardWithoutLrm } from './containment.js';
 import { grantFor, isPeerLeaseOnly, type LeaseRequest, recallMember } from './grants.js';
 import { noteSlot, plainDiskPulse } from './heartbeat-disk/exchange.js';
 import { onOwnHeartbeat, watchHold } from './heartbeats.js';
-import { hearLineage } from './lineage.js';
+import { hearLineage, noteProvisional } from './lineage.js';
 import { type ClusterPart, hasHeartbeatDisk, type LocalNode, type NodeEvent, type Turn } from './local-node.js';
 import type { Heartbeats } from './memory.js';
 import { reliesOnDisk } from './short-lease.js';
@@ -136,11 +136,11 @@ function hear(
 /** Asks for a lease on every path once a second, and echoes the requests of the others. */
 function send(turn: Turn, isTick: boolean): void {
   const { node, cluster, nowMs, effects } = turn;
-  const { links, lease, grants, replica, otherIds, watchdog } = cluster;
+  const { links, lease, grants, replica, otherIds } = cluster;
   const heartbeats: Heartbeats = cluster.heartbeats;
   const isPulseDue = isTick && nowMs - links.sentMs >= pulseMs;
   if (isPulseDue) {
-    optional(turn, 'other logs', () => noteProvisional(replica, otherIds, isUnarmed(watchdog)));
+    optional(turn, 'other logs', noteProvisional);
     links.sentMs = nowMs;
     const { incarnation, bootId } = node.options;
     const electorate = cluster.electorate.version ?? '';

@@ -28,14 +28,13 @@ import {
 } from '../links/links.js';
 import { lostHere } from '../links/paths.js';
 import { currentConflicts, lineageOf } from '../log/lineage.js';
-import { forcedIndexOf } from '../log/log.js';
 import { textsOf } from '../problem.js';
 import { contain } from '../protocol/bugs.js';
 import { type Effect, notice } from '../protocol/effects.js';
 import { nodeName, quorumValue, votesOf } from '../state/electorate.js';
 import { list } from '../text.js';
 import { grantFor, stuckMsOf } from './grants.js';
-import { hearLineage } from './lineage.js';
+import { hearLineage, hearRemoved } from './lineage.js';
 import { type ClusterPart, hasHeartbeatDisk, type LocalNode } from './local-node.js';
 import type { BadLinkWatch } from './memory.js';
 import { hearCurrent, offerOf } from './quiet.js';
@@ -205,9 +204,9 @@ export function onPulse(
 ): void {
   const { links, selfId, otherIds, electorate, lease, grants } = cluster;
   if (!otherIds.includes(fromId)) {
-    // Nodes that were removed after a forced quorum may be a quorum according to their own files. They have to hear of
-    // it.
-    if ((pulse.forcedIndex ?? 0) < forcedIndexOf(node.log)) links.outdatedIds.add(fromId);
+    const isWorking = pulse.reports[0]?.hasLease ?? true;
+    if (hearRemoved(cluster, { fromId, lineage: pulse, isCurrent: true, isWorking }, nowMs, effects))
+      links.outdatedIds.add(fromId);
     return;
   }
   const isKnown = (id: number): boolean =>

@@ -1,9 +1,8 @@
 import { isHeld, stamp } from '../fencing/lease.js';
-import { isUnarmed, onWatchdog } from '../fencing/watchdog-control.js';
+import { onWatchdog } from '../fencing/watchdog-control.js';
 import { pulseMs } from '../links/links.js';
 import { participants } from '../log/compatibility.js';
 import { beginForce, expireForce, yieldIfSuperseded } from '../log/forced-quorum.js';
-import { noteProvisional } from '../log/lineage.js';
 import { lastIndex } from '../log/log.js';
 import { isInquorate, isQuorate, ringVoteOf } from '../log/membership.js';
 import { refuseMessage } from '../log/refusing.js';
@@ -42,8 +41,9 @@ import {
   sendHeartbeat,
   watchHold,
 } from './heartbeats.js';
+import { noteFitness } from './leads-last.js';
 import { keepLeaseOnly, outlivesBug } from './lease-only.js';
-import { hearLineage } from './lineage.js';
+import { hearLineage, noteProvisional } from './lineage.js';
 import { type ClusterPart, isLeaseOnly, type LocalNode, type NodeEvent, type Now, type Turn } from './local-node.js';
 import { manage } from './manager-turn.js';
 import { noteProgress, stallOf } from './progress.js';
@@ -407,6 +407,8 @@ function afterEvent(turn: Turn): void {
   contain(turn, 'fence-devices', 'power cycles', continuePowerCycles);
   contain(turn, 'fence-devices', 'checks', checkDevices);
 
+  // After those five, whose exceptions it counts, and before `sendHeartbeat`.
+  contain(turn, 'reporting', 'fitness', noteFitness);
   // Before `watchLease`: it sets the length of the lease, which must stay within the registered fence bound (§2.3).
   followTimes(turn);
   // Before `considerIsolation` and `act`, which read the deadline of the renewed lease.
@@ -435,7 +437,7 @@ function updateView(turn: Turn): void {
   const hasNoQuorum = node.membership.quorum !== null && isInquorate(node.membership);
   if (hasNoQuorum && !followsDeviceVote(node, cluster)) leaveView(cluster.replica);
   yieldIfSuperseded(cluster.replica, effects);
-  noteProvisional(cluster.replica, cluster.otherIds, cluster.replica.view === null && isUnarmed(cluster.watchdog));
+  noteProvisional(turn);
   // It reads the view that is left after the checks above.
   followElectorate(turn);
   considerView(cluster.replica, turn, effects);

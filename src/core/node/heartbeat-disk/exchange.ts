@@ -11,7 +11,7 @@ import { leads } from '../../log/replica.js';
 import type { Effect } from '../../protocol/effects.js';
 import { provedDead } from '../../state/cluster-state.js';
 import { grantFor } from '../grants.js';
-import { hearLineage } from '../lineage.js';
+import { hearLineage, hearRemoved } from '../lineage.js';
 import { type ClusterPart, hasHeartbeatDisk, type LocalNode } from '../local-node.js';
 import { isHolder, isInView, memberIds } from '../members.js';
 import { cannotRestart } from './grants.js';
@@ -132,6 +132,12 @@ export function onDiskPulse(
   effects: Effect[],
 ): void {
   const { selfId, grants, lease } = cluster;
+  if (!cluster.otherIds.includes(fromId)) {
+    // A slot is delivered again only when it has changed.
+    const isCurrent = cluster.replica.removed.has(fromId);
+    hearRemoved(cluster, { fromId, lineage: pulse, isCurrent, isWorking: pulse.leads !== null }, nowMs, effects);
+    return;
+  }
   const news = noteSlot(node, cluster, fromId, pulse, nowMs);
   if (news === null) return;
   // The disk lags behind the network.
