@@ -134,8 +134,6 @@ export interface Fitness {
   failingSinceMs: number;
   /** The present leader, while it reports no failure. */
   workingLeader: { readonly nodeId: number; readonly sinceMs: number } | null;
-  /** Some leader has worked since the last failure, so not all nodes have this one's bug. */
-  hasSeenWorkingLeader: boolean;
   /** It cannot decide, and another node can. */
   givesWay: boolean;
   /** It is a witness, and no server can decide. */
@@ -298,7 +296,6 @@ export function newReplica(
       failedMs: Number.NEGATIVE_INFINITY,
       failingSinceMs: 0,
       workingLeader: null,
-      hasSeenWorkingLeader: false,
       givesWay: false,
       standsIn: false,
     },

@@ -91,7 +91,6 @@ function noteFailure(turn: Turn, isLeader: boolean): void {
   if (atMs - fitness.failedMs > recoveryMs) fitness.failingSinceMs = atMs;
   fitness.failedMs = atMs;
   fitness.workingLeader = null;
-  fitness.hasSeenWorkingLeader = false;
   const isLasting = atMs - fitness.failingSinceMs >= patienceMs || (!isLeader && cause !== 'exceptions');
   if (!isLasting) return;
   if (isLeader && fitness.cause === null)
@@ -111,7 +110,7 @@ function lastFailure({ node, cluster: { replica }, nowMs }: Turn): { cause: Caus
 
 /**
  * Only a leader finds out whether its decisions still fail, and a node that took the lead back to try would keep
- * disrupting one that works. So it waits until that costs nothing: it leads anyway, would not lead, or no other node can.
+ * disrupting one that works. So it waits until that costs nothing: it leads anyway, or would not lead.
  */
 function hasRecovered(turn: Turn, isLeader: boolean): boolean {
   const { cluster, nowMs } = turn;
@@ -119,11 +118,8 @@ function hasRecovered(turn: Turn, isLeader: boolean): boolean {
   if (fitness.cause !== 'exceptions') return nowMs - fitness.failedMs >= recoveryMs;
   const leaderId = view?.leaderId ?? 0;
   const isWorking = isLeader || (view !== null && reportOf(cluster, leaderId)?.cannotDecide === undefined);
-  const hasWorked = workedMs(fitness, isWorking ? leaderId : null, nowMs) >= recoveryMs;
-  fitness.hasSeenWorkingLeader ||= hasWorked;
-  if (isLeader) return hasWorked;
-  const isOutranked = hasWorked && leaderId < cluster.selfId && !isWitness(cluster, leaderId);
-  return isOutranked || (fitness.hasSeenWorkingLeader && view !== null && !hasSuccessor(turn));
+  const costsNothing = isLeader || (leaderId < cluster.selfId && !isWitness(cluster, leaderId));
+  return workedMs(fitness, isWorking ? leaderId : null, nowMs) >= recoveryMs && costsNothing;
 }
 
 function workedMs(fitness: Fitness, leaderId: number | null, nowMs: number): number {
