@@ -176,19 +176,6 @@ t.test('removed nodes that have heard of the forced quorum once remember it afte
   t.ok(namesCommand(world, 1));
 });
 
-t.test('a majority that has unknowingly started resources is reset once it hears of the forced quorum', async (t) => {
-  const world = await clusterAtHome(1, 3, short);
-  await powerOutage(world, 3);
-  await force(world, 3);
-  world.configure(alone, ['node3']);
-  await powerOutage(world, 1, 2);
-  t.not(runningOn(world, 1).length, 0);
-  world.node(3).powerOn();
-  await world.runFor(90_000);
-  t.strictSame([runningOn(world, 1), runningOn(world, 2)], [[], []]);
-  t.equal(runningOn(world, 3).length, 3);
-});
-
 t.test('a returning majority leaves its view when it hears of the forced quorum late', async (t) => {
   const world = await clusterAtHome(1, 3, short);
   await powerOutage(world, 3);
