@@ -18,7 +18,7 @@
 
 import { createHash } from 'node:crypto';
 import { readdir, readFile, rename, rm, stat } from 'node:fs/promises';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { z } from 'zod';
 import { HoldfastError } from '../../core/errors.js';
 import { lastIndex, versionOfRecord } from '../../core/log/log.js';
@@ -94,6 +94,8 @@ export class FileStore implements Store {
     try {
       if (this.#isDamaged) await this.#setAside();
       this.#isDamaged = false;
+      // systemd does not sync the directory that it creates. The parent may be on a file system that has no sync.
+      if (this.#snapshot === null) await syncDirectory(dirname(this.#directory)).catch(() => undefined);
       const snapshot = await this.#saveSnapshot(record.snapshot);
       const entries = record.entries.map(entryForOlderAgents);
       const version = versionOfRecord(record);

@@ -119,6 +119,8 @@ export class Shelf {
     try {
       await removeTree(doomed);
       await rename(join(this.#stateDir, name), doomed);
+      // Otherwise a power loss could bring the entry back without its files.
+      await syncDirectory(this.#path);
       await removeTree(doomed);
     } catch (error) {
       if (!isMissing(error)) throw storeError('write', this.#path, error);
