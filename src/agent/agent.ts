@@ -28,6 +28,7 @@ import type { Cluster, ClusterEvent } from '../ports/cluster.js';
 import type { CorosyncService } from '../ports/corosync-service.js';
 import type { Drbd } from '../ports/drbd.js';
 import type { FenceDevices } from '../ports/fence-devices.js';
+import type { GrantNote } from '../ports/grant-note.js';
 import type { GuestNetworks } from '../ports/guest-networks.js';
 import type { HeartbeatDisk } from '../ports/heartbeat-disk.js';
 import type { LoadMeter } from '../ports/load-meter.js';
@@ -89,6 +90,8 @@ export interface AgentPorts extends ArchivePorts {
   readonly corosyncConf?: () => ConfSummary | null;
   /** If absent, nothing prevents other programs from starting a resource here. */
   readonly startGuard?: StartGuard;
+  /** If absent, an agent knows nothing of its predecessor's grants. */
+  readonly grantNote?: GrantNote;
   readonly log: AgentLog;
   /** Durably records why this node may be reset soon. */
   readonly lastWords: () => Promise<void>;
@@ -157,7 +160,9 @@ export class Agent {
     });
     this.#codec = ports.codec ?? wireCodec;
     this.#decoder = this.#codec.newDecoder();
-    this.node = newNode(options, record);
+    const earlier = ports.grantNote?.read();
+    const earlierGrantMs = new Map(earlier?.bootId === options.bootId ? earlier.grants : []);
+    this.node = newNode({ ...options, earlierGrantMs }, record);
     this.#onFailure = onFailure;
     this.#events = new EventLog(this.node, ports, this.counts);
     this.#doubleRuns = new DoubleRuns(this.node, ports.incidents, this.counts, this.#events);
@@ -390,6 +395,9 @@ export class Agent {
     this.dispatch({ type: 'shutdown', kind: 'restart' });
     await this.#watchdogCommands?.done;
     this.#stopped = true;
+    const { options, cluster } = this.node;
+    const grants = new Map([...(options.earlierGrantMs ?? []), ...(cluster?.grants.lastGrantMs ?? [])]);
+    this.#ports.grantNote?.write({ bootId: options.bootId, grants: [...grants] });
     this.#cancelTick();
     this.#definitions.stop();
     this.#requests.leaveAllOpen('the agent has stopped');

@@ -3,7 +3,9 @@
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { z } from 'zod';
 import type { Agent } from '../agent/agent.js';
+import type { GrantNote } from '../ports/grant-note.js';
 
 /** The agent waits this long for corosync, and then for the watchdog. The keeper pets it meanwhile. */
 const stepMs = 2_000;
@@ -38,4 +40,26 @@ export function reportBugs(agent: Agent, runtimeDirectory: string): void {
   } catch {
     // It has not failed.
   }
+}
+
+const lastGrantsSchema = z.object({ bootId: z.string(), grants: z.array(z.tuple([z.int(), z.int()])) });
+
+export function grantNoteIn(runtimeDirectory: string): GrantNote {
+  const path = join(runtimeDirectory, 'last-grants');
+  return {
+    read() {
+      try {
+        return lastGrantsSchema.parse(JSON.parse(readFileSync(path, 'utf8')));
+      } catch {
+        return null;
+      }
+    },
+    write(grants) {
+      try {
+        writeFileSync(path, JSON.stringify(grants), { mode: 0o600 });
+      } catch {
+        // The next agent grants less.
+      }
+    },
+  };
 }

@@ -244,7 +244,8 @@ function nodeStatus(input: ReportInput, cluster: ClusterPart, nodeId: number, st
     heardOnDiskOnly: isHeardOnDiskOnly(cluster, nodeId, nowMs),
     protection: (heartbeat?.protection as Protection | undefined) ?? null,
     lrm: heartbeat === null ? 'unknown' : heartbeat.lrm.active ? 'active' : 'idle',
-    storeOk: heartbeat?.storing ?? null,
+    // An agent that only renews leases stores nothing, and knows nothing about its disk.
+    storeOk: heartbeat?.bugs?.some(({ part }) => part === 'core') ? null : (heartbeat?.storing ?? null),
     version: heartbeat?.incarnation.split('/')[1] ?? null,
     protocol: heartbeat ? protocolOf(heartbeat) : null,
     takeoverInMs: takeoverIn(input, cluster, nodeId),

@@ -20,12 +20,14 @@ export function withLrm(turn: Turn, run: (turn: Turn) => void): boolean {
 
 /** Stands in for `act`. Whatever may be running here stays protected, and nothing is started or stopped. */
 export function actWithoutLrm(turn: Turn): void {
-  guardWithoutLrm(turn);
-  if (!isEnding(turn.node)) prepareEnd(turn);
+  const { node, cluster } = turn;
+  guardWithoutLrm(turn, isCounting(cluster.watchdog) || isHolder(node, cluster, cluster.selfId));
+  if (!isEnding(node)) prepareEnd(turn);
 }
 
-export function guardWithoutLrm({ node, cluster, nowMs, effects }: Turn): void {
-  const { watchdog, lease, times, replica, selfId } = cluster;
+/** @param mayRun a resource may be running here */
+export function guardWithoutLrm({ node, cluster, nowMs, effects }: Turn, mayRun: boolean): void {
+  const { watchdog, lease, times, replica } = cluster;
   const acting: Acting = cluster.acting;
   acting.standing = 'detached';
   if (isEnding(node) || node.end?.isPrepared) return;
@@ -34,7 +36,7 @@ export function guardWithoutLrm({ node, cluster, nowMs, effects }: Turn): void {
     effectiveMs: effectiveMsOf(times),
     leaseMs: lease.leaseMs,
     leaseDeadlineMs: lease.deadlineMs,
-    needed: !disarmed && (isCounting(watchdog) || isHolder(node, cluster, selfId)),
+    needed: !disarmed && mayRun,
     mayArm: cluster.refusal === null && isBoundKnown(node, cluster) && cluster.isolation.phase !== 'withdrawn',
     certain: disarmed && hasCaughtUp(replica),
     disarmed,

@@ -10,7 +10,7 @@ import { echoOnlyTo, isGranting, lastingMs, silenceMs } from '../fencing/lease.j
 import { lateMs } from '../links/aside.js';
 import type { Pulse } from '../links/links.js';
 import { isExcluded } from '../log/compatibility.js';
-import { declaresFenced, registrationOf } from '../log/log.js';
+import { declaresFenced, registeredBoundMs, registrationOf } from '../log/log.js';
 import type { Peer } from '../log/membership.js';
 import { hasCaughtUp } from '../log/replica.js';
 import type { Heartbeat } from '../protocol/messages.js';
@@ -47,7 +47,8 @@ const rules: readonly GrantRule[] = [
     // An agent that only renews leases joins no view (lease-only.ts), so no view can have both nodes.
     reason: 'lease-only',
     applies: (node, cluster, request) =>
-      (isLeaseOnly(node) || isPeerLeaseOnly(cluster.peers.get(request.fromId))) && isBreakKnown(node, cluster, request),
+      (isLeaseOnly(node) || isPeerLeaseOnly(cluster.peers.get(request.fromId))) &&
+      (isBreakKnown(node, cluster, request) || continuesEarlierGrant(node, request)),
     longestBreakMs: (node, { peers, lease }) =>
       isLeaseOnly(node) || [...peers.values()].some(isPeerLeaseOnly) ? lease.leaseMs : 0,
   },
@@ -155,6 +156,12 @@ function isKnownOnDisk(node: LocalNode, cluster: ClusterPart, request: LeaseRequ
 function isBreakKnown(node: LocalNode, { grants, replica }: ClusterPart, request: LeaseRequest): boolean {
   if (!isKnownBoot(node, request)) return false;
   return grants.lastGrantMs.has(request.fromId) || hasCaughtUp(replica);
+}
+
+/** True if an earlier agent has granted a lease so recently that none can have reported the takeover time since. */
+function continuesEarlierGrant(node: LocalNode, { fromId, sender, nowMs }: LeaseRequest): boolean {
+  const breakMs = nowMs - (node.options.earlierGrantMs?.get(fromId) ?? Number.NEGATIVE_INFINITY);
+  return breakMs < (registeredBoundMs(node.log, fromId, sender.bootId) ?? 0);
 }
 
 /**

@@ -7,7 +7,7 @@
  */
 
 import { grant, noteDelivery, noteEcho, slowRenewalMs, stamp } from '../fencing/lease.js';
-import { isCounting, isExposed, onWatchdog } from '../fencing/watchdog-control.js';
+import { isCounting, onWatchdog } from '../fencing/watchdog-control.js';
 import type { DiskPulse } from '../links/heartbeat-disk.js';
 import { type Pulse, pulseMs } from '../links/links.js';
 import { lineageOf } from '../log/lineage.js';
@@ -17,19 +17,19 @@ import { leaveView } from '../log/replica.js';
 import { contain, containmentOf, reportsOfBugs } from '../protocol/bugs.js';
 import type { Effect } from '../protocol/effects.js';
 import type { Heartbeat } from '../protocol/messages.js';
-import { followElectorate, renewLease, watchLease } from './acting.js';
+import { followElectorate, renewLease, resetIfFenced, watchLease } from './acting.js';
 import { guardWithoutLrm } from './containment.js';
-import { grantFor, isPeerLeaseOnly, type LeaseRequest, recallMember } from './grants.js';
+import { grantFor, type LeaseRequest, recallMember } from './grants.js';
 import { noteSlot, plainDiskPulse } from './heartbeat-disk/exchange.js';
 import { onOwnHeartbeat, watchHold } from './heartbeats.js';
 import { hearLineage, noteProvisional } from './lineage.js';
-import { type ClusterPart, hasHeartbeatDisk, type LocalNode, type NodeEvent, type Turn } from './local-node.js';
+import { hasHeartbeatDisk, type NodeEvent, type Turn } from './local-node.js';
 import type { Heartbeats } from './memory.js';
 import { reliesOnDisk } from './short-lease.js';
 import { onEnd, prepareEnd } from './shutdown/agent-end.js';
 import { onShutdown } from './shutdown/shutdown.js';
 import { whyShutdownWaits } from './shutdown/staying.js';
-import { effectiveMsOf, limitLease } from './times.js';
+import { limitLease } from './times.js';
 
 /**
  * True if the effect is carried out although its step has ended with an exception. The watchdog's recorded state has to
@@ -47,7 +47,8 @@ export function keepLeaseOnly(turn: Turn, event: NodeEvent): void {
   onEvent(turn, event);
   limitLease(node, cluster);
   renewLease(node, cluster);
-  guardWithoutLrm(turn);
+  optional(turn, 'fenced', resetIfFenced);
+  guardWithoutLrm(turn, cluster.watchdog.state !== 'idle');
   send(turn, event.type === 'tick');
   if (event.type !== 'tick') return;
   optional(turn, 'lease warnings', watchLease);
@@ -56,8 +57,8 @@ export function keepLeaseOnly(turn: Turn, event: NodeEvent): void {
 }
 
 /** Runs work that leases do not always need. */
-function optional(turn: Turn, subject: string, run: (turn: Turn) => void): boolean {
-  return contain(turn, 'core', subject, run);
+function optional(turn: Turn, subject: string, run: (turn: Turn) => void): void {
+  contain(turn, 'lease-only', subject, run);
 }
 
 function onEvent(turn: Turn, event: NodeEvent): void {
@@ -191,7 +192,7 @@ function plainHeartbeat({ node, cluster, nowMs }: Turn): Heartbeat {
     lrm: {
       ...{ results: [], strays: [], probedThrough: -1, lookedThrough: -1, revision: 0, migratesLive: [] },
       ...{ canRun: false, active: false, mode: 'active', leaving: false, empty: false, released: false },
-      exposed: isExposed(watchdog, effectiveMsOf(times), nowMs),
+      exposed: watchdog.state !== 'armed' && watchdog.state !== 'idle',
     },
     load: null,
     bugs: reportsOfBugs(node.bugs),
@@ -200,7 +201,9 @@ function plainHeartbeat({ node, cluster, nowMs }: Turn): Heartbeat {
   };
 }
 
-/** If its lease is not being renewed, a successor that can join a view is its only chance. */
+/**
+ * A young agent has probably hit the same bug as its predecessor, and waits for `restartAfterMs`. But if its lease is not being renewed, a successor that can join a view is its only chance.
+ */
 const withoutLeaseMs = 10_000;
 
 function restartWhenDue({ node, cluster, nowMs, effects }: Turn): void {
@@ -209,19 +212,9 @@ function restartWhenDue({ node, cluster, nowMs, effects }: Turn): void {
   const isAtRisk = isCounting(watchdog) && nowMs - lease.echoedMs >= slowRenewalMs(lease);
   const ageMs = nowMs - node.options.startedMs;
   const { name, restartAfterMs = 0 } = containmentOf('core');
-  const isDue = isAtRisk ? ageMs >= withoutLeaseMs : ageMs >= restartAfterMs && !keepsOutsider(node, cluster);
+  const isDue = ageMs >= (isAtRisk ? withoutLeaseMs : restartAfterMs);
   // No new agent follows in a shutdown, which can only finish without this one.
   if (node.shutdown === null ? !isDue : whyShutdownWaits(node, cluster, nowMs) !== null) return;
   const reason = `${name} has failed: ${node.bugs.broken.get('core')?.message}`;
   effects.push({ type: 'restart', reason, record: null });
-}
-
-/** A successor that hits the same bug would grant nothing to a node that has missed this one's last view. */
-function keepsOutsider({ log }: LocalNode, { peers, replica }: ClusterPart): boolean {
-  return [...peers.values()].some(
-    (peer) =>
-      isPeerLeaseOnly(peer) &&
-      (peer.heartbeat?.enteredEpoch ?? 0) < log.record.enteredEpoch &&
-      !replica.grantees.some(({ nodeId }) => nodeId === peer.nodeId),
-  );
 }

@@ -77,6 +77,8 @@ export interface NodeOptions {
   readonly pulseDisk: { readonly lastView: LastView | null; readonly followsOption?: true } | null;
   /** Earlier resets of this node for resources that it could not stop, oldest first. */
   readonly selfResets: readonly SelfReset[];
+  /** When earlier agents of this boot last granted each node a lease, as far as that is known. */
+  readonly earlierGrantMs?: ReadonlyMap<number, number>;
   /** Only the simulator has one. */
   readonly failpoint?: Failpoint;
 }

@@ -35,6 +35,7 @@ const containments = {
     consequence: 'it only renews leases until the agent has restarted itself',
     restartAfterMs: 60_000,
   },
+  'lease-only': { name: 'a task beside the renewal of leases', consequence: 'that task is skipped' },
   agent: { name: 'the agent', consequence: 'it has restarted itself' },
 } as const satisfies Record<string, Containment>;
 

@@ -1,0 +1,13 @@
+/** Tells the next agent when this one last granted each node a lease. It need not survive a reset. */
+
+export interface LastGrants {
+  /** The times are those of this boot's clock. */
+  readonly bootId: string;
+  readonly grants: readonly (readonly [nodeId: number, atMs: number])[];
+}
+
+/** Neither method throws or blocks. A note that is missing or old only makes the next agent grant less. */
+export interface GrantNote {
+  read(): LastGrants | null;
+  write(grants: LastGrants): void;
+}
