@@ -3,7 +3,8 @@
 import { dirname, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Logger } from 'pino';
-import { type ClusterOptions, migrateUriOf } from '../core/state/settings.js';
+import type { ClusterState } from '../core/state/cluster-state.js';
+import { migrateUriOf } from '../core/state/settings.js';
 import type { Config } from '../host/config.js';
 import { HostDrbd } from '../host/drbd/drbd.js';
 import { Bus } from '../host/drivers/dbus/bus.js';
@@ -52,17 +53,18 @@ export function connectHost({ socket }: Config): HostServices {
  */
 export function createDrivers(
   { ocfRoot, migrateUri, stateDir }: Config,
-  options: () => ClusterOptions,
+  committed: () => ClusterState,
   { bus, systemd, operationsDirectory, services, run, drbd }: HostServices,
   guard: HostStartGuard,
   proxmox: { readonly drivers: readonly ResourceDriver[] } | null,
   log: Logger,
 ): ReadonlyMap<string, ResourceDriver> {
   const warn = (text: string) => log.warn({}, text);
+  const units = { notesDirectory: operationsDirectory, resources: () => Object.values(committed().services) };
   const guestDrivers = proxmox?.drivers ?? [
-    new ContainerDriver(systemd, bus, { notesDirectory: operationsDirectory }),
+    new ContainerDriver(systemd, bus, units),
     new VmDriver(new Libvirt(bus, { hasMigrated: (uuid) => guard.hasMigrated(uuid) }), {
-      migrateUri: () => migrateUriOf(migrateUri, options()),
+      migrateUri: () => migrateUriOf(migrateUri, committed().options),
       run,
       notesDirectory: operationsDirectory,
       stateDirectory: join(stateDir, 'definitions'),
@@ -77,7 +79,7 @@ export function createDrivers(
       ...(services && { operations: new MonitorServices(services, operationsDirectory) }),
       onLeftover: warn,
     }),
-    new UnitDriver(systemd, { notesDirectory: operationsDirectory }),
+    new UnitDriver(systemd, units),
     new DrbdDriver(drbd, () => sleep(1_000)),
     ...guestDrivers,
   ].map(

@@ -151,7 +151,7 @@ async function main(argv: readonly string[]): Promise<void> {
   const isObserving = proxmox?.isManaging === false;
   const watchdog = await findWatchdog(config, native, clock, log, notesOfThisBoot, isObserving);
   const committed = (): ClusterState => agent.node.log.committed;
-  const drivers = createDrivers(config, () => committed().options, host, startGuard, proxmox, log);
+  const drivers = createDrivers(config, committed, host, startGuard, proxmox, log);
   const fenceDevices = new HostFenceDevices();
   const foundStorage = followSharedStorage();
 

@@ -28,6 +28,7 @@ import { stack } from './stack/scenario.js';
 import { startGuard } from './start-guard.js';
 import { tpm } from './tpm.js';
 import { uefi } from './uefi.js';
+import { unitParts } from './unit-parts.js';
 
 /** The options of the command line that are for scenarios. */
 export interface ScenarioOptions {
@@ -64,6 +65,7 @@ export const scenarios: readonly Scenario[] = [
   { name: 'hung-restart', run: hungRestart },
   { name: 'no-reset', run: noReset },
   { name: 'removed-programs', run: removedPrograms },
+  { name: 'unit-parts', run: unitParts },
   { name: 'many', run: many },
   { name: 'stack', run: stack },
   { name: 'ceph', packages: cephClientPackages, run: (lab, step, options) => cephFaults(lab, step, options.faults) },

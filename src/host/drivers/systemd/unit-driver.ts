@@ -3,7 +3,7 @@
  *
  * systemd itself aborts a start or a stop that exceeds the unit's timeout. Only the state of a unit counts here: a
  * signal from systemd merely triggers a check. A `failed` unit has stopped if it has no processes left, and its stop
- * command has not failed (workload.ts).
+ * command has not failed (workload.ts). A unit has stopped only when its parts have (parts.ts).
  */
 
 import { existsSync } from 'node:fs';
@@ -26,8 +26,9 @@ import { carryOut, forcedOff, nameOf, running, stopped, unable, unclear } from '
 import { sinceBootMs, TimeNotes } from '../time-notes.js';
 import { findBootStart } from './boot-start.js';
 import { controlGroupUsage } from './control-group.js';
+import { type Part, partsOf } from './parts.js';
 import { isSilence, type Systemd, type UnitState } from './systemd.js';
-import { namesIn, partsOf, whyStopFailed, workloadOf, workloadRemarks } from './workload.js';
+import { namesIn, whyStopFailed, workloadOf, workloadRemarks } from './workload.js';
 
 /** Times that tests shorten, milliseconds. */
 export interface UnitTimes {
@@ -48,6 +49,8 @@ export interface UnitDriverOptions {
   readonly controlGroups?: string;
   /** Gets a file for each unit that runs here, which package/needrestart.conf reads. */
   readonly notesDirectory?: string;
+  /** Returns the configured resources. A unit that is one of them is no part of another: Holdfast follows it by itself. */
+  readonly resources?: () => readonly ResourceDefinition[];
   readonly times?: Partial<UnitTimes>;
 }
 
@@ -66,6 +69,8 @@ const kinds = {
   service: { name: 'Service', startLimit: 'TimeoutStartUSec', stopLimit: 'TimeoutStopUSec' },
   mount: { name: 'Mount', startLimit: 'TimeoutUSec', stopLimit: 'TimeoutUSec' },
 } as const;
+/** A part may also be a scope. */
+const scopeKind = { ...kinds.service, name: 'Scope' } as const;
 
 const unitRule = /^[A-Za-z0-9:_.\\-]+(?:@[A-Za-z0-9:_.\\-]+)?\.(?:service|mount)$/;
 const maxNameLength = 255;
@@ -76,6 +81,13 @@ const lastingRefusals: ReadonlySet<string> = new Set(
     (name) => `org.freedesktop.systemd1.${name}`,
   ),
 );
+
+const onlyByDependency = 'org.freedesktop.systemd1.OnlyByDependency';
+
+interface StopLimit {
+  readonly limitMs: number;
+  readonly killFromMs: number;
+}
 
 /** The exit codes that systemd uses for a program that it could not run (systemd.exec(5)). A retry would fail too. */
 const unrunnable: ReadonlyMap<number, string> = new Map([
@@ -91,6 +103,7 @@ export class UnitDriver implements ResourceDriver {
   protected readonly controlGroups: string;
   readonly #systemdDirectory: string;
   readonly #times: UnitTimes;
+  readonly #resources: () => readonly ResourceDefinition[];
   /** The resources that run or are being started, by the path of their unit. */
   readonly #running = new Map<string, string>();
   /**
@@ -108,6 +121,7 @@ export class UnitDriver implements ResourceDriver {
     this.#systemdDirectory = options.systemdDirectory ?? '/run/systemd/system';
     this.controlGroups = options.controlGroups ?? '/sys/fs/cgroup';
     this.#times = { ...defaultTimes, ...options.times };
+    this.#resources = options.resources ?? (() => []);
     this.#notes = new TimeNotes(options.notesDirectory ?? null, 'unit');
   }
 
@@ -146,7 +160,7 @@ export class UnitDriver implements ResourceDriver {
     const state = existsSync(this.#systemdDirectory) ? await this.systemd.stateOf(unit) : null;
     if (state?.load !== 'loaded') return [unit];
     const isWrapper = async (wrapper: UnitState) => (await workloadOf(this.systemd, wrapper)).place === 'unknown';
-    const related = (await isWrapper(state)) ? await partsOf(this.systemd, state) : [];
+    const related = (await isWrapper(state)) ? await this.#ownPartNames(state) : [];
     for (const name of await namesIn(this.systemd, state, 'PartOf'))
       if (await isWrapper(await this.systemd.stateOf(name))) related.push(name);
     return [unit, ...(await namesIn(this.systemd, state, 'Names')), ...related];
@@ -156,7 +170,14 @@ export class UnitDriver implements ResourceDriver {
     if (!existsSync(this.#systemdDirectory)) return [];
     const state = await this.systemd.stateOf(this.unitOf(definition));
     if (state.load !== 'loaded') return [];
-    return [...(await workloadRemarks(this.systemd, state)), ...(await this.#timeoutRemarks(definition, state))];
+    return [
+      ...(await workloadRemarks(this.systemd, state, await this.#ownPartNames(state))),
+      ...(await this.#timeoutRemarks(definition, state)),
+    ];
+  }
+
+  async #ownPartNames(state: UnitState): Promise<string[]> {
+    return (await partsOf(this.systemd, state)).flatMap((part) => (part.isOwn ? part.state.id : []));
   }
 
   /**
@@ -261,11 +282,39 @@ export class UnitDriver implements ResourceDriver {
     if (runs(state)) return running;
     this.#running.delete(state.path);
     if (!isSettled(state)) return unclear('systemd is still starting or stopping it');
+    const ofParts = await this.#monitorParts(sid, state, endMs, timeoutMs !== undefined);
+    if (ofParts !== null) return ofParts;
     if (state.active === 'inactive') return stopped('it is not running');
     const doubt = await this.#doubtAboutStop(state);
     if (doubt !== null) return { outcome: 'failed', detail: doubt };
     const { detail } = await this.#reason(unit, state);
     return (await this.#isOver(unit, state)) ? stopped(detail) : { outcome: 'failed', detail };
+  }
+
+  /** Returns null if all parts of a unit that is not running have stopped too. */
+  async #monitorParts(sid: string, whole: UnitState, endMs: number, isPatient: boolean): Promise<DriverOutcome | null> {
+    for (const part of await this.#partsOf(whole)) {
+      if (part.isOwn) this.#monitored.set(part.state.path, sid);
+      if (!counts(part)) continue;
+      const { id } = part.state;
+      const state = await this.#waitFor(id, (now) => !isStopping(now), endMs, isPatient);
+      if (isStopping(state)) return unclear(`systemd is still stopping its part ${id}`);
+      if (!counts({ ...part, state })) continue;
+      if (!isDown(state)) return { outcome: 'failed', detail: `it is not running, but its part ${id} is` };
+      const doubt = await this.#doubtAboutStop(state);
+      if (doubt !== null) return { outcome: 'failed', detail: `its part ${id}: ${doubt}` };
+      if (part.isOwn && (await this.systemd.processes(id)).length > 0)
+        return { outcome: 'failed', detail: `its part ${id} has left processes behind` };
+    }
+    return null;
+  }
+
+  #partsOf(whole: UnitState): Promise<Part[]> {
+    let managed: ReadonlySet<string> | undefined;
+    return partsOf(this.systemd, whole, (unit) => {
+      managed ??= new Set(this.#resources().flatMap(unitsOf));
+      return managed.has(unit);
+    });
   }
 
   /** The unit is left in the state `failed`, so that every later operation, and the next agent, comes to the same result. */
@@ -327,34 +376,86 @@ export class UnitDriver implements ResourceDriver {
     if (runs(state)) return running;
     this.#running.delete(state.path);
     const { detail, isLasting } = await this.#reason(unit, state);
-    return isLasting && (await this.#isOver(unit, state)) ? unable(detail) : { outcome: 'failed', detail };
+    const isOver = isLasting && (await this.#isOver(unit, state));
+    // Its parts may have started without it.
+    const hasParts = isOver && (await this.#monitorParts(definition.sid, state, 0, false)) !== null;
+    return isOver && !hasParts ? unable(detail) : { outcome: 'failed', detail };
   }
 
   async #stop(unit: string, definition: ResourceDefinition, timeoutMs?: number): Promise<DriverOutcome> {
-    let state = await this.systemd.stateOf(unit);
-    const limitMs = timeoutMs ?? (isDown(state) ? 0 : await this.#limitMs(state, 'stopLimit'));
-    const killFromMs = performance.now() + limitMs;
+    const state = await this.systemd.stateOf(unit);
+    // The stop of the unit reaches all its parts. If it is down already, only those that count are stopped.
+    let parts = (await this.#partsOf(state)).filter((part) => !isDown(state) || counts(part));
+    const limitMs = timeoutMs ?? (await this.#stopLimitMs([state, ...parts.map((part) => part.state)]));
+    const limit = { limitMs, killFromMs: performance.now() + limitMs };
+    // The unit comes first, so that systemd stops all of them in their order.
+    const first = this.#stopUnit(unit, { state, isOwn: true }, limit, definition);
+    const outcomes: DriverOutcome[] = [];
+    let stops = [first];
+    do {
+      stops.push(...parts.map((part) => this.#stopPart(part, limit)));
+      // No stop may continue in the background after another one has thrown.
+      await Promise.allSettled(stops);
+      outcomes.push(...(await Promise.all(stops)));
+      const failure = outcomes.find(({ outcome }) => outcome !== 'stopped');
+      if (failure !== undefined) return failure;
+      // A part may have been started meanwhile.
+      parts = (await this.#partsOf(state)).filter((part) => counts(part) && !isDown(part.state));
+      stops = [];
+    } while (parts.length > 0 && performance.now() < limit.killFromMs + this.#times.killedMs);
+    const [left] = parts;
+    if (left !== undefined) return { outcome: 'error', detail: `its part ${left.state.id} keeps being started again` };
+    return outcomes.find((each) => each.outcome === 'stopped' && each.wasForced) ?? first;
+  }
+
+  /** Each unit may have to wait for the others, if they are ordered. */
+  async #stopLimitMs(units: readonly UnitState[]): Promise<number> {
+    const limits = await Promise.all(
+      units.filter((each) => !isDown(each)).map((each) => this.#limitMs(each, 'stopLimit')),
+    );
+    return Math.min(
+      longestMs,
+      limits.reduce((sum, ms) => sum + ms, 0),
+    );
+  }
+
+  async #stopPart(part: Part, limit: StopLimit): Promise<DriverOutcome> {
+    const outcome = await this.#stopUnit(part.state.id, part, limit, null);
+    return { ...outcome, detail: `its part ${part.state.id}: ${outcome.detail}` };
+  }
+
+  /** @param definition null for a part */
+  async #stopUnit(
+    unit: string,
+    { state: before, isOwn }: Part,
+    { limitMs, killFromMs }: StopLimit,
+    definition: ResourceDefinition | null,
+  ): Promise<DriverOutcome> {
+    let state = before;
     const giveUpMs = killFromMs + this.#times.killedMs;
     let isKilled = false;
     for (let attempt = 1; !isDown(state) && performance.now() < giveUpMs; attempt++) {
       // Repeating the stop changes nothing, unless the unit was started again in the meantime.
-      await this.systemd.stop(unit);
+      await this.systemd.stop(unit).catch((error: unknown) => {
+        // With RefuseManualStop=, a part stops only along with its unit.
+        if (definition !== null || !(error instanceof DBusError) || error.errorName !== onlyByDependency) throw error;
+      });
       const isLate = performance.now() >= killFromMs;
       // Killing the client of a container engine would only abort the stop.
       isKilled = isLate && (await workloadOf(this.systemd, state)).place === 'inside';
       if (isKilled) await this.systemd.kill(unit);
-      else if (attempt > 1) await this.urge(definition);
+      else if (attempt > 1 && definition !== null) await this.urge(definition);
       const againMs = performance.now() + this.#times.stopAgainMs;
       state = await this.systemd.waitFor(unit, isDown, Math.min(againMs, isLate ? giveUpMs : killFromMs));
     }
     // A unit can be configured to leave processes behind (KillMode). They would conflict with those on another node.
-    const left = isDown(state) || isKilled ? await this.#endProcesses(unit, giveUpMs) : [];
+    const left = (isOwn && isDown(state)) || isKilled ? await this.#endProcesses(unit, giveUpMs) : [];
     if (left.length > 0) return { outcome: 'error', detail: `${left.join(', ')} survived SIGKILL` };
     if (!isDown(state)) return { outcome: 'error', detail: `it is still ${state.active}, despite the stop request` };
-    await this.#note(state);
+    if (definition !== null) await this.#note(state);
     const doubt = isKilled ? null : await this.#doubtAboutStop(state);
     if (doubt !== null) return { outcome: 'error', detail: doubt };
-    if (state.active === 'failed') await this.systemd.resetFailed(unit);
+    if (state.active === 'failed' && (isOwn || isKilled)) await this.systemd.resetFailed(unit);
     if (!isKilled) return stopped('it has stopped');
     return forcedOff(limitMs === 0 ? 'it was killed' : `it did not stop within ${limitMs / 1000} s, and was killed`);
   }
@@ -455,7 +556,22 @@ function isDown({ active, hasJob }: UnitState): boolean {
   return !hasJob && (active === 'inactive' || active === 'failed');
 }
 
-function kindOf({ id }: UnitState): (typeof kinds)[keyof typeof kinds] {
+function isStopping(state: UnitState): boolean {
+  return state.active === 'deactivating' || (state.hasJob && state.active !== 'activating');
+}
+
+/** True if the part says something about its unit while that is down. A failed one may have failed to stop. */
+function counts({ state, isOwn }: Part): boolean {
+  return isOwn || isStopping(state) || state.active === 'failed';
+}
+
+function unitsOf({ sid, parameters }: ResourceDefinition): string[] {
+  if (sid.startsWith('ct:')) return [`systemd-nspawn@${nameOf(sid)}.service`];
+  return sid.startsWith('unit:') ? [parameters.unit ?? nameOf(sid)] : [];
+}
+
+function kindOf({ id }: UnitState): (typeof kinds)[keyof typeof kinds] | typeof scopeKind {
+  if (id.endsWith('.scope')) return scopeKind;
   return id.endsWith('.mount') ? kinds.mount : kinds.service;
 }
 

@@ -94,31 +94,31 @@ export async function whyStopFailed(systemd: Systemd, state: UnitState): Promise
   return (await systemd.property(state, 'Service', 'Result')) === 'timeout' ? 'its stop has timed out' : null;
 }
 
-/** Returns the services that are stopped and restarted with this one, because of their `PartOf=`. */
-export async function partsOf(systemd: Systemd, state: UnitState): Promise<string[]> {
-  return (await namesIn(systemd, state, 'ConsistsOf')).filter((name) => name.endsWith('.service'));
+/** True if the unit has neither a main process nor a stop command, so that only its parts can have a workload. */
+export async function isWrapper(systemd: Systemd, state: UnitState): Promise<boolean> {
+  if (state.load !== 'loaded' || (await workloadOf(systemd, state)).place !== 'unknown') return false;
+  const stops = await Promise.all(['ExecStop', 'ExecStopPost'].map((name) => commandsOf(systemd, state, name)));
+  return stops.flat().length === 0;
 }
 
 export async function namesIn(systemd: Systemd, state: UnitState, property: string): Promise<string[]> {
   return z.array(z.string()).parse(await systemd.property(state, 'Unit', property));
 }
 
-/** Returns what Holdfast cannot see of a loaded unit, as sentences with a remedy. */
-export async function workloadRemarks(systemd: Systemd, state: UnitState): Promise<string[]> {
+/** Returns what Holdfast cannot see of a loaded unit with these parts, as sentences with a remedy. */
+export async function workloadRemarks(systemd: Systemd, state: UnitState, parts: readonly string[]): Promise<string[]> {
   const { id } = state;
   const workload = await workloadOf(systemd, state);
   if (workload.place === 'inside') return [];
-  const stops = await Promise.all(['ExecStop', 'ExecStopPost'].map((name) => commandsOf(systemd, state, name)));
   const recipe = 'see holdfast-containers(7)';
   if (workload.place === 'engine') {
     const what = `${id} runs its workload through ${workload.client}, outside its control group`;
-    if ((stops[1] ?? []).length === 0)
+    if ((await commandsOf(systemd, state, 'ExecStopPost')).length === 0)
       return [`${what}, and a failed start may leave that running: stop it with ExecStopPost=, ${recipe}`];
     const hasMain = (await systemd.property(state, 'Service', 'Type')) !== 'oneshot';
     return hasMain ? [] : [`${what}, so a crash goes unnoticed without a health probe: ${recipe}`];
   }
-  const parts = stops.flat().length === 0 ? await partsOf(systemd, state) : [];
-  if (parts.length > 0)
+  if (parts.length > 0 && (await isWrapper(systemd, state)))
     return [`${id} is only a wrapper, and counts as running when its server has crashed: add ${list(parts)} instead`];
   return [
     `${id} has no main process, so a crash goes unnoticed without a health probe, and only its stop command shows that it has stopped: ${recipe}`,

@@ -548,6 +548,103 @@ t.test('a unit overlaps with its aliases, its wrapper and its parts', async (t) 
   t.ok((await units.overlapsOf(resource('unit:pg.service'))).includes('pg@15.service'));
 });
 
+const wrapper = resource('unit:pg.service');
+const part = 'pg@15.service';
+const names = (...units: readonly string[]) => ['as', units] as const;
+
+/** The properties of pg.service. Each ties the part to it in another way. */
+const ties: Readonly<Record<string, FakeUnit['properties']>> = {
+  'PartOf= of a wrapper': { ...oneshot, ConsistsOf: names(part) },
+  'a target': { ...oneshot, ConsistsOf: names('pg.target') },
+  'BindsTo=': { Wants: names(part), BoundBy: names(part) },
+  'PropagatesStopTo=': { ...oneshot, PropagatesStopTo: names(part) },
+  'Requires=': { ...oneshot, Wants: names(part), RequiredBy: names(part) },
+};
+
+async function startWithPart(t: Test, properties: FakeUnit['properties'], ofPart: Partial<FakeUnit>) {
+  const all = await start(t);
+  const whole = all.fake.add('pg.service', { active: 'active', properties });
+  all.fake.add('pg.target', { active: 'active', properties: { ConsistsOf: names(part, 'pg.service') } });
+  return { ...all, whole, server: all.fake.add(part, { active: 'active', ...ofPart }) };
+}
+
+for (const [name, properties] of Object.entries(ties)) {
+  t.test(`a unit has stopped when its part has: ${name}`, async (t) => {
+    const { fake, units, whole } = await startWithPart(t, properties, { onStop: 'deaf', refusesStop: true });
+    let isOver = false;
+    const stop = units.run('stop', wrapper).finally(() => {
+      isOver = true;
+    });
+    await until(() => isOver || fake.count(`StopUnit ${part}`) >= 2);
+    t.same([whole.active, isOver], ['inactive', false]);
+    t.match(await units.run('monitor', wrapper, 100), { outcome: 'unclear' });
+    fake.end(part, 'inactive');
+    t.match(await stop, { outcome: 'stopped', wasForced: undefined });
+    t.match(await units.run('monitor', wrapper), { outcome: 'stopped' });
+  });
+
+  t.test(`a part that runs without its unit is found and stopped: ${name}`, async (t) => {
+    const { units, whole, server } = await startWithPart(t, properties, {});
+    whole.active = 'inactive';
+    t.match(await units.run('monitor', wrapper), { outcome: 'failed', detail: /its part pg@15.service/ });
+    t.match(await units.run('stop', wrapper), { outcome: 'stopped' });
+    t.equal(server.active, 'inactive');
+  });
+}
+
+const wrapped = { ...oneshot, ConsistsOf: names(part) };
+
+t.test('a part that outlasts the timeout is killed, unless its workload is elsewhere', async (t) => {
+  const { fake, units, whole } = await startWithPart(t, wrapped, { onStop: 'deaf', processes: ['postgres'] });
+  t.match(await units.run('stop', wrapper, 0), { outcome: 'stopped', wasForced: true });
+  t.same(
+    fake.calls.filter((call) => call.startsWith('KillUnit')),
+    [`KillUnit ${part}`],
+  );
+  whole.active = 'active';
+  fake.add(part, { active: 'active', onStop: 'deaf', properties: docker });
+  t.match(await units.run('stop', wrapper, 0), { outcome: 'error', detail: /its part pg@15.service: it is still/ });
+});
+
+t.test('the failed stop of a part is that of its unit, until an operator has checked', async (t) => {
+  const properties = { ExecStop: commands({ line: '/usr/bin/pg_ctl stop', end: [1, 1] }) };
+  const { units, server } = await startWithPart(t, wrapped, { onStop: 'fails', properties });
+  t.match(await units.run('stop', wrapper), { outcome: 'error', detail: /reset-failed pg@15.service/ });
+  t.match(await units.run('monitor', wrapper), { outcome: 'failed' });
+  server.active = 'inactive';
+  t.match(await units.run('monitor', wrapper), { outcome: 'stopped' });
+});
+
+t.test('a start that cannot work has begun if a part is running', async (t) => {
+  const failure = { Type: ['s', 'simple'], Result: ['s', 'exit-code'], ExecMainStatus: ['i', 203] } as const;
+  const { units, whole } = await startWithPart(t, { ...failure, Wants: names(part), ConsistsOf: names(part) }, {});
+  Object.assign(whole, { active: 'inactive', onStart: 'fails' });
+  t.match(await units.run('start', wrapper), { outcome: 'failed' });
+});
+
+t.test('a part that the unit does not start may run without it, and keeps what it leaves behind', async (t) => {
+  const { fake, units, whole, server } = await startWithPart(t, { ConsistsOf: names(part) }, { processes: ['sshd'] });
+  whole.active = 'inactive';
+  for (const operation of ['monitor', 'stop'] as const)
+    t.match(await units.run(operation, wrapper), { outcome: 'stopped' });
+  t.equal(server.active, 'active');
+  whole.active = 'active';
+  t.match(await units.run('stop', wrapper), { outcome: 'stopped' });
+  t.same([server.active, fake.count('KillUnit')], ['inactive', 0]);
+});
+
+t.test('a part that is a resource of its own is left to that resource', async (t) => {
+  const { systemd, whole, server } = await startWithPart(t, wrapped, {});
+  let resources = [resource('unit:db', { unit: part })];
+  const units = new UnitDriver(systemd, { systemdDirectory: tmpdir(), resources: () => resources });
+  whole.active = 'inactive';
+  for (const operation of ['monitor', 'stop'] as const)
+    t.match(await units.run(operation, wrapper), { outcome: 'stopped' });
+  t.equal(server.active, 'active');
+  resources = [];
+  t.match(await units.run('monitor', wrapper), { outcome: 'failed' });
+});
+
 t.test('needrestart finds a file for each unit that runs here', async (t) => {
   const { fake, systemd } = await start(t);
   const notesDirectory = t.testdir();
