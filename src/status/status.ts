@@ -308,8 +308,13 @@ function serviceStatus(cluster: ClusterPart | null, service: ServiceRecord, deta
     failedNodes: [...new Set(service.failedNodeIds.map((nodeId) => name(nodeId) ?? ''))],
     origin: name(service.maintenanceNodeId),
     restarts: localServiceOf(cluster, service)?.restarts ?? null,
-    ...(service.removing ? { isRemoving: true, detail: 'being removed' } : detailOf(cluster, service, details)),
+    ...(service.removing ? removalOf(service, details) : detailOf(cluster, service, details)),
   };
+}
+
+function removalOf(service: ServiceRecord, { whyWaits }: Details): Pick<ServiceStatus, 'detail' | 'isRemoving'> {
+  const failure = service.state === 'error' ? service.reason : [];
+  return { isRemoving: true, detail: ['being removed', failure, whyWaits(service) ?? []].flat().join('; ') };
 }
 
 /** Returns what the LRM of this node knows about the resource, if the resource is here. */

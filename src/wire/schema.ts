@@ -387,6 +387,8 @@ const serviceRecord = z.strictObject({
   revision,
   isInterrupted: z.exactOptional(z.literal(true)),
   isRestarting: z.exactOptional(z.literal(true)),
+  hasRun: z.exactOptional(z.literal(true)),
+  replaces: z.exactOptional(z.array(count).max(limits.services)),
   removal: z.exactOptional(
     z.strictObject({
       index: count,

@@ -5,7 +5,8 @@ import { whatItLacks } from '../manager/health/evacuation.js';
 import { isHalted, isWanted, type ManagerInput, wasEvacuated } from '../manager/input.js';
 import { type Intent, isIntent, queryOf } from '../manager/planner/intents.js';
 import { selectFor, selectStart } from '../manager/planner/planner.js';
-import { howToProve, whyNotReplaced, whyStartWaits, whyUnknown } from '../manager/planner/start-gate.js';
+import { hasFailedToStop } from '../lrm/local-resource.js';
+import { howToFinishRemoval, howToProve, whyNotReplaced, whyStartWaits, whyUnknown } from '../manager/planner/start-gate.js';
 import { Round } from '../manager/round.js';
 import { whyNotFound } from '../manager/services/adoption.js';
 import { awaitsItsNode } from '../manager/services/cluster-start.js';
@@ -189,7 +190,8 @@ function whereNext(resource: ServiceRecord, round: Round, { nodeId, reason }: No
  */
 export function whyWaiting(resource: ServiceRecord, round: Round): string | null {
   const host = round.nameOf(resource.nodeId);
-  if (resource.removing && !mayRun(resource.state)) return whyUnknown(resource, round);
+  if (resource.removing && (!mayRun(resource.state) || resource.state === 'freeze' || hasFailedToStop(resource)))
+    return whyNotGone(resource, round);
   const notFound = whyNotFound(resource, round);
   if (notFound !== null) return notFound;
   const held = mayRun(resource.state) ? round.held.get(resource.sid) : undefined;
@@ -214,6 +216,11 @@ export function whyWaiting(resource: ServiceRecord, round: Round): string | null
     default:
       return null;
   }
+}
+
+function whyNotGone(removed: ServiceRecord, round: Round): string | null {
+  const remedy = howToFinishRemoval(removed, round);
+  return whyUnknown(removed, round) ?? (remedy === null ? null : `it may still be running: ${remedy}`);
 }
 
 export function whyHeld({ by, role }: HeldService): string {

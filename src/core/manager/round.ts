@@ -12,6 +12,7 @@ import { provedDead, unmanagedIsGone } from '../state/cluster-state.js';
 import { type Findings, lostRequirement } from '../state/dependencies.js';
 import { nodeName } from '../state/electorate.js';
 import { awaitedDependant, isStoppable } from '../state/stop-order.js';
+import { Removals } from '../state/workloads.js';
 import { type ManagerInput, pendingOf, resourcesOf } from './input.js';
 import { placementOf } from './planner/context.js';
 import { asksForReset, nodeToReset, type Unstoppable } from './unstoppable.js';
@@ -40,8 +41,7 @@ export class Round {
   probedThrough = Number.POSITIVE_INFINITY;
   /** All members have probed again every resource whose start was requested up to this log index. */
   lookedThrough = Number.POSITIVE_INFINITY;
-  /** By log index, a resource that this entry has removed, and that is not gone yet. */
-  readonly removals = new Map<number, ServiceRecord>();
+  readonly removals = new Removals();
   /** What this round has found among requirements: those that cannot run, and those that are interrupted. */
   readonly lost: Findings = new Map();
   readonly interrupted: Findings = new Map();
@@ -72,8 +72,8 @@ export class Round {
     this.placement = isStuck && this.toReset === null ? placementOf(input, this.pending, false) : withoutStuckNodes;
     for (const [nodeId, heartbeat] of [...input.members, ...input.newcomers]) this.#noteReport(nodeId, heartbeat);
     for (const resource of this.pending) {
-      const { sid, state, running, nodeId, removal } = resource;
-      if (removal) this.removals.set(removal.index, resource);
+      const { sid, state, running, nodeId, removing } = resource;
+      if (removing) this.removals.add(resource);
       if (state === 'migrate' || state === 'relocate') this.moving++;
       if (!running && input.members.has(nodeId ?? 0)) this.#noteStart(sid);
     }
@@ -215,14 +215,5 @@ export class Round {
   /** True if its stop waits for a dependant that cannot be stopped. */
   isStopBlocked({ sid }: ServiceRecord): boolean {
     return this.state.services[this.held.get(sid)?.by ?? '']?.stopFailed === true;
-  }
-
-  /**
-   * Removes a resource that has stopped for good. If it may be running on an unreachable node, it has to wait: if it
-   * were added again, only the reachable nodes would probe it.
-   */
-  forget(resource: ServiceRecord): Command | null {
-    const { sid, uid: expectUid } = resource;
-    return this.mayRunUnreachable(resource) ? null : { type: 'service-forget', sid, expectUid };
   }
 }

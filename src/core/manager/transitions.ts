@@ -33,8 +33,8 @@ export function arrivalOn({ maintenanceNodeId }: ServiceRecord, nodeId: number |
   return maintenanceNodeId === nodeId ? { nodeId, maintenanceNodeId: null } : { nodeId };
 }
 
-export function isToBeIgnored({ requested, removing }: ServiceRecord): boolean {
-  return requested === 'ignored' && !removing;
+export function isToBeIgnored({ requested }: ServiceRecord): boolean {
+  return requested === 'ignored';
 }
 
 export function ignore(resource: ServiceRecord): Command {

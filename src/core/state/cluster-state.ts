@@ -213,16 +213,20 @@ export interface ServiceRecord extends ResourceSettings, ServiceMemo {
   readonly isInterrupted?: true;
   /** It is requested to stop only for a restart, and to start again once it has. Absent if not. */
   readonly isRestarting?: true;
-  /** Absent unless it was removed while it may have been running. */
+  /** Absent unless it is being removed. In cluster version 4, also absent unless a node held it at that time. */
   readonly removal?: Removal;
+  /** It has run with its present agent and parameters. Absent if not, or not since cluster version 5. */
+  readonly hasRun?: true;
+  /** The log indexes of the removals that it may replace (workloads.ts). Absent if there are none, and once it has run. */
+  readonly replaces?: readonly number[];
 }
 
 export interface Removal {
-  /** Log index of the removal. What the same entry has added may replace the resource, and waits until it is gone. */
+  /** Log index of the removal. What the same entry has added may replace the resource. */
   readonly index: number;
   /** The resources that were started on it. They keep requiring it until it is gone, so that they stop first. */
   readonly dependants: readonly string[];
-  /** An operator has removed it again, and so vouches that it is gone if its next stop fails too. Absent if not. */
+  /** An operator has removed it again, and so vouches that it is gone if its next stop or probe fails. Absent if not. */
   readonly isConfirmed?: true;
 }
 

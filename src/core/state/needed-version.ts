@@ -104,6 +104,11 @@ export function hasStartGate({ clusterVersion = 0 }: ClusterState): boolean {
   return clusterVersion >= startGateSince;
 }
 
+/** True if a `ServiceRecord` has `hasRun` and `replaces`, and every removal is recorded (workloads.ts). */
+export function tracksReplacements({ clusterVersion = 0 }: ClusterState): boolean {
+  return clusterVersion >= 5;
+}
+
 export const renameSince = 4;
 
 /** True if the log follows a rename in corosync.conf, and removes the fence devices of a removed node at once. */

@@ -1,9 +1,7 @@
 /** The one gate before every start that the manager assigns, whatever its cause. */
 
 import type { ServiceRecord } from '../../state/cluster-state.js';
-import { hasStartGate } from '../../state/needed-version.js';
-import { mayRun } from '../../state/service-states.js';
-import { isStoppable } from '../../state/stop-order.js';
+import { mayBeActive } from '../../state/workloads.js';
 import { list } from '../../text.js';
 import type { Round } from '../round.js';
 import { whyNotFound } from '../services/adoption.js';
@@ -39,23 +37,18 @@ export function howToProve(name: string): string {
   return `bring ${name} back, or power it off and run 'holdfast confirm-off ${name}'`;
 }
 
-/** A renamed resource is the same program, and no probe need notice that. */
-export function whyNotReplaced({ addedIndex, uid }: ServiceRecord, round: Round): string | null {
-  const removed = round.removals.get(addedIndex) ?? (uid === addedIndex ? unlinkedRemoval(round) : undefined);
+export function whyNotReplaced(resource: ServiceRecord, round: Round): string | null {
+  const removed = round.removals.predecessorOf(resource, round.strays.get(resource.sid));
   if (removed === undefined) return null;
-  const { sid, stopFailed, nodeId } = removed;
-  const isAway = !round.input.members.has(nodeId ?? 0);
-  const manually = stopFailed ? `: stop that manually, and run 'holdfast remove ${sid} --purge'` : '';
-  const remedy = isAway ? `: ${howToProve(round.nameOf(nodeId))}` : manually;
-  return `it may replace ${sid}, which was removed and has not stopped yet${remedy}`;
+  const remedy = howToFinishRemoval(removed, round);
+  return `it may replace ${removed.sid}, which was removed and has not stopped yet${remedy === null ? '' : `: ${remedy}`}`;
 }
 
-/**
- * Before cluster version 4, the log does not say which entry has removed a resource, so any new one may replace it. Such
- * a stop may still be in progress when the version is raised.
- */
-function unlinkedRemoval(round: Round): ServiceRecord | undefined {
-  const isAwaited = (each: ServiceRecord): boolean =>
-    hasStartGate(round.state) ? isStoppable(each) && round.hostOf(each) !== undefined : mayRun(each.state);
-  return round.pending.find((each) => each.removing && each.removal === undefined && isAwaited(each));
+/** Returns what an operator has to do before the removed resource is gone; null if that only takes time. */
+export function howToFinishRemoval(removed: ServiceRecord, round: Round): string | null {
+  const { sid, state, stopFailed, nodeId } = removed;
+  if (mayBeActive(round.state, removed) && !round.input.members.has(nodeId ?? 0)) return howToProve(round.nameOf(nodeId));
+  if (round.state.disarm !== null) return "run 'holdfast arm'";
+  const isUnprobed = state === 'stopped' && awaitedProbes(removed, round).length > 0;
+  return stopFailed || isUnprobed ? `stop ${sid} manually, and run 'holdfast remove ${sid} --purge'` : null;
 }

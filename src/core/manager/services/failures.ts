@@ -77,8 +77,6 @@ export function afterFailedStart(resource: ServiceRecord, round: Round, { detail
 export function whileInError(resource: ServiceRecord, round: Round): Command | null {
   if (isToBeIgnored(resource)) return ignore(resource);
   const { nodeId, bootId, removing, stopFailed } = resource;
-  const isAbandoned = removing && stopFailed && !round.mayRunUnreachable(resource);
-  if (isAbandoned && !isReplaced(resource, round)) return round.forget(resource);
   const isCleared = resource.requested === 'disabled' || removing;
   const { retryErrors } = round.state.options;
   if ((isCleared || retryErrors) && provedDead(round.state, nodeId, bootId)) return afterReset(resource, round);
@@ -93,12 +91,6 @@ export function whileInError(resource: ServiceRecord, round: Round): Command | n
   // If it cannot be stopped although its storage is back, it is treated like any other resource.
   const evacuation = endsByItself(resource, round.input.loads) ? {} : evacuationOf(resource);
   return transition(resource, 'request_stop', reason, { failedNodeIds: [], ...evacuation });
-}
-
-/** True if a resource that may be the same program under another name is waiting for this one to stop. */
-function isReplaced({ removal }: ServiceRecord, { pending }: Round): boolean {
-  if (removal === undefined || removal.isConfirmed) return false;
-  return pending.some((other) => other.addedIndex === removal.index && isWanted(other));
 }
 
 /**

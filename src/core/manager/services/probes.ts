@@ -5,7 +5,7 @@ import { hasBoundedProbeWait, type ServiceRecord } from '../../state/cluster-sta
 import { startGateSince } from '../../state/needed-version.js';
 import type { Round } from '../round.js';
 
-const probeWaitMs = 10_000;
+export const probeWaitMs = 10_000;
 
 /** Returns the nodes whose probe of the resource is still awaited. */
 export function awaitedProbes(resource: ServiceRecord, round: Round): number[] {

@@ -23,6 +23,7 @@ import { freezeLimitOf } from './freeze-limit.js';
 import { dropRequest, nextMove, objectionToRequest, requestedMove, whyRequestIsVoid } from './moves.js';
 import { noResume, resumeAtArrival } from './pauses.js';
 import { isKnownToBeStopped } from './probes.js';
+import { forgetIfGone } from './removals.js';
 import { interruptedRequirement } from './requirements.js';
 
 /**
@@ -46,7 +47,7 @@ const nextFrom: Readonly<Record<ServiceState, (resource: ServiceRecord, round: R
 };
 
 export function nextStep(resource: ServiceRecord, round: Round): Step {
-  return nextFrom[resource.state](resource, round) ?? dropImpossibleRequest(resource);
+  return forgetIfGone(resource, round) ?? nextFrom[resource.state](resource, round) ?? dropImpossibleRequest(resource);
 }
 
 /**
@@ -78,7 +79,6 @@ function resume(resource: ServiceRecord, reason: string, changes?: Changes): Com
 // ---- waiting to start ----
 
 function whileSeekingNode(resource: ServiceRecord, round: Round): Step {
-  if (resource.removing) return round.forget(resource);
   if (isToBeIgnored(resource)) return ignore(resource);
   if (!isWanted(resource)) return transition(resource, 'stopped', asRequested(resource));
   if (round.state.disarm !== null || !isKnownToBeStopped(resource, round)) return null;
@@ -88,7 +88,7 @@ function whileSeekingNode(resource: ServiceRecord, round: Round): Step {
   const strayOn = round.strays.get(resource.sid);
   if (strayOn === undefined) return startIntent(resource, round);
   // The probe may have found the resource that it replaces. It has to be repeated when that is gone.
-  const replaced = round.removals.has(resource.addedIndex) ? whyNotReplaced(resource, round) : null;
+  const replaced = whyNotReplaced(resource, round);
   return replaced === null ? adopt(resource, strayOn, round) : transition(resource, 'stopped', replaced);
 }
 
@@ -224,7 +224,6 @@ function whileStopping(resource: ServiceRecord, round: Round): Command | null {
 }
 
 function whileStopped(resource: ServiceRecord, round: Round): Command | null {
-  if (resource.removing) return round.forget(resource);
   if (isToBeIgnored(resource)) return ignore(resource);
   if (resource.order !== null) return moveStopped(resource, resource.order.nodeId, round);
   const hindrance = whyOff(resource, round);
@@ -234,8 +233,12 @@ function whileStopped(resource: ServiceRecord, round: Round): Command | null {
     const reason = `parts of it were found on ${round.nameOf(remainsOn)}, which has to stop them first`;
     return transition(resource, 'request_stop', reason, { nodeId: remainsOn });
   }
+  // The probe may have found the resource that it replaces, which is stopped under its own name.
+  const replaced = strayOn === undefined ? undefined : round.removals.predecessorOf(resource, strayOn);
+  if (strayOn !== undefined && replaced !== undefined)
+    return replaced.nodeId === strayOn ? null : noteFound(resource, strayOn, round);
   if (hindrance === null) {
-    if (strayOn === undefined ? awaitsItsNode(resource, round) : round.removals.has(resource.addedIndex)) return null;
+    if (strayOn === undefined && awaitsItsNode(resource, round)) return null;
     return transition(resource, 'request_start', asRequested(resource), evacuationOf(resource));
   }
   if (strayOn !== undefined) {
@@ -369,7 +372,6 @@ function whileFencingBoth(resource: ServiceRecord, round: Round, isHostDead: boo
 }
 
 function whileRecovering(resource: ServiceRecord, round: Round): Step {
-  if (resource.removing) return round.forget(resource);
   if (isToBeIgnored(resource)) return ignore(resource);
   if (round.state.disarm?.phase === 'disarmed') return null;
   if (!isWanted(resource)) {
@@ -403,6 +405,7 @@ function whileFrozen(resource: ServiceRecord, round: Round): Command | null {
   if (strayOn !== undefined && isDead) return transition(resource, 'recovery', foundOn(strayOn, round));
   const heartbeat = round.input.members.get(nodeId ?? 0);
   if (heartbeat === undefined) {
+    if (resource.removing && isDead) return transition(resource, 'recovery', `${name} runs nothing`);
     const limitS = freezeLimitOf(round.state.options);
     // The timer runs without a limit too, because one may be set later.
     const frozenMs = round.ageMs(resource);
@@ -420,7 +423,6 @@ function whileFrozen(resource: ServiceRecord, round: Round): Command | null {
 }
 
 function whileIgnored(resource: ServiceRecord, round: Round): Command | null {
-  if (resource.removing) return round.forget(resource);
   if (resource.requested === 'ignored' || round.state.disarm !== null) return null;
   return transition(resource, 'request_start', 'it is managed again');
 }

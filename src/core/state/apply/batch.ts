@@ -16,6 +16,7 @@ import {
   type ServiceRecord,
 } from '../cluster-state.js';
 import { firstCycle } from '../dependencies.js';
+import { tracksReplacements } from '../needed-version.js';
 import { keepingTotals, refuseGrowth } from '../settings-size.js';
 import { removeDevice, setDevice } from './fence-devices.js';
 import { noSuchGroup, setChannels, setOptions } from './policies.js';
@@ -33,6 +34,7 @@ export function applyBatch(state: ClusterState, parts: readonly BatchPart[], ind
     refuseReferences(state, draft) ??
     keepingTotals(draft, null, () => orderRemovals(state, draft, parts, index));
   if (refusal !== null) return refusal;
+  if (tracksReplacements(state)) linkReplacements(draft, parts, index);
   for (const field of ['fenceDevices', 'channels'] as const) if (draft[field] === undefined) delete state[field];
   Object.assign(state, draft);
   return done;
@@ -110,6 +112,22 @@ function orderRemovals(
   const cycle = firstCycle(after);
   const at = cycle?.findLastIndex((sid) => sids.includes(sid)) ?? 0;
   return cycle === null ? null : stopFirst(cycle[at - 1] ?? '', cycle[at] ?? '');
+}
+
+/**
+ * What a batch adds or redefines may be a renamed resource that it removes. If that one had not run yet, its successor
+ * inherits what it was waiting for.
+ */
+function linkReplacements({ services }: ClusterState, parts: readonly BatchPart[], index: number): void {
+  const removed = parts.flatMap((part) => (part.type === 'resource-remove' ? (services[part.sid] ?? []) : []));
+  if (removed.length === 0) return;
+  const all = Object.values(services);
+  const pending = new Set(all.flatMap(({ removal }) => removal?.index ?? []));
+  const inherited = new Set([index, ...removed.flatMap(({ replaces = [] }) => replaces)]);
+  for (const service of all.filter(({ addedIndex }) => addedIndex === index)) {
+    const replaces = [...new Set([...inherited, ...(service.replaces ?? [])])].filter((each) => pending.has(each));
+    services[service.sid] = { ...service, replaces };
+  }
 }
 
 function stopFirst(dependant: string, sid: string): ApplyResult {

@@ -4,10 +4,11 @@ import { isShutDown, startFirst } from '../cluster-shutdown.js';
 import type { ApplyResult, ClusterState, Command, Removal, ServiceRecord } from '../cluster-state.js';
 import { done, limits, refuse } from '../cluster-state.js';
 import { allRequirementsOf, cycleThrough, lostRequirement } from '../dependencies.js';
-import { hasStartGate, managesWorkloads } from '../needed-version.js';
+import { hasStartGate, managesWorkloads, tracksReplacements } from '../needed-version.js';
 import { mayRun } from '../service-states.js';
 import { type ResourceSettings, settingDefaults } from '../settings.js';
 import { hasRoomForTpm, refuseTooLarge, sizeOfResource, totalsOf } from '../settings-size.js';
+import { mayBeActive } from '../workloads.js';
 import { noSuchNode } from './nodes.js';
 import { noSuchGroup } from './policies.js';
 
@@ -49,6 +50,8 @@ type Flag =
   | 'isInterrupted'
   | 'isRestarting'
   | 'removal'
+  | 'hasRun'
+  | 'replaces'
   | 'drbd';
 
 /** Copies the record only if it has such a field. V8 gives each such copy its own hidden class, which slows down every round. */
@@ -128,6 +131,17 @@ function refuseReferences(state: ClusterState, sid: string, settings: Partial<Re
   return cycle === null ? null : waitsForItself(cycle);
 }
 
+/** With another agent or other parameters, the workload that ran until now could be neither probed nor stopped. */
+function refuseNewIdentity(state: ClusterState, service: ServiceRecord): ApplyResult | null {
+  const text = `the agent and the parameters of ${service.sid} cannot change`;
+  if (mayRun(service.state))
+    return refuse('HF_CONFLICT', `${text} in state ${service.state}: ${howToStop(state, service)}`);
+  if (!tracksReplacements(state) || service.requested === 'ignored' || !mayBeActive(state, service)) return null;
+  const host = state.nodes[service.nodeId ?? 0]?.name ?? 'its node';
+  const remedy = `${state.disarm === null ? '' : 'arm the cluster, '}have Holdfast stop it, or stop it there and set it to ignored`;
+  return refuse('HF_CONFLICT', `${text}, because it may still be running on ${host}: ${remedy}`);
+}
+
 /** Returns what has to be done before the resource's agent or parameters can be changed. */
 function howToStop({ nodes }: ClusterState, { sid, state, requested, nodeId, stopFailed }: ServiceRecord): string {
   const host = nodes[nodeId ?? 0]?.name ?? 'its node';
@@ -162,10 +176,8 @@ export function changedResource(
   if (service.uid !== (edit?.expectUid ?? service.uid))
     return refuse('HF_CONFLICT', `${sid} has changed in the meantime`);
   const changesIdentity = changes.agent !== undefined || changes.parameters !== undefined || unset.length > 0;
-  if (mayRun(service.state) && changesIdentity) {
-    const text = `the agent and the parameters of ${sid} cannot change in state ${service.state}`;
-    return refuse('HF_CONFLICT', `${text}: ${howToStop(state, service)}`);
-  }
+  const refusal = changesIdentity ? refuseNewIdentity(state, service) : null;
+  if (refusal !== null) return refusal;
   const merged = { ...service.parameters, ...changes.parameters };
   const kept = Object.entries(merged).filter(([name]) => !unset.includes(name));
   if (kept.length > limits.parameters) {
@@ -173,6 +185,7 @@ export function changedResource(
   }
   const overridden: Flag[] = changes.requested === undefined ? [] : ['isRestarting'];
   if (changes.requested !== undefined || changesIdentity) overridden.push('isInterrupted');
+  if (changesIdentity) overridden.push('hasRun');
   return {
     ...without(service, overridden),
     ...changes,
@@ -223,15 +236,16 @@ export function removeResource(
 /** @param others the resources that may have required it until now */
 export function removalOf(
   state: ClusterState,
-  { sid, state: now, requested }: ServiceRecord,
+  service: ServiceRecord,
   others: readonly ServiceRecord[],
   index: number,
 ): Removal | undefined {
-  if (!hasStartGate(state) || !mayRun(now) || requested === 'ignored') return undefined;
-  return {
-    index,
-    dependants: others.flatMap((other) => (mayRun(other.state) && other.requires.includes(sid) ? other.sid : [])),
-  };
+  const isActive = (each: ServiceRecord): boolean =>
+    tracksReplacements(state) ? mayBeActive(state, each) : mayRun(each.state);
+  if (!hasStartGate(state) || !isActive(service) || service.requested === 'ignored')
+    return tracksReplacements(state) ? { index, dependants: [] } : undefined;
+  const dependants = others.filter((other) => isActive(other) && other.requires.includes(service.sid));
+  return { index, dependants: dependants.map(({ sid }) => sid) };
 }
 
 function releaseDependants(state: ClusterState, { sid, removal }: ServiceRecord): void {
@@ -328,8 +342,7 @@ export function dropOrder(state: ClusterState, command: Command & { type: 'servi
 export function forgetService(state: ClusterState, sid: string, expectUid: number): ApplyResult {
   const service = state.services[sid];
   if (service === undefined) return noSuchResource(sid);
-  // If it could not be stopped, Holdfast abandons it: it may still be running, but it will not be started a second
-  // time.
+  // The operator has vouched for it, see manager/services/removals.ts.
   const isGivenUp = service.state === 'error' && service.stopFailed;
   if (service.uid !== expectUid || !service.removing || (mayRun(service.state) && !isGivenUp)) {
     return refuse('HF_CONFLICT', `${sid} is not stopped yet`);

@@ -14,7 +14,7 @@ import {
   type ServiceRecord,
   unmanagedIsGone,
 } from '../cluster-state.js';
-import { hasStartGate, managesWorkloads, tracksOwnership } from '../needed-version.js';
+import { hasStartGate, managesWorkloads, tracksOwnership, tracksReplacements } from '../needed-version.js';
 import { isTransition, mayRun } from '../service-states.js';
 import { hasRoomForTpm, refuseTooLarge, sizeOfResource } from '../settings-size.js';
 import { tpmClaimUidOf, tpmSourceOf } from '../tpm.js';
@@ -184,11 +184,12 @@ export function markRunning(state: ClusterState, sid: string, uid: number): Appl
     return refuse('HF_CONFLICT', `${sid} has changed in the meantime`);
   const { nodeId, definition, tpm } = service;
   const isTracked = definition !== '' && nodeId !== null && tracksOwnership(state);
-  const kept = without(service, ['isToResume']);
+  const kept = without(service, ['isToResume', 'replaces']);
   state.services[sid] = {
     ...kept,
     running: true,
     failedStarts: 0,
+    ...(tracksReplacements(state) && { hasRun: true }),
     ...(isTracked && { lastRun: { nodeId, uid }, ...(tpm && { tpm: { ...tpm, nodeId } }) }),
   };
   return done;

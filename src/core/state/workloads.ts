@@ -1,0 +1,72 @@
+/**
+ * When two resource records may be the same workload, and when a record's workload may be active.
+ *
+ * Records that are configured side by side are different workloads: control/review/workloads.ts refuses twins. That leaves
+ * a removed record and one that has yet to run. A probe of the second need not find the first, because many resource
+ * agents tell their instances apart by name. So the two count as the same workload if they share a _trait_. A wrong
+ * match only delays a first start until the removed resource has stopped.
+ */
+
+import { typeOf } from '../names.js';
+import { type ClusterState, type ServiceRecord, unmanagedIsGone } from './cluster-state.js';
+import { mayRun } from './service-states.js';
+
+/** True if the log knows of a node that may be running the resource, whether it is managed there or not. */
+export function mayBeActive(state: ClusterState, { state: now, nodeId, bootId }: ServiceRecord): boolean {
+  return mayRun(now) || !unmanagedIsGone(state, nodeId, bootId);
+}
+
+/** True if the resource has never run with its present agent and parameters. The last three tests cover older logs. */
+export function isNew({ hasRun, isInterrupted, state }: ServiceRecord): boolean {
+  return !hasRun && !isInterrupted && !mayRun(state) && state !== 'recovery';
+}
+
+/** The resources that are being removed, by their traits. */
+export class Removals {
+  readonly #byTrait = new Map<string, ServiceRecord>();
+
+  add(removed: ServiceRecord): void {
+    for (const trait of traitsOfRemoved(removed))
+      if (mayRun(removed.state) || !this.#byTrait.has(trait)) this.#byTrait.set(trait, removed);
+  }
+
+  /**
+   * Returns a removed resource that may be the same workload as this one.
+   * @param foundOn the node on which a probe has found this one running
+   */
+  predecessorOf(resource: ServiceRecord, foundOn?: number): ServiceRecord | undefined {
+    if (this.#byTrait.size === 0 || !isNew(resource)) return undefined;
+    const matches = traitsOfNew(resource, foundOn).flatMap((trait) => this.#byTrait.get(trait) ?? []);
+    // Removed resources must not wait for themselves, or for each other.
+    return matches.find(({ state }) => mayRun(state) || !resource.removing);
+  }
+}
+
+function traitsOfRemoved(removed: ServiceRecord): string[] {
+  const { sid, removal, nodeId } = removed;
+  const type = typeOf(sid);
+  return [`entry ${removal?.index ?? 'unknown'}`, `node ${nodeId}`, `type ${type}`, ...traitsOfSettings(removed)];
+}
+
+function traitsOfNew(resource: ServiceRecord, foundOn: number | undefined): string[] {
+  const { sid, uid, addedIndex, replaces = [] } = resource;
+  return [
+    // One `apply` has removed that and added this, directly or through further renames.
+    ...[addedIndex, ...replaces].map((index) => `entry ${index}`),
+    // An older log does not say which entry has removed a resource.
+    ...(uid === addedIndex ? ['entry unknown'] : []),
+    ...traitsOfSettings(resource),
+    ...(confusableTypes[typeOf(sid)] ?? []).map((type) => `type ${type}`),
+    // The probe may have seen the removed resource.
+    ...(foundOn === undefined ? [] : [`node ${foundOn}`]),
+  ];
+}
+
+/** A unit's name does not say what it runs: it may be an alias, a wrapper, or the daemon of a resource agent. */
+const confusableTypes: Readonly<Record<string, readonly string[]>> = { unit: ['unit', 'ocf'], ocf: ['unit'] };
+
+/** Another agent for the same workload is given some of the same values, such as an address or a path. */
+function traitsOfSettings({ agent, parameters, diskLocations = [] }: ServiceRecord): string[] {
+  const values = [...Object.values(parameters), ...diskLocations.map(({ path }) => path)];
+  return [...(agent === '' ? [] : [`agent ${agent}`]), ...values.map((value) => `value ${value}`)];
+}
