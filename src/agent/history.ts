@@ -62,5 +62,6 @@ function latest(events: AgentEvent[], event: AgentEvent): AgentEvent[] {
 
 /** A refused command is logged as a cluster event. */
 function isDecision({ type, detail: { command } }: AgentEvent): boolean {
-  return type !== 'cluster' && command !== undefined && command !== 'service-running' && command !== 'service-forget';
+  const isRoutine = command === 'service-probe' || command === 'service-running' || command === 'service-forget';
+  return type !== 'cluster' && command !== undefined && !isRoutine;
 }

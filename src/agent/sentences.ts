@@ -72,6 +72,7 @@ export function describe(command: Command, name: Name): string {
     case 'service-state':
     case 'service-order-dropped':
     case 'service-found':
+    case 'service-probe':
     case 'service-running':
     case 'service-rescue-expired':
     case 'service-disks-located':
@@ -132,6 +133,8 @@ function describeService(command: Extract<Command, { type: `service-${string}` }
       return `the requested move of ${command.sid} was dropped: ${command.reason}`;
     case 'service-found':
       return `${command.sid} was found running on ${name(command.nodeId)}: it will be adopted there as soon as that node's watchdog is armed`;
+    case 'service-probe':
+      return `all nodes probe ${command.sid} before it is started`;
     case 'service-running':
       return `${command.sid} is running`;
     case 'service-rescue-expired':

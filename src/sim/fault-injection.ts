@@ -1,7 +1,8 @@
 /** Injects the faults of faults.ts into a world, and repairs them all afterwards. */
 
 import { openLog } from '../core/log/log.js';
-import { type Command, copyState, hasBoundedProbeWait, type ServiceRecord } from '../core/state/cluster-state.js';
+import { type Command, copyState, type ServiceRecord } from '../core/state/cluster-state.js';
+import { hasBoundedProbeWait } from '../core/state/probes.js';
 import { isDeviceQuorum, isQuorum } from '../core/state/electorate.js';
 import { protocolVersion } from '../core/versions.js';
 import { bmcBehaviours, diskBehaviours, type Fault, type ResourceFaultKind } from './faults.js';

@@ -330,6 +330,7 @@ export const commandSchema: z.ZodType<Command> = z.discriminatedUnion('type', [
   }),
   z.strictObject({ type: z.literal('service-order-dropped'), sid, expectUid: count, reason: longText }),
   z.strictObject({ type: z.literal('service-found'), sid, expectUid: count, nodeId: count }),
+  z.strictObject({ type: z.literal('service-probe'), sid, expectUid: count }),
   z.strictObject({ type: z.literal('service-running'), sid, uid: count }),
   z.strictObject({ type: z.literal('service-rescue-expired'), sid, expectUid: count }),
   z.strictObject({ type: z.literal('service-disks-located'), sid, expectUid: count, diskLocations }),
@@ -387,6 +388,7 @@ const serviceRecord = z.strictObject({
   revision,
   isInterrupted: z.exactOptional(z.literal(true)),
   isRestarting: z.exactOptional(z.literal(true)),
+  isProbing: z.exactOptional(z.literal(true)),
   hasRun: z.exactOptional(z.literal(true)),
   replaces: z.exactOptional(z.array(count).max(limits.services)),
   removal: z.exactOptional(

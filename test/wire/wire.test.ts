@@ -312,6 +312,7 @@ const examples: { readonly [T in Command['type']]: readonly Omit<Extract<Command
   'service-order-dropped': [{ sid: 'vm:100', expectUid: 1, reason: 'no' }],
   'service-found': [{ sid: 'vm:100', expectUid: 1, nodeId: 2 }],
   'service-running': [{ sid: 'vm:100', uid: 3 }],
+  'service-probe': [{ sid: 'vm:100', expectUid: 3 }],
   'service-rescue-expired': [{ sid: 'vm:100', expectUid: 3 }],
   'service-tpm-changed': [
     { sid: 'vm:100', tpm: { id: 'a/tpm2/tpm2-00.permall', data: 'AAAA', nodeId: 2 }, claimUid: 3 },

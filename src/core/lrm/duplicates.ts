@@ -16,6 +16,7 @@ import { typeOf } from '../names.js';
 import { type Effect, notice } from '../protocol/effects.js';
 import type { LrmReport } from '../protocol/messages.js';
 import type { ClusterState, ServiceRecord } from '../state/cluster-state.js';
+import { seeksNode } from '../state/service-states.js';
 import type { Sighting, Stray } from './duplicate-memory.js';
 import type { OperationOutcome } from './evidence.js';
 import type { LocalResource } from './local-resource.js';
@@ -92,7 +93,7 @@ export function handleDuplicates(lrm: Lrm, permission: Permission, nowMs: number
     if (local === undefined || !isForeign(lrm, state.services[sid])) duplicates.changed.delete(sid);
     else if (nowMs >= local.checkedMs + changeGapMs && hasWorker(lrm, state, sid)) probe(lrm, state, sid, effects);
   }
-  probeInBackground(lrm, state, nowMs, effects);
+  probeInBackground(lrm, state, permission, nowMs, effects);
 }
 
 /** In any state, the manager has to know of a copy here before it starts the resource. */
@@ -150,7 +151,7 @@ function isCurrent({ uid, atMs }: Sighting, resource: ServiceRecord, nowMs: numb
   return uid === resource.uid && nowMs - atMs < sightingMs;
 }
 
-function probeInBackground(lrm: Lrm, state: ClusterState, nowMs: number, effects: Effect[]): void {
+function probeInBackground(lrm: Lrm, state: ClusterState, permission: Permission, nowMs: number, effects: Effect[]): void {
   const { duplicates } = lrm;
   // The agent has just probed everything.
   duplicates.nextRoundMs ??= nowMs + roundMs;
@@ -160,13 +161,32 @@ function probeInBackground(lrm: Lrm, state: ClusterState, nowMs: number, effects
     duplicates.nextRoundMs = nowMs + roundMs;
     duplicates.round = [...lrm.resources.keys()].reverse();
   }
-  for (let sid = duplicates.round.pop(); sid !== undefined; sid = duplicates.round.pop()) {
-    if (!isElsewhere(lrm, state.services[sid])) continue;
+  for (const sid of [nextDown(lrm, state, permission), nextOfRound(lrm, state)]) {
+    if (sid === undefined) continue;
     // Hung probes must not use up the workers.
     const isWaiting = [...duplicates.operations.keys()].some((id) => isOfType(lrm.operations.get(id)?.sid, sid));
     if (!isWaiting && hasWorker(lrm, state, sid)) probe(lrm, state, sid, effects);
-    return;
   }
+}
+
+function nextOfRound(lrm: Lrm, { services }: ClusterState): string | undefined {
+  const { round } = lrm.duplicates;
+  for (let sid = round.pop(); sid !== undefined; sid = round.pop()) {
+    const resource = services[sid];
+    const isLeftAlone = resource !== undefined && (resource.state === 'freeze' || seeksNode(resource.state));
+    if (isLeftAlone ? isForeign(lrm, resource) : isElsewhere(lrm, resource)) return sid;
+  }
+  return undefined;
+}
+
+/**
+ * A node restarts its own resources without asking the manager, perhaps after minutes of back-off. So those that it reports
+ * as down are probed in turn, without waiting for a round.
+ */
+function nextDown(lrm: Lrm, { services }: ClusterState, { peerReports }: Permission): string | undefined {
+  const reported = peerReports().flatMap(({ down = [], storageWaits = [] }) => [...down, ...storageWaits]);
+  const locals = reported.flatMap(({ sid }) => (isElsewhere(lrm, services[sid]) && lrm.resources.get(sid)) || []);
+  return locals.sort((a, b) => a.checkedMs - b.checkedMs)[0]?.sid;
 }
 
 function isOfType(other: string | undefined, sid: string): boolean {

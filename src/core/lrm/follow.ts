@@ -3,7 +3,7 @@
 import { compareText } from '../names.js';
 import type { Entry } from '../protocol/messages.js';
 import type { ClusterState, Command, ServiceRecord } from '../state/cluster-state.js';
-import { hasBoundedProbeWait } from '../state/cluster-state.js';
+import { hasBoundedProbeWait, needsProbes } from '../state/probes.js';
 import type { LocalResource } from './local-resource.js';
 import { newLocalResource } from './local-resource.js';
 import type { Lrm } from './lrm.js';
@@ -13,7 +13,6 @@ import {
   isIncoming,
   isMine,
   mayBeHere,
-  needsProbes,
   noteChange,
   noteForeign,
   observe,

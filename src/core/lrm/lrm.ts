@@ -1,4 +1,5 @@
 import type { Operation } from '../protocol/effects.js';
+import type { LrmReport } from '../protocol/messages.js';
 import type { ClusterState, ServiceRecord } from '../state/cluster-state.js';
 import { mayRun } from '../state/service-states.js';
 import { type DuplicateMemory, newDuplicateMemory } from './duplicate-memory.js';
@@ -97,6 +98,8 @@ export interface Permission {
   /** The target of the resource's move has reported in this view that it is protected and ready. */
   readonly isAwaited: (resource: ServiceRecord) => boolean;
   readonly isInView: (nodeId: number | null) => boolean;
+  /** The newest reports of the other members of this node's view. */
+  readonly peerReports: () => readonly LrmReport[];
   /** That node is isolated, and cannot finish its hand-over while a migration to it is in progress. */
   readonly isHandingOver: (nodeId: number | null) => boolean;
   /** The manager stops dependants on other nodes if this node waits for them. */
@@ -220,11 +223,6 @@ export function hastenMonitor(lrm: Lrm, local: LocalResource): void {
 /** Does the resource run here, or should it? */
 export function isHere({ mine, incoming }: Lrm, local: LocalResource): boolean {
   return isRunning(local) || mine.has(local.sid) || incoming.some(({ sid }) => sid === local.sid);
-}
-
-/** True in the states in which every node probes the resource before one of them starts it. */
-export function needsProbes({ state }: ServiceRecord): boolean {
-  return state === 'request_start' || state === 'recovery';
 }
 
 /**

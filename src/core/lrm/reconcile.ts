@@ -288,7 +288,8 @@ function keepStarted(
   if (isRunning(local) || hasVanished(local)) return monitorIfDue(local, nowMs);
   if (local.request.failure !== null) return null;
   if (conditionOf(local) === 'broken') return 'stop';
-  if (![...lrm.duplicates.rivals.values()].some(({ sid }) => sid === local.sid)) {
+  const hasRival = [...lrm.duplicates.rivals.values()].some(({ sid }) => sid === local.sid);
+  if (!hasRival && !permission.peerReports().some(({ strays }) => strays.includes(local.sid))) {
     const isUseless = lrm.state !== null && isShutDown(lrm.state);
     return mayStart(permission, local) && !isUseless ? 'start' : null;
   }

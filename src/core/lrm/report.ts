@@ -6,9 +6,10 @@
 import { compareText } from '../names.js';
 import type { DownService, HeldService, Looking, LrmReport, LrmResult } from '../protocol/messages.js';
 import { isToBeKilled, limits, type ServiceRecord } from '../state/cluster-state.js';
+import { needsProbes } from '../state/probes.js';
 import type { LocalResource } from './local-resource.js';
 import { isFoundEnded, isInDoubt } from './local-resource.js';
-import { awakeOf, isIncoming, isMine, type Lrm, mayBeHere, needsProbes } from './lrm.js';
+import { awakeOf, isIncoming, isMine, type Lrm, mayBeHere } from './lrm.js';
 import { isUnanswered } from './request.js';
 import { rightsOf, type Standing } from './standing.js';
 import type { Condition } from './states.js';

@@ -37,6 +37,8 @@ export class LeaderState {
   inView = new Timers();
   /** These outlast a view change as long as the leader stays. Otherwise one flapping node could postpone them for ever. */
   inOffice = new Timers();
+  /** The same for the probes before each start, see services/probes.ts. */
+  probes = new Timers();
   /** These also outlast a change of leader, or each reboot would prolong a long delay beyond its maximum. */
   readonly lasting = new Timers();
   /** Since when another node can use what a node cannot, keyed by both nodes and the missing storage or network. */
@@ -59,13 +61,14 @@ export class LeaderState {
   changeLeader(leaderId: number): void {
     this.leaderId = leaderId;
     this.inOffice = new Timers();
+    this.probes = new Timers();
     for (const facts of [this.betterSinceMs, this.recentFaults, this.failedTargets]) facts.clear();
   }
 
   /** Returns a copy for a round that must leave no trace. */
   copy(): LeaderState {
     const copy = Object.assign(new LeaderState(), structuredClone(this));
-    for (const timers of [copy.inView, copy.inOffice, copy.lasting]) Object.setPrototypeOf(timers, Timers.prototype);
+    for (const timers of [copy.inView, copy.inOffice, copy.probes, copy.lasting]) Object.setPrototypeOf(timers, Timers.prototype);
     return copy;
   }
 }

@@ -99,7 +99,11 @@ export class Round {
   }
 
   #noteStart(sid: string): void {
-    if (this.state.services[sid]?.state === 'started' && typeOf(sid) === 'vm') this.booting.add(sid);
+    if (this.state.services[sid]?.state === 'started') this.noteBoot(sid);
+  }
+
+  noteBoot(sid: string): void {
+    if (typeOf(sid) === 'vm') this.booting.add(sid);
   }
 
   /** Adds the one decision that a round makes about a resource. */

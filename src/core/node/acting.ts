@@ -15,6 +15,7 @@ import { forgetRuns, notePausedOnError, type Permission, probeForeign } from '..
 import { reconcile } from '../lrm/reconcile.js';
 import { allStopped, needsProtection } from '../lrm/report.js';
 import { notice } from '../protocol/effects.js';
+import type { LrmReport } from '../protocol/messages.js';
 import { isShutDown } from '../state/cluster-shutdown.js';
 import { isFenced, type ServiceRecord } from '../state/cluster-state.js';
 import { managesWorkloads } from '../state/needed-version.js';
@@ -140,6 +141,7 @@ export function act(turn: Turn): void {
     shutdownDeadlineMs: shutdownDeadlineMs(node, cluster),
     isAwaited: (service) => isAwaited(cluster, service, nowMs),
     isInView: (nodeId) => isInView(cluster, nodeId),
+    peerReports: () => peerReports(cluster).map(({ report }) => report),
     isHandingOver: (nodeId) => isHandingOver(cluster, nodeId, nowMs),
     isOrderManaged:
       caughtUp &&
@@ -151,7 +153,7 @@ export function act(turn: Turn): void {
     isDraining: isLeaving(node) || isShutDown(state) || state.nodes[cluster.selfId]?.maintenance === true,
   };
   for (const service of lrm.incoming) if (isHalted(cluster, service)) notePausedOnError(lrm, service);
-  hearOfDuplicates(lrm, duplicateReports(cluster), permission);
+  hearOfDuplicates(lrm, peerReports(cluster, mentionsCopies), permission);
   reconcile(lrm, permission, nowMs, effects);
   handleDuplicates(lrm, permission, nowMs, effects);
   prepareShutdown(turn);
@@ -171,11 +173,15 @@ function probeAfterAbsence({ node, cluster, nowMs }: Turn): void {
   acting.inViewMs = nowMs;
 }
 
-/** Returns the reports from this view that mention a second copy. */
-function duplicateReports(cluster: ClusterPart): PeerReport[] {
+function mentionsCopies({ copies, confirmed }: LrmReport): boolean {
+  return (copies ?? confirmed) !== undefined;
+}
+
+/** Returns the reports that the other members have sent in this view. */
+function peerReports(cluster: ClusterPart, isWanted: (report: LrmReport) => boolean = () => true): PeerReport[] {
   const reports: PeerReport[] = [];
   for (const { nodeId, heartbeat } of cluster.peers.values()) {
-    if (heartbeat === null || (heartbeat.lrm.copies ?? heartbeat.lrm.confirmed) === undefined) continue;
+    if (heartbeat === null || !isWanted(heartbeat.lrm)) continue;
     if (nodeId !== cluster.selfId && reportOf(cluster, nodeId) !== null)
       reports.push({ nodeId, incarnation: heartbeat.incarnation, report: heartbeat.lrm });
   }

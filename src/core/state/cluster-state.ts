@@ -177,7 +177,7 @@ export interface ServiceRecord extends ResourceSettings, ServiceMemo {
    */
   readonly targetId: number | null;
   readonly targetBootId: string | null;
-  /** Log index of the last change of `state`. It identifies one request to a node, which the node answers once. */
+  /** Log index of the last change of `state` or request for probes. It identifies one request to a node, which the node answers once. */
   readonly uid: number;
   /** The node has reported since `uid` that the resource is running. */
   readonly running: boolean;
@@ -211,6 +211,8 @@ export interface ServiceRecord extends ResourceSettings, ServiceMemo {
    * it ran, and its restart does not wait for probes for ever. Absent if not.
    */
   readonly isInterrupted?: true;
+  /** It has been down and its start is next, so every node probes it (probes.ts). Absent after its next transition. */
+  readonly isProbing?: true;
   /** It is requested to stop only for a restart, and to start again once it has. Absent if not. */
   readonly isRestarting?: true;
   /** Absent unless it is being removed. In cluster version 4, also absent unless a node held it at that time. */
@@ -252,11 +254,6 @@ export interface NodePriority {
  */
 export function isCalledBack({ state, order, nodeId }: ServiceRecord): boolean {
   return state === 'migrate' && order !== null && order.nodeId === nodeId;
-}
-
-/** True if the log knows where the resource last ran, so that one hung driver must not keep it down on all nodes. */
-export function hasBoundedProbeWait({ state, isInterrupted, hasVanished }: ServiceRecord): boolean {
-  return (state === 'recovery' || isInterrupted === true) && !hasVanished;
 }
 
 /** Says on which nodes resources may run or should run. */
@@ -449,6 +446,8 @@ export type SingleCommand =
     }
   /** A node found the resource running although it is not assigned there. It is not started anywhere else. */
   | { readonly type: 'service-found'; readonly sid: string; readonly expectUid: number; readonly nodeId: number }
+  /** Gives the resource a new `uid`, after which every node probes it. */
+  | { readonly type: 'service-probe'; readonly sid: string; readonly expectUid: number }
   | { readonly type: 'service-running'; readonly sid: string; readonly uid: number }
   /**
    * An hour has passed since the resource was evacuated from a degraded node. Older agents could not read that move

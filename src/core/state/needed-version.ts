@@ -61,6 +61,7 @@ const commandsSince: Readonly<Record<Command['type'], number>> = {
   'service-tpm-changed': 4,
   'resource-restart': 4,
   'service-drbd-changed': 4,
+  'service-probe': 5,
 };
 
 export const forcedQuorumSince = commandsSince['quorum-forced'];
@@ -108,6 +109,9 @@ export function hasStartGate({ clusterVersion = 0 }: ClusterState): boolean {
 export function tracksReplacements({ clusterVersion = 0 }: ClusterState): boolean {
   return clusterVersion >= 5;
 }
+
+/** The version that introduced `isProbing` in a `ServiceRecord`. */
+export const reprobesSince = commandsSince['service-probe'];
 
 export const renameSince = 4;
 

@@ -54,6 +54,7 @@ const proposers: Readonly<Record<Exclude<Command['type'], 'node-fenced' | 'node-
   'service-order-dropped': 'leader',
   // On Proxmox VE, the bridge knows where an ignored guest is. The command only keeps it from starting elsewhere.
   'service-found': 'both',
+  'service-probe': 'leader',
   'service-running': 'leader',
   'service-rescue-expired': 'leader',
   'service-forget': 'leader',

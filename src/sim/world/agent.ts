@@ -136,6 +136,7 @@ export class HostedAgent extends Agent {
       forcedStopMs: null,
       isAwaited: () => true,
       isInView: () => true,
+      peerReports: () => [],
       isHandingOver: () => false,
       isOrderManaged: true,
       isDraining,

@@ -26,6 +26,7 @@ const permission: Permission = {
   isOrderManaged: true,
   isDraining: false,
   isInView: () => true,
+  peerReports: () => [],
   isHandingOver: () => false,
 };
 

@@ -4,7 +4,6 @@
  */
 
 import { assert } from '../../errors.js';
-import { typeOf } from '../../names.js';
 import { type NodeSelection, selectNode } from '../../placement/placement.js';
 import type { Urgency } from '../../placement/query.js';
 import type { Command, ServiceRecord } from '../../state/cluster-state.js';
@@ -14,6 +13,7 @@ import { isWanted, movesLive } from '../input.js';
 import { limitsMemory } from '../memory/limit.js';
 import type { Round } from '../round.js';
 import { resumeAtDeparture } from '../services/pauses.js';
+import { reprobe } from '../services/probes.js';
 import { arrivalOn, evacuationOf, transition } from '../transitions.js';
 import { backOffLeftMs } from './back-off.js';
 import { type Cause, causes, type Intent, isIntent, queryOf, type Step } from './intents.js';
@@ -84,6 +84,12 @@ function planStart(intent: Intent, round: Round): Step {
     if (lacksMemory) round.withoutRoom.add(resource.sid);
     return intent.otherwise?.(reason) ?? null;
   }
+  const probe = resource.state === 'relocate' ? null : reprobe(resource, round);
+  if (probe !== null) {
+    round.placement.assign(resource.sid, nodeId);
+    round.noteBoot(resource.sid);
+    return probe;
+  }
   const isSpread = resource.state === 'request_start' && !intent.isSticky && (resource.nodeId ?? nodeId) !== nodeId;
   if (!isSpread) return assignment(resource, round, nodeId, intent.reason?.(reason, nodeId) ?? reason);
   round.placement.assign(resource.sid, nodeId);
@@ -118,7 +124,7 @@ function confined(intent: Intent, { placement }: Round): Intent {
 export function assignment(resource: ServiceRecord, round: Round, nodeId: number, reason: string): Command {
   assert(seeksNode(resource.state) || resource.state === 'relocate', `${resource.sid} is started in ${resource.state}`);
   round.placement.assign(resource.sid, nodeId);
-  if (typeOf(resource.sid) === 'vm') round.booting.add(resource.sid);
+  round.noteBoot(resource.sid);
   return transition(resource, 'started', reason, { ...arrivalOn(resource, nodeId), ...evacuationOf(resource) });
 }
 

@@ -21,7 +21,7 @@ export function whyStartWaits(resource: ServiceRecord, round: Round): string | n
   return null;
 }
 
-/** A relocated resource ran on its node until a moment ago, and every second of waiting is downtime. */
+/** A relocated resource usually ran on its node until a moment ago. If not, it is probed while it is being stopped. */
 function whyUnprobed(resource: ServiceRecord, round: Round): string | null {
   const names = resource.state === 'relocate' ? [] : awaitedProbes(resource, round).map((id) => round.nameOf(id));
   return names.length === 0 ? null : `it is not known yet whether it is already running on ${list(names)}`;

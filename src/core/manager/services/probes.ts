@@ -1,18 +1,24 @@
-/** Whether the nodes have made sure that a resource is not running. It may have been started manually since it stopped. */
+/**
+ * Whether the nodes have made sure that a resource is not running. It may have been started manually since it stopped, so
+ * every start of a resource that has been down rests on fresh probes.
+ */
 
 import type { LrmReport } from '../../protocol/messages.js';
-import { hasBoundedProbeWait, type ServiceRecord } from '../../state/cluster-state.js';
-import { startGateSince } from '../../state/needed-version.js';
+import type { Command, ServiceRecord } from '../../state/cluster-state.js';
+import { reprobesSince, startGateSince } from '../../state/needed-version.js';
+import { hasBoundedProbeWait, needsProbes } from '../../state/probes.js';
 import type { Round } from '../round.js';
 
 export const probeWaitMs = 10_000;
+/** A start that has waited for longer than this since its probes, as for a node or a requirement, needs new ones. */
+const freshMs = 10_000;
 
 /** Returns the nodes whose probe of the resource is still awaited. */
 export function awaitedProbes(resource: ServiceRecord, round: Round): number[] {
   const { input, probedThrough, lookedThrough } = round;
   const { state, addedIndex, uid } = resource;
   // Older agents do not probe again for a failover.
-  const isFresh = state === 'request_start' || (state === 'recovery' && input.usableVersion >= startGateSince);
+  const isFresh = needsProbes(resource) && (state !== 'recovery' || input.usableVersion >= startGateSince);
   if (probedThrough >= addedIndex && (!isFresh || lookedThrough >= uid)) return [];
   if (hasBoundedProbeWait(resource) && round.ageInViewMs(resource) >= probeWaitMs) return [];
   const nodes = [...input.members, ...input.newcomers];
@@ -36,4 +42,29 @@ function hasProbed(report: LrmReport, { sid, addedIndex, uid }: ServiceRecord, i
 export function isKnownToBeStopped(resource: ServiceRecord, round: Round): boolean {
   const { unheard } = round.input;
   return unheard.size === 0 && awaitedProbes(resource, round).length === 0 && !round.mayRunUnreachable(resource);
+}
+
+/**
+ * Returns the time since the wait for the resource's probes has ended; 0 while it lasts. Every round has to call this, so
+ * that the leader sees that end.
+ */
+export function probeAgeMs(resource: ServiceRecord, round: Round): number {
+  const { sid, uid, state } = resource;
+  const { leader, nowMs } = round.input;
+  // The probes before `request_start_balance` were fresh when it began.
+  if (!needsProbes(resource) && state !== 'request_start_balance') return Number.POSITIVE_INFINITY;
+  const awaited = -uid;
+  if (awaitedProbes(resource, round).length > 0) {
+    leader.probes.ageMs(sid, awaited, nowMs);
+    return 0;
+  }
+  // Probes that ended under another leader may have ended long ago.
+  const isInherited = uid <= leader.baseIndex && leader.probes.peekMs(sid, awaited, nowMs) === null;
+  return leader.probes.ageMs(sid, uid, nowMs, isInherited ? freshMs : 0);
+}
+
+/** Returns the command that has every node probe a resource whose start is next; null if its probes are fresh or under way. */
+export function reprobe(resource: ServiceRecord, round: Round): Command | null {
+  if (round.input.usableVersion < reprobesSince || probeAgeMs(resource, round) < freshMs) return null;
+  return { type: 'service-probe', sid: resource.sid, expectUid: resource.uid };
 }

@@ -22,7 +22,7 @@ import { afterFailedStart, whileInError } from './failures.js';
 import { freezeLimitOf } from './freeze-limit.js';
 import { dropRequest, nextMove, objectionToRequest, requestedMove, whyRequestIsVoid } from './moves.js';
 import { noResume, resumeAtArrival } from './pauses.js';
-import { isKnownToBeStopped } from './probes.js';
+import { awaitedProbes, isKnownToBeStopped, probeAgeMs, probeWaitMs, reprobe } from './probes.js';
 import { forgetIfGone } from './removals.js';
 import { interruptedRequirement } from './requirements.js';
 
@@ -47,6 +47,8 @@ const nextFrom: Readonly<Record<ServiceState, (resource: ServiceRecord, round: R
 };
 
 export function nextStep(resource: ServiceRecord, round: Round): Step {
+  // The age of its probes counts from when the leader first sees them complete.
+  probeAgeMs(resource, round);
   return forgetIfGone(resource, round) ?? nextFrom[resource.state](resource, round) ?? dropImpossibleRequest(resource);
 }
 
@@ -81,7 +83,7 @@ function resume(resource: ServiceRecord, reason: string, changes?: Changes): Com
 function whileSeekingNode(resource: ServiceRecord, round: Round): Step {
   if (isToBeIgnored(resource)) return ignore(resource);
   if (!isWanted(resource)) return transition(resource, 'stopped', asRequested(resource));
-  if (round.state.disarm !== null || !isKnownToBeStopped(resource, round)) return null;
+  if (round.state.disarm !== null || !isKnownToBeStopped(resource, round)) return keepTurn(resource, round);
   const remainsOn = round.remains.get(resource.sid);
   if (remainsOn !== undefined)
     return transition(resource, 'stopped', `parts of it are still running on ${round.nameOf(remainsOn)}`);
@@ -90,6 +92,12 @@ function whileSeekingNode(resource: ServiceRecord, round: Round): Step {
   // The probe may have found the resource that it replaces. It has to be repeated when that is gone.
   const replaced = whyNotReplaced(resource, round);
   return replaced === null ? adopt(resource, strayOn, round) : transition(resource, 'stopped', replaced);
+}
+
+/** A VM that is probed again keeps its place under `maxBooting`. Otherwise each free place would have all others probed too. */
+function keepTurn(resource: ServiceRecord, round: Round): null {
+  if (resource.isProbing && round.ageInViewMs(resource) < probeWaitMs) round.noteBoot(resource.sid);
+  return null;
 }
 
 /** Returns the intent of a resource that waits for a node. */
@@ -319,6 +327,7 @@ function whileRelocating(resource: ServiceRecord, round: Round): Step {
   if (answer.outcome === 'running') return stay(resource, round, answer.detail);
   if (answer.outcome !== 'stopped') return transition(resource, 'error', answer.detail, evacuationOf(resource));
   if (!isWanted(resource)) return transition(resource, 'stopped', asRequested(resource), { nodeId: targetId });
+  if (resource.isProbing && awaitedProbes(resource, round).length > 0) return null;
   const wait = (reason: string, changes?: Changes): Command => transition(resource, 'request_start', reason, changes);
   const strayOn = round.strays.get(sid);
   if (strayOn !== undefined) return wait(foundOn(strayOn, round));
@@ -385,6 +394,7 @@ function whileRecovering(resource: ServiceRecord, round: Round): Step {
   if (awaitsItsNode(resource, round)) return transition(resource, 'stopped', shutDownReason);
   // Only `request_start` makes all nodes probe it.
   if (resource.hasVanished) return transition(resource, 'stopped', vanishedFrom(resource, round));
+  if (awaitedProbes(resource, round).length > 0) keepTurn(resource, round);
   return startIntent(resource, round);
 }
 
@@ -419,7 +429,10 @@ function whileFrozen(resource: ServiceRecord, round: Round): Command | null {
   // Only the old boot is proved dead. The new one may be running it, so it has to confirm the stop.
   if (isEvicted(resource, node.nodeId, round))
     return transition(resource, 'request_stop', `${name} has too little memory for its resources`);
-  return resume(resource, `${name} is managing its resources again`);
+  const thaw = resume(resource, `${name} is managing its resources again`);
+  if (!isWanted(resource)) return thaw;
+  // It may have been down for long. If a probe finds it elsewhere, its node does not start it (lrm/reconcile.ts).
+  return reprobe(resource, round) ?? (resource.isProbing && awaitedProbes(resource, round).length > 0 ? null : thaw);
 }
 
 function whileIgnored(resource: ServiceRecord, round: Round): Command | null {

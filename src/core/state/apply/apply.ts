@@ -44,7 +44,7 @@ import {
   setResource,
   stopResource,
 } from './resources.js';
-import { expireEvacuation, markRunning, moveService, noteFound, recordDisks, recordTpm } from './services.js';
+import { expireEvacuation, markRunning, moveService, noteFound, recordDisks, recordTpm, requestProbes } from './services.js';
 
 export function apply(state: ClusterState, command: Command, index: number): ApplyResult {
   // A removal also changes the resources that name the removed one.
@@ -186,6 +186,8 @@ function dispatch(state: ClusterState, command: Command, index: number): ApplyRe
       return changeReplicas(state, command, index);
     case 'service-disks-located':
       return recordDisks(state, command);
+    case 'service-probe':
+      return requestProbes(state, command, index);
     case 'service-running':
       return markRunning(state, command.sid, command.uid);
     case 'service-forget':

@@ -50,6 +50,7 @@ type Flag =
   | 'isInterrupted'
   | 'isRestarting'
   | 'removal'
+  | 'isProbing'
   | 'hasRun'
   | 'replaces'
   | 'drbd';

@@ -14,8 +14,8 @@ import {
   type ServiceRecord,
   unmanagedIsGone,
 } from '../cluster-state.js';
-import { hasStartGate, managesWorkloads, tracksOwnership, tracksReplacements } from '../needed-version.js';
-import { isTransition, mayRun } from '../service-states.js';
+import { hasStartGate, managesWorkloads, reprobesSince, tracksOwnership, tracksReplacements } from '../needed-version.js';
+import { isTransition, mayRun, seeksNode } from '../service-states.js';
 import { hasRoomForTpm, refuseTooLarge, sizeOfResource } from '../settings-size.js';
 import { tpmClaimUidOf, tpmSourceOf } from '../tpm.js';
 import { noSuchResource, without } from './resources.js';
@@ -44,7 +44,8 @@ export function moveService(state: ClusterState, command: Move, index: number): 
   const { hasVanished, isToResume: wasToResume } = service;
   const { isToResume = wasToResume, ...memo } = command.memo;
   state.services[command.sid] = {
-    ...without(service, ['rescue', 'hasVanished', 'isToResume', 'wasForced', 'isInterrupted']),
+    ...without(service, ['rescue', 'hasVanished', 'isToResume', 'wasForced', 'isInterrupted', 'isProbing']),
+    ...(leavesWhileDown(state, service, command) && { isProbing: true }),
     ...(isInterruption(state, service, command) && { isInterrupted: true }),
     ...(hasVanished && !endsSearch(service, command) && { hasVanished }),
     ...(isToResume && !isLeftToOperator(service, command) && { isToResume }),
@@ -78,6 +79,11 @@ function isInterruption(state: ClusterState, before: ServiceRecord, { state: nex
   const isDown = next === 'stopped' || next === 'request_start' || next === 'request_start_balance';
   const hasRun = mayRun(before.state) || before.state === 'recovery' || before.isInterrupted === true;
   return isDown && hasRun && before.requested === 'started' && hasStartGate(state);
+}
+
+/** A resource that is relocated after a failed start has been down, unlike one that is stopped for its move. */
+function leavesWhileDown({ clusterVersion = 0 }: ClusterState, { running }: ServiceRecord, { state }: Move): boolean {
+  return state === 'relocate' && !running && clusterVersion >= reprobesSince;
 }
 
 function endsSearch({ state, requested }: ServiceRecord, command: Move): boolean {
@@ -173,6 +179,21 @@ export function noteFound(state: ClusterState, command: Command & { type: 'servi
     return refuse('HF_ARGUMENT', `${sid} is in state ${service.state}, so it is known where it runs`);
   }
   state.services[sid] = { ...service, nodeId, bootId: node.bootId };
+  return done;
+}
+
+export function requestProbes(
+  state: ClusterState,
+  { sid, expectUid }: Command & { type: 'service-probe' },
+  index: number,
+): ApplyResult {
+  const service = state.services[sid];
+  if (service === undefined) return noSuchResource(sid);
+  if (service.uid !== expectUid) return refuse('HF_CONFLICT', `${sid} has changed in the meantime`);
+  // In the other states, a new `uid` would repeat a request to its node.
+  if (!seeksNode(service.state) && service.state !== 'freeze')
+    return refuse('HF_ARGUMENT', `${sid} is in state ${service.state}, so it is not waiting to start`);
+  state.services[sid] = { ...service, uid: index, isProbing: true };
   return done;
 }
 
