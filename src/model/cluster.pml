@@ -181,6 +181,7 @@ end:
       step(canWithdraw(me), withdraw(me, 1))
 #ifdef SLOW_PROBE
       step(canWithdraw(me), withdraw(me, 0))
+      step(canWithdrawOthers(me), withdrawOthers(me))
 #endif
       step(canRelease(me), release(me))
 #endif

@@ -19,7 +19,7 @@ inline hear(i, leader) {
 }
 
 /* considerIsolation, hasStoppedAll */
-#define canWithdraw(i) (n[i].isolation == STOPPING)
+#define canWithdraw(i) (n[i].isolation == STOPPING || (n[i].isolation == WITHDRAWN && has(running, i)))
 /* With a pending probe of another resource, the withdrawal is not complete, and the watchdog stays armed. */
 inline withdraw(i, isProbed) {
   n[i].isolation = WITHDRAWN;
@@ -27,6 +27,20 @@ inline withdraw(i, isProbed) {
   armed = without(armed, hasKnownAll & (isProbed << i));
   printf("node%d has stopped the resource\n", i + 1)
 }
+
+/* The withdrawal does not cover the resource, which the node has not probed and may still be running. */
+#define canWithdrawOthers(i) (n[i].isolation == STOPPING && has(running, i))
+inline withdrawOthers(i) {
+  n[i].isolation = WITHDRAWN;
+  printf("node%d has stopped all other resources\n", i + 1)
+}
+
+/* covers, in state/withdrawal.ts */
+#ifdef BUG_UNCOVERED
+#define isCovered(i) true
+#else
+#define isCovered(i) (!has(running, i))
+#endif
 
 #if defined(BUG_HAND_OVER)
 #define endsIsolation(i) (n[i].view != NONE)
@@ -43,5 +57,5 @@ inline settleIsolation(i) {
   :: else
   fi;
   /* A withdrawal is never erased: the leader may not have read the slot again, or the next write may hang. */
-  n[i].slot = (n[i].isolation == WITHDRAWN && has(onDisk, i) -> n[i].others : n[i].slot)
+  n[i].slot = (n[i].isolation == WITHDRAWN && isCovered(i) && has(onDisk, i) -> n[i].others : n[i].slot)
 }

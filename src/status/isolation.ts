@@ -2,7 +2,7 @@
 
 import { isHeld } from '../core/fencing/lease.js';
 import { isEnforced } from '../core/fencing/watchdog-control.js';
-import { slotLifeMs, withoutNetworkMs } from '../core/node/heartbeat-disk/exchange.js';
+import { isHeardOnDiskOnly, withoutNetworkMs } from '../core/node/heartbeat-disk/exchange.js';
 import { isKeptByOption } from '../core/node/heartbeat-disk/grants.js';
 import { hasCurrentView, isComplete, othersView, patience } from '../core/node/heartbeat-disk/isolation.js';
 import type { ClusterPart, LocalNode } from '../core/node/local-node.js';
@@ -51,18 +51,6 @@ export function isolationWarning({ kind, ms }: IsolationStatus): Problem {
     withdrawn: 'It has stopped its resources, so that they can start elsewhere',
   };
   return problem(`this node is isolated, and the cluster continues without it. ${fates[kind]}`, 'check its network');
-}
-
-/**
- * A node that dies falls silent on both paths at once. An isolated one keeps writing to the disk for longer than this.
- */
-const onlyDiskMs = 5_000;
-
-/** True if this node hears that one over the heartbeat disk, but no longer over the network. */
-export function isHeardOnDiskOnly({ disk, links, heartbeats }: ClusterPart, nodeId: number, nowMs: number): boolean {
-  const atMs = disk.slots.get(nodeId)?.atMs ?? null;
-  const networkMs = Math.max(links.startedMs, heartbeats.heardMs.get(nodeId) ?? 0, links.heard.get(nodeId)?.atMs ?? 0);
-  return atMs !== null && nowMs - atMs < slotLifeMs && atMs - networkMs >= onlyDiskMs;
 }
 
 /** Returns warnings for the rest of the cluster that an isolated node is alive, and what happens to its resources. */

@@ -1,11 +1,11 @@
 /** Names the resources that are down or run twice, for the metrics. It is much cheaper than the whole status. */
 
 import { isQuorate } from '../core/log/membership.js';
+import { isHeardOnDiskOnly } from '../core/node/heartbeat-disk/exchange.js';
 import type { ClusterPart, LocalNode } from '../core/node/local-node.js';
 import { isShutDown } from '../core/state/cluster-shutdown.js';
 import type { ClusterState, ServiceRecord } from '../core/state/cluster-state.js';
 import { isSameHost } from '../core/state/cluster-state.js';
-import { isHeardOnDiskOnly } from './isolation.js';
 
 export interface ResourceFaults {
   /** Those that should run and are not known to, in a stable order; null if this node has no quorum, and cannot know. */

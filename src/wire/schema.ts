@@ -326,6 +326,7 @@ export const commandSchema: z.ZodType<Command> = z.discriminatedUnion('type', [
     nodeId: count.nullable(),
     targetId: count.nullable(),
     memo,
+    isWithdrawn: z.exactOptional(z.literal(true)),
     reason: longText,
   }),
   z.strictObject({ type: z.literal('service-order-dropped'), sid, expectUid: count, reason: longText }),

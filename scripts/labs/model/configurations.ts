@@ -112,6 +112,7 @@ export const configurations: readonly Configuration[] = [
   fails('bug-hand-over', 3, `${flapping} BUG_HAND_OVER`, 'oneCopy'),
   fails('bug-early-catch-up', 3, 'DISK NETWORK BUG_EARLY_CATCH_UP', 'oneCopy'),
   fails('bug-any-view', 3, `${flapping} HELD_BACK BUG_ANY_VIEW`, 'oneCopy'),
+  fails('bug-uncovered', 1, `${flapping} SLOW_PROBE BUG_UNCOVERED`, 'oneCopy'),
   fails('bug-one-report', 1, 'NETWORK BUG_ONE_REPORT', 'oneCopy'),
   fails('bug-unconfirmed-off', 1, `${fencing} BUG_UNCONFIRMED_OFF`, 'oneCopy'),
   fails('bug-no-reading', 1, `${reading} BUG_NO_READING`, 'oneCopy'),

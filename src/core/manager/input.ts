@@ -32,6 +32,8 @@ export interface ManagerInput {
   readonly silences: ReadonlyMap<number, readonly SilenceReport[]>;
   /** The boots outside the view that have reported over the heartbeat disk that they run nothing. */
   readonly withdrawn: ReadonlyMap<number, Withdrawal>;
+  /** The nodes outside the view that are up, as the heartbeat disk shows. */
+  readonly isolatedIds?: readonly number[];
   /** The last load report of each node. */
   readonly loads: ReadonlyMap<number, NodeReport>;
   /** The load of each resource, as last reported by its node. */

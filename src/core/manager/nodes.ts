@@ -16,7 +16,8 @@ import { isMentioned } from '../state/apply/nodes.js';
 import type { ClusterState, Command, NodeRecord, ServiceRecord } from '../state/cluster-state.js';
 import { holdersOf, isFenced, isSameHost, isWaitedFor, provedDead } from '../state/cluster-state.js';
 import { isVoter, nodeName } from '../state/electorate.js';
-import type { Withdrawal } from '../state/withdrawal.js';
+import { mayRun } from '../state/service-states.js';
+import { covers } from '../state/withdrawal.js';
 import { isFoundOff, powerFencingLimitMs, presenceOf } from './fence-devices.js';
 import type { ManagerInput } from './input.js';
 
@@ -74,16 +75,20 @@ function knowsAllManaged({ commitIndex }: Heartbeat, { services }: ClusterState)
   return Object.values(services).every(({ state, addedIndex }) => state === 'ignored' || addedIndex <= commitIndex);
 }
 
-/** A resource that the node has not probed, and that runs elsewhere, was started with a proof of its own. */
-function coversAll(withdrawal: Withdrawal, nodeId: number, { state }: ManagerInput): boolean {
-  const { commitIndex, sids } = withdrawal.unprobed ?? { commitIndex: withdrawal.commitIndex, sids: [] };
-  const open = Object.values(state.services).filter(
-    ({ sid, addedIndex }) => addedIndex > commitIndex || sids.includes(sid),
-  );
-  // Only a running resource is migrated live, although the log no longer says that it runs.
-  const runsElsewhere = (resource: ServiceRecord): boolean =>
-    resource.nodeId !== nodeId && (resource.running || (resource.state === 'migrate' && resource.targetId !== nodeId));
-  return open.every((resource) => resource.state === 'ignored' || runsElsewhere(resource));
+/**
+ * True if the node's withdrawal proves this boot dead: it covers every resource that may be there according to the log. The
+ * others wait at the start gate. If it covers only some, these are released one by one (services/services.ts).
+ */
+function hasReleasedAll({ nodeId, bootId }: NodeRecord, isHolder: boolean, { state, withdrawn }: ManagerInput): boolean {
+  const withdrawal = withdrawn.get(nodeId);
+  if (withdrawal?.bootId !== bootId || provedDead(state, nodeId, bootId)) return false;
+  const isThere = (resource: ServiceRecord): boolean =>
+    resource.hasVanished ||
+    (mayRun(resource.state) && resource.nodeId === nodeId) ||
+    (resource.targetId === nodeId && resource.targetBootId !== null);
+  const there = Object.values(state.services).filter(isThere);
+  // The search for a vanished resource also waits for a node that holds nothing.
+  return (isHolder || there.some(({ hasVanished }) => hasVanished)) && there.every((each) => covers(withdrawal, each));
 }
 
 /** True if the node no longer runs anything without its watchdog, and knows that the cluster is armed. */
@@ -142,11 +147,8 @@ function isOverdue({ nodeId, fenceBoundMs }: NodeRecord, { electorate, silences 
 function absentNode(node: NodeRecord, isHolder: boolean, input: ManagerInput): Command | null {
   const { nodeId, bootId } = node;
   if (node.state === 'online') return { type: 'node-state', nodeId, state: 'unknown' };
+  if (hasReleasedAll(node, isHolder, input)) return { type: 'node-released', nodeId, bootId };
   if (!isHolder) return withoutResources(node, input);
-  const withdrawal = input.withdrawn.get(nodeId);
-  if (withdrawal?.bootId === bootId && coversAll(withdrawal, nodeId, input)) {
-    return { type: 'node-released', nodeId, bootId };
-  }
   if (node.power === undefined && isFoundOff(node, isHolder, input))
     return { type: 'node-fenced', nodeId, bootId, proof: 'found-off' };
   const mayBePowerFenced = node.power === undefined && powerFencingLimitMs(node, input) !== null;

@@ -17,6 +17,7 @@ import type { Command } from '../state/cluster-state.js';
 import { withFenceDevices } from './fence-devices/contained.js';
 import { foundOffBootIds } from './fence-devices/found-off.js';
 import { requiredSilenceMs } from './fence-devices/hearing.js';
+import { isHeardOnDiskOnly } from './heartbeat-disk/exchange.js';
 import { withdrawnFrom } from './heartbeat-disk/isolation.js';
 import { awaitedNodes } from './heartbeats.js';
 import type { ClusterPart, LocalNode, Turn } from './local-node.js';
@@ -151,6 +152,7 @@ export function managerInput(node: LocalNode, cluster: ClusterPart, nowMs: numbe
     unheard,
     silences,
     withdrawn: withdrawnFrom(cluster),
+    isolatedIds: [...cluster.disk.slots.keys()].filter((nodeId) => isHeardOnDiskOnly(cluster, nodeId, nowMs)),
     loads: loadsOf(cluster.peers, nowMs),
     serviceLoads: cluster.heartbeats.serviceLoads,
     leaseMsOf: ({ fenceBoundMs }) => estimatedLeaseMs(cluster.times.budgetInput, fenceBoundMs),

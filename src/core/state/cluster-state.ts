@@ -435,6 +435,8 @@ export type SingleCommand =
       readonly nodeId: number | null;
       readonly targetId: number | null;
       readonly memo: ServiceMemo;
+      /** The proof for `recovery` if its node is not proved dead: that node's withdrawal covers the resource (§2.6). */
+      readonly isWithdrawn?: true;
       readonly reason: string;
     }
   /** The operator's move will not happen, for the reason given. */

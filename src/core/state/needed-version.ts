@@ -113,6 +113,9 @@ export function tracksReplacements({ clusterVersion = 0 }: ClusterState): boolea
 /** The version that introduced `isProbing` in a `ServiceRecord`. */
 export const reprobesSince = commandsSince['service-probe'];
 
+/** The version that introduced `isWithdrawn` in `service-state`. */
+export const partialReleaseSince = 5;
+
 export const renameSince = 4;
 
 /** True if the log follows a rename in corosync.conf, and removes the fence devices of a removed node at once. */
@@ -209,6 +212,7 @@ function needsOfFields(command: Command): Need[] {
     case 'node-unprotected':
       return command.isEnded === true ? [{ version: 2, feature: 'fence devices' }] : [];
     case 'service-state':
+      if (command.isWithdrawn) return [{ version: partialReleaseSince, feature: 'a partial hand-over' }];
       if (command.memo.hasVanished) return [{ version: ownershipSince, feature: 'the search for a vanished VM' }];
       if (command.memo.isToResume !== undefined) return [{ version: resumeSince, feature: 'resuming a migrated VM' }];
       if (command.memo.wasForced) return [{ version: forcedStopSince, feature: 'the record of a forced stop' }];

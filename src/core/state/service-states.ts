@@ -90,7 +90,7 @@ const transitions: Readonly<Record<ServiceState, readonly ServiceState[]>> = {
     'fence', // its node is lost
   ],
   fence: [
-    'recovery', // its node is proved dead
+    'recovery', // its node is proved dead, or has released it
     'started', // its node came back in time, or it had already arrived on the target of its move
     'request_stop', // the same, but meanwhile it is no longer requested to run
   ],

@@ -1,7 +1,9 @@
 /** The one gate before every start that the manager assigns, whatever its cause. */
 
 import type { ServiceRecord } from '../../state/cluster-state.js';
-import { mayBeActive } from '../../state/workloads.js';
+import { hasBoundedProbeWait } from '../../state/probes.js';
+import { covers } from '../../state/withdrawal.js';
+import { isNew, mayBeActive } from '../../state/workloads.js';
 import { list } from '../../text.js';
 import type { Round } from '../round.js';
 import { whyNotFound } from '../services/adoption.js';
@@ -10,7 +12,7 @@ import { whyOrderWaits } from '../services/requirements.js';
 
 type Check = (resource: ServiceRecord, round: Round) => string | null;
 
-const checks: readonly Check[] = [whyUnprobed, whyUnknown, whyNotFound, whyNotReplaced, whyOrderWaits];
+const checks: readonly Check[] = [whyUnprobed, whyUnknown, whyIsolated, whyNotFound, whyNotReplaced, whyOrderWaits];
 
 /** Returns why the resource must not be started yet, as a clause that could follow "because"; null if it may be. */
 export function whyStartWaits(resource: ServiceRecord, round: Round): string | null {
@@ -31,6 +33,21 @@ export function whyUnknown(resource: ServiceRecord, round: Round): string | null
   if (!round.mayRunUnreachable(resource)) return null;
   const name = round.nameOf(resource.nodeId);
   return `it may still be running on ${name}, where it was unmanaged: ${howToProve(name)}`;
+}
+
+/** A node that is isolated but up may be running a resource that it has not probed. A failover does not wait for that. */
+function whyIsolated(resource: ServiceRecord, round: Round): string | null {
+  const { isolatedIds = [], withdrawn, witnessIds } = round.input;
+  const isUnprobed = (nodeId: number): boolean => {
+    const withdrawal = withdrawn.get(nodeId);
+    if (witnessIds.includes(nodeId) || round.nodeOf(nodeId)?.maintenance !== false) return false;
+    return withdrawal === undefined ? isNew(resource) : !covers(withdrawal, resource);
+  };
+  const nodeId = hasBoundedProbeWait(resource) ? undefined : isolatedIds.find(isUnprobed);
+  if (nodeId === undefined) return null;
+  const name = round.nameOf(nodeId);
+  const remedy = `restore its network, or make sure that the resource is not running there and run 'holdfast maintenance enable ${name}'`;
+  return `${name} is isolated, and has not probed it: ${remedy}`;
 }
 
 export function howToProve(name: string): string {

@@ -4,8 +4,9 @@ import type { Heartbeat } from '../../protocol/messages.js';
 import { shutDownReason } from '../../state/cluster-shutdown.js';
 import { type Command, isCalledBack, provedDead, type ServiceRecord } from '../../state/cluster-state.js';
 import { allRequirementsOf, lacksOnlyIgnored } from '../../state/dependencies.js';
-import { forcedStopSince, hasStartGate, managesWorkloads } from '../../state/needed-version.js';
+import { forcedStopSince, hasStartGate, managesWorkloads, partialReleaseSince } from '../../state/needed-version.js';
 import { type ServiceState, seeksNode } from '../../state/service-states.js';
+import { covers } from '../../state/withdrawal.js';
 import { isWanted, spreadsStarts, wasEvacuated } from '../input.js';
 import { isEvicted } from '../memory/reboot.js';
 import { noteFailedTarget } from '../planner/back-off.js';
@@ -62,9 +63,17 @@ function dropImpossibleRequest(resource: ServiceRecord): Command | null {
   return isKept || isCalledBack(resource) ? null : dropRequest(resource, `its state is ${state}`);
 }
 
-/** True if its node has lost its lease for good, or is proved dead. */
-function isLost({ nodeId, bootId }: ServiceRecord, round: Round): boolean {
-  return round.nodeOf(nodeId)?.state === 'fence' || provedDead(round.state, nodeId, bootId);
+/** True if its node has lost its lease for good, is proved dead, or has released it. */
+function isLost(resource: ServiceRecord, round: Round): boolean {
+  const { nodeId, bootId } = resource;
+  return round.nodeOf(nodeId)?.state === 'fence' || provedDead(round.state, nodeId, bootId) || isWithdrawn(resource, round);
+}
+
+/** True if its isolated node has stopped it, whatever else that node may still be running. */
+function isWithdrawn(resource: ServiceRecord, { input }: Round): boolean {
+  const withdrawal = input.withdrawn.get(resource.nodeId ?? 0);
+  if (withdrawal?.bootId !== resource.bootId || input.usableVersion < partialReleaseSince) return false;
+  return resource.targetBootId === null && covers(withdrawal, resource);
 }
 
 function fence(resource: ServiceRecord, round: Round): Command {
@@ -352,6 +361,8 @@ function whileFencing(resource: ServiceRecord, round: Round): Command | null {
   const isHostDead = provedDead(round.state, resource.nodeId, resource.bootId);
   if (resource.targetBootId !== null) return whileFencingBoth(resource, round, isHostDead);
   if (isHostDead) return recover(resource, round);
+  if (isWithdrawn(resource, round))
+    return { ...transition(resource, 'recovery', `${round.nameOf(resource.nodeId)} has released it`), isWithdrawn: true };
   const node = round.nodeOf(resource.nodeId);
   const isBack = node?.state === 'online' && node.bootId === resource.bootId && round.input.members.has(node.nodeId);
   return isBack ? resume(resource, `${node.name} came back before it was fenced`) : null;

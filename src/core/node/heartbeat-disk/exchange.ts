@@ -158,6 +158,18 @@ function isFresh(slot: DiskSlot | undefined, nowMs: number): boolean {
   return slot?.atMs != null && nowMs - slot.atMs < slotLifeMs;
 }
 
+/**
+ * A node that dies falls silent on both paths at once. An isolated one keeps writing to the disk for longer than this.
+ */
+const onlyDiskMs = 5_000;
+
+/** True if this node hears that one over the heartbeat disk, but no longer over the network. */
+export function isHeardOnDiskOnly({ disk, links, heartbeats }: ClusterPart, nodeId: number, nowMs: number): boolean {
+  const atMs = disk.slots.get(nodeId)?.atMs ?? null;
+  const networkMs = Math.max(links.startedMs, heartbeats.heardMs.get(nodeId) ?? 0, links.heard.get(nodeId)?.atMs ?? 0);
+  return atMs !== null && nowMs - atMs < slotLifeMs && atMs - networkMs >= onlyDiskMs;
+}
+
 /** Heartbeats and pulses come every second. */
 const networkSilentMs = 5_000;
 

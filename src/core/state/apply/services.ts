@@ -99,7 +99,7 @@ function isLeftToOperator({ requested }: ServiceRecord, { state }: Move): boolea
 /** Returns how the command would break the safety rule (§2), or null if it does not. */
 function breachOf(state: ClusterState, service: ServiceRecord, command: Move): string | null {
   const { sid, nodeId, bootId, targetId } = service;
-  if (command.state === 'recovery') return breachOfRecovery(state, service);
+  if (command.state === 'recovery') return breachOfRecovery(state, service, command);
   const staysOnNode = command.nodeId === nodeId && mayRun(command.state);
   if (!mayRun(service.state) || staysOnNode) {
     const isRevived = service.state === 'fence' && staysOnNode && provedDead(state, nodeId, bootId);
@@ -122,11 +122,12 @@ function breachOf(state: ClusterState, service: ServiceRecord, command: Move): s
  * has already answered that the resource has left. In `fence` a target that is online has answered that it never
  * arrived.
  */
-function breachOfRecovery(state: ClusterState, service: ServiceRecord): string | null {
+function breachOfRecovery(state: ClusterState, service: ServiceRecord, { isWithdrawn }: Move): string | null {
   const { sid, nodeId, bootId, targetId, targetBootId } = service;
   const targetDead = targetBootId === null || provedDead(state, targetId, targetBootId);
   const targetAnswers = targetId !== null && state.nodes[targetId]?.state === 'online';
-  if (service.state !== 'migrate' && !provedDead(state, nodeId, bootId)) return `node ${nodeId} is not declared fenced`;
+  const hasLeft = service.state === 'migrate' || (isWithdrawn && state.nodes[nodeId ?? 0]?.state !== 'online');
+  if (!hasLeft && !provedDead(state, nodeId, bootId)) return `node ${nodeId} is not declared fenced`;
   return targetDead || (targetAnswers && service.state === 'fence')
     ? null
     : `${sid} may be running on node ${targetId}`;

@@ -160,9 +160,7 @@ export class ResetChecker {
     const listed = quorumOf((id) => group.includes(id) && corosync.lists(id));
     const mayRunHere = (sid: string): boolean => {
       const resource = this.#world.state.services[sid];
-      // Only its own probe can show that a resource which runs nowhere else was not started here manually.
-      const isNowhere = resource !== undefined && !resource.running && resource.state !== 'migrate';
-      return ran.includes(sid) || resource?.nodeId === nodeId || resource?.targetId === nodeId || isNowhere;
+      return ran.includes(sid) || resource?.nodeId === nodeId || resource?.targetId === nodeId;
     };
     const forcedAtMs = atMs - Math.min(10_000, leaseMs(longestBoundMs) / 4) + forcedStopMs;
     const text = `${node} is reset (${why}), although these healthy nodes share a disk: ${conditions.names(group)}`;
