@@ -156,7 +156,10 @@ end:
       step(canProveReboot(me), proveReboot(me))
       stepForEach(canAssign, assign)
       stepForEach(canExpire, expire)
-      step(knowsFenced(me), reset(me))
+      step(mustReset(me), reset(me))
+#ifdef GUESTS
+      step(knowsFenced(me) && !mustReset(me) && has(armed, me), armed = without(armed, bit(me)))
+#endif
 #ifdef DEVICE
       step(has(booting, me), finishBoot(me))
       step(canLoseVote(me), loseVote(me))

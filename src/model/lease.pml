@@ -95,8 +95,13 @@ inline reset(i) {
   beginBoot(i)
 }
 
-/* resetIfFenced */
+/* core/node/fenced-boot.ts. With unmanaged guests, a fenced node that runs nothing releases its watchdog and stays up. */
 #define knowsFenced(i) has(fencedIn(committed(i)), i)
+#ifdef GUESTS
+#define mustReset(i) (knowsFenced(i) && has(running, i))
+#else
+#define mustReset(i) knowsFenced(i)
+#endif
 
 /* The keeper. */
 #define canExpire(i, from) has(without(n[i].grants, n[i].granting), from)

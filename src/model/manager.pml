@@ -60,9 +60,14 @@ inline release(i) {
 #else
 #define targets(i) n[i].members
 #endif
+#ifdef BUG_FENCED_TARGET
+#define barred(i) 0
+#else
+#define barred(i) fencedIn(committed(i))
+#endif
 #define canAssign(i, to) \
   (isSettled(i) && !isOwned(i) && statusOf(committed(i)) != PROBING && n[i].heard == n[i].members && \
-    has(without(targets(i), fencedIn(committed(i))), to))
+    has(without(targets(i), barred(i)), to))
 inline assign(i, to) {
   propose(i, assigned(committed(i), to));
   printf("node%d proposes entry %d: the resource runs on node%d\n", i + 1, entryNumber(n[i].last), to + 1)

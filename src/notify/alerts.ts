@@ -16,6 +16,7 @@ import { unseen } from '../core/lrm/report.js';
 import { healthFaults, lastingS } from '../core/manager/health/faults.js';
 import { isWanted } from '../core/manager/input.js';
 import { sortedUnique } from '../core/names.js';
+import { rebootRequest } from '../core/node/fenced-boot.js';
 import { protectionOf } from '../core/node/heartbeats.js';
 import type { LocalNode } from '../core/node/local-node.js';
 import { isInView } from '../core/node/members.js';
@@ -432,6 +433,15 @@ export function localAlerts(known: Knowledge, name: string): readonly Alert[] {
       },
       isOver: () => node.cluster === null || protectionOf(node, node.cluster) !== 'UNPROTECTED (no watchdog)',
       end: () => ({ title: `${name} is protected by its watchdog again`, more: '' }),
+    },
+    {
+      event: 'reboot-required',
+      node: name,
+      isLocal: true,
+      begin: () => ({ title: `${name} has to be rebooted`, more: `${rebootRequest(name).text}.` }),
+      // The agent of the next boot does not know this alert. `node-lost` ends when the node is back.
+      isOver: () => node.cluster?.fencedBoot.phase !== 'awaiting-reboot',
+      end: () => ({ title: `${name} takes resources again`, more: '' }),
     },
     {
       event: 'store-failed',

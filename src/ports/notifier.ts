@@ -38,6 +38,8 @@ export type NotificationEvent =
   /** A lost node is proved dead, and its resources were started on other nodes. */
   | 'node-fenced'
   | 'node-unprotected'
+  /** A fenced node has stayed up for its unmanaged guests, and takes no resources until it is rebooted. */
+  | 'reboot-required'
   | 'no-quorum'
   /** The nodes have quorum, but the cluster cannot commit. */
   | 'no-decisions'

@@ -6,6 +6,7 @@
 import { z } from 'zod';
 import { isQuorate, silentAfterMs } from '../core/log/membership.js';
 import { sidPattern } from '../core/names.js';
+import { mayBeReset } from '../core/node/fenced-boot.js';
 import type { ClusterPart, LocalNode, SelfReset } from '../core/node/local-node.js';
 import { recentResets } from '../core/node/shutdown/earlier-resets.js';
 import { configuredBoundMs } from '../core/node/times.js';
@@ -178,8 +179,7 @@ export class NotesWriter {
       if (earlierTrouble !== null) return { ...earlierTrouble, dueMs: nowMs };
       return this.#due(nowMs, 'self-fenced', 'the agent was restarted and got no lease in time');
     }
-    if (cluster.watchdog.declaredFenced)
-      return this.#due(nowMs, 'self-fenced', 'the other nodes had declared it fenced');
+    if (mayBeReset(cluster)) return this.#due(nowMs, 'self-fenced', 'the other nodes had declared it fenced');
     const pets = keeper();
     if (pets?.state === 'failed') {
       return this.#due(nowMs, 'watchdog-fired', `the device refused the agent's pets (${pets.petError})`);

@@ -2,8 +2,8 @@
 
 import { openLog } from '../core/log/log.js';
 import { type Command, copyState, type ServiceRecord } from '../core/state/cluster-state.js';
-import { hasBoundedProbeWait } from '../core/state/probes.js';
 import { isDeviceQuorum, isQuorum } from '../core/state/electorate.js';
+import { hasBoundedProbeWait } from '../core/state/probes.js';
 import { protocolVersion } from '../core/versions.js';
 import { bmcBehaviours, diskBehaviours, type Fault, type ResourceFaultKind } from './faults.js';
 import { matesOf } from './invariants/eligibility.js';

@@ -6,6 +6,7 @@ import { countedPulses, provenBadLinks } from '../core/links/links.js';
 import { forceQuorum } from '../core/log/forced-quorum.js';
 import { overdueMs } from '../core/lrm/queue.js';
 import { instabilityOf } from '../core/manager/planner/nodes.js';
+import { mayBeReset, rebootRequest } from '../core/node/fenced-boot.js';
 import { heartbeatMs, protectionOf } from '../core/node/heartbeats.js';
 import type { ClusterPart, LocalNode } from '../core/node/local-node.js';
 import { memberIds, reportOf, roleOf } from '../core/node/members.js';
@@ -170,14 +171,17 @@ function clusterWarnings(input: ReportInput, cluster: ClusterPart): Line[] {
         roleOf(node, cluster, nodeId) === 'newcomer' ? heldByOther(nodeName(electorate, nodeId)) : [],
       ),
     ),
-    [
-      'quorum',
-      'problem',
-      cluster.watchdog.declaredFenced && problem('this node was declared fenced, and is about to be reset'),
-    ],
+    ['quorum', 'problem', mayBeReset(cluster) && problem('this node was declared fenced, and is about to be reset')],
+    ...each('nodes', 'problem', rebootWarnings(cluster)),
     ['quorum', 'problem', cutOff !== null && isolationWarning(cutOff)],
     ['quorum', 'problem', input.connected && cutOff === null && stallWarning(stallOf(node, cluster), cluster, nowMs)],
   ];
+}
+
+function rebootWarnings({ peers, electorate }: ClusterPart): Problem[] {
+  return [...peers.values()].flatMap(({ nodeId, heartbeat }) =>
+    heartbeat?.lrm.awaitsReboot ? rebootRequest(nodeName(electorate, nodeId)) : [],
+  );
 }
 
 function overdueWarnings(cluster: ClusterPart): Problem[] {

@@ -90,6 +90,7 @@ const lrmReport = z.object({
   active: z.boolean(),
   exposed: z.boolean(),
   isEnded: z.exactOptional(z.literal(true)),
+  awaitsReboot: z.exactOptional(z.literal(true)),
   mode: z.enum(['active', 'maintenance', 'shutdown', 'restart', 'disarm']),
   leaving: z.boolean(),
   empty: z.boolean(),

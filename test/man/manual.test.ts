@@ -26,6 +26,7 @@ const events: Readonly<Record<NotificationEvent, true>> = {
   'cluster-shutdown': true,
   'node-fenced': true,
   'node-unprotected': true,
+  'reboot-required': true,
   'no-quorum': true,
   'no-decisions': true,
   'mtu-mismatch': true,

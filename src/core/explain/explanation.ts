@@ -5,8 +5,13 @@ import { whatItLacks } from '../manager/health/evacuation.js';
 import { isHalted, isWanted, type ManagerInput, wasEvacuated } from '../manager/input.js';
 import { type Intent, isIntent, queryOf } from '../manager/planner/intents.js';
 import { selectFor, selectStart } from '../manager/planner/planner.js';
-import { hasFailedToStop } from '../lrm/local-resource.js';
-import { howToFinishRemoval, howToProve, whyNotReplaced, whyStartWaits, whyUnknown } from '../manager/planner/start-gate.js';
+import {
+  howToFinishRemoval,
+  howToProve,
+  whyNotReplaced,
+  whyStartWaits,
+  whyUnknown,
+} from '../manager/planner/start-gate.js';
 import { Round } from '../manager/round.js';
 import { whyNotFound } from '../manager/services/adoption.js';
 import { awaitsItsNode } from '../manager/services/cluster-start.js';
@@ -190,7 +195,7 @@ function whereNext(resource: ServiceRecord, round: Round, { nodeId, reason }: No
  */
 export function whyWaiting(resource: ServiceRecord, round: Round): string | null {
   const host = round.nameOf(resource.nodeId);
-  if (resource.removing && (!mayRun(resource.state) || resource.state === 'freeze' || hasFailedToStop(resource)))
+  if (resource.removing && (!mayRun(resource.state) || resource.state === 'freeze' || resource.stopFailed))
     return whyNotGone(resource, round);
   const notFound = whyNotFound(resource, round);
   if (notFound !== null) return notFound;

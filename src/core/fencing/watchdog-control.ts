@@ -46,7 +46,7 @@ export interface WatchdogControl {
   idleSinceMs: number | null;
   /** When a device that has failed or gone may be retried; infinite during an attempt. */
   retryMs: number;
-  /** This boot was declared fenced. The watchdog is never armed again, and a reset was requested. */
+  /** This boot was declared fenced. The watchdog is never armed or extended again (node/fenced-boot.ts). */
   declaredFenced: boolean;
   /** Why the device failed; null if it did not. */
   detail: string | null;

@@ -42,7 +42,7 @@ export function isJoining({ storing, stored }: Heartbeat): boolean {
 export function isDeparting(state: ClusterState, nodeId: number, { lrm, bootId }: Heartbeat): boolean {
   const power = state.nodes[nodeId]?.power;
   const isPoweredOff = power?.phase === 'off' && power.bootId === bootId;
-  return lrm.leaving || lrm.isEnded === true || isPoweredOff || isFenced(state, nodeId, bootId);
+  return lrm.leaving || lrm.isEnded === true || isPoweredOff || (isFenced(state, nodeId, bootId) && !lrm.awaitsReboot);
 }
 
 /**

@@ -151,7 +151,13 @@ function isCurrent({ uid, atMs }: Sighting, resource: ServiceRecord, nowMs: numb
   return uid === resource.uid && nowMs - atMs < sightingMs;
 }
 
-function probeInBackground(lrm: Lrm, state: ClusterState, permission: Permission, nowMs: number, effects: Effect[]): void {
+function probeInBackground(
+  lrm: Lrm,
+  state: ClusterState,
+  permission: Permission,
+  nowMs: number,
+  effects: Effect[],
+): void {
   const { duplicates } = lrm;
   // The agent has just probed everything.
   duplicates.nextRoundMs ??= nowMs + roundMs;

@@ -68,7 +68,8 @@ export class LeaderState {
   /** Returns a copy for a round that must leave no trace. */
   copy(): LeaderState {
     const copy = Object.assign(new LeaderState(), structuredClone(this));
-    for (const timers of [copy.inView, copy.inOffice, copy.probes, copy.lasting]) Object.setPrototypeOf(timers, Timers.prototype);
+    for (const timers of [copy.inView, copy.inOffice, copy.probes, copy.lasting])
+      Object.setPrototypeOf(timers, Timers.prototype);
     return copy;
   }
 }

@@ -47,7 +47,7 @@ function presentNodes(input: ManagerInput): Command[] {
     if (name === undefined) return [];
     const up: Command = { type: 'node-up', nodeId, name, bootId, fenceBoundMs };
     if (known === undefined) return [up];
-    // This boot was declared fenced, so the node is about to reset itself.
+    // This boot was declared fenced, so the node resets itself or waits for a reboot.
     if (isFenced(state, nodeId, bootId)) return [];
     if (known.bootId !== bootId) {
       const proof: Command = { type: 'node-fenced', nodeId, bootId: known.bootId, proof: 'reboot' };
@@ -79,7 +79,11 @@ function knowsAllManaged({ commitIndex }: Heartbeat, { services }: ClusterState)
  * True if the node's withdrawal proves this boot dead: it covers every resource that may be there according to the log. The
  * others wait at the start gate. If it covers only some, these are released one by one (services/services.ts).
  */
-function hasReleasedAll({ nodeId, bootId }: NodeRecord, isHolder: boolean, { state, withdrawn }: ManagerInput): boolean {
+function hasReleasedAll(
+  { nodeId, bootId }: NodeRecord,
+  isHolder: boolean,
+  { state, withdrawn }: ManagerInput,
+): boolean {
   const withdrawal = withdrawn.get(nodeId);
   if (withdrawal?.bootId !== bootId || provedDead(state, nodeId, bootId)) return false;
   const isThere = (resource: ServiceRecord): boolean =>

@@ -16,7 +16,12 @@ export type Changes = Partial<ServiceMemo & Pick<ServiceRecord, 'nodeId' | 'targ
  * Returns the command that puts the resource into another state. The reason is shown in the log, in `holdfast status`
  * and in explanations: a short clause that could follow "because" and that calls the resource "it".
  */
-export function transition(resource: ServiceRecord, state: ServiceState, why: string, changes: Changes = {}): Command & { type: 'service-state' } {
+export function transition(
+  resource: ServiceRecord,
+  state: ServiceState,
+  why: string,
+  changes: Changes = {},
+): Command & { type: 'service-state' } {
   const { sid, uid: expectUid, failedStarts, failedNodeIds, maintenanceNodeId, failedMoves } = resource;
   const { nodeId = resource.nodeId, targetId = null, ...changed } = changes;
   const memo = { failedStarts, failedNodeIds, maintenanceNodeId, failedMoves, ...changed };

@@ -89,7 +89,7 @@ export function nodeToReset(
   const isMissing = ({ nodeId }: { readonly nodeId: number }): boolean => {
     const member = members.get(nodeId);
     if (member === undefined || state.nodes[nodeId]?.power !== undefined) return true;
-    return member.lrm.leaving || isFenced(state, nodeId, member.bootId);
+    return member.lrm.leaving || (isFenced(state, nodeId, member.bootId) && !member.lrm.awaitsReboot);
   };
   if (electorate.nodes.some(isMissing)) return null;
   // Corosync counts votes by its own configuration, which may give the others fewer than the log does.

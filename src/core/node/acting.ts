@@ -1,7 +1,4 @@
-/**
- * This node's local duties: it watches its lease, arms its watchdog, runs its resources, and resets itself if it was
- * declared fenced.
- */
+/** This node's local duties: it watches its lease, arms its watchdog, and runs its resources. */
 
 import { renew, renewalLateMs, slowRenewalMs } from '../fencing/lease.js';
 import { controlWatchdog, isEnforced, noteGuard, type WatchdogNeed } from '../fencing/watchdog-control.js';
@@ -19,6 +16,7 @@ import type { LrmReport } from '../protocol/messages.js';
 import { isShutDown } from '../state/cluster-shutdown.js';
 import { isFenced, type ServiceRecord } from '../state/cluster-state.js';
 import { managesWorkloads } from '../state/needed-version.js';
+import { mayBeReset } from './fenced-boot.js';
 import { forcedStopMs, isHandingOver } from './heartbeat-disk/isolation.js';
 import { type ClusterPart, hasHeartbeatDisk, type LocalNode, type Turn } from './local-node.js';
 import { isInView, reportOf } from './members.js';
@@ -91,16 +89,6 @@ function whyNotRenewed({ cluster, quorate, nowMs }: Turn): string {
   return silent ? 'corosync delivers no messages, not even its own' : 'too few nodes acknowledge its heartbeats';
 }
 
-/** A node that was declared fenced should be dead already. If it is not, it must not live a moment longer. */
-export function resetIfFenced({ node, cluster, effects }: Turn): void {
-  const { watchdog } = cluster;
-  if (watchdog.declaredFenced || !isFenced(node.log.committed, cluster.selfId, node.options.bootId)) return;
-  watchdog.declaredFenced = true;
-  const reason = 'this boot was declared fenced, so other nodes may be running its resources';
-  notice(effects, 'watchdog', 'error', `${reason}: resetting this node`);
-  effects.push({ type: 'last-words' }, { type: 'watchdog-reset', reason });
-}
-
 /** Brings this node's watchdog and resources in line with the committed state. It is called after every event. */
 export function act(turn: Turn): void {
   const { node, cluster, nowMs, effects } = turn;
@@ -110,7 +98,7 @@ export function act(turn: Turn): void {
   const { record } = node.log;
   follow(lrm, state, record.commitIndex, committedAfter(record, lrm.index));
   probeAfterAbsence(turn);
-  const caughtUp = hasCaughtUp(replica) && !watchdog.declaredFenced;
+  const caughtUp = hasCaughtUp(replica) && !mayBeReset(cluster);
   if (caughtUp) {
     acting.hasKnownAll = true;
     acting.knownAllSinceMs ??= nowMs;

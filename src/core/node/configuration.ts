@@ -36,6 +36,7 @@ import { isWitness } from './members.js';
 import {
   newActing,
   newBadLinkWatch,
+  newFencedBoot,
   newHeartbeats,
   newLeaseWatch,
   newManaging,
@@ -151,6 +152,7 @@ function newClusterPart(node: LocalNode, derived: Derived): ClusterPart {
     manager: newManaging(),
     acting: newActing(startedMs),
     leaseWatch: newLeaseWatch(),
+    fencedBoot: newFencedBoot(),
     progress: newProgress(startedMs),
     badLinks: newBadLinkWatch(),
     quiet: newQuiet(startedMs),

@@ -241,6 +241,7 @@ function lrmReport(node: LocalNode, cluster: ClusterPart, nowMs: number): LrmRep
     released: isReleased(node, cluster),
     migratesLive: node.options.migratesLive,
     ...(node.end === null ? {} : { isEnded: true }),
+    ...(cluster.fencedBoot.phase === 'awaiting-reboot' && { awaitsReboot: true }),
     ...(isLrmBroken(node) ? staleResourceReport(cluster) : resourceReport(cluster)),
   };
 }

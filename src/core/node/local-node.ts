@@ -20,6 +20,7 @@ import type { DeviceChecks, Hearing, PowerMemory } from './fence-devices/memory.
 import type {
   Acting,
   BadLinkWatch,
+  FencedBoot,
   Heartbeats,
   LeaseWatch,
   Managing,
@@ -178,6 +179,7 @@ export interface ClusterPart {
   readonly manager: Readonly<Managing>;
   readonly acting: Readonly<Acting>;
   readonly leaseWatch: Readonly<LeaseWatch>;
+  readonly fencedBoot: Readonly<FencedBoot>;
   readonly progress: Readonly<Progress>;
   readonly badLinks: Readonly<BadLinkWatch>;
   readonly quiet: Quiet;

@@ -170,6 +170,17 @@ export function newLeaseWatch(): LeaseWatch {
   return { isRunningOut: false, isNearEnd: false };
 }
 
+/** Owned by fenced-boot.ts. It matters only once this boot was declared fenced. */
+export interface FencedBoot {
+  phase: 'probing' | 'resetting' | 'awaiting-reboot';
+  /** When this agent learned of the declaration; null if it has not. */
+  sinceMs: number | null;
+}
+
+export function newFencedBoot(): FencedBoot {
+  return { phase: 'probing', sinceMs: null };
+}
+
 /** Owned by progress.ts. */
 export interface Progress {
   /** When the cluster was last seen to be able to commit. */

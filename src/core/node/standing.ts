@@ -5,6 +5,7 @@ import { awaitsOverruled } from '../log/lineage.js';
 import { declaresReleased, registeredBoundMs } from '../log/log.js';
 import { hasCaughtUp } from '../log/replica.js';
 import type { Standing } from '../lrm/standing.js';
+import { mayBeReset } from './fenced-boot.js';
 import { withoutNetworkMs } from './heartbeat-disk/exchange.js';
 import { isIsolated, othersView } from './heartbeat-disk/isolation.js';
 import { type ClusterPart, hasHeartbeatDisk, type LocalNode } from './local-node.js';
@@ -13,7 +14,7 @@ import { stopsAll } from './shutdown/shutdown.js';
 export function standingOf(node: LocalNode, cluster: ClusterPart, nowMs: number): Standing {
   if (isIsolated(cluster)) return 'isolated';
   if (stopsAll(node, cluster, nowMs) || cluster.shutdownWatch.stopsAll) return 'leaving';
-  if (cluster.watchdog.declaredFenced || node.log.committed.disarm?.phase === 'disarmed') return 'detached';
+  if (mayBeReset(cluster) || node.log.committed.disarm?.phase === 'disarmed') return 'detached';
   if (hasCaughtUp(cluster.replica)) return isProtected(node, cluster, nowMs) ? 'active' : 'unprotected';
   return isKept(node, cluster, nowMs) && isProtected(node, cluster, nowMs) ? 'kept' : 'detached';
 }
@@ -26,6 +27,7 @@ export function standingOf(node: LocalNode, cluster: ClusterPart, nowMs: number)
 function isProtected(node: LocalNode, cluster: ClusterPart, nowMs: number): boolean {
   return (
     cluster.watchdog.state === 'armed' &&
+    !cluster.watchdog.declaredFenced &&
     isHeld(cluster.lease, nowMs) &&
     isBoundKnown(node, cluster) &&
     !awaitsOverruled(cluster.replica, nowMs) &&

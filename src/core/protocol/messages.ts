@@ -161,6 +161,8 @@ export interface LrmReport {
   readonly exposed: boolean;
   /** An operator has stopped this agent. Absent if not. */
   readonly isEnded?: true;
+  /** This boot was declared fenced, runs nothing, and stays up for its unmanaged guests. Absent if not. */
+  readonly awaitsReboot?: true;
   readonly mode: LrmMode;
   /** The node is about to go down. */
   readonly leaving: boolean;

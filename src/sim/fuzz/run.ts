@@ -147,6 +147,7 @@ class FuzzRun {
     while (verdict.violation === null && !settling.isDone && world.nowMs < untilMs) {
       if (world.nowMs >= onByMs) settling.checkAllRun();
       for (const node of world.nodes) if (checker.power.needsOperator(node)) node.powerOn();
+      for (const node of world.nodes) if (asksForReboot(node)) node.shutDown('reboot');
       if (checker.needsForcedQuorum()) this.#inject({ kind: 'force-quorum', node: world.nodes[0]?.nodeId ?? 1 });
       await world.runFor(sliceMs);
       checker.check();
@@ -203,4 +204,8 @@ class FuzzRun {
       `${node.name} answered that ${command.type} is entry ${index}, but that entry is another one`,
     );
   }
+}
+
+function asksForReboot({ agent }: SimNode): boolean {
+  return agent?.node.cluster?.fencedBoot.phase === 'awaiting-reboot' && agent.node.shutdown === null;
 }

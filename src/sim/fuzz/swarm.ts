@@ -18,6 +18,7 @@ import { drawOutage, namedOutages, outages, outagesFor, rareOutages } from './ou
 import { bootstrapMs, type FuzzPlan, newPlan, startedMs } from './plan.js';
 import { withReplicaFaults } from './replica-faults.js';
 import { withMigrationBlockers, withUnfitNodes } from './unfit-nodes.js';
+import { withUnmanagedGuests } from './unmanaged-guests.js';
 import { type Workload, withWorkloads } from './workloads.js';
 
 /** What every seed has, whatever it draws. */
@@ -72,7 +73,8 @@ export function swarmPlan(seed: number, mix: FuzzMix = {}): FuzzPlan {
   plan = outage === undefined ? withStorm(plan, random) : withOutages(plan, outage, random);
   if (hasDefaultBound && !drawn.hasOlderAgents && random.chance(0.25)) plan = withBoundChanges(plan, random);
   if (outage?.isAlone !== true) plan = withDrbd(withReplicaFaults(plan), mix.hasDrbd);
-  if (outage?.isAlone !== true) plan = withMigrationBlockers(withUnfitNodes(withAdministration(plan)));
+  if (outage?.isAlone !== true)
+    plan = withUnmanagedGuests(withMigrationBlockers(withUnfitNodes(withAdministration(plan))));
   return afterBoot(withWorkloads(plan, mix.workload));
 }
 

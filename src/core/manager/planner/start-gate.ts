@@ -64,7 +64,8 @@ export function whyNotReplaced(resource: ServiceRecord, round: Round): string | 
 /** Returns what an operator has to do before the removed resource is gone; null if that only takes time. */
 export function howToFinishRemoval(removed: ServiceRecord, round: Round): string | null {
   const { sid, state, stopFailed, nodeId } = removed;
-  if (mayBeActive(round.state, removed) && !round.input.members.has(nodeId ?? 0)) return howToProve(round.nameOf(nodeId));
+  if (mayBeActive(round.state, removed) && !round.input.members.has(nodeId ?? 0))
+    return howToProve(round.nameOf(nodeId));
   if (round.state.disarm !== null) return "run 'holdfast arm'";
   const isUnprobed = state === 'stopped' && awaitedProbes(removed, round).length > 0;
   return stopFailed || isUnprobed ? `stop ${sid} manually, and run 'holdfast remove ${sid} --purge'` : null;

@@ -66,7 +66,9 @@ function dropImpossibleRequest(resource: ServiceRecord): Command | null {
 /** True if its node has lost its lease for good, is proved dead, or has released it. */
 function isLost(resource: ServiceRecord, round: Round): boolean {
   const { nodeId, bootId } = resource;
-  return round.nodeOf(nodeId)?.state === 'fence' || provedDead(round.state, nodeId, bootId) || isWithdrawn(resource, round);
+  return (
+    round.nodeOf(nodeId)?.state === 'fence' || provedDead(round.state, nodeId, bootId) || isWithdrawn(resource, round)
+  );
 }
 
 /** True if its isolated node has stopped it, whatever else that node may still be running. */
@@ -362,7 +364,10 @@ function whileFencing(resource: ServiceRecord, round: Round): Command | null {
   if (resource.targetBootId !== null) return whileFencingBoth(resource, round, isHostDead);
   if (isHostDead) return recover(resource, round);
   if (isWithdrawn(resource, round))
-    return { ...transition(resource, 'recovery', `${round.nameOf(resource.nodeId)} has released it`), isWithdrawn: true };
+    return {
+      ...transition(resource, 'recovery', `${round.nameOf(resource.nodeId)} has released it`),
+      isWithdrawn: true,
+    };
   const node = round.nodeOf(resource.nodeId);
   const isBack = node?.state === 'online' && node.bootId === resource.bootId && round.input.members.has(node.nodeId);
   return isBack ? resume(resource, `${node.name} came back before it was fenced`) : null;

@@ -180,7 +180,8 @@ export function prepareShutdown({ node, cluster, nowMs, effects }: Turn): void {
   if (shutdown === null || shutdown.kind === 'restart' || shutdown.prepared) return;
   if (cluster.replica.view !== null) shutdown.aloneSinceMs = null;
   else shutdown.aloneSinceMs ??= nowMs;
-  const isKnown = node.log.committed.nodes[cluster.selfId]?.releasedBootId === node.options.bootId;
+  const isKnown =
+    node.log.committed.nodes[cluster.selfId]?.releasedBootId === node.options.bootId || cluster.watchdog.declaredFenced;
   const alone = isAlone(node, nowMs);
   const stopped = alone ? runsNothing(node) : isReleased(node, cluster);
   shutdown.stoppedSinceMs = stopped ? (shutdown.stoppedSinceMs ?? nowMs) : null;

@@ -44,7 +44,15 @@ import {
   setResource,
   stopResource,
 } from './resources.js';
-import { expireEvacuation, markRunning, moveService, noteFound, recordDisks, recordTpm, requestProbes } from './services.js';
+import {
+  expireEvacuation,
+  markRunning,
+  moveService,
+  noteFound,
+  recordDisks,
+  recordTpm,
+  requestProbes,
+} from './services.js';
 
 export function apply(state: ClusterState, command: Command, index: number): ApplyResult {
   // A removal also changes the resources that name the removed one.

@@ -14,7 +14,13 @@ import {
   type ServiceRecord,
   unmanagedIsGone,
 } from '../cluster-state.js';
-import { hasStartGate, managesWorkloads, reprobesSince, tracksOwnership, tracksReplacements } from '../needed-version.js';
+import {
+  hasStartGate,
+  managesWorkloads,
+  reprobesSince,
+  tracksOwnership,
+  tracksReplacements,
+} from '../needed-version.js';
 import { isTransition, mayRun, seeksNode } from '../service-states.js';
 import { hasRoomForTpm, refuseTooLarge, sizeOfResource } from '../settings-size.js';
 import { tpmClaimUidOf, tpmSourceOf } from '../tpm.js';

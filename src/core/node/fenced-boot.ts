@@ -1,0 +1,63 @@
+/**
+ * What a node does when it learns that its own boot was declared fenced. It starts nothing more in that boot.
+ *
+ * If it may be running a resource, it resets itself at once: the others may be running that too. If it proves that it runs
+ * nothing, a reset only serves to make it usable again, which is not worth the unmanaged guests that it would kill. Such a
+ * node stays up, keeps voting, and asks for a reboot.
+ */
+
+import { isCounting, releaseWatchdog } from '../fencing/watchdog-control.js';
+import { allStopped } from '../lrm/report.js';
+import { type Problem, problem } from '../problem.js';
+import { notice } from '../protocol/effects.js';
+import { isFenced } from '../state/cluster-state.js';
+import { type ClusterPart, isLrmBroken, type Turn } from './local-node.js';
+import type { FencedBoot } from './memory.js';
+
+/** The time that a node without an armed watchdog gets to probe the resources, and to count its guests. */
+const proofMs = 30_000;
+
+export function resetIfFenced(turn: Turn): void {
+  const { node, cluster, nowMs, effects } = turn;
+  const fenced: FencedBoot = cluster.fencedBoot;
+  if (fenced.phase === 'resetting' || !isFenced(node.log.committed, cluster.selfId, node.options.bootId)) return;
+  cluster.watchdog.declaredFenced = true;
+  fenced.sinceMs ??= nowMs;
+  if (fenced.phase === 'probing') {
+    fenced.phase = nextPhase(turn, nowMs - fenced.sinceMs >= proofMs);
+    announce(turn);
+  }
+  // It gets no lease any more.
+  if (fenced.phase === 'awaiting-reboot') releaseWatchdog(cluster.watchdog, effects);
+}
+
+/** True if this boot was declared fenced, and has not proved that it runs nothing. */
+export function mayBeReset({ watchdog, fencedBoot }: ClusterPart): boolean {
+  return watchdog.declaredFenced && fencedBoot.phase !== 'awaiting-reboot';
+}
+
+function nextPhase({ node, cluster }: Turn, isOverdue: boolean): FencedBoot['phase'] {
+  const { lrm, watchdog, heartbeats, isolation } = cluster;
+  const guests = heartbeats.report?.otherGuests;
+  if (guests === 0 || isLrmBroken(node) || !allStopped(lrm, isolation.areMovesOver, lrm.unknown.size))
+    return 'resetting';
+  // An armed watchdog shows that something has run here lately, so the node does not wait for a probe.
+  if (lrm.unknown.size > 0 && isCounting(watchdog)) return 'resetting';
+  if (lrm.unknown.size > 0 || lrm.index < node.log.record.commitIndex) return isOverdue ? 'resetting' : 'probing';
+  return guests === undefined && !isOverdue ? 'probing' : 'awaiting-reboot';
+}
+
+function announce({ cluster, effects }: Turn): void {
+  if (cluster.fencedBoot.phase === 'resetting') {
+    const reason = 'this boot was declared fenced, so other nodes may be running its resources';
+    notice(effects, 'watchdog', 'error', `${reason}: resetting this node`);
+    effects.push({ type: 'last-words' }, { type: 'watchdog-reset', reason });
+  } else if (cluster.fencedBoot.phase === 'awaiting-reboot') {
+    notice(effects, 'node', 'error', rebootRequest('this node').text);
+  }
+}
+
+export function rebootRequest(name: string): Problem {
+  const text = `${name} was declared fenced, and takes no resources in this boot. It runs none, so it does not reset itself`;
+  return problem(text, 'stop or move its unmanaged guests, and reboot it');
+}
