@@ -41,8 +41,9 @@ function nextPhase({ node, cluster }: Turn, isOverdue: boolean): FencedBoot['pha
   const guests = heartbeats.report?.otherGuests;
   if (guests === 0 || isLrmBroken(node) || !allStopped(lrm, isolation.areMovesOver, lrm.unknown.size))
     return 'resetting';
-  // An armed watchdog shows that something has run here lately, so the node does not wait for a probe.
-  if (lrm.unknown.size > 0 && isCounting(watchdog)) return 'resetting';
+  // The node waits for no probe of a resource that was assigned to it, or that its watchdog may be guarding.
+  const mayBeRunning = (sid: string): boolean => isCounting(watchdog) || lrm.mine.has(sid);
+  if ([...lrm.unknown].some(mayBeRunning)) return 'resetting';
   if (lrm.unknown.size > 0 || lrm.index < node.log.record.commitIndex) return isOverdue ? 'resetting' : 'probing';
   return guests === undefined && !isOverdue ? 'probing' : 'awaiting-reboot';
 }

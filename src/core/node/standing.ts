@@ -27,9 +27,9 @@ export function standingOf(node: LocalNode, cluster: ClusterPart, nowMs: number)
 function isProtected(node: LocalNode, cluster: ClusterPart, nowMs: number): boolean {
   return (
     cluster.watchdog.state === 'armed' &&
-    !cluster.watchdog.declaredFenced &&
     isHeld(cluster.lease, nowMs) &&
     isBoundKnown(node, cluster) &&
+    !cluster.watchdog.declaredFenced &&
     !awaitsOverruled(cluster.replica, nowMs) &&
     !declaresReleased(node.log, cluster.selfId, node.options.bootId) &&
     node.shutdown === null &&

@@ -28,7 +28,7 @@ export type Rule =
   | 'outlives-bound'
   /** A node is declared fenced, or reports that it runs nothing, while it runs a resource or has an armed watchdog. */
   | 'fenced-alive'
-  /** A node knows that its boot was declared fenced, and keeps running. */
+  /** A node knows that its boot was declared fenced, and keeps running with a resource, or without unmanaged guests. */
   | 'fenced-goes-on'
   /** Quorum is forced although no operator has asked for it. */
   | 'forced-unasked'

@@ -14,6 +14,8 @@ interface CheckedNode extends Machine {
   readonly isWatchdogArmed: boolean;
   readonly clock: VirtualClock;
   readonly agent: HostedAgent | null;
+  readonly agentIsStuck: boolean;
+  readonly loads: { readonly haveGuestsRun: boolean };
 }
 
 export function checkStart(invariants: Invariants, node: CheckedNode, keeper: SimKeeper | null, sid: string): void {
@@ -29,6 +31,10 @@ export function checkArrival(invariants: Invariants, target: CheckedNode, sid: s
   invariants.violate('unprotected', `${sid} arrives on ${target.name}, whose watchdog is not armed`);
 }
 
+/** A new agent may need this long to probe its resources and count the unmanaged guests. */
+const fencedProofMs = 45_000;
+
+/** A fenced node may stay up only for unmanaged guests, and only if nothing runs that Holdfast has started. */
 export function checkFencedBoot(
   { invariants, timeline }: { readonly invariants: Invariants; readonly timeline: Timeline },
   node: CheckedNode,
@@ -38,10 +44,19 @@ export function checkFencedBoot(
   const isFenced = cluster !== null && log.committed.nodes[node.nodeId]?.fencedBootIds.includes(options.bootId);
   if (!isFenced || options.bootId !== node.bootId) return;
   invariants.exercised.add('fenced-goes-on');
-  timeline.after(0, () => {
-    if (node.up && node.bootId === options.bootId && node.resetWorks && node.agent === agent)
+  const check = (mayStayUp: () => boolean) => (): void => {
+    const isUp = node.up && node.bootId === options.bootId && node.resetWorks && node.agent === agent;
+    if (isUp && !mayStayUp())
       invariants.violate('fenced-goes-on', `${node.name} knows that its boot was declared fenced, and keeps running`);
-  });
+  };
+  timeline.after(
+    0,
+    check(() => [...node.running].every((sid) => node.runningByHand.has(sid))),
+  );
+  timeline.after(
+    fencedProofMs,
+    check(() => node.loads.haveGuestsRun || node.agentIsStuck),
+  );
 }
 
 export function checkFailure(invariants: Invariants, { name }: CheckedNode, error: Error): void {

@@ -245,6 +245,15 @@ class SimDriver implements ResourceDriver {
 
   async validate(): Promise<void> {}
 
+  workloadOf({ parameters }: ResourceDefinition): string {
+    return JSON.stringify(parameters);
+  }
+
+  /** Like a resource agent whose parameters are all unique. */
+  async overlapsOf(definition: ResourceDefinition): Promise<readonly string[]> {
+    return Object.keys(definition.parameters).length === 0 ? [] : [this.workloadOf(definition)];
+  }
+
   /** The list has all types, so one driver reports it. */
   migrationBlockers(): readonly MigrationBlocker[] {
     return this.type === 'vm' ? this.#world.resources.blockersOn(this.#world.nodeId) : noBlockers;
@@ -497,6 +506,8 @@ export class SimLoadMeter implements LoadMeter {
   /** Number of guests on this node that Holdfast does not manage. */
   unmanagedGuests = 0;
   guestsSinceMs = 0;
+  /** An agent has been told of such guests. */
+  haveGuestsRun = false;
 
   constructor(services: ServiceLoads, running: ReadonlySet<string>, capacity: Capacity) {
     this.#services = services;
@@ -516,6 +527,7 @@ export class SimLoadMeter implements LoadMeter {
   }
 
   otherGuests(): number {
+    this.haveGuestsRun ||= this.unmanagedGuests > 0;
     return this.unmanagedGuests;
   }
 

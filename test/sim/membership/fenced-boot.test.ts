@@ -1,0 +1,93 @@
+import t from 'tap';
+import type { World } from '../../../src/sim/world/world.js';
+import { add } from '../../fixtures/core/add-resource.js';
+import { within } from '../../fixtures/sim/cluster-shutdown.js';
+import { statusOf } from '../../fixtures/sim/simulated-status.js';
+import { clusterWith, hostsOf, request, warningsOf } from '../../fixtures/sim/workloads.js';
+
+/** That node stops its VM and releases its watchdog, but the others have lost the disk by then, and wait for the takeover time. */
+async function fencedAfterHandOver(nodeId: number, guests: number): Promise<World> {
+  const { world } = await clusterWith([{ ...add('vm:db'), nodeId }], { hasPulseDisk: true });
+  const node = world.node(nodeId);
+  const others = world.nodes.flatMap((each) => (each === node ? [] : each.name));
+  node.loads.unmanagedGuests = guests;
+  world.networkOff(nodeId);
+  await within(world, 60, () => node.agent?.node.cluster?.isolation.phase === 'stopping');
+  world.setHeartbeatDisk(others, { fails: true });
+  await within(world, 90, () => world.state.nodes[nodeId]?.fencedBootIds.length === 1);
+  await world.runFor(30_000);
+  world.setHeartbeatDisk(others, null);
+  return world;
+}
+
+async function reconnect(world: World, nodeId: number): Promise<void> {
+  world.networkOn(nodeId);
+  await world.runFor(90_000);
+}
+
+for (const nodeId of [1, 3]) {
+  t.test(
+    `a fenced node${nodeId} that runs only unmanaged guests stays up, starts nothing, and asks for a reboot`,
+    async (t) => {
+      const world = await fencedAfterHandOver(nodeId, 2);
+      await request(world, add('vm:new', { requested: 'stopped' }));
+      await reconnect(world, nodeId);
+      const remedy = new RegExp(`node${nodeId} was declared fenced, and takes no resources.*reboot it`);
+      t.match(warningsOf(world), remedy);
+      t.match(
+        statusOf(world.node(nodeId))
+          .warnings.map(({ text }) => text)
+          .join('\n'),
+        remedy,
+      );
+      await request(world, { ...add('vm:pinned'), nodeId });
+      await world.runFor(600_000);
+      t.same([world.resets, [...world.node(nodeId).running]], [[], []]);
+      t.not(hostsOf(world, 'vm:pinned'), '-');
+
+      world.node(nodeId).shutDown('reboot');
+      t.ok(await within(world, 25, () => world.state.nodes[nodeId]?.state === 'online'));
+      t.notMatch(warningsOf(world), remedy);
+      t.same([world.resets, world.violations], [[], []]);
+    },
+  );
+}
+
+t.test('its vote counts, so another node can be lost or shut down', async (t) => {
+  for (const how of ['lost', 'shut down']) {
+    const world = await fencedAfterHandOver(3, 2);
+    await reconnect(world, 3);
+    const [host = world.node(1)] = world.where('vm:db');
+    if (how === 'lost') host.powerOff();
+    else host.shutDown('poweroff');
+    t.ok(await within(world, 90, () => !host.up && hostsOf(world, 'vm:db') !== '-'), how);
+    t.same(world.resets, []);
+  }
+});
+
+t.test('it survives a restart of its agent, and stops a second copy like any other node', async (t) => {
+  const world = await fencedAfterHandOver(3, 2);
+  await reconnect(world, 3);
+  world.node(3).endAgent(1_000);
+  await world.runFor(60_000);
+  world.node(3).setRunning('vm:db', true);
+  await world.runFor(60_000);
+  t.same([world.resets, [...world.node(3).running]], [[], []]);
+});
+
+t.test('without unmanaged guests it resets itself, and is usable again', async (t) => {
+  const world = await fencedAfterHandOver(3, 0);
+  await reconnect(world, 3);
+  t.same([world.resets.length, world.state.nodes[3]?.state], [1, 'online']);
+});
+
+t.test('it resets itself under its guests if it finds a resource running, or cannot probe one', async (t) => {
+  for (const isRunning of [true, false]) {
+    const world = await fencedAfterHandOver(3, 2);
+    await request(world, add('vm:new', { requested: 'stopped' }));
+    if (isRunning) world.node(3).setRunning('vm:new', true);
+    else world.setBehaviour('vm:new', { fault: ({ nodeId }) => (nodeId === 3 ? { kind: 'unbegun' } : null) });
+    await reconnect(world, 3);
+    t.equal(world.resets.length, 1);
+  }
+});
