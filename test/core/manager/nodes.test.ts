@@ -210,20 +210,23 @@ t.test('a node that has shut down stays released when a resource is added', asyn
   t.equal(world.state.nodes[2]?.releasedBootId, 'b2');
 });
 
-t.test('a withdrawal with a pending probe counts only while that resource runs on another node', async (t) => {
-  const world = new ManagerWorld(3);
-  world.run(add('vm:1'), add('vm:2'), add('vm:3'), add('vm:off', { requested: 'stopped' }));
-  world.settle();
-  const on = (nodeId: number) => Object.values(world.state.services).find((r) => r.running && r.nodeId === nodeId);
-  world.absent.add(3);
-  world.round();
-  const isAccepted = (sid = ''): boolean => {
-    const unprobed = { sids: [sid], commitIndex: world.index };
-    const withdrawal = { bootId: world.state.nodes[3]?.bootId ?? '', epoch: 1, commitIndex: 0, unprobed };
-    const input = { ...world.input(), withdrawn: new Map([[3, withdrawal]]) };
-    return decideNodes(input).some(({ type }) => type === 'node-released');
-  };
-  t.ok(isAccepted(on(1)?.sid));
-  t.notOk(isAccepted('vm:off'), 'it may have been started there manually');
-  t.notOk(isAccepted(Object.values(world.state.services).find((r) => r.nodeId === 3 && r.sid !== 'vm:off')?.sid));
-});
+t.test(
+  'a withdrawal with a pending probe proves the boot dead, unless the log places that resource there',
+  async (t) => {
+    const world = new ManagerWorld(3);
+    world.run(add('vm:1'), add('vm:2'), add('vm:3'), add('vm:off', { requested: 'stopped' }));
+    world.settle();
+    const on = (nodeId: number) => Object.values(world.state.services).find((r) => r.running && r.nodeId === nodeId);
+    world.absent.add(3);
+    world.round();
+    const isAccepted = (sid = ''): boolean => {
+      const unprobed = { sids: [sid], commitIndex: world.index };
+      const withdrawal = { bootId: world.state.nodes[3]?.bootId ?? '', epoch: 1, commitIndex: 0, unprobed };
+      const input = { ...world.input(), withdrawn: new Map([[3, withdrawal]]) };
+      return decideNodes(input).some(({ type }) => type === 'node-released');
+    };
+    t.ok(isAccepted(on(1)?.sid));
+    t.ok(isAccepted('vm:off'), 'its next start waits instead');
+    t.notOk(isAccepted(Object.values(world.state.services).find((r) => r.nodeId === 3 && r.sid !== 'vm:off')?.sid));
+  },
+);

@@ -1,0 +1,88 @@
+/** A withdrawal releases what it covers, and only the other resources wait. */
+
+import t from 'tap';
+import type { Command } from '../../../src/core/state/cluster-state.js';
+import type { World } from '../../../src/sim/world/world.js';
+import { add } from '../../fixtures/core/add-resource.js';
+import { within } from '../../fixtures/sim/cluster-shutdown.js';
+import { clusterWith, detailOf, hostsOf, request } from '../../fixtures/sim/workloads.js';
+
+async function isolatedOwner(before: (world: World) => unknown = () => undefined): Promise<World> {
+  const resources = [
+    { ...add('vm:db'), nodeId: 3 },
+    add('vm:off', { requested: 'stopped' }),
+    add('vm:free', { requested: 'ignored' }),
+  ];
+  const { world } = await clusterWith(resources, { hasPulseDisk: true });
+  await before(world);
+  world.networkOff(3);
+  await world.runFor(10_000);
+  return world;
+}
+
+/** The takeover time is 61 s. */
+const failsOverSoon = (world: World) => within(world, 25, () => /^[12]$/.test(hostsOf(world, 'vm:db')));
+const start = (sid: string): Command => ({ type: 'resource-set', sid, changes: { requested: 'started' }, unset: [] });
+
+for (const [what, sid, command] of [
+  ['is added', 'vm:new', add('vm:new')],
+  [
+    'is redefined',
+    'vm:off',
+    { type: 'resource-set', sid: 'vm:off', changes: { requested: 'started', parameters: { a: 'b' } }, unset: [] },
+  ],
+  ['is managed again', 'vm:free', start('vm:free')],
+] as const) {
+  t.test(`a resource that ${what} during a hand-over waits for the isolated node, and delays no other`, async (t) => {
+    const world = await isolatedOwner();
+    world.node(3).setRunning(sid, what !== 'is redefined');
+    await request(world, command);
+    t.ok(await failsOverSoon(world));
+    await world.runFor(120_000);
+    t.match(detailOf(world, sid), /node3 is isolated, and has not probed it/);
+    world.networkOn(3);
+    await world.runFor(60_000);
+    t.match(world.state.services[sid], { state: 'started', running: true });
+    t.same([world.resets, world.violations], [[], []]);
+  });
+}
+
+t.test('the new resource starts if the isolated node is powered off, or put into maintenance', async (t) => {
+  for (const isOff of [true, false]) {
+    const world = await isolatedOwner();
+    await request(world, add('vm:new'));
+    await world.runFor(60_000);
+    t.equal(hostsOf(world, 'vm:new'), '-');
+    if (isOff) world.node(3).powerOff();
+    else await request(world, { type: 'node-maintenance', nodeId: 3, enabled: true });
+    t.ok(await within(world, 30, () => hostsOf(world, 'vm:new') !== '-'));
+  }
+});
+
+t.test('a stuck probe of a stopped resource neither delays the hand-over nor resets the node', async (t) => {
+  const world = await isolatedOwner((world) =>
+    world.setBehaviour('vm:off', { fault: ({ nodeId }) => (nodeId === 3 ? { kind: 'unbegun' } : null) }),
+  );
+  t.ok(await failsOverSoon(world));
+  await request(world, start('vm:off'));
+  await world.runFor(120_000);
+  t.same([hostsOf(world, 'vm:off'), world.resets], ['-', []]);
+});
+
+t.test(
+  'a resource that was assigned to the node without its knowledge waits alone for the takeover time',
+  async (t) => {
+    const { world } = await clusterWith([{ ...add('vm:db'), nodeId: 3 }], { hasPulseDisk: true });
+    const assigned = () => world.state.services['vm:late']?.state === 'started';
+    void world.request('node2', { ...add('vm:late'), nodeId: 3 });
+    await within(world, 10, assigned);
+    world.networkOff(3);
+    world.setBehaviour('vm:late', { fault: ({ nodeId }) => (nodeId === 3 ? { kind: 'unbegun' } : null) });
+    await world.runFor(10_000);
+    t.ok(await failsOverSoon(world));
+    t.match(world.state.services['vm:late'], { nodeId: 3 });
+    t.equal(world.state.nodes[3]?.releasedBootId, null);
+    t.ok(await within(world, 90, () => /^[12]$/.test(hostsOf(world, 'vm:late'))));
+    t.same(world.violations, []);
+  },
+);
