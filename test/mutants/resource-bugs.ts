@@ -124,8 +124,8 @@ export const resourceBugs: Readonly<Record<string, Bug>> = {
   'started-by-hand-overlooked': {
     flaw: 'A stopped resource is not probed again before it is started.',
     file: 'src/core/manager/services/probes.ts',
-    code: "const isFresh = state === 'request_start' || ",
-    replacement: 'const isFresh = ',
+    code: 'const isFresh = needsProbes(resource) && ',
+    replacement: "const isFresh = state === 'recovery' && ",
   },
   'strict-as-preference': {
     flaw: 'A strict rule is treated as a preference.',
