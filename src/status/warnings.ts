@@ -6,6 +6,7 @@ import { countedPulses, provenBadLinks } from '../core/links/links.js';
 import { forceQuorum } from '../core/log/forced-quorum.js';
 import { overdueMs } from '../core/lrm/queue.js';
 import { instabilityOf } from '../core/manager/planner/nodes.js';
+import { confirmRemoval } from '../core/manager/planner/start-gate.js';
 import { mayBeReset, rebootRequest } from '../core/node/fenced-boot.js';
 import { heartbeatMs, protectionOf } from '../core/node/heartbeats.js';
 import type { ClusterPart, LocalNode } from '../core/node/local-node.js';
@@ -173,9 +174,18 @@ function clusterWarnings(input: ReportInput, cluster: ClusterPart): Line[] {
     ),
     ['quorum', 'problem', mayBeReset(cluster) && problem('this node was declared fenced, and is about to be reset')],
     ...each('nodes', 'problem', rebootWarnings(cluster)),
+    ...each('services', 'problem', removalWarnings(node)),
     ['quorum', 'problem', cutOff !== null && isolationWarning(cutOff)],
     ['quorum', 'problem', input.connected && cutOff === null && stallWarning(stallOf(node, cluster), cluster, nowMs)],
   ];
+}
+
+function removalWarnings({ log: { committed } }: LocalNode): Problem[] {
+  return Object.values(committed.services).flatMap(({ sid, removing, stopFailed, nodeId }) => {
+    if (!removing || !stopFailed) return [];
+    const text = `${sid} was removed, but may still be running on ${committed.nodes[nodeId ?? 0]?.name}, which cannot stop it`;
+    return problem(text, confirmRemoval(sid));
+  });
 }
 
 function rebootWarnings({ peers, electorate }: ClusterPart): Problem[] {

@@ -68,5 +68,9 @@ export function howToFinishRemoval(removed: ServiceRecord, round: Round): string
     return howToProve(round.nameOf(nodeId));
   if (round.state.disarm !== null) return "run 'holdfast arm'";
   const isUnprobed = state === 'stopped' && awaitedProbes(removed, round).length > 0;
-  return stopFailed || isUnprobed ? `stop ${sid} manually, and run 'holdfast remove ${sid} --purge'` : null;
+  return stopFailed || isUnprobed ? confirmRemoval(sid) : null;
+}
+
+export function confirmRemoval(sid: string): string {
+  return `stop ${sid} manually, and run 'holdfast remove ${sid} --purge'`;
 }
