@@ -90,7 +90,15 @@ export function withAdministration(plan: FuzzPlan): FuzzPlan {
     const path = random.pick(random.chance(0.4) ? frequent : changePaths) ?? 'apply';
     return { atMs: random.int(bootstrapMs + 1_000, plan.faultsEndMs), fault: faultOf(path, scene) };
   });
-  return withFaults(plan, added);
+  return withFaults(plan, [...added, ...added.flatMap((timed) => correctionOf(timed, random))]);
+}
+
+/** A rename may be corrected while the old resource is still stopping. */
+function correctionOf({ atMs, fault }: TimedFault, random: Random): TimedFault[] {
+  if (fault.kind !== 'apply' || !random.chance(0.5)) return [];
+  return [
+    { atMs: atMs + random.int(100, 2_000), fault: { ...fault, sid: fault.renamed, renamed: `${fault.renamed}0` } },
+  ];
 }
 
 function faultOf(path: ChangePath | 'apply', scene: Scene): Fault {

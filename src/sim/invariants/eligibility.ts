@@ -39,10 +39,11 @@ export function freeNodes(state: ClusterState, rules: RulesInForce, service: Ser
     const runs = migratesElsewhere || (other?.state === 'started' && other.running);
     return other !== undefined && !runs && shouldRun(state, other);
   });
-  const mayReplaceAny = service.uid === service.addedIndex;
-  const isReplacing = Object.values(state.services).some(({ removal, removing }) =>
-    removal === undefined ? removing && mayReplaceAny : removal.index === service.addedIndex,
-  );
+  const { uid, addedIndex, replaces = [], agent } = service;
+  const mayBeReplaced = ({ removal, agent: its }: ServiceRecord): boolean =>
+    its === agent || (removal === undefined ? uid === addedIndex : [addedIndex, ...replaces].includes(removal.index));
+  const hasRun = service.hasRun || service.isInterrupted || service.state === 'recovery';
+  const isReplacing = !hasRun && Object.values(state.services).some((each) => each.removing && mayBeReplaced(each));
   return waits || isReplacing
     ? []
     : Object.values(state.nodes).filter(({ nodeId }) => couldTake(state, rules, service.sid, nodeId));

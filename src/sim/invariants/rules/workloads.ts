@@ -5,7 +5,7 @@ import type { Entry } from '../../../core/protocol/messages.js';
 import type { ServiceRecord } from '../../../core/state/cluster-state.js';
 import { partsOf } from '../../../core/state/cluster-state.js';
 import { allRequirementsOf } from '../../../core/state/dependencies.js';
-import { hasStartGate } from '../../../core/state/needed-version.js';
+import { hasStartGate, tracksReplacements } from '../../../core/state/needed-version.js';
 import type { SimNode } from '../../world/node.js';
 import type { BegunOperation, TruthChange } from '../../world/options.js';
 import { migratesLive } from '../../world/resources.js';
@@ -24,6 +24,15 @@ const settledMs = 15_000;
 /** A dependant may be unable to stop until its requirement is back, so the manual lets a recovery wait only this long. */
 const recoveryMs = 10_000;
 
+interface Removed {
+  /** What may replace it. */
+  readonly added: string[];
+  /** The running resources that required it. */
+  readonly dependants: Set<string>;
+  /** It was removed in a cluster version that records its successors. */
+  readonly isTracked: boolean;
+}
+
 export class WorkloadChecker {
   readonly #world: World;
   readonly #conditions: Conditions;
@@ -41,8 +50,8 @@ export class WorkloadChecker {
   readonly #last = new Map<string, { readonly operation: BegunOperation['operation']; readonly atMs: number }>();
   /** The resources that Holdfast has stopped, and that have not run since. */
   readonly #stopped = new Set<string>();
-  /** For each removed resource that still runs: what its entry has added, and the running resources that required it. */
-  readonly #removed = new Map<string, { readonly added: readonly string[]; readonly dependants: Set<string> }>();
+  /** The removed resources that still run. */
+  readonly #removed = new Map<string, Removed>();
   /** The nodes that may still run more than fits, because the option `overcommit` has allowed that. */
   readonly #overcommitted = new Set<number>();
   /** Until when that option was on. */
@@ -65,19 +74,33 @@ export class WorkloadChecker {
     const parts = partsOf(command);
     const added = parts.flatMap((part) => (part.type === 'resource-add' ? part.sid : []));
     for (const part of parts) {
+      if (part.type === 'service-forget') this.#checkForgotten(part.sid);
       // An operator has taken the order into their own hands.
       if (part.type === 'resource-remove' || part.type === 'service-forget') this.#removed.delete(part.sid);
+      // A successor that is renamed again passes its wait on. An older log cannot record that.
+      if (part.type === 'resource-remove' && tracksReplacements(this.#world.state))
+        for (const each of this.#removed.values())
+          if (each.isTracked && each.added.includes(part.sid)) each.added.push(...added);
       if (part.type === 'resource-set' && part.changes.requires !== undefined)
         for (const { dependants } of this.#removed.values()) dependants.delete(part.sid);
     }
     for (const part of parts) {
       const old = part.type === 'resource-remove' ? before[part.sid] : undefined;
-      if (old?.state !== 'started' || old.removing || old.requested === 'ignored') continue;
+      const isTracked = tracksReplacements(this.#world.state);
+      const isLeftAlone = isTracked && (old?.state === 'freeze' || old?.state === 'ignored');
+      if (old === undefined || !(old.state === 'started' || isLeftAlone) || old.removing || old.requested === 'ignored')
+        continue;
       if (this.#world.state.clusterVersion === undefined || !this.#placed.has(old.sid)) continue;
       // An older log cannot record them.
       const dependants = [...this.#placed.keys()].filter((sid) => before[sid]?.requires.includes(old.sid));
-      this.#removed.set(old.sid, { added, dependants: new Set(hasStartGate(this.#world.state) ? dependants : []) });
+      const ordered = new Set(hasStartGate(this.#world.state) && !isLeftAlone ? dependants : []);
+      this.#removed.set(old.sid, { added: [...added], dependants: ordered, isTracked });
     }
+  }
+
+  #checkForgotten(sid: string): void {
+    if (this.#removed.get(sid)?.isTracked && this.#placed.has(sid) && this.#world.state.services[sid] === undefined)
+      this.#verdict.alarm('order-broken', `${sid} is forgotten, while it still runs`);
   }
 
   noteOperation({ nodeId, sid, operation }: BegunOperation): void {
