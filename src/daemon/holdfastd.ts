@@ -72,7 +72,7 @@ import { createHostChecks } from './host-checks.js';
 import { createInquiries } from './inquiries.js';
 import { asObserver, createProxmox, startProxmox, withoutPowerOff } from './proxmox.js';
 import { createReports } from './reports.js';
-import { handOverAfterFailure, noteFailure, reportBugs } from './restart.js';
+import { grantNoteIn, handOverAfterFailure, noteFailure, reportBugs } from './restart.js';
 import { leaveServices } from './stopping.js';
 import { findWatchdog, followKeeper, isIdle, type LocalWatchdog } from './watchdog.js';
 
@@ -221,6 +221,7 @@ async function main(argv: readonly string[]): Promise<void> {
       startGuard,
       powerOff: powerOffHost,
       restart,
+      grantNote: grantNoteIn(runtimeDirectoryOf(config)),
       log,
       lastWords: async (): Promise<void> => notes.look(),
     },

@@ -7,6 +7,7 @@ import { isIsolated } from '../../core/node/heartbeat-disk/isolation.js';
 import { type AsideMemory, isLrmBroken, type NodeOptions } from '../../core/node/local-node.js';
 import type { DurableRecord } from '../../core/protocol/durable-record.js';
 import { protocolVersion } from '../../core/versions.js';
+import type { LastGrants } from '../../ports/grant-note.js';
 import type { ResourceDriver } from '../../ports/resource-driver.js';
 import type { Machine } from '../invariants/invariants.js';
 import { agentLog, HostedAgent, ProcessState } from './agent.js';
@@ -100,6 +101,7 @@ export class SimNode implements Machine {
   #aside: AsideMemory | null = null;
   readonly #selfResets = new SelfResets();
   #agentStarts = 0;
+  #lastGrants: LastGrants | null = null;
 
   constructor(world: Surroundings<SimNode>, options: SimNodeOptions, defaults: NodeDefaults) {
     this.#world = world;
@@ -618,6 +620,12 @@ export class SimNode implements Machine {
       log: agentLog((level, detail, text) => this.#log(level, detail, text)),
       restart: () => this.#restart(state),
       lastWords: async () => undefined,
+      grantNote: {
+        read: () => this.#lastGrants,
+        write: (grants) => {
+          this.#lastGrants = grants;
+        },
+      },
       powerOff: async () => void timeline.after(systemdMs, () => this.boots === boots && this.shutDown('poweroff')),
       codec: codec.forVersion(this.protocol),
       ...this.#world.portsOf?.({ nodeId: this.nodeId, bootId: this.bootId, isAlive, deliver: state.deliver }),
