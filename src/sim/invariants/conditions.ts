@@ -245,7 +245,10 @@ export class Conditions {
   }
 
   #isHealthy(node: SimNode): boolean {
-    return this.#isSound(node) && this.#writes(node) && !this.#world.nodes.some(({ hasBug }) => hasBug);
+    const { nodes } = this.#world;
+    // Older agents follow the lowest id, even if it cannot decide.
+    const mayLead = nodes.some(({ protocol }) => protocol < firstRecordedVersion) ? nodes : [node];
+    return this.#isSound(node) && this.#writes(node) && !mayLead.some(({ hasBug }) => hasBug);
   }
 
   #isSound(node: SimNode): boolean {
