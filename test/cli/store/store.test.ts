@@ -45,7 +45,20 @@ t.test('the stores of all releases are exported', async (t) => {
   const exported = (release: string) => runHoldfast(['export', '--store', released(`${release}/store`)]);
   for (const release of ['380e5c8', '69f8d10b'])
     t.match(await exported(release), { exitCode: 0, stdout: /comment = "last"/ });
-  t.equal((await exported('ed1af5eb')).stdout, readFileSync(released('ed1af5eb/export.toml'), 'utf8'));
+  for (const release of ['ed1af5eb', '75c6278a'])
+    t.equal((await exported(release)).stdout, readFileSync(released(`${release}/export.toml`), 'utf8'));
+});
+
+t.test('the archives and the history of 75c6278a are listed and exported', async (t) => {
+  const directory = released('75c6278a/store');
+  const { entries } = JSON.parse((await runHoldfast(['store', 'list', directory, '--json'])).stdout);
+  t.has(entries, [
+    { name: 'store' },
+    { name: 'archive/1', reason: 'forked', resources: 7 },
+    { name: 'history/1', resources: 7 },
+  ]);
+  for (const name of ['archive/1', 'history/1'])
+    t.match(await runHoldfast(['export', '--store', directory, '--from', name]), { exitCode: 0, stdout: /"ocf:gone"/ });
 });
 
 t.test('what is empty, missing or damaged is refused, and still listed', async (t) => {

@@ -17,7 +17,10 @@ async function opened(t: Test, release: string) {
     JSON.parse((await readFile(join(directory, name), 'utf8')).replace(/.*\n/, ''));
   const { mark: _mark, snapshot, ...log } = await bodyOf('log');
   const written = { ...log, snapshot: await bodyOf(snapshot) };
-  t.same((await readdir(directory)).sort(), ['log', snapshot]);
+  t.same((await readdir(directory)).filter((name) => name !== 'archive' && name !== 'history').sort(), [
+    'log',
+    snapshot,
+  ]);
 
   // A checkout is a copy, so the store has to be trusted first.
   await new FileStore(directory).trustUnusable();
@@ -52,6 +55,19 @@ t.test('a store of 69f8d10b opens whole, with its new features in the snapshot a
 t.test('a store of ed1af5eb opens whole, in format 3', async (t) => {
   t.has(await opened(t, 'ed1af5eb'), { clusterVersion: 3, services: { 'ocf:db': { requires: ['ocf:fs'] } } });
 });
+
+t.test(
+  'a store of 75c6278a adds up to the state that this release had, with DRBD, a TPM and a pending removal',
+  async (t) => {
+    const written = await readFile(
+      new URL('../../../../test/fixtures/releases/75c6278a/state.json', import.meta.url),
+      'utf8',
+    );
+    const state = await opened(t, '75c6278a');
+    t.strictSame(JSON.parse(JSON.stringify(state)), JSON.parse(written));
+    t.has(state.services, { 'vm:1': { drbd: {} }, 'vm:2': { tpm: {} }, 'ocf:old': { removing: true } });
+  },
+);
 
 t.test('the first save drops the defaults of version 2 from a snapshot, so that 380e5c8 can read it', async (t) => {
   const directory = t.testdir();
