@@ -93,6 +93,8 @@ export class DoubleRuns {
     if (this.#book === undefined) return;
     const heard = heardIn(event);
     if (heard !== null && heard.fromId !== cluster.selfId) this.#hear(heard, nowMs);
+    if (event.type === 'message' && event.message.type === 'do-view-change')
+      this.#hearRejoin(event.fromId, event.message.incarnation, nowMs);
     if (event.type !== 'tick') return;
     this.#followRecords(this.#book.all(), nowMs);
     if (this.#fenced.size > 0) for (const sighting of this.#sightings.values()) this.#judge(sighting, nowMs);
@@ -124,19 +126,37 @@ export class DoubleRuns {
     const { bootId, incarnation, seq, lastActive = seemsActive ? { atMs: seq, agoMs: 0 } : null } = sender;
     const known = this.#sightings.get(fromId);
     const isSameAgent = known?.incarnation === incarnation;
-    if (lastActive === null || (isSameAgent && seq <= known.seq)) return;
+    if (isSameAgent && seq <= known.seq) return;
+    if (lastActive === null) {
+      // An older agent has become idle, and does not say when.
+      if (isSameAgent && known.lastActive.agoMs === 0)
+        this.#sightings.set(fromId, { ...known, lastActive: { ...known.lastActive, agoMs: 1 } });
+      return;
+    }
     const estimateMs = nowMs - lastActive.agoMs * clockRates;
     const isSameRun = isSameAgent && known.lastActive.atMs === lastActive.atMs;
     const activeMs = isSameRun ? Math.min(known.activeMs, estimateMs) : estimateMs;
     this.#sightings.set(fromId, { bootId, incarnation, seq, lastActive, activeMs });
 
-    const boot = isFenced(this.#node.log.committed, fromId, bootId)
-      ? this.#track(bootId, nowMs)
-      : this.#fenced.get(bootId);
+    const boot = this.#fencedBoot(fromId, bootId, nowMs);
     if (boot === undefined) return;
     // Corosync delivers a dead node's last message before the view in which that node is fenced.
     if (path !== 'corosync' && nowMs - boot.fencedMs <= heardAfterMs) return;
     if (path !== 'disk' || ++boot.diskPulses >= liveDiskPulses) boot.aliveMs ??= nowMs;
+  }
+
+  /** A resumed node may join a view and reset itself before its next heartbeat is due. Its last one is still current then. */
+  #hearRejoin(fromId: number, incarnation: string, nowMs: number): void {
+    const known = this.#sightings.get(fromId);
+    if (known?.incarnation !== incarnation || known.lastActive.agoMs > 0) return;
+    const boot = this.#fencedBoot(fromId, known.bootId, nowMs);
+    if (boot?.aliveMs !== null) return;
+    boot.aliveMs = nowMs;
+    this.#sightings.set(fromId, { ...known, activeMs: nowMs });
+  }
+
+  #fencedBoot(nodeId: number, bootId: string, nowMs: number): FencedBoot | undefined {
+    return isFenced(this.#node.log.committed, nodeId, bootId) ? this.#track(bootId, nowMs) : this.#fenced.get(bootId);
   }
 
   #track(bootId: string, nowMs: number): FencedBoot {
@@ -193,12 +213,12 @@ function hasActiveResource(node: LocalNode, { lrm, watchdog }: ClusterPart): boo
 
 function heardIn(event: NodeEvent): Heard | null {
   if (event.type === 'message' && event.message.type === 'heartbeat') {
-    const { active, empty, exposed } = event.message.lrm;
+    const { active, empty } = event.message.lrm;
     return {
       fromId: event.fromId,
       path: 'corosync',
       sender: event.message,
-      seemsActive: exposed || (active && !empty),
+      seemsActive: active && !empty,
     };
   }
   if (event.type === 'pulse' && event.pulse.ping === undefined) {

@@ -1,6 +1,8 @@
 /** A boot that was declared fenced is heard again. The survivors report what may have run twice, and nothing else. */
 
 import t from 'tap';
+import type { Pulse } from '../../src/core/links/links.js';
+import type { Message } from '../../src/core/protocol/messages.js';
 import type { Command } from '../../src/core/state/cluster-state.js';
 import type { Incident } from '../../src/incidents/story.js';
 import { Notifications } from '../../src/notify/notifications.js';
@@ -130,6 +132,41 @@ for (const [name, [options, third, prepare]] of Object.entries(paths)) {
   });
 }
 
+t.test('it is reported if the node is reset before it has sent a heartbeat or a pulse', async (t) => {
+  let heartbeats = 0;
+  const sent = (message: Message): void => {
+    if (message.type === 'heartbeat' && message.bootId === 'machine3.boot1') heartbeats++;
+  };
+  const { world, node3, doubleRuns, failOverPaused } = await cluster({
+    observer: { sent },
+    network: { blocksPulses: true },
+  });
+  const before = heartbeats;
+  await world.runUntil(() => heartbeats > before, world.nowMs + 5_000);
+  await world.runFor(20);
+  const atPause = heartbeats;
+  await failOverPaused();
+  node3.resume();
+  await world.runFor(10_000);
+  t.ok(heartbeats - atPause <= 1, 'at most one, in the step that has reset it');
+  t.match(doubleRuns(1), [byPause]);
+});
+
+t.test('an older agent that froze before it could start anything is no alarm', async (t) => {
+  const { world, node3, kept, ask } = await cluster({}, { protocol: 4 });
+  await ask({ type: 'resource-stop', sid: 'vm:1', timeoutS: null }, 20_000);
+  await ask({ ...add('ct:3'), nodeId: 1 });
+  void world.request(1, { type: 'resource-move', sid: 'vm:2', kind: 'migrate', nodeId: 3 });
+  void world.request(1, { type: 'resource-move', sid: 'ct:3', kind: 'relocate', nodeId: 3 });
+  await world.runUntil(() => node3.agent?.node.cluster?.watchdog.state === 'arming', world.nowMs + 5_000);
+  node3.stopAgent();
+  await world.runFor(90_000);
+  t.equal(world.declarations.length, 1);
+  node3.continueAgent();
+  await world.runFor(20_000);
+  t.notMatch(kept[0].told.join(), /still running/);
+});
+
 t.test('a node that has stopped everything by the time it is heard is reported', async (t) => {
   const { world, node3, doubleRuns, failOverPaused } = await cluster({ hasPulseDisk: true });
   await failOverPaused();
@@ -223,6 +260,7 @@ t.test('a boot that was idle when it was paused is no alarm, however long it is 
 t.test('the last writes of a dead node, which reach the heartbeat disk late, are no alarm', async (t) => {
   const { world, node3, kept } = await cluster({ hasPulseDisk: true });
   world.setHeartbeatDisk([1], { hangs: true });
+  world.networkOff(3);
   await world.runFor(3_000);
   world.setHeartbeatDisk([3], { hangs: true });
   await world.runFor(3_000);
@@ -233,6 +271,21 @@ t.test('the last writes of a dead node, which reach the heartbeat disk late, are
   world.setHeartbeatDisk([3], { hangs: false, writeMs: 4_000 });
   await world.runFor(60_000);
   t.equal(world.declarations.length, 1);
+  t.notMatch(kept[0].told.join(), /still running/);
+});
+
+t.test('nor is its last pulse, which arrives just after an operator has confirmed that it is off', async (t) => {
+  const { world, node3, kept } = await cluster();
+  world.networkOff(3);
+  const late: Pulse[] = [];
+  Object.assign(node3.pulses ?? {}, { send: (_toId: number, pulse: Pulse) => late.push(pulse) });
+  await world.runFor(5_000);
+  node3.powerOff();
+  void world.request(1, { type: 'node-fenced', nodeId: 3, bootId: node3.bootId, proof: 'operator' });
+  await world.runFor(1_500);
+  for (const pulse of late) world.node(1).pulses?.receive(3, pulse);
+  await world.runFor(20_000);
+  t.ok(late.length > 0 && world.declarations.length === 1);
   t.notMatch(kept[0].told.join(), /still running/);
 });
 
