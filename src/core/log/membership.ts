@@ -126,9 +126,16 @@ export function isLive(peer: Peer, selfId: number, nowMs: number): boolean {
   return peer.nodeId === selfId || nowMs - peer.heardMs <= silentAfterMs;
 }
 
-/** Returns the live peers, lowest node id first. */
+/** True if the agent only renews leases (node/lease-only.ts). */
+export function isPeerLeaseOnly(peer: Peer | undefined): boolean {
+  return peer?.heartbeat?.bugs?.some(({ part }) => part === 'core') === true;
+}
+
+/** Returns the live peers that can answer a view change, lowest node id first. */
 export function livePeers(peers: Peers, selfId: number, nowMs: number): Peer[] {
-  return [...peers.values()].filter((peer) => isLive(peer, selfId, nowMs)).sort((a, b) => a.nodeId - b.nodeId);
+  return [...peers.values()]
+    .filter((peer) => isLive(peer, selfId, nowMs) && !isPeerLeaseOnly(peer))
+    .sort((a, b) => a.nodeId - b.nodeId);
 }
 
 /** Load reports come every ten seconds. */

@@ -11,7 +11,7 @@ import { lateMs } from '../links/aside.js';
 import type { Pulse } from '../links/links.js';
 import { isExcluded } from '../log/compatibility.js';
 import { declaresFenced, registeredBoundMs, registrationOf } from '../log/log.js';
-import type { Peer } from '../log/membership.js';
+import { isPeerLeaseOnly } from '../log/membership.js';
 import { hasCaughtUp } from '../log/replica.js';
 import type { Heartbeat } from '../protocol/messages.js';
 import { isHeldByOther, limits } from '../state/cluster-state.js';
@@ -139,10 +139,6 @@ function isBarred({ log }: LocalNode, { replica, peers }: ClusterPart, nodeId: n
 
 function isKnownBoot({ log }: LocalNode, { fromId, sender }: LeaseRequest): boolean {
   return registrationOf(log, fromId)?.bootId === sender.bootId;
-}
-
-export function isPeerLeaseOnly(peer: Peer | undefined): boolean {
-  return peer?.heartbeat?.bugs?.some(({ part }) => part === 'core') === true;
 }
 
 function isKnownOnDisk(node: LocalNode, cluster: ClusterPart, request: LeaseRequest): boolean {
