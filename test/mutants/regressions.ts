@@ -270,4 +270,10 @@ export const regressions: Readonly<Record<string, Regression>> = {
     code: 'from.viewEpoch === to.viewEpoch ? from : to',
     replacement: 'from',
   },
+  'broken-leader': {
+    title: 'a healthy quorum commits although the leader throws at every command',
+    file: 'src/core/node/leads-last.ts',
+    code: 'return givesWay || ',
+    replacement: 'return ',
+  },
 };
