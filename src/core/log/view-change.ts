@@ -353,6 +353,9 @@ function isBootstrap(replica: Replica, entered: Answers, context: ViewContext): 
  * under the electorate of the newest log among them.
  */
 function whyNotStart(replica: Replica, leadership: Leadership, counting: Answers, context: ViewContext): string | null {
+  // Only a store that was set aside is empty and knows of an overruling. Its corosync.conf may still lack the other side.
+  if (counting.length === 0 && replica.log.record.lost && replica.log.record.overruled !== undefined)
+    return 'this node has set its forked log aside, and reaches no node of the other side: copy corosync.conf from there, and restart corosync';
   if (counting.length === 0) return explainNoQuorum(electorateOf(replica, context), leadership.answers);
   const conflict = whySuperseded(replica, context) ?? whyInConflict(replica, [...leadership.answers.keys()], context);
   if (conflict !== null) return conflict;

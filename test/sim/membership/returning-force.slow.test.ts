@@ -84,6 +84,7 @@ for (const [title, fork] of [
     t.strictSame([runningOn(world, majority), runningOn(world, forced)], [world.nodes.length + 1, 0]);
     for (const { nodeId } of world.nodes) t.match(aboutStore(world, nodeId), [{ remedy: bothChoices }]);
     await setAside(world, forced);
+    t.notMatch(JSON.stringify(statusOf(world.node(forced[0])).warnings), /--empty-store/);
     world.configure({ nodes: world.nodeList(world.nodes.map(({ nodeId }) => nodeId)) }, forced);
     await world.runFor(60_000);
     for (const { name, nodeId } of world.nodes)
@@ -104,6 +105,16 @@ t.test('the operator can keep the forced log instead, and the removed nodes then
   t.equal(runningOn(world, [3]), 3, 'a shrunk cluster starts by itself beside idle nodes');
   await power(world, [1, 2, 3], [3]);
   t.equal(runningOn(world, [3]), 3, 'and without them');
+});
+
+t.test('nodes that were not removed take the forced log if the operator keeps it', async (t) => {
+  const world = await forked({ ...shrunk, listed: [1, 2, 3] });
+  await power(world, [], [3]);
+  await power(world, [1, 2], []);
+  await force(world, 3);
+  await power(world, [], [1, 2]);
+  t.strictSame([await ask(world, add('vm:4'), 'node1'), world.where('vm:new'), aboutStore(world, 1)], ['done', [], []]);
+  t.strictSame([world.node(1).disk.archives.at(-1)?.reason, world.resets, world.violations], ['forced', [], []]);
 });
 
 for (const [side, kept, givenUp, resources] of [
