@@ -139,3 +139,22 @@ t.test('a log that is halted at its first entry does not join another cluster', 
   await world.runFor(150_000);
   t.strictSame([statesOf(world)[1]?.clusterId, world.where('vm:foreign')], [world.state.clusterId, []]);
 });
+
+t.test('a snapshot replaces the entry that a lost leader has stored alone', async (t) => {
+  const { world } = await clusterWithService({ seed: 1, nodes: 3 }, 2);
+  const others = [world.node(2), world.node(3)];
+  for (const { disk } of others) disk.full = true;
+  await ask(world, add('vm:lost'));
+  for (const node of world.nodes) node.powerOff();
+  t.match(world.node(1).stored?.entries.at(-1), { command: { sid: 'vm:lost' } });
+  for (const node of others) {
+    node.disk.full = false;
+    node.powerOn();
+  }
+  await world.runFor(40_000);
+  await ask(world, { type: 'batch', parts: Array.from({ length: 17 }, (_, i) => add(`vm:${100 + i}`)) }, 'node2');
+  world.node(1).powerOn();
+  await world.runFor(30_000);
+  t.not(world.node(1).stored?.snapshot.index, 0);
+  t.strictSame([statesOf(world)[0], world.violations], [world.state, []]);
+});
