@@ -35,6 +35,8 @@ const lateOffMs = 150_000;
 const sickMs = 60_000;
 /** A failover waits for the probes of the other nodes for at most this long. */
 const probeWaitMs = 10_000;
+/** A node counts as up for this long after its last write to the heartbeat disk. */
+const slotLifeMs = 12_000;
 /** Under `max-booting`, a VM keeps its turn for 30 s after its start. */
 const bootingMs = 35_000;
 
@@ -67,6 +69,8 @@ export class FailoverChecker {
   /** The resource is down, and its isolated node has yet to hand it over. */
   readonly #kept: Spans<string>;
   readonly #recovering: Spans<string>;
+  /** It awaits its first start, and an isolated node that is up does not know of it. */
+  readonly #unasked: Spans<string>;
   readonly #allowances = new Map<string, Allowance>();
   #checkedMs = 0;
 
@@ -85,6 +89,7 @@ export class FailoverChecker {
     this.#starting = new Spans(world);
     this.#kept = new Spans(world);
     this.#recovering = new Spans(world);
+    this.#unasked = new Spans(world);
   }
 
   /** A new fault on the node of a resource begins a new failover. */
@@ -205,12 +210,17 @@ export class FailoverChecker {
       !group.includes(id) &&
       conditions.onDisk.hasHeld(id);
     this.#kept.note(sid, owners.some(isKeptForNow));
+    const cannotProbe = ({ nodeId: id, commitIndex }: SimNode): boolean =>
+      !group.includes(id) && conditions.onDisk.hasHeld(id) && commitIndex < service.addedIndex;
+    const isFirstStart = state.startsWith('request_start') && !service.isInterrupted;
+    this.#unasked.note(sid, isFirstStart && world.nodes.some((node) => node.agent !== null && cannotProbe(node)));
     const isOverdue = this.#down.hasHeld(sid, promisedMs + queuedMs + sickMs);
     const text = `${sid} has been down for ${Math.round(promisedMs / 1_000)} s (${state}: ${reason}), although ${target} could run it, and these nodes are healthy: ${conditions.names(group)}`;
     this.#verdict.alarm('no-failover', text, {
       ...this.#pleasOf(service, rules, group, promisedMs),
       // The start takes its time after the operator's proof too.
       'unprotected-owner': this.#unprovable.heldWithin(sid, startMs),
+      'isolated-node-unasked': this.#unasked.heldWithin(sid, startMs + probeWaitMs + slotLifeMs),
       'sick-owner':
         (!isOverdue && (owners.some(isSick) || this.#kept.heldWithin(sid, startMs))) ||
         owners.some((node) => this.#hasNoWorker(node, sid)),
