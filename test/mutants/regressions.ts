@@ -270,6 +270,12 @@ export const regressions: Readonly<Record<string, Regression>> = {
     code: 'from.viewEpoch === to.viewEpoch ? from : to',
     replacement: 'from',
   },
+  'start-on-lost-requirement': {
+    title: 'a resource is not started on a requirement that is no longer requested to run',
+    file: 'src/core/manager/services/requirements.ts',
+    code: 'round.lostRequirement(resource) ??',
+    replacement: '',
+  },
   'broken-leader': {
     title: 'a healthy quorum commits although the leader throws at every command',
     file: 'src/core/node/leads-last.ts',

@@ -75,7 +75,9 @@ function interruptionOf(required: ServiceRecord, isLocal: boolean, round: Round)
 export function whyOrderWaits(resource: ServiceRecord, round: Round): string | null {
   const { state } = round;
   const waits =
-    waitsFor(state, resource, (other) => findsNoNode(other, round)) ?? interruptedRequirement(resource, round);
+    waitsFor(state, resource, (other) => findsNoNode(other, round)) ??
+    round.lostRequirement(resource) ??
+    interruptedRequirement(resource, round);
   if (waits !== null) return waits;
   const earlier = resource.after.find((sid) => isYetToStart(state.services[sid], round));
   if (earlier !== undefined) return `it starts after ${earlier}, which has not been started yet`;
