@@ -276,6 +276,12 @@ export const regressions: Readonly<Record<string, Regression>> = {
     code: 'round.lostRequirement(resource) ??',
     replacement: '',
   },
+  'deaf-node': {
+    title: 'a resource fails over from a node that sends but receives nothing',
+    file: 'src/core/node/grants.ts',
+    code: '(pulses === countedPulses ? nodeId : [])',
+    replacement: '(pulses > countedPulses ? nodeId : [])',
+  },
   'broken-leader': {
     title: 'a healthy quorum commits although the leader throws at every command',
     file: 'src/core/node/leads-last.ts',

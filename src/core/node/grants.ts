@@ -8,13 +8,14 @@
 
 import { echoOnlyTo, isGranting, lastingMs, silenceMs } from '../fencing/lease.js';
 import { lateMs } from '../links/aside.js';
-import type { Pulse } from '../links/links.js';
+import { countedPulses, type LinkReport, type Pulse } from '../links/links.js';
 import { isExcluded } from '../log/compatibility.js';
 import { declaresFenced, registeredBoundMs, registrationOf } from '../log/log.js';
 import { isPeerLeaseOnly } from '../log/membership.js';
 import { hasCaughtUp } from '../log/replica.js';
 import type { Heartbeat } from '../protocol/messages.js';
 import { isHeldByOther, limits } from '../state/cluster-state.js';
+import { type Electorate, votersOf } from '../state/electorate.js';
 import { isKeptByOption, isReleasedArmed, isStalled } from './heartbeat-disk/grants.js';
 import { type ClusterPart, hasHeartbeatDisk, isLeaseOnly, type LocalNode } from './local-node.js';
 
@@ -64,8 +65,8 @@ const rules: readonly GrantRule[] = [
   {
     // The ring may leave out healthy nodes for a while, and so may the views (§2.5).
     reason: 'unstable-ring',
-    applies: (_node, { grants }, { fromId, sender, nowMs }) =>
-      sender.reports?.[0]?.inRing === true && isGranting(grants, fromId, sender.incarnation, nowMs),
+    applies: (_node, { grants, electorate }, { fromId, sender, nowMs }) =>
+      mayJoinRing(sender.reports?.[0], electorate) && isGranting(grants, fromId, sender.incarnation, nowMs),
     longestBreakMs: (_node, cluster, nowMs) => (isRingUnstable(cluster, nowMs) ? lastingMs : 0),
   },
   {
@@ -135,6 +136,16 @@ function isBarred({ log }: LocalNode, { replica, peers }: ClusterPart, nodeId: n
   if (isExcluded(replica, peers, nodeId) || declaresFenced(log, nodeId, bootId)) return true;
   // The silence towards a node id has to count for the host that had it before.
   return registrationOf(log, nodeId)?.bootId !== bootId && isHeldByOther(log.committed, nodeId, bootId);
+}
+
+/**
+ * A node that sends but hears no other one joins no ring, and does not learn that its links are bad. Grants would keep it
+ * from being fenced or handing over, for as long as the fault lasts.
+ */
+function mayJoinRing(report: LinkReport | undefined, electorate: Electorate): boolean {
+  if (report?.inRing !== true) return false;
+  const unheardIds = report.missing.flatMap(({ nodeId, pulses }) => (pulses === countedPulses ? nodeId : []));
+  return votersOf(electorate).some(({ nodeId }) => nodeId !== report.nodeId && !unheardIds.includes(nodeId));
 }
 
 function isKnownBoot({ log }: LocalNode, { fromId, sender }: LeaseRequest): boolean {
