@@ -252,7 +252,11 @@ t.test('a boot that was idle when it was paused is no alarm, however long it is 
     node.killAgent(500);
     await world.runFor(60_000);
   }
-  t.ok(node3.up);
+  node3.loads.unmanagedGuests = 1;
+  await world.runFor(20_000);
+  world.networkOn(3);
+  await world.runFor(120_000);
+  t.ok(node3.up, 'it stays up for its unmanaged guest');
   t.notMatch(kept[0].told.join(), /still running/);
   t.strictSame([sent, metric(1)], [[], []]);
 });
