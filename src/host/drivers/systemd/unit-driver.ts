@@ -390,6 +390,7 @@ export class UnitDriver implements ResourceDriver {
     const limit = { limitMs, killFromMs: performance.now() + limitMs };
     // The unit comes first, so that systemd stops all of them in their order.
     const first = this.#stopUnit(unit, { state, isOwn: true }, limit, definition);
+    if (parts.length === 0) return first;
     const outcomes: DriverOutcome[] = [];
     let stops = [first];
     do {
