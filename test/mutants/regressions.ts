@@ -8,12 +8,28 @@ export interface Regression extends Change, Pick<Bug, 'also'> {
 
 const failover = 'src/sim/invariants/rules/failover.ts';
 const order = 'src/core/lrm/order.ts';
-const startGate = 'src/core/manager/planner/start-gate.ts';
 
 const killedRequirement: Change = {
   file: failover,
   code: 'if (allRequirementsOf(state, service).some(isKilled)) return [];',
   replacement: '',
+};
+
+const unlinkedRemoval: Change = {
+  file: 'src/core/state/workloads.ts',
+  code: 'if (this.#byTrait.size === 0 || ',
+  replacement: "if (this.#byTrait.has('entry unknown') || ",
+};
+
+const wholeWithdrawal: Omit<Regression, 'title'> = {
+  file: 'src/core/manager/nodes.ts',
+  code: 'Object.values(state.services).filter(isThere);',
+  replacement: "Object.values(state.services).filter((each) => isThere(each) || each.state !== 'ignored');",
+  also: {
+    file: 'src/core/manager/services/services.ts',
+    code: 'return resource.targetBootId === null && covers(withdrawal, resource);',
+    replacement: 'return false;',
+  },
 };
 
 /**
@@ -83,9 +99,7 @@ export const regressions: Readonly<Record<string, Regression>> = {
   },
   'rename-before-upgrade': {
     title: 'a renamed resource waits for the old one, although the log is too old to link them',
-    file: startGate,
-    code: ' : mayRun(each.state);',
-    replacement: ' : false;',
+    ...unlinkedRemoval,
   },
   'unfit-repaired': {
     title: 'a resource that has failed on all nodes ends its back-off, although they were repaired',
@@ -95,9 +109,7 @@ export const regressions: Readonly<Record<string, Regression>> = {
   },
   'rename-during-upgrade': {
     title: 'a renamed resource waits for the old one when the cluster version is raised meanwhile',
-    file: startGate,
-    code: 'isStoppable(each) && round.hostOf(each) !== undefined',
-    replacement: 'false',
+    ...unlinkedRemoval,
   },
   'halted-behind': {
     title: 'a forced quorum drops no entry that a member has applied',
@@ -242,9 +254,7 @@ export const regressions: Readonly<Record<string, Regression>> = {
   },
   'unprobed-migration': {
     title: 'an isolated node is not reset for a slow probe of a VM that migrates between other nodes',
-    file: 'src/core/manager/nodes.ts',
-    code: "resource.state === 'migrate' && resource.targetId !== nodeId",
-    replacement: 'false',
+    ...wholeWithdrawal,
   },
   'stranger-in-the-ring': {
     title: 'of the two ends of a bad link, the node with the log of another cluster leaves the ring',
@@ -259,10 +269,8 @@ export const regressions: Readonly<Record<string, Regression>> = {
     replacement: 'false &&',
   },
   'unprobed-failover': {
-    title: 'an isolated node self-fences if it cannot probe a resource that runs nowhere else within its lease',
-    file: 'src/sim/invariants/rules/resets.ts',
-    code: ' || isNowhere',
-    replacement: '',
+    title: 'an isolated node is not reset for a slow probe of a resource that runs nowhere',
+    ...wholeWithdrawal,
   },
   'snapshot-over-stale-entry': {
     title: 'an uncommitted entry that the snapshot of a later view replaces does not count as committed',
