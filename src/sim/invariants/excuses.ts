@@ -32,6 +32,7 @@ export const excuses = {
   'failing-resource': 'its storage, or an operation where it runs or should run, has failed, so it is backing off',
   'unprotected-owner': 'its node was lost while no armed watchdog guarded it, so only an operator can prove it dead',
   'isolated-node-unasked': 'it was added while a node was isolated but up, and may be running there unmanaged',
+  'broken-owner': 'its node is reachable, and after an exception only a reset could prove that it is not running there',
   'sick-owner': 'its node holds a lease although it is faulty, which adds a minute at most, or all its workers hang',
 
   // The order of stops.

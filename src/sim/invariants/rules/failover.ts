@@ -4,6 +4,7 @@
  */
 
 import { typeOf } from '../../../core/names.js';
+import { isLrmBroken } from '../../../core/node/local-node.js';
 import type { ServiceRecord } from '../../../core/state/cluster-state.js';
 import { allRequirementsOf } from '../../../core/state/dependencies.js';
 import type { Fault } from '../../faults.js';
@@ -71,6 +72,8 @@ export class FailoverChecker {
   readonly #recovering: Spans<string>;
   /** It awaits its first start, and an isolated node that is up does not know of it. */
   readonly #unasked: Spans<string>;
+  /** An exception keeps the node's agent from proving anything about its resources. */
+  readonly #broken: Spans<number>;
   readonly #allowances = new Map<string, Allowance>();
   #checkedMs = 0;
 
@@ -90,6 +93,7 @@ export class FailoverChecker {
     this.#kept = new Spans(world);
     this.#recovering = new Spans(world);
     this.#unasked = new Spans(world);
+    this.#broken = new Spans(world);
   }
 
   /** A new fault on the node of a resource begins a new failover. */
@@ -106,6 +110,10 @@ export class FailoverChecker {
     const [group] = this.#inOneRing(0);
     for (const { nodeId, power } of Object.values(state.nodes))
       this.#cycling.note(nodeId, power !== undefined && group?.includes(nodeId) === true);
+    for (const { nodeId, agent } of this.#world.nodes) {
+      const isHeard = group?.some((id) => this.#conditions.mayBeHeard(this.#world.node(nodeId), id)) === true;
+      this.#broken.note(nodeId, isHeard && agent !== null && isLrmBroken(agent.node));
+    }
     let known: RulesInForce | undefined;
     const rules = (): RulesInForce => (known ??= rulesInForce(state, this.#world));
     for (const service of Object.values(state.services)) {
@@ -221,6 +229,7 @@ export class FailoverChecker {
       // The start takes its time after the operator's proof too.
       'unprotected-owner': this.#unprovable.heldWithin(sid, startMs),
       'isolated-node-unasked': this.#unasked.heldWithin(sid, startMs + probeWaitMs + slotLifeMs),
+      'broken-owner': owners.some((node) => this.#broken.heldWithin(node.nodeId, promisedMs)),
       'sick-owner':
         (!isOverdue && (owners.some(isSick) || this.#kept.heldWithin(sid, startMs))) ||
         owners.some((node) => this.#hasNoWorker(node, sid)),
