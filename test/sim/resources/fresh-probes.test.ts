@@ -84,6 +84,16 @@ for (const state of ['request_start', 'recovery'] as const) {
   }
 }
 
+t.test('after a long wait for the only node that can take it, which then boots', async (t) => {
+  const { world } = await clusterWith([maintenance(1, true), maintenance(3, true)]);
+  world.node(2).shutDown('reboot', 10_000_000);
+  await world.runFor(30_000);
+  await Promise.all([world.request('node1', add('ocf:db')), world.runFor(120_000)]);
+  await startByHand(world);
+  world.node(2).powerOn();
+  t.same(await outcomeOf(world), adopted);
+});
+
 t.test('while its start fails slowly, before it moves to the next node', async (t) => {
   const { world } = await clusterWith([]);
   world.setBehaviour('ocf:db', {

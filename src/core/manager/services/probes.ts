@@ -53,6 +53,9 @@ export function probeAgeMs(resource: ServiceRecord, round: Round): number {
   const { leader, nowMs } = round.input;
   // The probes before `request_start_balance` were fresh when it began.
   if (!needsProbes(resource) && state !== 'request_start_balance') return Number.POSITIVE_INFINITY;
+  // The pending probe of a node that joins later does not make those of the others any fresher.
+  const knownMs = leader.probes.peekMs(sid, uid, nowMs);
+  if (knownMs !== null) return knownMs;
   const awaited = -uid;
   if (awaitedProbes(resource, round).length > 0) {
     leader.probes.ageMs(sid, awaited, nowMs);
