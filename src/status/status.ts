@@ -9,7 +9,7 @@ import { isHeld } from '../core/fencing/lease.js';
 import { untilTakeoverMs } from '../core/fencing/takeover.js';
 import { largePacketProblems } from '../core/links/large-packets.js';
 import { protocolOf } from '../core/log/compatibility.js';
-import { isLive, isQuorate, loadsOf } from '../core/log/membership.js';
+import { isLive, isPeerLeaseOnly, isQuorate, loadsOf } from '../core/log/membership.js';
 import type { LocalResource } from '../core/lrm/local-resource.js';
 import { isMine } from '../core/lrm/lrm.js';
 import { conditionOf, isRunning } from '../core/lrm/states.js';
@@ -246,7 +246,7 @@ function nodeStatus(input: ReportInput, cluster: ClusterPart, nodeId: number, st
     protection: (heartbeat?.protection as Protection | undefined) ?? null,
     lrm: heartbeat === null ? 'unknown' : heartbeat.lrm.active ? 'active' : 'idle',
     // An agent that only renews leases stores nothing, and knows nothing about its disk.
-    storeOk: heartbeat?.bugs?.some(({ part }) => part === 'core') ? null : (heartbeat?.storing ?? null),
+    storeOk: isPeerLeaseOnly(peer) ? null : (heartbeat?.storing ?? null),
     version: heartbeat?.incarnation.split('/')[1] ?? null,
     protocol: heartbeat ? protocolOf(heartbeat) : null,
     takeoverInMs: takeoverIn(input, cluster, nodeId),
