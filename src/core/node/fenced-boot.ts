@@ -7,10 +7,12 @@
  */
 
 import { isCounting, releaseWatchdog } from '../fencing/watchdog-control.js';
+import { mayBeHere } from '../lrm/lrm.js';
 import { allStopped } from '../lrm/report.js';
 import { type Problem, problem } from '../problem.js';
 import { notice } from '../protocol/effects.js';
 import { isFenced } from '../state/cluster-state.js';
+import { mayRun } from '../state/service-states.js';
 import { type ClusterPart, isLrmBroken, type Turn } from './local-node.js';
 import type { FencedBoot } from './memory.js';
 
@@ -39,8 +41,13 @@ export function mayBeReset({ watchdog, fencedBoot }: ClusterPart): boolean {
 function nextPhase({ node, cluster }: Turn, isOverdue: boolean): FencedBoot['phase'] {
   const { lrm, watchdog, heartbeats, isolation } = cluster;
   const guests = heartbeats.report?.otherGuests;
-  if (guests === 0 || isLrmBroken(node) || !allStopped(lrm, isolation.areMovesOver, lrm.unknown.size))
-    return 'resetting';
+  // The log has recorded such a resource as running here unmanaged, so no other node starts it.
+  const isLeftHere = (sid: string): boolean => {
+    const resource = node.log.committed.services[sid];
+    return resource !== undefined && !mayRun(resource.state) && mayBeHere(lrm, resource);
+  };
+  const excused = [...lrm.present].filter((sid) => lrm.unknown.has(sid) || isLeftHere(sid)).length;
+  if (guests === 0 || isLrmBroken(node) || !allStopped(lrm, isolation.areMovesOver, excused)) return 'resetting';
   // The node waits for no probe of a resource that was assigned to it, or that its watchdog may be guarding.
   const mayBeRunning = (sid: string): boolean => isCounting(watchdog) || lrm.mine.has(sid);
   if ([...lrm.unknown].some(mayBeRunning)) return 'resetting';
@@ -59,6 +66,6 @@ function announce({ cluster, effects }: Turn): void {
 }
 
 export function rebootRequest(name: string): Problem {
-  const text = `${name} was declared fenced, and takes no resources in this boot. It runs none, so it does not reset itself`;
+  const text = `${name} was declared fenced, and takes no resources in this boot. It ran none, so it has not reset itself`;
   return problem(text, 'stop or move its unmanaged guests, and reboot it');
 }
