@@ -134,7 +134,7 @@ function describeService(command: Extract<Command, { type: `service-${string}` }
     case 'service-found':
       return `${command.sid} was found running on ${name(command.nodeId)}: it will be adopted there as soon as that node's watchdog is armed`;
     case 'service-probe':
-      return `all nodes probe ${command.sid} before it is started`;
+      return `all nodes check that ${command.sid} is not running elsewhere`;
     case 'service-running':
       return `${command.sid} is running`;
     case 'service-rescue-expired':

@@ -6,6 +6,7 @@ import { isHalted, isWanted, type ManagerInput, wasEvacuated } from '../manager/
 import { type Intent, isIntent, queryOf } from '../manager/planner/intents.js';
 import { selectFor, selectStart } from '../manager/planner/planner.js';
 import {
+  awaitsReboot,
   howToFinishRemoval,
   howToProve,
   whyNotReplaced,
@@ -240,7 +241,7 @@ function whyNotStarted(resource: ServiceRecord, round: Round): string | null {
   if (unheard.size > 0) return 'some nodes have not reported yet';
   const strayOn = round.strays.get(resource.sid);
   if (strayOn !== undefined && isKnownToBeStopped(resource, round))
-    return `it is already running on ${round.nameOf(strayOn)}, which is not protected yet`;
+    return `it is already running on ${round.nameOf(strayOn)}, which ${awaitsReboot(strayOn, round) ? 'was declared fenced and cannot take it: stop it there' : 'is not protected yet'}`;
   const dependency = round.lostRequirement(resource) ?? whyStartWaits(resource, round);
   if (dependency !== null) return dependency;
   const { nodeId: best, reason } = selectStart(startIntent(resource, round), round);

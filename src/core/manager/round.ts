@@ -41,7 +41,7 @@ export class Round {
   probedThrough = Number.POSITIVE_INFINITY;
   /** All members have probed again every resource whose start was requested up to this log index. */
   lookedThrough = Number.POSITIVE_INFINITY;
-  readonly removals = new Removals();
+  readonly removals: Removals;
   /** What this round has found among requirements: those that cannot run, and those that are interrupted. */
   readonly lost: Findings = new Map();
   readonly interrupted: Findings = new Map();
@@ -66,6 +66,7 @@ export class Round {
     this.input = input;
     this.state = input.state;
     this.pending = pendingOf(input);
+    this.removals = new Removals(input.state);
     const isStuck = this.pending.some(asksForReset);
     const withoutStuckNodes = placementOf(input, this.pending);
     this.toReset = isStuck ? nodeToReset(input, resourcesOf(input), withoutStuckNodes) : null;

@@ -211,13 +211,13 @@ export interface ServiceRecord extends ResourceSettings, ServiceMemo {
    * it ran, and its restart does not wait for probes for ever. Absent if not.
    */
   readonly isInterrupted?: true;
-  /** It has been down and its start is next, so every node probes it (probes.ts). Absent after its next transition. */
+  /** It has been down, and is about to be started or forgotten, so every node probes it (probes.ts). Absent after its next transition. */
   readonly isProbing?: true;
   /** It is requested to stop only for a restart, and to start again once it has. Absent if not. */
   readonly isRestarting?: true;
   /** Absent unless it is being removed. In cluster version 4, also absent unless a node held it at that time. */
   readonly removal?: Removal;
-  /** It has run with its present agent and parameters. Absent if not, or not since cluster version 5. */
+  /** It has run with its present agent and parameters. Absent if not, and before cluster version 5. */
   readonly hasRun?: true;
   /** The log indexes of the removals that it may replace (workloads.ts). Absent if there are none, and once it has run. */
   readonly replaces?: readonly number[];

@@ -8,7 +8,17 @@ export function needsProbes({ state, isProbing }: ServiceRecord): boolean {
   return state === 'request_start' || state === 'recovery' || isProbing === true;
 }
 
-/** True if the log knows where the resource last ran, so that one hung driver must not keep it down on all nodes. */
-export function hasBoundedProbeWait({ state, isInterrupted, hasVanished }: ServiceRecord): boolean {
+/**
+ * True if one hung driver must not keep the resource down on all nodes, because the log knows where it last ran. A removed
+ * resource is probed again only once it is known to have stopped.
+ */
+export function hasBoundedProbeWait({
+  state,
+  isInterrupted,
+  hasVanished,
+  removing,
+  isProbing,
+}: ServiceRecord): boolean {
+  if (removing && isProbing) return true;
   return (state === 'recovery' || isInterrupted === true || mayRun(state)) && !hasVanished;
 }

@@ -9,6 +9,7 @@
 
 import { typeOf } from '../names.js';
 import { type ClusterState, type ServiceRecord, unmanagedIsGone } from './cluster-state.js';
+import { tracksReplacements } from './needed-version.js';
 import { mayRun } from './service-states.js';
 
 /** True if the log knows of a node that may be running the resource, whether it is managed there or not. */
@@ -16,14 +17,24 @@ export function mayBeActive(state: ClusterState, { state: now, nodeId, bootId }:
   return mayRun(now) || !unmanagedIsGone(state, nodeId, bootId);
 }
 
-/** True if the resource has never run with its present agent and parameters. The last three tests cover older logs. */
-export function isNew({ hasRun, isInterrupted, state }: ServiceRecord): boolean {
-  return !hasRun && !isInterrupted && !mayRun(state) && state !== 'recovery';
+/** True if the resource has never run with its present agent and parameters, as far as the log shows. */
+export function isNew(state: ClusterState, resource: ServiceRecord): boolean {
+  return tracksReplacements(state) ? !resource.hasRun : !seemsToHaveRun(resource);
+}
+
+/** Stands in for `hasRun` in an older log. */
+export function seemsToHaveRun({ isInterrupted, state }: ServiceRecord): boolean {
+  return isInterrupted === true || mayRun(state) || state === 'recovery';
 }
 
 /** The resources that are being removed, by their traits. */
 export class Removals {
+  readonly #state: ClusterState;
   readonly #byTrait = new Map<string, ServiceRecord>();
+
+  constructor(state: ClusterState) {
+    this.#state = state;
+  }
 
   add(removed: ServiceRecord): void {
     for (const trait of traitsOfRemoved(removed))
@@ -35,7 +46,7 @@ export class Removals {
    * @param foundOn the node on which a probe has found this one running
    */
   predecessorOf(resource: ServiceRecord, foundOn?: number): ServiceRecord | undefined {
-    if (this.#byTrait.size === 0 || !isNew(resource)) return undefined;
+    if (this.#byTrait.size === 0 || !isNew(this.#state, resource)) return undefined;
     const matches = traitsOfNew(resource, foundOn).flatMap((trait) => this.#byTrait.get(trait) ?? []);
     // Removed resources must not wait for themselves, or for each other.
     return matches.find(({ state }) => mayRun(state) || !resource.removing);

@@ -1,6 +1,7 @@
 /** Which resources should run, and where they could, by the true log and the rules as the user wrote them. */
 
 import type { ClusterState, NodeRecord, ServiceRecord } from '../../core/state/cluster-state.js';
+import { tracksReplacements } from '../../core/state/needed-version.js';
 import { defaultCapacity, hugePagesDefinition } from '../world/resources.js';
 import { breachAt, isAt, type RulesInForce } from './rules/placement.js';
 
@@ -42,7 +43,7 @@ export function freeNodes(state: ClusterState, rules: RulesInForce, service: Ser
   const { uid, addedIndex, replaces = [], agent } = service;
   const mayBeReplaced = ({ removal, agent: its }: ServiceRecord): boolean =>
     its === agent || (removal === undefined ? uid === addedIndex : [addedIndex, ...replaces].includes(removal.index));
-  const hasRun = service.hasRun || service.isInterrupted || service.state === 'recovery';
+  const hasRun = tracksReplacements(state) ? service.hasRun : service.isInterrupted || service.state === 'recovery';
   const isReplacing = !hasRun && Object.values(state.services).some((each) => each.removing && mayBeReplaced(each));
   return waits || isReplacing
     ? []

@@ -6,7 +6,7 @@ import { add } from '../../fixtures/core/add-resource.js';
 
 function mayReplace(old: string, successor: string): boolean {
   const recordOf = (sid: string, index: number) => newResource(emptyState(), add(sid, { agent: '' }), index);
-  const removals = new Removals();
+  const removals = new Removals(emptyState());
   removals.add({ ...recordOf(old, 1), state: 'request_stop', removing: true, removal: { index: 2, dependants: [] } });
   return removals.predecessorOf(recordOf(successor, 3))?.sid === old;
 }

@@ -3,7 +3,7 @@ import type { World } from '../../../src/sim/world/world.js';
 import { add } from '../../fixtures/core/add-resource.js';
 import { within } from '../../fixtures/sim/cluster-shutdown.js';
 import { statusOf } from '../../fixtures/sim/simulated-status.js';
-import { clusterWith, hostsOf, request, warningsOf } from '../../fixtures/sim/workloads.js';
+import { clusterWith, detailOf, hostsOf, request, warningsOf } from '../../fixtures/sim/workloads.js';
 
 /** That node stops its VM and releases its watchdog, but the others have lost the disk by then, and wait for the takeover time. */
 async function fencedAfterHandOver(nodeId: number, guests: number): Promise<World> {
@@ -73,6 +73,20 @@ t.test('it survives a restart of its agent, and stops a second copy like any oth
   world.node(3).setRunning('vm:db', true);
   await world.runFor(60_000);
   t.same([world.resets, [...world.node(3).running]], [[], []]);
+});
+
+t.test('a guest that is added there starts on no other node, and causes no reset', async (t) => {
+  const world = await fencedAfterHandOver(3, 2);
+  await reconnect(world, 3);
+  world.node(3).setRunning('vm:guest', true);
+  await request(world, add('vm:guest'));
+  await world.runFor(20_000);
+  t.match(detailOf(world, 'vm:guest'), /already running on node3, which was declared fenced.*stop it there/);
+  world.node(3).endAgent(120_000);
+  await world.runFor(240_000);
+  t.same([hostsOf(world, 'vm:guest'), world.resets], ['3', []]);
+  world.node(3).setRunning('vm:guest', false);
+  t.ok(await within(world, 30, () => /^[12]$/.test(hostsOf(world, 'vm:guest'))));
 });
 
 t.test('without unmanaged guests it resets itself, and is usable again', async (t) => {

@@ -1,9 +1,11 @@
 import t from 'tap';
 import type { BatchPart, Command } from '../../../src/core/state/cluster-state.js';
 import type { ResourceSettings } from '../../../src/core/state/settings.js';
+import { protocolVersion } from '../../../src/core/versions.js';
 import type { World } from '../../../src/sim/world/world.js';
 import { add } from '../../fixtures/core/add-resource.js';
 import { within } from '../../fixtures/sim/cluster-shutdown.js';
+import { install } from '../../fixtures/sim/upgrades.js';
 import { clusterWith, detailOf, hostsOf, request, warningsOf } from '../../fixtures/sim/workloads.js';
 
 const remove = (sid: string): BatchPart => ({ type: 'resource-remove', sid, purge: true });
@@ -143,6 +145,45 @@ t.test('a stopped resource that is found running is stopped before it is forgott
   await request(world, set('ocf:a', { requested: 'stopped' }), remove('ocf:a'));
   t.ok(await within(world, 30, () => world.state.services['ocf:a'] === undefined));
   t.equal(hostsOf(world, 'ocf:a'), '-');
+});
+
+t.test('so is one that was started by hand since the last probes', async (t) => {
+  const { world } = await clusterWith([add('ocf:a', { requested: 'stopped' })]);
+  world.setBehaviour('ocf:a', { stopMs: [60_000, 60_000] });
+  world.node(3).setRunning('ocf:a', true);
+  await request(world, batch(remove('ocf:a'), add('ocf:b')));
+  t.ok(await startsOnlyAfter(world, 'ocf:a', 'ocf:b'));
+});
+
+for (const isEarlier of [false, true]) {
+  t.test(
+    `a clean-up of the successor ${isEarlier ? 'before' : 'after'} the removal does not count as a run`,
+    async (t) => {
+      const world = await clusterRunning(add('ocf:a'));
+      let hasStalePidFile = true;
+      world.setBehaviour('ocf:b', {
+        stopMs: [5_000, 5_000],
+        fault: ({ nodeId, operation }) => {
+          hasStalePidFile &&= operation !== 'stop';
+          return hasStalePidFile && nodeId === 3 ? { kind: 'lie', outcome: 'failed' } : null;
+        },
+      });
+      for (const command of isEarlier ? [add('ocf:b'), remove('ocf:a')] : [batch(remove('ocf:a'), add('ocf:b'))])
+        await request(world, command);
+      t.ok(await startsOnlyAfter(world, 'ocf:a', 'ocf:b'));
+    },
+  );
+}
+
+t.test('a resource that has run before the upgrade does not wait for a removal', async (t) => {
+  const nodes = [1, 2, 3].map((nodeId) => ({ nodeId, name: `node${nodeId}`, protocol: 4 }));
+  const { world } = await clusterWith([add('ocf:a'), add('ocf:b')], { nodes });
+  for (const { nodeId } of nodes) await install(world, nodeId, protocolVersion);
+  await request(world, { type: 'cluster-version', version: protocolVersion }, set('ocf:b', { requested: 'stopped' }));
+  await world.runFor(10_000);
+  world.setBehaviour('ocf:a', { stopMs: [60_000, 60_000] });
+  await request(world, remove('ocf:a'), set('ocf:b', { requested: 'started' }));
+  t.ok(await within(world, 10, () => hostsOf(world, 'ocf:b') !== '-'));
 });
 
 t.test('a resource that is ignored and removed at once keeps running', async (t) => {

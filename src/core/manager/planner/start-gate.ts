@@ -1,6 +1,7 @@
 /** The one gate before every start that the manager assigns, whatever its cause. */
 
 import type { ServiceRecord } from '../../state/cluster-state.js';
+import { tracksReplacements } from '../../state/needed-version.js';
 import { hasBoundedProbeWait } from '../../state/probes.js';
 import { covers } from '../../state/withdrawal.js';
 import { isNew, mayBeActive } from '../../state/workloads.js';
@@ -41,7 +42,9 @@ function whyIsolated(resource: ServiceRecord, round: Round): string | null {
   const isUnprobed = (nodeId: number): boolean => {
     const withdrawal = withdrawn.get(nodeId);
     if (witnessIds.includes(nodeId) || round.nodeOf(nodeId)?.maintenance !== false) return false;
-    return withdrawal === undefined ? isNew(resource) : !covers(withdrawal, resource);
+    return withdrawal === undefined
+      ? tracksReplacements(round.state) && isNew(round.state, resource)
+      : !covers(withdrawal, resource);
   };
   const nodeId = hasBoundedProbeWait(resource) ? undefined : isolatedIds.find(isUnprobed);
   if (nodeId === undefined) return null;
@@ -67,8 +70,15 @@ export function howToFinishRemoval(removed: ServiceRecord, round: Round): string
   if (mayBeActive(round.state, removed) && !round.input.members.has(nodeId ?? 0))
     return howToProve(round.nameOf(nodeId));
   if (round.state.disarm !== null) return "run 'holdfast arm'";
+  const strayOn = round.strays.get(sid);
+  if (strayOn !== undefined && awaitsReboot(strayOn, round)) return `stop ${sid} on ${round.nameOf(strayOn)}`;
   const isUnprobed = state === 'stopped' && awaitedProbes(removed, round).length > 0;
   return stopFailed || isUnprobed ? confirmRemoval(sid) : null;
+}
+
+/** True if the node was declared fenced and has stayed up, so that nothing can be assigned to it. */
+export function awaitsReboot(nodeId: number, { input }: Round): boolean {
+  return input.members.get(nodeId)?.lrm.awaitsReboot === true;
 }
 
 export function confirmRemoval(sid: string): string {

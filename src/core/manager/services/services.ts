@@ -12,7 +12,7 @@ import { isEvicted } from '../memory/reboot.js';
 import { noteFailedTarget } from '../planner/back-off.js';
 import type { Intent, Step } from '../planner/intents.js';
 import { assignment } from '../planner/planner.js';
-import { whyNotReplaced } from '../planner/start-gate.js';
+import { awaitsReboot, whyNotReplaced } from '../planner/start-gate.js';
 import type { Round } from '../round.js';
 import type { Changes } from '../transitions.js';
 import { arrivalOn, asRequested, evacuationOf, ignore, isToBeIgnored, transition } from '../transitions.js';
@@ -133,7 +133,8 @@ function adopt(resource: ServiceRecord, nodeId: number, round: Round): Command |
 function noteFound(resource: ServiceRecord, nodeId: number, round: Round): Command | null {
   const node = round.nodeOf(nodeId);
   const isNoted = resource.nodeId === nodeId && resource.bootId === node?.bootId;
-  if (isNoted || node?.state !== 'online' || !isKnownToBeStopped(resource, round)) return null;
+  const isUp = node?.state === 'online' || awaitsReboot(nodeId, round);
+  if (isNoted || !isUp || !isKnownToBeStopped(resource, round)) return null;
   return { type: 'service-found', sid: resource.sid, expectUid: resource.uid, nodeId };
 }
 
@@ -248,14 +249,15 @@ function whileStopped(resource: ServiceRecord, round: Round): Command | null {
   const hindrance = whyOff(resource, round);
   const [remainsOn, strayOn] = [round.remains.get(resource.sid), round.strays.get(resource.sid)];
   if (round.state.disarm !== null) return rehome(resource, round);
+  // The probe may have found the resource that it replaces, which is stopped under its own name.
+  const seenOn = remainsOn ?? strayOn;
+  const replaced = seenOn === undefined ? undefined : round.removals.predecessorOf(resource, seenOn);
+  if (replaced !== undefined)
+    return strayOn === undefined || replaced.nodeId === strayOn ? null : noteFound(resource, strayOn, round);
   if (remainsOn !== undefined) {
     const reason = `parts of it were found on ${round.nameOf(remainsOn)}, which has to stop them first`;
     return transition(resource, 'request_stop', reason, { nodeId: remainsOn });
   }
-  // The probe may have found the resource that it replaces, which is stopped under its own name.
-  const replaced = strayOn === undefined ? undefined : round.removals.predecessorOf(resource, strayOn);
-  if (strayOn !== undefined && replaced !== undefined)
-    return replaced.nodeId === strayOn ? null : noteFound(resource, strayOn, round);
   if (hindrance === null) {
     if (strayOn === undefined && awaitsItsNode(resource, round)) return null;
     return transition(resource, 'request_start', asRequested(resource), evacuationOf(resource));

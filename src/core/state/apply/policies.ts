@@ -10,9 +10,10 @@ import {
   limits,
   refuse,
 } from '../cluster-state.js';
-import { managesWorkloads } from '../needed-version.js';
+import { managesWorkloads, tracksReplacements } from '../needed-version.js';
 import type { ClusterOptions } from '../settings.js';
 import { refuseTooLarge, sizeOfGroup, sizeOfRule } from '../settings-size.js';
+import { seemsToHaveRun } from '../workloads.js';
 
 export function setGroup(state: ClusterState, { group, mode }: Command & { type: 'group-set' }): ApplyResult {
   const exists = state.groups[group.name] !== undefined;
@@ -119,7 +120,11 @@ export function optionsInEffect(state: ClusterState): ClusterOptions {
 
 export function raiseVersion(state: ClusterState, version: number, clusterId?: string): ApplyResult {
   state.options = optionsInEffect(state);
+  const wasTracked = tracksReplacements(state);
   state.clusterVersion = Math.max(state.clusterVersion ?? 0, version);
+  if (!wasTracked && tracksReplacements(state))
+    for (const service of Object.values(state.services).filter(seemsToHaveRun))
+      state.services[service.sid] = { hasRun: true, ...service };
   if (clusterId !== undefined) state.clusterId ??= clusterId;
   return done;
 }

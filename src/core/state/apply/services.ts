@@ -198,8 +198,8 @@ export function requestProbes(
   if (service === undefined) return noSuchResource(sid);
   if (service.uid !== expectUid) return refuse('HF_CONFLICT', `${sid} has changed in the meantime`);
   // In the other states, a new `uid` would repeat a request to its node.
-  if (!seeksNode(service.state) && service.state !== 'freeze')
-    return refuse('HF_ARGUMENT', `${sid} is in state ${service.state}, so it is not waiting to start`);
+  if (!seeksNode(service.state) && service.state !== 'freeze' && service.state !== 'stopped')
+    return refuse('HF_ARGUMENT', `${sid} is in state ${service.state}, in which it is not probed`);
   state.services[sid] = { ...service, uid: index, isProbing: true };
   return done;
 }
@@ -214,10 +214,11 @@ export function markRunning(state: ClusterState, sid: string, uid: number): Appl
   const isTracked = definition !== '' && nodeId !== null && tracksOwnership(state);
   const kept = without(service, ['isToResume', 'replaces']);
   state.services[sid] = {
+    // A field that is added after the copy would give each record its own hidden class.
+    ...(tracksReplacements(state) && { hasRun: true }),
     ...kept,
     running: true,
     failedStarts: 0,
-    ...(tracksReplacements(state) && { hasRun: true }),
     ...(isTracked && { lastRun: { nodeId, uid }, ...(tpm && { tpm: { ...tpm, nodeId } }) }),
   };
   return done;
