@@ -7,6 +7,7 @@ import { userOf } from '../core/protocol/origin.js';
 import { isShutDown, tookPart } from '../core/state/cluster-shutdown.js';
 import { type Command, partsOf, type ServiceRecord } from '../core/state/cluster-state.js';
 import { mayRun } from '../core/state/service-states.js';
+import { isNew } from '../core/state/workloads.js';
 import type { Committed, Records } from './committed.js';
 import { followOutage, openOutage, type ViewStart } from './outage.js';
 import { type Fate, hasSeen, type IncidentRecord, recordLimits } from './record.js';
@@ -120,7 +121,7 @@ function followNode(
     if (open !== undefined) records.put(add(open, committed, { endedMs: atMs }));
     return;
   }
-  const isNew = open === undefined;
+  const isFirst = open === undefined;
   const isReleased = command.type === 'node-released';
   // A node that shuts down reports that it runs nothing before it leaves. One that was lost reports that over the
   // heartbeat disk. A node in maintenance is powered off on purpose.
@@ -131,7 +132,7 @@ function followNode(
   const isPlanned = isReleased || isInShutdown || lost?.maintenance === true || lost?.power?.testedLevel != null;
   const record = open ?? begin(committed, { kind: 'node', node: name, ...(isPlanned ? { isPlanned } : {}) });
   const bootId = 'bootId' in command ? command.bootId : state.nodes[command.nodeId]?.bootId;
-  const silentMs = isNew && !isReleased ? (committed.silentMs?.(command.nodeId) ?? null) : null;
+  const silentMs = isFirst && !isReleased ? (committed.silentMs?.(command.nodeId) ?? null) : null;
   const known = {
     ...(silentMs === null ? {} : { heardMs: Math.max(0, atMs - silentMs) }),
     ...(record.bootId === undefined && bootId !== undefined ? { bootId } : {}),
@@ -140,11 +141,11 @@ function followNode(
       ? { proved: record.proved ?? { atMs, proof: command.proof }, ...lostWith(records, record, committed, 'fence') }
       : {}),
     ...(command.type === 'node-fenced' && command.proof !== 'reboot' && heldBy(command.bootId, record, committed)),
-    ...(isReleased && !isNew
+    ...(isReleased && !isFirst
       ? { proved: { atMs, proof: 'withdrawal' }, ...lostWith(records, record, committed, 'recovery') }
       : {}),
   };
-  records.put(isNew ? { ...record, ...known } : add(record, committed, known));
+  records.put(isFirst ? { ...record, ...known } : add(record, committed, known));
 }
 
 /** If the proof turns out to be wrong, these are the resources that may have run twice. */
@@ -158,12 +159,19 @@ function heldBy(bootId: string, { takeovers }: IncidentRecord, { state }: Commit
 }
 
 /** The start counts from its request, because a resource may write long before it is reported running. */
-function noteTakeover(records: Records, { entry }: Committed, sid: string): void {
+function noteTakeover(records: Records, { entry, state }: Committed, sid: string): void {
+  const resource = state.services[sid];
+  // A new resource may be one that was removed since, under another name. The log no longer has that one to compare.
+  const mayReplace = resource !== undefined && isNew(state, resource);
   for (const record of records.open()) {
+    const { takeovers } = record;
     // A node that is catching up may have got the record by gossip, and still be following earlier starts.
-    if (record.takeovers?.[sid] !== false || record.back !== undefined || entry.index < Number(record.id)) continue;
+    if (takeovers === undefined || record.back !== undefined || entry.index < Number(record.id)) continue;
+    const candidates = mayReplace ? Object.keys(takeovers).filter((each) => state.services[each] === undefined) : [];
+    const taken = [sid, ...candidates].filter((each) => takeovers[each] === false);
     // Released agents do not count this event, and `merge` keeps it either way.
-    records.put({ ...record, takeovers: { ...record.takeovers, [sid]: true } });
+    if (taken.length > 0)
+      records.put({ ...record, takeovers: { ...takeovers, ...Object.fromEntries(taken.map((each) => [each, true])) } });
   }
 }
 

@@ -236,6 +236,18 @@ t.test('if nothing was started elsewhere, the wrong proof is recorded, but no do
   t.strictSame([doubleRuns(1), sent, metric(1)], [[], [], []]);
 });
 
+t.test('a resource that was removed and added under another name during the pause is reported', async (t) => {
+  const { world, node3, ask, doubleRuns } = await cluster();
+  node3.pause();
+  await world.runFor(10_000);
+  await ask({ type: 'resource-remove', sid: 'vm:1', purge: false }, 80_000);
+  t.equal(world.state.services['vm:1'], undefined);
+  await ask(add('vm:renamed'), 30_000);
+  node3.resume();
+  await world.runFor(10_000);
+  t.match(doubleRuns(1), [byPause]);
+});
+
 t.test('a boot that was idle when it was paused is no alarm, however long it is heard', async (t) => {
   const { world, node3, kept, sent, ask, metric } = await cluster({ hasPulseDisk: true });
   await ask({ type: 'resource-stop', sid: 'vm:1', timeoutS: null }, 20_000);

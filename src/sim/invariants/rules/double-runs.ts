@@ -144,7 +144,10 @@ export class DoubleRunChecker {
       (node) => node.bootId === bootId && (node.running.size > 0 || node.isBusyWith(sid)),
     );
     const activeMs = isActive ? world.nowMs : (this.#activeMs.get(bootId) ?? Number.NEGATIVE_INFINITY);
-    const startedMs = this.#startedMs.get(bootId)?.get(sid);
+    const started = this.#startedMs.get(bootId);
+    // What was removed may have started again under any name.
+    const [firstMs] = world.state.services[sid] === undefined ? (started?.values() ?? []) : [];
+    const startedMs = started?.get(sid) ?? firstMs;
     if (startedMs !== undefined && activeMs > startedMs - knownMs) return;
     const text = `${world.node(nodeId).name} reports that ${sid} may have run twice, but ${bootId} ran nothing after it was started elsewhere`;
     this.#verdict.alarm('double-run-invented', text, {
