@@ -10,7 +10,7 @@ import type { ArchiveIncident } from '../ports/archives.js';
 import type { IncidentStore } from '../ports/incident-store.js';
 import type { Notification } from '../ports/notifier.js';
 import type { Committed, Records } from './committed.js';
-import { type DoubleRun, withResources } from './double-runs.js';
+import { type DoubleRun, doubleRunPrefix, withResources } from './double-runs.js';
 import { endOf, type Folded, fold, idOf, isFailed, isUnseen, seriesFor } from './fold.js';
 import { follow } from './follow.js';
 import type { ViewStart } from './outage.js';
@@ -200,7 +200,7 @@ export class IncidentBook {
     const run = { proof: proved.proof, afterMs: atMs - proved.atMs, sids };
     if (sids.length === 0) return { node, ...run };
     // Every survivor gives it the same id.
-    const id = `twice-${createHash('sha256').update(bootId).digest('hex').slice(0, 8)}`;
+    const id = `${doubleRunPrefix}${createHash('sha256').update(bootId).digest('hex').slice(0, 8)}`;
     const known = this.#kept.get(id)?.record;
     const first = { id, kind: 'double-run', atMs, endedMs: atMs, events: 0, throughIndex: 0, node, bootId };
     const named = withResources(node, known?.doubleRun ?? run, sids);

@@ -33,6 +33,9 @@ export function likelyCause(proof: string): string {
   return `the likely cause is that ${cause ?? 'the proof was wrong'}`;
 }
 
+/** The id of the incident begins with this. */
+export const doubleRunPrefix = 'twice-';
+
 /** Returns one clause. Without resources, it claims no double run. */
 export function doubleRunText(node: string | null, { afterMs, sids }: Omit<DoubleRun, 'proof'>): string {
   const fact = `${node} was still running ${durationText(afterMs)} after it was declared fenced`;

@@ -9,6 +9,7 @@ import type { HostFinding } from '../../core/protocol/messages.js';
 import { counted, list, plural } from '../../core/text.js';
 import { isDebianDefault } from '../../host/corosync/conf.js';
 import { systemdRemedy } from '../../host/watchdog/devices.js';
+import { doubleRunPrefix } from '../../incidents/double-runs.js';
 import { aboutCorosyncConf } from '../../status/proxmox.js';
 import { withMarkedRemedy } from '../../status/remedies.js';
 import type { CheckedHost, StatusReport, Warning } from '../../status/report.js';
@@ -216,7 +217,7 @@ export const checks: Readonly<Record<string, readonly Check[]>> = {
       isClusterWide: true,
       good: () => 'all resources that should run are running, and none starts by itself or runs twice',
       unknown: withoutQuorum,
-      find: checkServices,
+      find: (facts) => [...checkDoubleRuns(facts), ...checkServices(facts)],
     },
     {
       name: 'proxmox',
@@ -487,6 +488,12 @@ function notChecked(host: CheckedHost): Problem {
   }
   const why = host.state === 'failed' ? host.failure : 'it did not answer in time';
   return problem(`${unknown} ${why}`, "try again, or run 'holdfast doctor --local' there");
+}
+
+function checkDoubleRuns({ status }: Facts): Line[] {
+  return (status?.incidents ?? [])
+    .filter(({ id }) => id.startsWith(doubleRunPrefix))
+    .map(({ id, title }) => ['problem', problem(title, `when that is done, run 'holdfast incidents --ack ${id}'`)]);
 }
 
 /** More lines than this would hide the others. */

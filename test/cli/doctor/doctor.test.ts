@@ -91,6 +91,19 @@ const faults: readonly (readonly [string, Partial<Facts>, string, Finding['level
     /^run 'holdfast explain ocf:web'$/,
   ],
   [
+    'a double run that nobody has acknowledged',
+    {
+      status: {
+        ...status,
+        incidents: ['17', 'twice-1'].map((id) => ({ id, beganMs: 1, endedMs: 1, title: `about ${id}`, outcome: '' })),
+      },
+    },
+    'services',
+    'problem',
+    /^about twice-1$/,
+    /'holdfast incidents --ack twice-1'$/,
+  ],
+  [
     'a resource that starts',
     withServices({ running: false, detail: 'starting' }),
     'services',
