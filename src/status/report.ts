@@ -29,6 +29,8 @@ export interface NodeStatus {
   readonly state: 'online' | 'maintenance' | 'unknown' | 'released' | 'fence' | 'fenced' | 'gone';
   /** It votes and stores the log, but runs no resources. Absent if not. */
   readonly isWitness?: true;
+  /** It is `fenced`, but has stayed up for its unmanaged guests, and rejoins after a reboot. Absent if not. */
+  readonly awaitsReboot?: true;
   /** The operator has put it into maintenance, whether it is online or not. */
   readonly maintenance: boolean;
   /** The mode of its LRM, which says what it does with its resources; null if the node was not heard. */

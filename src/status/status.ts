@@ -233,14 +233,17 @@ function nodeStatus(input: ReportInput, cluster: ClusterPart, nodeId: number, st
   const peer = cluster.peers.get(nodeId);
   const isHeard = peer !== undefined && isLive(peer, cluster.selfId, nowMs);
   const failover = failoverTimes(node, cluster, nodeId);
+  const awaitsReboot = heartbeat?.lrm.awaitsReboot === true;
   return {
     nodeId,
     name: nodeName(cluster.electorate, nodeId),
     state: nodeStateShown(record),
     ...(isWitness(cluster, nodeId) && { isWitness: true }),
+    ...(awaitsReboot && { awaitsReboot }),
     maintenance: record?.maintenance ?? false,
     mode: heartbeat?.lrm.mode ?? null,
-    unprotected: record?.unprotected ?? false,
+    // A disarm marks every node, and a fenced boot cannot clear that. It runs no resource either.
+    unprotected: !awaitsReboot && (record?.unprotected ?? false),
     lastHeardAgoMs: heardMs === undefined ? null : Math.max(0, nowMs - heardMs),
     heardOnDiskOnly: isHeardOnDiskOnly(cluster, nodeId, nowMs),
     protection: (heartbeat?.protection as Protection | undefined) ?? null,

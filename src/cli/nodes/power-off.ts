@@ -82,8 +82,11 @@ function checkNode(
   if (!isReported(node.staying)) return refuses(olderAgentSentence(`cannot tell whether ${name} may be powered off`));
   switch (node.state) {
     case 'released':
+      if (node.heardOnDiskOnly) return checkIdle(report, node, `${name} is isolated, and runs no managed resources`);
       return checkQuorum(report, node, `${name} has shut down and runs nothing`);
     case 'fenced':
+      if (node.awaitsReboot || node.heardOnDiskOnly)
+        return checkIdle(report, node, `${name} was declared fenced and is still up, but runs no managed resources`);
       return checkQuorum(report, node, `${name} was reset or is off, and runs nothing`);
     case 'unknown':
     case 'fence':
@@ -132,8 +135,18 @@ function checkPresent(report: StatusReport, node: NodeStatus, remaining: readonl
   if (needed !== null) return needed;
   const { otherGuests } = node;
   if (otherGuests === null || otherGuests === 0) return checkQuorum(report, node, `${name} is empty`);
-  const verdict = checkQuorum(report, node, `${name} no longer runs any managed resources`);
-  const others = `unmanaged guests are still running on ${name} (${otherGuests}): stop or move them first`;
+  return checkIdle(report, node, `${name} no longer runs any managed resources`);
+}
+
+/** The node is up, and only its unmanaged guests would suffer. */
+function checkIdle(report: StatusReport, node: NodeStatus, fact: string): Verdict {
+  const { name, otherGuests, heardOnDiskOnly } = node;
+  const verdict = checkQuorum(report, node, fact);
+  if (otherGuests === 0 && !heardOnDiskOnly) return verdict;
+  const others =
+    otherGuests === null || heardOnDiskOnly
+      ? `unmanaged guests may still be running on ${name}: check that first`
+      : `unmanaged guests are still running on ${name} (${otherGuests}): stop or move them first`;
   return { ...verdict, warnings: [...(verdict.warnings ?? []), others] };
 }
 

@@ -24,10 +24,12 @@ export function planClusterShutdown(context: RowContext, settings: ShutdownSetti
 
 /** Returns what the shutdown leaves running. */
 function shutdownWarnings({ state, agent, isWitness }: RowContext, { powersOff }: ShutdownSettings): string[] {
-  const { loads } = managerInputOf(agent);
+  const { loads, members } = managerInputOf(agent);
   const ignored = Object.values(state.services).flatMap(({ sid, requested }) => (requested === 'ignored' ? sid : []));
   const ofNodes = Object.values(state.nodes).flatMap(({ nodeId, name, state: nodeState }) => {
     if (nodeState === 'gone') return [];
+    if (members.get(nodeId)?.lrm.awaitsReboot)
+      return `${name} was declared fenced, and takes no part: stop its unmanaged guests, and power it off`;
     if (nodeState !== 'online') return `${name} is unreachable, and takes no part: make sure that it is off`;
     if (isWitness(nodeId)) return powersOff ? `${name} stays on, because it is a witness` : [];
     const guests = loads.get(nodeId)?.otherGuests ?? 0;

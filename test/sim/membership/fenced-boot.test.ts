@@ -1,4 +1,5 @@
 import t from 'tap';
+import { maySwitchOff } from '../../../src/cli/nodes/power-off.js';
 import type { World } from '../../../src/sim/world/world.js';
 import { add } from '../../fixtures/core/add-resource.js';
 import { within } from '../../fixtures/sim/cluster-shutdown.js';
@@ -52,6 +53,20 @@ for (const nodeId of [1, 3]) {
     },
   );
 }
+
+t.test('it is not called off, nor unprotected after a disarm', async (t) => {
+  const world = await fencedAfterHandOver(3, 2);
+  const answer = () => maySwitchOff(statusOf(world.node(2)), 'node3', Number.NEGATIVE_INFINITY);
+  await world.runFor(10_000);
+  t.match(answer(), { answer: /is still up/, warnings: { 1: /unmanaged guests may still be running/ } });
+  await reconnect(world, 3);
+  t.match(answer(), { answer: /is still up/, warnings: { 1: /unmanaged guests are still running on node3 \(2\)/ } });
+  for (const command of [{ type: 'disarm', mode: 'freeze' }, { type: 'arm' }] as const) {
+    await request(world, command);
+    await world.runFor(30_000);
+  }
+  t.notOk(statusOf(world.node(2)).nodes.some(({ unprotected }) => unprotected));
+});
 
 t.test('its vote counts, so another node can be lost or shut down', async (t) => {
   for (const how of ['lost', 'shut down']) {

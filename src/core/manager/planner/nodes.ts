@@ -93,6 +93,7 @@ function unavailability(record: NodeRecord, input: ManagerInput, stuckSid: strin
   if (witnessIds.includes(nodeId)) return { reason: 'is a witness', kind: 'idle' };
   if (unheard.has(nodeId)) return { reason: 'has not reported yet' };
   if (heartbeat === undefined) return { reason: 'is unreachable', remedy: `bring back ${name}` };
+  if (heartbeat.lrm.awaitsReboot) return { reason: 'was declared fenced', remedy: `reboot ${name}` };
   if (record.state !== 'online' || record.bootId !== heartbeat.bootId)
     return { reason: 'is still joining the cluster' };
   const { leaving, canRun } = heartbeat.lrm;
