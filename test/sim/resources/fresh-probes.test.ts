@@ -12,10 +12,11 @@ const maintenance = (nodeId: number, enabled: boolean): Command => ({ type: 'nod
 const stateOf = (world: World) => world.state.services['ocf:db']?.state;
 
 /** Starts it on node3 right after a background probe there, so that the next one comes too late. */
-async function startByHand(world: World): Promise<void> {
+async function startByHand(world: World, delayMs = 0): Promise<void> {
   const checkedMs = () => world.node(3).agent?.node.cluster?.lrm.resources.get('ocf:db')?.checkedMs;
   const before = checkedMs();
   await within(world, 70, () => checkedMs() !== before);
+  await world.runFor(delayMs);
   world.node(3).setRunning('ocf:db', true);
 }
 
@@ -86,10 +87,12 @@ for (const state of ['request_start', 'recovery'] as const) {
 
 t.test('after a long wait for the only node that can take it, which then boots', async (t) => {
   const { world } = await clusterWith([maintenance(1, true), maintenance(3, true)]);
+  // The probe of the new boot takes longer than the rest of its registration.
+  world.setBehaviour('ocf:db', { monitorMs: [3_000, 3_000] });
   world.node(2).shutDown('reboot', 10_000_000);
   await world.runFor(30_000);
   await Promise.all([world.request('node1', add('ocf:db')), world.runFor(120_000)]);
-  await startByHand(world);
+  await startByHand(world, 4_000);
   world.node(2).powerOn();
   t.same(await outcomeOf(world), adopted);
 });
