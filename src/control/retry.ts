@@ -5,6 +5,7 @@
 
 import { HoldfastError } from '../core/errors.js';
 import type { LocalNode } from '../core/node/local-node.js';
+import { beingRemoved } from '../core/state/apply/resources.js';
 import type { Command } from '../core/state/cluster-state.js';
 import type { RequestedState } from '../core/state/settings.js';
 import type { ChangeContext, PlannedChange } from './changes/planned-change.js';
@@ -15,7 +16,7 @@ export const clearingMs = 10_000;
 
 export function planRetry({ state }: Pick<ChangeContext, 'state'>, name: string): PlannedChange {
   const { sid, state: now, requested, removing } = serviceNamed(state, name);
-  if (removing) throw new HoldfastError('HF_CONFLICT', `${sid} is being removed: wait until it is gone`);
+  if (removing) throw new HoldfastError('HF_CONFLICT', beingRemoved(sid));
   if (now !== 'error') {
     const text = `${sid} is not in error, so there is nothing to retry: its state is ${now}`;
     throw new HoldfastError('HF_CONFLICT', text);

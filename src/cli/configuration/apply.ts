@@ -125,6 +125,11 @@ async function outcomesOf(
       goals.set(name, { kind: 'requested' });
   }
   for (const sid of Object.keys(content.resources ?? {})) if (!goals.has(sid)) goals.set(sid, { kind: 'kept' });
+  if (options.prune || options.pruneAll) {
+    // What an earlier run has removed is no difference, but may not have stopped yet.
+    const { services } = await new AgentClient(options.socket).get('/v1/status');
+    for (const { sid, isRemoving } of services) if (isRemoving && !goals.has(sid)) goals.set(sid, { kind: 'removed' });
+  }
   return awaitOutcomes({ goals, index: applied.index ?? Number.POSITIVE_INFINITY }, { ...options, waitMs });
 }
 

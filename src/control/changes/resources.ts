@@ -3,7 +3,7 @@
 import { firstRecord, sharingRemarks } from '../../agent/health/shared-disks.js';
 import { HoldfastError } from '../../core/errors.js';
 import { nearestName, typeOf } from '../../core/names.js';
-import { refuseAddition } from '../../core/state/apply/resources.js';
+import { beingRemoved, refuseAddition } from '../../core/state/apply/resources.js';
 import { type Command, limits, type NodeRecord, type ServiceRecord } from '../../core/state/cluster-state.js';
 import { dependsOnOthers, isPrivate, type LocatedDisks } from '../../core/state/disk-locations.js';
 import { tracksOwnership } from '../../core/state/needed-version.js';
@@ -162,9 +162,7 @@ export function refuseChange(
   requested: RequestedState | undefined,
 ): void {
   const { sid } = known;
-  if (known.removing) {
-    throw new HoldfastError('HF_CONFLICT', `${sid} is being removed: wait until it is gone, then add it again`);
-  }
+  if (known.removing) throw new HoldfastError('HF_CONFLICT', beingRemoved(sid, ', then add it again'));
   if (known.state === 'error' && requested === 'started') {
     throw new HoldfastError('HF_CONFLICT', `${sid} is in error (${known.reason}): ${remedyFor(context, known)}`);
   }

@@ -5,7 +5,9 @@ import { loggedNodeName } from '../../core/names.js';
 import { textsOf } from '../../core/problem.js';
 import type { NodePriority } from '../../core/state/cluster-state.js';
 import { dependsOnOthers } from '../../core/state/disk-locations.js';
+import { tracksReplacements } from '../../core/state/needed-version.js';
 import { guestAgentProbe } from '../../core/state/settings.js';
+import { mayBeActive } from '../../core/state/workloads.js';
 import { list } from '../../core/text.js';
 import type { ResourceDefinition } from '../../ports/resource-driver.js';
 import { driverOf } from '../drivers.js';
@@ -33,7 +35,8 @@ export async function reviewResources(scene: Scene): Promise<void> {
     const isTimed = (changes.timeoutStartS ?? changes.timeoutStopS ?? changes.agent) !== undefined;
     return isTimed ? remarksOn(scene, resource) : [];
   });
-  for (const { sid } of partsIn(scene, 'resource-remove')) scene.warn(...leftBehind(scene, sid));
+  for (const { sid } of partsIn(scene, 'resource-remove'))
+    scene.warn(...riskOfRemoval(scene, sid), ...leftBehind(scene, sid));
 }
 
 /** If the driver does not answer, there are no remarks. `holdfast doctor` asks again. */
@@ -94,6 +97,15 @@ function isMeantForOthers(scene: Scene, { sid, group }: Part<'resource-add'>): b
       rule.resources.includes(sid) &&
       hasSelf(rule.nodes) === (rule.affinity === 'negative'),
   );
+}
+
+function riskOfRemoval({ state, after }: Scene, sid: string): string[] {
+  const known = state.services[sid];
+  if (known === undefined || !tracksReplacements(state) || !mayBeActive(state, known)) return [];
+  if (known.requested === 'ignored') return [];
+  if (state.disarm !== null) return [`${sid} is not stopped while the cluster is disarmed: run 'holdfast arm'`];
+  if (after().services[sid]?.removal?.isConfirmed !== true) return [];
+  return [`if ${sid} cannot be stopped, it is now forgotten, and what replaces it starts: make sure that it has ended`];
 }
 
 function leftBehind(scene: Scene, sid: string): string[] {

@@ -57,6 +57,21 @@ t.test('a file without an end line cannot remove most resources', async (t) => {
   t.strictSame(Object.keys(world.state.services), ['ocf:a']);
 });
 
+t.test('a repeated run does not report success while a removal is stuck', async (t) => {
+  const { cluster, world, apply } = await start(t, resource('a') + resource('b') + resource('c'));
+  world.setBehaviour('ocf:c', { fault: ({ operation }) => (operation === 'stop' ? { kind: 'fail' } : null) });
+  const text = resource('a') + resource('b');
+  t.match(await apply(text, '--prune'), { exitCode: 0 });
+  await world.runFor(20_000);
+  const again = await apply(text, '--prune', '--wait', '--wait-timeout', '1');
+  t.match(again, { exitCode: 4 });
+  t.match(again.stdout + again.stderr, /ocf:c/);
+  t.match(await cluster.holdfast('add', 'ocf:c', '--agent', 'Dummy'), { stderr: /is being removed.*holdfast explain/ });
+  t.match(await cluster.holdfast('remove', 'ocf:c'), { exitCode: 0, stderr: /cannot be stopped, it is now forgotten/ });
+  await cluster.holdfast('disarm', 'freeze');
+  t.match(await cluster.holdfast('remove', 'ocf:b'), { stderr: /not stopped while the cluster is disarmed/ });
+});
+
 t.test('an older file does not undo an edit that was made on the node', async (t) => {
   const { world, apply, exported } = await start(t, vm(domainXml()));
   const old = await exported();

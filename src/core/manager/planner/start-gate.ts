@@ -82,5 +82,5 @@ export function awaitsReboot(nodeId: number, { input }: Round): boolean {
 }
 
 export function confirmRemoval(sid: string): string {
-  return `stop ${sid} manually, and run 'holdfast remove ${sid} --purge'`;
+  return `stop ${sid} manually, and if it stays listed, run 'holdfast remove ${sid} --purge'`;
 }

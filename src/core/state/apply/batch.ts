@@ -48,7 +48,7 @@ export function applyPart(state: ClusterState, part: BatchPart, index: number): 
 function dispatch(state: ClusterState, part: BatchPart, index: number): ApplyResult {
   switch (part.type) {
     case 'resource-add':
-      if (state.services[part.sid] !== undefined) return alreadyExists(part.sid);
+      if (state.services[part.sid] !== undefined) return alreadyExists(state, part.sid);
       state.services[part.sid] = newResource(state, part, index);
       return done;
     case 'resource-set': {

@@ -67,7 +67,13 @@ export function noSuchResource(sid: string): ApplyResult {
   return refuse('HF_NOT_FOUND', `there is no resource ${sid}: 'holdfast status' lists them`);
 }
 
-export function alreadyExists(sid: string): ApplyResult {
+/** @param then what to do afterwards, as a clause */
+export function beingRemoved(sid: string, then = ''): string {
+  return `${sid} is being removed: wait until it is gone${then}. 'holdfast explain ${sid}' says what it waits for`;
+}
+
+export function alreadyExists(state: ClusterState, sid: string): ApplyResult {
+  if (state.services[sid]?.removing) return refuse('HF_EXISTS', beingRemoved(sid, ', then add it again'));
   return refuse('HF_EXISTS', `${sid} already exists: change it with 'holdfast set ${sid}'`);
 }
 
@@ -90,7 +96,7 @@ export function addResource(
 /** Returns null if the resource can be added. Unlike `tryOut`, it needs no copy of the state. */
 export function refuseAddition(state: ClusterState, command: Command & { type: 'resource-add' }): ApplyResult | null {
   const { sid } = command;
-  if (state.services[sid] !== undefined) return alreadyExists(sid);
+  if (state.services[sid] !== undefined) return alreadyExists(state, sid);
   if (totalsOf(state).count >= limits.services) {
     return refuse('HF_CONFLICT', `the cluster has the maximum of ${limits.services} resources: remove one first`);
   }
