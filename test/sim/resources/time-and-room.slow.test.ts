@@ -326,21 +326,25 @@ t.test('what no longer fits after a reboot moves only when the new boot has stop
 });
 
 t.test('a rebooted node keeps the highest priority, and a requirement rather than its dependant', async (t) => {
-  const { world } = await clusterWith(
-    [
-      { ...sized('vm:a', 60), nodeId: 2 },
-      { ...sized('vm:b', 60), nodeId: 3 },
-      onNode1(add('vm:base', { memoryMiB: 10_240, stack: 's' })),
-      onNode1(add('vm:app', { memoryMiB: 10_240, stack: 's', requires: ['vm:base'] })),
-      onNode1(sized('vm:vip', 10, 5)),
-    ],
-    {},
-    64,
-  );
-  await request(world, growTo50GiB('vm:app'));
-  world.node(1).shutDown('reboot', 5_000);
-  await world.runFor(150_000);
-  t.equal(hostsOf(world, 'vm:vip', 'vm:base', 'vm:app'), '1 1 -');
+  // The decision must not depend on whose probes end first.
+  for (const slow of ['none', 'vm:vip', 'vm:base', 'vm:app']) {
+    const { world } = await clusterWith(
+      [
+        { ...sized('vm:a', 60), nodeId: 2 },
+        { ...sized('vm:b', 60), nodeId: 3 },
+        onNode1(add('vm:base', { memoryMiB: 10_240, stack: 's' })),
+        onNode1(add('vm:app', { memoryMiB: 10_240, stack: 's', requires: ['vm:base'] })),
+        onNode1(sized('vm:vip', 10, 5)),
+      ],
+      {},
+      64,
+    );
+    await request(world, growTo50GiB('vm:app'));
+    world.setBehaviour(slow, { monitorMs: [4_000, 4_000] });
+    world.node(1).shutDown('reboot', 5_000);
+    await world.runFor(150_000);
+    t.equal(hostsOf(world, 'vm:vip', 'vm:base', 'vm:app'), '1 1 -', `slow probes: ${slow}`);
+  }
 });
 
 t.test('a disarm does not wait for a recovery whose only node is reserved for another resource', async (t) => {

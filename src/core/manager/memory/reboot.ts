@@ -17,7 +17,9 @@ function evictedFrom(nodeId: number, { input, state, pending, placement }: Round
   const hosted = pending.filter((resource) => resource.nodeId === nodeId);
   const frozen = hosted.filter((resource) => resource.state === 'freeze' && provedDead(state, nodeId, resource.bootId));
   let freeBytes = (placement.node(nodeId)?.load?.memoryBytes ?? 0) - placement.reservedBytes(nodeId);
-  for (const resource of frozen) freeBytes += sizeOf(resource);
+  // The others wait for their probes meanwhile, and must not be evicted for one that already has been.
+  const leaving = hosted.filter((resource) => resource.state === 'request_stop');
+  for (const resource of [...frozen, ...leaving]) freeBytes += sizeOf(resource);
   const priorityOf = prioritiesOf(resourcesOf(input).filter(isWanted), state);
   const depthOf = (resource: ServiceRecord): number => allRequirementsOf(state, resource).length;
   const wanted = frozen.filter(isWanted).sort((a, b) => priorityOf(b) - priorityOf(a) || depthOf(a) - depthOf(b));
