@@ -283,6 +283,7 @@ t.test('a node that is gone is remembered while a stopped resource is assigned t
   t.same(world.round(), { commands: [], refused: [] });
   t.ok(world.state.nodes[3]);
   apply(world.state, { type: 'resource-remove', sid: 'vm:1', purge: true }, ++world.index);
+  t.match(world.round().commands, [{ type: 'service-probe', sid: 'vm:1' }]);
   world.round();
   world.round();
   t.notOk(world.state.nodes[3]);
