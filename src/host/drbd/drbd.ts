@@ -31,6 +31,8 @@ export class HostDrbd implements Drbd {
   readonly #root: string;
   readonly #host: string;
   #settings: readonly Settings[] | null = null;
+  /** When the load that found them began. */
+  #settingsMs = Number.NEGATIVE_INFINITY;
   #loading: Promise<unknown> | null = null;
   #loadedMs = Number.NEGATIVE_INFINITY;
   /** The minors that were up at the last read. */
@@ -83,13 +85,17 @@ export class HostDrbd implements Drbd {
   }
 
   async #load(): Promise<void> {
-    this.#loadedMs = performance.now();
+    const begunMs = performance.now();
+    this.#loadedMs = begunMs;
     const end = await this.#tool('drbd:settings', 'sh', ['-c', dump, join(this.#root, 'proc/drbd')], dumpMs);
     if ('failure' in end) {
       throw new HoldfastError('HF_BUSY', `DRBD's settings cannot be read (${end.failure}): see 'drbdadm dump'`);
     }
     const all = parseSections(end.stdout);
     const isVersion9 = (majorVersionIn(await this.#proc()) ?? 8) >= 9;
+    // A fresh read may have overtaken this one.
+    if (begunMs < this.#settingsMs) return;
+    this.#settingsMs = begunMs;
     this.#settings = sectionsOf(all, 'resource').flatMap((each) => this.#settingsOf(each, all, isVersion9) ?? []);
   }
 

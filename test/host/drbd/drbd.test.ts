@@ -2,6 +2,7 @@
 
 import { readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import t from 'tap';
 import { HostDrbd } from '../../../src/host/drbd/drbd.js';
 import { DrbdDriver } from '../../../src/host/drivers/drbd-driver.js';
@@ -53,6 +54,29 @@ t.test('the state is that of the worst volume', async (t) => {
   }
   rmSync(join(root, 'proc/drbd'));
   t.match((await drbd.read(true))[0], { flaw: null, state: { disk: 'Down', isPrimary: false } });
+});
+
+t.test('a slow read of the settings does not replace a later one', async (t) => {
+  const { root, write } = fakeDrbd(t);
+  const holds: (() => void)[] = [];
+  let isHolding = true;
+  const drbd = new HostDrbd(
+    async (...args) => {
+      const end = await runChild(...args);
+      if (isHolding) await new Promise<void>((release) => holds.push(release));
+      return end;
+    },
+    root,
+    'node1',
+  );
+  write('dump', dumpOf(''));
+  const slow = drbd.read(true);
+  while (holds.length === 0) await sleep(10);
+  isHolding = false;
+  write('dump', dumpOf());
+  await drbd.read(true);
+  holds[0]?.();
+  t.match(await slow, [{ flaw: null }]);
 });
 
 t.test('unsafe settings come with the lines that fix them', async (t) => {
