@@ -1,6 +1,7 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import t from 'tap';
 import { createStatusServer } from '../../../src/api/status-server.js';
 import { output } from '../../../src/cli/kit/output.js';
@@ -116,8 +117,11 @@ t.test('on a timeout or an interrupt, the answer is no, and maintenance mode sta
   t.match(await ask([moving], { waitMs: 50 }), { exitCode: 1, stdout: late });
   const before = control.mutations.length;
   const listeners = process.listenerCount('SIGINT');
-  setTimeout(() => process.emit('SIGINT'), 200);
-  const asked = await ask([moving], { json: true });
+  const asking = ask(Array(5).fill(moving), { json: true });
+  // The wait has begun when it has read the status a few times.
+  while (control.statuses.length > 1) await sleep(5);
+  process.emit('SIGINT');
+  const asked = await asking;
   t.match([asked.exitCode, JSON.parse(asked.stdout)], [130, { maySwitchOff: false, answer: /was interrupted/ }]);
   t.equal(control.mutations.length, before + 1, 'nothing ends the maintenance');
   t.equal(process.listenerCount('SIGINT'), listeners);
