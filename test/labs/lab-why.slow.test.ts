@@ -21,7 +21,7 @@ async function untilOff(lab: Lab, node: number, limitMs: number): Promise<void> 
 /** Returns a lab in which each node runs a service, so that each has an armed watchdog. */
 async function busyLab(t: Test): Promise<Lab> {
   const lab = labFor(t, { NOAGENT: '' });
-  await lab.run('up', 3);
+  await lab.up();
   for (const node of machines) {
     const record = lab.shared(String(node));
     mkdirSync(record);
