@@ -39,11 +39,17 @@ export interface Log {
    * entries and takes part in views and leases, none of which needs the state to be current.
    */
   halt: { readonly error: unknown; isRetryDue: boolean } | null;
-  readonly failpoint: Failpoint | undefined;
+  readonly options: LogOptions;
 }
 
-/** The log is allowed to grow to this many entries before the committed ones are folded into the snapshot. */
-const entriesKept = 256;
+/** Only the simulator sets these. */
+export interface LogOptions {
+  readonly failpoint?: Failpoint;
+  /** The log is allowed to grow to this many entries before the committed ones are folded into the snapshot. */
+  readonly entriesKept?: number;
+}
+
+const defaultEntriesKept = 256;
 /** Every save writes all entries. So a batch with more parts is folded into the snapshot as soon as it is committed. */
 const partsKept = 16;
 
@@ -71,7 +77,7 @@ export function amend(log: Log, changes: Partial<DurableRecord>): void {
   log.record = { enteredEpoch, enteredFor, viewEpoch, valid, lost, snapshot, entries, commitIndex, ...optional };
 }
 
-export function openLog(stored: DurableRecord, failpoint?: Failpoint): Log {
+export function openLog(stored: DurableRecord, options: LogOptions = {}): Log {
   const record = withPossibleEpochs(stored);
   const log: Log = {
     record: { ...record, commitIndex: record.snapshot.index },
@@ -79,7 +85,7 @@ export function openLog(stored: DurableRecord, failpoint?: Failpoint): Log {
     electorate: null,
     version: versionOfRecord(record),
     halt: null,
-    failpoint,
+    options,
   };
   commitTo(log, record.commitIndex, () => undefined);
   noteElectorate(log);
@@ -268,9 +274,9 @@ export function salvage(log: Log, throwing: readonly Entry[] = []): { state: Clu
   return { state, dropped };
 }
 
-function applyEntry({ failpoint }: Log, state: ClusterState, { command, index }: Entry): ApplyResult {
+function applyEntry({ options }: Log, state: ClusterState, { command, index }: Entry): ApplyResult {
   const result = apply(state, command, index);
-  failpoint?.('entry', String(index));
+  options.failpoint?.('entry', String(index));
   return result;
 }
 
@@ -363,6 +369,7 @@ function applyOrHalt(log: Log, entry: Entry): ApplyResult | null {
 
 function compact(log: Log, isLarge: boolean): void {
   const { record } = log;
+  const { entriesKept = defaultEntriesKept } = log.options;
   const committedEntries = record.commitIndex - record.snapshot.index;
   if (!isLarge && (record.entries.length <= entriesKept || committedEntries <= entriesKept / 2)) return;
   amend(log, {

@@ -37,7 +37,7 @@ export function dropSolitaryLog(
   if (voter.nodeId === selfId && hasSettings(committed)) return false;
   if (hasSettings(committed)) archive(log, 'solitary', null, effects);
   const { enteredEpoch, enteredFor } = record;
-  Object.assign(log, openLog({ ...blankRecord(false), enteredEpoch, enteredFor }, log.failpoint));
+  Object.assign(log, openLog({ ...blankRecord(false), enteredEpoch, enteredFor }, log.options));
   return true;
 }
 

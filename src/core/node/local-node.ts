@@ -3,13 +3,13 @@ import type { WatchdogControl, WatchdogEvent } from '../fencing/watchdog-control
 import type { Aside } from '../links/aside.js';
 import type { DiskLinks, DiskPulse, Isolation } from '../links/heartbeat-disk.js';
 import type { Links, Pulse } from '../links/links.js';
-import { type Log, openLog } from '../log/log.js';
+import { type Log, type LogOptions, openLog } from '../log/log.js';
 import { type Membership, newMembership, type Peers, type RingId } from '../log/membership.js';
 import type { LastView, Replica, ViewContext } from '../log/replica.js';
 import type { Lrm } from '../lrm/lrm.js';
 import type { OperationOutcome } from '../lrm/outcome.js';
 import type { Problem } from '../problem.js';
-import { type BugContext, type Bugs, type Failpoint, newBugs } from '../protocol/bugs.js';
+import { type BugContext, type Bugs, newBugs } from '../protocol/bugs.js';
 import type { DurableRecord } from '../protocol/durable-record.js';
 import type { Effect } from '../protocol/effects.js';
 import type { Message, NodeReport } from '../protocol/messages.js';
@@ -49,7 +49,7 @@ export interface LocalNode {
 }
 
 /** Facts that the agent knows about itself and its host when it starts. */
-export interface NodeOptions {
+export interface NodeOptions extends LogOptions {
   /** See `Heartbeat`. */
   readonly incarnation: string;
   /** `MACHINE.BOOT`, see `Heartbeat`. */
@@ -80,8 +80,6 @@ export interface NodeOptions {
   readonly selfResets: readonly SelfReset[];
   /** When earlier agents of this boot last granted each node a lease, as far as that is known. */
   readonly earlierGrantMs?: ReadonlyMap<number, number>;
-  /** Only the simulator has one. */
-  readonly failpoint?: Failpoint;
 }
 
 /** This node has reset itself because it could not stop the resource. */
@@ -324,7 +322,7 @@ export interface Turn extends ViewContext, BugContext {
 export function newNode(options: NodeOptions, record: DurableRecord): LocalNode {
   return {
     options,
-    log: openLog(record, options.failpoint),
+    log: openLog(record, options),
     bugs: newBugs(options.failpoint),
     membership: newMembership(),
     cluster: null,

@@ -9,6 +9,7 @@ import { protocolVersion } from '../../core/versions.js';
 import type { TimedFault } from '../faults.js';
 import { Random } from '../world/time.js';
 import { withAdministration } from './administration.js';
+import { withConstants } from './constants.js';
 import { withDrbd } from './drbd-faults.js';
 import { withFenceDevices } from './fence-device-faults.js';
 import { withHealthFaults } from './health-faults.js';
@@ -75,7 +76,7 @@ export function swarmPlan(seed: number, mix: FuzzMix = {}): FuzzPlan {
   if (outage?.isAlone !== true) plan = withDrbd(withReplicaFaults(plan), mix.hasDrbd);
   if (outage?.isAlone !== true)
     plan = withUnmanagedGuests(withMigrationBlockers(withUnfitNodes(withAdministration(plan))));
-  return afterBoot(withWorkloads(plan, mix.workload));
+  return afterBoot(withConstants(withWorkloads(plan, mix.workload)));
 }
 
 /** One node's watchdog resets it seconds after it has expired, as its validation has measured. */

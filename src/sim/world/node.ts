@@ -507,7 +507,7 @@ export class SimNode implements Machine {
   }
 
   #nodeOptions(): NodeOptions {
-    const { kappa = 1, isKappaLogged = kappa, minTimeoutS = 1, maxTimeoutS = 0 } = this.options;
+    const { kappa = 1, isKappaLogged = kappa, minTimeoutS = 1, maxTimeoutS = 0, entriesKept } = this.options;
     const active = this.watchdog?.isRunning === true && !this.watchdog.isParked;
     return {
       incarnation: `${this.bootId}.${this.#agentStarts}`,
@@ -521,6 +521,7 @@ export class SimNode implements Machine {
       migratesLive: this.#world.resourceTypes.filter(migratesLive),
       aside: this.#aside,
       failpoint: this.bugs.failpoint,
+      ...(entriesKept !== undefined && { entriesKept }),
       pulseDisk: this.#diskProcess && {
         lastView: this.#lastView,
         ...(this.options.followsDiskOption && { followsOption: true }),

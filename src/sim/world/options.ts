@@ -77,6 +77,8 @@ export interface SimNodeOptions {
   readonly name: string;
   /** The protocol version of its agent. Default: the current one. */
   readonly protocol?: number;
+  /** The length at which its agent compacts the log. Default: as in production. */
+  readonly entriesKept?: number;
   /** Default 1. */
   readonly votes?: number;
   /** The watchdog resets the node after this many timeouts without a pet. Default 1. */
