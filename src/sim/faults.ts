@@ -4,6 +4,7 @@
  */
 
 import type { ChangePath } from '../control/changes/table.js';
+import type { Mark } from '../core/marks.js';
 import type { Command } from '../core/state/cluster-state.js';
 import type { PlantedBug } from './world/bugs.js';
 import type { DrbdFault } from './world/drbd.js';
@@ -210,7 +211,7 @@ export interface TimedFault {
   readonly atMs: number;
   readonly fault: Fault;
   /** From `atMs` on, the fault waits for this step. */
-  readonly trigger?: { readonly step: ProtocolStep; readonly delayMs: number };
+  readonly trigger?: { readonly step: ProtocolStep | Mark; readonly delayMs: number };
 }
 
 export const diskBehaviours = {

@@ -8,7 +8,7 @@ export function scheduleLine({ atMs, fault, trigger }: TimedFault): string {
   return `${(atMs / 1_000).toFixed(3).padStart(9)} s  ${when}${describeFault(fault)}`;
 }
 
-function describeFault(fault: Fault): string {
+export function describeFault(fault: Fault): string {
   switch (fault.kind) {
     case 'partition':
       return `partition ${fault.groups.map((group) => names(group) || 'no node').join(' | ')}`;

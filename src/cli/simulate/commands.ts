@@ -11,8 +11,8 @@ export function addSimulate(program: Command, finish: Finish): void {
     .command('simulate [directory]')
     .summary('simulate a cluster, with a scenario or with random faults')
     .description(
-      "simulate a cluster: run a scenario directory of Proxmox VE's HA simulator, replay a recording (.json) of the " +
-        "simulator's page, or search for bugs with random faults",
+      "simulate a cluster: run a scenario directory of Proxmox VE's HA simulator, replay a recording of the " +
+        "simulator's page or a finding of --fuzz (.json), or search for bugs with random faults",
     )
     .option('--ui', "open the simulator's page in a browser, and keep the run in the directory, if one is given")
     .addOption(portOption())

@@ -1,7 +1,7 @@
 /** The thread that runs seeds for `holdfast simulate --fuzz`. */
 
 import { parentPort } from 'node:worker_threads';
-import { runPlan } from '../../sim/fuzz/run.js';
+import { runPlan, violationOf } from '../../sim/fuzz/run.js';
 import { shrink } from '../../sim/fuzz/shrink.js';
 import { addSums, emptySum, type FuzzFinding, type FuzzSum, sumOf } from '../../sim/fuzz/sum.js';
 import { type FuzzMix, swarmPlan } from '../../sim/fuzz/swarm.js';
@@ -26,9 +26,10 @@ async function runSeeds({ from, to, mix, shrinks }: FuzzOrder): Promise<FuzzSum>
     const { violation } = outcome;
     const findings: FuzzFinding[] = [];
     if (violation !== null) {
-      const shortened = shrinks && sum.findings.length === 0 ? (await shrink(plan, violation)).plan.faults : [];
-      const schedule = shortened.map(scheduleLine);
-      findings.push({ seed, nodes: plan.nodes.length, mix, violation, steps: plan.faults.length, schedule });
+      const shortened = shrinks && sum.findings.length === 0 ? (await shrink(plan, violation, violationOf)).plan : null;
+      const schedule = shortened?.faults.map(scheduleLine) ?? [];
+      const steps = plan.faults.length;
+      findings.push({ seed, nodes: plan.nodes.length, mix, violation, steps, schedule, plan: shortened ?? plan });
     }
     sum = addSums(sum, sumOf(outcome, cpuMs, findings));
   }

@@ -2,11 +2,13 @@
 
 import { Worker } from 'node:worker_threads';
 import { HoldfastError } from '../../core/errors.js';
+import { marks } from '../../core/marks.js';
 import { counted } from '../../core/text.js';
 import { addSums, type Counts, emptySum, type FuzzFinding, type FuzzSum } from '../../sim/fuzz/sum.js';
 import type { FuzzMix } from '../../sim/fuzz/swarm.js';
 import { excuses } from '../../sim/invariants/excuses.js';
 import { type ExitCode, exitCodes, output, print, printJson } from '../kit/output.js';
+import { FindingFiles } from './findings.js';
 import type { FuzzOrder } from './fuzz-worker.js';
 
 export interface FuzzOptions {
@@ -31,6 +33,7 @@ const highestSeed = 2 ** 48;
 export async function fuzz({ json, seeds, ...options }: FuzzOptions): Promise<ExitCode> {
   const { from, to } = parseSeeds(seeds);
   const progress = new Progress(to - from + 1);
+  const files = new FindingFiles();
   const campaign = new FuzzCampaign({
     from,
     to,
@@ -38,7 +41,8 @@ export async function fuzz({ json, seeds, ...options }: FuzzOptions): Promise<Ex
     shrunkFindings,
     findingsLimit,
     onFinding: (finding) => {
-      if (!json) output.stdout.write(`${findingLines(finding).join('\n')}\n`);
+      const file = files.save(finding);
+      if (!json) output.stdout.write(`${findingLines(finding, file).join('\n')}\n`);
     },
     onProgress: (sum) => progress.update(sum),
   });
@@ -48,7 +52,7 @@ export async function fuzz({ json, seeds, ...options }: FuzzOptions): Promise<Ex
     const sum = await campaign.run();
     const { interrupted } = campaign;
     await (json
-      ? printJson(report(sum, { from, to, interrupted }))
+      ? printJson(report(sum, { from, to, interrupted }, files))
       : print(`${fuzzSummary(sum, to - from + 1, interrupted)}\n\n${coverage(sum)}`));
     if (sum.findings.length > 0) return exitCodes.failed;
     return interrupted ? exitCodes.interrupted : exitCodes.done;
@@ -98,16 +102,17 @@ function replayCommand({
   return `holdfast simulate --fuzz --seeds ${seed} --nodes ${nodes}${equipment}${workload ? ` --workload ${workload}` : ''}`;
 }
 
-function findingLines(finding: FuzzFinding): string[] {
+function findingLines(finding: FuzzFinding, file: string | null): string[] {
   const { seed, violation, schedule, steps } = finding;
   const head = `violation in seed ${seed} at ${(violation.atMs / 1_000).toFixed(3)} s: ${violation.rule}: ${violation.text}`;
   const shown = schedule.length === 0 ? [] : [`  shortened to ${schedule.length} of ${counted(steps, 'step')}:`];
-  return [head, `  replay: ${replayCommand(finding)}`, ...shown, ...schedule.map((line) => `  ${line}`)];
+  const fromFile = file === null ? [] : [`  or, with the log: holdfast simulate ${file}`];
+  return [head, `  replay: ${replayCommand(finding)}`, ...fromFile, ...shown, ...schedule.map((line) => `  ${line}`)];
 }
 
 /** Reports what the seeds have covered. Without that, "no violation" means little. */
 export function coverage(sum: FuzzSum): string {
-  const reasons: Readonly<Record<string, string>> = excuses;
+  const reasons: Readonly<Record<string, string>> = { ...excuses, ...marks };
   const section = (title: string, counts: Counts<string>): string[] => {
     const rows = Object.entries(counts).filter(([, count]) => sum.seeds > 1 || count !== 0);
     const lines = rows.map(
@@ -118,6 +123,7 @@ export function coverage(sum: FuzzSum): string {
   return [
     ...section('seeds in which a node was proved to run nothing, by proof:', sum.proofs),
     ...section('seeds in which a rule had something to check (these are not violations):', sum.rules),
+    ...section('seeds in which the core reached a marked situation:', sum.marks),
     ...section('seeds in which an excuse prevented an alarm:', sum.excuses),
   ].join('\n');
 }
@@ -140,7 +146,7 @@ interface Course {
   readonly interrupted: boolean;
 }
 
-function report({ findings, ...figures }: FuzzSum, course: Course): object {
+function report({ findings, ...figures }: FuzzSum, course: Course, files: FindingFiles): object {
   return {
     ...course,
     ...figures,
@@ -149,6 +155,7 @@ function report({ findings, ...figures }: FuzzSum, course: Course): object {
       nodes: finding.nodes,
       ...finding.violation,
       replay: replayCommand(finding),
+      file: files.fileOf(finding),
       schedule: finding.schedule.map((line) => line.trim()),
     })),
   };

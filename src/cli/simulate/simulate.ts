@@ -5,11 +5,13 @@ import { resolve } from 'node:path';
 import { HoldfastError } from '../../core/errors.js';
 import { Simulation } from '../../page/simulator/simulation.js';
 import type { LogEntry } from '../../page/view.js';
+import { looksLikePlan } from '../../sim/fuzz/plan-file.js';
 import { longestRecording, parseRecording } from '../../sim/recording.js';
 import { readScenario } from '../../sim/scenarios/directory.js';
 import { createScenario } from '../../sim/scenarios/example.js';
 import { type ScenarioOutcome, type SimulationLine, simulate } from '../../sim/scenarios/run.js';
 import { type ExitCode, exitCodes, output, type Paint, paintFor, print, printJson, warn } from '../kit/output.js';
+import { replayPlan } from './findings.js';
 
 export interface SimulateOptions {
   readonly json: boolean;
@@ -82,9 +84,10 @@ export async function readRecording(file: string): Promise<string> {
   return readFile(file, 'utf8').catch(refuse);
 }
 
-/** Replays a recording of the simulator's page, and prints the same log. Fails if a safety rule was violated. */
+/** Replays a recording of the simulator's page or a plan of the fuzzer, and prints its log. Fails if a safety rule was violated. */
 export async function replay(file: string, json: boolean): Promise<ExitCode> {
   const text = await readRecording(file);
+  if (looksLikePlan(text)) return replayPlan(text, file, json);
   const log: LogEntry[] = [];
   const onEntry = (entry: LogEntry): void => {
     if (json) log.push(entry);

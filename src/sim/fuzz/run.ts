@@ -1,6 +1,7 @@
 /** Runs the plan of a random run: first under faults, then after the repair until the cluster has settled. */
 
 import { isDeepStrictEqual } from 'node:util';
+import { listenToMarks, type Mark } from '../../core/marks.js';
 import type { Entry } from '../../core/protocol/messages.js';
 import type { Command } from '../../core/state/cluster-state.js';
 import { FaultInjection } from '../fault-injection.js';
@@ -29,8 +30,21 @@ export interface FuzzOutcome {
   readonly resets: number;
   readonly excuses: readonly Excuse[];
   readonly proofs: readonly Proof[];
+  readonly marks: readonly Mark[];
   /** The rules that have had something to check. */
   readonly rules: readonly FuzzRule[];
+}
+
+/** What a search watches, to tell which states a run reaches and when. */
+export type RunEvent =
+  | { readonly type: 'fault'; readonly fault: Fault }
+  | { readonly type: 'commit'; readonly entry: Entry }
+  | { readonly type: 'mark'; readonly name: Mark }
+  | { readonly type: 'excuse'; readonly name: Excuse }
+  | { readonly type: 'check' };
+
+export interface RunOptions extends Pick<WorldOptions, 'log' | 'codec'> {
+  readonly watch?: (event: RunEvent, world: World) => void;
 }
 
 /** The checker samples the world at this interval, and after each fault. */
@@ -40,12 +54,21 @@ const reportMs = 10_000;
 /** The longest time from the repair until every resource that some node could run is running. */
 const longestOffMs = 300_000;
 
-/** @param options settings of the world in which the plan is run */
-export async function runPlan(plan: FuzzPlan, options: Pick<WorldOptions, 'log' | 'codec'> = {}): Promise<FuzzOutcome> {
+/** Run one plan at a time, because the marks of the core have one listener. */
+export async function runPlan(plan: FuzzPlan, options: RunOptions = {}): Promise<FuzzOutcome> {
   const run = new FuzzRun(plan, options);
-  await run.underFaults();
-  await run.afterwards();
+  listenToMarks((name) => run.noteMark(name));
+  try {
+    await run.underFaults();
+    await run.afterwards();
+  } finally {
+    listenToMarks(null);
+  }
   return run.outcome();
+}
+
+export async function violationOf(plan: FuzzPlan): Promise<FuzzViolation | null> {
+  return (await runPlan(plan)).violation;
 }
 
 class FuzzRun {
@@ -54,11 +77,14 @@ class FuzzRun {
   readonly #injection: FaultInjection;
   readonly #triggers: Triggers;
   readonly #checker: Checker;
+  readonly #watch: (event: RunEvent) => void;
+  readonly #marks = new Set<Mark>();
   /** The log index is no count, because a forced quorum skips ahead. */
   #commits = 0;
 
-  constructor(plan: FuzzPlan, options: Pick<WorldOptions, 'log' | 'codec'>) {
+  constructor(plan: FuzzPlan, { watch, ...options }: RunOptions) {
     this.#plan = plan;
+    this.#watch = (event) => watch?.(event, this.#world);
     const nodeIds = [...plan.nodes.map(({ nodeId }) => nodeId), ...plan.spares];
     const incidents = new Map(nodeIds.map((nodeId) => [nodeId, new SimIncidents()]));
     this.#world = new World({
@@ -91,6 +117,7 @@ class FuzzRun {
         committed: (entry, result) => {
           this.#commits++;
           this.#checker.noteCommit(entry, result);
+          if (result.ok) this.#watch({ type: 'commit', entry });
         },
         reset: (reset) => this.#checker.noteReset(reset),
         truth: (change) => this.#checker.noteTruth(change),
@@ -111,6 +138,12 @@ class FuzzRun {
     this.#triggers = new Triggers(this.#world, plan.faults, (fault) => this.#inject(fault));
   }
 
+  noteMark(name: Mark): void {
+    this.#marks.add(name);
+    this.#triggers.noteStep(name);
+    this.#watch({ type: 'mark', name });
+  }
+
   outcome(): FuzzOutcome {
     const { nowMs, invariants, declarations, resets } = this.#world;
     const { violation, excuses, proofs, exercised } = this.#checker.verdict;
@@ -122,6 +155,7 @@ class FuzzRun {
       resets: resets.length,
       excuses: [...excuses],
       proofs: [...proofs],
+      marks: [...this.#marks],
       rules: [...new Set([...invariants.exercised, ...exercised])],
     };
   }
@@ -130,7 +164,7 @@ class FuzzRun {
     const { faultsEndMs } = this.#plan;
     while (this.#world.nowMs < faultsEndMs && this.#checker.verdict.violation === null) {
       await this.#world.run(Math.min(faultsEndMs, this.#world.nowMs + sliceMs));
-      this.#checker.check();
+      this.#check();
     }
   }
 
@@ -150,7 +184,7 @@ class FuzzRun {
       for (const node of world.nodes) if (asksForReboot(node)) node.shutDown('reboot');
       if (checker.needsForcedQuorum()) this.#inject({ kind: 'force-quorum', node: world.nodes[0]?.nodeId ?? 1 });
       await world.runFor(sliceMs);
-      checker.check();
+      this.#check();
       settling.check();
     }
     if (verdict.violation === null) settling.conclude();
@@ -159,7 +193,14 @@ class FuzzRun {
     if (unreported !== null) verdict.alarm('change-lost', unreported);
   }
 
+  #check(): void {
+    this.#checker.check();
+    for (const name of this.#checker.verdict.excuses) this.#watch({ type: 'excuse', name });
+    this.#watch({ type: 'check' });
+  }
+
   #inject(fault: Fault): void {
+    this.#watch({ type: 'fault', fault });
     this.#injection.inject(fault);
     this.#checker.noteFault(fault);
   }

@@ -1,57 +1,54 @@
 /** Shrinks the schedule of a run that has broken a rule. */
 
-import type { TimedFault } from '../faults.js';
-import type { FuzzViolation } from '../invariants/verdict.js';
 import type { FuzzPlan } from './plan.js';
-import { type FuzzOutcome, runPlan } from './run.js';
 
-export interface Shrunk {
-  readonly plan: FuzzPlan;
-  readonly violation: FuzzViolation;
-  /** How often the plan was run. */
-  readonly runs: number;
+interface Broken {
+  readonly atMs: number;
+  readonly rule: string;
 }
 
-const runsLimit = 400;
+export interface Shrunk<Violation> {
+  readonly plan: FuzzPlan;
+  readonly violation: Violation;
+}
 
 /**
  * Searches for a shorter schedule that breaks the same rule, by dropping faults for as long as it still does.
- * @param proceed called before each run; false ends the search with the shortest schedule found so far
+ * @param violationOf runs a plan
  */
-export async function shrink(
+export async function shrink<Violation extends Broken>(
   plan: FuzzPlan,
-  violation: FuzzViolation,
-  proceed: () => boolean = () => true,
-): Promise<Shrunk> {
-  let best = { ...cutAfter(plan, violation), violation };
+  violation: Violation,
+  violationOf: (plan: FuzzPlan) => Promise<Violation | null>,
+  runsLimit = 400,
+): Promise<Shrunk<Violation>> {
+  let best = { plan, violation };
   let runs = 0;
-  const attempt = async (faults: readonly TimedFault[]): Promise<boolean> => {
+  const attempt = async (shorter: FuzzPlan): Promise<boolean> => {
     runs++;
-    const shorter = { ...best.plan, faults };
-    const found = sameRule(await runPlan(shorter), violation);
-    if (found !== null) best = { plan: shorter, violation: found };
-    return found !== null;
+    const found = await violationOf(shorter);
+    if (found?.rule === violation.rule) best = { plan: shorter, violation: found };
+    return best.plan === shorter;
   };
-  if (sameRule(await runPlan(best.plan), violation) === null) best = { plan, violation };
+  await attempt(cutAfter(plan, violation));
   let size = Math.ceil(best.plan.faults.length / 2);
-  while (size >= 1 && runs < runsLimit && proceed()) {
+  while (size >= 1 && runs < runsLimit) {
     let removed = false;
-    for (let from = 0; from < best.plan.faults.length && runs < runsLimit && proceed(); ) {
-      const { faults } = best.plan;
-      const without = faults.filter((_, i) => i < from || i >= from + size);
-      if (await attempt(without)) removed = true;
+    for (let from = 0; from < best.plan.faults.length && runs < runsLimit; ) {
+      const faults = best.plan.faults.filter((_, i) => i < from || i >= from + size);
+      if (await attempt({ ...best.plan, faults })) removed = true;
       else from += size;
     }
-    if (!removed) size = size === 1 ? 0 : Math.ceil(size / 2);
+    if (!removed || size > 1) size = size === 1 ? 0 : Math.ceil(size / 2);
   }
-  return { ...best, runs };
+  return best;
 }
+
+/** The repair follows the violation by this time, so that the schedule survives a small change of timing. */
+const marginMs = 20_000;
 
 /** Faults after the violation cannot have caused it. */
-function cutAfter(plan: FuzzPlan, { atMs }: FuzzViolation): { readonly plan: FuzzPlan } {
-  return { plan: { ...plan, faults: plan.faults.filter((each) => each.atMs <= atMs) } };
-}
-
-function sameRule({ violation }: FuzzOutcome, { rule }: FuzzViolation): FuzzViolation | null {
-  return violation !== null && violation.rule === rule ? violation : null;
+function cutAfter(plan: FuzzPlan, { atMs }: Broken): FuzzPlan {
+  const faultsEndMs = Math.min(plan.faultsEndMs, Math.ceil(atMs) + marginMs);
+  return { ...plan, faults: plan.faults.filter((each) => each.atMs <= atMs), faultsEndMs };
 }

@@ -1,7 +1,9 @@
 /** The results of many random runs, added up. */
 
+import { type Mark, marks } from '../../core/marks.js';
 import { type Excuse, excuses } from '../invariants/excuses.js';
 import { countedRules, type FuzzRule, type FuzzViolation, type Proof, proofs } from '../invariants/verdict.js';
+import type { FuzzPlan } from './plan.js';
 import type { FuzzOutcome } from './run.js';
 import type { FuzzMix } from './swarm.js';
 
@@ -13,6 +15,8 @@ export interface FuzzFinding {
   readonly steps: number;
   /** The shortened schedule, one line per fault; empty if it was not requested. */
   readonly schedule: readonly string[];
+  /** With the shortened schedule, if there is one. */
+  readonly plan: FuzzPlan;
 }
 
 /** The number of seeds for each name. */
@@ -28,6 +32,7 @@ export interface FuzzSum {
   readonly resets: number;
   readonly excuses: Counts<Excuse>;
   readonly proofs: Counts<Proof>;
+  readonly marks: Counts<Mark>;
   readonly rules: Counts<FuzzRule>;
   readonly findings: readonly FuzzFinding[];
 }
@@ -48,6 +53,7 @@ export const emptySum: FuzzSum = {
   resets: 0,
   excuses: counts(Object.keys(excuses), 0),
   proofs: counts(proofs, 0),
+  marks: counts(Object.keys(marks), 0),
   rules: counts(countedRules, 0),
   findings: [],
 };
@@ -57,6 +63,7 @@ export function sumOf(outcome: FuzzOutcome, cpuMs: number, findings: readonly Fu
   const tallies = {
     excuses: counts(outcome.excuses, 1),
     proofs: counts(outcome.proofs, 1),
+    marks: counts(outcome.marks, 1),
     rules: counts(outcome.rules, 1),
   };
   return { seeds: 1, cpuMs, simulatedMs, commits, declarations, resets, ...tallies, findings };
@@ -72,6 +79,7 @@ export function addSums(a: FuzzSum, b: FuzzSum): FuzzSum {
     resets: a.resets + b.resets,
     excuses: addCounts(a.excuses, b.excuses),
     proofs: addCounts(a.proofs, b.proofs),
+    marks: addCounts(a.marks, b.marks),
     rules: addCounts(a.rules, b.rules),
     findings: [...a.findings, ...b.findings],
   };

@@ -1,4 +1,4 @@
-/** Injects the faults of a plan: most by the clock, some within milliseconds of a step of the protocol. */
+/** Injects the faults of a plan: most by the clock, some within milliseconds of a step of the protocol or a mark. */
 
 import type { Message } from '../../core/protocol/messages.js';
 import type { Fault, TimedFault } from '../faults.js';
@@ -25,8 +25,9 @@ export class Triggers {
       this.noteStep(command.type === 'service-state' && command.state === 'started' ? 'assignment' : command.type);
   }
 
-  /** @param step a `ProtocolStep`; anything else triggers nothing */
+  /** @param step a `ProtocolStep` or a `Mark`; anything else triggers nothing */
   noteStep(step: string): void {
+    if (this.#armed.length === 0) return;
     const due = this.#armed.filter(({ trigger }) => trigger?.step === step);
     this.#armed = this.#armed.filter((timed) => !due.includes(timed));
     for (const { fault, trigger } of due) {

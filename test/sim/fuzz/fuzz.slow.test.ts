@@ -10,7 +10,7 @@ import {
 } from '../../../src/core/state/cluster-state.js';
 import type { Fault, TimedFault } from '../../../src/sim/faults.js';
 import { type FuzzPlan, newPlan } from '../../../src/sim/fuzz/plan.js';
-import { runPlan } from '../../../src/sim/fuzz/run.js';
+import { runPlan, violationOf } from '../../../src/sim/fuzz/run.js';
 import { shrink } from '../../../src/sim/fuzz/shrink.js';
 import { emptySum } from '../../../src/sim/fuzz/sum.js';
 import { swarmPlan } from '../../../src/sim/fuzz/swarm.js';
@@ -63,7 +63,7 @@ t.test('a broken rule is found, and its schedule is shrunk', async (t) => {
   const { violation } = await runPlan(plan);
   t.match(violation, { rule: 'outlives-bound' });
   if (violation === null) return;
-  const shorter = await shrink(plan, violation);
+  const shorter = await shrink(plan, violation, violationOf);
   t.equal(shorter.violation.rule, violation.rule);
   const kinds = shorter.plan.faults.map(({ fault }) => fault.kind);
   t.ok(kinds.includes('partition') && kinds.includes('stall-keeper'), kinds.join(' '));
@@ -223,7 +223,7 @@ t.test('the summary of a campaign', async (t) => {
     ...one,
     seeds: 32,
     resets: 2,
-    findings: [{ seed: 7, nodes: 3, violation, steps: 1, mix: {}, schedule: [] }],
+    findings: [{ seed: 7, nodes: 3, violation, steps: 1, mix: {}, schedule: [], plan: newPlan(1) }],
   };
   t.match(
     fuzzSummary(found, 3_000, true),
