@@ -30,10 +30,16 @@ export interface Change {
   readonly replacement: string;
 }
 
-/** The text of the changed file. Throws unless the code to replace occurs there exactly once. */
-export function plant({ file, code, replacement }: Change, text: string): string {
+/** Where the code to replace begins. Throws unless it occurs in the text exactly once. */
+export function offsetOf({ file, code }: Change, text: string): number {
   const parts = text.split(code);
   if (parts.length !== 2)
     throw new Error(`${file} has this code ${parts.length - 1} times instead of once: ${code.trim()}`);
-  return parts.join(replacement);
+  return text.indexOf(code);
+}
+
+/** The text of the changed file. */
+export function plant(change: Change, text: string): string {
+  const offset = offsetOf(change, text);
+  return text.slice(0, offset) + change.replacement + text.slice(offset + change.code.length);
 }
