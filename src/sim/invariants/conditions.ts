@@ -245,10 +245,15 @@ export class Conditions {
   }
 
   #isHealthy(node: SimNode): boolean {
+    return this.#isSound(node) && this.#writes(node) && !node.hasBug && !this.#followsBrokenLeader(node);
+  }
+
+  /** Older agents follow the lowest id in their ring, even if it cannot decide. */
+  #followsBrokenLeader({ corosync: { ring } }: SimNode): boolean {
     const { nodes } = this.#world;
-    // Older agents follow the lowest id, even if it cannot decide.
-    const mayLead = nodes.some(({ protocol }) => protocol < firstRecordedVersion) ? nodes : [node];
-    return this.#isSound(node) && this.#writes(node) && !mayLead.some(({ hasBug }) => hasBug);
+    if (nodes.every(({ protocol }) => protocol >= firstRecordedVersion)) return false;
+    const members = nodes.filter(({ agent, corosync }) => agent !== null && corosync.ring === ring);
+    return members.some(({ protocol }) => protocol < firstRecordedVersion) && members[0]?.hasBug === true;
   }
 
   #isSound(node: SimNode): boolean {

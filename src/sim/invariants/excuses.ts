@@ -29,7 +29,8 @@ export const excuses = {
   'lossy-pair':
     'of two nodes with a lossy link, one could leave only at the cost of its resources, and maybe the wrong one',
   'large-packets': 'a link has begun to drop large packets, which takes a minute to detect and work around',
-  'failing-resource': 'its storage, or an operation where it runs or should run, has failed, so it is backing off',
+  'failing-resource':
+    'an operation on it or its set has just failed, or has failed and it has not run since, so it is backing off',
   'unprotected-owner': 'its node was lost while no armed watchdog guarded it, so only an operator can prove it dead',
   'isolated-node-unasked': 'it was added while a node was isolated but up, and may be running there unmanaged',
   'broken-owner': 'its node is reachable, and after an exception only a reset could prove that it is not running there',
@@ -61,7 +62,7 @@ export const excuses = {
     'the better node lost its storage or network, or heard no beacons there, within the last ten minutes',
   'node-keeps-crashing': 'the better node was lost twice or more within two hours',
   'older-log': 'a VM arrived paused while no agent ran there, and the log of release 0.1.0 has no field for the cause',
-  'restless-log': 'a resource that keeps failing may add to the log for ever',
+  'restless-log': 'every new entry is about a resource that keeps failing, or about one that has to follow it',
 
   // The repair does what only an operator can.
   'operator-starts-corosync': 'after two failed rejoins, a node would stay out of the ring for minutes',

@@ -2,54 +2,10 @@
 
 import t from 'tap';
 import { transition } from '../../../src/core/manager/transitions.js';
-import type { Command } from '../../../src/core/state/cluster-state.js';
-import { FaultInjection } from '../../../src/sim/fault-injection.js';
-import type { Fault } from '../../../src/sim/faults.js';
 import { recordWithDevices } from '../../../src/sim/fuzz/fence-device-faults.js';
-import { Checker } from '../../../src/sim/invariants/checker.js';
-import type { WorldOptions } from '../../../src/sim/world/options.js';
 import { defaultCapacity } from '../../../src/sim/world/resources.js';
-import { World } from '../../../src/sim/world/world.js';
 import { add } from '../../fixtures/core/add-resource.js';
-
-/** A calm cluster with vm:1 on its last node. */
-async function checked(count: number, options: Partial<WorldOptions> = {}) {
-  const world: World = new World({
-    seed: 1,
-    nodes: Array.from({ length: count }, (_, i) => ({ nodeId: i + 1, name: `node${i + 1}` })),
-    observer: {
-      committed: (entry, result) => checker.noteCommit(entry, result),
-      sent: (message) => checker.noteMessage(message),
-      shot: (shot) => checker.power.notePowerOff(shot),
-    },
-    ...options,
-  });
-  const ask = (command: Command): void => void world.request(1, command);
-  const injection = new FaultInjection(world, (_, command) => ask(command));
-  const checker: Checker = new Checker(world, injection);
-  /** Returns the rule that is broken by then. */
-  const run = async (seconds: number): Promise<string | undefined> => {
-    for (let i = 0; i < seconds; i++) {
-      await world.runFor(1_000);
-      checker.check();
-    }
-    return checker.verdict.violation?.rule;
-  };
-  const inject = (fault: Fault): void => {
-    injection.inject(fault);
-    checker.noteFault(fault);
-  };
-  const reset = (nodeId: number, forSid: string | null = null): string | undefined => {
-    const { name: node, bootId } = world.node(nodeId);
-    const resources = { ran: [], unstopped: forSid === null ? [] : [forSid], obstructed: [], ocfStops: [], forSid };
-    checker.noteReset({ nodeId, node, bootId, why: 'planted', atMs: world.nowMs, sincePetMs: 0, ...resources });
-    return checker.verdict.violation?.rule;
-  };
-  await run(5);
-  ask({ ...add('vm:1'), nodeId: count });
-  await run(25);
-  return { world, checker, ask, run, inject, reset };
-}
+import { checked } from '../../fixtures/sim/checked-cluster.js';
 
 const withBmcs = { initial: recordWithDevices() };
 const forEver = [1e9, 1e9] as const;

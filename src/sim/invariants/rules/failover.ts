@@ -28,6 +28,8 @@ const startMs = 10_000;
 const restartMs = 25_000;
 /** The longest back-off before a resource in error is retried, plus the start after it. */
 const backOffMs = 300_000;
+/** A resource that has run for this long after a failed operation has no back-off left from it. */
+const recoveredMs = 20_000;
 /** A fault counts after 30 s, another node must be better for 25 s, each is reported up to 10 s late, and the VM has to move. */
 const evacuationMs = 100_000;
 /** A BMC may carry out a power-off a minute late, and the power-on run that waits for it may begin again with another leader. */
@@ -47,6 +49,8 @@ interface Allowance {
   readonly promisedMs: number;
   /** For how long it has waited for one of the workers that `max_workers` allows. */
   readonly queuedMs: number;
+  /** For how long it has been overdue in a ring that another node keeps breaking. */
+  readonly overdueMs: number;
 }
 
 export class FailoverChecker {
@@ -74,6 +78,13 @@ export class FailoverChecker {
   readonly #unasked: Spans<string>;
   /** An exception keeps the node's agent from proving anything about its resources. */
   readonly #broken: Spans<number>;
+  /** By node: corosync has it in the ring of the healthy quorum, or does not. */
+  readonly #inRing: Spans<number>;
+  readonly #outside: Spans<number>;
+  /** It runs, and the log says so. */
+  readonly #running: Spans<string>;
+  /** By resource, the time up to which its failed operations no longer explain a delay. */
+  readonly #forgottenMs = new Map<string, number>();
   readonly #allowances = new Map<string, Allowance>();
   #checkedMs = 0;
 
@@ -94,6 +105,9 @@ export class FailoverChecker {
     this.#recovering = new Spans(world);
     this.#unasked = new Spans(world);
     this.#broken = new Spans(world);
+    this.#inRing = new Spans(world);
+    this.#outside = new Spans(world);
+    this.#running = new Spans(world);
   }
 
   /** A new fault on the node of a resource begins a new failover. */
@@ -106,11 +120,22 @@ export class FailoverChecker {
   }
 
   check(): void {
-    const { state } = this.#world;
+    const { state, nowMs } = this.#world;
     const [group] = this.#inOneRing(0);
+    // Nothing is decided while corosync forms a ring, but the takeover time keeps running.
+    const [waiting] = group === undefined ? this.#conditions.healthyQuorums(0) : [];
+    if (waiting !== undefined) {
+      for (const { sid } of Object.values(state.services))
+        if (this.#isServed(sid, waiting)) for (const spans of [this.#down, this.#degraded]) spans.restart(sid);
+      this.#checkedMs = nowMs;
+      return;
+    }
     for (const { nodeId, power } of Object.values(state.nodes))
       this.#cycling.note(nodeId, power !== undefined && group?.includes(nodeId) === true);
-    for (const { nodeId, agent } of this.#world.nodes) {
+    const ring = group?.[0] === undefined ? undefined : this.#world.node(group[0]).corosync.ring;
+    for (const { nodeId, agent, corosync } of this.#world.nodes) {
+      this.#inRing.note(nodeId, corosync.ring === ring);
+      this.#outside.note(nodeId, corosync.ring !== ring);
       const isHeard = group?.some((id) => this.#conditions.mayBeHeard(this.#world.node(nodeId), id)) === true;
       this.#broken.note(nodeId, isHeard && agent !== null && isLrmBroken(agent.node));
     }
@@ -123,6 +148,7 @@ export class FailoverChecker {
         service.state === 'started' && (!service.running || this.#world.where(sid).length === 0),
       );
       this.#recovering.note(sid, service.state === 'recovery');
+      this.#forgetFailures(service);
       const isRetried = service.state === 'started' && this.#world.resources.failing.has(sid);
       this.#failed.note(
         sid,
@@ -147,12 +173,23 @@ export class FailoverChecker {
     this.#checkedMs = this.#world.nowMs;
   }
 
-  /** Returns the healthy quorums that have shared a ring for this long. `DecisionChecker` checks that they get one. */
-  #inOneRing(forMs: number): Group[] {
+  /** A back-off ends when the resource runs again, and does not follow it from a lost node to the next one. */
+  #forgetFailures({ sid, state, running }: ServiceRecord): void {
+    const { nowMs } = this.#world;
+    this.#running.note(sid, state === 'started' && running && this.#world.where(sid).length > 0);
+    if (state === 'fence' || state === 'recovery') this.#forgottenMs.set(sid, nowMs);
+    else if (this.#running.hasHeld(sid, recoveredMs)) this.#forgottenMs.set(sid, nowMs - recoveredMs);
+  }
+
+  /**
+   * Returns the quorums that have been healthy for `forMs`, and have shared a ring for `ringMs`. `DecisionChecker` checks that
+   * they get one.
+   */
+  #inOneRing(forMs: number, ringMs = forMs): Group[] {
     const world = this.#world;
     return this.#conditions.healthyQuorums(forMs).filter((group) => {
       const [ring, ...others] = new Set(group.map((nodeId) => world.node(nodeId).corosync.ring));
-      return others.length === 0 && ring?.whole === true && (forMs === 0 || world.nowMs - ring.freeMs >= forMs);
+      return others.length === 0 && ring?.whole === true && (ringMs === 0 || world.nowMs - ring.freeMs >= ringMs);
     });
   }
 
@@ -195,16 +232,23 @@ export class FailoverChecker {
     const world = this.#world;
     const conditions = this.#conditions;
     const { sid, nodeId, state, reason } = service;
-    const before = this.#allowances.get(sid) ?? { promisedMs: restartMs, queuedMs: 0 };
+    const before = this.#allowances.get(sid) ?? { promisedMs: restartMs, queuedMs: 0, overdueMs: 0 };
     const promisedMs = Math.max(before.promisedMs, takeoverMs(world) + startMs);
     if (nodeId !== null && !conditions.healthy.hasHeld(nodeId)) this.#verdict.exercised.add('no-failover');
     const queuedMs = before.queuedMs + (this.#isQueued(service) ? world.nowMs - this.#checkedMs : 0);
-    this.#allowances.set(sid, { promisedMs, queuedMs });
+    this.#allowances.set(sid, { promisedMs, queuedMs, overdueMs: 0 });
     if (!this.#down.hasHeld(sid, promisedMs + queuedMs)) return;
-    const [group] = this.#inOneRing(promisedMs);
+    const owners = [nodeId, service.targetId].flatMap((id) => (id === null ? [] : world.node(id)));
+    const [steady] = this.#inOneRing(promisedMs);
+    const group = steady ?? this.#despiteBystander(owners, promisedMs);
     const [target] = group === undefined ? [] : this.#targets(service, rules, group);
     if (group === undefined || target === undefined) return;
-    const owners = [nodeId, service.targetId].flatMap((id) => (id === null ? [] : world.node(id)));
+    if (steady === undefined) {
+      const sinceMs = world.nowMs - this.#checkedMs;
+      const overdueMs = before.overdueMs + (this.#inOneRing(promisedMs, sinceMs).length > 0 ? sinceMs : 0);
+      this.#allowances.set(sid, { promisedMs, queuedMs, overdueMs });
+      if (overdueMs < startMs + probeWaitMs) return;
+    }
     const wasUnmanaged = state === 'request_start' && service.bootId !== null && !group.includes(nodeId ?? 0);
     this.#unprovable.note(sid, wasUnmanaged || owners.some((node) => world.state.nodes[node.nodeId]?.unprotected));
     const isSick = ({ nodeId: id }: SimNode): boolean =>
@@ -234,6 +278,17 @@ export class FailoverChecker {
         (!isOverdue && (owners.some(isSick) || this.#kept.heldWithin(sid, startMs))) ||
         owners.some((node) => this.#hasNoWorker(node, sid)),
     });
+  }
+
+  /**
+   * Returns the healthy quorum if its ring has changed only because of nodes that have nothing to do with the resource. An owner
+   * that comes and goes gets a lease each time, and a view that needs the quorum device begins its wait again with each ring.
+   */
+  #despiteBystander(owners: readonly SimNode[], promisedMs: number): Group | undefined {
+    const isSteady = ({ nodeId }: SimNode): boolean =>
+      [this.#inRing, this.#outside].some((spans) => spans.hasHeld(nodeId, promisedMs));
+    if (!owners.every(isSteady)) return undefined;
+    return this.#inOneRing(promisedMs, 0).find((group) => !this.#conditions.needsDevice(group));
   }
 
   /**
@@ -273,9 +328,12 @@ export class FailoverChecker {
     this.#noteObstacles(group);
     const { nodes, supplies, resources, nowMs } = this.#world;
     const isFaulty = (each: string): boolean => each.startsWith('fa:') || resources.refused.has(each);
-    const hasFailed = (each: string): boolean =>
-      (isFaulty(each) && this.#failed.heldWithin(each, promisedMs)) ||
-      nowMs - (this.#failedMs.get(each) ?? Number.NEGATIVE_INFINITY) < backOffMs;
+    const hasFailed = (each: string): boolean => {
+      const failedMs = this.#failedMs.get(each) ?? Number.NEGATIVE_INFINITY;
+      const mayBackOff = failedMs > (this.#forgottenMs.get(each) ?? 0);
+      const isRecent = nowMs - failedMs < (mayBackOff ? backOffMs : promisedMs);
+      return isRecent || (isFaulty(each) && this.#failed.heldWithin(each, promisedMs));
+    };
     const lackedStorage = nodes.some(({ nodeId }) => {
       const { state, sinceMs } = supplies.storage(nodeId, storageOf(sid));
       return needsStorageAndNetwork(sid) && (state !== 'works' || nowMs - sinceMs < backOffMs);
