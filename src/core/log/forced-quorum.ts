@@ -6,6 +6,7 @@
  * at an index that no earlier log has reached, the `forcedIndex`, and such a node installs it like any other snapshot.
  */
 
+import { sometimes } from '../marks.js';
 import type { Effect } from '../protocol/effects.js';
 import type { DoViewChange, Entry, StartView } from '../protocol/messages.js';
 import { raiseVersion } from '../state/apply/policies.js';
@@ -174,6 +175,7 @@ export function forcedLog(replica: Replica, force: Force, leadership: Leadership
   const index = nextForcedIndex(replica, context);
   // The absent nodes may have committed any entry. One that has halted the log is dropped.
   const state = withAllEntries(replica.log);
+  sometimes('quorum-forced');
   state.forcedIndex = index;
   raiseVersion(state, forcedQuorumSince);
   state.electorate = { ...forcedVotes(context.configured, leadership), version: `${epoch}.${index}` };
@@ -234,6 +236,7 @@ const startsUnprobed: ReadonlySet<ServiceState> = new Set(['started', 'request_s
 function toBeProbed(service: ServiceRecord, isOnMember: boolean, index: number): ServiceRecord {
   const isAssigned = isOnMember && startsUnprobed.has(service.state) && service.targetBootId === null;
   if (!isAssigned && service.state !== 'freeze') return { ...service, addedIndex: index };
+  sometimes('forced-beside-running');
   const reason = 'quorum was forced, so all nodes have to probe it';
   return { ...service, state: 'ignored', targetId: null, running: false, order: null, uid: index, reason };
 }

@@ -1,4 +1,5 @@
 import { assert } from '../errors.js';
+import { sometimes } from '../marks.js';
 import type { Failpoint } from '../protocol/bugs.js';
 import type { DurableRecord } from '../protocol/durable-record.js';
 import type { Entry, Snapshot } from '../protocol/messages.js';
@@ -224,6 +225,7 @@ export function install(log: Log, transfer: LogTransfer): boolean {
     follows({ ...base, entries: kept }, fresh),
     `the log of view ${transfer.viewEpoch} has a gap after ${base.commitIndex}`,
   );
+  if (base.entries.slice(kept.length).some(({ epoch }, i) => fresh[i]?.epoch !== epoch)) sometimes('entries-replaced');
   log.record = base;
   amend(log, { viewEpoch, entries: [...kept, ...fresh], ...(storingIds && { storingIds }) });
   log.version = versionOfRecord(log.record);
@@ -233,6 +235,7 @@ export function install(log: Log, transfer: LogTransfer): boolean {
 
 /** Replaces the committed state, and keeps the entries after it. */
 export function installSnapshot(log: Log, snapshot: Snapshot): void {
+  sometimes('snapshot-installed');
   log.committed = copyState(snapshot.state);
   amend(log, { snapshot, entries: entriesAfter(log.record, snapshot.index), commitIndex: snapshot.index });
   log.halt = null;
@@ -268,6 +271,7 @@ export function salvage(log: Log, throwing: readonly Entry[] = []): { state: Clu
     } catch {
       return salvage(log, [...throwing, entry]);
     }
+    sometimes('entry-dropped');
     dropped.push(entry);
     keepFacts(state, entry.command);
   }
@@ -362,6 +366,7 @@ function applyOrHalt(log: Log, entry: Entry): ApplyResult | null {
   } catch (error) {
     // The command may have been applied in part.
     log.committed = replay(log.record, () => undefined);
+    sometimes('log-halted');
     log.halt = { error, isRetryDue: false };
     return null;
   }
@@ -372,6 +377,7 @@ function compact(log: Log, isLarge: boolean): void {
   const { entriesKept = defaultEntriesKept } = log.options;
   const committedEntries = record.commitIndex - record.snapshot.index;
   if (!isLarge && (record.entries.length <= entriesKept || committedEntries <= entriesKept / 2)) return;
+  sometimes('log-compacted');
   amend(log, {
     snapshot: snapshotOf(record, record.commitIndex, copyState(log.committed)),
     entries: record.entries.slice(committedEntries),

@@ -3,6 +3,7 @@
  * halted. It keeps its entries and its vote, and only replaces its committed state with that of another member.
  */
 
+import { sometimes } from '../marks.js';
 import { contain, noteBug } from '../protocol/bugs.js';
 import { type Effect, notice } from '../protocol/effects.js';
 import type { Heartbeat, StateTransfer } from '../protocol/messages.js';
@@ -124,6 +125,7 @@ export function onStateTransfer(
   const { source } = resync;
   if (source?.nodeId !== fromId || epoch !== view?.epoch || epoch !== log.record.enteredEpoch) return;
   if (snapshot.index < log.record.commitIndex || snapshot.index > lastIndex(log.record)) return;
+  sometimes('replica-resynchronized');
   const before = { ...log };
   installSnapshot(log, snapshot);
   if (source.hasDiverged) archive(before, 'diverged', withAllEntries(log), effects);

@@ -4,6 +4,7 @@
  * entry could be lost.
  */
 
+import { sometimes } from '../marks.js';
 import type { DurableRecord } from '../protocol/durable-record.js';
 import { type Effect, notice } from '../protocol/effects.js';
 import type { DoViewChange } from '../protocol/messages.js';
@@ -54,6 +55,7 @@ export function watchSaves(replica: Replica, nowMs: number, effects: Effect[]): 
   const saving = effects.some((effect) => effect.type === 'save');
   if (replica.unsavedSinceMs === 0 && saving) replica.unsavedSinceMs = nowMs;
   if (!replica.storing || !isOverdue(replica, nowMs)) return;
+  sometimes('disk-overdue');
   replica.storing = false;
   notice(
     effects,

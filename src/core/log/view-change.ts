@@ -14,6 +14,7 @@
  */
 
 import { assert } from '../errors.js';
+import { sometimes } from '../marks.js';
 import type { Effect } from '../protocol/effects.js';
 import type {
   DoViewChange,
@@ -192,6 +193,7 @@ function startViewChange(replica: Replica, context: ViewContext, effects: Effect
     nextIndex: 0,
     undeliveredSinceMs: 0,
   };
+  sometimes('view-change-begun');
   const { protocol } = replica;
   effects.push({ type: 'send', message: { type: 'start-view-change', epoch, protocol, ...lineageOf(replica) } });
 }
@@ -322,6 +324,7 @@ function finishViewChange(replica: Replica, leadership: Leadership, context: Vie
     startView(replica, leadership, context, effects);
   } else {
     enterPhase(leadership, 'fetching', context.nowMs);
+    sometimes('log-fetched');
     leadership.sourceId = sourceId;
     const afterIndex = replica.log.record.commitIndex;
     effects.push({ type: 'send', message: { type: 'fetch', epoch: leadership.epoch, from: sourceId, afterIndex } });
@@ -449,6 +452,7 @@ function startView(replica: Replica, leadership: Leadership, context: ViewContex
   const replies = [...leadership.answers];
   const entered = replies.filter(([, reply]) => reply.entered);
   const admitted = [...replies, ...stillWriting(leadership, context)];
+  if (admitted.length > replies.length) sometimes('view-without-answer');
   const oldest = Math.min(...admitted.map(([, { commitIndex }]) => commitIndex));
   const log =
     force === null ? viewLog(replica, leadership, oldest, context) : forcedLog(replica, force, leadership, context);

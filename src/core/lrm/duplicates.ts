@@ -12,6 +12,7 @@
  * Every migration or relocation by Holdfast changes the `uid`, so none of them can produce this pattern.
  */
 
+import { sometimes } from '../marks.js';
 import { typeOf } from '../names.js';
 import { type Effect, notice } from '../protocol/effects.js';
 import type { LrmReport } from '../protocol/messages.js';
@@ -133,6 +134,7 @@ function followStray(lrm: Lrm, state: ClusterState, sid: string, stray: Stray, n
     noteChange(lrm);
   }
   if (stray.sighting?.phase === 'proved') {
+    sometimes('second-copy-stopped');
     // Another attempt needs another confirmation.
     stray.sighting = null;
     lrm.duplicates.operations.set(lrm.nextOperationId, resource.uid);

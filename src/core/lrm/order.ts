@@ -9,6 +9,7 @@
  * the manager does (manager/services/requirements.ts).
  */
 
+import { sometimes } from '../marks.js';
 import { typeOf } from '../names.js';
 import type { Operation } from '../protocol/effects.js';
 import { isShutDown } from '../state/cluster-shutdown.js';
@@ -64,6 +65,7 @@ function blockerOf(
     activity: activityOf(lrm, record, other, permission, waitedMs, nowMs),
   }));
   const awaited = awaitedDependant(cause, dependants, waitedMs);
+  if (awaited !== undefined) sometimes('stop-awaits-dependant');
   if (awaited?.activity === 'stuck' && cause === 'move') {
     giveUp(local.request, 'stop-failed', `${awaited.record.sid}, which requires it, cannot be stopped`);
     noteChange(lrm);

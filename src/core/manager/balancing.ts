@@ -1,5 +1,6 @@
 /** Automatic balancing: one move at a time, once the imbalance has persisted and while nothing else starts or moves. */
 
+import { sometimes } from '../marks.js';
 import { findMove, imbalance } from '../placement/balancing.js';
 import type { ServiceRecord } from '../state/cluster-state.js';
 import { needsFencing, seeksNode } from '../state/service-states.js';
@@ -19,6 +20,7 @@ export function balancingIntents(round: Round): Intent[] {
   const move = findMove(round.placement, options.autoRebalanceMethod, options.autoRebalanceMargin);
   const resource = state.services[move?.sids[0] ?? ''];
   if (move === null || resource === undefined) return [];
+  sometimes('balanced');
   return [{ cause: 'balancing', resource, targetId: move.targetNodeId, reason: () => move.reason }];
 }
 

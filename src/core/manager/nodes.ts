@@ -11,6 +11,7 @@
  */
 
 import { mayDeclareFenced, untilTakeoverMs } from '../fencing/takeover.js';
+import { sometimes } from '../marks.js';
 import type { Heartbeat } from '../protocol/messages.js';
 import { isMentioned } from '../state/apply/nodes.js';
 import type { ClusterState, Command, NodeRecord, ServiceRecord } from '../state/cluster-state.js';
@@ -163,6 +164,7 @@ function absentNode(node: NodeRecord, isHolder: boolean, input: ManagerInput): C
   if (node.unprotected) return null;
   const reports = input.silences.get(nodeId) ?? [];
   if (mayDeclareFenced(input.electorate, reports, node.fenceBoundMs)) {
+    sometimes('taken-over');
     return { type: 'node-fenced', nodeId, bootId, proof: 'takeover' };
   }
   const hasLostLease = reports.length > 0 && reports.every((report) => report.silenceMs >= input.leaseMsOf(node));

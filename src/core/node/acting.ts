@@ -11,6 +11,7 @@ import { follow } from '../lrm/follow.js';
 import { forgetRuns, notePausedOnError, type Permission, probeForeign } from '../lrm/lrm.js';
 import { reconcile } from '../lrm/reconcile.js';
 import { allStopped, needsProtection } from '../lrm/report.js';
+import { sometimes } from '../marks.js';
 import { notice } from '../protocol/effects.js';
 import type { LrmReport } from '../protocol/messages.js';
 import { isShutDown } from '../state/cluster-shutdown.js';
@@ -72,10 +73,12 @@ export function watchLease(turn: Turn): void {
   if (isNearEnd === watch.isNearEnd) return;
   watch.isNearEnd = isNearEnd;
   if (!isNearEnd) {
+    if (armed) sometimes('lease-saved');
     // The lease may also have expired, or may no longer be enforced.
     if (armed) notice(effects, 'lease', 'info', 'the lease was renewed');
     return;
   }
+  sometimes('lease-near-end');
   const inS = Math.max(0, Math.round(remainingMs / 1_000));
   const text = `this node will be reset in ${inS} s because ${whyNotRenewed(turn)}`;
   notice(effects, 'lease', 'error', text, { remainingMs });

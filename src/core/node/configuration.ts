@@ -15,6 +15,7 @@ import { propose, storedIndex } from '../log/replication.js';
 import { dropSolitaryLog } from '../log/solitary.js';
 import { canStore, mayGoDown } from '../log/usable-votes.js';
 import { newLrm, setWitness } from '../lrm/lrm.js';
+import { sometimes } from '../marks.js';
 import { type Effect, notice } from '../protocol/effects.js';
 import { newNames } from '../state/apply/rename.js';
 import { holdersOf, provedDead } from '../state/cluster-state.js';
@@ -212,6 +213,7 @@ export function reconfigure(turn: Turn): void {
   const version = `${leadership.epoch}.${leadership.nextIndex}`;
   const command = { type: 'electorate', electorate: { ...next, version } } as const;
   if (!propose(cluster.replica, [{ command, origin: null }], turn, effects)) return;
+  sometimes('votes-changing');
   const text = next.former
     ? 'the votes are changing: for now, quorum is needed under both the old and the new votes'
     : 'the vote change is complete';

@@ -3,6 +3,7 @@
 import { renewalLateMs } from '../fencing/lease.js';
 import { controlWatchdog, isCounting, isUnarmed, noteGuard } from '../fencing/watchdog-control.js';
 import { hasCaughtUp } from '../log/replica.js';
+import { sometimes } from '../marks.js';
 import { contain, containmentOf } from '../protocol/bugs.js';
 import { isLrmBroken, type Turn } from './local-node.js';
 import { isHolder } from './members.js';
@@ -21,6 +22,7 @@ export function withLrm(turn: Turn, run: (turn: Turn) => void): boolean {
 /** Stands in for `act`. Whatever may be running here stays protected, and nothing is started or stopped. */
 export function actWithoutLrm(turn: Turn): void {
   const { node, cluster } = turn;
+  sometimes('lrm-broken');
   guardWithoutLrm(turn, isCounting(cluster.watchdog) || isHolder(node, cluster, cluster.selfId));
   if (!isEnding(node)) prepareEnd(turn);
 }

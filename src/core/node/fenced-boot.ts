@@ -9,6 +9,7 @@
 import { isCounting, releaseWatchdog } from '../fencing/watchdog-control.js';
 import { mayBeHere } from '../lrm/lrm.js';
 import { allStopped } from '../lrm/report.js';
+import { sometimes } from '../marks.js';
 import { type Problem, problem } from '../problem.js';
 import { notice } from '../protocol/effects.js';
 import { isFenced } from '../state/cluster-state.js';
@@ -56,6 +57,7 @@ function nextPhase({ node, cluster }: Turn, isOverdue: boolean): FencedBoot['pha
 }
 
 function announce({ cluster, effects }: Turn): void {
+  sometimes('fenced-boot-alive');
   if (cluster.fencedBoot.phase === 'resetting') {
     const reason = 'this boot was declared fenced, so other nodes may be running its resources';
     notice(effects, 'watchdog', 'error', `${reason}: resetting this node`);

@@ -8,6 +8,7 @@
 import { protocolOf } from '../log/compatibility.js';
 import { isLive, type Peer } from '../log/membership.js';
 import { type Fitness, isSound } from '../log/replica.js';
+import { sometimes } from '../marks.js';
 import type { BugPart } from '../protocol/bugs.js';
 import { notice } from '../protocol/effects.js';
 import type { Heartbeat } from '../protocol/messages.js';
@@ -95,6 +96,7 @@ function noteFailure(turn: Turn, isLeader: boolean): void {
   if (!isLasting) return;
   if (isLeader && fitness.cause === null)
     notice(turn.effects, 'view', 'warn', `this node leads only if no other can, because ${causes[cause]}`);
+  if (isLeader) sometimes('leader-unfit');
   fitness.cause = cause;
 }
 

@@ -13,6 +13,7 @@ import {
   noteOverruled,
 } from '../log/lineage.js';
 import { forcedIndexOf } from '../log/log.js';
+import { sometimes } from '../marks.js';
 import { type Effect, notice } from '../protocol/effects.js';
 import { nodeName, votesOf } from '../state/electorate.js';
 import { areForeign, type Lineage } from '../state/lineage.js';
@@ -56,6 +57,7 @@ export function hearLineage(
   };
   if (replica.conflicts.get(fromId)?.kind !== kind)
     notice(effects, 'store', 'error', describeConflict(replica, conflict, nodeName(cluster.configured, fromId)).text);
+  sometimes('logs-conflict');
   replica.conflicts.set(fromId, conflict);
   // A node with an empty log believes the first cluster that it hears.
   if (kind === 'foreign' && replica.lastForced.index === lineage.forcedIndex)

@@ -28,6 +28,7 @@ import {
 } from '../links/links.js';
 import { lostHere } from '../links/paths.js';
 import { currentConflicts, lineageOf } from '../log/lineage.js';
+import { sometimes } from '../marks.js';
 import { textsOf } from '../problem.js';
 import { contain } from '../protocol/bugs.js';
 import { type Effect, notice } from '../protocol/effects.js';
@@ -54,6 +55,7 @@ export function attendLinks(node: LocalNode, cluster: ClusterPart, nowMs: number
   if (node.options.isObserving && aside.state === 'in') return seq;
   const command = considerRing(aside, situation(node, cluster, reports, nowMs));
   if (command === null) return seq;
+  sometimes('ring-left-or-rejoined');
   notice(effects, 'cluster', 'warn', sentences[command === 'stop' && aside.isRestart ? 'restart' : command]);
   effects.push(
     command === 'stop' ? { type: 'corosync-stop', returns: cluster.aside.returns } : { type: 'corosync-start' },

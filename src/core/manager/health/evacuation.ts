@@ -4,6 +4,7 @@
  * begin only if the fault persists.
  */
 
+import { sometimes } from '../../marks.js';
 import { situationOf } from '../../placement/query.js';
 import { whyStuck } from '../../placement/reasons.js';
 import type { EvacuationKind, ServiceRecord } from '../../state/cluster-state.js';
@@ -171,6 +172,7 @@ function leave(first: ServiceRecord, group: Departures, lacks: readonly Lack[], 
     (isKill ? surelyBetter : better).includes(id) || noWorse.includes(id);
   const isFit = (id: number): boolean =>
     here.every((lack) => isBetter(id, lack)) && !concerned.some((lack) => lack.nodeId === id && !isExplained(lack));
+  sometimes('evacuated');
   const { placement } = round;
   const homeIds = [...placement.placesOf(placement.setOf(first.sid)).keys()].filter((id) => id !== first.nodeId);
   return {

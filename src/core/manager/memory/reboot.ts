@@ -1,5 +1,6 @@
 /** Selects the frozen resources that a rebooted node cannot start again, because they have grown or it has shrunk. */
 
+import { sometimes } from '../../marks.js';
 import { provedDead, type ServiceRecord } from '../../state/cluster-state.js';
 import { allRequirementsOf, prioritiesOf } from '../../state/dependencies.js';
 import { isWanted, resourcesOf } from '../input.js';
@@ -29,5 +30,6 @@ function evictedFrom(nodeId: number, { input, state, pending, placement }: Round
     if (fits && !resource.requires.some((sid) => evicted.has(sid))) freeBytes -= sizeOf(resource);
     else evicted.add(resource.sid);
   }
+  if (evicted.size > 0) sometimes('evicted');
   return evicted;
 }

@@ -1,5 +1,6 @@
 /** Relieves nodes that have less memory than their resources need, as soon as another node has enough. */
 
+import { sometimes } from '../../marks.js';
 import type { PlacementNode } from '../../placement/context.js';
 import type { ServiceRecord } from '../../state/cluster-state.js';
 import { movesLive, resourcesOf } from '../input.js';
@@ -29,6 +30,7 @@ export function sheddingIntents(round: Round): Intent[] {
   const waiting = round.recordsOf([...round.withoutRoom]);
   const cramped = waiting.flatMap((resource) => round.membersOf(resource).find(isMovable) ?? []).slice(0, maxTries);
   return [...candidates, ...cramped].map((resource) => {
+    sometimes('shedding');
     const reason = `${round.nameOf(resource.nodeId)} has too little memory for its resources`;
     const excludes = ({ nodeId, name }: PlacementNode): string | null => {
       // It could not come back if it failed there again.

@@ -4,6 +4,7 @@
  */
 
 import { assert } from '../../errors.js';
+import { sometimes } from '../../marks.js';
 import { type NodeSelection, selectNode } from '../../placement/placement.js';
 import type { Urgency } from '../../placement/query.js';
 import type { Command, ServiceRecord } from '../../state/cluster-state.js';
@@ -81,6 +82,7 @@ function planStart(intent: Intent, round: Round): Step {
   if (waits !== null) return intent.otherwise?.(waits) ?? null;
   const { nodeId, reason, lacksMemory } = selectStart(intent, round);
   if (nodeId === null) {
+    if (lacksMemory) sometimes('memory-short');
     if (lacksMemory) round.withoutRoom.add(resource.sid);
     return intent.otherwise?.(reason) ?? null;
   }

@@ -6,6 +6,7 @@
  * log records that it has vanished, because its old node may fail meanwhile.
  */
 
+import { sometimes } from '../../marks.js';
 import { type Command, provedDead, type ServiceMemo, type ServiceRecord } from '../../state/cluster-state.js';
 import { tracksOwnership } from '../../state/needed-version.js';
 import { list } from '../../text.js';
@@ -22,6 +23,7 @@ export function afterVanishing(resource: ServiceRecord, round: Round): Command |
   if (targetId === undefined) return search(resource, round);
   if (!round.isProtected(targetId))
     return round.input.members.get(targetId)?.lrm.canRun ? null : search(resource, round);
+  sometimes('migration-adopted');
   round.placement.move(resource.sid, targetId);
   const reason = `it was migrated to ${round.nameOf(targetId)} outside Holdfast`;
   // Like a requested move, this gives it a new home.
@@ -66,5 +68,6 @@ function search(resource: ServiceRecord, round: Round): Command | null {
   // If the log cannot record that, the resource stays on its node, unless that node is waiting to go down.
   const staysOnNode = !tracksOwnership(round.state) && round.hostOf(resource)?.lrm.leaving !== true;
   if (staysOnNode && whyNotFound(resource, round) !== null) return null;
+  sometimes('resource-vanished');
   return transition(resource, 'request_stop', vanishedFrom(resource, round), vanishingOf(resource, round));
 }

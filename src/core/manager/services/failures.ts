@@ -7,6 +7,7 @@
  * requested to run.
  */
 
+import { sometimes } from '../../marks.js';
 import type { PlacementNode } from '../../placement/context.js';
 import { nodeForStart, otherNodeFor } from '../../placement/placement.js';
 import type { LrmResult } from '../../protocol/messages.js';
@@ -87,6 +88,7 @@ export function whileInError(resource: ServiceRecord, round: Round): Command | n
     return transition(resource, 'request_stop', `the error is cleared because ${asRequested(resource)}`);
   // Its node is about to be reset, which is certain to end it, unlike another stop.
   if (!retryErrors || round.toReset?.nodeId === nodeId || !isDueAgain(resource, failedMs, round)) return null;
+  sometimes('error-retried');
   const reason = `${stopFailed ? 'the stop' : 'it'} is being retried`;
   // If it cannot be stopped although its storage is back, it is treated like any other resource.
   const evacuation = endsByItself(resource, round.input.loads) ? {} : evacuationOf(resource);

@@ -3,6 +3,7 @@
  * every start of a resource that has been down rests on fresh probes.
  */
 
+import { sometimes } from '../../marks.js';
 import type { LrmReport } from '../../protocol/messages.js';
 import type { Command, ServiceRecord } from '../../state/cluster-state.js';
 import { reprobesSince, startGateSince } from '../../state/needed-version.js';
@@ -69,5 +70,6 @@ export function probeAgeMs(resource: ServiceRecord, round: Round): number {
 /** Returns the command that has every node probe a resource whose start is next; null if its probes are fresh or under way. */
 export function reprobe(resource: ServiceRecord, round: Round): Command | null {
   if (round.input.usableVersion < reprobesSince || probeAgeMs(resource, round) < freshMs) return null;
+  sometimes('probes-repeated');
   return { type: 'service-probe', sid: resource.sid, expectUid: resource.uid };
 }

@@ -3,6 +3,7 @@
  * running. Until then it is handled like any resource that should be stopped, and what may replace it waits.
  */
 
+import { sometimes } from '../../marks.js';
 import type { Command, ServiceRecord } from '../../state/cluster-state.js';
 import { isNew, mayBeActive } from '../../state/workloads.js';
 import type { Round } from '../round.js';
@@ -18,6 +19,7 @@ export function forgetIfGone(resource: ServiceRecord, round: Round): Command | n
   if (resource.state !== 'stopped' || round.strays.has(sid) || round.remains.has(sid)) return null;
   // It may have been started manually since the last probes.
   if (isKnownToBeStopped(resource, round)) return resource.isProbing ? forget : (reprobe(resource, round) ?? forget);
+  sometimes('removal-awaits-probes');
   // A resource whose probes never answer must be removable: Holdfast has not run it, or the operator vouches for it.
   const { state } = round;
   const needsNoProbes = resource.removal?.isConfirmed || (isNew(state, resource) && !mayBeActive(state, resource));

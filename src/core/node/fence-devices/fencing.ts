@@ -4,6 +4,7 @@
  */
 
 import { type Presence, powerFencingLimitMs, presenceOf } from '../../manager/fence-devices.js';
+import { sometimes } from '../../marks.js';
 import { notice } from '../../protocol/effects.js';
 import { type Command, holdersOf, type NodeRecord } from '../../state/cluster-state.js';
 import { hasDevice } from '../../state/electorate.js';
@@ -83,6 +84,7 @@ function tryLevels(turn: Turn, record: NodeRecord, job: PowerJob): Command[] {
   if (earlier !== undefined && !isFailing(earlier)) return [];
   const names = `its fence device${devices.length === 1 ? '' : 's'} ${list(devices.map(({ id }) => id))}`;
   notice(effects, 'node', 'warn', `${name} is being powered off by ${names}`, { nodeId });
+  sometimes('power-off-begun');
   job.tried++;
   job.attempts = [...attempts.filter((attempt) => attempt !== earlier), beginPowerOff(turn, devices, limitMs)];
   return [];

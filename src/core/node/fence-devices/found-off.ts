@@ -8,6 +8,7 @@
  */
 
 import { overdueMs } from '../../links/links.js';
+import { sometimes } from '../../marks.js';
 import { nodeName } from '../../state/electorate.js';
 import { provingLevels } from '../../state/fence-devices.js';
 import { foundOffSince } from '../../state/needed-version.js';
@@ -46,6 +47,7 @@ function beginReading(turn: Turn, nodeId: number): void {
   const [devices] = provingLevels(node.log.committed, nodeId, bootId);
   // It may have misread a running node, or lock the account after another wrong password.
   if (devices === undefined || devices.some(({ id }) => cluster.deviceChecks.done.get(id)?.problem != null)) return;
+  sometimes('power-state-read');
   const round = send(turn, 'status', devices, statusLimitMs);
   cluster.power.readings.set(nodeId, {
     ...{ nodeId, bootId, devices, heardMs, beganMs: nowMs },
@@ -70,6 +72,7 @@ function continueReading(turn: Turn, readings: Readings): void {
     readings.round = null;
     readings.answeredMs = nowMs;
     if (failures.length === 0 && ++readings.offReadings < neededReadings) readings.nextMs = nowMs + confirmMs;
+    if (readings.offReadings === neededReadings) sometimes('found-off');
   } else if (readings.nextMs !== null && nowMs >= readings.nextMs) {
     readings.nextMs = null;
     if (isStillSilent(cluster, readings)) readings.round = send(turn, 'status', readings.devices, statusLimitMs);

@@ -9,6 +9,7 @@
 import { acceptedTail, entriesAfter } from '../../log/log.js';
 import { isInquorate } from '../../log/membership.js';
 import { powerLimitMs } from '../../manager/fence-devices.js';
+import { sometimes } from '../../marks.js';
 import { notice } from '../../protocol/effects.js';
 import { isShutDown, tookPart } from '../../state/cluster-shutdown.js';
 import type { NodeRecord } from '../../state/cluster-state.js';
@@ -181,6 +182,7 @@ function continueRun(turn: Turn, record: NodeRecord, powerOn: PowerOn, run: Powe
   if (devices === undefined) endPass(turn, record, powerOn.cycle, run);
   else if (nowMs >= run.passMs) {
     if (run.duty === 'stalled' && nowMs === run.sinceMs) {
+      sometimes('powered-on-without-quorum');
       notice(effects, 'node', 'warn', `${name} is being powered on, because this node sees no working quorum`, {
         nodeId,
       });

@@ -20,6 +20,7 @@ import { type BadLink, badLinks, overdueMs } from '../../links/links.js';
 import { hasCaughtUp } from '../../log/replica.js';
 import { mayBeHere, probeAll } from '../../lrm/lrm.js';
 import { allStopped, isSomethingRunning } from '../../lrm/report.js';
+import { sometimes } from '../../marks.js';
 import { notice } from '../../protocol/effects.js';
 import type { Withdrawal } from '../../state/withdrawal.js';
 import { type ClusterPart, isLrmBroken, type LocalNode, type Turn } from '../local-node.js';
@@ -90,6 +91,7 @@ export function considerIsolation({ node, cluster, nowMs, effects }: Turn): void
   if (isolation.phase === 'none') {
     if (!mustStop(node, cluster, nowMs)) return;
     enter(isolation, 'stopping');
+    sometimes('hand-over-begun');
     // The withdrawal must not rest on stale probes.
     probeAll(lrm);
     const text = 'this node is isolated, and the others continue without it: stopping its resources';
@@ -104,6 +106,7 @@ export function considerIsolation({ node, cluster, nowMs, effects }: Turn): void
     }
     if (!hasStoppedAll(node, cluster)) return;
     enter(isolation, 'withdrawn');
+    sometimes('withdrawn');
     isolation.unprobed = [...lrm.unknown];
     const text = isComplete(cluster)
       ? 'this node has released its resources, so they can start elsewhere and it need not be reset'

@@ -9,6 +9,7 @@ import { awakeOf, hastenMonitor, operationOf } from '../../lrm/lrm.js';
 import { lacksStorage } from '../../manager/health/faults.js';
 import { Round } from '../../manager/round.js';
 import { asksForReset, isEndHeeded, type Presence } from '../../manager/unstoppable.js';
+import { sometimes } from '../../marks.js';
 import { notice } from '../../protocol/effects.js';
 import type { ClusterPart, Turn } from '../local-node.js';
 import { managerInput } from '../manager-turn.js';
@@ -62,6 +63,7 @@ export function resetIfUnstoppable({ node, cluster, nowMs, effects }: Turn): voi
     hastenMonitor(lrm, local);
     return;
   }
+  sometimes('self-reset');
   const reason = `${next.sid} cannot be stopped here, and another node can run it`;
   notice(effects, 'watchdog', 'error', `${reason}: resetting this node`, { sid: next.sid });
   effects.push({ type: 'watchdog-reset', reason });

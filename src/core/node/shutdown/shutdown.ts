@@ -16,6 +16,7 @@ import { isCounting, releaseWatchdog } from '../../fencing/watchdog-control.js';
 import type { LocalResource } from '../../lrm/local-resource.js';
 import { cannotStop } from '../../lrm/local-resource.js';
 import { allStopped, needsProtection } from '../../lrm/report.js';
+import { sometimes } from '../../marks.js';
 import { type Effect, notice } from '../../protocol/effects.js';
 import type { LrmMode } from '../../protocol/messages.js';
 import { isShutDown } from '../../state/cluster-shutdown.js';
@@ -56,6 +57,7 @@ export function onShutdown({ node, cluster, nowMs, effects }: Turn, kind: Shutdo
     return;
   }
   const what = isShutDown(node.log.committed) ? 'the whole cluster is shut down' : sentences[lrmMode(node, cluster)];
+  sometimes('shutdown-announced');
   notice(effects, 'node', 'info', `this node is about to go down (${kind}): ${what}`, { kind });
 }
 

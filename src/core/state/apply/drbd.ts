@@ -1,5 +1,6 @@
 /** The command that changes the record of a resource's DRBD replicas. See ../drbd.ts. */
 
+import { sometimes } from '../../marks.js';
 import { sortedUnique } from '../../names.js';
 import type { ApplyResult, ClusterState, Command, ServiceRecord } from '../cluster-state.js';
 import { done, provedDead, refuse } from '../cluster-state.js';
@@ -30,8 +31,10 @@ function recordAfter(
   const alone = { nodeIds: sorted(...(before?.nodeIds ?? []), nodeId), currentIds: [nodeId], index };
   switch (claim.kind) {
     case 'alone':
+      sometimes('replica-alone');
       return { ...alone, names: sortedUnique([...(before?.names ?? []), ...names]) };
     case 'accepted':
+      sometimes('replica-accepted');
       return { ...alone, names, isAccepted: true };
     case 'connected': {
       const nodeIds = sorted(nodeId, claim.peerId);
