@@ -3,7 +3,6 @@
 import { mkdtempSync, statSync } from 'node:fs';
 import { availableParallelism, tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { limitInlining } from '../../../src/cli/simulate/jit.js';
 import { counted } from '../../../src/core/text.js';
 import type { FuzzPlan } from '../../../src/sim/fuzz/plan.js';
 import { shrink } from '../../../src/sim/fuzz/shrink.js';
@@ -50,7 +49,6 @@ const options = readOptions(
   }),
 );
 
-limitInlining();
 const build = await buildSimulator();
 const search = new Search(options.seed, options.plans);
 const { population, totals } = search;
