@@ -1,8 +1,9 @@
 /** Order, time and memory: resources start and stop in order, no operation starves, and no node is overcommitted. */
 
+import { isDeepStrictEqual } from 'node:util';
 import { typeOf } from '../../../core/names.js';
 import type { Entry } from '../../../core/protocol/messages.js';
-import type { ServiceRecord } from '../../../core/state/cluster-state.js';
+import type { Command, ServiceRecord } from '../../../core/state/cluster-state.js';
 import { partsOf } from '../../../core/state/cluster-state.js';
 import { allRequirementsOf } from '../../../core/state/dependencies.js';
 import { hasStartGate, tracksReplacements } from '../../../core/state/needed-version.js';
@@ -25,6 +26,7 @@ const settledMs = 15_000;
 const recoveryMs = 10_000;
 
 interface Removed {
+  readonly record: ServiceRecord;
   /** What may replace it. */
   readonly added: string[];
   /** The running resources that required it. */
@@ -81,6 +83,9 @@ export class WorkloadChecker {
       if (part.type === 'resource-remove' && tracksReplacements(this.#world.state))
         for (const each of this.#removed.values())
           if (each.isTracked && each.added.includes(part.sid)) each.added.push(...added);
+      if (part.type === 'resource-add')
+        for (const each of this.#removed.values())
+          if (each.isTracked && isSameWorkload(each.record, part)) each.added.push(part.sid);
       if (part.type === 'resource-set' && part.changes.requires !== undefined)
         for (const { dependants } of this.#removed.values()) dependants.delete(part.sid);
     }
@@ -94,7 +99,7 @@ export class WorkloadChecker {
       // An older log cannot record them.
       const dependants = [...this.#placed.keys()].filter((sid) => before[sid]?.requires.includes(old.sid));
       const ordered = new Set(hasStartGate(this.#world.state) && !isLeftAlone ? dependants : []);
-      this.#removed.set(old.sid, { added: [...added], dependants: ordered, isTracked });
+      this.#removed.set(old.sid, { record: old, added: [...added], dependants: ordered, isTracked });
     }
   }
 
@@ -265,4 +270,12 @@ export class WorkloadChecker {
         this.#pleasOf(sid),
       );
   }
+}
+
+/** An operator has renamed the resource with `remove` and `add`. */
+function isSameWorkload(
+  removed: ServiceRecord,
+  { sid, agent, parameters }: Command & { type: 'resource-add' },
+): boolean {
+  return sid !== removed.sid && agent === removed.agent && isDeepStrictEqual(parameters, removed.parameters);
 }
