@@ -1,9 +1,9 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import t from 'tap';
+import { withSwitches } from '../../scripts/labs/fuzz/build/switches.js';
 import { packageFile } from '../../src/host/package-files.js';
 import { bugs } from './bugs.js';
-import { plant } from './plant.js';
 import { regressions } from './regressions.js';
 
 t.test('every planted bug still fits into the source', (t) => {
@@ -11,7 +11,7 @@ t.test('every planted bug still fits into the source', (t) => {
     for (const change of [bug, bug.also ?? []].flat()) {
       const file = fileURLToPath(new URL(`../../../${change.file}`, import.meta.url));
       const text = readFileSync(file, 'utf8');
-      t.not(plant(change, text), text, id);
+      t.doesNotThrow(() => withSwitches(text, [{ ...change, bug: 0 }]), id);
     }
   }
   t.end();

@@ -1,9 +1,50 @@
-/** Bugs to plant in the source, one at a time. The random faults must find each of them: `npm run mutants`. */
+/** Bugs to plant in the source, one at a time. The fuzzer must find each of them: `npm run mutants`. */
 
 import type { Bug } from './plant.js';
 import { resourceBugs } from './resource-bugs.js';
 
 export const bugs: Readonly<Record<string, Bug>> = {
+  'found-off-by-node': {
+    flaw: 'A reading of `off` is kept by node and not by boot, so it fences a later boot that is merely isolated.',
+    file: 'src/core/node/fence-devices/found-off.ts',
+    code: '.filter(isProof).map(({ bootId }) => bootId);',
+    replacement: ".filter(isProof).map(({ nodeId }) => node.log.committed.nodes[nodeId]?.bootId ?? '');",
+    also: {
+      file: 'src/core/node/fence-devices/found-off.ts',
+      code: 'if (offReadings < neededReadings || !isStillSilent(cluster, readings)) return false;',
+      replacement: 'if (offReadings < neededReadings) return false;',
+    },
+  },
+  'diverged-leader-wins': {
+    flaw: 'A diverged leader overwrites the state of the majority.',
+    file: 'src/core/log/resync.ts',
+    code: 'groups.find((group) => isQuorum(electorate, group)) ??',
+    replacement: '',
+  },
+  'removed-nodes-unheard': {
+    flaw: 'Nodes that were removed after a forced quorum cannot overrule it, so the returning node resets them.',
+    file: 'src/core/node/lineage.ts',
+    code: '  const { fromId, lineage, isCurrent, isWorking } = heard;',
+    replacement: '  const { fromId, lineage, isCurrent, isWorking } = heard; if (nowMs > 0) return false;',
+  },
+  'fenced-node-resets-guests': {
+    flaw: 'A fenced node resets itself with its unmanaged guests, although it runs nothing else.',
+    file: 'src/core/node/fenced-boot.ts',
+    code: 'if (guests === 0 || isLrmBroken(node)',
+    replacement: 'if (guests !== undefined || isLrmBroken(node)',
+  },
+  'core-exception-ends-lease': {
+    flaw: 'An exception outside the contained parts of the core ends the agent.',
+    file: 'src/core/node/step.ts',
+    code: 'effects = effects.filter(outlivesBug);',
+    replacement: 'throw error;',
+  },
+  'halted-log-powers-nothing-on': {
+    flaw: 'An entry that throws keeps a stalled cluster from powering a node on.',
+    file: 'src/core/log/log.ts',
+    code: '        hasThrown = true;\n',
+    replacement: "        throw new Error('halted');\n",
+  },
   'never-takes-over': {
     flaw: 'No node is ever declared fenced by waiting.',
     file: 'src/core/fencing/takeover.ts',
@@ -32,7 +73,6 @@ export const bugs: Readonly<Record<string, Bug>> = {
       code: '!declaresReleased(node.log, cluster.selfId, node.options.bootId) &&',
       replacement: '',
     },
-    needs: 'looseCable',
   },
   'older-agent-returns': {
     flaw: 'An agent that cannot read the log takes part all the same.',
@@ -46,7 +86,6 @@ export const bugs: Readonly<Record<string, Bug>> = {
     code: 'if (protocol !== undefined && protocol >= version) return false;',
     replacement:
       'if (!peers.has(nodeId)) return true; if (protocol !== undefined && protocol >= version) return false;',
-    needs: 'degradedNode',
   },
   'dry-run-older-agent': {
     flaw: 'A dry run does not ask whether a command is too new.',
@@ -65,7 +104,6 @@ export const bugs: Readonly<Record<string, Bug>> = {
     file: 'src/core/node/fence-devices/hearing.ts',
     code: 'Math.max(lastMs, quorumSinceMs - ringAllowanceMs(node, cluster))',
     replacement: 'lastMs',
-    needs: 'switchReboot',
   },
   'stale-node-switches-on': {
     flaw: 'An isolated node keeps powering on the node of an old power cycle.',
@@ -79,21 +117,18 @@ export const bugs: Readonly<Record<string, Bug>> = {
     file: 'src/core/node/fence-devices/power-on.ts',
     code: "return record.maintenance || isRequested ? 'it is in maintenance' : null;",
     replacement: 'return null;',
-    needs: 'repair',
   },
   'kept-node-restarts-nothing': {
     flaw: 'With isolated=keep, an isolated node does not restart what crashes there.',
     file: 'src/core/node/standing.ts',
     code: "if (othersView(cluster, nowMs) !== null) return node.log.committed.options.isolated === 'keep';",
     replacement: 'if (othersView(cluster, nowMs) !== null) return false;',
-    needs: 'crashWhileIsolated',
   },
   'restarted-agent-keeps': {
     flaw: 'A restarted agent grants leases over the disk to a node whose silence its predecessor has reported.',
     file: 'src/core/node/grants.ts',
     code: 'return grants.lastGrantMs.has(request.fromId) || hasCaughtUp(replica);',
     replacement: 'return true;',
-    needs: 'frozenOwner',
   },
   'exception-escapes': {
     flaw: 'An exception in any part of the core ends the agent.',
@@ -116,8 +151,8 @@ export const bugs: Readonly<Record<string, Bug>> = {
   'foreign-store-joins': {
     flaw: 'The log of another cluster passes for a replica.',
     file: 'src/core/state/lineage.ts',
-    code: 'b: Lineage): boolean {',
-    replacement: 'b: Lineage): boolean { return false;',
+    code: 'if (a.clusterId !== undefined && b.clusterId !== undefined) return a.clusterId !== b.clusterId;',
+    replacement: 'return false;',
   },
   'digests-agree': {
     flaw: 'A replica that has diverged is never noticed.',
@@ -160,7 +195,6 @@ export const bugs: Readonly<Record<string, Bug>> = {
   const links = badLinks(reports);
   if (links.length > 0) return [...new Set(links.flatMap(({ a, b }) => [a, b]))];
 `,
-    needs: 'lostNode',
   },
   'epoch-entered-twice': {
     flaw: 'A node enters one epoch for two leaders.',
@@ -185,14 +219,12 @@ export const bugs: Readonly<Record<string, Bug>> = {
     file: 'src/core/node/times.ts',
     code: 'kappa: watchdog?.kappa ?? 1,',
     replacement: 'kappa: 1,',
-    needs: 'storms with reset-broken',
   },
   'stale-view-device-lease': {
     flaw: 'A node that has outlived its fencing gets a lease from the quorum device alone, and acts on its old view.',
     file: 'src/core/node/quorum-device/lease.ts',
     code: 'deviceCounts(electorate, turn) && !isStale ?',
     replacement: 'deviceCounts(electorate, turn) ?',
-    needs: 'two-nodes with ct:299',
   },
   'new-boot-id-is-proof': {
     flaw: 'Another host with the same node id proves by its boot id that the old host is off.',
@@ -205,14 +237,12 @@ export const bugs: Readonly<Record<string, Bug>> = {
     file: 'src/core/links/aside.ts',
     code: 'if (aside.unrestMs >= situation.patienceMs &&',
     replacement: 'if (false &&',
-    needs: 'lostNode',
   },
   'no-second-look': {
     flaw: 'The target of a move does not probe the resource again when the source is proved dead.',
     file: 'src/core/state/apply/nodes.ts',
     code: "{ ...service, state: 'fence', uid: index, running: false };",
     replacement: "{ ...service, state: 'fence', running: false };",
-    needs: 'lostInMigration',
   },
   'release-ends-lease': {
     flaw: 'A watchdog that could not be stopped is petted only until the current lease expires.',
@@ -228,9 +258,8 @@ export const bugs: Readonly<Record<string, Bug>> = {
   'release-pet-ignored': {
     flaw: 'The budget has room for one T_eff only: none for a stalled keeper, none for the pet of a dying process.',
     file: 'src/core/fencing/budget.ts',
-    code: 'const expiriesAfterLease = 3;',
-    replacement: 'const expiriesAfterLease = 1;',
-    needs: 'storms with reset-broken',
+    code: 'return expiriesAfterLease * effectiveMs + resetTimeMs;',
+    replacement: 'return effectiveMs + resetTimeMs;',
   },
   'released-for-ever': {
     flaw: 'A release by one agent counts for the next agents of the same boot, too.',
@@ -256,7 +285,6 @@ export const bugs: Readonly<Record<string, Bug>> = {
     code: 'noteEcho(lease,',
     replacement: `lease.sent = lease.sent.map((one) => (one.seq === echo.seq ? { ...one, atMs: nowMs } : one));
   noteEcho(lease,`,
-    needs: 'storms',
   },
   'start-without-lease': {
     flaw: 'A node starts resources without a lease that its watchdog is armed on.',
@@ -274,14 +302,12 @@ export const bugs: Readonly<Record<string, Bug>> = {
     file: 'src/core/node/fence-devices/fencing.ts',
     code: `const { presence, limitMs } = assess(turn, record, job);`,
     replacement: `const { presence, limitMs } = { presence: String('silent'), limitMs: 15_000 };`,
-    needs: 'fence-devices',
   },
   'shot-without-quorum': {
     flaw: 'Nodes that have lost quorum carry out the power-offs that a former leader has begun.',
     file: 'src/core/node/fence-devices/power-on.ts',
     code: "send(turn, 'on', devices, powerLimitMs);",
     replacement: "send(turn, run.duty === 'stalled' ? 'off' : 'on', devices, powerLimitMs);",
-    needs: 'fence-devices',
   },
   'takeover-by-one-clock': {
     flaw: 'One member that has waited for the takeover time is enough to declare a node fenced.',
@@ -295,42 +321,36 @@ export const bugs: Readonly<Record<string, Bug>> = {
     replacement: `
   return silent.length > 0;
 `,
-    needs: 'storms',
   },
   'unprotected-forgotten': {
     flaw: 'A node that was disarmed over running resources may be declared fenced by waiting.',
     file: 'src/core/state/apply/policies.ts',
     code: 'state.nodes[node.nodeId] = { ...node, unprotected: true };',
     replacement: 'state.nodes[node.nodeId] = { ...node, unprotected: false };',
-    needs: 'storms',
   },
   'unvalidated-device-counts': {
     flaw: 'The report of a fence device counts although it was never validated.',
     file: 'src/core/state/fence-devices.ts',
     code: 'devices.every((each) => each.machine !== null && each.machine === machine),',
     replacement: 'devices.every((each) => each.machine === null || each.machine === machine),',
-    needs: 'fence-devices',
   },
   'useless-everywhere': {
     flaw: 'A node reports lost storage only while it has a VM that waits for it, so others seem to be better.',
     file: 'src/agent/health/watch.ts',
     code: 'const isSilent = silentMs >= silentAfterMs;',
     replacement: 'const isSilent = silentMs >= silentAfterMs && this.#paused.size > 0;',
-    needs: 'supplies',
   },
   'replaced-without-archive': {
     flaw: 'A forced log overwrites the log of a returning node, and no copy is kept.',
     file: 'src/core/log/archiving.ts',
     code: 'if (forcedIndexOf(log) !== forcedIndexOf(before))',
     replacement: 'if (false)',
-    needs: 'forcedQuorum',
   },
   'replaced-without-incident': {
     flaw: 'The changes that a forced quorum has lost are archived, but not reported.',
     file: 'src/agent/archive-reports.ts',
     code: "note.reason !== 'forced' || loss.count > 0",
     replacement: "note.reason !== 'forced'",
-    needs: 'forcedQuorum',
   },
   'view-without-quorum': {
     flaw: 'A view starts with any number of nodes.',
@@ -361,7 +381,6 @@ export const bugs: Readonly<Record<string, Bug>> = {
     file: 'src/core/node/heartbeat-disk/grants.ts',
     code: '? isPending(service)',
     replacement: '? false',
-    needs: 'isolatedBeforeStart',
   },
   'device-lease-unechoed': {
     flaw: "The quorum device's vote gives a lease without the echoes of the other agents.",
@@ -374,14 +393,12 @@ export const bugs: Readonly<Record<string, Bug>> = {
     file: 'src/agent/double-runs.ts',
     code: 'if (boot === undefined) return;',
     replacement: 'if (boot === undefined || nowMs > 0) return;',
-    needs: 'pausedNode',
   },
   'idle-boot-alarms': {
     flaw: 'A fenced boot counts as active whenever it is heard.',
     file: 'src/agent/double-runs.ts',
     code: 'const isActiveNow = hasActiveResource(this.#node, cluster);',
     replacement: 'const isActiveNow = hasActiveResource(this.#node, cluster) || nowMs > 0;',
-    needs: 'frozenOwner',
   },
   ...resourceBugs,
 };

@@ -157,9 +157,9 @@ export const regressions: Readonly<Record<string, Regression>> = {
       "const { nodeId: targetId, reason } = { ...selectFor(intent, round), ...(intent.cause === 'room' && { nodeId: intent.targetId }) };",
     // That limit alone postpones the move, because the other resource is moving.
     also: {
-      file: 'src/core/manager/planner/intents.ts',
-      code: "scouts: true, limit: 'one' }",
-      replacement: 'scouts: true }',
+      file: 'src/core/manager/planner/planner.ts',
+      code: '!isPostponed(causes[cause], round)',
+      replacement: "!isPostponed(cause === 'room' ? { ...causes[cause], limit: undefined } : causes[cause], round)",
     },
   },
   'error-kept-out': {
@@ -171,8 +171,8 @@ export const regressions: Readonly<Record<string, Regression>> = {
   'slow-remote-dependant': {
     title: 'a recovery waits only ten seconds for a dependant on another node',
     file: 'src/sim/invariants/rules/workloads.ts',
-    code: 'const recoveryMs = 10_000;',
-    replacement: 'const recoveryMs = 1e9;',
+    code: 'hasHeld(dependant.sid, recoveryMs)',
+    replacement: 'hasHeld(dependant.sid, 1e9)',
   },
   'kept-until-view': {
     title: 'with a quorum device and isolated=keep, a node hands over half a lease after the view has begun',

@@ -3,41 +3,83 @@
 import type { Bug } from './plant.js';
 
 export const resourceBugs: Readonly<Record<string, Bug>> = {
+  'start-outwaits-probe': {
+    flaw: 'Every start gives up on a hung probe after ten seconds, and not only a failover.',
+    file: 'src/core/manager/services/probes.ts',
+    code: 'if (hasBoundedProbeWait(resource) && round.ageInViewMs(resource) >= probeWaitMs) return [];',
+    replacement: 'if (round.ageInViewMs(resource) >= probeWaitMs) return [];',
+  },
+  'drbd-handler-uncommitted': {
+    flaw: "DRBD's handler does not wait for its commit.",
+    file: 'src/agent/drbd/record.ts',
+    code: '      await request(command);',
+    replacement: '      request(command).catch(() => undefined);',
+  },
+  'drbd-record-survives-force': {
+    flaw: 'A replica record survives a forced quorum, which may have lost a later one.',
+    file: 'src/core/state/drbd.ts',
+    code: 'if (drbd.index >= forcedIndex) return drbd.currentIds;',
+    replacement: 'if (drbd.index >= 0) return drbd.currentIds;',
+  },
+  'corrected-rename-overlaps': {
+    flaw: 'A resource waits only for one that the same entry has removed, so a second rename ends the wait.',
+    file: 'src/core/state/workloads.ts',
+    code: 'const matches = traitsOfNew(resource, foundOn).flatMap(',
+    replacement: "const matches = ['entry unknown', 'entry ' + resource.addedIndex].flatMap(",
+  },
+  'remove-then-add-overlaps': {
+    flaw: 'A resource does not wait for one with the same agent and parameters that an earlier command has removed.',
+    file: 'src/core/state/workloads.ts',
+    code: '    ...traitsOfSettings(resource),',
+    replacement: '',
+  },
+  'disarmed-removal-forgets': {
+    flaw: 'A resource that is removed while the cluster is disarmed is forgotten without a stop.',
+    file: 'src/core/manager/services/removals.ts',
+    code: "if (state === 'ignored') return requested === 'ignored';",
+    replacement: "if (state === 'ignored') return true;",
+  },
+  'thaws-unprobed': {
+    flaw: 'A frozen resource starts again without probes, although it may have been started manually meanwhile.',
+    file: 'src/core/manager/services/services.ts',
+    code: 'if (!isWanted(resource)) return thaw;',
+    replacement: 'return thaw;',
+    also: {
+      file: 'src/core/lrm/duplicates.ts',
+      code: 'if (isLeftAlone ? isForeign(lrm, resource) : isElsewhere(lrm, resource)) return sid;',
+      replacement: 'if (isElsewhere(lrm, resource)) return sid;',
+    },
+  },
   'stops-in-any-order': {
     flaw: 'A resource is stopped while its dependants on the same node still run.',
     file: 'src/core/lrm/order.ts',
     code: 'if (!mayBeUp || !(stopsAll || isEnding)) return null;',
     replacement: 'if (waitedMs >= 0) return null;',
-    needs: 'stack',
   },
   'ignores-remote-dependants': {
     flaw: 'A resource is stopped while its dependants on other nodes still run.',
     file: 'src/core/lrm/order.ts',
     code: 'if (!isOrderManaged || !isInView(record.nodeId)) return null;',
     replacement: 'if (waitedMs >= 0) return null;',
-    needs: 'stack',
   },
   'starts-without-requirement': {
     flaw: 'A resource that has moved starts before what it requires.',
     file: 'src/core/manager/planner/start-gate.ts',
-    code: 'whyNotReplaced, whyOrderWaits];',
-    replacement: 'whyNotReplaced];',
+    code: 'const reason = check(resource, round);',
+    replacement: 'const reason = check === whyOrderWaits ? null : check(resource, round);',
     also: { file: 'src/core/lrm/order.ts', code: '!isReady(lrm, each, local)', replacement: 'false' },
-    needs: 'stack',
   },
   'monitors-in-list-order': {
     flaw: 'The first resources in the list get the workers, however long the others have waited.',
     file: 'src/core/lrm/queue.ts',
     code: 'overdueAtMs(a) - overdueAtMs(b));',
     replacement: 'a.local.sid.localeCompare(b.local.sid));',
-    needs: 'busy',
   },
   'overfills-nodes': {
     flaw: 'Memory is not treated as a limit.',
     file: 'src/core/placement/memory.ts',
     code: 'neededBytes > freeBytes ? { neededBytes, freeBytes } : null',
     replacement: 'null',
-    needs: 'large',
   },
   'never-shoots': {
     flaw: 'Fence devices are never used against a lost node.',
@@ -53,10 +95,9 @@ export const resourceBugs: Readonly<Record<string, Bug>> = {
   },
   'slow-bmc': {
     flaw: 'A fence device gets only 15 s to power a node off.',
-    file: 'src/core/manager/fence-devices.ts',
-    code: 'export const powerLimitMs = 60_000;',
-    replacement: 'export const powerLimitMs = 15_000;',
-    needs: 'validation',
+    file: 'src/core/node/fence-devices/power-off.ts',
+    code: 'if (askedAfterMs >= powerLimitMs +',
+    replacement: 'if (askedAfterMs >= 15_000 +',
   },
   'arrivals-forgotten': {
     flaw: 'The target of a move reports that it runs nothing while the resource is on its way there.',
@@ -75,7 +116,6 @@ export const resourceBugs: Readonly<Record<string, Bug>> = {
     file: 'src/core/lrm/outcome.ts',
     code: "return isIdle ? { ...reported, outcome: 'stopped' }",
     replacement: "return isIdle || reported.outcome === 'killed' ? { ...reported, outcome: 'stopped' }",
-    needs: 'storms with killed',
   },
   'left-service-kept': {
     flaw: 'A node still counts a resource as its own after it has left.',
@@ -88,7 +128,6 @@ export const resourceBugs: Readonly<Record<string, Bug>> = {
     file: 'src/core/lrm/reconcile.ts',
     code: "if (permission.isAwaited(resource)) return 'migrate';",
     replacement: "return 'migrate';",
-    needs: 'frozenTarget',
   },
   'outcome-unnoticed': {
     flaw: 'A node uses what it derived before the last operation finished.',
@@ -112,14 +151,12 @@ export const resourceBugs: Readonly<Record<string, Bug>> = {
     file: 'src/core/manager/nodes.ts',
     code: 'if (known.bootId !== bootId) {',
     replacement: "if (known.bootId !== bootId || known.state === 'fence') {",
-    needs: 'storms',
   },
   'stray-adopted-early': {
     flaw: 'A resource that is found running is assigned to its node before the watchdog there is armed.',
     file: 'src/core/manager/services/services.ts',
     code: 'if (!round.isProtected(nodeId)) return noteFound(resource, nodeId, round);',
     replacement: '',
-    needs: 'startedByHand',
   },
   'started-by-hand-overlooked': {
     flaw: 'A stopped resource is not probed again before it is started.',
@@ -138,7 +175,6 @@ export const resourceBugs: Readonly<Record<string, Bug>> = {
     file: 'src/core/manager/fence-devices.ts',
     code: 'ageMs < freshMs && silenceMs >= fenceSilenceMs && unheardMs >= fenceSilenceMs,',
     replacement: 'ageMs < freshMs && silenceMs >= fenceSilenceMs && unheardMs >= 0,',
-    needs: 'fence-devices',
   },
   'unbegun-is-stopped': {
     flaw: 'An operation that could not begin counts as proof that the resource is stopped.',
@@ -148,36 +184,32 @@ export const resourceBugs: Readonly<Record<string, Bug>> = {
   },
   'useless-all-at-once': {
     flaw: 'All VMs leave a degraded node at once.',
-    file: 'src/core/manager/planner/intents.ts',
-    code: "{ ...move('should-leave'), limit: 'workers' }",
-    replacement: "move('should-leave')",
-    needs: 'supplies with vm:111',
+    file: 'src/core/manager/planner/planner.ts',
+    code: "if (cause.limit === 'workers' && isOverLimit)",
+    replacement: "if (cause.limit === 'workers' && intent.cause !== 'evacuation' && isOverLimit)",
   },
   'useless-again': {
     flaw: 'A VM moves again and again if the fault follows it.',
     file: 'src/core/manager/health/evacuation.ts',
     code: 'if (wasEvacuated(resource))',
     replacement: 'if (false)',
-    needs: 'supplies',
   },
   'useless-by-old-news': {
     flaw: 'When storage comes back for all nodes, the last one to report it appears degraded.',
     file: 'src/core/manager/health/evacuation.ts',
-    code: 'const contrastMs = 25_000;',
-    replacement: 'const contrastMs = 0;',
+    code: 'betterFor(contrastMs)',
+    replacement: 'betterFor(0)',
     also: {
       file: 'src/core/manager/health/evacuation.ts',
-      code: 'const reportSpreadMs = 3_000;',
-      replacement: 'const reportSpreadMs = 0;',
+      code: 'known.endedMs >= reportSpreadMs',
+      replacement: 'known.endedMs >= 0',
     },
-    needs: 'sharedOutage',
   },
   'useless-last-writes': {
     flaw: 'A VM that was killed starts elsewhere while its last writes may still reach the disk.',
     file: 'src/core/lrm/outcome.ts',
     code: 'awaitLastWrites(result, outcome.waitMs);',
     replacement: "afterStop({ ...result, outcome: { ...outcome, outcome: 'stopped' } });",
-    needs: 'supplies with hangs',
   },
   'resets-unmanaged-guests': {
     flaw: 'A node resets itself for a failed stop although it runs unmanaged guests.',
@@ -189,14 +221,12 @@ export const resourceBugs: Readonly<Record<string, Bug>> = {
       code: ' || cluster.heartbeats.report?.otherGuests !== 0',
       replacement: '',
     },
-    needs: 'failedStop',
   },
   'resets-after-clean-up': {
     flaw: 'A node resets itself for a resource that an operator has cleaned up.',
     file: 'src/core/lrm/outcome.ts',
     code: "if (outcome === 'stopped') local.endedUid ??= uid;",
     replacement: "if (outcome === 'stopped') local.endedUid = null;",
-    needs: 'failedStop',
   },
   'useless-ends-quorum': {
     flaw: 'A node that cannot kill a VM is reset although the others have no quorum without it.',
@@ -208,21 +238,18 @@ export const resourceBugs: Readonly<Record<string, Bug>> = {
       code: 'if (electorate.nodes.some(isMissing)) return null;',
       replacement: '',
     },
-    needs: 'supplies with vm:111',
   },
   'useless-after-boot': {
     flaw: 'A VM returns to a node that has just booted, and has not checked its storage yet.',
     file: 'src/core/placement/filters.ts',
     code: 'running && node.isUnchecked(sid)',
     replacement: 'false',
-    needs: 'supplies',
   },
   'useless-moved-frozen': {
     flaw: 'A VM on hung storage is migrated live.',
     file: 'src/core/manager/health/evacuation.ts',
     code: 'if (silent.length === 0 || isHalted(round.input, resource)) {',
     replacement: 'if (true) {',
-    needs: 'supplies',
   },
   'rename-overlaps': {
     flaw: 'A renamed resource starts while the old one still runs.',
@@ -238,9 +265,9 @@ export const resourceBugs: Readonly<Record<string, Bug>> = {
   },
   'rivals-share-node': {
     flaw: 'Anti-affinity is only a preference.',
-    file: 'src/core/placement/filters.ts',
-    code: "'anti-affinity': { scope: 'set', ...always,",
-    replacement: "'anti-affinity': { scope: 'set', forbidsUpTo: null,",
+    file: 'src/core/placement/objections.ts',
+    code: 'return forbidsUpTo !== null &&',
+    replacement: "return arguments[0] !== filters['anti-affinity'] && forbidsUpTo !== null &&",
   },
   'cluster-start-never-ends': {
     flaw: 'The start of the cluster after a shutdown never finishes.',
@@ -282,7 +309,6 @@ export const resourceBugs: Readonly<Record<string, Bug>> = {
     file: 'src/core/placement/pools.ts',
     code: 'if (neededBytes > freeBytes && !account.canGrow) return { neededBytes, freeBytes, isOfHugePages: true };\n      coveredBytes += Math.min(neededBytes, freeBytes);',
     replacement: 'coveredBytes += neededBytes;',
-    needs: 'large',
   },
   'frozen-for-ever': {
     flaw: 'A frozen resource is not resumed when its node is back.',
@@ -312,20 +338,20 @@ export const resourceBugs: Readonly<Record<string, Bug>> = {
       code: 'if (strayOn !== undefined) return adopt(resource, strayOn, round);',
       replacement: '',
     },
-    needs: 'lostInMigration',
   },
   'crash-unnoticed': {
     flaw: 'A resource that is found stopped still counts as running.',
     file: 'src/core/lrm/states.ts',
-    code: "'seen-stopped': { ...fromRunning('crashed'),",
-    replacement: "'seen-stopped': { ...fromRunning('running'),",
+    code: 'const row: Row = transitions[observation];',
+    replacement:
+      "const row: Row = transitions[observation]; if (observation === 'seen-stopped' && isRunning({ state })) return 'running';",
   },
   'storage-fault-ignored': {
     flaw: 'A resource fails over to a node that has lost its storage.',
     file: 'src/core/placement/filters.ts',
-    code: "test: fault('storage', 'lasting') }",
-    replacement: 'test: () => null }',
-    needs: 'unfitTarget',
+    code: 'const found = faultOf(node, member.sid, phase, kind);',
+    replacement:
+      "const found = kind === 'storage' && phase === 'lasting' ? undefined : faultOf(node, member.sid, phase, kind);",
   },
   'drbd-record-ignored': {
     flaw: 'A DRBD replica counts as current although the log does not list it.',
@@ -344,6 +370,5 @@ export const resourceBugs: Readonly<Record<string, Bug>> = {
     file: 'src/agent/drbd/record.ts',
     code: ' || (isInSync && !currentIds.includes(peerId))',
     replacement: '',
-    needs: 'drbd',
   },
 };

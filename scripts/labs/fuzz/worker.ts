@@ -15,9 +15,13 @@ export interface Job {
   readonly bugs: readonly number[];
 }
 
-export interface Reached {
+export interface Violation extends Omit<FuzzViolation, 'rule'> {
   /** `crash`: the simulator has thrown, or the run does not end. */
-  readonly violation: FuzzViolation | (Omit<FuzzViolation, 'rule'> & { readonly rule: 'crash' }) | null;
+  readonly rule: FuzzViolation['rule'] | 'crash';
+}
+
+export interface Reached {
+  readonly violation: Violation | null;
   /** By the index of a counter or the name of a situation, when the run first got there. */
   readonly firstMs: ReadonlyMap<number | Situation, number>;
   /** The number of branches that ran. Unlike CPU time, it does not depend on the machine. */

@@ -48,7 +48,7 @@ export async function shrink<Violation extends Broken>(
 const marginMs = 20_000;
 
 /** Faults after the violation cannot have caused it. */
-function cutAfter(plan: FuzzPlan, { atMs }: Broken): FuzzPlan {
+export function cutAfter(plan: FuzzPlan, { atMs }: Broken): FuzzPlan {
   const faultsEndMs = Math.min(plan.faultsEndMs, Math.ceil(atMs) + marginMs);
   return { ...plan, faults: plan.faults.filter((each) => each.atMs <= atMs), faultsEndMs };
 }

@@ -1,0 +1,30 @@
+/** The hand-written bugs, each with the file of the schedule that finds it. */
+
+import { join } from 'node:path';
+import { bugs } from '../../../test/mutants/bugs.js';
+import type { Bug } from '../../../test/mutants/plant.js';
+import { regressions } from '../../../test/mutants/regressions.js';
+import { root } from '../command.js';
+
+export interface Mutant extends Bug {
+  readonly name: string;
+  readonly schedule: string;
+  /** Its schedule is a test of the fix too, so no hunt replaces it. */
+  readonly isRegression: boolean;
+}
+
+export const mutants: readonly Mutant[] = [
+  ...Object.entries(bugs).map(([name, bug]) => ({
+    ...bug,
+    name,
+    schedule: join(root, 'test', 'mutants', 'schedules', `${name}.json`),
+    isRegression: false,
+  })),
+  ...Object.entries(regressions).map(([name, { title, ...changes }]) => ({
+    ...changes,
+    flaw: `Without the fix for: ${title}.`,
+    name,
+    schedule: join(root, 'test', 'fixtures', 'sim', `${name}.json`),
+    isRegression: true,
+  })),
+];
