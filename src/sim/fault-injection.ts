@@ -3,16 +3,21 @@
 import { openLog } from '../core/log/log.js';
 import { type Command, copyState, type ServiceRecord } from '../core/state/cluster-state.js';
 import { isDeviceQuorum, isQuorum } from '../core/state/electorate.js';
+import { bytesPerMiB } from '../core/state/load.js';
 import { hasBoundedProbeWait } from '../core/state/probes.js';
+import { tpmClaimUidOf } from '../core/state/tpm.js';
 import { protocolVersion } from '../core/versions.js';
-import { bmcBehaviours, diskBehaviours, type Fault, type ResourceFaultKind } from './faults.js';
+import { startByHand, startSecondCopy, vanish } from './by-hand.js';
+import { bmcBehaviours, diskBehaviours, type Fault, nodesIn, type ResourceFaultKind } from './faults.js';
 import { matesOf } from './invariants/eligibility.js';
 import { divergedGroup } from './invariants/invariants.js';
 import { Lies } from './invariants/lies.js';
 import { rulesInForce } from './invariants/rules/placement.js';
-import { forceQuorumCommand } from './operator.js';
+import { forceQuorumCommand, stopService } from './operator.js';
+import { Watchers } from './reads.js';
 import { commandsFor } from './requests.js';
-import { type PlantedBug, plantedError } from './world/bugs.js';
+import { age } from './world/aging.js';
+import { type PlantedBug, plantedError, type Trap } from './world/bugs.js';
 import { type ForeignStore, foreignRecord } from './world/foreign-store.js';
 import { storages } from './world/health.js';
 import { areQuorate } from './world/network/corosync.js';
@@ -47,6 +52,7 @@ const needsRunningHost: ReadonlySet<Fault['kind']> = new Set<Fault['kind']>([
   'end-agent',
   'kill-agent',
   'restart-corosync',
+  'stop-service',
 ]);
 
 export class FaultInjection {
@@ -56,6 +62,7 @@ export class FaultInjection {
   /** Resources that no node can probe now, because the program for that is missing. */
   readonly hidden = new Set<string>();
   readonly #world: World;
+  readonly #watchers: Watchers;
   readonly #ask: (node: SimNode, command: Command) => unknown;
   /** For each resource, the boots in which an operation has left a process that cannot be killed. */
   readonly #hung = new Map<string, ReadonlySet<string>>();
@@ -68,12 +75,17 @@ export class FaultInjection {
   /** @param ask sends a command to a node, and need not wait for the answer */
   constructor(world: World, ask: (node: SimNode, command: Command) => unknown) {
     this.#world = world;
-    this.#ask = ask;
+    this.#watchers = new Watchers(world);
+    this.#ask = (node, command) => {
+      this.#watchers.preview(command);
+      return ask(node, command);
+    };
     this.lies = new Lies(world);
   }
 
   inject(fault: Fault): void {
     const world = this.#world;
+    if (!nodesIn(fault).every((nodeId) => world.nodes.some((node) => node.nodeId === nodeId))) return;
     switch (fault.kind) {
       case 'partition':
         world.partition(fault.groups.map((group) => [...group]));
@@ -120,7 +132,28 @@ export class FaultInjection {
         for (const node of world.where(fault.sid)) node.setRunning(fault.sid, false);
         break;
       case 'by-hand':
-        this.#startByHand(world.node(fault.node), fault.sid);
+        startByHand(world, world.node(fault.node), fault.sid);
+        break;
+      case 'second-copy':
+        startSecondCopy(world, world.node(fault.on), fault.sid);
+        break;
+      case 'vanish':
+        vanish(world, fault.on === null ? null : world.node(fault.on), fault.sid);
+        break;
+      case 'load':
+        setLoad(world, fault);
+        break;
+      case 'disk-location':
+        world.resources.disks.set(fault.sid, fault.on, fault.place);
+        break;
+      case 'tpm':
+        this.#storeTpm(world.node(fault.on), fault.sid, fault.data);
+        break;
+      case 'age':
+        for (const node of world.nodes) age(node, fault.byMs);
+        break;
+      case 'watch':
+        this.#watchers.watch(fault.on, fault.whileMs);
         break;
       case 'resource-behaves':
         this.#behave(fault.sid, fault.how, fault.rate, new Random(fault.seed));
@@ -222,6 +255,9 @@ export class FaultInjection {
         break;
       case 'end-agent':
         node.endAgent(fault.restartMs);
+        break;
+      case 'stop-service':
+        stopService(world, node, fault.restartMs);
         break;
       case 'start-agent':
         node.startAgent();
@@ -411,23 +447,11 @@ export class FaultInjection {
     world.after(shutdownLimitMs, off);
   }
 
-  /**
-   * Starts a resource on that node, or moves it there. A careful user does that only if Holdfast ignores the resource
-   * or has stopped it, every agent knows that, and no operation on the resource is in progress.
-   */
-  #startByHand(node: SimNode, sid: string): void {
-    const { state, nodes, replaced, invariants } = this.#world;
-    const { state: now = 'ignored', requested = 'ignored' } = state.services[sid] ?? {};
-    const isLeftAlone = now === 'ignored' || (now === 'stopped' && requested !== 'started');
-    const allKnow = nodes.every(
-      ({ agent }) => agent === null || agent.node.log.record.commitIndex === invariants.committedIndex,
-    );
-    // It cannot be stopped on a host that was unplugged from the network.
-    const isOutOfReach = replaced.some((host) => host.running.has(sid));
-    if (node.options.isWitness || nodes.some(({ isPaused }) => isPaused)) return;
-    if (!node.up || !isLeftAlone || !allKnow || isOutOfReach || nodes.some((each) => each.isBusyWith(sid))) return;
-    for (const other of nodes) if (other !== node) other.setRunning(sid, false);
-    node.setRunning(sid, true);
+  #storeTpm(node: SimNode, sid: string, data: string): void {
+    const service = node.agent?.node.log.committed.services[sid];
+    if (service === undefined) return;
+    const claimUid = node.running.has(sid) ? tpmClaimUidOf(service, node.nodeId) : null;
+    this.#ask(node, { type: 'service-tpm-changed', sid, tpm: { id: sid, data, nodeId: node.nodeId }, claimUid });
   }
 
   // ---- resources ----
@@ -553,6 +577,8 @@ export class FaultInjection {
     node.disk.hangsUntilMs = Math.min(node.disk.hangsUntilMs, this.#world.nowMs + 5_000);
     if (node.watchdog !== null) node.watchdog.trouble = null;
     if (this.#hasToGoDown(node)) node.powerOff();
+    for (const [sid, bootId] of this.#world.resources.secondCopies)
+      if (bootId === node.bootId && this.#unstoppable.delete(`${bootId}/${sid}`)) node.cleanUp(sid);
     node.resetWorks = true;
     node.bugs.clear();
     node.loads.unmanagedGuests = 0;
@@ -596,8 +622,15 @@ function keepsUnfit({ state, resources: { unfit }, nodes, witnessIds, drbd }: Wo
   return isFree && state.options.retryErrors && unfit.every(hasFitNode);
 }
 
-function plant(node: SimNode, bug: PlantedBug | null): void {
-  if (bug === null) node.bugs.clear();
+function setLoad(world: World, { sid, cpus, memoryShare }: Fault & { kind: 'load' }): void {
+  const maxMemoryBytes = (world.state.services[sid]?.memoryMiB ?? 0) * bytesPerMiB;
+  world.setServiceLoad(sid, { cpus, maxCpus: Math.ceil(cpus), memoryBytes: maxMemoryBytes * memoryShare });
+}
+
+function plant(node: SimNode, bug: PlantedBug | Trap | null): void {
+  if (bug !== null && 'reads' in bug) {
+    if (node.agent?.node.cluster != null) node.bugs.setTrap(node.agent.node, bug);
+  } else if (bug === null) node.bugs.clear();
   // The simulator has no background tasks. holdfastd reports their exceptions in this way.
   else if (bug.part === 'background') node.agent?.noteBug('background', '', plantedError);
   else node.bugs.plant(bug);

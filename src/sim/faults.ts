@@ -6,7 +6,8 @@
 import type { ChangePath } from '../control/changes/table.js';
 import type { Mark } from '../core/marks.js';
 import type { Command } from '../core/state/cluster-state.js';
-import type { PlantedBug } from './world/bugs.js';
+import type { PlantedBug, Trap } from './world/bugs.js';
+import type { DiskPlace } from './world/disk-locations.js';
 import type { DrbdFault } from './world/drbd.js';
 import type { BmcBehaviour } from './world/fence-devices/bmcs.js';
 import type { ForeignStore } from './world/foreign-store.js';
@@ -45,6 +46,8 @@ export type Fault =
   | { readonly kind: 'kill-agent'; readonly node: number; readonly restartMs: number | null }
   /** SIGTERM. */
   | { readonly kind: 'end-agent'; readonly node: number; readonly restartMs: number }
+  /** `systemctl stop`: the agent leaves its resources running, and exits when that is safe. `restartMs` counts from now. */
+  | { readonly kind: 'stop-service'; readonly node: number; readonly restartMs: number }
   | { readonly kind: 'start-agent'; readonly node: number }
   /** The current version is installed, and a running agent is restarted. */
   | { readonly kind: 'upgrade'; readonly node: number }
@@ -87,7 +90,11 @@ export type Fault =
   /** The state of its agent changes without a command. */
   | { readonly kind: 'diverge'; readonly node: number }
   /** A part of these agents throws. Null: all their bugs are gone. */
-  | { readonly kind: 'bug'; readonly nodes: readonly number[]; readonly bug: PlantedBug | null }
+  | { readonly kind: 'bug'; readonly nodes: readonly number[]; readonly bug: PlantedBug | Trap | null }
+  /** For the waits that take hours, this much time passes on all nodes. */
+  | { readonly kind: 'age'; readonly byMs: number }
+  /** A user reads everything that this node can tell, again and again, and makes a dry run of each change. */
+  | { readonly kind: 'watch'; readonly on: number; readonly whileMs: number }
   /** The node on which quorum was forced loses power, and the operator lets the others continue their own log. */
   | { readonly kind: 'abandon-force'; readonly node: number }
   /** The nodes get a heartbeat disk, or lose it. */
@@ -116,6 +123,16 @@ export type Fault =
    * A user starts the resource there manually, or moves it there. Happens only while it is ignored, or should not run.
    */
   | { readonly kind: 'by-hand'; readonly node: number; readonly sid: string }
+  /** A user starts the resource there although Holdfast runs it on another node. */
+  | { readonly kind: 'second-copy'; readonly on: number; readonly sid: string }
+  /** A user migrates the VM there with `virsh`. Null: it is off, and libvirt does not know why. */
+  | { readonly kind: 'vanish'; readonly on: number | null; readonly sid: string }
+  /** The resource uses this many cores, and this share of its configured memory. */
+  | { readonly kind: 'load'; readonly sid: string; readonly cpus: number; readonly memoryShare: number }
+  /** What the node finds behind the path of the VM's disk. */
+  | { readonly kind: 'disk-location'; readonly on: number; readonly sid: string; readonly place: DiskPlace }
+  /** The node has a new state of the VM's TPM, whether or not the VM runs there. Empty: it is too large to store. */
+  | { readonly kind: 'tpm'; readonly on: number; readonly sid: string; readonly data: string }
   | {
       readonly kind: 'resource-behaves';
       readonly sid: string;
@@ -212,6 +229,17 @@ export interface TimedFault {
   readonly fault: Fault;
   /** From `atMs` on, the fault waits for this step. */
   readonly trigger?: { readonly step: ProtocolStep | Mark; readonly delayMs: number };
+}
+
+export function nodesIn(fault: Fault): readonly number[] {
+  return [
+    'node' in fault ? fault.node : [],
+    'nodes' in fault ? fault.nodes : [],
+    'from' in fault ? [fault.from, fault.to] : [],
+    'groups' in fault ? fault.groups.flat() : [],
+    'by' in fault ? fault.by : [],
+    'on' in fault ? (fault.on ?? []) : [],
+  ].flat();
 }
 
 export const diskBehaviours = {

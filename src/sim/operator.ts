@@ -1,4 +1,4 @@
-/** What a careful operator does when the cluster cannot continue by itself. */
+/** What a careful operator does on a node: forces quorum when the cluster cannot continue, or stops the agent. */
 
 import { forcedQuorumPlan, planForcedQuorum } from '../control/changes/forced-quorum.js';
 import { HoldfastError } from '../core/errors.js';
@@ -22,4 +22,26 @@ export function forceQuorumCommand({ nodes, replaced }: World, by: SimNode): Com
     if (error instanceof HoldfastError) return null;
     throw error;
   }
+}
+
+/** As often as daemon/stopping.ts checks whether the agent may exit. */
+const pollMs = 50;
+
+/** `systemctl stop holdfast`, and later `systemctl start`, which replaces an agent that is still delaying its exit. */
+export function stopService(world: World, node: SimNode, restartMs: number): void {
+  const { agent } = node;
+  if (agent === null) return;
+  const startMs = world.nowMs + restartMs;
+  const poll = (): void => {
+    if (node.agent !== agent) return;
+    const { end } = agent.node;
+    const isReplaced = end?.delay != null && world.nowMs >= startMs;
+    const waits = agent.failed === null && end?.isPrepared === false && !isReplaced;
+    if (waits || node.isPaused) world.after(pollMs, poll);
+    else node.endAgent(Math.max(pollMs, startMs - world.nowMs));
+  };
+  node.whenAgentResumes(() => {
+    agent.dispatch({ type: 'end' });
+    poll();
+  });
 }

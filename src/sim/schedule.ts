@@ -40,6 +40,20 @@ export function describeFault(fault: Fault): string {
       return `${fault.sid} dies`;
     case 'by-hand':
       return `${fault.sid} is started on node${fault.node} by hand`;
+    case 'second-copy':
+      return `a second copy of ${fault.sid} is started on node${fault.on} by hand`;
+    case 'vanish':
+      return `${fault.sid} ${fault.on === null ? 'vanishes' : `is migrated to node${fault.on} by hand`}`;
+    case 'load':
+      return `${fault.sid} uses ${fault.cpus} cores and ${Math.round(fault.memoryShare * 100)} % of its memory`;
+    case 'disk-location':
+      return `the disk of ${fault.sid} on node${fault.on}: ${fault.place}`;
+    case 'tpm':
+      return `node${fault.on} has a new TPM state of ${fault.sid}`;
+    case 'age':
+      return `long waits advance by ${fault.byMs} ms`;
+    case 'watch':
+      return `a user watches on node${fault.on} for ${fault.whileMs} ms`;
     case 'resource-behaves':
       return `${fault.sid} ${fault.how} in ${Math.round(fault.rate * 100)} % of its operations (seed ${fault.seed})`;
     case 'device':

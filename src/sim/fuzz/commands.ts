@@ -6,6 +6,7 @@
 import type { Command, Group, NodePriority, Rule } from '../../core/state/cluster-state.js';
 import { type ClusterOptions, type ResourceSettings, settingDefaults } from '../../core/state/settings.js';
 import type { Fault } from '../faults.js';
+import type { SimNodeOptions } from '../world/options.js';
 import type { Random } from '../world/time.js';
 
 export interface Draft {
@@ -18,6 +19,18 @@ export interface Draft {
   readonly hasDevice: boolean;
   /** corosync.conf as the fault patterns drawn so far have left it. */
   conf: { readonly votes: Readonly<Record<number, number>>; readonly deviceVotes: number };
+}
+
+/** For commands that are added to a finished plan. */
+export function draftFor({ nodes, fenceBoundMs, sids, deviceVotes }: Cluster, random: Random): Draft {
+  const conf = { votes: Object.fromEntries(nodes.map(({ nodeId, votes = 1 }) => [nodeId, votes])), deviceVotes };
+  const nodeIds = nodes.map(({ nodeId }) => nodeId);
+  return { random, nodes: nodeIds, fenceBoundMs, sids, fragileNode: 1, hasDevice: deviceVotes > 0, conf };
+}
+
+interface Cluster extends Pick<Draft, 'fenceBoundMs' | 'sids'> {
+  readonly nodes: readonly SimNodeOptions[];
+  readonly deviceVotes: number;
 }
 
 const ruleIds = ['r1', 'r2', 'r3'] as const;
@@ -58,6 +71,14 @@ export function randomCommand(draft: Draft): Fault {
   if (random.chance(0.08)) return { kind: 'confirm-off', node, by: random.pick(nodes) ?? 1 };
   const draw = random.pick(commands) ?? (() => ({ type: 'arm' }));
   return { kind: 'ask', node, command: draw(draft) };
+}
+
+/** Returns a command about that resource; null: about anything. */
+export function commandOn(sid: string | null, draft: Draft): Command {
+  for (;;) {
+    const command = draft.random.pick(commands)?.(draft) ?? { type: 'arm' };
+    if (sid === null || ('sid' in command && command.sid === sid)) return command;
+  }
 }
 
 /** Drawn uniformly, so a command that is listed twice is twice as frequent. */

@@ -11,6 +11,7 @@ import { Random } from '../world/time.js';
 import { withAdministration } from './administration.js';
 import { withConstants } from './constants.js';
 import { withDrbd } from './drbd-faults.js';
+import { type EpisodeName, withEpisodes, withWatcher } from './episodes/episodes.js';
 import { withFenceDevices } from './fence-device-faults.js';
 import { withHealthFaults } from './health-faults.js';
 import { withHeartbeatDisk } from './heartbeat-disk-faults.js';
@@ -35,6 +36,7 @@ export interface FuzzMix {
   readonly hasDrbd?: boolean;
   readonly workload?: Workload;
   readonly outage?: OutageName;
+  readonly episode?: EpisodeName;
 }
 
 /** Keeps these draws independent of those of the plan and of the world. */
@@ -75,8 +77,10 @@ export function swarmPlan(seed: number, mix: FuzzMix = {}): FuzzPlan {
   if (hasDefaultBound && !drawn.hasOlderAgents && random.chance(0.25)) plan = withBoundChanges(plan, random);
   if (outage?.isAlone !== true) plan = withDrbd(withReplicaFaults(plan), mix.hasDrbd);
   if (outage?.isAlone !== true)
-    plan = withUnmanagedGuests(withMigrationBlockers(withUnfitNodes(withAdministration(plan))));
-  return afterBoot(withConstants(withWorkloads(plan, mix.workload)));
+    plan = withUnmanagedGuests(
+      withMigrationBlockers(withUnfitNodes(withAdministration(withEpisodes(plan, mix.episode)))),
+    );
+  return afterBoot(withConstants(withWatcher(withWorkloads(plan, mix.workload))));
 }
 
 /** One node's watchdog resets it seconds after it has expired, as its validation has measured. */

@@ -558,6 +558,7 @@ export class SimNode implements Machine {
       drbd,
       nodeId: this.nodeId,
       node: this.name,
+      bootId: this.bootId,
       nodeIdOf: (name) => this.#world.nodeByName(name)?.nodeId ?? null,
       busyUntilMs: this.#busyUntilMs,
       writesUntilMs: this.writesUntilMs,
@@ -716,11 +717,12 @@ export class SimNode implements Machine {
 
   #setRunning(sid: string, runs: boolean, why: TruthChange['why']): void {
     if (this.#running.has(sid) === runs) return;
-    const { timeline, onTruth, invariants } = this.#world;
+    const { timeline, onTruth, invariants, resources } = this.#world;
     if (runs) this.#running.add(sid);
     else this.#running.delete(sid);
     if (runs && why === 'set') this.#byHand.add(sid);
     else this.#byHand.delete(sid);
+    if (!runs && resources.secondCopies.get(sid) === this.bootId) resources.secondCopies.delete(sid);
     if (runs) this.#selfResets.cleanedMs.delete(sid);
     if (runs) invariants.begins(sid, this);
     onTruth({ atMs: timeline.nowMs, sid, node: this.name, nodeId: this.nodeId, runs, why });

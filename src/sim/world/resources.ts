@@ -12,6 +12,7 @@ import type {
   ResourceDriver,
   ResourceOperation,
 } from '../../ports/resource-driver.js';
+import { SimDiskLocations } from './disk-locations.js';
 import { drbdDevice, type SimDrbd } from './drbd.js';
 import { healthNeedsOf, needsStorageAndNetwork, type SimHealth, storageOf } from './health.js';
 import type { OperationCall, ResourceFault, SimOperation } from './resource-faults.js';
@@ -71,6 +72,11 @@ export class SimResources {
   readonly refused = new Set<string>();
   /** Those of type `fa` whose last start has failed. The log does not show a start that its node still retries. */
   readonly failing = new Set<string>();
+  /** `bootId/sid` of VMs that are gone from that boot, for a reason that libvirt does not know. */
+  readonly vanished = new Set<string>();
+  /** The boots on which a user has started a second copy. An entry ends with its copy. */
+  readonly secondCopies = new Map<string, string>();
+  readonly disks = new SimDiskLocations();
   /** The drivers have preflight checks, which cost time. */
   readonly hasChecks: boolean;
 
@@ -174,6 +180,7 @@ export interface DriverSurroundings {
   readonly drbd: SimDrbd | null;
   readonly nodeId: number;
   readonly node: string;
+  readonly bootId: string;
   readonly nodeIdOf: (name: string) => number | null;
   readonly hasAgent: (node: string) => boolean;
   /**
@@ -228,6 +235,7 @@ export function migratesLive(type: string): boolean {
 class SimDriver implements ResourceDriver {
   readonly type: string;
   readonly check?: NonNullable<ResourceDriver['check']>;
+  readonly locateDisks?: NonNullable<ResourceDriver['locateDisks']>;
   readonly #world: DriverSurroundings;
 
   constructor(type: string, world: DriverSurroundings) {
@@ -241,6 +249,7 @@ class SimDriver implements ResourceDriver {
       const isUnfit = resources.unfit.some((each) => each.isReported && each.sid === sid && each.nodeId === nodeId);
       return isUnfit ? [{ text: missingDevice, prevents: true, isFinal: true }] : [];
     };
+    if (type === 'vm') this.locateDisks = async (vm) => resources.disks.locate(vm, nodeId);
   }
 
   async validate(): Promise<void> {}
@@ -273,10 +282,16 @@ class SimDriver implements ResourceDriver {
 
   run(
     operation: ResourceOperation,
-    { sid, isToResume, isStoppedForStorage }: ResourceDefinition,
+    { sid, isToResume, isStoppedForStorage, isAssigned }: ResourceDefinition,
     timeoutMs?: number,
   ): Promise<OperationResult> {
-    const { supplies, nodeId, isRunning } = this.#world;
+    const { supplies, nodeId, bootId, resources, isRunning } = this.#world;
+    const key = `${bootId}/${sid}`;
+    if (resources.vanished.has(key) && isAssigned && !isRunning(sid))
+      return this.operate('monitor', sid, null).then((result) =>
+        result.outcome === 'stopped' ? { ...result, hasVanished: true } : result,
+      );
+    resources.vanished.delete(key);
     if (isToResume && isRunning(sid)) supplies.suspended.delete(sid);
     const isSpared =
       isStoppedForStorage && isRunning(sid) && supplies.storage(nodeId, storageOf(sid)).state === 'works';

@@ -3,7 +3,7 @@
  * careful operator would do. A fault that moves to another plan has to keep to that too.
  */
 
-import type { Fault, TimedFault } from '../../../../src/sim/faults.js';
+import { type Fault, nodesIn, type TimedFault } from '../../../../src/sim/faults.js';
 import type { FuzzPlan } from '../../../../src/sim/fuzz/plan.js';
 
 /** The operator vouches for what follows such a fault, so a plan that has one gets no other. */
@@ -52,15 +52,4 @@ function isPossible(plan: FuzzPlan, fault: Fault): boolean {
     default:
       return true;
   }
-}
-
-function nodesIn(fault: Fault): readonly number[] {
-  return [
-    'node' in fault ? fault.node : [],
-    'nodes' in fault ? fault.nodes : [],
-    'from' in fault ? [fault.from, fault.to] : [],
-    'groups' in fault ? fault.groups.flat() : [],
-    'by' in fault ? fault.by : [],
-    'on' in fault ? (fault.on ?? []) : [],
-  ].flat();
 }

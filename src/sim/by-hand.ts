@@ -1,0 +1,54 @@
+/** What users do to resources behind Holdfast's back. */
+
+import type { SimNode } from './world/node.js';
+import type { World } from './world/world.js';
+
+/**
+ * Starts a resource on that node, or moves it there. A careful user does that only if Holdfast ignores the resource
+ * or has stopped it, every agent knows that, and no operation on the resource is in progress.
+ */
+export function startByHand(world: World, node: SimNode, sid: string): void {
+  const { state: now = 'ignored', requested = 'ignored' } = world.state.services[sid] ?? {};
+  const isLeftAlone = now === 'ignored' || (now === 'stopped' && requested !== 'started');
+  if (!isLeftAlone || !isQuiet(world, node, sid)) return;
+  for (const other of world.nodes) if (other !== node) other.setRunning(sid, false);
+  node.setRunning(sid, true);
+}
+
+/** Starts a resource on that node although it is running on another one. */
+export function startSecondCopy(world: World, node: SimNode, sid: string): void {
+  // The copy of a faulty resource might never stop.
+  if (sid.startsWith('fa:') || ownerOf(world, node, sid) === null) return;
+  world.resources.secondCopies.set(sid, node.bootId);
+  node.setRunning(sid, true);
+}
+
+/** `virsh migrate` to that node. Null: the VM is destroyed, and libvirt forgets why it is off. */
+export function vanish(world: World, target: SimNode | null, sid: string): void {
+  const owner = sid.startsWith('vm:') ? ownerOf(world, target, sid) : null;
+  if (owner === null) return;
+  if (target !== null && (!world.network.isLinked(owner.nodeId, target.nodeId) || target.readyBootId === null)) return;
+  world.resources.vanished.add(`${owner.bootId}/${sid}`);
+  owner.setRunning(sid, false);
+  target?.setRunning(sid, true);
+}
+
+/** Returns the node that alone runs the resource, as the log says; null if there is none, or the target cannot run it too. */
+function ownerOf(world: World, target: SimNode | null, sid: string): SimNode | null {
+  const [owner, ...others] = world.where(sid);
+  const { state, running, bootId } = world.state.services[sid] ?? {};
+  if (owner === undefined || others.length > 0 || owner === target || sid === world.drbd?.sid) return null;
+  if (target !== null && world.resources.isUnfit(sid, target.nodeId)) return null;
+  const isSettled = state === 'started' && running && bootId === owner.bootId && !owner.writesUntilMs.has(sid);
+  return isSettled && isQuiet(world, target ?? owner, sid) ? owner : null;
+}
+
+function isQuiet({ nodes, replaced, invariants }: World, node: SimNode, sid: string): boolean {
+  const allKnow = nodes.every(
+    ({ agent }) => agent === null || agent.node.log.record.commitIndex === invariants.committedIndex,
+  );
+  // It cannot be stopped on a host that was unplugged from the network.
+  const isOutOfReach = replaced.some((host) => host.running.has(sid));
+  const isBusy = nodes.some((each) => each.isPaused || each.isBusyWith(sid));
+  return node.up && !node.options.isWitness && allKnow && !isOutOfReach && !isBusy;
+}

@@ -1,0 +1,113 @@
+/** Episodes about one resource: what users do to it, with Holdfast or behind its back. */
+
+import { isBatchPart } from '../../../core/state/cluster-state.js';
+import type { Fault, TimedFault } from '../../faults.js';
+import { type DiskPlace, diskPlaces } from '../../world/disk-locations.js';
+import { commandOn, draftFor } from '../commands.js';
+import { add, anyNode, ask, at, migrate, mishap, oneOf, type Scene, set } from './scene.js';
+
+/** Each command meets the resource while the previous one is being carried out. */
+export function flurry(scene: Scene): TimedFault[] {
+  const { random, plan, sid, other: node } = scene;
+  const draft = draftFor(plan, random);
+  const request = (path: '/v1/resources/{sid}/cancel' | '/v1/resources/{sid}/retry'): Fault => {
+    return { kind: 'request', node, path, name: sid, body: {} };
+  };
+  const draw = (): Fault => {
+    if (random.chance(0.6)) return ask(scene, commandOn(sid, draft));
+    return oneOf<Fault>(
+      random,
+      ask(scene, { type: 'resource-restart', sid }),
+      request('/v1/resources/{sid}/cancel'),
+      request('/v1/resources/{sid}/retry'),
+      { kind: 'resource-dies', sid },
+      { kind: 'apply', node, sid, renamed: `${sid}0` },
+      { kind: 'apply', node, sid: `${sid}0`, renamed: sid },
+    );
+  };
+  let atMs = 0;
+  return Array.from({ length: random.int(3, 8) }, () => {
+    atMs += random.int(0, oneOf(random, 50, 1_000, 3_000));
+    return { atMs, fault: draw() };
+  });
+}
+
+/** Several changes in one entry. A large one is compacted at once. */
+export function batch(scene: Scene): TimedFault[] {
+  const { random, plan } = scene;
+  const draft = draftFor(plan, random);
+  return Array.from({ length: random.int(1, 4) }, (_, i) => {
+    const drawn = Array.from({ length: random.int(2, 6) }, () => commandOn(null, draft)).filter(isBatchPart);
+    const padding = Array.from(
+      { length: random.chance(0.2) ? 17 : 1 },
+      () => ({ type: 'options-set', changes: {} }) as const,
+    );
+    return { atMs: 1_500 * i, fault: ask(scene, { type: 'batch', parts: [...drawn, ...padding] }) };
+  });
+}
+
+/** A resource is removed, restarted or changed while others require it. */
+export function pulledFromUnder(scene: Scene): TimedFault[] {
+  const { random } = scene;
+  const [base, middle, top] = ['ct:311', 'vm:312', 'ct:313'];
+  const stack = oneOf(random, '', 'app');
+  const blow = (): Fault => {
+    const sid = oneOf(random, base, base, middle);
+    return oneOf<Fault>(
+      random,
+      ask(scene, { type: 'resource-restart', sid }),
+      ask(scene, { type: 'resource-remove', sid, purge: random.chance(0.7) }),
+      ask(scene, { type: 'resource-move', sid, kind: 'relocate', nodeId: anyNode(scene) }),
+      set(scene, sid, { requested: oneOf(random, 'stopped', 'ignored', 'started') }),
+      set(scene, base, { requires: [top] }),
+      { kind: 'resource-dies', sid },
+      { kind: 'apply', node: scene.other, sid, renamed: `${sid}0` },
+    );
+  };
+  return [
+    ...at(0, add(scene, base, null, { stack }), add(scene, middle, null, { stack, requires: [base] })),
+    ...at(0, add(scene, top, null, random.chance(0.7) ? { requires: [middle] } : { after: [middle] })),
+    ...Array.from({ length: random.int(1, 3) }, () => ({ atMs: random.int(9_000, 15_000), fault: blow() })),
+  ];
+}
+
+export function vanishing(scene: Scene): TimedFault[] {
+  const { random, vm: sid, node, other } = scene;
+  const on = oneOf(random, node, node, other, null);
+  return [
+    ...(random.chance(0.3) ? at(0, { kind: 'kill-agent', node, restartMs: random.int(2_000, 12_000) }) : []),
+    ...at(500, { kind: 'vanish', on, sid }),
+    ...(random.chance(0.3) ? at(random.int(500, 3_000), migrate(scene, sid, anyNode(scene))) : []),
+    ...(random.chance(0.3) ? mishap(scene, anyNode(scene), random.int(500, 15_000)) : []),
+  ];
+}
+
+/** The guest writes to its TPM before and after a move, and a former owner reports a state too late. */
+export function tpm(scene: Scene): TimedFault[] {
+  const { random, nodeIds, node, other } = scene;
+  const sid = 'vm:321';
+  const writes = (atMs: number): TimedFault[] =>
+    nodeIds.flatMap((on) => at(atMs, { kind: 'tpm', on, sid, data: random.chance(0.2) ? '' : `state${atMs}on${on}` }));
+  return [
+    ...at(0, add(scene, sid, node, { definition: '<domain><tpm/></domain>' })),
+    ...writes(5_000),
+    ...at(6_000, migrate(scene, sid, other)),
+    ...writes(random.int(6_000, 14_000)),
+  ];
+}
+
+/** The same path leads to different storage on some nodes, and changes on the VM's own. */
+export function unsharedDisks(scene: Scene): TimedFault[] {
+  const { random, nodeIds, node, other } = scene;
+  const sid = 'vm:322';
+  const anyPlace = (): DiskPlace => random.pick(Object.keys(diskPlaces) as DiskPlace[]) ?? 'nfs';
+  const usual = oneOf(random, 'nfs', 'lun', 'root', 'local');
+  const locate = (on: number, place: DiskPlace): Fault => ({ kind: 'disk-location', on, sid, place });
+  return [
+    ...at(0, ...nodeIds.map((on) => locate(on, on === node || random.chance(0.3) ? usual : anyPlace()))),
+    ...at(0, add(scene, sid, node, { definition: '<domain><disk/></domain>' })),
+    ...at(8_000, locate(node, anyPlace())),
+    ...at(random.int(8_000, 12_000), migrate(scene, sid, other)),
+    ...(random.chance(0.3) ? at(15_000, set(scene, sid, { unsharedDisks: 'replicated' })) : []),
+  ];
+}
