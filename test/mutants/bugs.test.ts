@@ -1,7 +1,7 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import t from 'tap';
-import { withSwitches } from '../../scripts/labs/fuzz/build/switches.js';
+import { withSwitches } from '../../scripts/labs/fuzz/instrument/switches.js';
 import { packageFile } from '../../src/host/package-files.js';
 import { bugs } from './bugs.js';
 import { regressions } from './regressions.js';

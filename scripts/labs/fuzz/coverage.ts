@@ -2,7 +2,7 @@
 
 import { marks } from '../../../src/core/marks.js';
 import { excuses } from '../../../src/sim/invariants/excuses.js';
-import type { Build } from './build/build.js';
+import type { Build } from './instrument/build.js';
 import { isState, type Population } from './search/population.js';
 import type { Situation } from './search/situations.js';
 

@@ -3,7 +3,7 @@
 import { Worker } from 'node:worker_threads';
 import type { FuzzPlan } from '../../../src/sim/fuzz/plan.js';
 import { messageOf } from '../command.js';
-import type { Build } from './build/build.js';
+import type { Build } from './instrument/build.js';
 import type { Job, Reached } from './worker.js';
 
 /** The longest plans take a few seconds. */

@@ -1,4 +1,4 @@
-/** The thread that runs plans in the bundle of build/build.ts, and reports what each has reached. */
+/** The thread that runs plans in the bundle of instrument/build.ts, and reports what each has reached. */
 
 import { parentPort } from 'node:worker_threads';
 import type { FuzzPlan } from '../../../src/sim/fuzz/plan.js';

@@ -31,7 +31,7 @@ export class Hunt {
   }
 
   /** Several runners may work at once. */
-  async work(runner: Runner, untilMinutes: number): Promise<void> {
+  async work(runner: Pick<Runner, 'run'>, untilMinutes: number): Promise<void> {
     while (this.open.size > 0 && cpuMinutes() < untilMinutes) {
       const plan = this.#search.next();
       // One bug may hide another, so some runs have only half of them.
@@ -49,7 +49,12 @@ export class Hunt {
   }
 
   /** Returns null if it takes several of the bugs to break the rule. */
-  async #trace(runner: Runner, whole: FuzzPlan, bugs: readonly number[], first: Violation): Promise<Find | null> {
+  async #trace(
+    runner: Pick<Runner, 'run'>,
+    whole: FuzzPlan,
+    bugs: readonly number[],
+    first: Violation,
+  ): Promise<Find | null> {
     const plan = cutAfter(whole, first);
     const { violation } = await runner.run(plan);
     const find = violation === null ? await bisect(runner, plan, bugs, first) : { bug: null, plan, violation };
@@ -59,7 +64,7 @@ export class Hunt {
 }
 
 async function bisect(
-  runner: Runner,
+  runner: Pick<Runner, 'run'>,
   plan: FuzzPlan,
   bugs: readonly number[],
   violation: Violation,
