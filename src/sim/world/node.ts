@@ -90,7 +90,12 @@ export class SimNode implements Machine {
   readonly #running = new Set<string>();
   readonly #byHand = new Set<string>();
   readonly #busyUntilMs = new Map<string, number>();
-  #stops = { unstopped: new Set<string>(), obstructed: new Set<string>(), ocfStops: new Map<string, OcfStop>() };
+  #stops = {
+    unstopped: new Set<string>(),
+    obstructed: new Set<string>(),
+    ocfStops: new Map<string, OcfStop>(),
+    stuckSinceMs: new Map<string, number>(),
+  };
   readonly writesUntilMs = new Map<string, number>();
   #process: Process | null = null;
   /** Null: no agent of this boot has had a heartbeat disk yet. */
@@ -256,7 +261,7 @@ export class SimNode implements Machine {
     this.boots++;
     this.isHeldOff = false;
     this.#selfResets.cause = { forSid: null };
-    this.#stops = { unstopped: new Set(), obstructed: new Set(), ocfStops: new Map() };
+    this.#stops = { unstopped: new Set(), obstructed: new Set(), ocfStops: new Map(), stuckSinceMs: new Map() };
     this.#upSinceMs = this.#world.timeline.nowMs;
     const wallSkewMs = this.clock.wallSkewMs;
     this.clock = this.#newClock();
@@ -339,7 +344,14 @@ export class SimNode implements Machine {
     const { nodeId, name, bootId } = this;
     const [unstopped, obstructed] = [[...this.#stops.unstopped], [...this.#stops.obstructed]];
     const ocfStops = [...this.#stops.ocfStops.values()];
-    const resources = { ran: [...this.#running], unstopped, obstructed, ocfStops, ...this.#selfResets.cause };
+    const resources = {
+      ran: [...this.#running],
+      unstopped,
+      obstructed,
+      ocfStops,
+      stuckSinceMs: this.#stops.stuckSinceMs,
+      ...this.#selfResets.cause,
+    };
     this.powerOff();
     onReset({ atMs: timeline.nowMs, node: name, nodeId, bootId, sincePetMs, why, ...resources });
     const { boots } = this;

@@ -172,6 +172,8 @@ export interface Reset {
    * they run.
    */
   readonly obstructed: readonly string[];
+  /** By resource, since when its driver has given no usable answer; minus infinity if its last stop has failed. */
+  readonly stuckSinceMs?: ReadonlyMap<string, number>;
   /** The last stop of each OCF resource in this boot. */
   readonly ocfStops: readonly OcfStop[];
   /** The resource that the node has recorded as the reason for resetting itself; null if it has recorded none. */

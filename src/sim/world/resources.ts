@@ -192,6 +192,7 @@ export interface DriverSurroundings {
   /** See `Reset`. */
   readonly unstopped: Set<string>;
   readonly obstructed: Set<string>;
+  readonly stuckSinceMs: Map<string, number>;
   readonly ocfStops: Map<string, OcfStop>;
   readonly isRunning: (sid: string) => boolean;
   /** Null: there is no such node, or it is still booting. */
@@ -332,6 +333,11 @@ class SimDriver implements ResourceDriver {
         if (result.outcome === 'stopped') unstopped.delete(sid);
         else if (operation === 'stop') unstopped.add(sid);
         if (result.outcome === 'stopped' || result.outcome === 'running') obstructed.delete(sid);
+        const { stuckSinceMs } = this.#world;
+        if (result.outcome === 'stopped') stuckSinceMs.delete(sid);
+        else if (operation === 'stop' && ['error', 'running', 'failed'].includes(result.outcome))
+          stuckSinceMs.set(sid, Number.NEGATIVE_INFINITY);
+        else if (!obstructed.has(sid) && !unstopped.has(sid)) stuckSinceMs.delete(sid);
         const forced = result.outcome === 'stopped' && neededMs > limitMs && ({ wasForced: true } as const);
         deliver(() => resolve({ ...result, ...forced, durationMs: Math.round(timeline.nowMs - startMs) }));
       };
@@ -372,8 +378,10 @@ class SimDriver implements ResourceDriver {
       this.#drbdFault(call) ??
       resources.fault({ targetId: target === null ? null : nodeIdOf(target.node), ...call }) ??
       this.#world.supplies.faultOf(call);
-    if (fault !== null && fault.kind !== 'locked' && (operation !== 'start' || fault.kind !== 'fail'))
+    if (fault !== null && fault.kind !== 'locked' && (operation !== 'start' || fault.kind !== 'fail')) {
       this.#world.obstructed.add(sid);
+      this.#world.stuckSinceMs.set(sid, this.#world.stuckSinceMs.get(sid) ?? timeline.nowMs);
+    }
     if (fault === null) answer(this.#carryOut(host, operation, sid, target));
     else if (fault.kind === 'hang') busyUntilMs.set(sid, Number.POSITIVE_INFINITY);
     else if (fault.kind === 'unbegun') answer(said('unclear', 'simulated: it cannot begin'));
