@@ -104,7 +104,9 @@ class FuzzRun {
       deviceVotes: plan.deviceVotes,
       network: plan.network,
       hasPulseDisk: plan.hasPulseDisk ?? false,
-      hasChecks: plan.faults.some(({ fault }) => fault.kind === 'unfit' && fault.isReported),
+      hasChecks: plan.faults.some(
+        ({ fault }) => fault.kind === 'disk-location' || (fault.kind === 'unfit' && fault.isReported),
+      ),
       drbd: plan.drbd,
       monitorsHealth: plan.hasSupplies ?? false,
       ...(plan.hasFenceDevices ? { initial: recordWithDevices() } : {}),

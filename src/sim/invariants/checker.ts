@@ -138,6 +138,7 @@ export class Checker {
     const areAll = (holds: (sid: string) => boolean): boolean => sids.length > 0 && sids.every(holds);
     this.verdict.alarm(rule, text, {
       'lying-resource': brokenByLies.has(rule) && areAll((sid) => this.#lies.has(sid)),
+      'started-twice': rule === 'runs-twice' && areAll((sid) => this.#world.resources.secondCopies.has(sid)),
       'started-unseen': rule === 'runs-twice' && areAll((sid) => this.#unseen.has(sid)),
     });
   }

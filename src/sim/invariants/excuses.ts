@@ -6,6 +6,7 @@
 export const excuses = {
   // Safety.
   'lying-resource': 'a node believes a wrong answer of its resource agent, or did so within two minutes',
+  'started-twice': 'a user has started a second copy of a running resource, and that copy has not ended yet',
   'started-unseen': 'it was started manually on a node that could not be probed',
   'paused-unheard': 'a node was paused just as it became idle, and cannot tell on which side of the pause that was',
 
