@@ -16,6 +16,10 @@ export function setUpMs({ faults }: FuzzPlan): number {
   return faults[0]?.atMs ?? 0;
 }
 
+export function faultsAfterSetUp(plan: FuzzPlan): TimedFault[] {
+  return plan.faults.filter(({ atMs }) => atMs > setUpMs(plan));
+}
+
 export function fits(plan: FuzzPlan, { fault }: TimedFault): boolean {
   const nodeIds = plan.nodes.map(({ nodeId }) => nodeId);
   return nodesIn(fault).every((nodeId) => nodeIds.includes(nodeId)) && isPossible(plan, fault);

@@ -6,10 +6,10 @@
 
 import { isMark } from '../../../../src/core/marks.js';
 import type { Fault, TimedFault } from '../../../../src/sim/faults.js';
-import type { FuzzPlan } from '../../../../src/sim/fuzz/plan.js';
+import { type FuzzPlan, withFaults } from '../../../../src/sim/fuzz/plan.js';
 import { swarmPlan } from '../../../../src/sim/fuzz/swarm.js';
 import type { Random } from '../../../../src/sim/world/time.js';
-import { fits, isClosed, setUpMs } from './fitting.js';
+import { faultsAfterSetUp, fits, isClosed, setUpMs } from './fitting.js';
 import type { Parent } from './population.js';
 
 interface Scene {
@@ -24,10 +24,12 @@ interface Scene {
 type Mutation = (plan: FuzzPlan, scene: Scene) => FuzzPlan;
 
 /** Drawn uniformly, so one that is listed twice is twice as frequent. */
-const additions: readonly Mutation[] = [splice, splice, cross, strike, strike, commands, commands, repeat];
+const additions: readonly Mutation[] = [splice, splice, cross, strike, strike, commands, commands, repeat, fill];
 const variations: readonly Mutation[] = [reseed, shift, drop];
 /** A plan may grow to this length. */
 const longestMs = 300_000;
+/** `fill` adds a command for each such time. */
+const busyPauseMs = 10_000;
 /** Most resources are running this long after the set-up. */
 const startsMs = 3_000;
 
@@ -89,6 +91,19 @@ function commands(plan: FuzzPlan, { random, atMs }: Scene): FuzzPlan {
   return withAdded(plan, added, atMs + random.int(-2_000, 2_000), random);
 }
 
+/** Commands in the pauses, in which the cluster would only wait for timers. Unlike faults, they suspend no promise. */
+export function fill(plan: FuzzPlan, { random }: Pick<Scene, 'random'>): FuzzPlan {
+  const isCommand = ({ fault }: TimedFault): boolean => ['ask', 'request', 'apply'].includes(fault.kind);
+  const drawn = isClosed(plan) ? [] : [1, 2, 3].flatMap(() => freshFaults(plan, random)).filter(isCommand);
+  const added = plan.faults.flatMap(({ atMs }, i) => {
+    const untilMs = plan.faults[i + 1]?.atMs ?? plan.faultsEndMs;
+    return Array.from({ length: Math.floor((untilMs - atMs) / busyPauseMs) }, () => random.pick(drawn)?.fault ?? [])
+      .flat()
+      .map((fault) => ({ atMs: random.int(atMs + 1, untilMs), fault }));
+  });
+  return withFaults(plan, added);
+}
+
 /** The same plan with other delays in the world. */
 function reseed(plan: FuzzPlan, { random }: Pick<Scene, 'random'>): FuzzPlan {
   return { ...plan, seed: random.int(1, 999_999_999) };
@@ -120,10 +135,6 @@ function withEnd(plan: FuzzPlan, { random, parent }: Scene): FuzzPlan {
   const waitMs = random.chance(0.5) ? random.int(1, 10_000) : plan.fenceBoundMs + random.int(15_000, 45_000);
   const endMs = Math.max(plan.faultsEndMs, lastMs + waitMs);
   return cutAt(plan, Math.min(endMs, Math.max(longestMs, parent.plan.faultsEndMs)));
-}
-
-function faultsAfterSetUp(plan: FuzzPlan): TimedFault[] {
-  return plan.faults.filter(({ atMs }) => atMs > setUpMs(plan));
 }
 
 /** The faults of a new plan for a cluster like this one. */

@@ -71,7 +71,7 @@ export class Situations {
   }
 }
 
-function kindOf(fault: Fault): string {
+export function kindOf(fault: Fault): string {
   if (fault.kind === 'ask') return fault.command.type;
   if (fault.kind === 'request') return fault.path;
   return 'how' in fault ? `${fault.kind} ${fault.how}` : fault.kind;
