@@ -124,7 +124,9 @@ export class LostChangeChecker {
     for (const fact of this.#facts.values()) {
       if (fact.index > endOf(was) || !fact.holds(state) || fact.holds(is.snapshot.state)) continue;
       this.#verdict.exercised.add('change-lost');
-      if (archive !== undefined && fact.holds(archive.state)) {
+      // An entry that throws is in no state, so the archive lists it.
+      const isSame = ({ subject, key }: Fact): boolean => subject === fact.subject && key === fact.key;
+      if (archive !== undefined && (fact.holds(archive.state) || archive.unapplied.flatMap(factsOf).some(isSame))) {
         // A slow disk may skip the successor, and get a later log at once.
         if (archive.successor === null || !fact.holds(archive.successor)) this.#owed.push({ node, at, fact });
         continue;
