@@ -129,9 +129,16 @@ inline expire(i, from) {
 #define isKeptByOption(from, to) false
 #endif
 #define isReleasedArmed(from, to) (n[to].isolation == WITHDRAWN && has(armed, to) && ownerOf(committed(from)) != to)
+/* needsTime. Without the switch, the lease may expire during any hand-over, as it does after a failed stop. */
+#ifdef SLOW_STOP
+#define needsTime(i) (n[i].isolation != NONE && has(running, i))
+#else
+#define needsTime(i) false
+#endif
 #define isKept(from, to) \
   (sharesDisk(from, to) && \
-    (isReleasedArmed(from, to) || (has(n[to].grants, from) && (!hasCaughtUp(from) || isKeptByOption(from, to)))))
+    (isReleasedArmed(from, to) || \
+      (has(n[to].grants, from) && (!hasCaughtUp(from) || isKeptByOption(from, to) || needsTime(to)))))
 #ifdef BUG_HALTED_NO_GRANTS
 #define isBarred(from, to) (isHalted(from) || has(fencedIn(newest(from)), to))
 #else

@@ -10,7 +10,7 @@ import type { Problem } from '../core/problem.js';
 import { problem } from '../core/problem.js';
 import { nodeName } from '../core/state/electorate.js';
 import { mayRun } from '../core/state/service-states.js';
-import { durationText } from '../core/text.js';
+import { durationText, list } from '../core/text.js';
 import type { IsolationStatus } from './report.js';
 
 /**
@@ -62,11 +62,16 @@ export function othersIsolated(node: LocalNode, cluster: ClusterPart, nowMs: num
     if (!isHeardOnDiskOnly(cluster, nodeId, nowMs)) return [];
     const isEmpty = !Object.values(services).some((service) => service.nodeId === nodeId && mayRun(service.state));
     const stays = isKeptByOption(node, cluster, nodeId) || unprotected;
+    const { needsTime, withdrawn } = cluster.disk.slots.get(nodeId)?.pulse ?? {};
+    const left = withdrawn?.unprobed === undefined ? 'its resources' : list(withdrawn.unprobed.sids);
+    const releasing = needsTime
+      ? `It is still stopping or probing ${left}, and keeps its lease until that succeeds or fails`
+      : 'It is releasing its resources, which will start elsewhere soon';
     const fate = isEmpty
       ? 'It runs no resources'
       : stays
         ? 'Its resources keep running there, and cannot be moved or stopped'
-        : 'It is releasing its resources, which will start elsewhere soon';
+        : releasing;
     const name = nodeName(cluster.electorate, nodeId);
     return [problem(`${name} is isolated, and reachable only over the heartbeat disk. ${fate}`, 'check its network')];
   });

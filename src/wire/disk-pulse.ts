@@ -43,6 +43,7 @@ const slotSchema = z.object({
     })
     .nullable(),
   isHandingOver: z.exactOptional(z.literal(true)),
+  needsTime: z.exactOptional(z.literal(true)),
   cannotRestart: z.exactOptional(z.literal(true)),
   ...lineage,
   lastActive,

@@ -229,9 +229,9 @@ export const regressions: Readonly<Record<string, Regression>> = {
     replacement: 'false',
   },
   'slow-ocf-stop': {
-    title: 'an isolated node self-fences if the stop of an OCF resource outlasts a short lease',
-    file: 'src/sim/invariants/rules/resets.ts',
-    code: 'startMs <= forcedAtMs',
+    title: 'an isolated node keeps a short lease until the stop of an OCF resource has ended',
+    file: 'src/core/node/heartbeat-disk/grants.ts',
+    code: 'disk.slots.get(nodeId)?.pulse.needsTime === true',
     replacement: 'false',
   },
   'monitors-delay-stop': {

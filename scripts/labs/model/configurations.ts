@@ -71,6 +71,7 @@ export const configurations: readonly Configuration[] = [
   holds('hand-over', 3, flapping, progress),
   holds('hand-over-long', 4, `${flapping} RESTART`, safety),
   holds('slow-probe', 3, `${flapping} SLOW_PROBE`, progress),
+  holds('slow-stop', 3, `${flapping} SLOW_PROBE SLOW_STOP DISK_LOSS`, progress),
   holds('guests', 3, `${flapping} GUESTS`, progress),
   holds('guests-device', 2, 'DEVICE NETWORK GUESTS', safety),
   holds('disk', 2, 'DISK NETWORK POWER RESTART LOST_STORE DISK_LOSS', progress),

@@ -26,11 +26,13 @@ export interface DiskPulse extends Lineage, Activity {
   readonly leads: LedView | null;
   /**
    * The sender is outside the view with this epoch, runs nothing, and will start nothing before it is in a later one.
-   * With `isArmed`, it still needs a lease, see node/heartbeat-disk/isolation.ts.
+   * With `isArmed`, it still needs a lease, see node/heartbeat-disk/isolation.ts. With `unprobed`, it may still run those.
    */
   readonly withdrawn: (Omit<Withdrawal, 'bootId'> & { readonly isArmed?: true }) | null;
   /** The sender is stopping its resources in order to withdraw, so migrations to it have to be cancelled. */
   readonly isHandingOver?: true;
+  /** Its hand-over may outlast its lease, and can still succeed. Agents before protocol 5 grant it nothing for that. */
+  readonly needsTime?: true;
   /** The sender has a resource that is down and that it will not start, so `isolated=keep` must not apply to it. */
   readonly cannotRestart?: true;
   /** For the status only. Agents of protocol 2 do not send it, and it is dropped first if a slot is too small. */
@@ -103,6 +105,8 @@ export interface Isolation {
   areMovesOver: boolean;
   /** The resources that this node's withdrawal does not cover yet. */
   unprobed: readonly string[];
+  /** Since when the hand-over has been late, and when its stops are forced however its lease is renewed; null if it is not. */
+  late: { readonly sinceMs: number; readonly forcedMs: number } | null;
   /** For each node outside the view, its newest report that it runs nothing. */
   readonly withdrawn: Map<number, Withdrawal>;
 }
@@ -116,7 +120,7 @@ export type IsolationPhase =
   | 'withdrawn';
 
 export function newIsolation(): Isolation {
-  return { phase: 'none', others: null, areMovesOver: false, unprobed: [], withdrawn: new Map() };
+  return { phase: 'none', others: null, areMovesOver: false, unprobed: [], late: null, withdrawn: new Map() };
 }
 
 /** An isolated node force-stops its resources this long before its lease expires. */

@@ -16,7 +16,7 @@ import { hasCaughtUp } from '../log/replica.js';
 import type { Heartbeat } from '../protocol/messages.js';
 import { isHeldByOther, limits } from '../state/cluster-state.js';
 import { type Electorate, votersOf } from '../state/electorate.js';
-import { isKeptByOption, isReleasedArmed, isStalled } from './heartbeat-disk/grants.js';
+import { asksForTime, isKeptByOption, isReleasedArmed, isStalled } from './heartbeat-disk/grants.js';
 import { type ClusterPart, hasHeartbeatDisk, isLeaseOnly, type LocalNode } from './local-node.js';
 
 /** A heartbeat or a pulse, as a request for a lease. */
@@ -28,7 +28,7 @@ export interface LeaseRequest {
 }
 
 interface GrantRule {
-  readonly reason: 'member' | 'joining' | 'unstable-ring' | 'handed-over' | 'stalled' | 'kept' | 'lease-only';
+  readonly reason: 'member' | 'joining' | 'unstable-ring' | 'handing-over' | 'handed-over' | 'stalled' | 'kept' | 'lease-only';
   readonly applies: (node: LocalNode, cluster: ClusterPart, request: LeaseRequest) => boolean;
   /** The longest break since the last grant; 0 while the rule is not in force. Absent if no failover rests on the break. */
   readonly longestBreakMs?: (node: LocalNode, cluster: ClusterPart, nowMs: number) => number;
@@ -68,6 +68,13 @@ const rules: readonly GrantRule[] = [
     applies: (_node, { grants, electorate }, { fromId, sender, nowMs }) =>
       mayJoinRing(sender.reports?.[0], electorate) && isGranting(grants, fromId, sender.incarnation, nowMs),
     longestBreakMs: (_node, cluster, nowMs) => (isRingUnstable(cluster, nowMs) ? lastingMs : 0),
+  },
+  {
+    // A stop or a probe takes longer than its lease, and a reset would interrupt that (§2.6).
+    reason: 'handing-over',
+    applies: (node, cluster, request) => isKnownOnDisk(node, cluster, request) && asksForTime(cluster, request.fromId),
+    longestBreakMs: (_node, cluster) =>
+      cluster.otherIds.some((nodeId) => asksForTime(cluster, nodeId)) ? cluster.lease.leaseMs : 0,
   },
   {
     // It holds nothing, but cannot release its watchdog (§2.6).

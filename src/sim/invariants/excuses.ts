@@ -11,9 +11,7 @@ export const excuses = {
   'paused-unheard': 'a node was paused just as it became idle, and cannot tell on which side of the pause that was',
 
   // The reset of a healthy node.
-  unstoppable: 'a stop has failed on the node, or an operation hangs there, so only a reset ends the resource',
-  'slow-ocf-stop':
-    'the stop of an OCF resource has used up the time that is left for forced stops, and a resource agent cannot be forced',
+  unstoppable: 'a stop has failed on the node, or its driver has not answered for two minutes, so only a reset ends the resource',
   'fenced-while-empty': 'it was declared fenced while it ran nothing, and has to reboot before it runs anything',
   'equal-rival': 'another group is at least as large, and one end of a bad link has to go',
   'recent-rival': 'such a group existed until a moment ago, and corosync needs time to form a new ring',
@@ -34,6 +32,7 @@ export const excuses = {
     'an operation on it or its set has just failed, or has failed and it has not run since, so it is backing off',
   'unprotected-owner': 'its node was lost while no armed watchdog guarded it, so only an operator can prove it dead',
   'isolated-node-unasked': 'it was added while a node was isolated but up, and may be running there unmanaged',
+  'late-hand-over': 'its isolated node is still stopping or probing a resource from which it cannot be released separately',
   'broken-owner': 'its node is reachable, and after an exception only a reset could prove that it is not running there',
   'sick-owner': 'its node holds a lease although it is faulty, which adds a minute at most, or all its workers hang',
 

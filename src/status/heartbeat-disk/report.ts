@@ -70,7 +70,7 @@ export function heartbeatDiskTimes(node: LocalNode, cluster: ClusterPart): Timin
   // The core counts from the last renewal of the lease, which is time 0 here.
   const forcedMs = forcedStopMs({
     ...cluster,
-    isolation: { ...cluster.isolation, phase: 'stopping' },
+    isolation: { ...cluster.isolation, phase: 'stopping', late: null },
     lease: { ...cluster.lease, leaseMs, deadlineMs: leaseMs },
   });
   return [

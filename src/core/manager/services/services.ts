@@ -5,7 +5,7 @@ import { shutDownReason } from '../../state/cluster-shutdown.js';
 import { type Command, isCalledBack, provedDead, type ServiceRecord } from '../../state/cluster-state.js';
 import { allRequirementsOf, lacksOnlyIgnored } from '../../state/dependencies.js';
 import { forcedStopSince, hasStartGate, managesWorkloads, partialReleaseSince } from '../../state/needed-version.js';
-import { type ServiceState, seeksNode } from '../../state/service-states.js';
+import { mayRun, type ServiceState, seeksNode } from '../../state/service-states.js';
 import { covers } from '../../state/withdrawal.js';
 import { isWanted, spreadsStarts, wasEvacuated } from '../input.js';
 import { isEvicted } from '../memory/reboot.js';
@@ -71,10 +71,17 @@ function isLost(resource: ServiceRecord, round: Round): boolean {
   );
 }
 
-/** True if its isolated node has stopped it, whatever else that node may still be running. */
-function isWithdrawn(resource: ServiceRecord, { input }: Round): boolean {
+/**
+ * True if its isolated node has stopped it, and what it requires or is kept together with there. The log shows those as
+ * running until they are released, so it would start elsewhere without them.
+ */
+function isWithdrawn(resource: ServiceRecord, round: Round): boolean {
+  const { input } = round;
   const withdrawal = input.withdrawn.get(resource.nodeId ?? 0);
   if (withdrawal?.bootId !== resource.bootId || input.usableVersion < partialReleaseSince) return false;
+  const isLeftThere = (other: ServiceRecord): boolean =>
+    other.bootId === resource.bootId && mayRun(other.state) && !covers(withdrawal, other);
+  if ([...round.membersOf(resource), ...allRequirementsOf(round.state, resource)].some(isLeftThere)) return false;
   return resource.targetBootId === null && covers(withdrawal, resource);
 }
 

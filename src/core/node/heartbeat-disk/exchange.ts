@@ -15,7 +15,7 @@ import { hearLineage, hearRemoved } from '../lineage.js';
 import { type ClusterPart, hasHeartbeatDisk, type LocalNode } from '../local-node.js';
 import { isHolder, isInView, memberIds } from '../members.js';
 import { cannotRestart } from './grants.js';
-import { hearOfView, withdrawal } from './isolation.js';
+import { hearOfView, needsTime, withdrawal } from './isolation.js';
 
 /** Writes a pulse with the number `seq`, which was stamped just now. */
 export function writeDiskPulse(node: LocalNode, cluster: ClusterPart, seq: number, effects: Effect[]): void {
@@ -31,6 +31,7 @@ export function writeDiskPulse(node: LocalNode, cluster: ClusterPart, seq: numbe
       withdrawn: withdrawal(node, cluster),
       hearing: disk.hearing,
       ...(cluster.isolation.phase === 'stopping' && { isHandingOver: true }),
+      ...(needsTime(node, cluster, cluster.links.sentMs) && { needsTime: true }),
       ...(cannotRestart(cluster) && { cannotRestart: true }),
     } satisfies Partial<DiskPulse>),
   });

@@ -16,6 +16,11 @@ export function isReleasedArmed(node: LocalNode, cluster: ClusterPart, nodeId: n
   return cluster.disk.slots.get(nodeId)?.pulse.withdrawn?.isArmed === true && !isHolder(node, cluster, nodeId);
 }
 
+/** True if the node's slot says that it needs more time for its hand-over. */
+export function asksForTime({ disk }: ClusterPart, nodeId: number): boolean {
+  return disk.slots.get(nodeId)?.pulse.needsTime === true;
+}
+
 /** While this node sees no view that can commit, a node outside cannot hand over, so its lease must not expire. */
 export function isStalled({ replica, progress, lease }: ClusterPart): boolean {
   const isChanging = replica.view?.epoch !== replica.log.record.enteredEpoch;

@@ -11,6 +11,9 @@
  * started, and a probe of another node's resource may take longer than the lease. Only the leader can check whether that
  * matters, so the watchdog stays armed, and the others renew the lease once their log has nothing on this node
  * (grants.ts).
+ *
+ * A hand-over may be late, because neither a resource agent nor a probe can be forced. The node then asks for leases for as
+ * long as it can still succeed, and withdraws from the resources that it has stopped.
  */
 
 import { isEnforced, releaseWatchdog } from '../../fencing/watchdog-control.js';
@@ -18,10 +21,13 @@ import { isAboutToReturn } from '../../links/aside.js';
 import { type DiskPulse, forcedStopLeadMs, type Isolation, type IsolationPhase } from '../../links/heartbeat-disk.js';
 import { type BadLink, badLinks, overdueMs } from '../../links/links.js';
 import { hasCaughtUp } from '../../log/replica.js';
-import { mayBeHere, probeAll } from '../../lrm/lrm.js';
+import { cannotStop } from '../../lrm/local-resource.js';
+import { type Lrm, mayBeHere, probeAll } from '../../lrm/lrm.js';
 import { allStopped, isSomethingRunning } from '../../lrm/report.js';
 import { sometimes } from '../../marks.js';
+import { isUnanswered } from '../../lrm/request.js';
 import { notice } from '../../protocol/effects.js';
+import { partialReleaseSince } from '../../state/needed-version.js';
 import type { Withdrawal } from '../../state/withdrawal.js';
 import { type ClusterPart, isLrmBroken, type LocalNode, type Turn } from '../local-node.js';
 import { isInView } from '../members.js';
@@ -40,6 +46,9 @@ const gossipLifeMs = 10_000;
 
 /** A withdrawal lists at most this many pending probes, so that it fits into a slot. */
 const mostUnprobed = 8;
+
+/** Every operation has a timeout. This ends the wait for one that outlives it, and for probes that keep failing. */
+const longestLateMs = 600_000;
 
 function enter(isolation: Isolation, phase: IsolationPhase): void {
   if (transitions[isolation.phase].includes(phase)) isolation.phase = phase;
@@ -86,6 +95,7 @@ export function considerIsolation({ node, cluster, nowMs, effects }: Turn): void
     isolation.others = null;
     isolation.areMovesOver = false;
     isolation.unprobed = [];
+    isolation.late = null;
     return;
   }
   if (isolation.phase === 'none') {
@@ -104,9 +114,16 @@ export function considerIsolation({ node, cluster, nowMs, effects }: Turn): void
       isolation.areMovesOver = true;
       probeAll(lrm);
     }
-    if (!hasStoppedAll(node, cluster)) return;
+    if (!hasStoppedAll(node, cluster)) {
+      // The others need time to answer before the stops are forced, which may fail too.
+      const leadMs = forcedStopLeadMs(cluster.lease.leaseMs);
+      const forcedMs = cluster.lease.deadlineMs - leadMs;
+      if (nowMs >= forcedMs - leadMs && isEnforced(watchdog)) isolation.late ??= { sinceMs: nowMs, forcedMs };
+      return;
+    }
     enter(isolation, 'withdrawn');
     sometimes('withdrawn');
+    isolation.late = null;
     isolation.unprobed = [...lrm.unknown];
     const text = isComplete(cluster)
       ? 'this node has released its resources, so they can start elsewhere and it need not be reset'
@@ -126,13 +143,52 @@ export function isComplete({ acting, isolation }: ClusterPart): boolean {
 
 /** True if none of the resources in this node's log runs here, and none may arrive. A few others may be unprobed. */
 function hasStoppedAll(node: LocalNode, cluster: ClusterPart): boolean {
-  const { lrm, acting, isolation } = cluster;
-  if (!(acting.hasKnownAll || isolation.areMovesOver)) return false;
-  if (isLrmBroken(node) || lrm.index < node.log.record.commitIndex) return false;
-  if (lrm.unknown.size > mostUnprobed) return false;
-  const { services } = node.log.committed;
-  const isForeign = (sid: string): boolean => services[sid] !== undefined && !mayBeHere(lrm, services[sid]);
-  return [...lrm.unknown].every(isForeign) && allStopped(lrm, isolation.areMovesOver, lrm.unknown.size);
+  const { lrm, isolation } = cluster;
+  if (!knowsWhatMayRun(node, cluster) || lrm.unknown.size > mostUnprobed) return false;
+  const areForeign = [...lrm.unknown].every((sid) => isForeignProbe(node, lrm, sid));
+  return areForeign && allStopped(lrm, isolation.areMovesOver, lrm.unknown.size);
+}
+
+function knowsWhatMayRun(node: LocalNode, { lrm, acting, isolation }: ClusterPart): boolean {
+  if (!isolation.areMovesOver && (!acting.hasKnownAll || lrm.incoming.length > 0)) return false;
+  return !isLrmBroken(node) && lrm.index >= node.log.record.commitIndex;
+}
+
+function isForeignProbe({ log }: LocalNode, lrm: Lrm, sid: string): boolean {
+  const resource = log.committed.services[sid];
+  return lrm.unknown.has(sid) && resource !== undefined && !mayBeHere(lrm, resource);
+}
+
+/** Returns the resources that are not known to be stopped here, or on which an operation may change that. */
+function unstoppedIn({ present, operations }: Lrm): string[] {
+  const busy = [...operations.values()].flatMap(({ sid, operation }) => (operation === 'monitor' ? [] : sid));
+  return [...new Set([...present, ...busy])];
+}
+
+/**
+ * True if the hand-over is late, and waits for a resource that this node has not given up on. Once only a reset can end
+ * what is left, the lease is allowed to expire.
+ */
+export function needsTime(node: LocalNode, { isolation: { late }, lrm }: ClusterPart, nowMs: number): boolean {
+  if (late === null || nowMs - late.sinceMs >= longestLateMs || isLrmBroken(node)) return false;
+  return unstoppedIn(lrm).some((sid) => {
+    const local = lrm.resources.get(sid);
+    if (local === undefined || cannotStop(local) || isUnanswered(local.request)) return false;
+    return lrm.unknown.size > mostUnprobed || !isForeignProbe(node, lrm, sid);
+  });
+}
+
+/**
+ * Returns the resources that a late hand-over has to exclude from its withdrawal; null if it cannot withdraw from the others.
+ * The leader takes a withdrawal that covers all of a node's own resources for a proof that it runs nothing, so there is none
+ * while anything else is known to run here.
+ */
+function leftByLateHandOver(node: LocalNode, cluster: ClusterPart): string[] | null {
+  const { isolation, lrm } = cluster;
+  if (isolation.late === null || (node.log.committed.clusterVersion ?? 0) < partialReleaseSince) return null;
+  const left = unstoppedIn(lrm);
+  const areListable = left.every((sid) => lrm.mine.has(sid) || isForeignProbe(node, lrm, sid));
+  return knowsWhatMayRun(node, cluster) && areListable && left.length <= mostUnprobed ? left : null;
 }
 
 /**
@@ -199,20 +255,22 @@ export function isHandingOver(cluster: ClusterPart, nodeId: number | null, nowMs
 
 /** Returns when the resources of an isolated node have to be force-stopped; null if there is no need. */
 export function forcedStopMs(cluster: ClusterPart): number | null {
-  return isIsolated(cluster) ? cluster.lease.deadlineMs - forcedStopLeadMs(cluster.lease.leaseMs) : null;
+  const { isolation, lease } = cluster;
+  return isIsolated(cluster) ? (isolation.late?.forcedMs ?? lease.deadlineMs - forcedStopLeadMs(lease.leaseMs)) : null;
 }
 
 /** Returns what this node reports about itself on the disk. */
 export function withdrawal(node: LocalNode, cluster: ClusterPart): DiskPulse['withdrawn'] {
-  const { phase, others, unprobed } = cluster.isolation;
-  if (phase !== 'withdrawn' || others === null) return null;
+  const { phase, others } = cluster.isolation;
+  const unprobed = phase === 'withdrawn' ? cluster.isolation.unprobed : leftByLateHandOver(node, cluster);
+  if (unprobed === null || others === null) return null;
   const { record, committed } = node.log;
   const { commitIndex } = record;
   const probedIndices = unprobed.map((sid) => (committed.services[sid]?.addedIndex ?? 1) - 1);
   return {
     epoch: others.epoch,
     commitIndex: Math.min(commitIndex, ...probedIndices),
-    ...(!isComplete(cluster) && { isArmed: true }),
+    ...(phase === 'withdrawn' && !isComplete(cluster) && { isArmed: true }),
     ...(unprobed.length > 0 && { unprobed: { sids: unprobed, commitIndex } }),
   };
 }

@@ -7,6 +7,7 @@ import { typeOf } from '../../../core/names.js';
 import { isLrmBroken } from '../../../core/node/local-node.js';
 import type { ServiceRecord } from '../../../core/state/cluster-state.js';
 import { allRequirementsOf } from '../../../core/state/dependencies.js';
+import { partialReleaseSince } from '../../../core/state/needed-version.js';
 import type { Fault } from '../../faults.js';
 import { needsStorageAndNetwork, storageOf } from '../../world/health.js';
 import type { SimNode } from '../../world/node.js';
@@ -73,6 +74,8 @@ export class FailoverChecker {
   readonly #starting: Spans<string>;
   /** The resource is down, and its isolated node has yet to hand it over. */
   readonly #kept: Spans<string>;
+  /** The resource is down, and its isolated node is busy with another one that has to be released with it. */
+  readonly #heldBack: Spans<string>;
   readonly #recovering: Spans<string>;
   /** It awaits its first start, and an isolated node that is up does not know of it. */
   readonly #unasked: Spans<string>;
@@ -102,6 +105,7 @@ export class FailoverChecker {
     this.#unprovable = new Spans(world);
     this.#starting = new Spans(world);
     this.#kept = new Spans(world);
+    this.#heldBack = new Spans(world);
     this.#recovering = new Spans(world);
     this.#unasked = new Spans(world);
     this.#broken = new Spans(world);
@@ -164,6 +168,7 @@ export class FailoverChecker {
       const isDown = isWanted && service.state !== 'freeze' && !this.#isServed(sid, group);
       this.#down.note(sid, isDown && this.#targets(service, rules(), group).length > 0);
       if (group !== undefined && (this.#down.hasHeld(sid) || this.#degraded.hasHeld(sid))) this.#noteObstacles(group);
+      this.#heldBack.note(sid, isDown && this.#isHeldBack(service, rules(), group));
       if (this.#down.hasHeld(sid)) this.#checkDown(service, rules());
       else this.#allowances.delete(sid);
       const isDegraded = isWanted && this.#isDegraded(service, group);
@@ -273,11 +278,29 @@ export class FailoverChecker {
       // The start takes its time after the operator's proof too.
       'unprotected-owner': this.#unprovable.heldWithin(sid, startMs),
       'isolated-node-unasked': this.#unasked.heldWithin(sid, startMs + probeWaitMs + slotLifeMs),
+      'late-hand-over': this.#heldBack.heldWithin(sid, promisedMs),
       'broken-owner': owners.some((node) => this.#broken.heldWithin(node.nodeId, promisedMs)),
       'sick-owner':
         (!isOverdue && (owners.some(isSick) || this.#kept.heldWithin(sid, startMs))) ||
         owners.some((node) => this.#hasNoWorker(node, sid)),
     });
+  }
+
+  /** A late hand-over releases single resources, unless they belong together or its node cannot vouch for them. */
+  #isHeldBack(service: ServiceRecord, rules: RulesInForce, group: Group): boolean {
+    const { state, nowMs } = this.#world;
+    const { sid, nodeId, addedIndex } = service;
+    if (nodeId === null || group.includes(nodeId) || !this.#conditions.onDisk.hasHeld(nodeId)) return false;
+    const { running, commitIndex } = this.#world.node(nodeId);
+    const isOwn = (each: string): boolean => state.services[each]?.nodeId === nodeId;
+    const isBusy = (each: string): boolean =>
+      running.has(each) ||
+      (isOwn(each) && nowMs - (this.#failedMs.get(each) ?? Number.NEGATIVE_INFINITY) < recoveredMs);
+    const isAllOrNothing = (state.clusterVersion ?? 0) < partialReleaseSince || commitIndex < addedIndex;
+    const related = [sid, ...matesOf(sid, rules), ...allRequirementsOf(state, service).map((each) => each.sid)];
+    return Object.keys(state.services)
+      .filter(isBusy)
+      .some((each) => isAllOrNothing || related.includes(each) || !isOwn(each));
   }
 
   /**

@@ -19,10 +19,8 @@ const seenLossMs = 20_000;
 /** A node that is about to reset itself notices a change on its host within this time. */
 const noticedMs = 4_000;
 
-/** The resources that require an OCF resource are forced off first, which takes up to this long. */
-const forcedStopMs = 100;
-/** After its last stop, an isolated node needs an answer over the disk before it may release its watchdog. */
-const releaseMs = 500;
+/** A node gives up on a driver that has not answered for this long. */
+const unansweredMs = 120_000;
 
 export class ResetChecker {
   readonly #world: World;
@@ -135,7 +133,7 @@ export class ResetChecker {
    * Whatever the network does, no node is reset while it shares the heartbeat disk with a quorum of healthy nodes. If the others
    * form a view without it, it hands over its resources. That takes a leader with the disk, and the lowest present node leads.
    */
-  #checkDisk({ nodeId, node, why, ran, unstopped, obstructed, ocfStops, atMs }: Reset, pleas: Pleas): void {
+  #checkDisk({ nodeId, node, why, ran, unstopped, obstructed, atMs }: Reset, pleas: Pleas): void {
     const conditions = this.#conditions;
     const { healthy, onDisk, present } = conditions;
     const { longestBoundMs, corosync } = this.#world.node(nodeId);
@@ -158,16 +156,15 @@ export class ResetChecker {
     if (this.#world.nodes.some((each) => lacksDisk(each) && mayLead(each))) return;
     // As on the network, a node that corosync.conf no longer lists is not part of the cluster.
     const listed = quorumOf((id) => group.includes(id) && corosync.lists(id));
-    const mayRunHere = (sid: string): boolean => {
+    const isGivenUp = ({ sid, sinceMs }: Reset['obstructed'][number]): boolean => {
       const resource = this.#world.state.services[sid];
-      return ran.includes(sid) || resource?.nodeId === nodeId || resource?.targetId === nodeId;
+      const mayRunHere = ran.includes(sid) || resource?.nodeId === nodeId || resource?.targetId === nodeId;
+      return mayRunHere && atMs - sinceMs >= unansweredMs;
     };
-    const forcedAtMs = atMs - Math.min(10_000, leaseMs(longestBoundMs) / 4) + forcedStopMs;
     const text = `${node} is reset (${why}), although these healthy nodes share a disk: ${conditions.names(group)}`;
     this.#verdict.alarm('reset-healthy', text, {
       ...pleas,
-      unstoppable: pleas.unstoppable === true || unstopped.length > 0 || obstructed.some(mayRunHere),
-      'slow-ocf-stop': ocfStops.some(({ startMs, endMs }) => startMs <= forcedAtMs && endMs >= atMs - releaseMs),
+      unstoppable: pleas.unstoppable === true || unstopped.length > 0 || obstructed.some(isGivenUp),
       'conf-differs': !conditions.isConfigured(group) || listed === undefined,
     });
   }
