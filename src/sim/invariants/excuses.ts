@@ -42,7 +42,7 @@ export const excuses = {
 
   // Fence devices.
   'quorum-just-lost': 'the node that sent the power-off could not yet know that it had lost quorum',
-  'unheard-boot': 'the power-off hit a later boot that no member had heard, and that the log did not know',
+  'unheard-boot': 'the power-off hit a later boot that the sender had not begun, and to its BMC a booting server looks like a hung one',
   'no-power-path': 'no healthy agent knows of the power cycle, or the BMC has not worked for long enough',
 
   // Evacuation.

@@ -73,6 +73,8 @@ function tryLevels(turn: Turn, record: NodeRecord, job: PowerJob): Command[] {
   if (limitMs === null) return attempts.every(({ result }) => result === 'failed') ? undo : [];
   // A validation may power this node off in a moment, leaving no node to power the other one on.
   if (presence === 'heard' || node.log.committed.nodes[cluster.selfId]?.power?.testedLevel != null) return [];
+  // It may be booting now. The reboot or the takeover time proves the old boot dead, unless no watchdog guarded that.
+  if (cluster.power.powerOns.get(nodeId)?.isUndone && !record.unprotected) return [];
   const levels = provingLevels(node.log.committed, nodeId, bootId);
   // With a quorum device, the command may coincide with the node's own reset, which reads as `off`. That is not a
   // device failure.

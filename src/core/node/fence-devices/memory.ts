@@ -76,6 +76,8 @@ export interface PowerOn {
   readonly devices: readonly FenceDevice[];
   /** Null while another node is in charge, or the node has yet to be powered off. */
   run: PowerOnRun | null;
+  /** This node has powered it on during a stall, before the power-off was proved. */
+  isUndone: boolean;
 }
 
 export interface PowerOnRun {

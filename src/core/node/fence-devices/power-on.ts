@@ -61,6 +61,7 @@ export function continuePowerOns(turn: Turn): void {
       powerOn.run = null;
       continue;
     }
+    powerOn.isUndone ||= phase === 'off';
     if (powerOn.run?.duty !== duty || powerOn.run.phase !== phase) {
       powerOn.run = {
         ...{ duty, phase, sinceMs: nowMs, round: null, result: null },
@@ -117,7 +118,7 @@ function powerOnOf({ node, cluster }: Turn, nodeId: number, cycle: PowerCycle): 
     testedLevel === null
       ? provingLevels(node.log.committed, nodeId, bootId).flat()
       : devicesOf(node.log.committed, nodeId).filter(({ level }) => level === testedLevel);
-  const powerOn = { cycle, devices, run: null };
+  const powerOn = { cycle, devices, run: null, isUndone: false };
   cluster.power.powerOns.set(nodeId, powerOn);
   return powerOn;
 }

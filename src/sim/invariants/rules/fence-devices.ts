@@ -71,6 +71,8 @@ export class PowerChecker {
   >();
   /** By node, the end of the last boot that lasted for `runEndsMs` with a working BMC, since its last power cycle began. */
   readonly #provenOnMs = new Map<number, number>();
+  /** By node, the agents that have powered it on since its last power cycle began. */
+  readonly #poweredOnBy = new Map<number, Set<SimNode['agent']>>();
   readonly #on: Spans<number>;
   #faultMs = 0;
   #wasCalm: readonly number[] = [];
@@ -93,6 +95,7 @@ export class PowerChecker {
     const { command, index } = entry;
     if (command.type === 'node-power' && command.phase === 'off') {
       this.#cycles.set(command.nodeId, entry);
+      this.#poweredOnBy.set(command.nodeId, new Set());
       this.#on.restart(command.nodeId);
       this.#provenOnMs.delete(command.nodeId);
       this.#validation = command.testedLevel !== null && this.#isValidatable(command.nodeId) ? command.nodeId : null;
@@ -253,8 +256,10 @@ export class PowerChecker {
     if (listener !== undefined)
       this.#verdict.alarm('shot-alive', `${text}, although node ${listener.nodeId} can hear it`);
     if (cycle?.type !== 'node-power' || cycle.bootId !== target.bootId) {
+      const record = state.nodes[target.nodeId];
+      const isOwnDoing = this.#poweredOnBy.get(target.nodeId)?.has(by.agent) === true && record?.unprotected !== true;
       this.#verdict.alarm('shot-alive', `${text} in a boot that the log has not condemned`, {
-        'unheard-boot': cycle !== undefined && state.nodes[target.nodeId]?.bootId !== target.bootId,
+        'unheard-boot': cycle !== undefined && record?.bootId !== target.bootId && !isOwnDoing,
       });
     }
   }
@@ -324,6 +329,7 @@ export class PowerChecker {
     const { nodeId } = target;
     const text = `${by.name} powers on ${target.name}`;
     this.#verdict.exercised.add('powered-on-wrongly');
+    if (by.agent !== null) this.#poweredOnBy.get(nodeId)?.add(by.agent);
     const cycle = this.#cycles.get(nodeId)?.command;
     const isValidation = cycle?.type === 'node-power' && cycle.testedLevel !== null;
     const { index = 0, atMs = 0 } = this.#maintenance.get(nodeId) ?? {};
