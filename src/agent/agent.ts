@@ -21,10 +21,10 @@ import type {
 } from '../core/protocol/messages.js';
 import { newRequestId } from '../core/protocol/origin.js';
 import type { ApplyResult, Command } from '../core/state/cluster-state.js';
-import { nodeName } from '../core/state/electorate.js';
+import { nodeName, votersOf } from '../core/state/electorate.js';
 import type { IncidentBook } from '../incidents/book.js';
 import type { Clock } from '../ports/clock.js';
-import type { Cluster, ClusterEvent } from '../ports/cluster.js';
+import type { Cluster, ClusterConfiguration, ClusterEvent } from '../ports/cluster.js';
 import type { CorosyncService } from '../ports/corosync-service.js';
 import type { Drbd } from '../ports/drbd.js';
 import type { FenceDevices } from '../ports/fence-devices.js';
@@ -202,7 +202,7 @@ export class Agent {
     else {
       log.warn({}, 'this node left the ring because of bad links: corosync stays stopped until they recover');
       pulses.configure(aside.configuration);
-      pulseDisk?.configure(aside.configuration);
+      this.#configureDisk(aside.configuration);
       this.dispatch({ type: 'configuration', configuration: aside.configuration, isRemembered: true });
       // After a reboot, corosync has started with the node and disrupts the ring again. Nothing runs here yet. If it
       // runs in the same boot, an operator has started it, and stopping it could reset a healthy node.
@@ -518,13 +518,21 @@ export class Agent {
       if (!this.#connected) this.#ports.corosync.forgetStop().catch(this.#logError);
       this.#connected = true;
       this.#ports.pulses.configure(event.configuration);
-      this.#ports.pulseDisk?.configure(event.configuration);
+      this.#configureDisk(event.configuration);
     }
     if (event.type === 'group') for (const { nodeId, pid } of event.left) this.#decoder.forget(`${nodeId}/${pid}`);
     if (event.type === 'disconnected') this.#onDisconnected(event.reason);
     this.dispatch(event);
     // The first heartbeat in a view should carry the load, because the manager may place resources right after it.
     if (event.type === 'configuration') this.#publish(() => this.#reporter.periodic());
+  }
+
+  /** The slots of voters are read even if corosync.conf no longer lists them (core/node/heartbeat-disk/exchange.ts). */
+  #configureDisk(configuration: ClusterConfiguration): void {
+    const { electorate } = this.node.log;
+    const voters = electorate == null ? [] : votersOf(electorate);
+    const unlisted = voters.filter(({ nodeId }) => !configuration.nodes.some((node) => node.nodeId === nodeId));
+    this.#ports.pulseDisk?.configure({ ...configuration, nodes: [...configuration.nodes, ...unlisted] });
   }
 
   #onDisconnected(reason: string): void {

@@ -74,7 +74,7 @@ const rules: readonly GrantRule[] = [
     reason: 'handing-over',
     applies: (node, cluster, request) => isKnownOnDisk(node, cluster, request) && asksForTime(cluster, request.fromId),
     longestBreakMs: (_node, cluster) =>
-      cluster.otherIds.some((nodeId) => asksForTime(cluster, nodeId)) ? cluster.lease.leaseMs : 0,
+      [...cluster.disk.slots.keys()].some((nodeId) => asksForTime(cluster, nodeId)) ? cluster.lease.leaseMs : 0,
   },
   {
     // It holds nothing, but cannot release its watchdog (§2.6).

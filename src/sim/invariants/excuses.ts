@@ -18,7 +18,7 @@ export const excuses = {
   'loss-unseen': 'its short lease expired before five lost direct heartbeats could show which node loses packets',
   'agentless-rival': 'corosync chose a ring with a node that has no agent, and so cannot leave; the status warns of it',
   'partner-left-ring': 'its quorum needs a node that had left the ring because of its own links',
-  'conf-differs': 'corosync.conf differs between the nodes or gives them no quorum, so corosync forms no ring',
+  'conf-differs': 'corosync.conf differs between the nodes or gives them no quorum, so corosync forms no ring; this excuses no reset of a node that shares the heartbeat disk',
   'blocked-pulses': 'a firewall blocks direct heartbeats, so leases depend on the ring; every status warns of that',
 
   // Decisions and failover while a fault lasts.

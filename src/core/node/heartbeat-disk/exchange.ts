@@ -10,12 +10,21 @@ import { isLive } from '../../log/membership.js';
 import { leads } from '../../log/replica.js';
 import type { Effect } from '../../protocol/effects.js';
 import { provedDead } from '../../state/cluster-state.js';
+import { isVoter } from '../../state/electorate.js';
 import { grantFor } from '../grants.js';
 import { hearLineage, hearRemoved } from '../lineage.js';
 import { type ClusterPart, hasHeartbeatDisk, type LocalNode } from '../local-node.js';
 import { isHolder, isInView, memberIds } from '../members.js';
 import { cannotRestart } from './grants.js';
 import { hearOfView, needsTime, withdrawal } from './isolation.js';
+
+/**
+ * True if this node exchanges pulses with that one over the disk. A voter counts even if corosync.conf has lost it, by a
+ * mistake or a removal: corosync then isolates it, and it has to hand over like any isolated node.
+ */
+function isDiskPeer({ otherIds, selfId, electorate }: ClusterPart, nodeId: number): boolean {
+  return otherIds.includes(nodeId) || (nodeId !== selfId && !electorate.isForced && isVoter(electorate, nodeId));
+}
 
 /** Writes a pulse with the number `seq`, which was stamped just now. */
 export function writeDiskPulse(node: LocalNode, cluster: ClusterPart, seq: number, effects: Effect[]): void {
@@ -43,14 +52,14 @@ export function writeDiskPulse(node: LocalNode, cluster: ClusterPart, seq: numbe
 
 /** Returns the next pulse with only what leases need. */
 export function plainDiskPulse({ options }: LocalNode, cluster: ClusterPart, seq: number): DiskPulse {
-  const { disk, grants, electorate, replica, otherIds } = cluster;
+  const { disk, grants, electorate, replica } = cluster;
   return {
     incarnation: options.incarnation,
     bootId: options.bootId,
     number: ++disk.written,
     seq,
     electorate: electorate.version ?? '',
-    echoes: [...grants.echoes].flatMap(([nodeId, echo]) => (otherIds.includes(nodeId) ? [{ nodeId, ...echo }] : [])),
+    echoes: [...grants.echoes].flatMap(([nodeId, echo]) => (isDiskPeer(cluster, nodeId) ? [{ nodeId, ...echo }] : [])),
     leads: null,
     withdrawn: null,
     ...lineageOf(replica),
@@ -80,7 +89,7 @@ function ledView(node: LocalNode, cluster: ClusterPart, epoch: number): LedView 
       ({ nodeId, bootId, targetId, targetBootId }) =>
         targetId === id && targetBootId !== null && !provedDead(committed, nodeId, bootId),
     );
-  const outsideIds = cluster.otherIds.filter((nodeId) => !isInView(cluster, nodeId));
+  const outsideIds = [...new Set([...cluster.otherIds, ...cluster.disk.slots.keys()])].filter((nodeId) => !isInView(cluster, nodeId));
   const holderIds = outsideIds.filter((nodeId) => isHolder(node, cluster, nodeId));
   return { epoch, memberIds: memberIds(cluster), targetIds: outsideIds.filter(isTarget), holderIds };
 }
@@ -112,8 +121,8 @@ export function noteSlot(
   pulse: DiskPulse,
   nowMs: number,
 ): 'found' | 'written' | null {
-  const { disk, otherIds } = cluster;
-  if (!followOption(node, cluster) || !otherIds.includes(fromId)) return null;
+  const { disk } = cluster;
+  if (!followOption(node, cluster) || !isDiskPeer(cluster, fromId)) return null;
   const { incarnation, number } = pulse;
   const known = disk.slots.get(fromId);
   const numbers = known?.numbers ?? new Map<string, number>();
@@ -137,7 +146,6 @@ export function onDiskPulse(
     // A slot is delivered again only when it has changed.
     const isCurrent = cluster.replica.removed.has(fromId);
     hearRemoved(cluster, { fromId, lineage: pulse, isCurrent, isWorking: pulse.leads !== null }, nowMs, effects);
-    return;
   }
   const news = noteSlot(node, cluster, fromId, pulse, nowMs);
   if (news === null) return;

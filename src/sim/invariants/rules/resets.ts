@@ -136,7 +136,7 @@ export class ResetChecker {
   #checkDisk({ nodeId, node, why, ran, unstopped, obstructed, atMs }: Reset, pleas: Pleas): void {
     const conditions = this.#conditions;
     const { healthy, onDisk, present } = conditions;
-    const { longestBoundMs, corosync } = this.#world.node(nodeId);
+    const { longestBoundMs } = this.#world.node(nodeId);
     const hasDisk = (id: number): boolean =>
       onDisk.hasHeld(id, longestBoundMs) &&
       healthy.hasHeld(id, longestBoundMs) &&
@@ -154,8 +154,6 @@ export class ResetChecker {
     const lacksDisk = ({ nodeId: id }: SimNode): boolean =>
       present.heldWithin(id, longestBoundMs) && !onDisk.hasHeld(id, longestBoundMs);
     if (this.#world.nodes.some((each) => lacksDisk(each) && mayLead(each))) return;
-    // As on the network, a node that corosync.conf no longer lists is not part of the cluster.
-    const listed = quorumOf((id) => group.includes(id) && corosync.lists(id));
     const isGivenUp = ({ sid, sinceMs }: Reset['obstructed'][number]): boolean => {
       const resource = this.#world.state.services[sid];
       const mayRunHere = ran.includes(sid) || resource?.nodeId === nodeId || resource?.targetId === nodeId;
@@ -165,7 +163,6 @@ export class ResetChecker {
     this.#verdict.alarm('reset-healthy', text, {
       ...pleas,
       unstoppable: pleas.unstoppable === true || unstopped.length > 0 || obstructed.some(isGivenUp),
-      'conf-differs': !conditions.isConfigured(group) || listed === undefined,
     });
   }
 
