@@ -94,7 +94,7 @@ export class Checker {
       (text, sid) => verdict.alarm('rule-broken', text, { 'lying-resource': lies.has(sid) }),
       (sid, nodeId) => this.#wasFoundOn(sid, nodeId),
     );
-    this.#resets = new ResetChecker(world, conditions, verdict);
+    this.#resets = new ResetChecker(world, conditions, verdict, failedMs);
     this.#decisions = new DecisionChecker(world, conditions, verdict);
     this.#failover = new FailoverChecker(world, conditions, verdict, failedMs);
     this.#evacuations = new EvacuationChecker(world, verdict);
@@ -153,6 +153,7 @@ export class Checker {
     this.#noteProof(entry);
     this.#doubleRuns.noteCommit(entry);
     this.power.noteCommit(entry);
+    this.#resets.noteCommit(entry);
     this.#unseen.noteCommit(entry, before);
     if (command.type === 'service-state' && Object.keys(state.rules).length > 0)
       this.verdict.exercised.add('rule-broken');

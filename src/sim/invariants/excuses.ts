@@ -12,7 +12,7 @@ export const excuses = {
 
   // The reset of a healthy node.
   unstoppable: 'a stop has failed on the node, or its driver has not answered for two minutes, so only a reset ends the resource',
-  'fenced-while-empty': 'it was declared fenced while it ran nothing, and has to reboot before it runs anything',
+  'fenced-while-empty': 'it could not hand over, was declared fenced while it ran neither its resources nor unmanaged guests, and has to reboot before it runs anything',
   'equal-rival': 'another group is at least as large, and one end of a bad link has to go',
   'recent-rival': 'such a group existed until a moment ago, and corosync needs time to form a new ring',
   'loss-unseen': 'its short lease expired before five lost direct heartbeats could show which node loses packets',

@@ -52,3 +52,19 @@ t.test('a resource that keeps failing excuses only its own entries in the log', 
   settling.conclude();
   t.match(checker.verdict.violation, { rule: 'liveness', text: /the log grows/ });
 });
+
+t.test('the reset of a fenced node is excused only if it kills no unmanaged guest', async (t) => {
+  for (const count of [0, 2]) {
+    const { world, ask, inject, run, reset } = await checked(3);
+    inject({ kind: 'unmanaged-guests', node: 2, count: 2 });
+    inject({ kind: 'cable', node: 2, plugged: false });
+    await run(20);
+    ask({ type: 'node-fenced', nodeId: 2, bootId: world.node(2).bootId, proof: 'operator' });
+    await run(2);
+    inject({ kind: 'cable', node: 2, plugged: true });
+    await run(70);
+    inject({ kind: 'unmanaged-guests', node: 2, count });
+    t.equal(await run(20), undefined);
+    t.equal(reset(2), count === 0 ? undefined : 'reset-healthy');
+  }
+});

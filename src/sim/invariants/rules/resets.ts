@@ -1,5 +1,7 @@
 /** Checks that no healthy node is reset while it reaches a quorum of healthy nodes, over the network or the heartbeat disk. */
 
+import type { Entry } from '../../../core/protocol/messages.js';
+import type { ServiceRecord } from '../../../core/state/cluster-state.js';
 import type { SimNode } from '../../world/node.js';
 import type { Reset } from '../../world/options.js';
 import type { World } from '../../world/world.js';
@@ -19,18 +21,38 @@ const seenLossMs = 20_000;
 /** A node that is about to reset itself notices a change on its host within this time. */
 const noticedMs = 4_000;
 
+/** A node counts its unmanaged guests at least this often. */
+const countedMs = 15_000;
+
 /** A node gives up on a driver that has not answered for this long. */
 const unansweredMs = 120_000;
 
 export class ResetChecker {
   readonly #world: World;
   readonly #conditions: Conditions;
+  readonly #failedMs: ReadonlyMap<string, number>;
   readonly #verdict: Verdict;
+  /** The boots that were fenced by waiting, although they could have handed over. */
+  readonly #needlesslyFenced = new Set<string>();
 
-  constructor(world: World, conditions: Conditions, verdict: Verdict) {
+  /** @param failedMs when an operation on each resource last went wrong */
+  constructor(world: World, conditions: Conditions, verdict: Verdict, failedMs: ReadonlyMap<string, number>) {
+    this.#failedMs = failedMs;
     this.#world = world;
     this.#conditions = conditions;
     this.#verdict = verdict;
+  }
+
+  /** A withdrawal covers only the resources that its node knows of, and whose probes answer. */
+  noteCommit({ command }: Entry): void {
+    if (command.type !== 'node-fenced' || command.proof !== 'takeover') return;
+    const { nodeId, bootId } = command;
+    const { state } = this.#world;
+    const node = this.#world.nodes.find((each) => each.bootId === bootId);
+    if (node === undefined || this.#diskQuorumWith(nodeId) === undefined) return;
+    const isUncovered = ({ sid, nodeId: hostId, targetId, addedIndex }: ServiceRecord): boolean =>
+      [hostId, targetId].includes(nodeId) && (addedIndex > node.commitIndex || this.#failedMs.has(sid));
+    if (!Object.values(state.services).some(isUncovered)) this.#needlesslyFenced.add(bootId);
   }
 
   /** The conditions must still be those from before the reset. */
@@ -46,9 +68,13 @@ export class ResetChecker {
     const { state, nodes } = this.#world;
     const isFenced = state.nodes[nodeId]?.fencedBootIds.includes(bootId) === true || nodes.some(hasDeclaration);
     const isAwaited = !this.#heedsCleanUp && state.services[reset.forSid ?? '']?.stopFailed === true;
+    const { unmanagedGuests, guestsSinceMs } = this.#world.node(nodeId).loads;
+    const hasGuests = unmanagedGuests > 0 && reset.atMs - guestsSinceMs > countedMs;
+    const mayRunSome = reset.ran.length + (reset.stuckSinceMs?.size ?? 0) > 0;
+    const isEmpty = reset.ran.every((sid) => state.services[sid]?.bootId !== bootId) && (mayRunSome || !hasGuests);
     const pleas: Pleas = {
       unstoppable: reset.forSid !== null && (reset.unstopped.includes(reset.forSid) || isAwaited),
-      'fenced-while-empty': isFenced && reset.ran.every((sid) => this.#world.state.services[sid]?.bootId !== bootId),
+      'fenced-while-empty': isFenced && isEmpty && !this.#needlesslyFenced.has(bootId),
     };
     this.#checkVoluntary(reset);
     this.#checkNetwork(reset, pleas);
@@ -133,7 +159,23 @@ export class ResetChecker {
    * Whatever the network does, no node is reset while it shares the heartbeat disk with a quorum of healthy nodes. If the others
    * form a view without it, it hands over its resources. That takes a leader with the disk, and the lowest present node leads.
    */
-  #checkDisk({ nodeId, node, why, ran, unstopped, obstructed, atMs }: Reset, pleas: Pleas): void {
+  #checkDisk({ nodeId, node, why, ran, stuckSinceMs = new Map(), atMs }: Reset, pleas: Pleas): void {
+    const group = this.#diskQuorumWith(nodeId);
+    if (group === undefined) return;
+    const isGivenUp = ([sid, sinceMs]: readonly [string, number]): boolean => {
+      const resource = this.#world.state.services[sid];
+      const mayRunHere = ran.includes(sid) || resource?.nodeId === nodeId || resource?.targetId === nodeId;
+      return sinceMs === Number.NEGATIVE_INFINITY || (mayRunHere && atMs - sinceMs >= unansweredMs);
+    };
+    const text = `${node} is reset (${why}), although these healthy nodes share a disk: ${this.#conditions.names(group)}`;
+    this.#verdict.alarm('reset-healthy', text, {
+      ...pleas,
+      unstoppable: pleas.unstoppable === true || [...stuckSinceMs].some(isGivenUp),
+    });
+  }
+
+  /** Returns the healthy quorum with which the node has shared the heartbeat disk for a whole bound. */
+  #diskQuorumWith(nodeId: number): Group | undefined {
     const conditions = this.#conditions;
     const { healthy, onDisk, present } = conditions;
     const { longestBoundMs } = this.#world.node(nodeId);
@@ -148,22 +190,13 @@ export class ResetChecker {
         () => false,
       )[0];
     const group = quorumOf(hasDisk);
-    if (group === undefined || !group.includes(nodeId)) return;
+    if (group === undefined || !group.includes(nodeId)) return undefined;
     const lowestId = Math.min(...group.filter((id) => id !== nodeId));
     const mayLead = ({ nodeId: id }: SimNode): boolean => id < lowestId || !this.#reachesAll(lowestId, nodeId);
     const lacksDisk = ({ nodeId: id }: SimNode): boolean =>
       present.heldWithin(id, longestBoundMs) && !onDisk.hasHeld(id, longestBoundMs);
-    if (this.#world.nodes.some((each) => lacksDisk(each) && mayLead(each))) return;
-    const isGivenUp = ({ sid, sinceMs }: Reset['obstructed'][number]): boolean => {
-      const resource = this.#world.state.services[sid];
-      const mayRunHere = ran.includes(sid) || resource?.nodeId === nodeId || resource?.targetId === nodeId;
-      return mayRunHere && atMs - sinceMs >= unansweredMs;
-    };
-    const text = `${node} is reset (${why}), although these healthy nodes share a disk: ${conditions.names(group)}`;
-    this.#verdict.alarm('reset-healthy', text, {
-      ...pleas,
-      unstoppable: pleas.unstoppable === true || unstopped.length > 0 || obstructed.some(isGivenUp),
-    });
+    if (this.#world.nodes.some((each) => lacksDisk(each) && mayLead(each))) return undefined;
+    return group;
   }
 
   /** True if `lowestId` has reached all present nodes but the one that is reset, so none above it has led. */
