@@ -201,8 +201,8 @@ export const regressions: Readonly<Record<string, Regression>> = {
   'slow-foreign-probe': {
     title: "an isolated node hands over although its probe of another node's resource outlasts its lease",
     file: 'src/core/node/heartbeat-disk/isolation.ts',
-    code: 'lrm.unknown.size > mostUnprobed',
-    replacement: 'lrm.unknown.size > 0',
+    code: '|| lrm.unknown.size > mostUnprobed',
+    replacement: '|| lrm.unknown.size > 0',
   },
   'retried-after-failover': {
     title: 'a failover may take longer if the resource fails to start twice on its new node',

@@ -28,7 +28,15 @@ export interface LeaseRequest {
 }
 
 interface GrantRule {
-  readonly reason: 'member' | 'joining' | 'unstable-ring' | 'handing-over' | 'handed-over' | 'stalled' | 'kept' | 'lease-only';
+  readonly reason:
+    | 'member'
+    | 'joining'
+    | 'unstable-ring'
+    | 'handing-over'
+    | 'handed-over'
+    | 'stalled'
+    | 'kept'
+    | 'lease-only';
   readonly applies: (node: LocalNode, cluster: ClusterPart, request: LeaseRequest) => boolean;
   /** The longest break since the last grant; 0 while the rule is not in force. Absent if no failover rests on the break. */
   readonly longestBreakMs?: (node: LocalNode, cluster: ClusterPart, nowMs: number) => number;

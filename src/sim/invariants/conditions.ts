@@ -316,6 +316,7 @@ const sparesNode: ReadonlySet<Fault['kind']> = new Set<Fault['kind']>([
   'storage',
   'test-bmc',
   'unfit',
+  'unmanaged-guests',
   'uplink',
   'wall-clock',
 ]);

@@ -11,14 +11,17 @@ export const excuses = {
   'paused-unheard': 'a node was paused just as it became idle, and cannot tell on which side of the pause that was',
 
   // The reset of a healthy node.
-  unstoppable: 'a stop has failed on the node, or its driver has not answered for two minutes, so only a reset ends the resource',
-  'fenced-while-empty': 'it could not hand over, was declared fenced while it ran neither its resources nor unmanaged guests, and has to reboot before it runs anything',
+  unstoppable:
+    'a stop has failed on the node, or its driver has not answered for two minutes, so only a reset ends the resource',
+  'fenced-while-empty':
+    'it could not hand over, was declared fenced while it ran neither its resources nor unmanaged guests, and has to reboot before it runs anything',
   'equal-rival': 'another group is at least as large, and one end of a bad link has to go',
   'recent-rival': 'such a group existed until a moment ago, and corosync needs time to form a new ring',
   'loss-unseen': 'its short lease expired before five lost direct heartbeats could show which node loses packets',
   'agentless-rival': 'corosync chose a ring with a node that has no agent, and so cannot leave; the status warns of it',
   'partner-left-ring': 'its quorum needs a node that had left the ring because of its own links',
-  'conf-differs': 'corosync.conf differs between the nodes or gives them no quorum, so corosync forms no ring; this excuses no reset of a node that shares the heartbeat disk',
+  'conf-differs':
+    'corosync.conf differs between the nodes or gives them no quorum, so corosync forms no ring; this excuses no reset of a node that shares the heartbeat disk',
   'blocked-pulses': 'a firewall blocks direct heartbeats, so leases depend on the ring; every status warns of that',
 
   // Decisions and failover while a fault lasts.
@@ -32,7 +35,8 @@ export const excuses = {
     'an operation on it or its set has just failed, or has failed and it has not run since, so it is backing off',
   'unprotected-owner': 'its node was lost while no armed watchdog guarded it, so only an operator can prove it dead',
   'isolated-node-unasked': 'it was added while a node was isolated but up, and may be running there unmanaged',
-  'late-hand-over': 'its isolated node is still stopping or probing a resource from which it cannot be released separately',
+  'late-hand-over':
+    'its isolated node is still stopping or probing a resource from which it cannot be released separately',
   'broken-owner': 'its node is reachable, and after an exception only a reset could prove that it is not running there',
   'sick-owner': 'its node holds a lease although it is faulty, which adds a minute at most, or all its workers hang',
 
@@ -42,7 +46,8 @@ export const excuses = {
 
   // Fence devices.
   'quorum-just-lost': 'the node that sent the power-off could not yet know that it had lost quorum',
-  'unheard-boot': 'the power-off hit a later boot that the sender had not begun, and to its BMC a booting server looks like a hung one',
+  'unheard-boot':
+    'the power-off hit a later boot that the sender had not begun, and to its BMC a booting server looks like a hung one',
   'no-power-path': 'no healthy agent knows of the power cycle, or the BMC has not worked for long enough',
 
   // Evacuation.

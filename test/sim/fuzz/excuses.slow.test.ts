@@ -11,6 +11,7 @@ t.test('a failover is promised although a bystander keeps leaving the ring', asy
   for (const starts of [true, false]) {
     const { world, ask, inject, run } = await checked(5);
     ask({ type: 'node-maintenance', nodeId: 4, enabled: true });
+    await run(1);
     if (!starts) world.setBehaviour('vm:1', { startMs: forEver });
     inject({ kind: 'power-off', nodes: [5] });
     for (let i = 0; i < 8; i++) {

@@ -89,7 +89,9 @@ function ledView(node: LocalNode, cluster: ClusterPart, epoch: number): LedView 
       ({ nodeId, bootId, targetId, targetBootId }) =>
         targetId === id && targetBootId !== null && !provedDead(committed, nodeId, bootId),
     );
-  const outsideIds = [...new Set([...cluster.otherIds, ...cluster.disk.slots.keys()])].filter((nodeId) => !isInView(cluster, nodeId));
+  const outsideIds = [...new Set([...cluster.otherIds, ...cluster.disk.slots.keys()])].filter(
+    (nodeId) => !isInView(cluster, nodeId),
+  );
   const holderIds = outsideIds.filter((nodeId) => isHolder(node, cluster, nodeId));
   return { epoch, memberIds: memberIds(cluster), targetIds: outsideIds.filter(isTarget), holderIds };
 }

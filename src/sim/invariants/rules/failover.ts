@@ -29,6 +29,8 @@ const startMs = 10_000;
 const restartMs = 25_000;
 /** The longest back-off before a resource in error is retried, plus the start after it. */
 const backOffMs = 300_000;
+/** A slow operation ends within this time after its fault. */
+const slowestMs = 40_000;
 /** A resource that has run for this long after a failed operation has no back-off left from it. */
 const recoveredMs = 20_000;
 /** A fault counts after 30 s, another node must be better for 25 s, each is reported up to 10 s late, and the VM has to move. */
@@ -86,6 +88,8 @@ export class FailoverChecker {
   readonly #outside: Spans<number>;
   /** It runs, and the log says so. */
   readonly #running: Spans<string>;
+  /** An operation on it is in progress, which a recent fault may have slowed down. */
+  readonly #slowed: Spans<string>;
   /** By resource, the time up to which its failed operations no longer explain a delay. */
   readonly #forgottenMs = new Map<string, number>();
   readonly #allowances = new Map<string, Allowance>();
@@ -112,6 +116,7 @@ export class FailoverChecker {
     this.#inRing = new Spans(world);
     this.#outside = new Spans(world);
     this.#running = new Spans(world);
+    this.#slowed = new Spans(world);
   }
 
   /** A new fault on the node of a resource begins a new failover. */
@@ -180,7 +185,9 @@ export class FailoverChecker {
 
   /** A back-off ends when the resource runs again, and does not follow it from a lost node to the next one. */
   #forgetFailures({ sid, state, running }: ServiceRecord): void {
-    const { nowMs } = this.#world;
+    const { nowMs, resources } = this.#world;
+    const isRecent = nowMs - (this.#failedMs.get(sid) ?? Number.NEGATIVE_INFINITY) < slowestMs;
+    this.#slowed.note(sid, isRecent && [...resources.pending].some((each) => each.sid === sid));
     this.#running.note(sid, state === 'started' && running && this.#world.where(sid).length > 0);
     if (state === 'fence' || state === 'recovery') this.#forgottenMs.set(sid, nowMs);
     else if (this.#running.hasHeld(sid, recoveredMs)) this.#forgottenMs.set(sid, nowMs - recoveredMs);
@@ -295,6 +302,7 @@ export class FailoverChecker {
     const isOwn = (each: string): boolean => state.services[each]?.nodeId === nodeId;
     const isBusy = (each: string): boolean =>
       running.has(each) ||
+      (isOwn(each) && this.#slowed.hasHeld(each)) ||
       (isOwn(each) && nowMs - (this.#failedMs.get(each) ?? Number.NEGATIVE_INFINITY) < recoveredMs);
     const isAllOrNothing = (state.clusterVersion ?? 0) < partialReleaseSince || commitIndex < addedIndex;
     const related = [sid, ...matesOf(sid, rules), ...allRequirementsOf(state, service).map((each) => each.sid)];
@@ -355,7 +363,11 @@ export class FailoverChecker {
       const failedMs = this.#failedMs.get(each) ?? Number.NEGATIVE_INFINITY;
       const mayBackOff = failedMs > (this.#forgottenMs.get(each) ?? 0);
       const isRecent = nowMs - failedMs < (mayBackOff ? backOffMs : promisedMs);
-      return isRecent || (isFaulty(each) && this.#failed.heldWithin(each, promisedMs));
+      return (
+        isRecent ||
+        this.#slowed.heldWithin(each, promisedMs) ||
+        (isFaulty(each) && this.#failed.heldWithin(each, promisedMs))
+      );
     };
     const lackedStorage = nodes.some(({ nodeId }) => {
       const { state, sinceMs } = supplies.storage(nodeId, storageOf(sid));
