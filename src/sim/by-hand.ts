@@ -4,12 +4,14 @@ import type { SimNode } from './world/node.js';
 import type { World } from './world/world.js';
 
 /**
- * Starts a resource on that node, or moves it there. A careful user does that only if Holdfast ignores the resource
- * or has stopped it, every agent knows that, and no operation on the resource is in progress.
+ * Starts a resource on that node, or moves it there. A careful user does that only if Holdfast ignores the resource,
+ * has stopped it, or has frozen it on a node that is off, every agent knows that, and no operation on the resource is in progress.
  */
 export function startByHand(world: World, node: SimNode, sid: string): void {
-  const { state: now = 'ignored', requested = 'ignored' } = world.state.services[sid] ?? {};
-  const isLeftAlone = now === 'ignored' || (now === 'stopped' && requested !== 'started');
+  const { state: now = 'ignored', requested = 'ignored', nodeId } = world.state.services[sid] ?? {};
+  const isOwnerOff = world.nodes.some((each) => each.nodeId === nodeId && !each.up);
+  const isLeftAlone =
+    now === 'ignored' || (now === 'freeze' && isOwnerOff) || (now === 'stopped' && requested !== 'started');
   if (!isLeftAlone || !isQuiet(world, node, sid)) return;
   for (const other of world.nodes) if (other !== node) other.setRunning(sid, false);
   node.setRunning(sid, true);

@@ -125,6 +125,11 @@ export class FaultInjection {
       case 'bug':
         for (const node of fault.nodes) plant(world.node(node), fault.bug);
         break;
+      case 'bad-entry': {
+        const entry = world.trueLog.findLast(({ command }) => command.type === fault.type);
+        if (entry) for (const node of world.nodes) plant(node, { part: 'entry', subject: String(entry.index) });
+        break;
+      }
       case 'corosync-conf':
         this.#configure(fault);
         break;

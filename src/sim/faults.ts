@@ -91,6 +91,8 @@ export type Fault =
   | { readonly kind: 'diverge'; readonly node: number }
   /** A part of these agents throws. Null: all their bugs are gone. */
   | { readonly kind: 'bug'; readonly nodes: readonly number[]; readonly bug: PlantedBug | Trap | null }
+  /** On all nodes, applying the last entry of this type throws, once an agent replays it. */
+  | { readonly kind: 'bad-entry'; readonly type: Command['type'] }
   /** For the waits that take hours, this much time passes on all nodes. */
   | { readonly kind: 'age'; readonly byMs: number }
   /** A user reads everything that this node can tell, again and again, and makes a dry run of each change. */

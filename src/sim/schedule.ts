@@ -50,6 +50,8 @@ export function describeFault(fault: Fault): string {
       return `the disk of ${fault.sid} on node${fault.on}: ${fault.place}`;
     case 'tpm':
       return `node${fault.on} has a new TPM state of ${fault.sid}`;
+    case 'bad-entry':
+      return `the last ${fault.type} entry throws from now on`;
     case 'age':
       return `long waits advance by ${fault.byMs} ms`;
     case 'watch':

@@ -320,14 +320,15 @@ const acceptedTails = new WeakMap<DurableRecord, readonly Entry[]>();
  * Returns the uncommitted entries, except those that the state machine refuses wherever they are committed. An entry that
  * throws here may have been applied elsewhere, and leaves no state to judge the later ones by, so all of those count.
  */
-export function acceptedTail({ record, committed }: Log): readonly Entry[] {
+export function acceptedTail(log: Log): readonly Entry[] {
+  const { record, committed } = log;
   let tail = acceptedTails.get(record);
   if (tail === undefined) {
     const state = copyState(committed);
     let hasThrown = false;
-    tail = entriesAfter(record, record.commitIndex).filter(({ command, index }) => {
+    tail = entriesAfter(record, record.commitIndex).filter((entry) => {
       try {
-        return hasThrown || apply(state, command, index).ok;
+        return hasThrown || applyEntry(log, state, entry).ok;
       } catch {
         hasThrown = true;
         return true;

@@ -9,7 +9,11 @@ import { bootstrapMs, type FuzzPlan, startedMs, withFaults } from './plan.js';
 const drbdSalt = 137 * 2 ** 32;
 
 /** The faults of a pattern, each with the longest delay after the one before. `one` may or may not be the primary. */
-type Pattern = (one: number, other: number) => readonly (readonly [delayMs: number, fault: Fault])[];
+type Pattern = (
+  one: number,
+  other: number,
+  all: readonly number[],
+) => readonly (readonly [delayMs: number, fault: Fault])[];
 
 const drbd = (node: number, what: DrbdFault): Fault => ({ kind: 'drbd', node, what });
 const off = (...nodes: number[]): Fault => ({ kind: 'power-off', nodes });
@@ -29,6 +33,19 @@ const staleSurvivors: readonly Pattern[] = [
     [5_000, on(other)],
     [120_000, on(one)],
   ],
+];
+
+/**
+ * The standby misses the entry that makes it stale, and is the only node left. An operator forces its quorum. It must not
+ * reboot meanwhile, or DRBD itself would distrust its disk.
+ */
+const forcedStandby: Pattern = (_one, other, all) => [
+  [0, drbd(other, 'cut')],
+  [0, { kind: 'corosync', node: other, runs: false }],
+  [36_000, off(...all.filter((node) => node !== other))],
+  [1_000, { kind: 'corosync', node: other, runs: true }],
+  [30_000, { kind: 'force-quorum', node: other }],
+  [30_000, on(...all)],
 ];
 
 const patterns: readonly Pattern[] = [
@@ -69,7 +86,7 @@ export function withDrbd(plan: FuzzPlan, isWanted = false): FuzzPlan {
     !(fault.kind === 'by-hand' && fault.sid === sid) && !(fault.kind === 'replace' && nodeIds.includes(fault.node));
   const added = Array.from({ length: random.int(0, 3) }, (): TimedFault[] => {
     let atMs = random.int(bootstrapMs, (bootstrapMs + plan.faultsEndMs) / 2);
-    const steps = random.pick(patterns)?.(...(random.chance(0.5) ? nodeIds : ([second, first] as const))) ?? [];
+    const steps = random.pick(patterns)?.(...(random.chance(0.5) ? nodeIds : ([second, first] as const)), hosts) ?? [];
     return steps.map(([delayMs, fault]) => {
       atMs += random.int(0, delayMs);
       return { atMs, fault };
@@ -91,9 +108,12 @@ function withStaleSurvivor(
     return [{ atMs, fault: isOnDrbd ? { ...fault, command: { ...command, nodeId: primary } } : fault }];
   });
   let atMs = startedMs + random.int(0, 10_000);
-  const added = (random.pick(staleSurvivors)?.(primary, standby) ?? []).map(([delayMs, fault]) => {
-    atMs += random.int(delayMs / 2, delayMs);
-    return { atMs, fault };
-  });
+  const all = plan.nodes.map(({ nodeId }) => nodeId);
+  const added = (random.pick([...staleSurvivors, forcedStandby])?.(primary, standby, all) ?? []).map(
+    ([delayMs, fault]) => {
+      atMs += random.int(delayMs / 2, delayMs);
+      return { atMs, fault };
+    },
+  );
   return { ...plan, spares: [], faults: [...setUp, ...added], faultsEndMs: atMs + 10_000 };
 }

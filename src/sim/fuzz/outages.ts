@@ -9,6 +9,9 @@ import { protocolVersion } from '../../core/versions.js';
 import { type Fault, type ProtocolStep, protocolSteps, type TimedFault } from '../faults.js';
 import { storages } from '../world/health.js';
 import type { Random } from '../world/time.js';
+import { haltedPowerCycle, lostAgain } from './episodes/fence-devices.js';
+import { abandonedForce, droppedEntry, forcedQuorum, forcedWhileRunning } from './episodes/forced-quorum.js';
+import { drawEpisode, type Episode } from './episodes/scene.js';
 import type { FuzzPlan } from './plan.js';
 import { replicaFault } from './replica-faults.js';
 
@@ -84,8 +87,13 @@ export const outages: readonly Outage[] = [
   { draw: replicaFault('slowDisk'), needs: {} },
   { draw: replicaFault('slowDisk'), needs: { hasPulseDisk: false } },
   { draw: replicaFault('swappedStore'), needs: { hasOlderAgents: false } },
-  { draw: forcedQuorum, needs: { hasOlderAgents: false }, isAlone: true },
-  { draw: abandonedForce, needs: { hasOlderAgents: false }, isAlone: true },
+  { draw: episode(forcedQuorum), needs: { hasOlderAgents: false }, isAlone: true },
+  { draw: episode(forcedWhileRunning), needs: { hasOlderAgents: false }, isAlone: true },
+  { draw: episode(abandonedForce), needs: { hasOlderAgents: false }, isAlone: true },
+  { draw: episode(abandonedForce), needs: { hasOlderAgents: false, hasPulseDisk: false }, isAlone: true },
+  { draw: episode(droppedEntry), needs: { hasOlderAgents: false }, isAlone: true },
+  { draw: episode(haltedPowerCycle), needs: withBmcsOnly },
+  { draw: episode(lostAgain), needs: { ...withBmcs, hasOlderAgents: false } },
   { draw: missedUpgrade, needs: { hasOlderAgents: true, hasFenceDevices: false, hasPulseDisk: false } },
 ];
 
@@ -99,29 +107,6 @@ export const rareOutages: readonly Outage[] = [
   { draw: pausedNode, needs: { hasFenceDevices: false } },
   { draw: pausedNode, needs: { hasPulseDisk: true } },
 ];
-
-/** The outages that a mix can ask for. */
-export const namedOutages = {
-  crashWhileIsolated,
-  degradedNode,
-  failedStop,
-  forcedQuorum,
-  frozenOwner,
-  frozenTarget,
-  isolatedBeforeStart,
-  looseCable,
-  lostInMigration,
-  lostNode,
-  pausedNode,
-  repair,
-  replacedHost,
-  sharedOutage,
-  startedByHand,
-  switchReboot,
-  unfitTarget,
-  validation,
-} as const;
-export type OutageName = keyof typeof namedOutages;
 
 /** Returns the outages that make sense in this cluster. */
 export function outagesFor(plan: FuzzPlan): Outage[] {
@@ -137,6 +122,10 @@ export function drawOutage({ draw }: Outage, plan: FuzzPlan, random: Random): Ti
   const victim = random.pick(random.chance(0.6) ? nodeIds.slice(0, 2) : nodeIds) ?? 1;
   const [leader = victim, ...rest] = nodeIds.filter((nodeId) => nodeId !== victim);
   return draw({ random, plan, victim, leader, bystander: random.pick(rest) ?? leader });
+}
+
+function episode(draw: Episode): Pattern {
+  return ({ plan, random }) => drawEpisode(draw, plan, random);
 }
 
 function at(atMs: number, ...faults: readonly Fault[]): TimedFault[] {
@@ -356,49 +345,6 @@ function pausedNode({ random, plan, victim: node, leader, bystander }: Scene): T
 /** Another host takes the node id of the victim, which may still run resources. */
 function replacedHost({ victim }: Scene): TimedFault[] {
   return at(0, { kind: 'replace', node: victim });
-}
-
-/**
- * One node misses the last changes, and is the only one to return after a power outage. An operator forces its quorum. Later the
- * others boot together, and may form a ring of their own a moment before they find it.
- */
-function forcedQuorum({ random, plan, victim: node, leader }: Scene): TimedFault[] {
-  const others = plan.nodes.flatMap(({ nodeId }) => (nodeId === node ? [] : nodeId));
-  const bootMs = plan.times?.bootMs[1] ?? 2_000;
-  const outageMs = random.chance(0.5) ? 0 : random.int(5_000, 3 * plan.fenceBoundMs);
-  const forcedMs = outageMs + bootMs + 25_000;
-  const returnMs = forcedMs + random.int(2_000, 2 * plan.fenceBoundMs);
-  const corosync = (runs: boolean): Fault => ({ kind: 'corosync', node, runs });
-  const lateMs = returnMs + random.int(0, bootMs);
-  return [
-    ...at(0, { kind: 'power-off', nodes: [node] }),
-    ...at(outageMs / 2, request(leader, random.pick(plan.sids) ?? '', 'stopped')),
-    ...at(outageMs, { kind: 'power-off', nodes: others }),
-    ...at(outageMs + 1_000, { kind: 'power-on', nodes: [node] }),
-    ...at(forcedMs, { kind: 'force-quorum', node }),
-    ...at(returnMs, { kind: 'power-on', nodes: others }),
-    ...(random.chance(0.5) ? [...at(lateMs, corosync(false)), ...at(lateMs + 4_000, corosync(true))] : []),
-  ];
-}
-
-/**
- * The node on which quorum was forced dies. The others return and continue their own log, unless its slot on the heartbeat
- * disk stops them. Much later it boots again.
- */
-function abandonedForce({ random, plan, victim: node, leader }: Scene): TimedFault[] {
-  const others = plan.nodes.flatMap(({ nodeId }) => (nodeId === node ? [] : nodeId));
-  const bootMs = plan.times?.bootMs[1] ?? 2_000;
-  const diesMs = bootMs + 45_000;
-  const changeMs = diesMs + bootMs + 20_000;
-  return [
-    ...at(0, { kind: 'power-off', nodes: [node, ...others] }),
-    ...at(1_000, { kind: 'power-on', nodes: [node] }),
-    ...at(diesMs - 20_000, { kind: 'force-quorum', node }),
-    ...at(diesMs - 10_000, request(node, random.pick(plan.sids) ?? '', 'stopped')),
-    ...at(diesMs, { kind: 'abandon-force', node }, { kind: 'power-on', nodes: others }),
-    ...(random.chance(0.7) ? at(changeMs, request(leader, random.pick(plan.sids) ?? '', 'stopped')) : []),
-    ...at(changeMs + random.int(1_000, 3 * plan.fenceBoundMs), { kind: 'power-on', nodes: [node] }),
-  ];
 }
 
 function slowBmc({ random, victim }: Scene): TimedFault[] {

@@ -11,12 +11,12 @@ import { Random } from '../world/time.js';
 import { withAdministration } from './administration.js';
 import { withConstants } from './constants.js';
 import { withDrbd } from './drbd-faults.js';
-import { type EpisodeName, withEpisodes, withWatcher } from './episodes/episodes.js';
+import { withEpisodes, withWatcher } from './episodes/episodes.js';
 import { withFenceDevices } from './fence-device-faults.js';
 import { withHealthFaults } from './health-faults.js';
 import { withHeartbeatDisk } from './heartbeat-disk-faults.js';
-import type { Features, Outage, OutageName } from './outages.js';
-import { drawOutage, namedOutages, outages, outagesFor, rareOutages } from './outages.js';
+import type { Features, Outage } from './outages.js';
+import { drawOutage, outages, outagesFor, rareOutages } from './outages.js';
 import { bootstrapMs, type FuzzPlan, newPlan, startedMs } from './plan.js';
 import { withReplicaFaults } from './replica-faults.js';
 import { withMigrationBlockers, withUnfitNodes } from './unfit-nodes.js';
@@ -35,8 +35,6 @@ export interface FuzzMix {
   /** One resource is on DRBD, unless the seed has older agents. */
   readonly hasDrbd?: boolean;
   readonly workload?: Workload;
-  readonly outage?: OutageName;
-  readonly episode?: EpisodeName;
 }
 
 /** Keeps these draws independent of those of the plan and of the world. */
@@ -48,8 +46,7 @@ export function swarmPlan(seed: number, mix: FuzzMix = {}): FuzzPlan {
   const random = new Random(seed + swarmSalt);
   const listed = random.chance(0.5) ? random.pick(outages) : undefined;
   const rare = new Random(seed + rareSalt);
-  const wanted = [...outages, ...rareOutages].filter(({ draw }) => mix.outage && draw === namedOutages[mix.outage]);
-  const outage = wanted.length > 0 ? rare.pick(wanted) : (rareOutages.find(() => rare.chance(0.04)) ?? listed);
+  const outage = rareOutages.find(() => rare.chance(0.04)) ?? listed;
   const drawn: Required<Features> = {
     hasPulseDisk: random.chance(0.4),
     hasFenceDevices: random.chance(0.35),
@@ -77,9 +74,7 @@ export function swarmPlan(seed: number, mix: FuzzMix = {}): FuzzPlan {
   if (hasDefaultBound && !drawn.hasOlderAgents && random.chance(0.25)) plan = withBoundChanges(plan, random);
   if (outage?.isAlone !== true) plan = withDrbd(withReplicaFaults(plan), mix.hasDrbd);
   if (outage?.isAlone !== true)
-    plan = withUnmanagedGuests(
-      withMigrationBlockers(withUnfitNodes(withAdministration(withEpisodes(plan, mix.episode)))),
-    );
+    plan = withUnmanagedGuests(withMigrationBlockers(withUnfitNodes(withAdministration(withEpisodes(plan)))));
   return afterBoot(withConstants(withWatcher(withWorkloads(plan, mix.workload))));
 }
 

@@ -3,16 +3,14 @@
  * reach. They take seconds, and are added amid the other faults of a plan.
  */
 
-import type { TimedFault } from '../../faults.js';
 import { Random } from '../../world/time.js';
 import { bootstrapMs, type FuzzPlan, startedMs, withFaults } from '../plan.js';
 import * as agents from './agents.js';
 import * as placement from './placement.js';
 import * as resources from './resources.js';
-import type { Episode } from './scene.js';
+import { drawEpisode, type Episode } from './scene.js';
 
 export const episodes = { ...agents, ...placement, ...resources } as const satisfies Record<string, Episode>;
-export type EpisodeName = keyof typeof episodes;
 
 /** Keeps these draws independent of all others. */
 const episodeSalt = 227 * 2 ** 32;
@@ -20,12 +18,11 @@ const watchSalt = 229 * 2 ** 32;
 /** The cluster has this long to react to the last step before everything is repaired. */
 const reactionMs = 5_000;
 
-/** @param wanted the seed may add others */
-export function withEpisodes(plan: FuzzPlan, wanted?: EpisodeName): FuzzPlan {
+export function withEpisodes(plan: FuzzPlan): FuzzPlan {
   const random = new Random(plan.seed + episodeSalt);
   const count = random.chance(0.5) ? 0 : random.int(1, 2);
   const drawn = Array.from({ length: count }, () => random.pick(Object.values(episodes)) ?? []).flat();
-  const added = [...drawn, ...(wanted === undefined ? [] : [episodes[wanted]])].flatMap((episode) => {
+  const added = drawn.flatMap((episode) => {
     // An early one meets a cluster that the other faults have not yet stopped.
     const lastMs = random.chance(0.5) ? startedMs : Math.max(startedMs, plan.faultsEndMs - 20_000);
     const fromMs = random.int(bootstrapMs + 6_000, lastMs);
@@ -33,14 +30,6 @@ export function withEpisodes(plan: FuzzPlan, wanted?: EpisodeName): FuzzPlan {
   });
   const faultsEndMs = Math.max(plan.faultsEndMs, ...added.map(({ atMs }) => atMs + reactionMs));
   return withFaults({ ...plan, faultsEndMs }, added);
-}
-
-export function drawEpisode(episode: Episode, plan: FuzzPlan, random: Random): TimedFault[] {
-  const nodeIds = plan.nodes.map(({ nodeId }) => nodeId);
-  const node = random.pick(nodeIds) ?? 1;
-  const other = random.pick(nodeIds.filter((nodeId) => nodeId !== node)) ?? node;
-  const [sid = '', vm = ''] = [random.pick(plan.sids), random.pick(plan.sids.filter((each) => each.startsWith('vm:')))];
-  return episode({ random, plan, nodeIds, node, other, sid, vm });
 }
 
 /** A user watches some of the run on one node. */

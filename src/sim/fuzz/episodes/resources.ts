@@ -4,7 +4,7 @@ import { isBatchPart } from '../../../core/state/cluster-state.js';
 import type { Fault, TimedFault } from '../../faults.js';
 import { type DiskPlace, diskPlaces } from '../../world/disk-locations.js';
 import { commandOn, draftFor } from '../commands.js';
-import { add, anyNode, ask, at, migrate, mishap, oneOf, type Scene, set } from './scene.js';
+import { add, anyNode, ask, at, migrate, mishap, oneOf, type Scene, set, setOptions } from './scene.js';
 
 /** Each command meets the resource while the previous one is being carried out. */
 export function flurry(scene: Scene): TimedFault[] {
@@ -71,6 +71,20 @@ export function pulledFromUnder(scene: Scene): TimedFault[] {
   ];
 }
 
+export function secondCopy(scene: Scene): TimedFault[] {
+  const { random, sid, node, other } = scene;
+  const seed = random.int(1, 1_000_000);
+  const how = oneOf(random, 'fails', 'killed', 'slow');
+  const behave = { kind: 'resource-behaves', sid, how, rate: 0.5, seed } as const;
+  return [
+    // One of the two is its own node, or has made the other attempt void.
+    ...at(0, { kind: 'second-copy', on: node, sid }, { kind: 'second-copy', on: other, sid }),
+    ...(random.chance(0.3) ? [...at(500, behave), ...at(15_000, { ...behave, how: 'well' })] : []),
+    ...(random.chance(0.3) ? mishap(scene, anyNode(scene), random.int(0, 3_000)) : []),
+    ...(random.chance(0.2) ? at(random.int(0, 3_000), migrate(scene, sid, node)) : []),
+  ];
+}
+
 export function vanishing(scene: Scene): TimedFault[] {
   const { random, vm: sid, node, other } = scene;
   const on = oneOf(random, node, node, other, null);
@@ -109,5 +123,39 @@ export function unsharedDisks(scene: Scene): TimedFault[] {
     ...at(8_000, locate(node, anyPlace())),
     ...at(random.int(8_000, 12_000), migrate(scene, sid, other)),
     ...(random.chance(0.3) ? at(15_000, set(scene, sid, { unsharedDisks: 'replicated' })) : []),
+  ];
+}
+
+/** A resource that stops slowly gets another name: in one entry, corrected at once, or by a removal and an addition. */
+export function slowRename(scene: Scene): TimedFault[] {
+  const { random, node, other } = scene;
+  const [sid, renamed, corrected] = ['ct:371', 'ct:372', 'ct:373'];
+  const settings = { parameters: { size: '1' } };
+  const slow = { kind: 'resource-behaves', sid, how: 'slow', rate: 1, seed: random.int(1, 1_000_000) } as const;
+  const [first, second] = oneOf<readonly [Fault, Fault]>(
+    random,
+    [ask(scene, { type: 'resource-remove', sid, purge: true }), add(scene, renamed, other, settings)],
+    [
+      { kind: 'apply', node: other, sid, renamed },
+      { kind: 'apply', node: other, sid: renamed, renamed: corrected },
+    ],
+  );
+  return [
+    ...at(0, add(scene, sid, node, settings)),
+    ...at(5_000, slow, first),
+    ...at(5_000 + random.int(100, 2_000), second),
+    ...at(10_000, { ...slow, how: 'well' }),
+  ];
+}
+
+/** A user does not wait for a node that reboots, and starts its frozen resource elsewhere. */
+export function startedWhileFrozen(scene: Scene): TimedFault[] {
+  const { random, node, other } = scene;
+  // No event reports the start of an OCF resource.
+  const sid = oneOf(random, 'ocf:374', 'ocf:374', 'vm:374');
+  return [
+    ...at(0, setOptions(scene, { shutdownPolicy: 'freeze' }), add(scene, sid, node)),
+    ...at(4_000, { kind: 'shutdown', nodes: [node], how: 'reboot', offMs: 12_000 }),
+    ...at(random.int(14_000, 18_000), { kind: 'by-hand', node: other, sid }),
   ];
 }

@@ -21,6 +21,14 @@ export interface Scene {
 /** Times count from the beginning of the episode. */
 export type Episode = (scene: Scene) => TimedFault[];
 
+export function drawEpisode(episode: Episode, plan: FuzzPlan, random: Random): TimedFault[] {
+  const nodeIds = plan.nodes.map(({ nodeId }) => nodeId);
+  const node = random.pick(nodeIds) ?? 1;
+  const other = random.pick(nodeIds.filter((nodeId) => nodeId !== node)) ?? node;
+  const [sid = '', vm = ''] = [random.pick(plan.sids), random.pick(plan.sids.filter((each) => each.startsWith('vm:')))];
+  return episode({ random, plan, nodeIds, node, other, sid, vm });
+}
+
 export function at(atMs: number, ...faults: readonly Fault[]): TimedFault[] {
   return faults.map((fault) => ({ atMs, fault }));
 }
