@@ -2,7 +2,7 @@
 
 import type { ClusterState, NodeRecord, ServiceRecord } from '../../core/state/cluster-state.js';
 import { tracksReplacements } from '../../core/state/needed-version.js';
-import { defaultCapacity, hugePagesDefinition } from '../world/resources.js';
+import { defaultCapacity } from '../world/resources.js';
 import { breachAt, isAt, type RulesInForce } from './rules/placement.js';
 
 export function shouldRun(state: ClusterState, service: ServiceRecord): boolean {
@@ -74,7 +74,7 @@ export function couldTake(state: ClusterState, rules: RulesInForce, sid: string,
 export function fitsInMemory({ options, clusterVersion }: ClusterState, services: readonly ServiceRecord[]): boolean {
   const fits = (inHugePages: boolean): boolean =>
     services
-      .filter(({ definition }) => (definition === hugePagesDefinition) === inHugePages)
+      .filter(({ definition }) => definition.includes('<hugepages') === inHugePages)
       .reduce((sum, { memoryMiB }) => sum + memoryMiB * 2 ** 20, 0) <= defaultCapacity.memoryBytes;
   return options.overcommit || clusterVersion === undefined || (fits(false) && fits(true));
 }

@@ -126,7 +126,7 @@ export class LostChangeChecker {
       this.#verdict.exercised.add('change-lost');
       // An entry that throws is in no state, so the archive lists it.
       const isSame = ({ subject, key }: Fact): boolean => subject === fact.subject && key === fact.key;
-      if (archive !== undefined && (fact.holds(archive.state) || archive.unapplied.flatMap(factsOf).some(isSame))) {
+      if (archive !== undefined && (fact.holds(archive.state) || archive.unapplied?.flatMap(factsOf).some(isSame))) {
         // A slow disk may skip the successor, and get a later log at once.
         if (archive.successor === null || !fact.holds(archive.successor)) this.#owed.push({ node, at, fact });
         continue;
