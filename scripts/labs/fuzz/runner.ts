@@ -18,7 +18,7 @@ export class Runner {
   }
 
   /** One at a time. */
-  async run(plan: FuzzPlan, bugs: readonly number[] = []): Promise<Reached> {
+  async run(plan: FuzzPlan, bugs: readonly number[] = [], untilMs = Number.POSITIVE_INFINITY): Promise<Reached> {
     this.#worker ??= new Worker(this.#build.script, { eval: true, resourceLimits: { maxYoungGenerationSizeMb: 192 } });
     const worker = this.#worker;
     let timer: NodeJS.Timeout | undefined;
@@ -26,7 +26,7 @@ export class Runner {
       return await new Promise<Reached>((resolve, reject) => {
         timer = setTimeout(() => reject(new Error('the run does not end')), runLimitMs);
         worker.once('message', resolve).once('error', reject);
-        worker.postMessage({ plan, bugs } satisfies Job);
+        worker.postMessage({ plan, bugs, untilMs } satisfies Job);
       });
     } catch (error) {
       await this.close();

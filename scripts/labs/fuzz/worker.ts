@@ -13,6 +13,8 @@ export interface Job {
   readonly plan: FuzzPlan;
   /** The planted bugs to switch on. */
   readonly bugs: readonly number[];
+  /** The run ends at this simulated time, without a verdict on the rest. */
+  readonly untilMs: number;
 }
 
 export interface Violation extends Omit<FuzzViolation, 'rule'> {
@@ -34,7 +36,7 @@ export interface Reached {
 /** The code at the top of each module has run once, for all plans. */
 const atLoad = branchHits.slice();
 
-async function run({ plan, bugs }: Job): Promise<Reached> {
+async function run({ plan, bugs, untilMs }: Job): Promise<Reached> {
   branchHits.set(atLoad);
   plantedBugs.fill(0);
   for (const bug of bugs) plantedBugs[bug] = 1;
@@ -51,6 +53,7 @@ async function run({ plan, bugs }: Job): Promise<Reached> {
     sliceMs = nowMs;
   };
   const violation = await runPlan(plan, {
+    untilMs,
     watch: (event, world) => (event.type === 'check' ? noteBranches(world.nowMs) : situations.note(event, world)),
   }).then(
     (outcome) => {

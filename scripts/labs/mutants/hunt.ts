@@ -10,6 +10,9 @@ import { cpuMinutes, type Runner } from '../fuzz/runner.js';
 import type { Search } from '../fuzz/search/search.js';
 import type { Violation } from '../fuzz/worker.js';
 
+/** With fewer bugs or faults, a violation may come this much later. */
+export const lateMs = 10_000;
+
 export interface Find {
   /** Null: the plan breaks a rule without any bug. */
   readonly bug: number | null;
@@ -56,7 +59,7 @@ export class Hunt {
     first: Violation,
   ): Promise<Find | null> {
     const plan = cutAfter(whole, first);
-    const { violation } = await runner.run(plan);
+    const { violation } = await runner.run(plan, [], first.atMs + lateMs);
     const find = violation === null ? await bisect(runner, plan, bugs, first) : { bug: null, plan, violation };
     if (find !== null && (find.bug === null || this.open.delete(find.bug))) this.#onFind(find);
     return find;
@@ -72,7 +75,7 @@ async function bisect(
   if (bugs.length <= 1) return bugs[0] === undefined ? null : { bug: bugs[0], plan, violation };
   const middle = Math.floor(bugs.length / 2);
   for (const half of [bugs.slice(0, middle), bugs.slice(middle)]) {
-    const { violation: inHalf } = await runner.run(plan, half);
+    const { violation: inHalf } = await runner.run(plan, half, violation.atMs + lateMs);
     if (inHalf !== null) return bisect(runner, plan, half, inHalf);
   }
   return null;

@@ -2,6 +2,7 @@
 
 import { readFileSync, writeFileSync } from 'node:fs';
 import { parseArgs } from 'node:util';
+import type { FuzzPlan } from '../../../src/sim/fuzz/plan.js';
 import { formatPlan } from '../../../src/sim/fuzz/plan-file.js';
 import { shrink } from '../../../src/sim/fuzz/shrink.js';
 import { messageOf } from '../command.js';
@@ -10,7 +11,7 @@ import { Findings } from '../fuzz/findings.js';
 import { buildSimulator } from '../fuzz/instrument/build.js';
 import { cpuMinutes, type Runner, withRunners } from '../fuzz/runner.js';
 import { Search } from '../fuzz/search/search.js';
-import { type Find, Hunt } from './hunt.js';
+import { type Find, Hunt, lateMs } from './hunt.js';
 import { type Mutant, mutants } from './mutants.js';
 import { replay } from './replay.js';
 
@@ -21,7 +22,7 @@ Plants each bug whose name begins with a NAME, or all, and replays its schedule.
 ${campaignUsage}`;
 
 /** A shorter schedule is faster, and depends less on timing. */
-const shrinkRuns = 30;
+const shrinkRuns = 16;
 
 function readArguments() {
   try {
@@ -95,7 +96,8 @@ async function store(runner: Runner, { bug, plan, violation }: Find): Promise<vo
   const mutant = chosen[bug ?? -1];
   if (bug === null || mutant === undefined || mutant.isRegression) return;
   if ((await replay(runner, mutant, bug, 1)).plan !== null) return;
-  const shrunk = await shrink(plan, violation, async (each) => (await runner.run(each, [bug])).violation, shrinkRuns);
+  const violationOf = async (each: FuzzPlan) => (await runner.run(each, [bug], violation.atMs + lateMs)).violation;
+  const shrunk = await shrink(plan, violation, violationOf, shrinkRuns);
   const isSound = (await runner.run(shrunk.plan)).violation === null;
   writeFileSync(mutant.schedule, formatPlan(isSound ? shrunk.plan : plan));
 }

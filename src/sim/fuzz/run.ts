@@ -45,6 +45,8 @@ export type RunEvent =
 
 export interface RunOptions extends Pick<WorldOptions, 'log' | 'codec'> {
   readonly watch?: (event: RunEvent, world: World) => void;
+  /** The run is broken off at this time, even if its faults are not over. */
+  readonly untilMs?: number;
 }
 
 /** The checker samples the world at this interval, and after each fault. */
@@ -78,11 +80,13 @@ class FuzzRun {
   readonly #triggers: Triggers;
   readonly #checker: Checker;
   readonly #watch: (event: RunEvent) => void;
+  readonly #untilMs: number;
   readonly #marks = new Set<Mark>();
   /** The log index is no count, because a forced quorum skips ahead. */
   #commits = 0;
 
-  constructor(plan: FuzzPlan, { watch, ...options }: RunOptions) {
+  constructor(plan: FuzzPlan, { watch, untilMs = Number.POSITIVE_INFINITY, ...options }: RunOptions) {
+    this.#untilMs = untilMs;
     this.#plan = plan;
     this.#watch = (event) => watch?.(event, this.#world);
     const nodeIds = [...plan.nodes.map(({ nodeId }) => nodeId), ...plan.spares];
@@ -164,7 +168,7 @@ class FuzzRun {
 
   async underFaults(): Promise<void> {
     const { faultsEndMs } = this.#plan;
-    while (this.#world.nowMs < faultsEndMs && this.#checker.verdict.violation === null) {
+    while (this.#world.nowMs < faultsEndMs && this.#isOpen) {
       await this.#world.run(Math.min(faultsEndMs, this.#world.nowMs + sliceMs));
       this.#check();
     }
@@ -174,13 +178,13 @@ class FuzzRun {
     const world = this.#world;
     const checker = this.#checker;
     const { verdict } = checker;
-    if (verdict.violation !== null) return;
+    if (!this.#isOpen) return;
     this.#repair();
     const ask = (node: SimNode, command: Command): Promise<void> => this.#ask(node, command);
     const settling = new Settling({ world, verdict, pleasOf: (sid) => checker.pleasOf(sid), ask });
     const onByMs = world.nowMs + longestOffMs + 2 * deviceMs(world);
     const untilMs = world.nowMs + this.#settleLimitMs();
-    while (verdict.violation === null && !settling.isDone && world.nowMs < untilMs) {
+    while (this.#isOpen && !settling.isDone && world.nowMs < untilMs) {
       if (world.nowMs >= onByMs) settling.checkAllRun();
       for (const node of world.nodes) if (checker.power.needsOperator(node)) node.powerOn();
       for (const node of world.nodes) if (asksForReboot(node)) node.shutDown('reboot');
@@ -189,10 +193,15 @@ class FuzzRun {
       this.#check();
       settling.check();
     }
-    if (verdict.violation === null) settling.conclude();
+    if (!this.#isOpen) return;
+    settling.conclude();
     if (verdict.violation === null && checker.changes.unreported !== null) await world.runFor(reportMs);
     const { unreported } = checker.changes;
     if (unreported !== null) verdict.alarm('change-lost', unreported);
+  }
+
+  get #isOpen(): boolean {
+    return this.#checker.verdict.violation === null && this.#world.nowMs < this.#untilMs;
   }
 
   #check(): void {
