@@ -40,6 +40,8 @@ export interface Log {
    * entries and takes part in views and leases, none of which needs the state to be current.
    */
   halt: { readonly error: unknown; isRetryDue: boolean } | null;
+  /** By node id, the last `node-released` entry that this agent has applied. Their order has to outlast a compaction. */
+  readonly releasedAt: Map<number, number>;
   readonly options: LogOptions;
 }
 
@@ -86,6 +88,7 @@ export function openLog(stored: DurableRecord, options: LogOptions = {}): Log {
     electorate: null,
     version: versionOfRecord(record),
     halt: null,
+    releasedAt: new Map(),
     options,
   };
   commitTo(log, record.commitIndex, () => undefined);
@@ -354,6 +357,7 @@ export function commitTo(log: Log, index: number, onApplied: OnApplied): void {
     const result = applyOrHalt(log, entry);
     if (result === null) break;
     amend(log, { commitIndex: next });
+    if (entry.command.type === 'node-released') log.releasedAt.set(entry.command.nodeId, next);
     onApplied(entry, result);
     isLarge ||= entry.command.type === 'batch' && entry.command.parts.length > partsKept;
   }

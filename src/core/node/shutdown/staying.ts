@@ -46,12 +46,9 @@ export function whyShutdownWaits(node: LocalNode, cluster: ClusterPart, nowMs: n
   }
   const { selfId } = cluster;
   const attendance = attendanceOf(node, cluster);
-  const releases = log.record.entries.flatMap(({ command }) =>
-    command.type === 'node-released' ? command.nodeId : [],
-  );
+  const releasedAt = (nodeId: number): number => log.releasedAt.get(nodeId) ?? 0;
   const isLater = (nodeId: number, { bootId, lrm }: Heartbeat): boolean =>
-    lrm.leaving &&
-    (committed.nodes[nodeId]?.releasedBootId !== bootId || releases.lastIndexOf(nodeId) > releases.lastIndexOf(selfId));
+    lrm.leaving && (committed.nodes[nodeId]?.releasedBootId !== bootId || releasedAt(nodeId) > releasedAt(selfId));
   const prospect = mayGoDown(attendance, [selfId], isLater);
   if (prospect.isSafe) return null;
   const stayedMs = nowMs - shutdown.doneSinceMs;
