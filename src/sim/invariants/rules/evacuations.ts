@@ -111,10 +111,10 @@ export class EvacuationChecker {
     for (const name of this.#longLost(sid, targetId)) {
       this.#violate(`${what}, which has no ${name}, although it could stay`, {
         ...pleas,
-        'must-leave': mustLeave,
         'storage-not-mounted': this.#isProvided(sid, targetId, name),
         'no-network-anywhere': name === 'uplink' && !hasOwnNetwork,
         'mute-switch': this.#seemsWell(targetId, name),
+        'must-leave': mustLeave,
       });
     }
   }
