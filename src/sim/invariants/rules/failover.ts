@@ -94,6 +94,8 @@ export class FailoverChecker {
   readonly #forgottenMs = new Map<string, number>();
   readonly #allowances = new Map<string, Allowance>();
   #checkedMs = 0;
+  /** When a healthy quorum last had no working ring. A ring may stop delivering, and resume without forming again. */
+  #ringlessMs = Number.NEGATIVE_INFINITY;
 
   /** @param failedMs when an operation on each resource last went wrong */
   constructor(world: World, conditions: Conditions, verdict: Verdict, failedMs: ReadonlyMap<string, number>) {
@@ -137,6 +139,7 @@ export class FailoverChecker {
       for (const { sid } of Object.values(state.services))
         if (this.#isServed(sid, waiting)) for (const spans of [this.#down, this.#degraded]) spans.restart(sid);
       this.#checkedMs = nowMs;
+      this.#ringlessMs = nowMs;
       return;
     }
     for (const { nodeId, power } of Object.values(state.nodes))
@@ -199,6 +202,7 @@ export class FailoverChecker {
    */
   #inOneRing(forMs: number, ringMs = forMs): Group[] {
     const world = this.#world;
+    if (ringMs > 0 && world.nowMs - this.#ringlessMs <= ringMs) return [];
     return this.#conditions.healthyQuorums(forMs).filter((group) => {
       const [ring, ...others] = new Set(group.map((nodeId) => world.node(nodeId).corosync.ring));
       return others.length === 0 && ring?.whole === true && (ringMs === 0 || world.nowMs - ring.freeMs >= ringMs);
@@ -258,8 +262,11 @@ export class FailoverChecker {
     if (steady === undefined) {
       const sinceMs = world.nowMs - this.#checkedMs;
       const overdueMs = before.overdueMs + (this.#inOneRing(promisedMs, sinceMs).length > 0 ? sinceMs : 0);
-      this.#allowances.set(sid, { promisedMs, queuedMs, overdueMs });
-      if (overdueMs < startMs + probeWaitMs) return;
+      // After an excuse, the ring has to work for that long again.
+      if (overdueMs < startMs + probeWaitMs) {
+        this.#allowances.set(sid, { promisedMs, queuedMs, overdueMs });
+        return;
+      }
     }
     const wasUnmanaged = state === 'request_start' && service.bootId !== null && !group.includes(nodeId ?? 0);
     this.#unprovable.note(sid, wasUnmanaged || owners.some((node) => world.state.nodes[node.nodeId]?.unprotected));

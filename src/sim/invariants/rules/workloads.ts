@@ -22,8 +22,11 @@ import { isAt } from './placement.js';
 const starvedMs = 90_000;
 /** A node that has been in a working cluster for this long knows what runs on the others. */
 const settledMs = 15_000;
-/** A dependant may be unable to stop until its requirement is back, so the manual lets a recovery wait only this long. */
-const recoveryMs = 10_000;
+/**
+ * A dependant may be unable to stop until its requirement is back, so the manual lets a recovery wait only ten seconds. They
+ * begin up to a second before the log asks for the stop.
+ */
+const recoveryMs = 9_000;
 
 interface Removed {
   readonly record: ServiceRecord;
