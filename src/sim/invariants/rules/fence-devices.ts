@@ -98,7 +98,11 @@ export class PowerChecker {
       this.#poweredOnBy.set(command.nodeId, new Set());
       this.#on.restart(command.nodeId);
       this.#provenOnMs.delete(command.nodeId);
-      this.#validation = command.testedLevel !== null && this.#isValidatable(command.nodeId) ? command.nodeId : null;
+      const isHonest = Object.values(this.#world.state.fenceDevices ?? {}).some(
+        ({ nodeId, level, parameters: { ip } }) =>
+          nodeId === command.nodeId && level === command.testedLevel && ip !== 'liar',
+      );
+      this.#validation = isHonest && this.#isValidatable(command.nodeId) ? command.nodeId : null;
     } else if (command.type === 'node-fenced' && command.proof === 'found-off') {
       this.#on.restart(command.nodeId);
       this.#provenOnMs.delete(command.nodeId);
