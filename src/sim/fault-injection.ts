@@ -235,7 +235,13 @@ export class FaultInjection {
         world.bmcs.behave(node.name, bmcBehaviours[fault.how]);
         break;
       case 'test-bmc':
-        this.#ask(node, { type: 'node-power', nodeId: node.nodeId, bootId: node.bootId, phase: 'off', testedLevel: 2 });
+        this.#ask(node, {
+          type: 'node-power',
+          nodeId: node.nodeId,
+          bootId: node.bootId,
+          phase: 'off',
+          testedLevel: fault.level ?? 2,
+        });
         break;
       case 'cable':
         if (fault.plugged) world.networkOn(node.nodeId);
@@ -351,7 +357,7 @@ export class FaultInjection {
       return;
     const wasUp = node.up;
     node.powerOff();
-    node.disk.swap(foreign && foreignRecord(foreign, state.electorate));
+    node.disk.swap(foreign && foreignRecord(foreign, state.electorate), foreign?.isSolitary);
     if (wasUp) node.powerOn();
   }
 

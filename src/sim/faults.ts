@@ -107,8 +107,8 @@ export type Fault =
   | { readonly kind: 'give-bmcs'; readonly given: boolean }
   /** How the BMC of a node behaves. */
   | { readonly kind: 'bmc'; readonly node: number; readonly how: keyof typeof bmcBehaviours }
-  /** A user validates the fence devices of a node. */
-  | { readonly kind: 'test-bmc'; readonly node: number }
+  /** A user validates the fence devices of a node. Level 1 has the one that lies; the default is 2. */
+  | { readonly kind: 'test-bmc'; readonly node: number; readonly level?: number }
   /** The state of the VM storage, as seen from this node. */
   | { readonly kind: 'storage'; readonly node: number; readonly name: StorageName; readonly how: StorageState }
   /** The uplink of the bridge to which this node's VMs are connected. */

@@ -8,6 +8,14 @@ import { assert, HoldfastError } from '../core/errors.js';
 import { previewSteps } from '../core/explain/preview.js';
 import type { Spread } from '../core/explain/spreading.js';
 import type { Command } from '../core/state/cluster-state.js';
+import {
+  allowedValues,
+  clusterOptions,
+  parseValue,
+  resourceSettings,
+  type Setting,
+  showValue,
+} from '../core/state/settings.js';
 import { statusReport, timingReport } from '../status/status.js';
 import type { HostedAgent } from './world/agent.js';
 import { noReports } from './world/no-reports.js';
@@ -76,6 +84,8 @@ function everything({ drivers, clock }: SimNode, agent: HostedAgent): unknown[] 
     () => statusReport({ node, connected, failed, counts, nowMs: clock.bootMs(), ...host, ...about }),
     () => timingReport(node, 'the simulator'),
     () => [control.rules(), control.options(), control.channelNames(), control.disks()],
+    () => checkSpelling(resourceSettings, control.resources()),
+    () => checkSpelling(clusterOptions, [control.options()]),
     () => control.clusterShutdown(),
     () => control.forcedQuorumPlan(),
     () => control.previewShutdown('poweroff'),
@@ -91,6 +101,16 @@ function everything({ drivers, clock }: SimNode, agent: HostedAgent): unknown[] 
       throw error;
     }
   });
+}
+
+/** `holdfast config` prints settings so that they can be typed again. */
+function checkSpelling(table: Readonly<Record<string, Setting>>, configured: readonly object[]): void {
+  for (const [name, row] of Object.entries(table)) {
+    for (const text of new Set(configured.map((each) => showValue(Reflect.get(each, name) ?? row.default)))) {
+      const parsed = parseValue(row, text);
+      assert(showValue(parsed) === text, `${name} is shown as '${text}', but must be ${allowedValues(row)}`);
+    }
+  }
 }
 
 function checked(spread: Spread): Spread {

@@ -53,7 +53,9 @@ const changes: Readonly<Record<ChangePath, (scene: Scene) => Drawn>> = {
   '/v1/rules/{rule}': (scene) => ({ name: rule(scene), body: { disabled: scene.random.chance(0.5) } }),
   '/v1/rules/{rule}/remove': (scene) => ({ name: rule(scene) }),
   '/v1/options': ({ random }) => ({ body: someOptions(random) }),
-  '/v1/notifications': () => ({ body: { command: ['/bin/true'] } }),
+  '/v1/notifications': ({ random }) => ({
+    body: random.chance(0.5) ? { command: ['/bin/true'] } : { webhook: 'https://192.0.2.1/hook' },
+  }),
   '/v1/nodes/{node}/maintenance': ({ random, node }) => ({ name: node, body: { enabled: random.chance(0.7) } }),
   '/v1/nodes/{node}/confirm-off': (scene) => ({ kind: 'confirm-off', node: scene.nodeId, by: anyNode(scene) }),
   '/v1/fence-devices': ({ node }) => ({ body: { node, level: 9, agent: 'fence_ipmilan', parameters: { ip: 'liar' } } }),

@@ -100,7 +100,27 @@ const commands: readonly ((draft: Draft) => Command)[] = [
   (d) => ({ type: 'node-maintenance', nodeId: d.random.pick(d.nodes) ?? 1, enabled: d.random.chance(0.6) }),
   (d) => ({ type: 'disarm', mode: d.random.chance(0.5) ? 'freeze' : 'ignore' }),
   () => ({ type: 'arm' }),
+  rareCommand,
 ];
+
+/** Those that hardly any user sends, or that name what has gone meanwhile. */
+function rareCommand(draft: Draft): Command {
+  const { random, nodes } = draft;
+  const nodeId = random.pick([...nodes, 42]) ?? 1;
+  const device = { id: `node${nodeId}/3`, nodeId, level: 9, agent: 'fence_ipmilan', parameters: { ip: 'liar' } };
+  const edit = { summary: 'its memory', expectUid: random.pick([null, 1]) ?? null };
+  const all: readonly Command[] = [
+    { type: 'channels-set', channels: { command: ['/bin/true'], webhook: 'https://192.0.2.1/hook' } },
+    { type: 'fence-device-set', device, mode: random.chance(0.7) ? 'add' : 'set' },
+    { type: 'fence-device-remove', id: device.id },
+    { type: 'fence-devices-check' },
+    { type: 'node-maintenance', nodeId: 42, enabled: true },
+    { type: 'node-fenced', nodeId, bootId: 'gone.boot1', proof: 'operator' },
+    { type: 'resource-set', sid: sid(draft), changes: { comment: 'edited' }, unset: [], edit },
+    { type: 'resource-restart', sid: sid(draft) },
+  ];
+  return random.pick(all) ?? { type: 'arm' };
+}
 
 function sid({ random, sids }: Draft): string {
   return random.pick(sids) ?? '';

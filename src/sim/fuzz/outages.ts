@@ -9,7 +9,7 @@ import { protocolVersion } from '../../core/versions.js';
 import { type Fault, type ProtocolStep, protocolSteps, type TimedFault } from '../faults.js';
 import { storages } from '../world/health.js';
 import type { Random } from '../world/time.js';
-import { haltedPowerCycle, lostAgain } from './episodes/fence-devices.js';
+import { failedValidation, haltedPowerCycle, lostAgain } from './episodes/fence-devices.js';
 import { abandonedForce, droppedEntry, forcedQuorum, forcedWhileRunning } from './episodes/forced-quorum.js';
 import { drawEpisode, type Episode } from './episodes/scene.js';
 import type { FuzzPlan } from './plan.js';
@@ -66,6 +66,7 @@ export const outages: readonly Outage[] = [
   { draw: crashWhileIsolated, needs: { hasPulseDisk: true, keepsIsolated: true } },
   { draw: slowBmc, needs: withBmcsOnly },
   { draw: validation, needs: withBmcs },
+  { draw: episode(failedValidation), needs: withBmcs },
   { draw: repair, needs: withBmcs },
   { draw: stalledPowerCycle, needs: withBmcsOnly },
   { draw: stalledPowerCycle, needs: withBmcsOnly },
@@ -389,8 +390,7 @@ function degradedNode({ random, victim: node, bystander }: Scene): TimedFault[] 
     ? storages.map((name) => ({ kind: 'storage', node, name, how: 'fails' }))
     : [{ kind: 'uplink', node, how: 'unplugged' }];
   const off = random.chance(0.6) ? at(0, { kind: 'power-off', nodes: [bystander] }) : [];
-  // The last step only prolongs the fault.
-  return [...off, ...at(5_000, ...faults), ...at(120_000, ...faults)];
+  return [...off, ...at(5_000, ...faults), ...at(120_000, { kind: 'age', byMs: random.pick([0, 3_600_000]) ?? 0 })];
 }
 
 /** The victim's resources have to leave it, long after the emptiest other node has become unable to run them. */

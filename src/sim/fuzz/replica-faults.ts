@@ -103,7 +103,10 @@ function slowDisk({ random, victim: node }: Scene): readonly [Fault, Fault] {
 
 function swappedStore({ random, victim: node }: Scene): readonly [Fault] {
   const foreign = { index: random.pick([3, 12, 5_000]) ?? 3, hasId: random.chance(0.6), wasForced: random.chance(0.3) };
-  return [{ kind: 'swap-store', node, foreign: random.chance(0.3) ? null : foreign }];
+  const solitary = { index: 3, hasId: true, wasForced: false, isSolitary: true } as const;
+  return [
+    { kind: 'swap-store', node, foreign: random.pick([null, null, solitary, foreign, foreign, foreign]) ?? null },
+  ];
 }
 
 function diverged({ victim: node }: Scene): readonly [Fault] {

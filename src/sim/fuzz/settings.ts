@@ -16,7 +16,7 @@ const settingValues: Values & Partial<Record<keyof typeof resourceSettings, read
   cpus: [1, 8],
   // The checker could not tell a resource that has grown from one that was placed without room.
   memoryMiB: [0],
-  probe: ['', 'tcp:192.0.2.1:1'],
+  probe: ['', 'tcp:192.0.2.1:1', 'http://192.0.2.1/health', 'command:/bin/true --quick'],
   timeoutStartS: [0, 60],
   timeoutStopS: [0, 1, 60],
   timeoutMonitorS: [0, 30],

@@ -73,12 +73,17 @@ function withBusyNodes(plan: FuzzPlan, random: Random): FuzzPlan {
   };
 }
 
+/** Names the size that the nodes have as their default, for both of its NUMA cells. */
+const sizedHugePages =
+  "<domain><memoryBacking><hugepages><page size='2' unit='M' nodeset='0-1'/></hugepages></memoryBacking><cell id='0'/><cell id='1'/></domain>";
+
 function withLargeResources(plan: FuzzPlan, random: Random): FuzzPlan {
   const nodeMiB = defaultCapacity.memoryBytes / 2 ** 20;
   const sized = withAdditions(plan, () => ({ memoryMiB: (nodeMiB * random.int(2, 6)) / 8 }));
   if (!random.chance(0.4)) return sized;
   const nodes = plan.nodes.map((node) => ({ ...node, load: capacityWithHugePages() }));
-  return withAdditions({ ...sized, nodes }, () => (random.chance(0.5) ? { definition: hugePagesDefinition } : {}));
+  const definitions = ['', '', hugePagesDefinition, sizedHugePages];
+  return withAdditions({ ...sized, nodes }, () => ({ definition: random.pick(definitions) ?? '' }));
 }
 
 function additionIn({ atMs, fault }: TimedFault): Addition | null {

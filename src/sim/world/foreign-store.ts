@@ -14,9 +14,19 @@ export interface ForeignStore {
   /** False: a release without cluster ids has written it. */
   readonly hasId: boolean;
   readonly wasForced: boolean;
+  /** The host was a cluster of its own, as Debian sets it up. It had an option, and no resources. */
+  readonly isSolitary?: true;
 }
 
-export function foreignRecord({ index, hasId, wasForced }: ForeignStore, electorate: Electorate): DurableRecord {
+/** No node of a random run has it. A node that keeps its id also keeps its options. */
+const solitaryId = 99;
+
+export function foreignRecord(
+  { index, hasId, wasForced, isSolitary }: ForeignStore,
+  listed: Electorate,
+): DurableRecord {
+  const alone = { nodes: [{ nodeId: solitaryId, name: 'debian', votes: 1 }], expectedVotes: 1 };
+  const electorate = isSolitary ? alone : listed;
   const settings = { agent: 'sim', parameters: {}, definition: '', requested: 'started', ...settingDefaults } as const;
   const commands: Command[] = [
     { type: 'electorate', electorate },
@@ -33,7 +43,9 @@ export function foreignRecord({ index, hasId, wasForced }: ForeignStore, elector
         fenceBoundMs: 60_000,
       }),
     ),
-    { type: 'resource-add', sid: 'vm:foreign', nodeId: null, ...settings },
+    isSolitary
+      ? { type: 'options-set', changes: { maxWorkers: 2 } }
+      : { type: 'resource-add', sid: 'vm:foreign', nodeId: null, ...settings },
   ];
   const state = emptyState();
   for (const command of commands) apply(state, command, 1);

@@ -55,11 +55,11 @@ export class SimDisk {
     return this.record?.valid === true && this.swapped === null;
   }
 
-  /** The node is reinstalled, or gets the system disk of another cluster's host. */
-  swap(record: DurableRecord | null): void {
+  /** The node is reinstalled, or gets the system disk of another cluster's host. An agent drops a solitary log by itself. */
+  swap(record: DurableRecord | null, isSolitary = false): void {
     this.record = record;
     this.damaged = false;
-    this.swapped = record === null ? 'empty' : 'foreign';
+    this.swapped = record === null || isSolitary ? 'empty' : 'foreign';
   }
 
   lose(): void {

@@ -91,3 +91,15 @@ export function staggeredShutdown(scene: Scene): TimedFault[] {
     ...leaving.flatMap((node) => at(random.int(500, 4_000), { kind: 'shutdown', nodes: [node], how, offMs: 3_000 })),
   ];
 }
+
+/** A node that is off is removed from corosync.conf, and forgotten an hour later. */
+export function retiredNode(scene: Scene): TimedFault[] {
+  const { plan, node } = scene;
+  const kept = plan.nodes.filter(({ nodeId }) => nodeId !== node);
+  const votes = Object.fromEntries(kept.map(({ nodeId, votes = 1 }) => [nodeId, votes]));
+  return [
+    ...at(0, { kind: 'shutdown', nodes: [node], how: 'poweroff', offMs: 60_000 }),
+    ...at(12_000, { kind: 'corosync-conf', votes, deviceVotes: plan.deviceVotes, except: [] }),
+    ...at(17_000 + 1.2 * plan.fenceBoundMs, { kind: 'age', byMs: hourMs }),
+  ];
+}

@@ -50,6 +50,9 @@ export function overcommit(scene: Scene): TimedFault[] {
   const reboots = random.chance(0.5);
   return [
     ...at(0, setOptions(scene, { overcommit: true, shutdownPolicy: 'freeze' }), ...additions),
+    ...(random.chance(0.5)
+      ? at(1_000, ...sids.map((sid): Fault => ({ kind: 'load', sid, cpus: 1, memoryShare: 1 })))
+      : []),
     ...(reboots ? at(6_000, reboot) : []),
     ...at(reboots ? random.int(8_000, 14_000) : 6_000, setOptions(scene, { overcommit: false })),
   ];

@@ -4,7 +4,7 @@ import { isBatchPart } from '../../../core/state/cluster-state.js';
 import type { Fault, TimedFault } from '../../faults.js';
 import { type DiskPlace, diskPlaces } from '../../world/disk-locations.js';
 import { commandOn, draftFor } from '../commands.js';
-import { add, anyNode, ask, at, migrate, mishap, oneOf, type Scene, set, setOptions } from './scene.js';
+import { add, anyNode, ask, at, maintain, migrate, mishap, oneOf, type Scene, set, setOptions } from './scene.js';
 
 /** Each command meets the resource while the previous one is being carried out. */
 export function flurry(scene: Scene): TimedFault[] {
@@ -157,5 +157,49 @@ export function startedWhileFrozen(scene: Scene): TimedFault[] {
     ...at(0, setOptions(scene, { shutdownPolicy: 'freeze' }), add(scene, sid, node)),
     ...at(4_000, { kind: 'shutdown', nodes: [node], how: 'reboot', offMs: 12_000 }),
     ...at(random.int(14_000, 18_000), { kind: 'by-hand', node: other, sid }),
+  ];
+}
+
+/** A slow migration is cancelled, runs into its timeout, or loses a node. */
+export function slowMigration(scene: Scene): TimedFault[] {
+  const { random, node, other } = scene;
+  const sid = 'vm:375';
+  const slow = { kind: 'resource-behaves', sid, how: 'slow', rate: 1, seed: random.int(1, 1_000_000) } as const;
+  const cancel: Fault = { kind: 'request', node: other, path: '/v1/resources/{sid}/cancel', name: sid, body: {} };
+  const endMs = random.int(5_100, 7_000);
+  return [
+    ...at(0, add(scene, sid, node, { timeoutMigrateS: oneOf(random, 1, 1_200) })),
+    ...at(5_000, ...(random.chance(0.5) ? [slow] : []), migrate(scene, sid, other)),
+    ...(random.chance(0.5) ? at(endMs, cancel) : mishap(scene, oneOf(random, node, other), endMs)),
+    ...at(12_000, { ...slow, how: 'well' }),
+  ];
+}
+
+/** A resource crashes again and again. */
+export function crashLoop(scene: Scene): TimedFault[] {
+  const { random, node } = scene;
+  const sid = 'ct:376';
+  return [
+    ...at(0, add(scene, sid, node, { maxCrashes: random.int(1, 2) })),
+    ...Array.from({ length: random.int(2, 4) }, (_, i) => at(4_000 + 5_000 * i, { kind: 'resource-dies', sid })).flat(),
+  ];
+}
+
+/** A resource cannot be stopped, and a user asks why the one that it requires does not stop either. */
+export function stuckDependant(scene: Scene): TimedFault[] {
+  const { random, node, other } = scene;
+  const [base, top] = ['ct:377', 'ct:378'];
+  const cause = oneOf<Fault>(
+    random,
+    set(scene, base, { requested: 'stopped' }),
+    ask(scene, { type: 'resource-remove', sid: top, purge: true }),
+    maintain(scene, node, true),
+    { kind: 'shutdown', nodes: [node], how: 'poweroff', offMs: 3_000 },
+  );
+  return [
+    ...at(0, add(scene, base, node), add(scene, top, node, { requires: [base] })),
+    ...(random.chance(0.5) ? at(0, { kind: 'unmanaged-guests', node, count: 1 }) : []),
+    ...at(8_000, { kind: 'resource-sticks', node, sid: top }, cause, { kind: 'watch', on: other, whileMs: 20_000 }),
+    ...at(25_000, { kind: 'clean-up', node, sid: top }),
   ];
 }
