@@ -341,7 +341,10 @@ export class FailoverChecker {
     const isFull = (id: number | null): boolean =>
       ahead.filter((each) => each.nodeId === id).length >= world.state.options.maxWorkers;
     const { maxBooting } = world.state.options;
-    const isBooting = (each: string): boolean => typeOf(each) === 'vm' && this.#starting.heldWithin(each, bootingMs);
+    // A quick start may lie between two samples.
+    const isNew = (each: string): boolean => this.#running.hasHeld(each) && !this.#running.hasHeld(each, bootingMs);
+    const isBooting = (each: string): boolean =>
+      typeOf(each) === 'vm' && (this.#starting.heldWithin(each, bootingMs) || isNew(each));
     const booting = Object.keys(world.state.services).filter((each) => each !== sid && isBooting(each));
     if (typeOf(sid) === 'vm' && maxBooting > 0 && booting.length >= maxBooting) return true;
     if (state === 'recovery' && !hasVanished && this.#recovering.hasHeld(sid, probeWaitMs)) return false;
