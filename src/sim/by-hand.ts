@@ -1,4 +1,4 @@
-/** What users do to resources behind Holdfast's back. */
+/** What happens to resources behind Holdfast's back. */
 
 import type { SimNode } from './world/node.js';
 import type { World } from './world/world.js';
@@ -8,11 +8,7 @@ import type { World } from './world/world.js';
  * has stopped it, or has frozen it on a node that is off, every agent knows that, and no operation on the resource is in progress.
  */
 export function startByHand(world: World, node: SimNode, sid: string): void {
-  const { state: now = 'ignored', requested = 'ignored', nodeId } = world.state.services[sid] ?? {};
-  const isOwnerOff = world.nodes.some((each) => each.nodeId === nodeId && !each.up);
-  const isLeftAlone =
-    now === 'ignored' || (now === 'freeze' && isOwnerOff) || (now === 'stopped' && requested !== 'started');
-  if (!isLeftAlone || !isQuiet(world, node, sid)) return;
+  if (!isLeftAlone(world, sid) || !isQuiet(world, node, sid)) return;
   for (const other of world.nodes) if (other !== node) other.setRunning(sid, false);
   node.setRunning(sid, true);
 }
@@ -30,9 +26,21 @@ export function vanish(world: World, target: SimNode | null, sid: string): void 
   const owner = sid.startsWith('vm:') ? ownerOf(world, target, sid) : null;
   if (owner === null) return;
   if (target !== null && (!world.network.isLinked(owner.nodeId, target.nodeId) || target.readyBootId === null)) return;
-  world.resources.vanished.add(`${owner.bootId}/${sid}`);
+  world.resources.traces.set(`${owner.bootId}/${sid}`, 'vanished');
   owner.setRunning(sid, false);
   target?.setRunning(sid, true);
+}
+
+export function die(world: World, sid: string, isRebooting: boolean): void {
+  for (const node of world.where(sid)) {
+    if (isRebooting) world.resources.traces.set(`${node.bootId}/${sid}`, 'rebooting');
+    node.setRunning(sid, false);
+  }
+}
+
+export function leaveParts(world: World, node: SimNode, sid: string): void {
+  if (!isLeftAlone(world, sid) || world.where(sid).length > 0 || !isQuiet(world, node, sid)) return;
+  world.resources.traces.set(`${node.bootId}/${sid}`, 'parts');
 }
 
 /** Returns the node that alone runs the resource, as the log says; null if there is none, or the target cannot run it too. */
@@ -43,6 +51,12 @@ function ownerOf(world: World, target: SimNode | null, sid: string): SimNode | n
   if (target !== null && world.resources.isUnfit(sid, target.nodeId)) return null;
   const isSettled = state === 'started' && running && bootId === owner.bootId && !owner.writesUntilMs.has(sid);
   return isSettled && isQuiet(world, target ?? owner, sid) ? owner : null;
+}
+
+function isLeftAlone(world: World, sid: string): boolean {
+  const { state: now = 'ignored', requested = 'ignored', nodeId } = world.state.services[sid] ?? {};
+  const isOwnerOff = world.nodes.some((each) => each.nodeId === nodeId && !each.up);
+  return now === 'ignored' || (now === 'freeze' && isOwnerOff) || (now === 'stopped' && requested !== 'started');
 }
 
 function isQuiet({ nodes, replaced, invariants }: World, node: SimNode, sid: string): boolean {

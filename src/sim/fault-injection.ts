@@ -7,7 +7,7 @@ import { bytesPerMiB } from '../core/state/load.js';
 import { hasBoundedProbeWait } from '../core/state/probes.js';
 import { tpmClaimUidOf } from '../core/state/tpm.js';
 import { protocolVersion } from '../core/versions.js';
-import { startByHand, startSecondCopy, vanish } from './by-hand.js';
+import { die, leaveParts, startByHand, startSecondCopy, vanish } from './by-hand.js';
 import { bmcBehaviours, diskBehaviours, type Fault, nodesIn, type ResourceFaultKind } from './faults.js';
 import { matesOf } from './invariants/eligibility.js';
 import { divergedGroup } from './invariants/invariants.js';
@@ -17,6 +17,7 @@ import { forceQuorumCommand, stopService } from './operator.js';
 import { Watchers } from './reads.js';
 import { commandsFor } from './requests.js';
 import { age } from './world/aging.js';
+import { sendBadMessage } from './world/bad-messages.js';
 import { type PlantedBug, plantedError, type Trap } from './world/bugs.js';
 import { type ForeignStore, foreignRecord } from './world/foreign-store.js';
 import { storages } from './world/health.js';
@@ -134,7 +135,13 @@ export class FaultInjection {
         this.#configure(fault);
         break;
       case 'resource-dies':
-        for (const node of world.where(fault.sid)) node.setRunning(fault.sid, false);
+        die(world, fault.sid, fault.isRebooting === true);
+        break;
+      case 'left-over':
+        leaveParts(world, world.node(fault.on), fault.sid);
+        break;
+      case 'bad-message':
+        sendBadMessage(world.node(fault.by), world.nodes, fault.what);
         break;
       case 'by-hand':
         startByHand(world, world.node(fault.node), fault.sid);

@@ -6,6 +6,7 @@
 import type { ChangePath } from '../control/changes/table.js';
 import type { Mark } from '../core/marks.js';
 import type { Command } from '../core/state/cluster-state.js';
+import type { BadMessage } from './world/bad-messages.js';
 import type { PlantedBug, Trap } from './world/bugs.js';
 import type { DiskPlace } from './world/disk-locations.js';
 import type { DrbdFault } from './world/drbd.js';
@@ -93,6 +94,7 @@ export type Fault =
   | { readonly kind: 'bug'; readonly nodes: readonly number[]; readonly bug: PlantedBug | Trap | null }
   /** On all nodes, applying the last entry of this type throws, once an agent replays it. */
   | { readonly kind: 'bad-entry'; readonly type: Command['type'] }
+  | { readonly kind: 'bad-message'; readonly by: number; readonly what: BadMessage }
   /** For the waits that take hours, this much time passes on all nodes. */
   | { readonly kind: 'age'; readonly byMs: number }
   /** A user reads everything that this node can tell, again and again, and makes a dry run of each change. */
@@ -114,7 +116,10 @@ export type Fault =
   /** The uplink of the bridge to which this node's VMs are connected. */
   | { readonly kind: 'uplink'; readonly node: number; readonly how: UplinkState }
   | { readonly kind: 'drbd'; readonly node: number; readonly what: DrbdFault }
-  | { readonly kind: 'resource-dies'; readonly sid: string }
+  /** `isRebooting`: a user has shut it down, which is no failure. */
+  | { readonly kind: 'resource-dies'; readonly sid: string; readonly isRebooting?: true }
+  /** Parts of a resource that runs nowhere are left on the node, until it is stopped there. */
+  | { readonly kind: 'left-over'; readonly on: number; readonly sid: string }
   /** The resource fails if it runs on this node, and cannot be stopped there until a reset or a clean-up. */
   | { readonly kind: 'resource-sticks'; readonly node: number; readonly sid: string }
   /** An operator kills what is left of such a resource. */

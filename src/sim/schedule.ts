@@ -37,7 +37,11 @@ export function describeFault(fault: Fault): string {
     case 'corosync-conf':
       return describeConf(fault);
     case 'resource-dies':
-      return `${fault.sid} dies`;
+      return `${fault.sid} ${fault.isRebooting ? 'shuts down to reboot' : 'dies'}`;
+    case 'left-over':
+      return `parts of ${fault.sid} are left on node${fault.on}`;
+    case 'bad-message':
+      return `node${fault.by} sends a bad message (${fault.what})`;
     case 'by-hand':
       return `${fault.sid} is started on node${fault.node} by hand`;
     case 'second-copy':

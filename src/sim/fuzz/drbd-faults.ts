@@ -48,6 +48,21 @@ const forcedStandby: Pattern = (_one, other, all) => [
   [30_000, on(...all)],
 ];
 
+/** The primary stays away, and an operator gives up the writes that only it has. */
+function acceptedStandby(sid: string): Pattern {
+  const accept = (node: number): Fault => {
+    const body = { node: `node${node}`, confirmed: true };
+    return { kind: 'request', node, path: '/v1/resources/{sid}/accept-replica', name: sid, body };
+  };
+  return (one, other) => [
+    [0, drbd(one, 'cut')],
+    [25_000, off(one)],
+    [10_000, { kind: 'confirm-off', node: one, by: other }],
+    [30_000, accept(other)],
+    [20_000, on(one)],
+  ];
+}
+
 const patterns: readonly Pattern[] = [
   ...staleSurvivors,
   (one, other) => [
@@ -109,11 +124,11 @@ function withStaleSurvivor(
   });
   let atMs = startedMs + random.int(0, 10_000);
   const all = plan.nodes.map(({ nodeId }) => nodeId);
-  const added = (random.pick([...staleSurvivors, forcedStandby])?.(primary, standby, all) ?? []).map(
-    ([delayMs, fault]) => {
-      atMs += random.int(delayMs / 2, delayMs);
-      return { atMs, fault };
-    },
-  );
+  const added = (
+    random.pick([...staleSurvivors, forcedStandby, acceptedStandby(sid)])?.(primary, standby, all) ?? []
+  ).map(([delayMs, fault]) => {
+    atMs += random.int(delayMs / 2, delayMs);
+    return { atMs, fault };
+  });
   return { ...plan, spares: [], faults: [...setUp, ...added], faultsEndMs: atMs + 10_000 };
 }

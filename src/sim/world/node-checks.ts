@@ -11,6 +11,7 @@ import type { SimKeeper } from './watchdog.js';
 interface CheckedNode extends Machine {
   readonly protocol: number;
   readonly resetWorks: boolean;
+  readonly expectsRefusal: boolean;
   readonly isWatchdogArmed: boolean;
   readonly clock: VirtualClock;
   readonly agent: HostedAgent | null;
@@ -66,12 +67,12 @@ export function checkFailure(invariants: Invariants, { name }: CheckedNode, erro
 
 export function checkLogLine(
   invariants: Invariants,
-  { name, protocol }: CheckedNode,
+  { name, protocol, expectsRefusal }: CheckedNode,
   { level, detail, text }: Pick<LogLine, 'level' | 'detail' | 'text'>,
 ): void {
   if ('exception' in detail && detail.exception !== plantedName)
     invariants.violate('agent-failed', `${name}: ${text}: ${'stack' in detail ? detail.stack : ''}`);
   // An older agent is right to refuse a log that it cannot read.
-  if (level === 'warn' && 'refusedFrom' in detail && protocol >= protocolVersion)
+  if (level === 'warn' && 'refusedFrom' in detail && protocol >= protocolVersion && !expectsRefusal)
     invariants.violate('message-refused', `${name}: ${text}`);
 }

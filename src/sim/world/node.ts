@@ -80,6 +80,8 @@ export class SimNode implements Machine {
   #upSinceMs = 0;
   /** False: a reset that the keeper requests does not happen, so the watchdog has to do it. */
   resetWorks = true;
+  /** Its agent is being given a message that is meant to be refused. */
+  expectsRefusal = false;
   clock: VirtualClock;
   readonly #world: Surroundings<SimNode>;
   readonly #timers: HostTimeline;

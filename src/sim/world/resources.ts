@@ -72,8 +72,8 @@ export class SimResources {
   readonly refused = new Set<string>();
   /** Those of type `fa` whose last start has failed. The log does not show a start that its node still retries. */
   readonly failing = new Set<string>();
-  /** `bootId/sid` of VMs that are gone from that boot, for a reason that libvirt does not know. */
-  readonly vanished = new Set<string>();
+  /** By `bootId/sid`, what a driver finds of a resource that does not run in that boot. */
+  readonly traces = new Map<string, 'vanished' | 'rebooting' | 'parts'>();
   /** The boots on which a user has started a second copy. An entry ends with its copy. */
   readonly secondCopies = new Map<string, string>();
   readonly disks = new SimDiskLocations();
@@ -288,11 +288,15 @@ class SimDriver implements ResourceDriver {
   ): Promise<OperationResult> {
     const { supplies, nodeId, bootId, resources, isRunning } = this.#world;
     const key = `${bootId}/${sid}`;
-    if (resources.vanished.has(key) && isAssigned && !isRunning(sid))
-      return this.operate('monitor', sid, null).then((result) =>
-        result.outcome === 'stopped' ? { ...result, hasVanished: true } : result,
+    const trace = isRunning(sid) ? undefined : resources.traces.get(key);
+    const probe = (found: Partial<OperationResult>): Promise<OperationResult> =>
+      this.operate('monitor', sid, null).then((result) =>
+        result.outcome === 'stopped' ? Object.assign(result, found) : result,
       );
-    resources.vanished.delete(key);
+    if (trace === 'vanished' && isAssigned) return probe({ hasVanished: true });
+    if (trace === 'parts' && operation === 'monitor') return probe(said('failed', 'simulated: parts of it are left'));
+    resources.traces.delete(key);
+    if (trace === 'rebooting' && operation === 'monitor') return probe({ isRebooting: true });
     if (isToResume && isRunning(sid)) supplies.suspended.delete(sid);
     const isSpared =
       isStoppedForStorage && isRunning(sid) && supplies.storage(nodeId, storageOf(sid)).state === 'works';

@@ -1,6 +1,7 @@
 /** Episodes about the agents and the cluster as a whole: stops, exceptions, upgrades and shutdowns. */
 
 import type { Fault, TimedFault } from '../../faults.js';
+import { type BadMessage, badMessages } from '../../world/bad-messages.js';
 import { trappedParts } from '../../world/bugs.js';
 import { anyNode, ask, at, migrate, mishap, oneOf, type Scene, setOptions } from './scene.js';
 
@@ -101,5 +102,41 @@ export function retiredNode(scene: Scene): TimedFault[] {
     ...at(0, { kind: 'shutdown', nodes: [node], how: 'poweroff', offMs: 60_000 }),
     ...at(12_000, { kind: 'corosync-conf', votes, deviceVotes: plan.deviceVotes, except: [] }),
     ...at(17_000 + 1.2 * plan.fenceBoundMs, { kind: 'age', byMs: hourMs }),
+  ];
+}
+
+/** A faulty agent sends nonsense while the others have something to commit. */
+export function nonsense(scene: Scene): TimedFault[] {
+  const { random, sid, node } = scene;
+  const send = (what: BadMessage): Fault => ({ kind: 'bad-message', by: node, what });
+  return [...at(0, migrate(scene, sid, node)), ...badMessages.flatMap((what) => at(random.int(0, 30), send(what)))];
+}
+
+/** The manager has a bug on all nodes. The operator's way out is to disarm the cluster. */
+export function disarmedForBug(scene: Scene): TimedFault[] {
+  const { random, nodeIds: nodes, sid } = scene;
+  const subject = oneOf(random, '', 'proposals', sid);
+  return [
+    ...at(0, { kind: 'bug', nodes, bug: { part: 'manager', subject } }),
+    ...at(random.int(0, 2_000), ask(scene, { type: 'disarm', mode: oneOf(random, 'freeze', 'ignore') })),
+    ...at(10_000, { kind: 'bug', nodes, bug: null }, ask(scene, { type: 'arm' })),
+  ];
+}
+
+/** A node reboots with its resources frozen. It stays away for too long, or the cluster is shut down meanwhile. */
+export function frozenTooLong(scene: Scene): TimedFault[] {
+  const { random, node } = scene;
+  const shutdown = {
+    type: 'cluster-shutdown',
+    powersOff: false,
+    autoStart: false,
+    deadlineS: null,
+    nodeWaitS: 0,
+  } as const;
+  return [
+    ...at(0, setOptions(scene, { shutdownPolicy: 'freeze', freezeLimitS: oneOf(random, 5, 600) })),
+    ...at(500, { kind: 'shutdown', nodes: [node], how: 'reboot', offMs: 8_000 }),
+    ...(random.chance(0.5) ? at(random.int(600, 8_000), ask(scene, shutdown)) : []),
+    ...at(20_000, { kind: 'power-on', nodes: [node] }),
   ];
 }

@@ -15,6 +15,7 @@ import {
   oneOf,
   relate,
   type Scene,
+  set,
   setOptions,
 } from './scene.js';
 
@@ -68,7 +69,7 @@ export function inTheWay(scene: Scene): TimedFault[] {
   return [
     ...at(0, add(scene, first, node), add(scene, second, other), add(scene, late, null, { requested: 'stopped' })),
     ...at(5_000, ...rules, ...(random.chance(0.5) ? chain : [])),
-    ...at(5_500, ask(scene, { type: 'resource-set', sid: late, changes: { requested: 'started' }, unset: [] })),
+    ...at(5_500, set(scene, late, { requested: 'started' })),
   ];
 }
 
@@ -105,5 +106,43 @@ export function blockedDrain(scene: Scene): TimedFault[] {
     ...at(0, add(scene, sid, node)),
     ...at(5_000, obstacle, maintain(scene, node, true), { kind: 'watch', on: anyNode(scene), whileMs: 15_000 }),
     ...at(20_000, { kind: 'resource-behaves', sid, how: 'well', rate: 0, seed: 0 }, maintain(scene, node, false)),
+  ];
+}
+
+/** Rules that cannot all hold. Holdfast drops some, and says so. */
+export function contradiction(scene: Scene): TimedFault[] {
+  const { random, node, other } = scene;
+  const [first, second] = ['vm:362', 'vm:363'];
+  return [
+    ...at(0, add(scene, first, null), add(scene, second, null)),
+    ...at(random.int(0, 5_000), confine(scene, first, [node])),
+    ...at(random.int(0, 5_000), confine(scene, second, [oneOf(random, node, other)])),
+    ...at(random.int(0, 5_000), relate(scene, 'pair', oneOf(random, 'positive', 'negative'), [first, second])),
+  ];
+}
+
+/** A resource is started where the load is lowest, and not where it was. */
+export function balancedStart(scene: Scene): TimedFault[] {
+  const { random, node } = scene;
+  const sids = ['vm:364', 'vm:365'];
+  const scheduler = oneOf(random, 'basic', 'static', 'dynamic');
+  return [
+    ...at(0, ...sids.map((sid) => add(scene, sid, node, { requested: 'stopped', cpus: 8 }))),
+    ...at(1_000, setOptions(scene, { scheduler, rebalanceOnStart: true, maxBooting: random.int(0, 1) })),
+    ...at(2_000, ...sids.map((sid) => set(scene, sid, { requested: 'started' }))),
+  ];
+}
+
+/** A group is created, used and removed, not always in that order. */
+export function groupLife(scene: Scene): TimedFault[] {
+  const { random, node, sid } = scene;
+  const nodes = [{ name: `node${node}`, priority: 1 }];
+  const group = { name: 'g1', nodes, restricted: random.chance(0.5), nofailback: false, comment: '' };
+  const create = ask(scene, { type: 'group-set', group, mode: 'add' });
+  const remove = ask(scene, { type: 'group-remove', name: group.name });
+  return [
+    ...at(0, create, set(scene, sid, { group: group.name })),
+    ...at(random.int(0, 3_000), oneOf(random, create, remove)),
+    ...at(5_000, set(scene, sid, { group: null }), remove),
   ];
 }

@@ -72,16 +72,17 @@ export function pulledFromUnder(scene: Scene): TimedFault[] {
 }
 
 export function secondCopy(scene: Scene): TimedFault[] {
-  const { random, sid, node, other } = scene;
+  const { random, node, other } = scene;
+  const sid = oneOf(random, 'vm:323', 'ct:323', 'ocf:323');
   const seed = random.int(1, 1_000_000);
   const how = oneOf(random, 'fails', 'killed', 'slow');
   const behave = { kind: 'resource-behaves', sid, how, rate: 0.5, seed } as const;
   return [
-    // One of the two is its own node, or has made the other attempt void.
-    ...at(0, { kind: 'second-copy', on: node, sid }, { kind: 'second-copy', on: other, sid }),
-    ...(random.chance(0.3) ? [...at(500, behave), ...at(15_000, { ...behave, how: 'well' })] : []),
-    ...(random.chance(0.3) ? mishap(scene, anyNode(scene), random.int(0, 3_000)) : []),
-    ...(random.chance(0.2) ? at(random.int(0, 3_000), migrate(scene, sid, node)) : []),
+    ...at(0, add(scene, sid, other)),
+    ...at(5_000, { kind: 'second-copy', on: node, sid }),
+    ...(random.chance(0.4) ? [...at(5_500, behave), ...at(20_000, { ...behave, how: 'well' })] : []),
+    ...(random.chance(0.3) ? mishap(scene, anyNode(scene), random.int(5_000, 8_000)) : []),
+    ...(random.chance(0.2) ? at(random.int(5_000, 8_000), migrate(scene, sid, node)) : []),
   ];
 }
 
@@ -175,13 +176,15 @@ export function slowMigration(scene: Scene): TimedFault[] {
   ];
 }
 
-/** A resource crashes again and again. */
+/** A resource crashes again and again, or its guest shuts down to reboot. */
 export function crashLoop(scene: Scene): TimedFault[] {
   const { random, node } = scene;
   const sid = 'ct:376';
   return [
     ...at(0, add(scene, sid, node, { maxCrashes: random.int(1, 2) })),
-    ...Array.from({ length: random.int(2, 4) }, (_, i) => at(4_000 + 5_000 * i, { kind: 'resource-dies', sid })).flat(),
+    ...Array.from({ length: random.int(2, 4) }, (_, i) =>
+      at(4_000 + 5_000 * i, { kind: 'resource-dies', sid, ...(random.chance(0.2) && { isRebooting: true }) }),
+    ).flat(),
   ];
 }
 
@@ -201,5 +204,37 @@ export function stuckDependant(scene: Scene): TimedFault[] {
     ...(random.chance(0.5) ? at(0, { kind: 'unmanaged-guests', node, count: 1 }) : []),
     ...at(8_000, { kind: 'resource-sticks', node, sid: top }, cause, { kind: 'watch', on: other, whileMs: 20_000 }),
     ...at(25_000, { kind: 'clean-up', node, sid: top }),
+  ];
+}
+
+/** A stopped or unmanaged resource has left processes on some node, and is then to run again. */
+export function leftOver(scene: Scene): TimedFault[] {
+  const { random, node } = scene;
+  const sid = 'ct:379';
+  return [
+    ...at(0, add(scene, sid, null, { requested: oneOf(random, 'stopped', 'ignored') })),
+    ...at(2_000, { kind: 'left-over', on: node, sid }),
+    ...at(random.int(2_000, 4_000), set(scene, sid, { requested: 'started' })),
+  ];
+}
+
+/** A resource was unmanaged when its node went away, so nothing proves it stopped. A user wants something of it. */
+export function lostUnmanaged(scene: Scene): TimedFault[] {
+  const { random, node, other } = scene;
+  const sid = 'ct:380';
+  const wish = oneOf<Fault>(
+    random,
+    ask(scene, { type: 'resource-remove', sid, purge: true }),
+    ask(scene, { type: 'resource-stop', sid, timeoutS: null }),
+    set(scene, sid, { parameters: { size: '2' } }),
+    migrate(scene, sid, other),
+  );
+  return [
+    ...at(0, add(scene, sid, node)),
+    ...at(4_000, set(scene, sid, { requested: 'ignored' })),
+    ...at(5_000, { kind: 'cable', node, plugged: false }, { kind: 'watch', on: other, whileMs: 12_000 }),
+    ...(random.chance(0.8) ? at(9_000, set(scene, sid, { requested: 'stopped' })) : []),
+    ...at(10_000, wish),
+    ...at(13_000, { kind: 'cable', node, plugged: true }),
   ];
 }
