@@ -8,7 +8,7 @@ import type { LogLine } from './options.js';
 import type { Timeline, VirtualClock } from './time.js';
 import type { SimKeeper } from './watchdog.js';
 
-interface CheckedNode extends Machine {
+export interface CheckedNode extends Machine {
   readonly protocol: number;
   readonly resetWorks: boolean;
   readonly expectsRefusal: boolean;

@@ -1,45 +1,27 @@
 /** One simulated node: power, clock, watchdog, disk, corosync, the production agent, and what truly runs on it. */
 
-import type { AgentPorts } from '../../agent/agent.js';
-import { blankRecord } from '../../core/log/log.js';
-import type { LastView } from '../../core/log/replica.js';
 import { isIsolated } from '../../core/node/heartbeat-disk/isolation.js';
-import { type AsideMemory, isLrmBroken, type NodeOptions } from '../../core/node/local-node.js';
+import { type AsideMemory, isLrmBroken } from '../../core/node/local-node.js';
 import type { DurableRecord } from '../../core/protocol/durable-record.js';
 import { protocolVersion } from '../../core/versions.js';
-import type { LastGrants } from '../../ports/grant-note.js';
 import type { ResourceDriver } from '../../ports/resource-driver.js';
 import type { Machine } from '../invariants/invariants.js';
-import { agentLog, HostedAgent, ProcessState } from './agent.js';
+import type { HostedAgent, ProcessState } from './agent.js';
+import { AgentWiring, type Process } from './agent-wiring.js';
 import { PlantedBugs } from './bugs.js';
-import { SimDiskPort, SimDiskProcess } from './heartbeat-disk.js';
-import { SimCluster } from './network/cluster.js';
 import { SimCorosync } from './network/corosync.js';
-import { SimPulses, simCorosyncService } from './network/pulses.js';
-import { checkArrival, checkFailure, checkFencedBoot, checkLogLine, checkStart } from './node-checks.js';
-import type { LogLine, NodeDefaults, SimNodeOptions, TruthChange } from './options.js';
-import type { SimOperation } from './resource-faults.js';
-import { defaultCapacity, migratesLive, type OcfStop, SimLoadMeter, simDrivers, type Truth } from './resources.js';
+import type { SimPulses } from './network/pulses.js';
+import { checkArrival } from './node-checks.js';
+import type { NodeDefaults, SimNodeOptions, TruthChange } from './options.js';
+import { defaultCapacity, type OcfStop, SimLoadMeter, type Truth } from './resources.js';
 import { SelfResets } from './self-resets.js';
-import { SimDisk, SimStore } from './store.js';
+import { SimDisk } from './store.js';
 import type { Surroundings } from './surroundings.js';
 import { HostTimeline, VirtualClock } from './time.js';
-import { SimKeeper, SimWatchdogDevice } from './watchdog.js';
+import { SimWatchdogDevice } from './watchdog.js';
 
 /** Corosync's client considers an event loop stuck if it handles no event for this long (host/corosync/cluster.ts). */
 const stuckMs = 10_000;
-
-/** From the request to power off until systemd stops the agent. */
-const systemdMs = 200;
-
-interface Process {
-  readonly pid: number;
-  readonly state: ProcessState;
-  readonly agent: HostedAgent;
-  readonly cluster: SimCluster;
-  readonly pulses: SimPulses;
-  readonly keeper: SimKeeper | null;
-}
 
 export class SimNode implements Machine {
   /** Those of its last agent. */
@@ -100,15 +82,8 @@ export class SimNode implements Machine {
   };
   readonly writesUntilMs = new Map<string, number>();
   #process: Process | null = null;
-  /** Null: no agent of this boot has had a heartbeat disk yet. */
-  #diskProcess: SimDiskProcess | null = null;
-  /** The last view that an agent of this node has stored. */
-  #lastView: LastView | null = null;
-  /** What is stored while the agent keeps corosync stopped. */
-  #aside: AsideMemory | null = null;
   readonly #selfResets = new SelfResets();
-  #agentStarts = 0;
-  #lastGrants: LastGrants | null = null;
+  readonly #wiring: AgentWiring;
 
   constructor(world: Surroundings<SimNode>, options: SimNodeOptions, defaults: NodeDefaults) {
     this.#world = world;
@@ -134,17 +109,15 @@ export class SimNode implements Machine {
       onOutgoing: () => world.network.outgoing(this.corosync),
     });
     world.network.add(this.corosync);
-  }
-
-  /**
-   * The process keeps running when an agent exits. The next agent gets a new one only if there is another disk by then.
-   */
-  #presentDiskProcess(): SimDiskProcess | null {
-    const { random, pulseDisk } = this.#world;
-    const disk = this.options.isWitness ? null : pulseDisk();
-    if (disk === null || this.#diskProcess?.disk === disk) return disk && this.#diskProcess;
-    const isPlugged = (): boolean => !this.corosync.unplugged && pulseDisk() === disk;
-    return new SimDiskProcess({ timeline: this.#timers, random, disk, nodeId: this.nodeId, isPlugged });
+    this.#wiring = new AgentWiring(world, this, {
+      timers: this.#timers,
+      selfResets: this.#selfResets,
+      busyUntilMs: this.#busyUntilMs,
+      truth: this.#truth,
+      stops: () => this.#stops,
+      keeper: () => this.#process?.keeper ?? null,
+      restart: (state) => this.#restart(state),
+    });
   }
 
   #newClock(): VirtualClock {
@@ -243,7 +216,7 @@ export class SimNode implements Machine {
 
   /** The record on its disk while its own agent keeps corosync stopped; null at other times. */
   get aside(): AsideMemory | null {
-    return this.up && this.corosync.state === 'down' ? this.#aside : null;
+    return this.up && this.corosync.state === 'down' ? this.#wiring.aside : null;
   }
 
   /** The generation of the host that gets this node id next. */
@@ -271,7 +244,7 @@ export class SimNode implements Machine {
     this.longestBoundMs = this.fenceBoundMs;
     this.#busyUntilMs.clear();
     this.writesUntilMs.clear();
-    this.#diskProcess = null;
+    this.#wiring.onBoot();
     const { boots } = this;
     const agentMs = random.within(bootMs);
     const ifSame = (run: () => void) => (): void => {
@@ -371,13 +344,11 @@ export class SimNode implements Machine {
       this.#startLater(0);
       return;
     }
-    this.#agentStarts++;
     this.agentSinceMs = this.#world.timeline.nowMs;
     if (!this.isRestarting) this.servedSinceMs = this.agentSinceMs;
     this.isRestarting = false;
     this.longestBoundMs = Math.max(this.longestBoundMs, this.fenceBoundMs);
-    this.#diskProcess = this.#presentDiskProcess();
-    this.#process = this.#newProcess();
+    this.#process = this.#wiring.newProcess();
     this.#process.agent.start();
     this.#world.settle();
   }
@@ -476,208 +447,6 @@ export class SimNode implements Machine {
     this.#process?.keeper?.stallBeforePet(whileMs);
   }
 
-  #newProcess(): Process {
-    const { timeline, random, settle, network } = this.#world;
-    const pid = this.#world.nextPid();
-    const state = new ProcessState(() => timeline.nowMs, settle);
-    const cluster = new SimCluster({
-      timeline,
-      random,
-      corosync: this.corosync,
-      pid,
-      lossRate: () => network.options.lossRate,
-      isAlive: () => state.alive,
-      deliver: state.deliver,
-      isFree: () => state.isFree,
-    });
-    const pulses = new SimPulses({
-      timeline,
-      random,
-      network,
-      nodeId: this.nodeId,
-      portOf: (nodeId) => this.#world.nodeById(nodeId)?.pulses ?? null,
-      deliver: (run) => this.#timer(state, run),
-      isPlugged: () => !this.corosync.unplugged,
-    });
-    const keeper = this.watchdog === null ? null : this.#newKeeper(this.watchdog, state);
-    // As in daemon/watchdog.ts, an agent takes over a parked watchdog at its start. The agent may have requested a
-    // reset before the thread gets to this.
-    if (this.watchdog?.isParked) keeper?.release().catch(() => undefined);
-    const agent: HostedAgent = new HostedAgent(
-      this.#nodeOptions(),
-      this.#load(),
-      this.#ports(cluster, pulses, keeper, state),
-      (error) => this.#onFailure(error, state),
-      {
-        settle,
-        onMember: () => this.#world.onView(),
-        onLog: (hosted, before) => this.#onLog(hosted, before),
-        onForceRequest: () => this.#world.invariants.forceRequested(),
-        onStale: (what) =>
-          this.#world.invariants.violate('derived-stale', `${this.name} relies on ${what}, which is out of date`),
-      },
-    );
-    return { pid, state, cluster, pulses, keeper, agent };
-  }
-
-  #nodeOptions(): NodeOptions {
-    const { kappa = 1, isKappaLogged = kappa, minTimeoutS = 1, maxTimeoutS = 0, entriesKept } = this.options;
-    const active = this.watchdog?.isRunning === true && !this.watchdog.isParked;
-    return {
-      incarnation: `${this.bootId}.${this.#agentStarts}`,
-      bootId: this.bootId,
-      protocol: this.protocol,
-      startedMs: this.clock.bootMs(),
-      fenceBoundMs: this.options.followsBoundOption ? null : this.fenceBoundMs,
-      watchdog: this.watchdog === null ? null : { kappa: isKappaLogged, minTimeoutS, maxTimeoutS, active },
-      protectionLabel: this.watchdog === null ? 'UNPROTECTED (no watchdog)' : 'protected',
-      refusal: this.watchdog === null ? 'there is no watchdog' : null,
-      migratesLive: this.#world.resourceTypes.filter(migratesLive),
-      aside: this.#aside,
-      failpoint: this.bugs.failpoint,
-      ...(entriesKept !== undefined && { entriesKept }),
-      pulseDisk: this.#diskProcess && {
-        lastView: this.#lastView,
-        ...(this.options.followsDiskOption && { followsOption: true }),
-      },
-      selfResets: this.#selfResets.remembered(this.clock.bootMs(), this.#world.timeline.nowMs),
-    };
-  }
-
-  #load(): DurableRecord {
-    const loaded = this.disk.load();
-    return loaded.outcome === 'loaded' ? loaded.record : blankRecord(loaded.outcome === 'damaged');
-  }
-
-  #ports(cluster: SimCluster, pulses: SimPulses, keeper: SimKeeper | null, state: ProcessState): AgentPorts {
-    const { random, resources, supplies, drbd, resourceTypes, codec, invariants } = this.#world;
-    const timeline = this.#timers;
-    const {
-      clock,
-      boots,
-      options: { saveMs = this.#world.saveMs },
-    } = this;
-    const inLoop = {
-      bootMs: () => clock.bootMs(),
-      wallMs: () => clock.wallMs(),
-      after: (delayMs: number, run: () => void) => clock.after(delayMs, () => this.#timer(state, run)),
-    };
-    const misuse = (text: string): void => invariants.violate('agent-failed', `${this.name}: ${text}`);
-    const isAlive = (): boolean => state.alive;
-    const drivers = simDrivers(resourceTypes, {
-      timeline,
-      random,
-      resources,
-      supplies,
-      drbd,
-      nodeId: this.nodeId,
-      node: this.name,
-      bootId: this.bootId,
-      nodeIdOf: (name) => this.#world.nodeByName(name)?.nodeId ?? null,
-      busyUntilMs: this.#busyUntilMs,
-      writesUntilMs: this.writesUntilMs,
-      ...this.#stops,
-      isRunning: (sid) => this.#running.has(sid),
-      hasAgent: (node) => this.#world.nodeByName(node)?.agent != null,
-      bootIdOf: (node) => this.#world.nodeByName(node)?.readyBootId ?? null,
-      truth: () => (this.up && this.boots === boots ? this.#truth : null),
-      failpoint: this.bugs.failpoint,
-      onOperation: (operation, sid) => this.#onOperation(operation, sid),
-      isAlive,
-      deliver: state.deliver,
-      settle: this.#world.settle,
-    });
-    this.drivers = drivers;
-    const { wallMs } = inLoop;
-    const store = new SimStore({
-      timeline,
-      random,
-      disk: this.disk,
-      saveMs,
-      wallMs,
-      isAlive,
-      deliver: state.deliver,
-      misuse,
-    });
-    const viewer = { nodeId: this.nodeId, clock, senders: this.#world.beaconSenders };
-    return {
-      clock: inLoop,
-      ...(this.#world.monitorsHealth && {
-        storageWatch: supplies.storageWatch(viewer),
-        guestNetworks: supplies.guestNetworks(viewer),
-      }),
-      cluster,
-      pulses,
-      pulseDisk:
-        this.#diskProcess &&
-        new SimDiskPort(this.#diskProcess, {
-          nodeId: this.nodeId,
-          deliver: (run) => this.#timer(state, run),
-          remember: (view) => {
-            this.#lastView = view;
-          },
-        }),
-      corosync: simCorosyncService(this.corosync, this.#world, {
-        isUp: () => this.up && this.boots === boots,
-        remember: (memory) => {
-          this.#aside = memory;
-        },
-        deliver: state.deliver,
-      }),
-      store,
-      archives: store,
-      noteArchive: (incident) => this.disk.incidents.set(incident.archive, incident),
-      watchdog: keeper,
-      fenceDevices: this.#world.bmcs.portFor(this.name, state.deliver),
-      drivers,
-      ...(drbd && { drbd: drbd.portFor(this.nodeId, state.deliver) }),
-      loads: this.loads,
-      ...(this.options.incidents === undefined ? {} : { incidents: this.options.incidents(inLoop) }),
-      log: agentLog((level, detail, text) => this.#log(level, detail, text)),
-      restart: () => this.#restart(state),
-      lastWords: async () => undefined,
-      grantNote: {
-        read: () => this.#lastGrants,
-        write: (grants) => {
-          this.#lastGrants = grants;
-        },
-      },
-      powerOff: async () => void timeline.after(systemdMs, () => this.boots === boots && this.shutDown('poweroff')),
-      codec: codec.forVersion(this.protocol),
-      ...this.#world.portsOf?.({ nodeId: this.nodeId, bootId: this.bootId, isAlive, deliver: state.deliver }),
-    };
-  }
-
-  #timer(state: ProcessState, run: () => void): void {
-    if (state.isFree) run();
-    else state.deliver(run);
-  }
-
-  #newKeeper(device: SimWatchdogDevice, state: ProcessState): SimKeeper {
-    const { random, invariants } = this.#world;
-    const timeline = this.#timers;
-    return new SimKeeper({
-      timeline,
-      random,
-      clock: this.clock,
-      device,
-      mayRun: () => state.alive && !state.stopped,
-      deliver: state.deliver,
-      requestReset: (reason) => {
-        this.#selfResets.onRequest(this.agent?.node, this.loads, this.clock.bootMs(), timeline.nowMs);
-        if (this.resetWorks) this.reset(reason);
-        return this.resetWorks;
-      },
-      onExpired: () => this.agent?.dispatch({ type: 'watchdog', event: { type: 'expired' } }),
-      onRelease: () => invariants.releases(this, this.agent?.releasingIndex ?? this.commitIndex),
-    });
-  }
-
-  #onFailure(error: Error, state: ProcessState): void {
-    checkFailure(this.#world.invariants, this, error);
-    this.#restart(state);
-  }
-
   /** As in holdfastd, the agent hands over the watchdog and exits, and its supervisor starts the next one. */
   #restart(state: ProcessState): void {
     const { restartAgentMs, timeline, random } = this.#world;
@@ -685,31 +454,6 @@ export class SimNode implements Machine {
     timeline.after(0, () => {
       if (state.alive) this.endAgent(restartAgentMs === null ? null : random.within(restartAgentMs));
     });
-  }
-
-  #onLog(agent: HostedAgent, before: DurableRecord): void {
-    const { log, cluster } = agent.node;
-    const { invariants, timeline, onView } = this.#world;
-    invariants.committed(this, before, log.record, log.committed);
-    // The agent is in the middle of an event, and enters the view in it.
-    if (before.viewEpoch !== log.record.viewEpoch) timeline.after(0, onView);
-    this.longestBoundMs = Math.max(this.longestBoundMs, cluster?.times.boundMs ?? 0);
-    checkFencedBoot(this.#world, this, agent);
-  }
-
-  #onOperation(operation: SimOperation, sid: string): void {
-    const { invariants, onOperation } = this.#world;
-    onOperation({ nodeId: this.nodeId, sid, operation });
-    if (operation === 'monitor') return;
-    this.agent?.observe();
-    invariants.operates(this, operation, sid, this.commitIndex);
-    if (operation === 'start') checkStart(invariants, this, this.#process?.keeper ?? null, sid);
-  }
-
-  #log(level: LogLine['level'], detail: object, text: string): void {
-    const { timeline, onLog, invariants } = this.#world;
-    checkLogLine(invariants, this, { level, detail, text });
-    onLog({ atMs: timeline.nowMs, nodeId: this.nodeId, node: this.name, level, text, detail });
   }
 
   // ---- resources ----
