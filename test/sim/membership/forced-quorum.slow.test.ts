@@ -448,3 +448,26 @@ t.test('the only forced voter hands the votes back before it shuts down', async 
   t.strictSame([world.node(1).up, runningOn(world, 2).length + runningOn(world, 3).length], [false, 3]);
   t.strictSame([world.resets, world.violations], [[], []]);
 });
+
+for (const [title, count, survivorIds, restarts] of [
+  ['a node', 3, [3], 0],
+  ['a node that has missed several views', 3, [3], 3],
+  ['two nodes', 5, [4, 5], 1],
+] as const)
+  t.test(`quorum can be forced on ${title}, after a hand-over to others that have died since`, async (t) => {
+    const world = await clusterAtHome(1, count, { ...short, hasPulseDisk: true });
+    const otherIds = world.nodes.flatMap(({ nodeId }) => (survivorIds.some((id) => id === nodeId) ? [] : nodeId));
+    world.partition([otherIds, [...survivorIds]]);
+    await world.runFor(70_000);
+    for (let i = 0; i < restarts; i++) {
+      world.node(1).killAgent(300);
+      await world.runFor(5_000);
+    }
+    for (const nodeId of otherIds) world.node(nodeId).powerOff();
+    await world.runFor(30_000);
+    await force(world, survivorIds[0]);
+    await ask(world, add('vm:9'), `node${count}`);
+    await world.runFor(60_000);
+    t.equal(survivorIds.flatMap((nodeId) => runningOn(world, nodeId)).length, count + 1);
+    t.strictSame([world.violations, world.resets], [[], []]);
+  });

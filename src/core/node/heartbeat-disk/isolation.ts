@@ -20,6 +20,7 @@ import { isEnforced, releaseWatchdog } from '../../fencing/watchdog-control.js';
 import { isAboutToReturn } from '../../links/aside.js';
 import { type DiskPulse, forcedStopLeadMs, type Isolation, type IsolationPhase } from '../../links/heartbeat-disk.js';
 import { type BadLink, badLinks, overdueMs } from '../../links/links.js';
+import { forcedIndexOf } from '../../log/log.js';
 import { hasCaughtUp } from '../../log/replica.js';
 import { cannotStop } from '../../lrm/local-resource.js';
 import { type Lrm, mayBeHere, probeAll } from '../../lrm/lrm.js';
@@ -73,7 +74,8 @@ export function hearOfView(
   if (leads.epoch <= node.log.record.viewEpoch || leads.epoch < (isolation.others?.epoch ?? 0)) return;
   const mayArrive = leads.targetIds?.includes(selfId) ?? true;
   const isHolder = leads.holderIds?.includes(selfId) ?? false;
-  isolation.others = { epoch: leads.epoch, leaderId: fromId, heardMs: nowMs, mayArrive, isHolder };
+  const forcedIndex = forcedIndexOf(node.log);
+  isolation.others = { epoch: leads.epoch, leaderId: fromId, heardMs: nowMs, forcedIndex, mayArrive, isHolder };
 }
 
 /** Returns the view that the others have without this node, if its leader has confirmed it recently. */
@@ -89,6 +91,8 @@ export function hasCurrentView({ replica: { view }, isolation: { others } }: Clu
 /** Advances this node's isolation response. It is called after every event. */
 export function considerIsolation({ node, cluster, nowMs, effects }: Turn): void {
   const { isolation, replica, watchdog, lrm } = cluster;
+  // A forced view supersedes that of the absent nodes, although its epoch may be lower.
+  if (isolation.others !== null && isolation.others.forcedIndex < forcedIndexOf(node.log)) isolation.others = null;
   // Entering a view is not enough: it may end before this node has a lease, or learns that its resources have failed over.
   if (hasCurrentView(cluster) && hasCaughtUp(replica)) {
     enter(isolation, 'none');
