@@ -1,7 +1,7 @@
 /** An exception stops at most the work that it concerns. Running resources keep their leases. */
 
 import t from 'tap';
-import type { Command } from '../../src/core/state/cluster-state.js';
+import type { BatchPart, Command } from '../../src/core/state/cluster-state.js';
 import { forceQuorumCommand } from '../../src/sim/operator.js';
 import type { PlantedBug } from '../../src/sim/world/bugs.js';
 import type { World } from '../../src/sim/world/world.js';
@@ -9,7 +9,7 @@ import { add } from '../fixtures/core/add-resource.js';
 import { clusterAtHome } from '../fixtures/corosync/cluster-at-home.js';
 import { statusOf } from '../fixtures/sim/simulated-status.js';
 
-const comment: Command = { type: 'resource-set', sid: 'vm:1', changes: { comment: 'changed' }, unset: [] };
+const comment: BatchPart = { type: 'resource-set', sid: 'vm:1', changes: { comment: 'changed' }, unset: [] };
 const atHome = ['vm:1', 'vm:2', 'vm:3'];
 const running = ({ nodes }: World): string[] => nodes.map((node) => [...node.running].sort().join());
 const aboutAgents = (world: World) => statusOf(world.node(3)).warnings.filter(({ about }) => about === 'agent');
@@ -153,14 +153,25 @@ for (const fault of ['entry', 'lrm', 'full disk'] as const)
 t.test('an acknowledged change that force-quorum drops is reported as lost', async (t) => {
   const world = await clusterAtHome(1, 3, { hasPulseDisk: false });
   const subject = String(world.invariants.committedIndex + 1);
-  t.equal(await request(world, comment), 'done');
+  const group = {
+    name: 'g',
+    nodes: [{ name: 'node1', priority: 0 }],
+    restricted: false,
+    nofailback: false,
+    comment: '',
+  };
+  const parts = [comment, { type: 'group-set', group, mode: 'add' }] as const;
+  t.equal(await request(world, { type: 'batch', parts }), 'done');
   for (const node of world.nodes) {
     node.bugs.plant({ part: 'entry', subject });
     node.endAgent(500);
   }
   await world.runFor(40_000);
   await request(world, { type: 'quorum-forced', offIds: [] });
-  t.strictSame(world.node(1).disk.notes[0]?.loss?.changes, ['resource-set vm:1: could not be applied']);
+  t.strictSame(world.node(1).disk.notes[0]?.loss?.changes, [
+    'resource-set vm:1: could not be applied',
+    'group-set g: could not be applied',
+  ]);
 });
 
 t.test('a host that has replaced another keeps its lease when the log halts before that', async (t) => {

@@ -1,6 +1,6 @@
 /** The part of a state that operators have set, as opposed to where resources run, and how two states differ in it. */
 
-import type { ClusterState, Command, ServiceRecord } from './cluster-state.js';
+import { type ClusterState, type Command, partsOf, type ServiceRecord } from './cluster-state.js';
 import { hashOf } from './digest.js';
 import { type ClusterOption, clusterOptions, type ResourceSetting, resourceSettings } from './settings.js';
 
@@ -79,7 +79,7 @@ export function* lossSteps(
     } else if (was !== undefined) note(`${name}: only in the archive`, was);
     else if (is !== undefined && isRelated) note(`${name}: not in the archive`, {});
   };
-  for (const command of unapplied) note(`${labelOf(command)}: could not be applied`, command);
+  for (const command of unapplied.flatMap(partsOf)) note(`${labelOf(command)}: could not be applied`, command);
   const [before, after] = [itemsOf(replaced), itemsOf(successor)];
   for (const name of new Set([...before.keys(), ...after.keys()])) compare(name, before.get(name), after.get(name));
   for (const sid of new Set([...Object.keys(replaced.services), ...Object.keys(successor.services)])) {
@@ -94,7 +94,23 @@ export function* lossSteps(
 
 /** Names a command without its values. */
 export function labelOf(command: Command): string {
-  return 'sid' in command ? `${command.type} ${command.sid}` : command.type;
+  const subject = subjectOf(command);
+  return subject === null ? command.type : `${command.type} ${subject}`;
+}
+
+function subjectOf(command: Command): string | null {
+  switch (command.type) {
+    case 'rule-set':
+      return command.rule.id;
+    case 'rule-remove':
+      return command.id;
+    case 'group-set':
+      return command.group.name;
+    case 'group-remove':
+      return command.name;
+    default:
+      return 'sid' in command ? command.sid : null;
+  }
 }
 
 export function lossOf(...compared: Parameters<typeof lossSteps>): Loss {

@@ -51,7 +51,7 @@ function factsOf(command: Command): Fact[] {
       return presence(command.id, ({ rules }) => rules[command.id] === undefined);
     case 'arm':
     case 'disarm':
-      return presence('disarm', ({ disarm }) => (disarm === null) === (command.type === 'arm'));
+      return presence('arm', ({ disarm }) => (disarm === null) === (command.type === 'arm'));
     case 'node-maintenance': {
       const { nodeId, enabled } = command;
       return [
