@@ -71,6 +71,8 @@ export class FaultInjection {
   readonly #unstoppable = new Set<string>();
   /** The repairs of `resource-sticks`. The rules may forbid a reset, so the operator has to clean up in the end. */
   readonly #cleanUps: Fault[] = [];
+  /** The resources that have been given a fault. A fault may add one that the plan does not list. */
+  readonly #misbehaving = new Set<string>();
   #votes: Readonly<Record<number, number>> = {};
 
   /** @param ask sends a command to a node, and need not wait for the answer */
@@ -475,6 +477,7 @@ export class FaultInjection {
   // ---- resources ----
 
   #behave(sid: string, how: ResourceFaultKind, rate: number, random: Random): void {
+    this.#misbehaving.add(sid);
     if (how === 'cannot-ask') this.hidden.add(sid);
     else this.hidden.delete(sid);
     if (how === 'well' && !this.#hung.has(sid)) {
@@ -567,7 +570,7 @@ export class FaultInjection {
     world.setNetworkOptions({ lossRate: 0, skewMs: [0, 0], orderMs: [0.2, 3] });
     for (const fault of this.#cleanUps.splice(0)) this.inject(fault);
     // What hangs in the kernel stays hung until its node is reset.
-    for (const sid of sids) {
+    for (const sid of new Set([...sids, ...this.#misbehaving])) {
       const isStuck = [...this.#unstoppable].some((one) => one.endsWith(`/${sid}`));
       world.setBehaviour(sid, isStuck ? { fault: (call) => this.#refuseStop(call) } : null);
     }
