@@ -85,12 +85,10 @@ export class Settling {
     const asked = this.#clearUp();
     const epochs = world.nodes.map(({ agent }) => agent?.node.cluster?.replica.view?.epoch ?? 0).join(' ');
     const now = { index: world.invariants.committedIndex, epochs };
-    const added = world.trueLog.slice(Math.max(0, this.#before.index - world.invariants.baseIndex));
-    const isRestless = added.every(({ command }) => followsFailure(world, command));
     this.#problems = [
       ...unsettled(world, this.#input.pleasOf),
       ...(now.epochs === this.#before.epochs ? [] : [problem('views keep changing')]),
-      ...(now.index === this.#before.index ? [] : [problem('the log grows', { 'restless-log': isRestless })]),
+      ...(now.index === this.#before.index ? [] : [problem('the log grows')]),
     ];
     const isQuiet = !asked && this.#problems.every(({ pleas }) => excuseIn(pleas) !== undefined);
     this.#quiet = isQuiet ? this.#quiet + 1 : 0;
@@ -320,18 +318,6 @@ function failsForGood(sid: string): boolean {
   if (!isFaulty(sid)) return false;
   const [, starts, , unstoppable] = sid.slice(3);
   return unstoppable === '1' || starts !== '0';
-}
-
-/** True if the command changes the state of a resource that keeps failing, or of one that has to stop or move with it. */
-function followsFailure(world: World, command: Command): boolean {
-  if (command.type !== 'service-state') return false;
-  const { state } = world;
-  const rules = rulesInForce(state, world);
-  const withRequirements = (sid: string): string[] => {
-    const resource = state.services[sid];
-    return [sid, ...(resource === undefined ? [] : allRequirementsOf(state, resource).map((each) => each.sid))];
-  };
-  return [command.sid, ...matesOf(command.sid, rules)].flatMap(withRequirements).some(failsForGood);
 }
 
 /** No more nodes are reset for a resource on that day, since it may keep failing. */

@@ -15,7 +15,7 @@ import type { World } from '../world/world.js';
 import { Spans } from './spans.js';
 
 /** Pulses and heartbeats are sure to get through if a node loses at most this share of its packets. */
-export const harmlessLoss = 0.1;
+const harmlessLoss = 0.1;
 /** Corosync needs a fast network. If it orders fewer than 20 messages a second, its queues are full. */
 const slowOrderMs = 50;
 /** A disk that needs longer for a write counts as broken. */
@@ -40,8 +40,6 @@ export class Conditions {
   readonly voted: Spans<number>;
   /** By `linkOf`: the link is good in both directions. */
   readonly linked: Spans<string>;
-  /** By `linkOf`: the link is good, or no agent at one end could notice that it is not. */
-  readonly unsuspected: Spans<string>;
   /** By `linkOf`: both are healthy, and have been in one ring since a view began with both. */
   readonly #together: Spans<string>;
   /** The quorum device votes for its partition, and that makes a quorum. */
@@ -71,7 +69,6 @@ export class Conditions {
     this.onDisk = new Spans(world);
     this.voted = new Spans(world);
     this.linked = new Spans(world);
-    this.unsuspected = new Spans(world);
     this.#together = new Spans(world);
     this.#quorate = new Spans(world);
   }
@@ -104,7 +101,6 @@ export class Conditions {
           link,
           isInRing && this.#viewed.has(link) && this.#isHealthy(node) && this.#isHealthy(other),
         );
-        this.unsuspected.note(link, isLinked || agent === null || other.agent === null);
       }
     }
   }

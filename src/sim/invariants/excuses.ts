@@ -17,7 +17,6 @@ export const excuses = {
     'it could not hand over, was declared fenced while it ran neither its resources nor unmanaged guests, and has to reboot before it runs anything',
   'equal-rival': 'another group is at least as large, and one end of a bad link has to go',
   'recent-rival': 'such a group existed until a moment ago, and corosync needs time to form a new ring',
-  'loss-unseen': 'its short lease expired before five lost direct heartbeats could show which node loses packets',
   'agentless-rival': 'corosync chose a ring with a node that has no agent, and so cannot leave; the status warns of it',
   'partner-left-ring': 'its quorum needs a node that had left the ring because of its own links',
   'conf-differs':
@@ -57,7 +56,6 @@ export const excuses = {
   'storage-not-mounted':
     'the storage of a VM cannot be checked on a node before the resource that provides it runs there',
   'device-loss-unseen': 'the other nodes have lost the quorum device, but their corosync still counts its vote',
-  'must-leave': 'an operator, a strict rule, a failed start or a shutdown makes the resource leave its node',
 
   // Settling after the repair.
   'reset-twice': 'two nodes were already reset for a resource that cannot be stopped',
@@ -67,7 +65,6 @@ export const excuses = {
     'the better node lost its storage or network, or heard no beacons there, within the last ten minutes',
   'node-keeps-crashing': 'the better node was lost twice or more within two hours',
   'older-log': 'a VM arrived paused while no agent ran there, and the log of release 0.1.0 has no field for the cause',
-  'restless-log': 'every new entry is about a resource that keeps failing, or about one that has to follow it',
 
   // The repair does what only an operator can.
   'operator-starts-corosync': 'after two failed rejoins, a node would stay out of the ring for minutes',

@@ -41,7 +41,7 @@ t.test('an operation that failed before a node was lost does not excuse its fail
   t.equal(await run(120), 'no-failover');
 });
 
-t.test('a resource that keeps failing excuses only its own entries in the log', async (t) => {
+t.test('a resource that keeps failing does not excuse a log that keeps growing', async (t) => {
   const { world, checker, ask, run } = await checked(3);
   ask(add('fa:1900', { requested: 'stopped' }));
   const settling = new Settling({ world, verdict: checker.verdict, pleasOf: () => ({}), ask: () => undefined });

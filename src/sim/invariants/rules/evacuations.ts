@@ -4,7 +4,7 @@
  */
 
 import type { Entry } from '../../../core/protocol/messages.js';
-import type { ClusterState, ServiceRecord } from '../../../core/state/cluster-state.js';
+import type { ServiceRecord } from '../../../core/state/cluster-state.js';
 import { needsStorageAndNetwork, storageOf, storages } from '../../world/health.js';
 import { areQuorate } from '../../world/network/corosync.js';
 import type { Reset } from '../../world/options.js';
@@ -12,7 +12,7 @@ import type { World } from '../../world/world.js';
 import { matesOf } from '../eligibility.js';
 import type { Pleas } from '../excuses.js';
 import type { Verdict } from '../verdict.js';
-import { breachAt, rulesInForce } from './placement.js';
+import { rulesInForce } from './placement.js';
 
 /** Holdfast waits for 30 s, and the nodes report every ten seconds. */
 const [soonestMs, noticedMs, freshMs] = [25_000, 60_000, 15_000];
@@ -75,10 +75,7 @@ export class EvacuationChecker {
     const pleas = { 'stale-move': isStale };
     const move = { sid, nodeId, targetId, mates, what, pleas, isLive: command.memo.rescue !== 'kill' };
     if (command.memo.rescue === undefined) {
-      const bundle = [before, ...mates.flatMap((mate) => state.services[mate] ?? [])];
-      // The log says `running` all through the restarts on its node.
-      const hasFailedToStart = (command.memo.failedStarts ?? 0) > before.failedStarts;
-      this.#checkTarget(move, hasFailedToStart || !bundle.every((each) => this.#couldStay(each, state)));
+      this.#checkTarget(move);
       return;
     }
     this.#verdict.exercised.add('harmful-rescue');
@@ -91,30 +88,15 @@ export class EvacuationChecker {
     if (others.length >= state.options.maxWorkers) this.#violate(`${what}, while ${others.length} others are moving`);
   }
 
-  /**
-   * True if the resource is running, and neither a user, nor a strict rule, nor the shutdown of its node makes it
-   * leave.
-   */
-  #couldStay({ sid, nodeId, running, order }: ServiceRecord, state: ClusterState): boolean {
-    if (!running || order !== null || nodeId === null || state.nodes[nodeId]?.maintenance !== false) return false;
-    const mayBeReset = Object.values(state.services).some((each) => each.nodeId === nodeId && each.stopFailed);
-    const keepsRunning = this.#world.node(nodeId).agent?.stopRequest === null && !mayBeReset;
-    return keepsRunning && breachAt(state, rulesInForce(state), sid, nodeId) === null;
-  }
-
-  /**
-   * A failback or a balancing move can wait, so it must not target a node that has long been without storage or a
-   * network.
-   */
-  #checkTarget({ sid, nodeId, targetId, what, pleas }: Move, mustLeave: boolean): void {
+  /** No move may target a node that has long been without storage or a network. */
+  #checkTarget({ sid, nodeId, targetId, what, pleas }: Move): void {
     const hasOwnNetwork = this.#world.supplies.uplink(nodeId).state === 'works';
     for (const name of this.#longLost(sid, targetId)) {
-      this.#violate(`${what}, which has no ${name}, although it could stay`, {
+      this.#violate(`${what}, which has no ${name}`, {
         ...pleas,
         'storage-not-mounted': this.#isProvided(sid, targetId, name),
         'no-network-anywhere': name === 'uplink' && !hasOwnNetwork,
         'mute-switch': this.#seemsWell(targetId, name),
-        'must-leave': mustLeave,
       });
     }
   }

@@ -5,9 +5,9 @@ import type { ServiceRecord } from '../../../core/state/cluster-state.js';
 import type { SimNode } from '../../world/node.js';
 import type { Reset } from '../../world/options.js';
 import type { World } from '../../world/world.js';
-import { type Conditions, type Group, harmlessLoss, linkOf } from '../conditions.js';
+import { type Conditions, type Group, linkOf } from '../conditions.js';
 import type { Pleas } from '../excuses.js';
-import { leaseMs, newViewMs } from '../promises.js';
+import { newViewMs } from '../promises.js';
 import type { Verdict } from '../verdict.js';
 import { isWarnedOf } from './status.js';
 
@@ -15,8 +15,6 @@ import { isWarnedOf } from './status.js';
 const sampleMs = 2_000;
 /** A node that has left the ring needs this long to see that it is needed, to start its corosync, and to get a lease. */
 const returnMs = 25_000;
-/** The agents at both ends of a lossy link notice it after five missing pulses, which takes up to this time. */
-const seenLossMs = 20_000;
 
 /** A node that is about to reset itself notices a change on its host within this time. */
 const noticedMs = 4_000;
@@ -121,7 +119,7 @@ export class ResetChecker {
   #rivals(nodeId: number, own: Group): Pleas {
     const world = this.#world;
     const conditions = this.#conditions;
-    const { present, linked, unsuspected, aside, voted } = conditions;
+    const { present, linked, aside, voted } = conditions;
     const { longestBoundMs } = world.node(nodeId);
     const graceMs = (aside.heldWithin(nodeId, returnMs) ? returnMs : sampleMs) + newViewMs(world);
     const exists = (counts: (id: number) => boolean, isGood: (link: string) => boolean): boolean =>
@@ -130,10 +128,6 @@ export class ResetChecker {
         .some((group) => !group.includes(nodeId) && group.length >= own.length);
     const wasPresent = (id: number): boolean => present.heldWithin(id, graceMs);
     const wasLinked = (link: string): boolean => linked.heldWithin(link, graceMs);
-    const wasUnsuspected = (link: string): boolean => {
-      const [a = 0, b = 0] = link.split('/').map(Number);
-      return wasLinked(link) || (conditions.carries(a, b) && unsuspected.heldWithin(link, graceMs + seenLossMs));
-    };
     const isAgentless = (id: number): boolean => {
       const { agent, corosync } = world.node(id);
       // A lone node needs corosync for its lease, and cannot distinguish lost large packets from the wait for the
@@ -143,14 +137,12 @@ export class ResetChecker {
       const isShown = (): boolean => present.heldWithin(id, longestBoundMs) || isWarnedOf(world, id, own);
       return agent === null && corosync.state === 'running' && isBad && isShown();
     };
-    const isLossy = world.network.lossOf(nodeId) > harmlessLoss;
     return {
       'equal-rival': exists(
         (id) => present.hasHeld(id),
         (link) => linked.hasHeld(link),
       ),
       'recent-rival': exists(wasPresent, wasLinked),
-      'loss-unseen': !isLossy && leaseMs(longestBoundMs) < 2 * seenLossMs && exists(wasPresent, wasUnsuspected),
       'agentless-rival': exists((id) => wasPresent(id) || isAgentless(id), wasLinked),
     };
   }
