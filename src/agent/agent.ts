@@ -21,7 +21,7 @@ import type {
 } from '../core/protocol/messages.js';
 import { newRequestId } from '../core/protocol/origin.js';
 import type { ApplyResult, Command } from '../core/state/cluster-state.js';
-import { nodeName, votersOf } from '../core/state/electorate.js';
+import { nodeName } from '../core/state/electorate.js';
 import type { IncidentBook } from '../incidents/book.js';
 import type { Clock } from '../ports/clock.js';
 import type { Cluster, ClusterConfiguration, ClusterEvent } from '../ports/cluster.js';
@@ -530,7 +530,7 @@ export class Agent {
   /** The slots of voters are read even if corosync.conf no longer lists them (core/node/heartbeat-disk/exchange.ts). */
   #configureDisk(configuration: ClusterConfiguration): void {
     const { electorate } = this.node.log;
-    const voters = electorate == null ? [] : votersOf(electorate);
+    const voters = [...(electorate?.nodes ?? []), ...(electorate?.former?.nodes ?? [])];
     const unlisted = voters.filter(({ nodeId }) => !configuration.nodes.some((node) => node.nodeId === nodeId));
     this.#ports.pulseDisk?.configure({ ...configuration, nodes: [...configuration.nodes, ...unlisted] });
   }
