@@ -33,7 +33,8 @@ export const excuses = {
   'failing-resource':
     'an operation on it or its set has just failed, or has failed and it has not run since, so it is backing off',
   'unprotected-owner': 'its node was lost while no armed watchdog guarded it, so only an operator can prove it dead',
-  'isolated-node-unasked': 'it was added while a node was isolated but up, and may be running there unmanaged',
+  'isolated-node-unasked':
+    'it was added while or just before a node was isolated but up, and may be running there unmanaged',
   'late-hand-over':
     'its isolated node is still stopping or probing a resource from which it cannot be released separately',
   'broken-owner': 'its node is reachable, and after an exception only a reset could prove that it is not running there',

@@ -281,8 +281,10 @@ export class FailoverChecker {
       !group.includes(id) &&
       conditions.onDisk.hasHeld(id);
     this.#kept.note(sid, owners.some(isKeptForNow));
-    const cannotProbe = ({ nodeId: id, commitIndex }: SimNode): boolean =>
-      !group.includes(id) && conditions.onDisk.hasHeld(id) && commitIndex < service.addedIndex;
+    // A node that was isolated as the resource was added knows of it, but reports its probe only in a view or a hand-over.
+    const isUnreported = ({ commitIndex }: SimNode): boolean => commitIndex <= service.addedIndex;
+    const cannotProbe = (node: SimNode): boolean =>
+      !group.includes(node.nodeId) && conditions.onDisk.hasHeld(node.nodeId) && isUnreported(node);
     const isFirstStart = state.startsWith('request_start') && !service.isInterrupted;
     this.#unasked.note(sid, isFirstStart && world.nodes.some((node) => node.agent !== null && cannotProbe(node)));
     const isOverdue = this.#down.hasHeld(sid, promisedMs + queuedMs + sickMs);
