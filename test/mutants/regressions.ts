@@ -234,12 +234,6 @@ export const regressions: Readonly<Record<string, Regression>> = {
     code: 'disk.slots.get(nodeId)?.pulse.needsTime === true',
     replacement: 'false',
   },
-  'monitors-delay-stop': {
-    title: 'an isolated node stops a resource while it monitors the dependants that it has stopped',
-    file: 'src/core/lrm/order.ts',
-    code: ' && !isRoutine',
-    replacement: '',
-  },
   'slow-commit-index': {
     title: 'a slow disk does not keep each command waiting while it stores that the last one is committed',
     file: 'src/core/log/saving.ts',

@@ -97,3 +97,16 @@ for (const [what, changes] of [
     t.same([world.resets, world.violations], [[], []]);
   });
 }
+
+t.test('the monitors of stopped dependants do not delay the stop of their requirement', async (t) => {
+  const dependants = ['ct:1', 'ct:2', 'ct:3', 'ct:4'];
+  const { world } = await cluster([
+    on3('ocf:db'),
+    ...dependants.map((sid) => on3(sid, { requires: ['ocf:db'], monitorIntervalS: 1 })),
+  ]);
+  for (const [i, sid] of dependants.entries())
+    world.setBehaviour(sid, { monitorMs: [2_000, 3_000], stopMs: [500 + 700 * i, 500 + 700 * i] });
+  world.networkOff(3);
+  t.ok(await within(world, 25, () => dependants.every((sid) => hostsOf(world, sid) === '-')));
+  t.ok(await within(world, 3, () => hostsOf(world, 'ocf:db') !== '3'));
+});
