@@ -97,7 +97,7 @@ export interface Isolation {
     readonly epoch: number;
     readonly leaderId: number;
     readonly heardMs: number;
-    /** That of this node's log at the time. */
+    /** A later forced quorum ends that view. */
     readonly forcedIndex: number;
     readonly mayArrive: boolean;
     /** The leader's log assigns resources to this node, perhaps by entries that this node has never received. */

@@ -74,7 +74,7 @@ export function hearOfView(
   if (leads.epoch <= node.log.record.viewEpoch || leads.epoch < (isolation.others?.epoch ?? 0)) return;
   const mayArrive = leads.targetIds?.includes(selfId) ?? true;
   const isHolder = leads.holderIds?.includes(selfId) ?? false;
-  const forcedIndex = forcedIndexOf(node.log);
+  const forcedIndex = Math.max(pulse.forcedIndex ?? 0, forcedIndexOf(node.log));
   isolation.others = { epoch: leads.epoch, leaderId: fromId, heardMs: nowMs, forcedIndex, mayArrive, isHolder };
 }
 
