@@ -290,4 +290,10 @@ export const regressions: Readonly<Record<string, Regression>> = {
     code: 'return givesWay || ',
     replacement: 'return ',
   },
+  'vanished-beside-idle-node': {
+    title: 'a VM that has vanished waits for a lost node to which it may have been migrated',
+    file: 'src/sim/invariants/rules/failover.ts',
+    code: ' || mayHaveMoved);',
+    replacement: ');',
+  },
 };

@@ -32,7 +32,7 @@ export const excuses = {
   'large-packets': 'a link has begun to drop large packets, which takes a minute to detect and work around',
   'failing-resource':
     'an operation on it or its set has just failed, or has failed and it has not run since, so it is backing off',
-  'unprotected-owner': 'its node was lost while no armed watchdog guarded it, so only an operator can prove it dead',
+  'unprotected-owner': 'it may be on a lost node that had no armed watchdog, so only an operator can prove it dead',
   'isolated-node-unasked':
     'it was added while or just before a node was isolated but up, and may be running there unmanaged',
   'late-hand-over':

@@ -92,6 +92,8 @@ export class FailoverChecker {
   readonly #slowed: Spans<string>;
   /** By resource, the time up to which its failed operations no longer explain a delay. */
   readonly #forgottenMs = new Map<string, number>();
+  /** The resources that have left their node outside Holdfast, and have not been running where the log says since. */
+  readonly #vanished = new Set<string>();
   readonly #allowances = new Map<string, Allowance>();
   #checkedMs = 0;
   /** When a healthy quorum last had no working ring. A ring may stop delivering, and resume without forming again. */
@@ -124,6 +126,7 @@ export class FailoverChecker {
   /** A new fault on the node of a resource begins a new failover. */
   noteFault(fault: Fault): void {
     const hit = nodesHitBy(fault);
+    if (fault.kind === 'vanish') this.#vanished.add(fault.sid);
     for (const { sid, nodeId, targetId } of Object.values(this.#world.state.services)) {
       if (hit.some((id) => id === nodeId || id === targetId)) this.#down.restart(sid);
     }
@@ -161,6 +164,7 @@ export class FailoverChecker {
       );
       this.#recovering.note(sid, service.state === 'recovery');
       this.#forgetFailures(service);
+      if (this.#world.where(sid).some(({ nodeId }) => nodeId === service.nodeId)) this.#vanished.delete(sid);
       const isRetried = service.state === 'started' && this.#world.resources.failing.has(sid);
       this.#failed.note(
         sid,
@@ -269,7 +273,11 @@ export class FailoverChecker {
       }
     }
     const wasUnmanaged = state === 'request_start' && service.bootId !== null && !group.includes(nodeId ?? 0);
-    this.#unprovable.note(sid, wasUnmanaged || owners.some((node) => world.state.nodes[node.nodeId]?.unprotected));
+    const isUnprotected = owners.some((node) => world.state.nodes[node.nodeId]?.unprotected);
+    // libvirt accepts a migration on a node that runs nothing else, and so has no armed watchdog.
+    const mayHaveMoved =
+      this.#vanished.has(sid) && world.nodes.some((node) => !group.includes(node.nodeId) && !node.options.isWitness);
+    this.#unprovable.note(sid, wasUnmanaged || isUnprotected || mayHaveMoved);
     const isSick = ({ nodeId: id }: SimNode): boolean =>
       conditions.present.heldWithin(id, promisedMs) &&
       !conditions.healthy.hasHeld(id, promisedMs) &&
