@@ -65,3 +65,7 @@ t.test('the agents that announce no version are distinguished', async (t) => {
   t.equal(protocolOf(heartbeat(1, { lookedThrough: 0 })), 2);
   t.equal(protocolOf(heartbeat(1, { lookedThrough: 0 }, { protocol: 3 })), 3);
 });
+
+t.test('the cluster version is raised only to one that all agents speak', async (t) => {
+  for (const version of [3, 4, 5]) t.equal(versionNeededBy({ type: 'cluster-version', version }), version);
+});

@@ -2,9 +2,10 @@
 
 import t from 'tap';
 import { mayDeclareFenced } from '../../../src/core/fencing/takeover.js';
-import { blankRecord, openLog } from '../../../src/core/log/log.js';
+import { append, blankRecord, openLog } from '../../../src/core/log/log.js';
 import { newReplica, type Replica, type ViewContext } from '../../../src/core/log/replica.js';
 import { onAck, onAppend, onRepeated, onStartView, propose } from '../../../src/core/log/replication.js';
+import { considerResync } from '../../../src/core/log/resync.js';
 import { onSaved } from '../../../src/core/log/saving.js';
 import { considerView, onDoViewChange, onStartViewChange } from '../../../src/core/log/view-change.js';
 import type { Configuration, NodeEvent } from '../../../src/core/node/local-node.js';
@@ -18,6 +19,7 @@ import type { Command } from '../../../src/core/state/cluster-state.js';
 import { protocolVersion } from '../../../src/core/versions.js';
 import { add } from '../../fixtures/core/add-resource.js';
 import { heartbeat } from '../../fixtures/core/heartbeat.js';
+import { recordWith } from '../../fixtures/core/stored-log.js';
 
 const nodes = [1, 2, 3].map((nodeId) => ({ nodeId, name: `node${nodeId}`, votes: 1 }));
 const upToDate: DurableRecord = { ...blankRecord(false), valid: true, enteredEpoch: 3 };
@@ -499,4 +501,59 @@ t.test('a node that learns that its boot was declared fenced resets itself', asy
   t.equal(resets(), 0, 'not committed yet');
   world.at(1_400, { type: 'message', fromId: 2, message: { type: 'commit', epoch: 5, commitIndex: 4 } });
   t.equal(resets(), 1);
+});
+
+t.test('a restarted agent knows the members of its last view, and says so only if no other had begun', async (t) => {
+  const protocol = protocolVersion;
+  const stored = { ...recordWith({ type: 'cluster-version', version: protocol }), enteredEpoch: 3 };
+  const replica = newReplica(3, 'three', openLog(stored));
+  const restarted = (): Replica => newReplica(3, 'successor', openLog(replica.lastSave));
+  onStartViewChange(replica, 1, { type: 'start-view-change', epoch: 5, protocol }, context(0), []);
+  const members = nodes.map(({ nodeId }) => ({ nodeId, incarnation: nodeId === 3 ? 'three' : 'x' }));
+  const log = { bootstrap: false, snapshot: null, afterIndex: 1, entries: [], commitIndex: 1 };
+  onStartView(replica, 1, { type: 'start-view', epoch: 5, members, ...log }, context(0), []);
+  t.strictSame(restarted().grantees, members, 'it renews their leases even without a ring');
+  t.equal(restarted().inheritedEpoch, 5);
+  onStartViewChange(replica, 1, { type: 'start-view-change', epoch: 6, protocol }, context(100), []);
+  t.equal(restarted().inheritedEpoch, 0, 'the next view may have left it out');
+});
+
+t.test(
+  'a member that keeps asking for the state gets it every five seconds, since it may have megabytes',
+  async (t) => {
+    const replica = newReplica(1, 'one', openLog(upToDate));
+    replica.view = { epoch: 1, leaderId: 1, members: [], baseIndex: 0, isEstablished: true, storedBy: new Map() };
+    const asking = heartbeat(2, {}, { protocol: protocolVersion, resyncFrom: 1 });
+    const peer = { nodeId: 2, incarnation: 'i2', heartbeat: asking, load: null, loadMs: 0, heardMs: 0 };
+    const secondsOfTransfers = Array.from({ length: 12 }, (_, second) => second).filter((second) => {
+      const effects: Effect[] = [];
+      considerResync(replica, { ...context(second * 1_000), participants: new Map([[2, peer]]) }, effects);
+      return sent(effects).some(({ type }) => type === 'state-transfer');
+    });
+    t.strictSame(secondsOfTransfers, [0, 5, 10]);
+  },
+);
+
+t.test('a command that triggers a bug stays out of the log, also after an earlier one has', async (t) => {
+  const { replica, epoch } = candidate();
+  const starting: Effect[] = [];
+  onDoViewChange(replica, 2, answer(epoch, 1), context(1_100), starting);
+  considerView(replica, context(2_600), starting);
+  for (const message of sent(starting))
+    if (message.type === 'start-view') onStartView(replica, 1, message, context(2_600), []);
+  if (replica.leadership === null) throw new Error('it does not lead');
+  replica.leadership.phase = 'active';
+  const inFlight: Entry[] = [];
+  const isOrdered = (command: Command): boolean => {
+    const effects: Effect[] = [];
+    propose(replica, [{ command, origin: { nodeId: 1, requestId: 'a' } }], context(3_000), effects);
+    const entries = sent(effects).flatMap((message) => (message.type === 'append' ? message.entries : []));
+    inFlight.push(...entries);
+    return entries.length > 0;
+  };
+  // Applying it throws, but only if the resource exists.
+  const harmful = { type: 'resource-set', sid: 'vm:1', changes: {}, unset: null } as unknown as Command;
+  t.strictSame([add('vm:1'), harmful, add('vm:2')].map(isOrdered), [true, false, true]);
+  append(replica.log, inFlight);
+  t.notOk(isOrdered(harmful));
 });

@@ -1,4 +1,5 @@
 import t from 'tap';
+import { handleDuplicates } from '../../../src/core/lrm/duplicates.js';
 import { follow } from '../../../src/core/lrm/follow.js';
 import type { LocalResource } from '../../../src/core/lrm/local-resource.js';
 import { type Lrm, newLrm, observe, type Permission } from '../../../src/core/lrm/lrm.js';
@@ -41,6 +42,10 @@ function stateWith(assigned: boolean): ClusterState {
 
 function operations(effects: readonly Effect[]): string[] {
   return effects.flatMap((effect) => (effect.type === 'operate' ? [effect.operation] : []));
+}
+
+function notices(effects: readonly Effect[]): string[] {
+  return effects.flatMap((effect) => (effect.type === 'notice' ? [effect.notice.text] : []));
 }
 
 function world(assigned: boolean) {
@@ -482,4 +487,96 @@ t.test('a resource that has shut down for a reboot is started at once, however o
     finish('running', '', nowMs + 200);
   }
   t.has(lrm.resources.get('ocf:a'), { restarts: 0, crashedMs: null });
+});
+
+t.test('a node that has given up a start does not try again, because the manager may choose another', async (t) => {
+  const { lrm, tick, finish } = world(true);
+  tick(0);
+  finish('stopped', '', 100);
+  t.strictSame(tick(200), ['start']);
+  finish('unable', 'its agent is not installed', 300);
+  for (const nowMs of [10_000, 20_000, 300_000]) {
+    const begun = tick(nowMs);
+    t.notOk(begun.includes('start'));
+    if (begun.length > 0) finish('stopped', '', nowMs + 100);
+  }
+  t.match(results(lrm, 'active'), [{ outcome: 'error' }]);
+});
+
+t.test(
+  'a requested stop that cannot begin for two minutes is an error, although the resource is healthy',
+  async (t) => {
+    const { lrm, state, tick, finish } = world(true);
+    tick(0);
+    finish('running', '', 100);
+    apply(state, serviceState(state, 'ocf:a', 'request_stop', 1), 4);
+    follow(lrm, state, 4);
+    for (let nowMs = 10_000; nowMs < 180_000; nowMs += 10_000)
+      if (tick(nowMs).length > 0) finish('unclear', 'libvirt does not answer', nowMs + 100);
+    t.match(results(lrm, 'active'), [{ outcome: 'error', detail: 'stop could not begin: libvirt does not answer' }]);
+  },
+);
+
+t.test('a node that stops a running resource on its own says why', async (t) => {
+  const { lrm, state, tick, finish } = world(true);
+  const service = state.services['ocf:a'];
+  if (service === undefined) throw new Error('no service');
+  state.services['ocf:a'] = { ...service, running: true };
+  tick(0);
+  finish('running', '', 100);
+  const effects: Effect[] = [];
+  reconcile(lrm, { ...permission, standing: 'leaving' }, 200, effects);
+  t.strictSame(notices(effects), ['stopping ocf:a: this node is shutting down']);
+});
+
+t.test('a driver that does not answer for two minutes fails a start, but not a running resource', async (t) => {
+  for (const wasRunning of [false, true]) {
+    const { lrm, state, tick, finish } = world(true);
+    const service = state.services['ocf:a'];
+    if (service === undefined) throw new Error('no service');
+    state.services['ocf:a'] = { ...service, running: wasRunning };
+    tick(0);
+    finish(wasRunning ? 'running' : 'stopped', '', 100);
+    for (let nowMs = 20_000; nowMs < 180_000; nowMs += 10_000)
+      if (tick(nowMs).length > 0) finish('unclear', 'libvirt does not answer', nowMs + 100);
+    t.strictSame(
+      results(lrm, 'active').map(({ outcome }) => outcome),
+      wasRunning ? [] : ['error'],
+    );
+  }
+});
+
+t.test('a high priority does not overtake the probe of another resource', async (t) => {
+  const lrm = newLrm(1, 'b1');
+  const state = stateWith(false);
+  const effects: Effect[] = [];
+  apply(state, { type: 'options-set', changes: { maxWorkers: 1 } }, 3);
+  for (const [i, command] of [add('ocf:low'), add('ocf:high', { priority: 9 })].entries()) {
+    apply(state, command, 4 + i);
+    follow(lrm, state, 4 + i);
+    reconcile(lrm, permission, i * 1_000, effects);
+  }
+  const outcome = { outcome: 'stopped', detail: '', monitorIntervalMs: 10_000 } as const;
+  onOutcome(lrm, { operationId: lrm.nextOperationId - 1, ...outcome }, 2_000, []);
+  reconcile(lrm, permission, 2_000, effects);
+  t.strictSame(
+    effects.flatMap((effect) => (effect.type === 'operate' ? effect.service.sid : [])),
+    ['ocf:a', 'ocf:low'],
+  );
+});
+
+t.test('a copy of a resource is no longer reported once the resource has left the configuration', async (t) => {
+  const { lrm, state, tick, finish } = world(false);
+  apply(state, nodeUp(2), 3);
+  apply(state, serviceState(state, 'ocf:a', 'started', 2), 3);
+  tick(0);
+  finish('running', '', 100);
+  const effects: Effect[] = [];
+  handleDuplicates(lrm, permission, 200, effects);
+  const seen = { outcome: 'running', detail: '', monitorIntervalMs: 10_000 } as const;
+  onOutcome(lrm, { operationId: lrm.nextOperationId - 1, ...seen }, 300, effects);
+  // This node was cut off during the removal.
+  follow(lrm, { ...state, services: {} }, 9);
+  handleDuplicates(lrm, permission, 60_000, effects);
+  t.match(notices(effects), [/is assigned to node2/, /is no longer managed/]);
 });

@@ -380,3 +380,13 @@ t.test('an evacuation waits until all nodes have reported the same change', asyn
   cluster.loads.set(3, load(fine));
   t.same(cluster.next(), ['vm:1 migrate move 3']);
 });
+
+t.test(
+  'the last node with a carrier takes a VM, although it has heard no beacons since the other lost its own',
+  async (t) => {
+    const cluster = new Cluster(2, 1, 'move');
+    cluster.bridge(1, { downS: 60, deafS: 60 });
+    cluster.bridge(2, { deafS: 60 });
+    t.same(cluster.next(), ['vm:1 migrate move 2']);
+  },
+);

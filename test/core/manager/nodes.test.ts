@@ -1,5 +1,6 @@
 import t from 'tap';
 import { takeoverMs } from '../../../src/core/fencing/budget.js';
+import { presenceOf } from '../../../src/core/manager/fence-devices.js';
 import { decide } from '../../../src/core/manager/manager.js';
 import { decideNodes } from '../../../src/core/manager/nodes.js';
 import { apply } from '../../../src/core/state/apply/apply.js';
@@ -230,3 +231,16 @@ t.test(
     t.notOk(isAccepted(Object.values(world.state.services).find((r) => r.nodeId === 3 && r.sid !== 'vm:off')?.sid));
   },
 );
+
+t.test('a lost node that is back in the view is no longer a target for its fence devices', async (t) => {
+  const world = worldWithLosses();
+  world.round();
+  const node = world.state.nodes[4];
+  if (node === undefined) throw new Error('no node');
+  const lost = world.input();
+  t.equal(presenceOf(node, true, lost), 'heard', 'it is powered off once all members report its silence');
+  t.equal(presenceOf(node, true, { ...lost, unheard: new Set([4]) }), 'settled');
+  t.equal(presenceOf(node, true, { ...lost, newcomers: new Map([[4, heartbeat(4)]]) }), 'settled');
+  world.absent.delete(4);
+  t.equal(presenceOf(node, true, world.input()), 'settled');
+});

@@ -398,3 +398,37 @@ t.test('resources that belong together meet again after each has failed on the o
   world.settle();
   t.same(world.places(), ['vm:1 started node2', 'vm:2 started node2', 'vm:3 started node2']);
 });
+
+t.test('after a failed migration, the rest of a set follows only when that VM has arrived', async (t) => {
+  const world = new ManagerWorld(2);
+  world.run({ ...add('vm:1'), nodeId: 1 }, { ...add('vm:2'), nodeId: 1 });
+  world.run({ type: 'rule-set', mode: 'add', rule: together('pair', 'vm:1', 'vm:2') });
+  world.settle();
+  world.state.services['vm:2'] = { ...world.service('vm:2'), failedMoves: 1 };
+  world.answer = (service) => (service.state === 'migrate' ? null : obliging(service));
+  world.round();
+  world.nowMs += 60_000;
+  world.run({ type: 'node-maintenance', nodeId: 1, enabled: true });
+  world.settle();
+  t.same(world.places(), ['vm:1 started node1', 'vm:2 migrate node1']);
+  world.answer = obliging;
+  world.settle();
+  t.same(world.places(), ['vm:1 started node2', 'vm:2 started node2']);
+});
+
+t.test('the reset of its node gives a resource that started nowhere a fresh try on all nodes', async (t) => {
+  const world = new ManagerWorld(2);
+  world.answer = (service) => (service.state === 'started' ? 'error' : obliging(service));
+  world.run(add('ocf:a', { maxRelocate: 1 }));
+  world.settle();
+  const { state, nodeId, bootId } = world.service('ocf:a');
+  if (state !== 'error' || nodeId === null || bootId === null) throw new Error(`it is ${state}`);
+  world.absent.add(nodeId);
+  world.run(
+    { type: 'node-state', nodeId, state: 'unknown' },
+    { type: 'node-fenced', nodeId, bootId, proof: 'takeover' },
+  );
+  world.round();
+  t.equal(world.service('ocf:a').state, 'stopped');
+  t.same(world.service('ocf:a').failedNodeIds, []);
+});

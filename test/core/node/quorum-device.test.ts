@@ -176,3 +176,14 @@ t.test('a takeover also waits for the timeouts of the device', async (t) => {
   t.notOk(mayDeclareFenced(electorate, [{ fromId: 1, silenceMs: 16_016 }], 15_000));
   t.ok(mayDeclareFenced(electorate, [{ fromId: 1, silenceMs: 56_056 }], 15_000));
 });
+
+t.test('after a power cut, a lost store that may have been the newest is named', async (t) => {
+  const { world, host, other } = await twoNodes(6);
+  for (const node of world.nodes) node.powerOff();
+  host.disk.lose();
+  for (const node of world.nodes) node.powerOn();
+  await world.runFor(60_000);
+  const reasons = [host, other].map(({ agent }) => agent?.node.cluster?.replica.waitingFor);
+  t.match(reasons.join(), `the store of ${host.name} was lost`);
+  t.same(world.where('vm:1'), []);
+});

@@ -69,3 +69,14 @@ t.test('a shared requirement has the priority of its most important dependant', 
   const services = Object.values(state.services);
   t.same(services.map(prioritiesOf(services, state)), [9, 5, 2, 5]);
 });
+
+t.test('a resource that is being removed may outlast its requirement', async (t) => {
+  const state = stateOf([{}, { requires: ['vm:0'], priority: 5 }]);
+  apply(state, { type: 'cluster-version', version: 3 }, 3);
+  for (const [i, sid] of ['vm:1', 'vm:0'].entries())
+    apply(state, { type: 'resource-remove', sid, purge: false }, 4 + i);
+  apply(state, { type: 'service-forget', sid: 'vm:0', expectUid: state.services['vm:0']?.uid ?? 0 }, 6);
+  const services = Object.values(state.services);
+  t.match(services, [{ sid: 'vm:1', requires: ['vm:0'] }]);
+  t.same(services.map(prioritiesOf(services, state)), [5]);
+});

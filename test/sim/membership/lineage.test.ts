@@ -1,12 +1,20 @@
 /** The store of another cluster never joins or leads, and a replica that has diverged is resynchronized. */
 
 import t from 'tap';
+import { isSuperseded, noteForcedIndex } from '../../../src/core/log/forced-quorum.js';
+import { hasChangedSince, noteOverruled } from '../../../src/core/log/lineage.js';
+import { openLog } from '../../../src/core/log/log.js';
+import { newReplica } from '../../../src/core/log/replica.js';
+import type { Entry } from '../../../src/core/protocol/messages.js';
+import type { Command } from '../../../src/core/state/cluster-state.js';
 import { digestOf } from '../../../src/core/state/digest.js';
 import { protocolVersion } from '../../../src/core/versions.js';
 import { FaultInjection } from '../../../src/sim/fault-injection.js';
 import type { Fault } from '../../../src/sim/faults.js';
 import type { World } from '../../../src/sim/world/world.js';
 import { add } from '../../fixtures/core/add-resource.js';
+import { nodeUp } from '../../fixtures/core/service-commands.js';
+import { recordWith } from '../../fixtures/core/stored-log.js';
 import { clusterAtHome } from '../../fixtures/corosync/cluster-at-home.js';
 import { ask } from '../../fixtures/sim/cluster-with-devices.js';
 import { clusterWithService } from '../../fixtures/sim/simulated-cluster.js';
@@ -157,4 +165,27 @@ t.test('a snapshot replaces the entry that a lost leader has stored alone', asyn
   await world.runFor(30_000);
   t.not(world.node(1).stored?.snapshot.index, 0);
   t.strictSame([statesOf(world)[0], world.violations], [world.state, []]);
+});
+
+t.test('only a change by a user makes a log contest a forced quorum that it has missed', async (t) => {
+  const forcedMs = Date.UTC(2026, 0);
+  const user = { nodeId: 1, requestId: 'a' };
+  const contests = (command: Command, origin: Entry['origin'], wallMs = forcedMs + 1_000): boolean => {
+    const record = recordWith({ type: 'cluster-version', version: protocolVersion });
+    const entries = [...record.entries, { index: 2, epoch: 1, command, origin, wallMs }];
+    return hasChangedSince(openLog({ ...record, entries, commitIndex: 2 }), forcedMs);
+  };
+  t.ok(contests(add('vm:1'), user));
+  t.notOk(contests(add('vm:1'), user, forcedMs - 1_000), 'it was made before');
+  t.notOk(contests(nodeUp(1), null), 'a node has booted');
+  t.notOk(contests({ type: 'options-set', changes: {} }, user), 'an agent was stopped');
+});
+
+t.test('a node that has yielded to a forced quorum works again when that is overruled', async (t) => {
+  const replica = newReplica(1, 'one', openLog(recordWith(nodeUp(1))));
+  noteForcedIndex(replica, 3, 5_000);
+  noteOverruled(replica, { afterIndex: 0, throughIndex: 4_000 });
+  t.ok(isSuperseded(replica), 'an earlier force was overruled');
+  noteOverruled(replica, { afterIndex: 0, throughIndex: 5_000 });
+  t.notOk(isSuperseded(replica));
 });

@@ -1,7 +1,6 @@
 /** A host is replaced by another one, which gets its node id. The old one may still run resources. */
 
 import t from 'tap';
-import { clusterAtHome } from '../../fixtures/corosync/cluster-at-home.js';
 import { clusterWithService } from '../../fixtures/sim/simulated-cluster.js';
 
 t.test('the resources of a host wait until it is fenced, though its successor is there', async (t) => {
@@ -40,7 +39,7 @@ t.test('a successor has to wait for an ignored resource of the old host, until a
 });
 
 t.test('a frozen resource does not wait for a host that was replaced', async (t) => {
-  const world = await clusterAtHome(1, 3, { hasPulseDisk: false });
+  const { world } = await clusterWithService({ seed: 1, nodes: 3 }, 3);
   await Promise.all([
     world.request('node1', { type: 'options-set', changes: { shutdownPolicy: 'freeze' } }),
     world.runFor(1_000),
@@ -49,9 +48,9 @@ t.test('a frozen resource does not wait for a host that was replaced', async (t)
     .node(3)
     .agent?.prepareShutdown('reboot')
     .catch(() => undefined);
-  await world.runUntil(() => world.state.services['vm:3']?.state === 'freeze', world.nowMs + 10_000);
+  await world.runUntil(() => world.state.services['vm:1']?.state === 'freeze', world.nowMs + 10_000);
   world.replace(3);
   await world.runFor(120_000);
-  t.equal(world.where('vm:3').length, 1);
+  t.equal(world.where('vm:1').length, 1);
   t.same(world.violations, []);
 });

@@ -398,3 +398,14 @@ t.test('a rebooted node keeps what a high priority on another node requires', as
   await world.runFor(150_000);
   t.equal(hostsOf(world, 'vm:db', 'vm:app', 'vm:mid'), '1 2 -');
 });
+
+t.test('the memory that a VM uses does not hide what others use', async (t) => {
+  const { world } = await clusterWith([onNode1(sized('vm:a', 20))], {}, 64);
+  world.setServiceLoad('vm:a', { memoryBytes: 20 * 2 ** 30 });
+  world.setServiceLoad('ct:foreign', { memoryBytes: 30 * 2 ** 30 });
+  world.node(1).setRunning('ct:foreign', true);
+  await world.runFor(30_000);
+  await request(world, onNode1(sized('vm:b', 20)), onNode1(sized('vm:c', 10)));
+  await world.runFor(20_000);
+  t.equal(hostsOf(world, 'vm:a', 'vm:b', 'vm:c'), '1 2 1');
+});
