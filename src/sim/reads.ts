@@ -7,7 +7,9 @@ import { LocalControl } from '../control/local-control.js';
 import { assert, HoldfastError } from '../core/errors.js';
 import { previewSteps } from '../core/explain/preview.js';
 import type { Spread } from '../core/explain/spreading.js';
-import type { Command } from '../core/state/cluster-state.js';
+import { whyNotSetAside } from '../core/node/set-aside.js';
+import type { ClusterState, Command } from '../core/state/cluster-state.js';
+import { fingerprintSteps } from '../core/state/configured.js';
 import {
   allowedValues,
   clusterOptions,
@@ -83,11 +85,13 @@ function everything({ drivers, clock }: SimNode, agent: HostedAgent): unknown[] 
   const reads: (() => unknown)[] = [
     () => statusReport({ node, connected, failed, counts, nowMs: clock.bootMs(), ...host, ...about }),
     () => timingReport(node, 'the simulator'),
-    () => [control.rules(), control.options(), control.channelNames(), control.disks()],
+    () => [control.rules(), control.groups(), control.options(), control.channelNames(), control.disks()],
     () => checkSpelling(resourceSettings, control.resources()),
     () => checkSpelling(clusterOptions, [control.options()]),
     () => control.clusterShutdown(),
     () => control.forcedQuorumPlan(),
+    () => node.cluster && whyNotSetAside(node.cluster, clock.bootMs()),
+    () => checkFingerprint(node.log.committed),
     () => control.previewShutdown('poweroff'),
     () => checked(control.spread(node.log.record.commitIndex % 2 === 0)),
     ...Object.keys(services).map((sid) => () => control.explain(sid)),
@@ -113,6 +117,16 @@ function checkSpelling(table: Readonly<Record<string, Setting>>, configured: rea
   }
 }
 
+/** The history of configurations caches a hash for each record, so no record may ever change. */
+function checkFingerprint(state: ClusterState): void {
+  const [cached, fresh] = [state, structuredClone(state)].map((each) => finished(fingerprintSteps(each)));
+  assert(cached === fresh, 'the fingerprint of the configuration is out of date');
+}
+
+function finished<Result>(steps: Generator<undefined, Result>): Result {
+  for (let step = steps.next(); ; step = steps.next()) if (step.done) return step.value;
+}
+
 function checked(spread: Spread): Spread {
   const moved = spread.moves.flatMap(({ sids }) => sids);
   assert(new Set(moved).size === moved.length, 'rebalancing would move a resource twice');
@@ -129,6 +143,5 @@ function checked(spread: Spread): Spread {
 function dryRun(agent: HostedAgent, command: Command): unknown {
   const input = agent.managerInput();
   if (input === null || command.type === 'quorum-forced') return null;
-  const steps = previewSteps(input, [[command]]);
-  for (let step = steps.next(); ; step = steps.next()) if (step.done) return step.value;
+  return finished(previewSteps(input, [[command]]));
 }

@@ -251,6 +251,7 @@ function frozenOwner(scene: Scene): TimedFault[] {
     atStep(frozenMs, 'assignment', { kind: 'stop-agent', node }, random),
     { atMs: frozenMs, fault: { kind: 'stop-corosync', node }, trigger: { step: 'assignment', delayMs: 300 } },
     ...at(frozenMs, ask(leader, { type: 'resource-add', sid: 'ct:299', nodeId: node, ...settings })),
+    ...(random.chance(0.5) ? at(0, { kind: 'unmanaged-guests', node, count: 1 }) : []),
     ...at(fullMs, { kind: 'disk-full', node: bystander, full: true }),
     ...(random.chance(0.6) ? at(wakeMs - 1_500, restart) : []),
     ...(random.chance(0.4) ? at(wakeMs, loss({ ...scene, victim: leader })) : []),

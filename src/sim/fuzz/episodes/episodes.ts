@@ -35,7 +35,8 @@ export function withEpisodes(plan: FuzzPlan): FuzzPlan {
 /** A user watches some of the run on one node. */
 export function withWatcher(plan: FuzzPlan): FuzzPlan {
   const random = new Random(plan.seed + watchSalt);
-  if (!random.chance(0.3)) return plan;
+  // Most of what can be said about a VM concerns its storage and its networks.
+  if (!random.chance(plan.hasSupplies ? 0.6 : 0.25)) return plan;
   const [on, atMs] = [random.pick(plan.nodes)?.nodeId ?? 1, random.int(0, plan.faultsEndMs / 2)];
   return withFaults(plan, [{ atMs, fault: { kind: 'watch', on, whileMs: plan.faultsEndMs - atMs + 10_000 } }]);
 }
