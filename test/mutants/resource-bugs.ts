@@ -108,7 +108,7 @@ export const resourceBugs: Readonly<Record<string, Bug>> = {
   'error-never-left': {
     flaw: 'A resource stays in error until an operator disables it.',
     file: 'src/core/manager/services/failures.ts',
-    code: 'if (!retryErrors || round.toReset?.nodeId === nodeId || !isDueAgain(resource, failedMs, round)) return null;',
+    code: 'if (!retryErrors || !isDue) return null;',
     replacement: 'if (resource.bootId !== null) return null;',
   },
   'killed-is-silent': {

@@ -344,3 +344,29 @@ t.test('a guest that is started just before the reset prevents it', async (t) =>
   await world.runFor(60_000);
   t.same(world.resets, []);
 });
+
+/** Each prevents the reset until its second step. */
+const obstacles: Readonly<Record<string, (world: World, nodeId: number, isThere: boolean) => unknown>> = {
+  'another node that is off': (world, nodeId, isThere) => {
+    const other = world.nodes.findLast((node) => node.nodeId !== nodeId);
+    return isThere ? other?.powerOff() : other?.powerOn();
+  },
+  'an unmanaged guest': (world, nodeId, isThere) => {
+    world.node(nodeId).loads.unmanagedGuests = Number(isThere);
+  },
+  'the option retry-errors': (world, _, isThere) =>
+    ask(world, { type: 'options-set', changes: { retryErrors: !isThere } }),
+};
+
+for (const [name, obstruct] of Object.entries(obstacles))
+  t.test(`a reset that has waited for ${name} does not rest on an old failure of the stop`, async (t) => {
+    const { world, host, bootId } = await unstoppable({}, 5, 1);
+    await obstruct(world, host.nodeId, true);
+    await world.runUntil(() => world.state.services['vm:1']?.stopFailed === true, world.nowMs + limitMs);
+    await world.runFor(50_000);
+    // No monitor can tell that a stop would work now.
+    world.setBehaviour('vm:1', null);
+    await obstruct(world, host.nodeId, false);
+    await world.runFor(60_000);
+    t.strictSame([host.bootId, world.resets, placesOf(world).length], [bootId, [], 1]);
+  });

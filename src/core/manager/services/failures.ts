@@ -24,6 +24,8 @@ const shortestPauseMs = 30_000;
 const longestPauseMs = 180_000;
 /** A failed stop takes its full timeout again, so it is retried less often. */
 const stopPauseMs = 120_000;
+/** A stop that has failed this long before a reset became possible is repeated first. */
+const staleFailureMs = 30_000;
 
 /** A member that has run for this long may be taken back to a node where it has failed to start. */
 const stableMs = 600_000;
@@ -86,8 +88,10 @@ export function whileInError(resource: ServiceRecord, round: Round): Command | n
   // Parts of it may still be running, so it is stopped first.
   if (isCleared && !stopFailed)
     return transition(resource, 'request_stop', `the error is cleared because ${asRequested(resource)}`);
-  // Its node is about to be reset, which is certain to end it, unlike another stop.
-  if (!retryErrors || round.toReset?.nodeId === nodeId || !isDueAgain(resource, failedMs, round)) return null;
+  const resetMs = stopFailed ? resetDueForMs(resource, round) : null;
+  // A reset is certain to end it, unlike another stop. But one that had to wait must not rest on an old failure.
+  const isDue = resetMs === null ? isDueAgain(resource, failedMs, round) : failedMs - resetMs > staleFailureMs;
+  if (!retryErrors || !isDue) return null;
   sometimes('error-retried');
   const reason = `${stopFailed ? 'the stop' : 'it'} is being retried`;
   // If it cannot be stopped although its storage is back, it is treated like any other resource.
@@ -106,6 +110,13 @@ function afterReset(resource: ServiceRecord, round: Round): Command {
   const nextId = startsElsewhere ? (otherNodeFor(round.placement, sid) ?? nodeId) : nodeId;
   const changes = { nodeId: nextId, failedNodeIds, ...(startsElsewhere && evacuationOf(resource)) };
   return transition(resource, 'stopped', `${round.nameOf(nodeId)} was reset`, changes);
+}
+
+/** Returns for how long the resource's node has been the next to be reset; null if it is not. */
+function resetDueForMs({ sid, nodeId }: ServiceRecord, { toReset, input: { leader, nowMs } }: Round): number | null {
+  const isNext = toReset?.nodeId === nodeId;
+  const forMs = leader.inOffice.ageMs(`reset for ${sid}`, isNext, nowMs);
+  return isNext ? forMs : null;
 }
 
 /** A start that failed under another leader may have failed long ago, and one early attempt costs little. */
