@@ -204,6 +204,15 @@ export class Conditions {
     return newest < invariants.committedIndex || !group.some(isUnbroken);
   }
 
+  /** True if the group has booted beside the log of an abandoned force, and so cannot tell which side has worked last. */
+  isContested(group: Group): boolean {
+    const { nodes, state } = this.#world;
+    const isNewBoot = (nodeId: number): boolean => state.nodes[nodeId]?.bootId !== this.#world.node(nodeId).bootId;
+    const isRival = ({ hasOtherLog, disk, agent }: SimNode): boolean =>
+      hasOtherLog && disk.swapped !== 'foreign' && agent !== null;
+    return group.every(isNewBoot) && nodes.some(isRival);
+  }
+
   /** True if all nodes run, and those that have kept their stores cannot know that they have the newest log. */
   hasLostLog(): boolean {
     const { nodes, state } = this.#world;

@@ -105,6 +105,7 @@ export class DecisionChecker {
     const { nowMs, network, times } = this.#world;
     return {
       'conf-differs': !groups.some((each) => this.#conditions.isConfigured(each)),
+      'operator-sets-log-aside': this.#conditions.isContested(group),
       'log-may-be-stale': this.#conditions.mayBeStale(group),
       'ring-forming': nowMs - this.#unpluggedMs < times.tokenMs + times.consensusMs,
       'large-packets': nowMs - network.narrowedMs < adaptMs,

@@ -233,6 +233,7 @@ export class FailoverChecker {
   /** The promised time begins only when these have ended. */
   #noteObstacles(group: Group): void {
     this.#obstacles.note('conf-differs', !this.#conditions.isConfigured(group));
+    this.#obstacles.note('operator-sets-log-aside', this.#conditions.isContested(group));
     this.#obstacles.note('log-may-be-stale', this.#conditions.mayBeStale(group));
     // A single node with a working uplink hears no beacons either, so it may be the one that has lost the network.
     const { nodes, supplies } = this.#world;
@@ -396,6 +397,7 @@ export class FailoverChecker {
     const hasTried = this.#failed.heldWithin(sid, promisedMs);
     return {
       'conf-differs': this.#obstacles.heldWithin('conf-differs', promisedMs),
+      'operator-sets-log-aside': this.#obstacles.heldWithin('operator-sets-log-aside', promisedMs),
       'log-may-be-stale': this.#obstacles.heldWithin('log-may-be-stale', promisedMs),
       'failing-resource': [sid, ...matesOf(sid, rules)].some(hasFailed) || (lackedStorage && hasTried),
     };
