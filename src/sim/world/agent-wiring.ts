@@ -61,7 +61,7 @@ interface Inside {
   readonly selfResets: SelfResets;
   readonly busyUntilMs: Map<string, number>;
   readonly truth: Truth;
-  readonly stops: () => Pick<DriverSurroundings, 'unstopped' | 'obstructed' | 'ocfStops' | 'stuckSinceMs'>;
+  readonly stops: () => Pick<DriverSurroundings, 'unstopped' | 'obstructed' | 'stuckSinceMs'>;
   readonly keeper: () => SimKeeper | null;
   readonly restart: (state: ProcessState) => void;
 }

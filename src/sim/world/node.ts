@@ -13,7 +13,7 @@ import { SimCorosync } from './network/corosync.js';
 import type { SimPulses } from './network/pulses.js';
 import { checkArrival } from './node-checks.js';
 import type { NodeDefaults, SimNodeOptions, TruthChange } from './options.js';
-import { defaultCapacity, type OcfStop, SimLoadMeter, type Truth } from './resources.js';
+import { defaultCapacity, SimLoadMeter, type Truth } from './resources.js';
 import { SelfResets } from './self-resets.js';
 import { SimDisk } from './store.js';
 import type { Surroundings } from './surroundings.js';
@@ -77,7 +77,6 @@ export class SimNode implements Machine {
   #stops = {
     unstopped: new Set<string>(),
     obstructed: new Set<string>(),
-    ocfStops: new Map<string, OcfStop>(),
     stuckSinceMs: new Map<string, number>(),
   };
   readonly writesUntilMs = new Map<string, number>();
@@ -236,7 +235,7 @@ export class SimNode implements Machine {
     this.boots++;
     this.isHeldOff = false;
     this.#selfResets.cause = { forSid: null };
-    this.#stops = { unstopped: new Set(), obstructed: new Set(), ocfStops: new Map(), stuckSinceMs: new Map() };
+    this.#stops = { unstopped: new Set(), obstructed: new Set(), stuckSinceMs: new Map() };
     this.#upSinceMs = this.#world.timeline.nowMs;
     const wallSkewMs = this.clock.wallSkewMs;
     this.clock = this.#newClock();
@@ -317,13 +316,10 @@ export class SimNode implements Machine {
     const { timeline, random, offAfterResetMs, onReset } = this.#world;
     const sincePetMs = this.watchdog === null ? 0 : timeline.nowMs - this.watchdog.petMs;
     const { nodeId, name, bootId } = this;
-    const [unstopped, obstructed] = [[...this.#stops.unstopped], [...this.#stops.obstructed]];
-    const ocfStops = [...this.#stops.ocfStops.values()];
+    const unstopped = [...this.#stops.unstopped];
     const resources = {
       ran: [...this.#running],
       unstopped,
-      obstructed,
-      ocfStops,
       stuckSinceMs: this.#stops.stuckSinceMs,
       ...this.#selfResets.cause,
     };

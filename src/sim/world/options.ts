@@ -10,7 +10,7 @@ import type { DrbdOptions } from './drbd.js';
 import type { SimPowerOff } from './fence-devices/bmcs.js';
 import type { CorosyncConf } from './network/corosync.js';
 import type { OperationCall } from './resource-faults.js';
-import type { Capacity, OcfStop, ResourceBehaviour } from './resources.js';
+import type { Capacity, ResourceBehaviour } from './resources.js';
 import type { Range } from './time.js';
 
 export interface WorldOptions {
@@ -167,15 +167,8 @@ export interface Reset {
   readonly ran: readonly string[];
   /** The resources whose last stop in that boot has failed. */
   readonly unstopped: readonly string[];
-  /**
-   * The resources on which an injected fault blocks an operation, or has kept the last one from determining whether
-   * they run.
-   */
-  readonly obstructed: readonly string[];
   /** By resource, since when its driver has given no usable answer; minus infinity if its last stop has failed. */
   readonly stuckSinceMs?: ReadonlyMap<string, number>;
-  /** The last stop of each OCF resource in this boot. */
-  readonly ocfStops: readonly OcfStop[];
   /** The resource that the node has recorded as the reason for resetting itself; null if it has recorded none. */
   readonly forSid: string | null;
   /**

@@ -48,12 +48,6 @@ export interface Unfitness {
   readonly isReported: boolean;
 }
 
-export interface OcfStop {
-  readonly startMs: number;
-  /** Infinity while it is in progress. */
-  endMs: number;
-}
-
 const noBlockers: readonly MigrationBlocker[] = [];
 const missingDevice = 'simulated: its device is missing';
 
@@ -191,9 +185,9 @@ export interface DriverSurroundings {
   readonly writesUntilMs: Map<string, number>;
   /** See `Reset`. */
   readonly unstopped: Set<string>;
+  /** The resources on which an injected fault blocks an operation, or has kept the last one from finding out whether they run. */
   readonly obstructed: Set<string>;
   readonly stuckSinceMs: Map<string, number>;
-  readonly ocfStops: Map<string, OcfStop>;
   readonly isRunning: (sid: string) => boolean;
   /** Null: there is no such node, or it is still booting. */
   readonly bootIdOf: (node: string) => string | null;
@@ -326,14 +320,11 @@ class SimDriver implements ResourceDriver {
     const neededMs = limitMs === 0 ? Number.POSITIVE_INFINITY : random.within(behaviour[`${operation}Ms`]);
     const endsMs = beginsMs + Math.min(limitMs, neededMs);
     if (operation !== 'monitor') busyUntilMs.set(sid, endsMs);
-    const stop: OcfStop = { startMs, endMs: Number.POSITIVE_INFINITY };
-    if (operation === 'stop' && sid.startsWith('ocf:')) this.#world.ocfStops.set(sid, stop);
     const pending = { nodeId: this.#world.nodeId, sid, isAlive };
     resources.pending.add(pending);
     return new Promise((resolve) => {
       const answer: Answer = (result) => {
         resources.pending.delete(pending);
-        stop.endMs = timeline.nowMs;
         if (result.outcome === 'stopped') unstopped.delete(sid);
         else if (operation === 'stop') unstopped.add(sid);
         if (result.outcome === 'stopped' || result.outcome === 'running') obstructed.delete(sid);
