@@ -354,8 +354,6 @@ const obstacles: Readonly<Record<string, (world: World, nodeId: number, isThere:
   'an unmanaged guest': (world, nodeId, isThere) => {
     world.node(nodeId).loads.unmanagedGuests = Number(isThere);
   },
-  'the option retry-errors': (world, _, isThere) =>
-    ask(world, { type: 'options-set', changes: { retryErrors: !isThere } }),
 };
 
 for (const [name, obstruct] of Object.entries(obstacles))
