@@ -12,7 +12,8 @@ import type { World } from './world/world.js';
  */
 export function forceQuorumCommand({ nodes, replaced }: World, by: SimNode): Command | null {
   const node = by.agent?.node;
-  if (node?.cluster == null) return null;
+  // Corosync does not run on a node that its own configuration lacks.
+  if (node?.cluster == null || !by.corosync.lists(by.nodeId)) return null;
   const nowMs = by.clock.bootMs();
   try {
     const { off } = forcedQuorumPlan(node, node.cluster, nowMs);

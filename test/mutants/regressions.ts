@@ -296,4 +296,16 @@ export const regressions: Readonly<Record<string, Regression>> = {
     code: ' || mayHaveMoved);',
     replacement: ');',
   },
+  'requirement-died-unseen': {
+    title: 'a dependant may start on a requirement that has died while its driver could not be asked',
+    file: 'src/sim/invariants/rules/workloads.ts',
+    code: "if (why === 'stopped') this.#stopped.add(sid);",
+    replacement: "if (operation === 'stop') this.#stopped.add(sid);",
+  },
+  'force-on-removed-node': {
+    title: 'no operator can force quorum on a node that its own corosync.conf does not list',
+    file: 'src/sim/operator.ts',
+    code: ' || !by.corosync.lists(by.nodeId))',
+    replacement: ')',
+  },
 };

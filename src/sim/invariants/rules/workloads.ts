@@ -127,13 +127,13 @@ export class WorkloadChecker {
       }
   }
 
-  noteTruth({ sid, nodeId, runs }: TruthChange): void {
+  noteTruth({ sid, nodeId, runs, why }: TruthChange): void {
     const { operation } = this.#last.get(`${sid}/${nodeId}`) ?? {};
     const service = this.#world.state.services[sid];
     if (!runs) {
       for (const { dependants } of this.#removed.values()) dependants.delete(sid);
       if (this.#placed.get(sid) === nodeId) this.#placed.delete(sid);
-      if (operation === 'stop') this.#stopped.add(sid);
+      if (why === 'stopped') this.#stopped.add(sid);
       return;
     }
     this.#stopped.delete(sid);
