@@ -2,7 +2,7 @@
 
 import { marks } from '../../../src/core/marks.js';
 import { excuses } from '../../../src/sim/invariants/excuses.js';
-import type { Build } from './instrument/build.js';
+import type { Build, CountedFile } from './instrument/build.js';
 import { isState, type Population } from './search/population.js';
 import type { Situation } from './search/situations.js';
 
@@ -12,21 +12,24 @@ export const required: readonly Situation[] = [
   ...Object.keys(excuses).map((name) => `excuse ${name}` as const),
 ];
 
-export function coverageLine({ files, counters }: Build, population: Population): string {
-  const lines = files.flatMap(({ counterOfLine }) => [...counterOfLine.values()]);
-  const share = (count: number, total: number): string => `${((100 * count) / total).toFixed(1)} % of ${total}`;
-  const { goals } = population;
+export function coreOf({ files }: Build): CountedFile[] {
+  return files.filter(({ path }) => path.startsWith('src/core/'));
+}
+
+export function coverageLine(build: Build, population: Population): string {
+  const share = (counters: readonly number[]): string =>
+    `${((100 * counters.filter((each) => population.has(each)).length) / counters.length).toFixed(1)} % of ${counters.length}`;
   return [
-    `${share(lines.filter((counter) => population.has(counter)).length, lines.length)} lines`,
-    `${share(goals.filter((goal) => typeof goal === 'number').length, counters)} branches`,
+    `${share(coreOf(build).flatMap(({ counterOfLine }) => [...counterOfLine.values()]))} lines`,
+    `${share(coreOf(build).flatMap(({ first, branchLines }) => branchLines.map((_, i) => first + i)))} branches`,
     `${required.filter((goal) => population.has(goal)).length} of ${required.length} marks and excuses`,
-    `${goals.filter(isState).length} states`,
+    `${population.goals.filter(isState).length} states`,
   ].join(', ');
 }
 
 /** One line for each file of the core with lines that did not run, such as `src/core/text.ts (4): 3-5 9`. */
-export function unexecutedLines({ files }: Build, population: Population): string[] {
-  return files.flatMap(({ path, counterOfLine }) => {
+export function unexecutedLines(build: Build, population: Population): string[] {
+  return coreOf(build).flatMap(({ path, counterOfLine }) => {
     const ranges: number[][] = [[]];
     for (const [line, counter] of [...counterOfLine].sort(([a], [b]) => a - b)) {
       if (population.has(counter)) ranges.push([]);

@@ -37,9 +37,9 @@ export class Hunt {
   async work(runner: Pick<Runner, 'run'>, untilMinutes: number): Promise<void> {
     while (this.open.size > 0 && cpuMinutes() < untilMinutes) {
       const plan = this.#search.next();
-      // One bug may hide another, so some runs have only half of them.
-      const isHalved = !this.#search.hasGivenPlans && this.open.size > 1 && this.#random.chance(0.3);
-      let bugs = [...this.open].filter(() => !isHalved || this.#random.chance(0.5));
+      // One bug may hide another, so some runs leave out a third of them.
+      const isPartial = !this.#search.hasGivenPlans && this.open.size > 1 && this.#random.chance(0.5);
+      let bugs = [...this.open].filter(() => !isPartial || this.#random.chance(0.67));
       let reached = await runner.run(plan, bugs);
       while (reached.violation !== null) {
         const { bug } = (await this.#trace(runner, plan, bugs, reached.violation)) ?? { bug: null };

@@ -14,6 +14,8 @@ import { devicePatterns, type FaultPattern, faultPatterns } from './patterns.js'
 /** Plain data, so that a plan can be shrunk. */
 export interface FuzzPlan {
   readonly seed: number;
+  /** The outages and episodes from which it was drawn. They have no effect, but a search spreads its runs over them. */
+  readonly sources?: readonly string[];
   readonly nodes: readonly SimNodeOptions[];
   /** Ids of nodes that join the cluster only when a new corosync.conf lists them. */
   readonly spares: readonly number[];

@@ -159,7 +159,8 @@ function withStorm(plan: FuzzPlan, random: Random): FuzzPlan {
   if (plan.hasFenceDevices) storm = withFenceDevices(storm);
   const outage = random.chance(0.3) ? later(random.int(bootstrapMs, storm.faultsEndMs), anyOutage(storm, random)) : [];
   const faults = [...storm.faults, ...outage].filter(({ atMs }) => atMs < storm.faultsEndMs);
-  return { ...storm, faults: faults.sort((a, b) => a.atMs - b.atMs) };
+  // Storms differ so much that they count as several sources.
+  return { ...storm, sources: [`storm ${plan.seed % 8}`], faults: faults.sort((a, b) => a.atMs - b.atMs) };
 }
 
 /** One or two outages in a cluster that is otherwise left alone, until the failover has to be over. */
@@ -172,7 +173,8 @@ function withOutages(plan: FuzzPlan, first: Outage, random: Random): FuzzPlan {
   const { tokenMs = 0, consensusMs = 0, deviceTimeoutMs = 0, deviceSyncTimeoutMs = 0 } = plan.times ?? {};
   const deviceMs = plan.deviceVotes > 0 ? deviceTimeoutMs + deviceSyncTimeoutMs : 0;
   const faultsEndMs = lastMs() + tokenMs + consensusMs + plan.fenceBoundMs + 2 * deviceMs + 35_000;
-  return { ...plan, spares: [], faults: faults.sort((a, b) => a.atMs - b.atMs), faultsEndMs };
+  const sources = [`outage ${[...outages, ...rareOutages].indexOf(first)}`];
+  return { ...plan, sources, spares: [], faults: faults.sort((a, b) => a.atMs - b.atMs), faultsEndMs };
 }
 
 function anyOutage(plan: FuzzPlan, random: Random): TimedFault[] {

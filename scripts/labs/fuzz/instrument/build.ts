@@ -1,4 +1,4 @@
-/** Bundles the simulator from its source, with a counter on each branch of the core and a switch on each planted bug. */
+/** Bundles the simulator from its source, with a counter on each branch of the core and the checker, and a switch on each planted bug. */
 
 import { readdirSync, readFileSync } from 'node:fs';
 import { join, relative } from 'node:path';
@@ -18,10 +18,12 @@ export interface CountedFile extends Omit<Counted, 'text'> {
 export interface Build {
   /** worker.ts with all that it imports, as a script. */
   readonly script: string;
-  /** Every file of the core, imported or not. Lines are those of the source only in a build without bugs. */
+  /** Every counted file, imported or not. Lines are those of the source only in a build without bugs. */
   readonly files: readonly CountedFile[];
-  readonly counters: number;
 }
+
+/** A rare branch of the checker is a promise that was nearly broken, so it guides the search too. */
+const countedFolders = ['src/core', 'src/sim/invariants'];
 
 /** A run names the bugs that it switches on by their index in `bugs`. */
 export async function buildSimulator(bugs: readonly Omit<Bug, 'flaw'>[] = []): Promise<Build> {
@@ -37,7 +39,7 @@ export async function buildSimulator(bugs: readonly Omit<Bug, 'flaw'>[] = []): P
   for (const path of texts.keys()) texts.set(path, read(path));
   const files: CountedFile[] = [];
   let counters = 0;
-  for (const path of coreFiles()) {
+  for (const path of countedFolders.flatMap(filesIn)) {
     const { text, ...counted } = withCounters(texts.get(path) ?? read(path), counters);
     texts.set(path, text);
     files.push({ path, first: counters, ...counted });
@@ -65,10 +67,10 @@ export async function buildSimulator(bugs: readonly Omit<Bug, 'flaw'>[] = []): P
       },
     ],
   });
-  return { script: outputFiles.map(({ text }) => text).join(''), files, counters };
+  return { script: outputFiles.map(({ text }) => text).join(''), files };
 }
 
-function coreFiles(): string[] {
-  const names = readdirSync(join(root, 'src/core'), { recursive: true, encoding: 'utf8' });
-  return names.flatMap((name) => (name.endsWith('.ts') ? `src/core/${name}` : [])).sort();
+function filesIn(folder: string): string[] {
+  const names = readdirSync(join(root, folder), { recursive: true, encoding: 'utf8' });
+  return names.flatMap((name) => (name.endsWith('.ts') ? `${folder}/${name}` : [])).sort();
 }

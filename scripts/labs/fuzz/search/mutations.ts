@@ -40,10 +40,17 @@ export function mutate(parent: Parent, other: Parent, random: Random): FuzzPlan 
   const atMs = isInPlan && random.chance(0.8) ? parent.rareMs : random.int(fromMs, Math.max(fromMs, plan.faultsEndMs));
   const scene = { random, parent, atMs, other };
   if (isClosed(plan)) return reseed(plan, scene);
+  if (random.chance(0.15)) return prolong(plan, scene);
   let child = random.chance(0.5) ? cutAt(plan, atMs + random.int(2_000, 20_000)) : plan;
   for (let count = random.pick([1, 1, 2, 2, 3, 4]) ?? 1; count > 0; count--)
     child = random.pick(random.chance(0.8) ? additions : variations)?.(child, scene) ?? child;
   return withEnd(child, scene);
+}
+
+/** Nothing is repaired from this moment on, until every promise has become due. */
+function prolong(plan: FuzzPlan, { random, atMs }: Scene): FuzzPlan {
+  const cut = cutAt(plan, atMs + random.int(1, 5_000));
+  return { ...cut, faultsEndMs: cut.faultsEndMs + plan.fenceBoundMs + random.int(40_000, 120_000) };
 }
 
 /** Some consecutive faults of a fresh plan. */

@@ -13,6 +13,7 @@ const pairWeight = 0.05;
 
 export class Novelty {
   readonly #tried = new Map<string, number>();
+  readonly #drawn = new Map<string, number>();
 
   /** Returns the plan with the most novelty for its length, and counts it as tried. */
   choose([first, ...others]: readonly [FuzzPlan, ...FuzzPlan[]]): FuzzPlan {
@@ -25,10 +26,19 @@ export class Novelty {
     return best.plan;
   }
 
+  /** Returns the fresh plan whose outage or episodes have been tried least, so that each gets its share of the runs. */
+  chooseBySource([first, ...others]: readonly [FuzzPlan, ...FuzzPlan[]]): FuzzPlan {
+    const triedOf = ({ sources = [] }: FuzzPlan): number =>
+      Math.min(...sources.map((source) => this.#drawn.get(source) ?? 0)) + sources.length;
+    const best = others.reduce((a, b) => (triedOf(b) < triedOf(a) ? b : a), first);
+    for (const source of best.sources ?? []) this.#drawn.set(source, (this.#drawn.get(source) ?? 0) + 1);
+    return this.choose([best]);
+  }
+
   #scoreOf(plan: FuzzPlan): number {
     let novelty = 0;
     for (const [trait, weight] of traitsOf(plan)) novelty += weight / (1 + (this.#tried.get(trait) ?? 0)) ** 2;
-    return novelty / (plan.faultsEndMs * plan.nodes.length);
+    return novelty / Math.sqrt(plan.faultsEndMs * plan.nodes.length);
   }
 }
 

@@ -9,7 +9,7 @@ import { Novelty } from './novelty.js';
 import { Population } from './population.js';
 
 /** Only a fresh plan has a new cluster, with other features, sizes and constants. */
-const freshShare = 0.35;
+const freshShare = 0.5;
 /** Until the population has this many members, every plan is fresh. */
 const fewestMembers = 20;
 
@@ -35,14 +35,12 @@ export class Search {
     if (given !== undefined) return this.#novelty.choose([given]);
     const isFresh = this.population.members.length < fewestMembers || random.chance(freshShare);
     const [parent, other] = isFresh ? [] : [this.population.pick(random), this.population.pick(random)];
-    if (parent && other) return this.#bestOf(random.pick([1, 3]) ?? 1, () => mutate(parent, other, random));
-    const plan = this.#bestOf(random.pick([1, 8, 30]) ?? 1, () => swarmPlan(random.int(1, 999_999_999)));
-    return random.chance(0.4) ? fill(plan, { random }) : plan;
-  }
-
-  /** Some plans are taken as they come, because a long and calm one has little novelty, but tests the most promises. */
-  #bestOf(count: number, draw: () => FuzzPlan): FuzzPlan {
-    return this.#novelty.choose([draw(), ...Array.from({ length: count - 1 }, draw)]);
+    if (parent && other) return this.#novelty.choose(several(random.int(1, 2), () => mutate(parent, other, random)));
+    const fresh = (): FuzzPlan => swarmPlan(random.int(1, 999_999_999));
+    // A calm outage has little novelty, but tests the most promises.
+    if (random.chance(0.65)) return this.#novelty.chooseBySource(several(10, fresh));
+    const plan = this.#novelty.choose(several(random.int(1, 20), fresh));
+    return random.chance(0.5) ? fill(plan, { random }) : plan;
   }
 
   /** A plan that breaks a rule is not kept, or its children would report the same violation again and again. */
@@ -52,4 +50,8 @@ export class Search {
     this.totals.activeMs += reached.activeMs;
     if (reached.violation === null) this.population.note({ plan, reached });
   }
+}
+
+function several(count: number, draw: () => FuzzPlan): [FuzzPlan, ...FuzzPlan[]] {
+  return [draw(), ...Array.from({ length: count - 1 }, draw)];
 }

@@ -21,15 +21,18 @@ const reactionMs = 5_000;
 export function withEpisodes(plan: FuzzPlan): FuzzPlan {
   const random = new Random(plan.seed + episodeSalt);
   const count = random.chance(0.5) ? 0 : random.int(1, 2);
-  const drawn = Array.from({ length: count }, () => random.pick(Object.values(episodes)) ?? []).flat();
-  const added = drawn.flatMap((episode) => {
+  const drawn = Array.from({ length: count }, () => random.pick(Object.entries(episodes))).filter(
+    (it) => it !== undefined,
+  );
+  const added = drawn.flatMap(([, episode]) => {
     // An early one meets a cluster that the other faults have not yet stopped.
     const lastMs = random.chance(0.5) ? startedMs : Math.max(startedMs, plan.faultsEndMs - 20_000);
     const fromMs = random.int(bootstrapMs + 6_000, lastMs);
     return drawEpisode(episode, plan, random).map((timed) => ({ ...timed, atMs: fromMs + timed.atMs }));
   });
   const faultsEndMs = Math.max(plan.faultsEndMs, ...added.map(({ atMs }) => atMs + reactionMs));
-  return withFaults({ ...plan, faultsEndMs }, added);
+  const sources = [...(plan.sources ?? []), ...drawn.map(([name]) => name)];
+  return withFaults({ ...plan, sources, faultsEndMs }, added);
 }
 
 /** A user watches some of the run on one node. */
