@@ -35,6 +35,13 @@ const staleSurvivors: readonly Pattern[] = [
   ],
 ];
 
+/** The primary loses both networks, so its handler cannot record that the standby falls behind. */
+const isolatedPrimary: Pattern = (one) => [
+  [0, { kind: 'cable', node: one, plugged: false }],
+  [1_000, drbd(one, 'cut')],
+  [150_000, { kind: 'cable', node: one, plugged: true }],
+];
+
 /**
  * The standby misses the entry that makes it stale, and is the only node left. An operator forces its quorum. It must not
  * reboot meanwhile, or DRBD itself would distrust its disk.
@@ -107,7 +114,8 @@ export function withDrbd(plan: FuzzPlan, isWanted = false): FuzzPlan {
       return { atMs, fault };
     });
   });
-  return withFaults({ ...plan, drbd, faults: plan.faults.filter(isPossible) }, added.flat());
+  const sources = [...(plan.sources ?? []), 'drbd'];
+  return withFaults({ ...plan, sources, drbd, faults: plan.faults.filter(isPossible) }, added.flat());
 }
 
 /** Amid other faults, a stale replica is hardly ever the only one left for as long as a failover takes. */
@@ -119,16 +127,24 @@ function withStaleSurvivor(
   const setUp = plan.faults.flatMap(({ atMs, fault }): TimedFault[] => {
     if (atMs !== bootstrapMs || fault.kind !== 'ask') return [];
     const { command } = fault;
-    const isOnDrbd = command.type === 'resource-add' && command.sid === sid;
-    return [{ atMs, fault: isOnDrbd ? { ...fault, command: { ...command, nodeId: primary } } : fault }];
+    // A standby that runs something is reset when it loses quorum, and then DRBD itself distrusts its disk.
+    const isAddition = command.type === 'resource-add';
+    return [{ atMs, fault: isAddition ? { ...fault, command: { ...command, nodeId: primary } } : fault }];
   });
   let atMs = startedMs + random.int(0, 10_000);
   const all = plan.nodes.map(({ nodeId }) => nodeId);
-  const added = (
-    random.pick([...staleSurvivors, forcedStandby, acceptedStandby(sid)])?.(primary, standby, all) ?? []
-  ).map(([delayMs, fault]) => {
+  const choices = [...staleSurvivors, isolatedPrimary, forcedStandby, acceptedStandby(sid)];
+  const chosen = random.int(0, choices.length - 1);
+  const added = (choices[chosen]?.(primary, standby, all) ?? []).map(([delayMs, fault]) => {
     atMs += random.int(delayMs / 2, delayMs);
     return { atMs, fault };
   });
-  return { ...plan, spares: [], faults: [...setUp, ...added], faultsEndMs: atMs + 10_000 };
+  // The outage or the storm of the plan is gone.
+  return {
+    ...plan,
+    sources: [`stale survivor ${chosen}`],
+    spares: [],
+    faults: [...setUp, ...added],
+    faultsEndMs: atMs + 10_000,
+  };
 }

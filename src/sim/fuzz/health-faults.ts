@@ -57,6 +57,7 @@ export function withHealthFaults(plan: FuzzPlan): FuzzPlan {
   const faults = [...kept, ...added].filter(({ atMs }) => atMs < faultsEndMs);
   return {
     ...plan,
+    sources: [...(plan.sources ?? []), isCrowded ? 'crowded node' : 'health faults'],
     hasSupplies: true,
     sids: isCrowded ? [...plan.sids, ...crowd] : plan.sids,
     faults: faults.sort((a, b) => a.atMs - b.atMs),

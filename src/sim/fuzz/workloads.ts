@@ -23,7 +23,8 @@ export function withWorkloads(plan: FuzzPlan, wanted?: Workload): FuzzPlan {
   const chosen = workloadNames.filter((name) => random.chance(chances[name]) || name === wanted);
   // Older agents know none of these settings.
   if (plan.nodes.some(({ protocol }) => protocol !== undefined)) return plan;
-  const changed = chosen.reduce((each, name) => workloads[name](each, random), plan);
+  const named: FuzzPlan = { ...plan, sources: [...(plan.sources ?? []), ...chosen] };
+  const changed = chosen.reduce((each, name) => workloads[name](each, random), named);
   // An OCF resource cannot be forced off.
   return random.chance(0.3) ? JSON.parse(JSON.stringify(changed).replaceAll('"ct:201"', '"ocf:201"')) : changed;
 }

@@ -161,6 +161,37 @@ export function startedWhileFrozen(scene: Scene): TimedFault[] {
   ];
 }
 
+/** A user starts a stopped resource manually, and then asks Holdfast to run it. Its probes take a while. */
+export function slowProbes(scene: Scene): TimedFault[] {
+  const { random, node, other } = scene;
+  const sid = 'ocf:381';
+  const slow = { kind: 'resource-behaves', sid, how: 'slow', rate: 1, seed: random.int(1, 1_000_000) } as const;
+  return [
+    ...at(0, add(scene, sid, other, { requested: 'stopped' })),
+    ...at(2_000, { kind: 'by-hand', node, sid }),
+    ...at(2_500, slow, set(scene, sid, { requested: 'started' })),
+    ...at(4_000, { ...slow, how: 'well' }),
+  ];
+}
+
+/** A running resource is removed or renamed while the cluster is disarmed, so its stop has to wait. */
+export function removedWhileDisarmed(scene: Scene): TimedFault[] {
+  const { random, node, other } = scene;
+  const sid = 'ct:382';
+  const removal = oneOf<Fault>(random, ask(scene, { type: 'resource-remove', sid, purge: true }), {
+    kind: 'apply',
+    node: other,
+    sid,
+    renamed: 'ct:383',
+  });
+  return [
+    ...at(0, add(scene, sid, node)),
+    ...at(4_000, ask(scene, { type: 'disarm', mode: oneOf(random, 'ignore', 'ignore', 'freeze') })),
+    ...at(random.int(5_000, 8_000), removal),
+    ...at(10_000, ask(scene, { type: 'arm' })),
+  ];
+}
+
 /** A slow migration is cancelled, runs into its timeout, or loses a node. */
 export function slowMigration(scene: Scene): TimedFault[] {
   const { random, node, other } = scene;

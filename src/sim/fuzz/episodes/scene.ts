@@ -42,6 +42,11 @@ export function anyNode({ random, nodeIds }: Scene): number {
   return random.pick(nodeIds) ?? 1;
 }
 
+/** A node that plays no other part, if there is one. */
+export function thirdNode({ random, nodeIds, node, other }: Scene): number {
+  return random.pick(nodeIds.filter((nodeId) => nodeId !== node && nodeId !== other)) ?? other;
+}
+
 export function ask({ other }: Scene, command: Command): Fault {
   return { kind: 'ask', node: other, command };
 }

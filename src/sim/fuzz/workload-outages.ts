@@ -1,0 +1,42 @@
+/** The outages that concern resources more than the cluster, each with the cluster in which it is most dangerous. */
+
+import type { TimedFault } from '../faults.js';
+import type { Random } from '../world/time.js';
+import { degradedNode, failedStop, sharedOutage, unfitTarget } from './episodes/degraded-nodes.js';
+import { lostRequirement } from './episodes/dependants.js';
+import { abandonedMigration } from './episodes/migrations.js';
+import { drawEpisode, type Episode } from './episodes/scene.js';
+import type { FuzzPlan } from './plan.js';
+
+const current = { hasOlderAgents: false } as const;
+
+export const workloadOutages = [
+  { draw: drawn(degradedNode), needs: { ...current, hasSupplies: true } },
+  {
+    draw: drawn(degradedNode),
+    needs: { hasSupplies: true, hasOlderAgents: true, hasFenceDevices: false, keepsIsolated: false },
+    prepare: withoutClusterVersion,
+  },
+  { draw: drawn(sharedOutage), needs: { hasSupplies: true } },
+  { draw: drawn(lostRequirement), needs: current },
+  { draw: drawn(abandonedMigration), needs: {}, prepare: withLongMigrations },
+] as const;
+
+export const rareWorkloadOutages = [
+  { draw: drawn(failedStop), needs: {} },
+  { draw: drawn(unfitTarget), needs: { hasSupplies: true } },
+] as const;
+
+function drawn(episode: Episode): (scene: { readonly plan: FuzzPlan; readonly random: Random }) => TimedFault[] {
+  return ({ plan, random }) => drawEpisode(episode, plan, random);
+}
+
+/** No log records a version before the third, so the leader has to judge by the agents that it has heard. */
+function withoutClusterVersion(plan: FuzzPlan): FuzzPlan {
+  const nodes = plan.nodes.map((node) => ((node.protocol ?? 0) > 2 ? { ...node, protocol: 2 } : node));
+  return { ...plan, nodes };
+}
+
+function withLongMigrations(plan: FuzzPlan): FuzzPlan {
+  return { ...plan, migrateMs: [4_000, 7_000] };
+}
