@@ -7,13 +7,13 @@ import type { Command } from '../../core/state/cluster-state.js';
 import { settingDefaults } from '../../core/state/settings.js';
 import { protocolVersion } from '../../core/versions.js';
 import { type Fault, type ProtocolStep, protocolSteps, type TimedFault } from '../faults.js';
-import { storages } from '../world/health.js';
 import type { Random } from '../world/time.js';
 import { failedValidation, haltedPowerCycle, lostAgain } from './episodes/fence-devices.js';
 import { abandonedForce, droppedEntry, forcedQuorum, forcedWhileRunning } from './episodes/forced-quorum.js';
 import { drawEpisode, type Episode } from './episodes/scene.js';
 import type { FuzzPlan } from './plan.js';
 import { replicaFault } from './replica-faults.js';
+import { rareWorkloadOutages, workloadOutages } from './workload-outages.js';
 
 /** The settings of a resource that an outage adds. */
 const settings = { agent: 'sim', parameters: {}, definition: '', requested: 'started', ...settingDefaults } as const;
@@ -47,6 +47,8 @@ export interface Outage {
   readonly draw: Pattern;
   /** The cluster in which it is most dangerous. A seed that begins with this outage gets that one. */
   readonly needs: Features;
+  /** Changes that cluster in ways that are no features. */
+  readonly prepare?: (plan: FuzzPlan) => FuzzPlan;
   /** The operator vouches for what happens afterwards, so no other fault is added. */
   readonly isAlone?: true;
 }
@@ -70,12 +72,7 @@ export const outages: readonly Outage[] = [
   { draw: repair, needs: withBmcs },
   { draw: stalledPowerCycle, needs: withBmcsOnly },
   { draw: stalledPowerCycle, needs: withBmcsOnly },
-  { draw: degradedNode, needs: { hasSupplies: true } },
-  {
-    draw: degradedNode,
-    needs: { hasSupplies: true, hasOlderAgents: true, hasFenceDevices: false, keepsIsolated: false },
-  },
-  { draw: sharedOutage, needs: { hasSupplies: true } },
+  ...workloadOutages,
   { draw: frozenOwner, needs: { hasPulseDisk: true, hasFenceDevices: false } },
   { draw: frozenOwner, needs: { hasFenceDevices: false } },
   { draw: startedByHand, needs: {} },
@@ -100,10 +97,9 @@ export const outages: readonly Outage[] = [
 
 /** Each of these replaces the outage of about one seed in 25. */
 export const rareOutages: readonly Outage[] = [
-  { draw: failedStop, needs: {} },
+  ...rareWorkloadOutages,
   { draw: stalledMove, needs: {} },
   { draw: cutWhileStalled, needs: { hasPulseDisk: false, hasFenceDevices: false } },
-  { draw: unfitTarget, needs: { hasSupplies: true } },
   { draw: isolatedBeforeStart, needs: { hasPulseDisk: true, keepsIsolated: true } },
   { draw: pausedNode, needs: { hasFenceDevices: false } },
   { draw: pausedNode, needs: { hasPulseDisk: true } },
@@ -386,43 +382,6 @@ function stalledPowerCycle({ random, victim, bystander: node }: Scene): TimedFau
   ];
 }
 
-function degradedNode({ random, victim: node, bystander }: Scene): TimedFault[] {
-  const faults: Fault[] = random.chance(0.5)
-    ? storages.map((name) => ({ kind: 'storage', node, name, how: 'fails' }))
-    : [{ kind: 'uplink', node, how: 'unplugged' }];
-  const off = random.chance(0.6) ? at(0, { kind: 'power-off', nodes: [bystander] }) : [];
-  return [...off, ...at(5_000, ...faults), ...at(120_000, { kind: 'age', byMs: random.pick([0, 3_600_000]) ?? 0 })];
-}
-
-/** The victim's resources have to leave it, long after the emptiest other node has become unable to run them. */
-function unfitTarget({ random, plan, victim, leader, bystander: node }: Scene): TimedFault[] {
-  const how = random.pick(['fails', 'hangs'] as const) ?? 'fails';
-  const faults: Fault[] = random.chance(0.5)
-    ? storages.map((name) => ({ kind: 'storage', node, name, how }))
-    : plan.sids.map((sid) => ({ kind: 'unfit', node, sid, isReported: true }));
-  const cause: Fault = random.chance(0.5)
-    ? { kind: 'power-off', nodes: [victim] }
-    : ask(leader, { type: 'node-maintenance', nodeId: victim, enabled: true });
-  return [...at(0, ...faults), ...at(100_000, cause)];
-}
-
-/**
- * The storage server or the switch of the VMs reboots. The nodes notice its recovery one after the other, and nothing
- * has to move.
- */
-function sharedOutage({ random, plan }: Scene): TimedFault[] {
-  const isStorage = random.chance(0.3);
-  const faultsOn = (node: number, works: boolean): Fault[] =>
-    isStorage
-      ? storages.map((name) => ({ kind: 'storage', node, name, how: works ? 'works' : 'fails' }))
-      : [{ kind: 'uplink', node, how: works ? 'works' : 'unplugged' }];
-  const backMs = random.int(40_000, 70_000);
-  return plan.nodes.flatMap(({ nodeId }) => [
-    ...at(0, ...faultsOn(nodeId, false)),
-    ...at(backMs, ...faultsOn(nodeId, true)),
-  ]);
-}
-
 /** An older node is off while the others are upgraded and begin to use a new option. With the lowest id, it then wants to lead. */
 function missedUpgrade({ random, plan }: Scene): TimedFault[] {
   const victim = plan.nodes.find(({ protocol }) => protocol !== undefined)?.nodeId ?? 1;
@@ -441,30 +400,5 @@ function missedUpgrade({ random, plan }: Scene): TimedFault[] {
     ...at(usedMs + random.int(2_000, 10_000), { kind: 'power-on', nodes: [victim] }),
     // This only prolongs the fault.
     ...at(usedMs + 70_000, { kind: 'start-agent', node: victim }),
-  ];
-}
-
-/** A resource fails and cannot be stopped. While its node is slowly drained, an operator cleans up, or runs other guests. */
-function failedStop({ random, victim: node, leader }: Scene): TimedFault[] {
-  const [sid, neighbour] = ['ct:297', 'ct:298'];
-  const behave = (how: 'slow' | 'well'): Fault => ({
-    kind: 'resource-behaves',
-    sid: neighbour,
-    how,
-    rate: 1,
-    seed: random.int(1, 1_000),
-  });
-  const hasGuests = random.chance(0.5);
-  const guests = (count: number): Fault => ({ kind: 'unmanaged-guests', node, count });
-  return [
-    ...at(
-      0,
-      ...[sid, neighbour].map((each) => ask(leader, { type: 'resource-add', sid: each, nodeId: node, ...settings })),
-    ),
-    ...at(10_000, behave('slow'), { kind: 'resource-sticks', node, sid }),
-    ...(hasGuests ? at(random.int(0, 70_000), guests(random.int(1, 3))) : []),
-    ...(random.chance(hasGuests ? 0.2 : 0.8) ? at(random.int(45_000, 70_000), { kind: 'clean-up', node, sid }) : []),
-    ...(random.chance(0.2) ? at(random.int(45_000, 80_000), { kind: 'end-agent', node, restartMs: 500 }) : []),
-    ...at(100_000, behave('well'), ...(random.chance(0.5) ? [guests(0)] : [])),
   ];
 }

@@ -69,7 +69,7 @@ export function swarmPlan(seed: number, mix: FuzzMix = {}): FuzzPlan {
   if (hasDefaultBound) plan = withLateWatchdog(plan);
   if (drawn.hasOlderAgents) plan = withOlderAgents(plan, random);
   if (drawn.hasDefaultTimes) plan = { ...plan, times: realTimes(plan, random) };
-  plan = withOptions(plan, drawn, random);
+  plan = withOptions(outage?.prepare?.(plan) ?? plan, drawn, random);
   plan = outage === undefined ? withStorm(plan, random) : withOutages(plan, outage, random);
   if (hasDefaultBound && !drawn.hasOlderAgents && random.chance(0.25)) plan = withBoundChanges(plan, random);
   if (outage?.isAlone !== true) plan = withDrbd(withReplicaFaults(plan), mix.hasDrbd);
@@ -160,7 +160,11 @@ function withStorm(plan: FuzzPlan, random: Random): FuzzPlan {
   const outage = random.chance(0.3) ? later(random.int(bootstrapMs, storm.faultsEndMs), anyOutage(storm, random)) : [];
   const faults = [...storm.faults, ...outage].filter(({ atMs }) => atMs < storm.faultsEndMs);
   // Storms differ so much that they count as several sources.
-  return { ...storm, sources: [`storm ${plan.seed % 8}`], faults: faults.sort((a, b) => a.atMs - b.atMs) };
+  return {
+    ...storm,
+    sources: [`storm ${plan.seed % 8}`, ...(storm.sources ?? [])],
+    faults: faults.sort((a, b) => a.atMs - b.atMs),
+  };
 }
 
 /** One or two outages in a cluster that is otherwise left alone, until the failover has to be over. */
