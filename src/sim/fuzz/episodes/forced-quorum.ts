@@ -58,11 +58,13 @@ export function abandonedForce(scene: Scene): TimedFault[] {
   const changeMs = diesMs + bootMs + 20_000;
   const returnMs = changeMs + random.int(1_000, oneOf(random, 1, 3) * plan.fenceBoundMs);
   const removal: Fault = { kind: 'corosync-conf', votes: { [node]: 1 }, deviceVotes: 0, except: others };
+  // After the removal, a firewall would leave the two sides no path at all on which to hear each other.
+  const hasPath = !plan.network.blocksPulses || plan.hasPulseDisk === true;
   return [
     ...at(0, off(node, ...others)),
     ...at(1_000, on(node)),
     ...at(diesMs - 20_000, { kind: 'force-quorum', node }),
-    ...(random.chance(0.5) ? at(diesMs - 12_000, removal) : []),
+    ...(random.chance(0.5) && hasPath ? at(diesMs - 12_000, removal) : []),
     ...at(diesMs - 10_000, set({ ...scene, other: node }, sid, { requested: 'stopped' })),
     ...at(diesMs, { kind: 'abandon-force', node }, on(...others)),
     ...(random.chance(0.7) ? at(changeMs, add(scene, 'ct:381', null)) : []),
