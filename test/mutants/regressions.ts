@@ -308,4 +308,10 @@ export const regressions: Readonly<Record<string, Regression>> = {
     code: ' || !by.corosync.lists(by.nodeId))',
     replacement: ')',
   },
+  'thawed-beside-unseen-copy': {
+    title: 'a frozen resource starts again although a user has started it on an unreachable node',
+    file: 'src/sim/invariants/unseen-copies.ts',
+    code: " || before.state === 'freeze';",
+    replacement: ';',
+  },
 };

@@ -36,8 +36,8 @@ export class UnseenCopies {
       for (const { nodeId } of this.#world.where(command.sid)) this.#left.add(`${command.sid}/${nodeId}`);
     }
     // Holdfast does not probe for a resource that only moves.
-    const isPlaced =
-      command.type === 'service-state' && command.state === 'started' && !(before && mayRun(before.state));
+    const wasDown = before === undefined || !mayRun(before.state) || before.state === 'freeze';
+    const isPlaced = command.type === 'service-state' && command.state === 'started' && wasDown;
     if (!isPlaced) return;
     const { sid, nodeId } = command;
     const host = nodeId === null ? null : this.#world.node(nodeId);
