@@ -169,8 +169,10 @@ export function slowProbes(scene: Scene): TimedFault[] {
   return [
     ...at(0, add(scene, sid, other, { requested: 'stopped' })),
     ...at(2_000, { kind: 'by-hand', node, sid }),
-    ...at(2_500, slow, set(scene, sid, { requested: 'started' })),
-    ...at(4_000, { ...slow, how: 'well' }),
+    // The others have answered by the time that this node begins its probe.
+    ...at(2_500, { kind: 'stall-agent', node, whileMs: 1_500 }, set(scene, sid, { requested: 'started' })),
+    ...at(3_800, slow),
+    ...at(5_500, { ...slow, how: 'well' }),
   ];
 }
 

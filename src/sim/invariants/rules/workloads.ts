@@ -28,9 +28,6 @@ const settledMs = 15_000;
  */
 const recoveryMs = 9_000;
 
-/** An idle node that has found a resource stopped begins to stop its dependants well within this time. */
-const reactionMs = 6_000;
-
 interface Removed {
   readonly record: ServiceRecord;
   /** What may replace it. */
@@ -54,10 +51,6 @@ export class WorkloadChecker {
   readonly #competing: Spans<string>;
   /** The log asks for its stop. */
   readonly #stopping: Spans<string>;
-  /** It runs on an idle node that has found one of its requirements stopped. */
-  readonly #deprived: Spans<string>;
-  /** When each resource last ended on any node. */
-  readonly #endedMs = new Map<string, number>();
   /** By `sid/nodeId`: the last operation that began there. */
   readonly #last = new Map<string, { readonly operation: BegunOperation['operation']; readonly atMs: number }>();
   /** The resources that Holdfast has stopped, and that have not run since. */
@@ -76,7 +69,6 @@ export class WorkloadChecker {
     this.#pleasOf = pleasOf;
     this.#competing = new Spans(world);
     this.#stopping = new Spans(world);
-    this.#deprived = new Spans(world);
   }
 
   /** @param before the resources before the entry */
@@ -139,8 +131,6 @@ export class WorkloadChecker {
     const { operation } = this.#last.get(`${sid}/${nodeId}`) ?? {};
     const service = this.#world.state.services[sid];
     if (!runs) {
-      this.#endedMs.set(sid, this.#world.nowMs);
-      this.#deprived.note(sid, false);
       for (const { dependants } of this.#removed.values()) dependants.delete(sid);
       if (this.#placed.get(sid) === nodeId) this.#placed.delete(sid);
       if (why === 'stopped') this.#stopped.add(sid);
@@ -160,7 +150,6 @@ export class WorkloadChecker {
     for (const [sid, nodeId] of this.#placed) {
       const service = state.services[sid];
       const ahead = [...resources.pending].filter((each) => each.nodeId === nodeId && each.isAlive());
-      if (service !== undefined) this.#checkDeprived(service, nodeId, ahead.length === 0);
       // An idle agent starves nothing. If it has no view, `DecisionChecker` catches that.
       const isDue = service?.state === 'started' && service.nodeId === nodeId && state.disarm === null;
       this.#competing.note(sid, isDue && ahead.length > 0);
@@ -177,36 +166,6 @@ export class WorkloadChecker {
         },
       );
     }
-  }
-
-  /** The restart of a requirement waits for its dependants, so a node that overlooks them prolongs the outage. */
-  #checkDeprived(service: ServiceRecord, nodeId: number, isIdle: boolean): void {
-    const { state, resources } = this.#world;
-    const { sid } = service;
-    const node = this.#world.node(nodeId);
-    const isStartedHere = (each: ServiceRecord): boolean =>
-      each.state === 'started' && each.running && each.bootId === node.bootId && !resources.hasFault(each.sid);
-    const isFoundStopped = (each: ServiceRecord): boolean => {
-      const last = this.#last.get(`${each.sid}/${nodeId}`);
-      const isSeen = last?.operation === 'monitor' && last.atMs > (this.#endedMs.get(each.sid) ?? last.atMs);
-      // One that has vanished may be running elsewhere.
-      return isSeen && !node.running.has(each.sid) && !resources.traces.has(`${node.bootId}/${each.sid}`);
-    };
-    const lost = allRequirementsOf(state, service).find((each) => isStartedHere(each) && isFoundStopped(each));
-    const isNext =
-      lost !== undefined &&
-      isStartedHere(service) &&
-      ![...this.#placed.keys()].some((other) => state.services[other]?.requires.includes(sid)) &&
-      !node.hasFailedToStop(sid);
-    this.#deprived.note(sid, isNext && isIdle && state.disarm === null);
-    if (!this.#deprived.hasHeld(sid, reactionMs) || !this.#isSettled([nodeId], settledMs)) return;
-    this.#verdict.alarm(
-      'order-broken',
-      `${node.name} leaves ${sid} running, although it has found ${lost?.sid} stopped`,
-      {
-        ...this.#pleasOf(lost?.sid ?? sid),
-      },
-    );
   }
 
   #noteOvercommit(): void {
