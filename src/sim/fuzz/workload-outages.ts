@@ -33,7 +33,7 @@ function drawn(episode: Episode): (scene: { readonly plan: FuzzPlan; readonly ra
 
 /** No log records a version before the third, so the leader has to judge by the agents that it has heard. */
 function withoutClusterVersion(plan: FuzzPlan): FuzzPlan {
-  const nodes = plan.nodes.map((node) => ((node.protocol ?? 0) > 2 ? { ...node, protocol: 2 } : node));
+  const nodes = plan.nodes.map((node) => (node.protocol === undefined ? node : { ...node, protocol: 2 }));
   return { ...plan, nodes };
 }
 
