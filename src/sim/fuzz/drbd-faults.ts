@@ -29,9 +29,9 @@ const staleSurvivors: readonly Pattern[] = [
   ],
   (one, other) => [
     [0, drbd(other, 'disk-fails')],
-    [500, off(one, other)],
+    [300, off(one, other)],
     [5_000, on(other)],
-    [120_000, on(one)],
+    [180_000, on(one)],
   ],
 ];
 

@@ -4,7 +4,7 @@ import type { TimedFault } from '../faults.js';
 import type { Random } from '../world/time.js';
 import { degradedNode, failedStop, sharedOutage, unfitTarget } from './episodes/degraded-nodes.js';
 import { lostRequirement } from './episodes/dependants.js';
-import { abandonedMigration } from './episodes/migrations.js';
+import { abandonedMigration, startedUnnoticed } from './episodes/hidden-copies.js';
 import { drawEpisode, type Episode } from './episodes/scene.js';
 import type { FuzzPlan } from './plan.js';
 
@@ -20,6 +20,7 @@ export const workloadOutages = [
   { draw: drawn(sharedOutage), needs: { hasSupplies: true } },
   { draw: drawn(lostRequirement), needs: current },
   { draw: drawn(abandonedMigration), needs: {}, prepare: withLongMigrations },
+  { draw: drawn(startedUnnoticed), needs: current },
 ] as const;
 
 export const rareWorkloadOutages = [

@@ -24,7 +24,7 @@ export function degradedNode(scene: Scene): TimedFault[] {
     ...at(0, setOptions(scene, { maxWorkers: oneOf(random, 1, 2) }), ...crowd.map((sid) => add(scene, sid, node))),
     ...(isOff ? at(2_000, { kind: 'power-off', nodes: [thirdNode(scene)] }) : []),
     ...at(12_000, ...supply(node, isStorage, false)),
-    ...at(90_000, ...(follows ? swap : []), { kind: 'age', byMs: oneOf(random, 0, 0, 3_600_000) }),
+    ...at(follows ? 90_000 : 110_000, ...(follows ? swap : []), { kind: 'age', byMs: oneOf(random, 0, 0, 3_600_000) }),
   ];
 }
 

@@ -161,21 +161,6 @@ export function startedWhileFrozen(scene: Scene): TimedFault[] {
   ];
 }
 
-/** A user starts a stopped resource manually, and then asks Holdfast to run it. Its probes take a while. */
-export function slowProbes(scene: Scene): TimedFault[] {
-  const { random, node, other } = scene;
-  const sid = 'ocf:381';
-  const slow = { kind: 'resource-behaves', sid, how: 'slow', rate: 1, seed: random.int(1, 1_000_000) } as const;
-  return [
-    ...at(0, add(scene, sid, other, { requested: 'stopped' })),
-    ...at(2_000, { kind: 'by-hand', node, sid }),
-    // The others have answered by the time that this node begins its probe.
-    ...at(2_500, { kind: 'stall-agent', node, whileMs: 1_500 }, set(scene, sid, { requested: 'started' })),
-    ...at(3_800, slow),
-    ...at(5_500, { ...slow, how: 'well' }),
-  ];
-}
-
 /** A running resource is removed or renamed while the cluster is disarmed, so its stop has to wait. */
 export function removedWhileDisarmed(scene: Scene): TimedFault[] {
   const { random, node, other } = scene;
