@@ -76,6 +76,8 @@ async function huntAll(): Promise<number> {
     const mutant = chosen[find.bug ?? -1];
     if (mutant === undefined) return findings.report(find.plan, find.violation);
     finds.push(find);
+    // At once, because a hunt is long and may be interrupted.
+    if (options.update && !mutant.isRegression) writeFileSync(mutant.schedule, formatPlan(find.plan));
     const after = `after ${cpuMinutes().toFixed(1)} CPU minutes and ${search.totals.runs} plans`;
     printVerdict(mutant, true, `${find.violation.rule}, ${after}`);
   });
@@ -83,7 +85,7 @@ async function huntAll(): Promise<number> {
   await withRunners(build, options.jobs, async (runner) => {
     await hunt.work(runner, options.minutes);
     for (let find = finds.shift(); options.update && find !== undefined; find = finds.shift())
-      await store(runner, find);
+      await storeShrunk(runner, find);
   });
   for (const [bug, mutant] of chosen.entries())
     if (hunt.open.has(bug)) printVerdict(mutant, false, `it has survived ${search.totals.runs} plans`);
@@ -91,15 +93,12 @@ async function huntAll(): Promise<number> {
   return chosen.length - hunt.open.size;
 }
 
-/** A schedule that still finds its bug is kept. */
-async function store(runner: Runner, { bug, plan, violation }: Find): Promise<void> {
+async function storeShrunk(runner: Runner, { bug, plan, violation }: Find): Promise<void> {
   const mutant = chosen[bug ?? -1];
   if (bug === null || mutant === undefined || mutant.isRegression) return;
-  if ((await replay(runner, mutant, bug, 1)).plan !== null) return;
   const violationOf = async (each: FuzzPlan) => (await runner.run(each, [bug], violation.atMs + lateMs)).violation;
   const shrunk = await shrink(plan, violation, violationOf, shrinkRuns);
-  const isSound = (await runner.run(shrunk.plan)).violation === null;
-  writeFileSync(mutant.schedule, formatPlan(isSound ? shrunk.plan : plan));
+  if ((await runner.run(shrunk.plan)).violation === null) writeFileSync(mutant.schedule, formatPlan(shrunk.plan));
 }
 
 const found = await (options.hunt ? huntAll() : replayAll());
