@@ -314,4 +314,10 @@ export const regressions: Readonly<Record<string, Regression>> = {
     code: " || before.state === 'freeze';",
     replacement: ';',
   },
+  'remains-unreported': {
+    title: 'a node reports at once that it has found parts of a resource that is not assigned to it',
+    file: 'src/core/lrm/lrm.ts',
+    code: 'return isActive(local) || mine',
+    replacement: "return conditionOf(local) === 'running' || mine",
+  },
 };

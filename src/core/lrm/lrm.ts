@@ -6,7 +6,7 @@ import { type DuplicateMemory, newDuplicateMemory } from './duplicate-memory.js'
 import type { LocalResource } from './local-resource.js';
 import { rightsOf, type Standing } from './standing.js';
 import type { Observation } from './states.js';
-import { conditionOf, isRunning, isStopped, stateAfter } from './states.js';
+import { conditionOf, isActive, isStopped, stateAfter } from './states.js';
 
 /**
  * The local resource manager (LRM) carries out on this node what the committed state asks of it. It starts a resource
@@ -220,9 +220,9 @@ export function hastenMonitor(lrm: Lrm, local: LocalResource): void {
   noteChange(lrm, false);
 }
 
-/** Does the resource run here, or should it? */
+/** Does the resource run here, wholly or partly, or should it? */
 export function isHere({ mine, incoming }: Lrm, local: LocalResource): boolean {
-  return isRunning(local) || mine.has(local.sid) || incoming.some(({ sid }) => sid === local.sid);
+  return isActive(local) || mine.has(local.sid) || incoming.some(({ sid }) => sid === local.sid);
 }
 
 /**
