@@ -72,7 +72,9 @@ export function sharedOutage(scene: Scene): TimedFault[] {
  * operator cleans up or runs other guests, or the quorum comes to depend on the node.
  */
 export function failedStop(scene: Scene): TimedFault[] {
-  const { random, node } = scene;
+  const { random, nodeIds, node, other } = scene;
+  const rest = nodeIds.filter((each) => each !== node && each !== other);
+  const minority = rest.slice(0, Math.floor((nodeIds.length - 1) / 2));
   const [sid, neighbour] = ['ct:297', 'ct:298'];
   const slow = { kind: 'resource-behaves', sid: neighbour, how: 'slow', rate: 1, seed: random.int(1, 1_000) } as const;
   const guests = (count: number): Fault => ({ kind: 'unmanaged-guests', node, count });
@@ -80,12 +82,12 @@ export function failedStop(scene: Scene): TimedFault[] {
     random,
     at(random.int(0, 50_000), guests(random.int(1, 3))),
     at(random.int(45_000, 70_000), { kind: 'clean-up', node, sid }),
-    at(random.int(5_000, 30_000), { kind: 'power-off', nodes: [thirdNode(scene)] }),
+    at(random.int(5_000, 30_000), { kind: 'power-off', nodes: minority }),
   );
   return [
     ...at(0, add(scene, sid, node), add(scene, neighbour, node)),
     ...at(10_000, slow, { kind: 'resource-sticks', node, sid }),
-    ...(random.chance(0.9) ? objection : []),
+    ...objection,
     ...(random.chance(0.2) ? at(random.int(45_000, 80_000), { kind: 'end-agent', node, restartMs: 500 }) : []),
     ...at(100_000, { ...slow, how: 'well' }, ...(random.chance(0.5) ? [guests(0)] : [])),
   ];

@@ -39,6 +39,8 @@ export class EvacuationChecker {
   readonly #lastedMs = new Map<string, number>();
   /** The same, if the other nodes could know of the fault. */
   readonly #knownMs = new Map<string, number>();
+  /** The targets that an operator has chosen, until the resources have come to rest again. */
+  readonly #chosenIds = new Map<string, number>();
 
   constructor(world: World, verdict: Verdict) {
     this.#world = world;
@@ -69,6 +71,8 @@ export class EvacuationChecker {
     const { state } = this.#world;
     if (command.type !== 'service-state' || before === undefined) return;
     const { sid, targetId, nodeId, state: next } = command;
+    if (before.order !== null && before.order.nodeId === targetId) this.#chosenIds.set(sid, targetId);
+    else this.#chosenIds.delete(sid);
     if (targetId === null || nodeId === null || (next !== 'migrate' && next !== 'relocate')) return;
     const what = `${sid} leaves node ${nodeId} for node ${targetId}`;
     const mates = matesOf(sid, rulesInForce(state));
@@ -88,10 +92,15 @@ export class EvacuationChecker {
     if (others.length >= state.options.maxWorkers) this.#violate(`${what}, while ${others.length} others are moving`);
   }
 
-  /** No move may target a node that has long been without storage or a network. */
-  #checkTarget({ sid, nodeId, targetId, what, pleas }: Move): void {
+  /** No move may target a node that has long been without storage or a network. An operator is only warned of the latter. */
+  #checkTarget({ sid, nodeId, targetId, mates, what, pleas }: Move): void {
+    const { services } = this.#world.state;
+    const isChosen = [sid, ...mates].some(
+      (each) => (services[each]?.order?.nodeId ?? this.#chosenIds.get(each)) === targetId,
+    );
     const hasOwnNetwork = this.#world.supplies.uplink(nodeId).state === 'works';
     for (const name of this.#longLost(sid, targetId)) {
+      if (isChosen && name === 'uplink') continue;
       this.#violate(`${what}, which has no ${name}`, {
         ...pleas,
         'storage-not-mounted': this.#isProvided(sid, targetId, name),
