@@ -1,5 +1,6 @@
 /** What happens to resources behind Holdfast's back. */
 
+import { reprobesSince } from '../core/state/needed-version.js';
 import type { SimNode } from './world/node.js';
 import type { World } from './world/world.js';
 
@@ -56,7 +57,9 @@ function ownerOf(world: World, target: SimNode | null, sid: string): SimNode | n
 function isLeftAlone(world: World, sid: string): boolean {
   const { state: now = 'ignored', requested = 'ignored', nodeId } = world.state.services[sid] ?? {};
   const isOwnerOff = world.nodes.some((each) => each.nodeId === nodeId && !each.up);
-  return now === 'ignored' || (now === 'freeze' && isOwnerOff) || (now === 'stopped' && requested !== 'started');
+  // An older log cannot ask for the probes that find it before it thaws.
+  const isFrozen = now === 'freeze' && isOwnerOff && (world.state.clusterVersion ?? 0) >= reprobesSince;
+  return now === 'ignored' || isFrozen || (now === 'stopped' && requested !== 'started');
 }
 
 function isQuiet({ nodes, replaced, invariants }: World, node: SimNode, sid: string): boolean {
