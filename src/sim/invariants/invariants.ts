@@ -26,7 +26,7 @@ export type Rule =
   | 'stale-replica'
   /** A node has been out of quorum for its fence bound, and still runs a resource. */
   | 'outlives-bound'
-  /** A node is declared fenced, or reports that it runs nothing, while it runs a resource or has an armed watchdog. */
+  /** A node is declared fenced, or reports that it runs nothing, while it runs a resource or has an armed watchdog. Or it gets a lease afterwards. */
   | 'fenced-alive'
   /** A node knows that its boot was declared fenced, and keeps running with a resource, or without unmanaged guests. */
   | 'fenced-goes-on'

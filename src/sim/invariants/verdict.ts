@@ -30,7 +30,7 @@ const fuzzRules = [
   'dry-run-differs',
   /** A healthy node was reset although it reached a quorum, over the network or the heartbeat disk. */
   'reset-healthy',
-  /** A node has reset itself for a resource that an operator had cleaned up, or while it ran unmanaged guests. */
+  /** A node has reset itself for a resource that an operator had cleaned up, or has needlessly killed unmanaged guests. */
   'reset-avoidable',
   /** A healthy quorum cannot commit. */
   'undecided',

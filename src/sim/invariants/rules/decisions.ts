@@ -1,10 +1,13 @@
 /** Checks that a healthy quorum can commit, whatever happens to the other nodes. It sends requests as a user would. */
 
+import type { Message } from '../../../core/protocol/messages.js';
 import type { Command } from '../../../core/state/cluster-state.js';
+import { isQuorum } from '../../../core/state/electorate.js';
 import type { Fault } from '../../faults.js';
 import type { World } from '../../world/world.js';
 import { type Conditions, type Group, linkOf } from '../conditions.js';
 import type { Pleas } from '../excuses.js';
+import { divergedGroup } from '../invariants.js';
 import { deviceMs, newViewMs } from '../promises.js';
 import type { Verdict } from '../verdict.js';
 import { isWarnedOf } from './status.js';
@@ -45,6 +48,21 @@ export class DecisionChecker {
 
   noteFault(fault: Fault): void {
     if (fault.kind === 'cable' && !fault.plugged) this.#unpluggedMs = this.#world.nowMs;
+  }
+
+  /** What a quorum has decided stands. A halted log takes the state of any member that is ahead, so it proves nothing. */
+  noteMessage(message: Message): void {
+    if (message.type !== 'state-transfer' || !(divergedGroup in message.snapshot.state.groups)) return;
+    const { nodes, state } = this.#world;
+    if (state.electorate === undefined || nodes.some(({ agent }) => agent?.node.log.halt)) return;
+    const agreeing = nodes.flatMap(({ nodeId, agent, commitIndex }) => {
+      const isInView = agent?.node.cluster?.replica.view?.epoch === message.epoch;
+      const isRight = isInView && !(divergedGroup in agent.node.log.committed.groups);
+      return isRight && commitIndex === message.snapshot.index ? nodeId : [];
+    });
+    if (!isQuorum(state.electorate, agreeing)) return;
+    const text = `a diverged state is sent to replace the one on which these nodes agree: ${this.#conditions.names(agreeing)}`;
+    this.#verdict.alarm('state-differs', text);
   }
 
   noteCommit(): void {

@@ -1,7 +1,9 @@
 /** Checks that no healthy node is reset while it reaches a quorum of healthy nodes, over the network or the heartbeat disk. */
 
+import { isHeld } from '../../../core/fencing/lease.js';
 import type { Entry } from '../../../core/protocol/messages.js';
 import type { ServiceRecord } from '../../../core/state/cluster-state.js';
+import { protocolVersion } from '../../../core/versions.js';
 import type { SimNode } from '../../world/node.js';
 import type { Reset } from '../../world/options.js';
 import type { World } from '../../world/world.js';
@@ -32,6 +34,10 @@ export class ResetChecker {
   readonly #verdict: Verdict;
   /** The boots that were fenced by waiting, although they could have handed over. */
   readonly #needlesslyFenced = new Set<string>();
+  /** The boots that had no armed watchdog when they were fenced, and knew of their unmanaged guests. */
+  readonly #fencedIdle = new Set<string>();
+  /** The boots that have outlived their fencing by waiting. */
+  readonly #outliving = new Set<string>();
 
   /** @param failedMs when an operation on each resource last went wrong */
   constructor(world: World, conditions: Conditions, verdict: Verdict, failedMs: ReadonlyMap<string, number>) {
@@ -47,10 +53,31 @@ export class ResetChecker {
     const { nodeId, bootId } = command;
     const { state } = this.#world;
     const node = this.#world.nodes.find((each) => each.bootId === bootId);
+    if (node?.up && !node.isDelayed) this.#outliving.add(bootId);
+    if (node?.up && !node.isWatchdogArmed && node.loads.haveGuestsRun && node.protocol === protocolVersion)
+      this.#fencedIdle.add(bootId);
     if (node === undefined || this.#diskQuorumWith(nodeId) === undefined) return;
     const isUncovered = ({ sid, nodeId: hostId, targetId, addedIndex }: ServiceRecord): boolean =>
       [hostId, targetId].includes(nodeId) && (addedIndex > node.commitIndex || this.#failedMs.has(sid));
     if (!Object.values(state.services).some(isUncovered)) this.#needlesslyFenced.add(bootId);
+  }
+
+  /**
+   * A fenced boot gets no lease, or it could arm its watchdog and act on its old log. Alone with a quorum device, it cannot
+   * know of its fencing, so this holds only while it reaches all other nodes. Call this often: it soon resets itself.
+   */
+  checkLeases(): void {
+    if (this.#outliving.size === 0) return;
+    const { nodes, state } = this.#world;
+    const { healthy, linked } = this.#conditions;
+    for (const { nodeId, name, bootId, agent, clock, longestBoundMs } of nodes) {
+      const lease = agent?.node.cluster?.lease;
+      if (!this.#outliving.has(bootId) || lease === undefined || !isHeld(lease, clock.bootMs())) continue;
+      const objects = ({ nodeId: id }: SimNode): boolean =>
+        id === nodeId || (healthy.hasHeld(id, longestBoundMs) && linked.hasHeld(linkOf(id, nodeId), longestBoundMs));
+      if (state.nodes[nodeId]?.fencedBootIds.includes(bootId) && nodes.every(objects))
+        this.#verdict.alarm('fenced-alive', `${name} holds a lease in a boot that was declared fenced`);
+    }
   }
 
   /** The conditions must still be those from before the reset. */
@@ -74,11 +101,22 @@ export class ResetChecker {
       unstoppable: reset.forSid !== null && (reset.unstopped.includes(reset.forSid) || isAwaited),
       'fenced-while-empty': isFenced && isEmpty && !this.#needlesslyFenced.has(bootId),
     };
+    if (hasGuests && !mayRunSome) this.#checkFenced(reset);
     this.#checkVoluntary(reset);
     this.#checkNetwork(reset, pleas);
     this.#checkDisk(reset, pleas);
     this.#conditions.healthy.note(nodeId, false);
     this.#conditions.sound.note(nodeId, false);
+  }
+
+  /** A reset for its fencing alone only makes an idle node usable again, which is not worth its unmanaged guests. */
+  #checkFenced({ node, nodeId, bootId }: Reset): void {
+    // After a failed operation or an exception, it may be unable to prove that it is idle.
+    if (!this.#fencedIdle.has(bootId) || this.#failedMs.size > 0 || this.#world.node(nodeId).hasBug) return;
+    this.#verdict.alarm(
+      'reset-avoidable',
+      `${node} was fenced while it ran nothing, and its reset kills unmanaged guests`,
+    );
   }
 
   #checkVoluntary({ node, forSid, voluntary }: Reset): void {
