@@ -10,6 +10,7 @@ import { type Fault, type ProtocolStep, protocolSteps, type TimedFault } from '.
 import type { Random } from '../world/time.js';
 import { failedValidation, haltedPowerCycle, lostAgain } from './episodes/fence-devices.js';
 import { abandonedForce, droppedEntry, forcedQuorum, forcedWhileRunning } from './episodes/forced-quorum.js';
+import { brokenLink, lateReset } from './episodes/leases.js';
 import { drawEpisode, type Episode } from './episodes/scene.js';
 import type { FuzzPlan } from './plan.js';
 import { replicaFault } from './replica-faults.js';
@@ -49,6 +50,8 @@ export interface Outage {
   readonly needs: Features;
   /** Changes that cluster in ways that are no features. */
   readonly prepare?: (plan: FuzzPlan) => FuzzPlan;
+  /** That cluster has two nodes, and so nearly always a quorum device. */
+  readonly isPair?: true;
   /** The operator vouches for what happens afterwards, so no other fault is added. */
   readonly isAlone?: true;
 }
@@ -56,6 +59,8 @@ export interface Outage {
 const withBmcs = { hasFenceDevices: true } as const;
 /** Without a heartbeat disk, an isolated node is silent on every path, and so is powered off. */
 const withBmcsOnly = { hasFenceDevices: true, hasPulseDisk: false } as const;
+/** Only the lease and the watchdog decide when a lost node is dead. */
+const withWatchdogsOnly = { hasFenceDevices: false, hasPulseDisk: false } as const;
 
 export const outages: readonly Outage[] = [
   { draw: lostNode, needs: {} },
@@ -80,7 +85,7 @@ export const outages: readonly Outage[] = [
   { draw: frozenTarget, needs: {} },
   { draw: replacedHost, needs: {} },
   { draw: replicaFault('bug'), needs: {} },
-  { draw: replicaFault('bug'), needs: {} },
+  { draw: afterOneBound(replicaFault('lastingBug')), needs: {} },
   { draw: replicaFault('haltedLog'), needs: {} },
   { draw: replicaFault('slowDisk'), needs: {} },
   { draw: replicaFault('slowDisk'), needs: { hasPulseDisk: false } },
@@ -93,6 +98,13 @@ export const outages: readonly Outage[] = [
   { draw: episode(haltedPowerCycle), needs: withBmcsOnly },
   { draw: episode(lostAgain), needs: { ...withBmcs, hasOlderAgents: false } },
   { draw: missedUpgrade, needs: { hasOlderAgents: true, hasFenceDevices: false, hasPulseDisk: false } },
+  { draw: replicaFault('diverged'), needs: { hasOlderAgents: false } },
+  { draw: episode(brokenLink), needs: { hasPulseDisk: false } },
+  { draw: episode(lateReset), needs: withWatchdogsOnly },
+  { draw: unfinishedFencing, needs: { hasPulseDisk: true, hasFenceDevices: false } },
+  { draw: restartsAfterFencing, needs: withWatchdogsOnly, isPair: true },
+  { draw: wakesAlone, needs: withWatchdogsOnly, isPair: true },
+  { draw: lostInMigration, needs: { hasOlderAgents: true } },
 ];
 
 /** Each of these replaces the outage of about one seed in 25. */
@@ -123,6 +135,11 @@ export function drawOutage({ draw }: Outage, plan: FuzzPlan, random: Random): Ti
 
 function episode(draw: Episode): Pattern {
   return ({ plan, random }) => drawEpisode(draw, plan, random);
+}
+
+/** A reset counts as needless only if the node has been sound for a whole bound, and a crash causes one within seconds. */
+function afterOneBound(draw: Pattern): Pattern {
+  return (scene) => draw(scene).map((timed) => ({ ...timed, atMs: timed.atMs + scene.plan.fenceBoundMs }));
 }
 
 function at(atMs: number, ...faults: readonly Fault[]): TimedFault[] {
@@ -168,9 +185,14 @@ function isolatedBeforeStart({ random, victim: nodeId, leader }: Scene): TimedFa
   ];
 }
 
-function crashWhileIsolated({ random, plan, victim }: Scene): TimedFault[] {
-  const crashes = plan.sids.map((sid): Fault => ({ kind: 'resource-dies', sid }));
-  return [...at(0, cable(victim, false)), ...at(random.int(0, plan.fenceBoundMs), ...crashes)];
+function crashWhileIsolated({ random, plan, victim, leader }: Scene): TimedFault[] {
+  // One that may not restart would make the node hand over all of them.
+  const sids = ['ct:290', ...(random.chance(0.3) ? plan.sids : [])];
+  return [
+    ...at(0, ask(leader, { type: 'resource-add', sid: 'ct:290', nodeId: victim, ...settings })),
+    ...at(5_000, cable(victim, false)),
+    ...at(5_000 + random.int(0, plan.fenceBoundMs / 2), ...sids.map((sid): Fault => ({ kind: 'resource-dies', sid }))),
+  ];
 }
 
 /** The ports of a switch start forwarding one after the other. */
@@ -182,10 +204,29 @@ function switchReboot({ random, plan }: Scene): TimedFault[] {
   return [...at(0, { kind: 'switch', works: false }), ...ports];
 }
 
-/** The victim is back for the first milliseconds of a view. */
-function looseCable({ random, plan, victim }: Scene): TimedFault[] {
-  const steps = at(0, cable(victim, false));
-  let atMs = 0;
+/**
+ * The victim is back for the first moments of a view. Then its cable fails again, or the switch. It may return just as it
+ * is released, while slow disks delay the commit of that.
+ */
+function looseCable({ random, plan, victim, leader }: Scene): TimedFault[] {
+  const cutMs = 5_000;
+  const steps = [
+    ...at(0, ask(leader, { type: 'resource-add', sid: 'ct:289', nodeId: victim, ...settings })),
+    ...at(cutMs, cable(victim, false)),
+  ];
+  if (random.chance(0.6)) {
+    const aloneMs = cutMs + plan.fenceBoundMs / 4;
+    const disks = (delayMs: number): Fault[] =>
+      plan.nodes.map(({ nodeId: node }) => ({ kind: 'disk-slow', node, delayMs }));
+    return [
+      ...steps,
+      ...at(aloneMs, ...disks(900)),
+      atStep(aloneMs, 'node-released', cable(victim, true), random),
+      atStep(aloneMs, 'start-view', { kind: 'switch', works: false }, random),
+      ...at(cutMs + plan.fenceBoundMs, ...disks(0), { kind: 'switch', works: true }),
+    ];
+  }
+  let atMs = cutMs;
   for (let i = random.int(1, 3); i > 0; i--) {
     atMs += random.int(plan.fenceBoundMs / 4, plan.fenceBoundMs);
     steps.push(...at(atMs, cable(victim, true)), atStep(atMs, 'start-view', cable(victim, false), random));
@@ -231,22 +272,72 @@ function strikeAtStep(scene: Scene): TimedFault[] {
   ];
 }
 
-/**
- * The victim freezes as it is given a resource, before it arms its watchdog, so it outlives its fencing. It wakes with a stale view
- * while another node cannot store the log, has forgotten what it could not store, or is lost.
- */
-function frozenOwner(scene: Scene): TimedFault[] {
-  const { random, plan, victim: node, leader, bystander } = scene;
-  const frozenMs = 25_000;
-  const fullMs = frozenMs + random.int(plan.fenceBoundMs / 2, 1.5 * plan.fenceBoundMs);
-  const deviceMs = plan.deviceVotes > 0 ? 50_000 : 0;
-  const wakeMs = Math.max(fullMs, frozenMs + 1.1 * plan.fenceBoundMs + deviceMs) + random.int(2_000, 20_000);
-  const restart: Fault = { kind: 'kill-agent', node: bystander, restartMs: 500 };
+const frozenMs = 25_000;
+
+/** The victim freezes as it is given a resource, before it arms its watchdog, so it outlives its fencing. */
+function freezeUnarmed({ random, plan, victim: node, leader }: Scene): TimedFault[] {
   return [
     ...at(0, ...plan.sids.map((sid) => request(leader, sid, 'stopped'))),
     atStep(frozenMs, 'assignment', { kind: 'stop-agent', node }, random),
     { atMs: frozenMs, fault: { kind: 'stop-corosync', node }, trigger: { step: 'assignment', delayMs: 300 } },
     ...at(frozenMs, ask(leader, { type: 'resource-add', sid: 'ct:299', nodeId: node, ...settings })),
+  ];
+}
+
+/** The fencing of a frozen node reaches only the leader's log. The node wakes before that is committed, and another agent has restarted. */
+function unfinishedFencing(scene: Scene): TimedFault[] {
+  const { random, plan, victim: node, bystander } = scene;
+  const after = (delayMs: number, fault: Fault): TimedFault => ({
+    atMs: frozenMs,
+    fault,
+    trigger: { step: 'node-fenced', delayMs },
+  });
+  const wakeMs = random.int(8_000, 15_000);
+  return [
+    ...freezeUnarmed(scene),
+    after(0, cable(bystander, false)),
+    after(wakeMs - 1_500, { kind: 'kill-agent', node: bystander, restartMs: 500 }),
+    after(wakeMs, { kind: 'continue-agent', node }),
+    after(wakeMs + random.int(3_000, 10_000), cable(bystander, true)),
+    ...at(frozenMs + plan.fenceBoundMs + 35_000, { kind: 'continue-corosync', node }),
+  ];
+}
+
+/** A frozen node wakes after its fencing, when the other one is lost and cannot tell it. The quorum device votes for it. */
+function wakesAlone(scene: Scene): TimedFault[] {
+  const { random, plan, victim: node, leader } = scene;
+  const lostMs = frozenMs + 1.1 * plan.fenceBoundMs + 50_000;
+  const wakeMs = lostMs + random.int(0, 15_000);
+  return [
+    ...freezeUnarmed(scene),
+    ...at(lostMs, loss({ ...scene, victim: leader })),
+    ...at(wakeMs, { kind: 'continue-corosync', node }),
+    ...at(wakeMs + random.int(0, 2_000), { kind: 'continue-agent', node }),
+  ];
+}
+
+/** The agent of a frozen node is replaced after its fencing. The new one has the quorum device's vote before it has a view. */
+function restartsAfterFencing(scene: Scene): TimedFault[] {
+  const { random, plan, victim: node } = scene;
+  return [
+    ...freezeUnarmed(scene),
+    ...at(frozenMs + 1_000, { kind: 'continue-corosync', node }),
+    ...at(frozenMs + 1.1 * plan.fenceBoundMs + 60_000, { kind: 'kill-agent', node, restartMs: random.int(100, 2_000) }),
+  ];
+}
+
+/**
+ * A frozen node wakes after its fencing, with a stale view. Another node cannot store the log, has forgotten what it could
+ * not store, or is lost.
+ */
+function frozenOwner(scene: Scene): TimedFault[] {
+  const { random, plan, victim: node, leader, bystander } = scene;
+  const fullMs = frozenMs + random.int(plan.fenceBoundMs / 2, 1.5 * plan.fenceBoundMs);
+  const deviceMs = plan.deviceVotes > 0 ? 50_000 : 0;
+  const wakeMs = Math.max(fullMs, frozenMs + 1.1 * plan.fenceBoundMs + deviceMs) + random.int(2_000, 20_000);
+  const restart: Fault = { kind: 'kill-agent', node: bystander, restartMs: 500 };
+  return [
+    ...freezeUnarmed(scene),
     ...(random.chance(0.5) ? at(0, { kind: 'unmanaged-guests', node, count: 1 }) : []),
     ...at(fullMs, { kind: 'disk-full', node: bystander, full: true }),
     ...(random.chance(0.6) ? at(wakeMs - 1_500, restart) : []),

@@ -337,9 +337,8 @@ function stalledWhileIsolated(draft: Draft): Step[] {
  * then live longest: the lease leaves room for one T_eff only, or the watchdog needs twice as long as the agent
  * expects.
  */
-function expectedBudget({ random, fenceBoundMs }: Draft) {
+export function expectedBudget(fenceBoundMs: number, { expiries, kappa }: (typeof suspicions)[number]) {
   const effectiveMs = Math.floor(Math.min(6_000, fenceBoundMs / 6) / 1_000) * 1_000;
-  const { expiries, kappa } = random.pick(suspicions) ?? { expiries: 3, kappa: 1 };
   const resetMs = effectiveMs * kappa;
   return {
     leaseMs: fenceBoundMs - expiries * effectiveMs - 2_000,
@@ -349,7 +348,7 @@ function expectedBudget({ random, fenceBoundMs }: Draft) {
   };
 }
 
-const suspicions = [
+export const suspicions = [
   { expiries: 3, kappa: 1 },
   { expiries: 1, kappa: 1 },
   { expiries: 3, kappa: 2 },
@@ -358,7 +357,7 @@ const suspicions = [
 /** Stalls the keeper just before the lease ends, for nearly as long as the watchdog allows. */
 function stallsBeforeLastPets(lost: number, draft: Draft): Step[] {
   const { random } = draft;
-  const { leaseMs, longestStallMs } = expectedBudget(draft);
+  const { leaseMs, longestStallMs } = expectedBudget(draft.fenceBoundMs, random.pick(suspicions) ?? suspicions[0]);
   const atMs = Math.max(0, leaseMs - random.int(100, 2_500));
   const whileMs = random.chance(0.7) ? longestStallMs - random.int(10, 400) : random.int(100, longestStallMs);
   return [0, 600].map((afterMs) => ({
@@ -373,7 +372,10 @@ function stallsBeforeLastPets(lost: number, draft: Draft): Step[] {
  */
 function lastPets(draft: Draft): Step[] {
   const { random } = draft;
-  const { leaseMs, resetMs, longestStallMs } = expectedBudget(draft);
+  const { leaseMs, resetMs, longestStallMs } = expectedBudget(
+    draft.fenceBoundMs,
+    random.pick(suspicions) ?? suspicions[0],
+  );
   const lost = node(draft);
   const whileMs = longestStallMs - random.int(10, 300);
   const stallMs = Math.max(0, leaseMs - random.int(0, 2_500));

@@ -20,7 +20,10 @@ interface Scene {
 /** A fault, and its repair. */
 type Pattern = (scene: Scene) => readonly [Fault, Fault?];
 
-const patterns = { bug, haltedLog, slowDisk, swappedStore, diverged } as const satisfies Record<string, Pattern>;
+const patterns = { bug, lastingBug, haltedLog, slowDisk, swappedStore, diverged } as const satisfies Record<
+  string,
+  Pattern
+>;
 
 /** Adds one amid the other faults of some runs. outages.ts also draws them in a cluster that is otherwise healthy. */
 export function withReplicaFaults(plan: FuzzPlan): FuzzPlan {
@@ -91,6 +94,13 @@ function bug({ random, plan, victim: node }: Scene): readonly [Fault, Fault] {
   ];
 }
 
+/** A part that runs in every step keeps throwing, also in the next agent. So a restart cannot save the lease. */
+function lastingBug({ random, plan }: Scene): readonly [Fault, Fault] {
+  const part = random.pick(['core', 'core', 'reporting'] as const) ?? 'core';
+  const planted = { kind: 'bug', nodes: plan.nodes.map(({ nodeId }) => nodeId), bug: { part } } as const;
+  return [planted, { ...planted, bug: null }];
+}
+
 function haltedLog({ plan }: Scene): readonly [Fault, Fault] {
   const planted = { kind: 'bug', nodes: plan.nodes.map(({ nodeId }) => nodeId), bug: { part: 'entry' } } as const;
   return [planted, { ...planted, bug: null }];
@@ -109,6 +119,7 @@ function swappedStore({ random, victim: node }: Scene): readonly [Fault] {
   ];
 }
 
-function diverged({ victim: node }: Scene): readonly [Fault] {
-  return [{ kind: 'diverge', node }];
+/** The first node usually leads, and its state is the most likely to spread. */
+function diverged({ random, victim }: Scene): readonly [Fault] {
+  return [{ kind: 'diverge', node: random.chance(0.5) ? 1 : victim }];
 }

@@ -63,7 +63,7 @@ export function swarmPlan(seed: number, mix: FuzzMix = {}): FuzzPlan {
   };
   // A short bound packs more faults into a storm, and leaves no time for a fence device.
   const hasDefaultBound = random.chance(drawn.hasDefaultTimes || outage !== undefined ? 0.8 : 0.1);
-  const nodes = mix.hasWitness ? 3 : mix.nodes;
+  const nodes = mix.hasWitness ? 3 : (mix.nodes ?? (outage?.isPair ? 2 : undefined));
   let plan: FuzzPlan = { ...newPlan(seed, nodes, hasDefaultBound ? 60_000 : undefined), ...hardware };
   if (plan.nodes.length === 3 && (random.chance(0.15) || mix.hasWitness)) plan = withWitness(plan, random);
   if (hasDefaultBound) plan = withLateWatchdog(plan);
