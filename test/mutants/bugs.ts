@@ -135,6 +135,11 @@ export const bugs: Readonly<Record<string, Bug>> = {
     file: 'src/core/protocol/bugs.ts',
     code: 'noteBug(context, part, subject, error);',
     replacement: 'throw error;',
+    also: {
+      file: 'src/core/node/step.ts',
+      code: "noteBug({ bugs, effects, nowMs: now.bootMs }, 'core', '', error);",
+      replacement: 'throw error;',
+    },
   },
   'halted-log-ends-lease': {
     flaw: 'A node that cannot apply an entry renews no lease.',

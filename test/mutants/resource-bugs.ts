@@ -98,6 +98,11 @@ export const resourceBugs: Readonly<Record<string, Bug>> = {
     file: 'src/core/node/fence-devices/power-off.ts',
     code: 'if (askedAfterMs >= powerLimitMs +',
     replacement: 'if (askedAfterMs >= 15_000 +',
+    also: {
+      file: 'src/core/node/fence-devices/validation.ts',
+      code: 'this.#devices, powerLimitMs)];',
+      replacement: 'this.#devices, 15_000)];',
+    },
   },
   'arrivals-forgotten': {
     flaw: 'The target of a move reports that it runs nothing while the resource is on its way there.',
