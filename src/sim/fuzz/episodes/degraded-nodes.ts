@@ -75,6 +75,8 @@ export function failedStop(scene: Scene): TimedFault[] {
   const { random, nodeIds, node, other } = scene;
   const rest = nodeIds.filter((each) => each !== node && each !== other);
   const minority = rest.slice(0, Math.floor((nodeIds.length - 1) / 2));
+  // A working BMC would power them on again.
+  const unplugged = minority.map((each): Fault => ({ kind: 'bmc', node: each, how: 'silent' }));
   const [sid, neighbour] = ['ct:297', 'ct:298'];
   const slow = { kind: 'resource-behaves', sid: neighbour, how: 'slow', rate: 1, seed: random.int(1, 1_000) } as const;
   const guests = (count: number): Fault => ({ kind: 'unmanaged-guests', node, count });
@@ -82,7 +84,7 @@ export function failedStop(scene: Scene): TimedFault[] {
     random,
     at(random.int(0, 50_000), guests(random.int(1, 3))),
     at(random.int(45_000, 70_000), { kind: 'clean-up', node, sid }),
-    at(random.int(5_000, 30_000), { kind: 'power-off', nodes: minority }),
+    at(random.int(5_000, 30_000), ...unplugged, { kind: 'power-off', nodes: minority }),
   );
   return [
     ...at(0, add(scene, sid, node), add(scene, neighbour, node)),
