@@ -320,4 +320,10 @@ export const regressions: Readonly<Record<string, Regression>> = {
     code: 'return isActive(local) || mine',
     replacement: "return conditionOf(local) === 'running' || mine",
   },
+  'failover-awaits-slow-probe': {
+    title: 'a failover may take ten seconds longer while a probe of the resource is slow',
+    file: 'src/sim/invariants/rules/failover.ts',
+    code: '(each) => each.sid === sid && each.isAlive())',
+    replacement: '() => false)',
+  },
 };

@@ -342,7 +342,7 @@ export class FailoverChecker {
 
   /**
    * True if operations on others of its type hold all workers on its node, or on any node that has to probe it before a
-   * start, or if other VMs are booting.
+   * start, or if other VMs are booting. A failover also waits for its own probes, but only for `probeWaitMs`.
    */
   #isQueued({ sid, nodeId, state, hasVanished }: ServiceRecord): boolean {
     const world = this.#world;
@@ -359,6 +359,8 @@ export class FailoverChecker {
     const booting = Object.keys(world.state.services).filter((each) => each !== sid && isBooting(each));
     if (typeOf(sid) === 'vm' && maxBooting > 0 && booting.length >= maxBooting) return true;
     if (state === 'recovery' && !hasVanished && this.#recovering.hasHeld(sid, probeWaitMs)) return false;
+    if (state === 'recovery' && [...world.resources.pending].some((each) => each.sid === sid && each.isAlive()))
+      return true;
     if (state === 'request_start' || state === 'recovery') return world.nodes.some((node) => isFull(node.nodeId));
     return state !== 'fence' && isFull(nodeId);
   }
