@@ -87,7 +87,7 @@ export function failedStop(scene: Scene): TimedFault[] {
     at(random.int(5_000, 30_000), ...unplugged, { kind: 'power-off', nodes: minority }),
   );
   return [
-    ...at(0, add(scene, sid, node), add(scene, neighbour, node)),
+    ...at(0, guests(0), add(scene, sid, node), add(scene, neighbour, node)),
     ...at(10_000, slow, { kind: 'resource-sticks', node, sid }),
     ...objection,
     ...(random.chance(0.2) ? at(random.int(45_000, 80_000), { kind: 'end-agent', node, restartMs: 500 }) : []),
