@@ -9,6 +9,7 @@ import { root, until } from '../../scripts/labs/command.js';
 import { isAlive } from '../fixtures/host/live-process.js';
 
 const guests = 'dist/scripts/labs/qemu/main.js';
+const mutants = 'dist/scripts/labs/mutants/main.js';
 const sanitizers = 'dist/scripts/labs/sanitizers/main.js';
 const runner = 'dist/scripts/test-runner/main.js';
 const total = '# { total: 3, pass: 3 }';
@@ -27,6 +28,7 @@ function repository(t: { teardown(end: () => void): void }, programs: Readonly<R
   program('lint', '#!/bin/sh\n');
   program(runner, counted);
   program(sanitizers, '');
+  program(mutants, '');
   program(guests, `console.log('ok     one');`);
   for (const [path, text] of Object.entries(programs)) program(path, text);
   cpSync(join(root, 'scripts', 'test'), join(dir, 'scripts', 'test'));
@@ -55,7 +57,7 @@ t.test('it counts what passed and failed, and says what was skipped', async (t) 
   t.same(await outcome({}, '--all'), [0, ['ok     one', '5 passed, 0 failed']]);
   t.match(await outcome({}), [
     0,
-    [/^left out: 0 slow suites, the sanitizers and the QEMU guests/, '4 passed, 0 failed'],
+    [/^left out: 0 slow suites, the planted bugs, the sanitizers and the QEMU guests/, '4 passed, 0 failed'],
   ]);
   t.match(await outcome({}, '--all', 'a'), [2, [/the only option is --all/]]);
   t.same(await outcome({}, 'a'), [0, [total, '4 passed, 0 failed']]);
@@ -67,6 +69,7 @@ t.test('it counts what passed and failed, and says what was skipped', async (t) 
   t.same(await outcome({ [guests]: 'process.exit(1);' }, '--all'), [1, [total, '4 passed, 1 failed']]);
   const reports = { [sanitizers]: `console.log('ok     a\\nFAILED b\\nFAILED c'); process.exit(1);` };
   t.same(await outcome(reports, '--all'), [1, ['ok     one', '6 passed, 2 failed']]);
+  t.same(await outcome({ [mutants]: 'process.exit(1);' }, '--all'), [1, ['ok     one', '5 passed, 1 failed']]);
   t.same(await outcome({ [sanitizers]: 'process.exit(1);' }, '--all'), [1, ['ok     one', '5 passed, 1 failed']]);
   const tap = { [runner]: `${counted} process.exitCode = 1;` };
   t.same(await outcome(tap, 'a'), [1, [total, '4 passed, 1 failed']]);
