@@ -96,6 +96,12 @@ export const regressions: Readonly<Record<string, Regression>> = {
     file: order,
     code: "cause === 'last-writes' || cause === 'no-answer'",
     replacement: "cause === 'last-writes' && isDown(local)",
+    // A late hand-over would keep the lease meanwhile.
+    also: {
+      file: 'src/core/node/heartbeat-disk/isolation.ts',
+      code: 'if (late === null ||',
+      replacement: 'if (true ||',
+    },
   },
   'rename-before-upgrade': {
     title: 'a renamed resource waits for the old one, although the log is too old to link them',
@@ -111,17 +117,13 @@ export const regressions: Readonly<Record<string, Regression>> = {
     title: 'a renamed resource waits for the old one when the cluster version is raised meanwhile',
     ...unlinkedRemoval,
   },
-  'halted-behind': {
-    title: 'a forced quorum drops no entry that a member has applied',
-    file: 'src/core/log/forced-quorum.ts',
-    code: 'log.halt === null ? undefined :',
-    replacement: 'true ? undefined :',
-  },
   'stray-died': {
     title: 'a resource that was started manually is not adopted after it has died',
     file: 'src/core/lrm/duplicates.ts',
     code: 'isDue : isStale',
     replacement: 'isDue : false',
+    // The background probes find that out too.
+    also: { file: 'src/core/lrm/duplicates.ts', code: ' || seeksNode(resource.state));', replacement: ');' },
   },
   'void-stop': {
     title: 'a stop that waits for a stuck dependant is withdrawn when it is no longer needed',

@@ -7,6 +7,7 @@ import type { PlantedBug } from '../../src/sim/world/bugs.js';
 import type { World } from '../../src/sim/world/world.js';
 import { add } from '../fixtures/core/add-resource.js';
 import { clusterAtHome } from '../fixtures/corosync/cluster-at-home.js';
+import { newWorld } from '../fixtures/sim/simulated-cluster.js';
 import { statusOf } from '../fixtures/sim/simulated-status.js';
 
 const comment: BatchPart = { type: 'resource-set', sid: 'vm:1', changes: { comment: 'changed' }, unset: [] };
@@ -172,6 +173,23 @@ t.test('an acknowledged change that force-quorum drops is reported as lost', asy
     'resource-set vm:1: could not be applied',
     'group-set g: could not be applied',
   ]);
+});
+
+t.test('a forced quorum drops no entry that a member has applied', async (t) => {
+  // Beside an older agent, a halted node cannot fetch the state of another.
+  const world = newWorld({ seed: 1, nodes: 3, options: { hasPulseDisk: false } });
+  world.node(3).protocol = 3;
+  await world.run(15_000);
+  world.node(1).bugs.plant({ part: 'entry' });
+  await Promise.all([world.request(2, { type: 'options-set', changes: { maxWorkers: 2 } }), world.runFor(10_000)]);
+  for (const nodeId of [2, 3]) world.node(nodeId).bugs.plant({ part: 'entry' });
+  world.request(2, { type: 'options-set', changes: { maxWorkers: 3 } }).catch(() => undefined);
+  await world.runFor(30_000);
+  world.request(1, { type: 'quorum-forced', offIds: [] }).catch(() => undefined);
+  await world.runFor(5_000);
+  const { log, cluster } = world.node(1).agent?.node ?? {};
+  t.equal(log?.committed.forcedIndex, undefined);
+  t.match(cluster?.replica.waitingFor, /the log of node1 is halted before changes that node[23] has applied/);
 });
 
 t.test('a host that has replaced another keeps its lease when the log halts before that', async (t) => {
