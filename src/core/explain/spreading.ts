@@ -122,8 +122,13 @@ function measureOf({ placement, input, state }: Round): Measure {
     const loads = new Map(usage.nodes.map(({ nodeId, resources }) => [nodeId, resources]));
     return { unit: 'resources', loads, margin: 0, weight: ({ sids }) => sids.length };
   }
-  const weight: Measure['weight'] = ({ cpus, memoryBytes }, { load }) =>
-    loadOf({ cpus, memoryBytes, maxCpus: load?.cpus ?? 1, maxMemoryBytes: load?.memoryBytes ?? 1 });
+  const weight: Measure['weight'] = ({ cpusOn, memoryBytes }, { load }) =>
+    loadOf({
+      cpus: cpusOn(load?.cpus ?? 1),
+      memoryBytes,
+      maxCpus: load?.cpus ?? 1,
+      maxMemoryBytes: load?.memoryBytes ?? 1,
+    });
   const loads = new Map(usage.nodes.map((node) => [node.nodeId, loadOf(node)]));
   return { unit: 'load', loads, margin: state.options.autoRebalanceMargin, weight };
 }

@@ -70,8 +70,8 @@ function changeOf({ set, target }: Candidate, usage: Usage): Change {
   const [from, to] = [usage.byId.get(set.source.nodeId), usage.byId.get(target.nodeId)];
   assert(from !== undefined && to !== undefined, 'a node is balanced, although it is unavailable');
   return [
-    { before: from, after: withAdded(from, -set.cpus, -set.memoryBytes) },
-    { before: to, after: withAdded(to, set.cpus, set.memoryBytes) },
+    { before: from, after: withAdded(from, -set.cpusOn(from.maxCpus), -set.memoryBytes) },
+    { before: to, after: withAdded(to, set.cpusOn(to.maxCpus), set.memoryBytes) },
   ];
 }
 
@@ -83,7 +83,7 @@ export interface RunningSet {
   readonly targets: readonly PlacementNode[];
   readonly situation: Situation;
   /** The current usage with `dynamic` scheduling, otherwise the upper limits. Unknown loads count as 0. */
-  readonly cpus: number;
+  readonly cpusOn: (nodeCpus: number) => number;
   readonly memoryBytes: number;
 }
 
@@ -121,7 +121,10 @@ function runningSet(context: PlacementContext, sid: string): RunningSet | null {
   if (source === null || nodes === undefined || !members.every(runsThere)) return null;
   const isDynamic = context.scheduling === 'dynamic';
   const cpus = sum(members.map(({ load }) => (isDynamic ? load?.cpus : load?.maxCpus) ?? 0));
+  // As in usage.ts, a resource without a limit takes all CPUs of its node. Otherwise each of its moves would seem to help.
+  const unlimited = isDynamic ? 0 : members.filter(({ load }) => load?.maxCpus === 0).length;
+  const cpusOn = (nodeCpus: number): number => cpus + unlimited * nodeCpus;
   const memoryBytes = sum(members.map(({ load }) => (isDynamic ? load?.memoryBytes : load?.maxMemoryBytes) ?? 0));
   const targets = nodes.filter((node) => node !== source);
-  return { sids: members.map((member) => member.sid), source, targets, situation, cpus, memoryBytes };
+  return { sids: members.map((member) => member.sid), source, targets, situation, cpusOn, memoryBytes };
 }

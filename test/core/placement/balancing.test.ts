@@ -202,3 +202,14 @@ t.test('a move that changes nothing is not made, however small the margin', asyn
   t.equal(findMove(cluster({ a: { ...guest, nodeId: 1 } }), 'bruteforce', 0), null);
   t.equal(findMove(cluster({ a: { ...guest, nodeId: 1 } }), 'topsis', 0), null);
 });
+
+for (const method of ['bruteforce', 'topsis'] as const)
+  t.test(`with ${method}, a resource without a CPU limit is not moved back and forth`, async (t) => {
+    const on = (nodeId: number) => ({ cpus: 0, gib: 20, nodeId });
+    const moveIn = (services: Guests, more: Partial<Sketch> = {}) =>
+      findMove(cluster(services, { scheduling: 'static', ...more }), method, margin);
+    t.equal(moveIn({ a: on(1), b: on(2) }), null);
+    t.equal(moveIn({ a: on(1) }), null);
+    t.equal(moveIn({ a: on(1), b: on(1) }, { rules: [together('both', 'a', 'b')] }), null);
+    t.match(moveIn({ a: on(1), b: on(1) }), { sids: ['a'] }, 'a move that helps is still made');
+  });
