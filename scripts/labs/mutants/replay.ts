@@ -16,16 +16,11 @@ export interface Replayed {
 }
 
 /** @param bug the mutant's index in the runner's build */
-export async function replay(
-  runner: Runner,
-  { name, schedule }: Mutant,
-  bug: number,
-  seeds = seedsToTry,
-): Promise<Replayed> {
+export async function replay(runner: Runner, { name, schedule }: Mutant, bug: number): Promise<Replayed> {
   const remedy = `run 'npm run mutants -- --hunt --update ${name}'`;
   if (!existsSync(schedule)) return { plan: null, text: `it has no schedule: ${remedy}` };
   const stored = readPlan(schedule);
-  for (let tried = 0; tried < seeds; tried++) {
+  for (let tried = 0; tried < seedsToTry; tried++) {
     const plan = { ...stored, seed: stored.seed + tried };
     const { violation } = await runner.run(plan, [bug]);
     if (violation === null) continue;

@@ -68,7 +68,7 @@ export function sharedOutage(scene: Scene): TimedFault[] {
 }
 
 /**
- * A resource fails and cannot be stopped. While its node is slowly drained, something speaks against the reset: an
+ * A resource fails and cannot be stopped. While its node is slowly drained, the reset loses its reason: an
  * operator cleans up or runs other guests, or the quorum comes to depend on the node.
  */
 export function failedStop(scene: Scene): TimedFault[] {
