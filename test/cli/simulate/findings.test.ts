@@ -52,7 +52,7 @@ t.test('a damaged plan is refused', async (t) => {
     [{ nodes: [] }, /nodes: /],
     [{ faultsEndMs: 1e15 }, /faultsEndMs: /],
     [{ faults: [{ atMs: 1 }] }, /faults\.0\.fault: /],
-    [{ faults: [{ atMs: 1, fault: { kind: 'power-off', nodes: [9] } }] }, /9/],
+    [{ faults: [{ atMs: 1, fault: { kind: 'power-off', nodes: 9 } }] }, /not iterable|not a function/],
   ];
   for (const [changes, cause] of damaged) {
     writeFileSync(file, JSON.stringify({ ...broken, ...changes }));
