@@ -169,6 +169,22 @@ t.test('a resource that cannot leave the node delays its reset only until its mi
   t.same(world.violations, []);
 });
 
+t.test('a resource that has failed to start is not retried on a node that waits for its reset', async (t) => {
+  const { world, host } = await unstoppable({}, 80, 3);
+  world.setBehaviour('vm:2', { fault: ({ operation }) => (operation === 'monitor' ? null : { kind: 'hang' }) });
+  world.setBehaviour('vm:3', { fault: ({ operation }) => (operation === 'start' ? { kind: 'fail' } : null) });
+  await ask(world, { type: 'resource-set', sid: 'vm:2', changes: { timeoutMigrateS: 120 }, unset: [] });
+  await world.runUntil(() => world.state.services['vm:1']?.state === 'error', world.nowMs + limitMs);
+  await world.runFor(15_000);
+  await ask(world, { ...add('vm:3', { maxRelocate: 0 }), nodeId: host.nodeId });
+  const isDraining = (): boolean => world.state.services['vm:2']?.state === 'migrate';
+  await world.runUntil(() => isDraining() && world.state.services['vm:3']?.state === 'error', world.nowMs + limitMs);
+  const { uid } = world.state.services['vm:3'] ?? {};
+  await world.runFor(90_000);
+  t.ok(isDraining());
+  t.match(world.state.services['vm:3'], { state: 'error', nodeId: host.nodeId, uid });
+});
+
 t.test('no node is reset if that does more harm, or if the operator does not want it', async (t) => {
   const unwanted = await unstoppable({ onStopFailure: 'error' });
   await unwanted.world.runFor(limitMs);

@@ -88,9 +88,10 @@ export function whileInError(resource: ServiceRecord, round: Round): Command | n
   // Parts of it may still be running, so it is stopped first.
   if (isCleared && !stopFailed)
     return transition(resource, 'request_stop', `the error is cleared because ${asRequested(resource)}`);
-  const resetMs = stopFailed ? resetDueForMs(resource, round) : null;
+  const resetMs = resetDueForMs(resource, round);
   // A reset is certain to end it, unlike another stop. But one that had to wait must not rest on an old failure.
-  const isDue = resetMs === null ? isDueAgain(resource, failedMs, round) : failedMs - resetMs > staleFailureMs;
+  const isDue =
+    resetMs === null ? isDueAgain(resource, failedMs, round) : stopFailed && failedMs - resetMs > staleFailureMs;
   if (!retryErrors || !isDue) return null;
   sometimes('error-retried');
   const reason = `${stopFailed ? 'the stop' : 'it'} is being retried`;
