@@ -6,7 +6,7 @@ export const resourceBugs: Readonly<Record<string, Bug>> = {
   'start-outwaits-probe': {
     flaw: 'Every start gives up on a hung probe after ten seconds, and not only a failover.',
     file: 'src/core/manager/services/probes.ts',
-    code: 'if (hasBoundedProbeWait(resource) && round.ageInViewMs(resource) >= probeWaitMs) return [];',
+    code: 'if (hasBoundedProbeWait(resource) && round.hasWaitedInView(resource, probeWaitMs)) return [];',
     replacement: 'if (round.ageInViewMs(resource) >= probeWaitMs) return [];',
   },
   'drbd-handler-uncommitted': {

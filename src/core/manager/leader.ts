@@ -49,6 +49,8 @@ export class LeaderState {
   readonly failedTargets = new Map<string, { nodeIds: readonly number[]; uid: number; atMs: number }>();
   /** Where the next round continues, if there are more evacuations than one round can try. */
   triedEvacuations = 0;
+  /** When the first wait of the last round ends that must not be late. */
+  dueMs = Number.POSITIVE_INFINITY;
   /** What the last round has left for the next one; null before the first. See agenda.ts. */
   agenda: { readonly awake: ReadonlySet<string>; readonly circumstances: string; readonly atMs: number } | null = null;
 

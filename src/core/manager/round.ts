@@ -191,6 +191,14 @@ export class Round {
     return this.input.leader.inView.ageMs(sid, uid, this.input.nowMs);
   }
 
+  /** True if the resource has been in its state for `waitMs` in this view. If not, a round is due at that time. */
+  hasWaitedInView(resource: ServiceRecord, waitMs: number): boolean {
+    const { leader, nowMs } = this.input;
+    const leftMs = waitMs - this.ageInViewMs(resource);
+    if (leftMs > 0) leader.dueMs = Math.min(leader.dueMs, nowMs + leftMs);
+    return leftMs <= 0;
+  }
+
   /** True if the resource may have been left running, unmanaged, on a node that is now unreachable. */
   mayRunUnreachable({ nodeId, bootId }: ServiceRecord): boolean {
     return nodeId !== null && !this.input.members.has(nodeId) && !unmanagedIsGone(this.state, nodeId, bootId);

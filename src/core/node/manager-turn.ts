@@ -52,7 +52,8 @@ export function manage(turn: Turn): void {
   if (sinceMs < roundGapOf(manager, hasCommit)) return;
   const reports = reportsOf(cluster);
   const isSame = !hasCommit && reports !== null && reports === lastRound.reports;
-  if (isSame && sinceMs < idleGapMs && !isFencingDue(turn)) return;
+  if (isSame && sinceMs < idleGapMs && nowMs < manager.leader.dueMs && !isFencingDue(turn)) return;
+  manager.leader.dueMs = Number.POSITIVE_INFINITY;
   // First, so that a round that throws is not repeated after every event.
   manager.lastRound = { atMs: nowMs, commitIndex, reports };
   const commands = decideContained(node.log.committed, () => managerInput(node, cluster, nowMs), turn);

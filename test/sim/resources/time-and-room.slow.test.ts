@@ -34,6 +34,21 @@ t.test('max-booting lets VMs boot two at a time, by priority, and other resource
   t.equal(runningCount(world), 6);
 });
 
+t.test('a failover waits for a slow probe for 10 s, whenever the last round was', async (t) => {
+  for (const busyMs of [1_000, 3_000, 4_500]) {
+    const { world } = await clusterWith([{ ...add('vm:1'), nodeId: 3 }]);
+    const stateOf = () => world.state.services['vm:1']?.state;
+    world.setBehaviour('vm:1', { monitorMs: [19_000, 19_000] });
+    world.node(3).powerOff();
+    await world.runUntil(() => stateOf() === 'recovery', world.nowMs + 120_000);
+    const sinceMs = world.nowMs;
+    await world.runFor(busyMs);
+    void world.request('node1', { type: 'options-set', changes: { maxBooting: 5 } });
+    await world.runUntil(() => stateOf() === 'started', sinceMs + 30_000);
+    t.equal(Math.floor((world.nowMs - sinceMs) / 1_000), 10);
+  }
+});
+
 t.test('a resource is monitored at its own interval', async (t) => {
   const { world } = await clusterWith([onNode1(add('ocf:db', { monitorIntervalS: 2 }))], {
     resources: () => ({ monitorIntervalMs: 120_000 }),

@@ -21,7 +21,7 @@ export function awaitedProbes(resource: ServiceRecord, round: Round): number[] {
   // Older agents do not probe again for a failover.
   const isFresh = needsProbes(resource) && (state !== 'recovery' || input.usableVersion >= startGateSince);
   if (probedThrough >= addedIndex && (!isFresh || lookedThrough >= uid)) return [];
-  if (hasBoundedProbeWait(resource) && round.ageInViewMs(resource) >= probeWaitMs) return [];
+  if (hasBoundedProbeWait(resource) && round.hasWaitedInView(resource, probeWaitMs)) return [];
   const nodes = [...input.members, ...input.newcomers];
   return nodes.flatMap(([nodeId, { lrm }]) => (hasProbed(lrm, resource, isFresh) ? [] : nodeId));
 }
