@@ -345,7 +345,6 @@ export class FaultInjection {
         break;
       case 'abandon-force':
         node.powerOff();
-        world.invariants.allowFork();
         break;
       case 'disk-lost':
         if (!this.#mayLoseStore(node)) break;

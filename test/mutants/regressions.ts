@@ -328,4 +328,10 @@ export const regressions: Readonly<Record<string, Regression>> = {
     code: '(each) => each.sid === sid && each.isAlive())',
     replacement: '() => false)',
   },
+  'fork-without-forced-agent': {
+    title: 'lost nodes continue their own log while the agent of the forced node is down',
+    file: 'src/sim/invariants/invariants.ts',
+    code: 'this.#mayFork ||= !this.#reachesTrueLog(node);',
+    replacement: '',
+  },
 };

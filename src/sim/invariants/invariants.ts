@@ -88,6 +88,8 @@ export interface InvariantsInput {
   readonly machines: () => readonly Machine[];
   /** The electorate by corosync's configuration, which is in force until the log has one. */
   readonly configured: Electorate;
+  /** The nodes whose agents are in one process group with this node's. */
+  readonly peersOf: (nodeId: number) => readonly Machine[];
   readonly onViolation: (violation: Violation) => void;
   readonly onCommitted: (entry: Entry, result: ApplyResult) => void;
   readonly onDeclared: (nodeId: number, bootId: string, index: number) => void;
@@ -138,6 +140,7 @@ export class Invariants {
   #observed = 0;
   /** The log on the other side of the last forced quorum. */
   #otherBranch: Branch | null = null;
+  /** Both sides have committed since. Whichever did so last has the true log. */
   #mayFork = false;
   #lastForceRequestMs = Number.NEGATIVE_INFINITY;
   /** The entries committed in the last `armingMs`. */
@@ -235,7 +238,10 @@ export class Invariants {
   committed(node: Machine, from: DurableRecord, to: DurableRecord, state: ClusterState): void {
     const { forcedIndex = 0 } = to.snapshot.state;
     const other = this.#otherBranch;
-    if (this.#mayFork && other !== null && forcedIndex === (other.oracle.forcedIndex ?? 0)) this.#switchTo(other);
+    if (other !== null && forcedIndex === (other.oracle.forcedIndex ?? 0)) {
+      this.#mayFork ||= !this.#reachesTrueLog(node);
+      if (this.#mayFork) this.#switchTo(other);
+    }
     if (forcedIndex > (this.oracle.forcedIndex ?? 0)) this.#forced(to.snapshot);
     // `from` has the entries that were compacted in this step. But the snapshot of a later view replaces its uncommitted ones.
     const earlier = from.viewEpoch === to.viewEpoch ? from : to;
@@ -248,9 +254,10 @@ export class Invariants {
     this.#compare(node, to.commitIndex, state);
   }
 
-  /** The operator no longer vouches for the last forced quorum. Whichever side commits has the true log. */
-  allowFork(): void {
-    this.#mayFork = true;
+  /** Lost nodes that return as a quorum cannot know of a forced one, unless an agent with its log is among them. */
+  #reachesTrueLog({ nodeId }: Machine): boolean {
+    const { forcedIndex } = this.oracle;
+    return this.#input.peersOf(nodeId).some(({ stored }) => stored?.snapshot.state.forcedIndex === forcedIndex);
   }
 
   #switchTo({ oracle, baseIndex, entries }: Branch): void {

@@ -540,6 +540,7 @@ export class World {
       nowMs: () => this.nowMs,
       machines: () => (this.replaced.length === 0 ? this.nodes : [...this.nodes, ...this.replaced]),
       configured: { ...this.#firstConf, expectedVotes: votesIn(this.#firstConf) },
+      peersOf: (nodeId) => this.node(nodeId).corosync.groupView.map((member) => this.node(member.nodeId)),
       onViolation: (violation) => observer?.violation?.(violation),
       onCommitted: (entry, result) => observer?.committed?.(entry, result),
       onDeclared: (nodeId, bootId, index) => {

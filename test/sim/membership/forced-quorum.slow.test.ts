@@ -195,7 +195,6 @@ async function forked(): Promise<World> {
   const world = await clusterAtHome(1, 3, short);
   await powerOutage(world, 3);
   await force(world, 3);
-  world.invariants.allowFork();
   await powerOutage(world, 1, 2);
   await ask(world, add('vm:new'), 'node1');
   await world.runFor(30_000);

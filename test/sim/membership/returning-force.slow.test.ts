@@ -51,7 +51,6 @@ async function forcedSide({ majority, forced, listed, options }: Fork): Promise<
   await force(world, forced[0] ?? 0);
   world.configure({ nodes: world.nodeList(listed) }, forced);
   await world.runFor(40_000);
-  world.invariants.allowFork();
   return world;
 }
 
@@ -184,7 +183,6 @@ t.test('a node with the quorum device overrules a force after which the votes we
   await force(world, 2);
   await world.runFor(150_000);
   t.match(world.state.electorate, { isForced: undefined, former: null });
-  world.invariants.allowFork();
   await power(world, [2], [1]);
   await world.runFor(60_000);
   await power(world, [], [2]);
