@@ -173,13 +173,24 @@ function unstoppedIn({ present, operations }: Lrm): string[] {
  * True if the hand-over is late, and waits for a resource that this node has not given up on. Once only a reset can end
  * what is left, the lease is allowed to expire.
  */
-export function needsTime(node: LocalNode, { isolation: { late }, lrm }: ClusterPart, nowMs: number): boolean {
+export function needsTime(node: LocalNode, cluster: ClusterPart, nowMs: number): boolean {
+  const { isolation, lrm, lease } = cluster;
+  const { late } = isolation;
   if (late === null || nowMs - late.sinceMs >= longestLateMs || isLrmBroken(node)) return false;
+  // From when the lease would have expired, no failover may wait for an unrelated resource.
+  if (nowMs >= late.forcedMs + forcedStopLeadMs(lease.leaseMs) && holdsBackFailover(node, cluster)) return false;
   return unstoppedIn(lrm).some((sid) => {
     const local = lrm.resources.get(sid);
     if (local === undefined || cannotStop(local) || isUnanswered(local.request)) return false;
     return lrm.unknown.size > mostUnprobed || !isForeignProbe(node, lrm, sid);
   });
+}
+
+/** True if this node has stopped a resource that should run, and cannot release it before all others. */
+function holdsBackFailover(node: LocalNode, cluster: ClusterPart): boolean {
+  const { mine, present } = cluster.lrm;
+  const isDown = [...mine.values()].some(({ sid, requested }) => requested === 'started' && !present.has(sid));
+  return isDown && leftByLateHandOver(node, cluster) === null;
 }
 
 /**
@@ -249,7 +260,7 @@ export function isIsolated({ isolation }: ClusterPart): boolean {
 
 /**
  * True if that node is outside this node's view, and says in its slot that it is stopping its resources. A slot keeps its
- * content when its node loses the disk, but no hand-over outlasts a lease.
+ * content when its node loses the disk, so it counts only for a lease.
  */
 export function isHandingOver(cluster: ClusterPart, nodeId: number | null, nowMs: number): boolean {
   const slot = cluster.disk.slots.get(nodeId ?? 0);
