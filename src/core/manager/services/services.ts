@@ -402,6 +402,11 @@ function whileFencingBoth(resource: ServiceRecord, round: Round, isHostDead: boo
   if (onTarget !== 'stopped') return null;
   if (isHostDead) return recover(resource, round);
   if (round.nodeOf(nodeId)?.state !== 'online' || onHost === undefined) return null;
+  // It may have arrived since the target answered. As after any move, the target probes it before it starts it.
+  if (onHost === 'stopped' && !isTargetDead) {
+    const changes = { ...arrivalOn(resource, targetId), ...evacuationOf(resource) };
+    return resume(resource, `${round.nameOf(nodeId)} came back before it was fenced, and it has left`, changes);
+  }
   return resume(resource, `${round.nameOf(nodeId)} came back before it was fenced`, noResume(resource));
 }
 
