@@ -13,6 +13,8 @@ export const excuses = {
   // The reset of a healthy node.
   unstoppable:
     'a stop has failed on the node, or its driver has not answered for two minutes, so only a reset ends the resource',
+  'holds-back-failover':
+    'its hand-over has outlasted two leases, and the resources that it has stopped cannot be released separately',
   'fenced-while-empty':
     'it could not hand over, was declared fenced while it ran neither its resources nor unmanaged guests, and has to reboot before it runs anything',
   'equal-rival': 'another group is at least as large, and one end of a bad link has to go',

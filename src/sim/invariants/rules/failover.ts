@@ -41,6 +41,8 @@ const lateOffMs = 150_000;
 const sickMs = 60_000;
 /** A failover waits for the probes of the other nodes for at most this long. */
 const probeWaitMs = 10_000;
+/** An isolated node keeps its lease for at most this long to finish its hand-over. */
+const lateHandOverMs = 600_000;
 /** A node counts as up for this long after its last write to the heartbeat disk. */
 const slotLifeMs = 12_000;
 /** Under `max-booting`, a VM keeps its turn for 30 s after its start. */
@@ -77,6 +79,8 @@ export class FailoverChecker {
   /** The resource is down, and its isolated node has yet to hand it over. */
   readonly #kept: Spans<string>;
   /** The resource is down, and its isolated node is busy with another one that has to be released with it. */
+  readonly #late: Spans<string>;
+  /** That has not lasted for too long. */
   readonly #heldBack: Spans<string>;
   readonly #recovering: Spans<string>;
   /** It awaits its first start, and an isolated node that is up does not know of it. */
@@ -113,6 +117,7 @@ export class FailoverChecker {
     this.#unprovable = new Spans(world);
     this.#starting = new Spans(world);
     this.#kept = new Spans(world);
+    this.#late = new Spans(world);
     this.#heldBack = new Spans(world);
     this.#recovering = new Spans(world);
     this.#unasked = new Spans(world);
@@ -180,7 +185,9 @@ export class FailoverChecker {
       const isDown = isWanted && service.state !== 'freeze' && !this.#isServed(sid, group);
       this.#down.note(sid, isDown && this.#targets(service, rules(), group).length > 0);
       if (group !== undefined && (this.#down.hasHeld(sid) || this.#degraded.hasHeld(sid))) this.#noteObstacles(group);
-      this.#heldBack.note(sid, isDown && this.#isHeldBack(service, rules(), group));
+      const patienceMs = isDown ? this.#patienceWithHandOver(service, rules(), group) : 0;
+      this.#late.note(sid, patienceMs > 0);
+      this.#heldBack.note(sid, patienceMs > 0 && !this.#late.hasHeld(sid, patienceMs));
       if (this.#down.hasHeld(sid)) this.#checkDown(service, rules());
       else this.#allowances.delete(sid);
       const isDegraded = isWanted && this.#isDegraded(service, group);
@@ -311,22 +318,26 @@ export class FailoverChecker {
     });
   }
 
-  /** A late hand-over releases single resources, unless they belong together or its node cannot vouch for them. */
-  #isHeldBack(service: ServiceRecord, rules: RulesInForce, group: Group): boolean {
+  /**
+   * Returns for how long the resource may wait for a late hand-over; 0 if there is none. It waits long only for resources with
+   * which it belongs together, and for one more lease if its node cannot vouch for it alone.
+   */
+  #patienceWithHandOver(service: ServiceRecord, rules: RulesInForce, group: Group): number {
     const { state, nowMs } = this.#world;
     const { sid, nodeId, addedIndex } = service;
-    if (nodeId === null || group.includes(nodeId) || !this.#conditions.onDisk.hasHeld(nodeId)) return false;
-    const { running, commitIndex } = this.#world.node(nodeId);
+    if (nodeId === null || group.includes(nodeId) || !this.#conditions.onDisk.hasHeld(nodeId)) return 0;
+    const { running, commitIndex, longestBoundMs } = this.#world.node(nodeId);
     const isOwn = (each: string): boolean => state.services[each]?.nodeId === nodeId;
     const isBusy = (each: string): boolean =>
       running.has(each) ||
       (isOwn(each) && this.#slowed.hasHeld(each)) ||
       (isOwn(each) && nowMs - (this.#failedMs.get(each) ?? Number.NEGATIVE_INFINITY) < recoveredMs);
-    const isAllOrNothing = (state.clusterVersion ?? 0) < partialReleaseSince || commitIndex < addedIndex;
+    const isAllOrNothing = (state.clusterVersion ?? 0) < partialReleaseSince;
     const related = [sid, ...matesOf(sid, rules), ...allRequirementsOf(state, service).map((each) => each.sid)];
-    return Object.keys(state.services)
-      .filter(isBusy)
-      .some((each) => isAllOrNothing || related.includes(each) || !isOwn(each));
+    const busy = Object.keys(state.services).filter(isBusy);
+    // A node that has not heard of the resource does not know that it is down.
+    if (busy.some((each) => related.includes(each) || commitIndex < addedIndex)) return lateHandOverMs + longestBoundMs;
+    return busy.some((each) => isAllOrNothing || !isOwn(each)) ? longestBoundMs : 0;
   }
 
   /**

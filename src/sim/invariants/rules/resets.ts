@@ -3,6 +3,7 @@
 import { isHeld } from '../../../core/fencing/lease.js';
 import type { Entry } from '../../../core/protocol/messages.js';
 import type { ServiceRecord } from '../../../core/state/cluster-state.js';
+import { partialReleaseSince } from '../../../core/state/needed-version.js';
 import { protocolVersion } from '../../../core/versions.js';
 import type { SimNode } from '../../world/node.js';
 import type { Reset } from '../../world/options.js';
@@ -26,6 +27,12 @@ const countedMs = 15_000;
 
 /** A node gives up on a driver that has not answered for this long. */
 const unansweredMs = 120_000;
+
+/** A withdrawal can leave out this many resources. */
+const mostLeft = 8;
+
+/** A failed operation may keep a node from proving that it is idle for this long. */
+const unprovenMs = 300_000;
 
 export class ResetChecker {
   readonly #world: World;
@@ -58,7 +65,7 @@ export class ResetChecker {
       this.#fencedIdle.add(bootId);
     if (node === undefined || this.#diskQuorumWith(nodeId) === undefined) return;
     const isUncovered = ({ sid, nodeId: hostId, targetId, addedIndex }: ServiceRecord): boolean =>
-      [hostId, targetId].includes(nodeId) && (addedIndex > node.commitIndex || this.#failedMs.has(sid));
+      [hostId, targetId].includes(nodeId) && (addedIndex > node.commitIndex || this.#hasJustFailed(sid));
     if (!Object.values(state.services).some(isUncovered)) this.#needlesslyFenced.add(bootId);
   }
 
@@ -112,11 +119,18 @@ export class ResetChecker {
   /** A reset for its fencing alone only makes an idle node usable again, which is not worth its unmanaged guests. */
   #checkFenced({ node, nodeId, bootId }: Reset): void {
     // After a failed operation or an exception, it may be unable to prove that it is idle.
-    if (!this.#fencedIdle.has(bootId) || this.#failedMs.size > 0 || this.#world.node(nodeId).hasBug) return;
+    const hasFailure = [...this.#failedMs.keys()].some((sid) => this.#hasJustFailed(sid));
+    if (!this.#fencedIdle.has(bootId) || hasFailure || this.#world.node(nodeId).hasBug) return;
     this.#verdict.alarm(
       'reset-avoidable',
       `${node} was fenced while it ran nothing, and its reset kills unmanaged guests`,
     );
+  }
+
+  #hasJustFailed(sid: string): boolean {
+    const { nowMs, resources } = this.#world;
+    const isRecent = nowMs - (this.#failedMs.get(sid) ?? Number.NEGATIVE_INFINITY) < unprovenMs;
+    return isRecent || (this.#failedMs.has(sid) && [...resources.pending].some((each) => each.sid === sid));
   }
 
   #checkVoluntary({ node, forSid, voluntary }: Reset): void {
@@ -201,7 +215,19 @@ export class ResetChecker {
     this.#verdict.alarm('reset-healthy', text, {
       ...pleas,
       unstoppable: pleas.unstoppable === true || [...stuckSinceMs].some(isGivenUp),
+      'holds-back-failover': this.#holdsBackFailover(nodeId, new Set([...ran, ...stuckSinceMs.keys()])),
     });
+  }
+
+  /** @param left the resources that the node has not been able to stop or to probe */
+  #holdsBackFailover(nodeId: number, left: ReadonlySet<string>): boolean {
+    const { services, clusterVersion = 0 } = this.#world.state;
+    const own = Object.values(services).filter((service) => service.nodeId === nodeId);
+    const hasForeign = [...left].some((sid) => !own.some((service) => service.sid === sid));
+    const isAllOrNothing = clusterVersion < partialReleaseSince || left.size > mostLeft || hasForeign;
+    return (
+      left.size > 0 && isAllOrNothing && own.some(({ sid, requested }) => requested === 'started' && !left.has(sid))
+    );
   }
 
   /** Returns the healthy quorum with which the node has shared the heartbeat disk for a whole bound. */
