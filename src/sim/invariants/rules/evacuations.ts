@@ -11,6 +11,7 @@ import type { Reset } from '../../world/options.js';
 import type { World } from '../../world/world.js';
 import { matesOf } from '../eligibility.js';
 import type { Pleas } from '../excuses.js';
+import { Spans } from '../spans.js';
 import type { Verdict } from '../verdict.js';
 import { rulesInForce } from './placement.js';
 
@@ -41,10 +42,13 @@ export class EvacuationChecker {
   readonly #knownMs = new Map<string, number>();
   /** The targets that an operator has chosen, until the resources have come to rest again. */
   readonly #chosenIds = new Map<string, number>();
+  /** A node watches only the storage and the networks that some resource needs. */
+  readonly #needed: Spans<string>;
 
   constructor(world: World, verdict: Verdict) {
     this.#world = world;
     this.#verdict = verdict;
+    this.#needed = new Spans(world);
   }
 
   #violate(text: string, pleas: Pleas = {}): void {
@@ -53,6 +57,8 @@ export class EvacuationChecker {
 
   /** Call this every two seconds. */
   sample(): void {
+    const needs = Object.keys(this.#world.state.services).flatMap(needsOf);
+    for (const name of [...storages, 'uplink']) this.#needed.note(name, needs.includes(name));
     for (const { nodeId } of this.#world.nodes) {
       for (const [name, forMs] of this.#outages(nodeId)) {
         if (forMs < soonestMs) continue;
@@ -121,7 +127,9 @@ export class EvacuationChecker {
   /** Returns what the resource needs and the node has lacked for so long that the others must know. */
   #longLost(sid: string, nodeId: number): string[] {
     const outages = this.#outages(nodeId);
-    return needsOf(sid).filter((name) => (outages.get(name) ?? 0) >= noticedMs);
+    return needsOf(sid).filter(
+      (name) => (outages.get(name) ?? 0) >= noticedMs && this.#needed.hasHeld(name, noticedMs),
+    );
   }
 
   /** Compares the move with what its two nodes can use. */
