@@ -214,6 +214,8 @@ export class SimCorosync {
     this.client = client;
     this.groupView = [];
     this.#report({ type: 'configuration', configuration: this.configuration });
+    // A fenced node resets itself as soon as it knows its id.
+    if (this.client !== client) return true;
     // The client learns of the ring either now or together with its own join. The real corosync does both.
     this.#isRingLogged = false;
     if (this.#world.random.chance(0.5)) this.#reportRing();
