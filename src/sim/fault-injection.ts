@@ -69,6 +69,8 @@ export class FaultInjection {
   readonly #hung = new Map<string, ReadonlySet<string>>();
   /** `bootId/sid` of resources that cannot be stopped in that boot. */
   readonly #unstoppable = new Set<string>();
+  /** A resource that dies just after its second copy was stopped looks like one whose monitor is not local. */
+  readonly #died = new Set<string>();
   /** The repairs of `resource-sticks`. The rules may forbid a reset, so the operator has to clean up in the end. */
   readonly #cleanUps: Fault[] = [];
   /** The resources that have been given a fault. A fault may add one that the plan does not list. */
@@ -137,6 +139,7 @@ export class FaultInjection {
         this.#configure(fault);
         break;
       case 'resource-dies':
+        this.#died.add(fault.sid);
         die(world, fault.sid, fault.isRebooting === true);
         break;
       case 'left-over':
@@ -152,6 +155,7 @@ export class FaultInjection {
         startSecondCopy(world, world.node(fault.on), fault.sid);
         break;
       case 'vanish':
+        this.#died.add(fault.sid);
         vanish(world, fault.on === null ? null : world.node(fault.on), fault.sid);
         break;
       case 'load':
@@ -588,6 +592,13 @@ export class FaultInjection {
     world.drbd?.putRight();
   }
 
+  /** True if an agent has had a reason to leave further copies to the operator. */
+  #isOnlyReported(sid: string): boolean {
+    const hasSaidSo = ({ agent }: SimNode): boolean =>
+      agent?.node.cluster?.lrm.duplicates.notNodeLocal.has(sid) === true;
+    return (this.#died.has(sid) || this.failedMs.has(sid)) && this.#world.nodes.some(hasSaidSo);
+  }
+
   #putRight(node: SimNode): void {
     this.#world.setHeartbeatDisk([node.name], null);
     this.#world.bmcs.behave(node.name, null);
@@ -597,8 +608,10 @@ export class FaultInjection {
     node.disk.hangsUntilMs = Math.min(node.disk.hangsUntilMs, this.#world.nowMs + 5_000);
     if (node.watchdog !== null) node.watchdog.trouble = null;
     if (this.#hasToGoDown(node)) node.powerOff();
-    for (const [sid, bootId] of this.#world.resources.secondCopies)
-      if (bootId === node.bootId && this.#unstoppable.delete(`${bootId}/${sid}`)) node.cleanUp(sid);
+    for (const [sid, bootId] of this.#world.resources.secondCopies) {
+      if (bootId !== node.bootId) continue;
+      if (this.#unstoppable.delete(`${bootId}/${sid}`) || this.#isOnlyReported(sid)) node.cleanUp(sid);
+    }
     node.resetWorks = true;
     node.bugs.clear();
     node.loads.unmanagedGuests = 0;
