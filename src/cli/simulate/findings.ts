@@ -3,7 +3,8 @@
 import { mkdtempSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { formatPlan, notAPlan, parsePlan } from '../../sim/fuzz/plan-file.js';
+import { HoldfastError } from '../../core/errors.js';
+import { formatPlan, parsePlan } from '../../sim/fuzz/plan-file.js';
 import { runPlan } from '../../sim/fuzz/run.js';
 import type { FuzzFinding } from '../../sim/fuzz/sum.js';
 import { describeFault } from '../../sim/schedule.js';
@@ -54,7 +55,10 @@ export async function replayPlan(content: string, file: string, json: boolean): 
       if (event.type === 'fault') note({ atMs: nowMs, node: null, text: describeFault(event.fault) });
     },
   }).catch((error) => {
-    throw notAPlan(file, reasonOf(error));
+    // The faults are checked by running them, so this may as well be the crash that the fuzzer has found.
+    if (!json && error instanceof Error) output.stderr.write(`${error.stack}\n`);
+    const remedy = 'if this version has written the file and nobody has changed it, report this as a bug';
+    throw new HoldfastError('HF_ARGUMENT', `the simulator cannot run ${file} (${reasonOf(error)}): ${remedy}`);
   });
   if (json) await printJson({ log, excuses, violations: violation === null ? [] : [violation] });
   else if (violation === null) await print('\nno violation');

@@ -30,8 +30,7 @@ export function formatPlan({ faults, ...cluster }: FuzzPlan): string {
 
 /** True if the text is meant to be a plan, and not a recording of the simulator's page. */
 export function looksLikePlan(text: string): boolean {
-  const value = jsonIn(text);
-  return typeof value === 'object' && value !== null && 'faultsEndMs' in value;
+  return /"faultsEndMs"\s*:/.test(text);
 }
 
 /** @throws HF_ARGUMENT */
@@ -39,10 +38,13 @@ export function parsePlan(text: string, file: string): FuzzPlan {
   const value = jsonIn(text);
   const [issue] = outline.safeParse(value).error?.issues ?? [];
   if (issue === undefined) return value as FuzzPlan;
-  throw notAPlan(file, value === undefined ? 'it is not JSON' : `${issue.path.join('.')}: ${issue.message}`);
+  throw notAPlan(
+    file,
+    value === undefined ? 'it is not JSON' : `${issue.path.join('.') || 'the file'}: ${issue.message}`,
+  );
 }
 
-export function notAPlan(file: string, why: string): HoldfastError {
+function notAPlan(file: string, why: string): HoldfastError {
   return new HoldfastError(
     'HF_ARGUMENT',
     `${file} is not a plan of this version (${why}): name a file that the fuzzer wrote`,

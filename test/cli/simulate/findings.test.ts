@@ -58,7 +58,7 @@ t.test('a damaged plan is refused', async (t) => {
     writeFileSync(file, JSON.stringify({ ...broken, ...changes }));
     const { exitCode, stderr } = await run(['simulate', file]);
     t.equal(exitCode, 2);
-    t.match(stderr, /plan\.json is not a plan of this version .*\[HF_ARGUMENT\]/);
+    t.match(stderr, /(cannot run \S*plan\.json|plan\.json is not a plan of this version) .*\[HF_ARGUMENT\]/);
     t.match(stderr, cause);
   }
 });
