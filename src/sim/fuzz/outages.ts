@@ -10,7 +10,7 @@ import { type Fault, type ProtocolStep, protocolSteps, type TimedFault } from '.
 import type { Random } from '../world/time.js';
 import { failedValidation, haltedPowerCycle, lostAgain } from './episodes/fence-devices.js';
 import { abandonedForce, droppedEntry, forcedQuorum, forcedWhileRunning } from './episodes/forced-quorum.js';
-import { brokenLink, lateReset } from './episodes/leases.js';
+import { brokenLink, deafNode, lateReset, slowHandOver } from './episodes/leases.js';
 import { drawEpisode, type Episode } from './episodes/scene.js';
 import type { FuzzPlan } from './plan.js';
 import { replicaFault } from './replica-faults.js';
@@ -105,6 +105,8 @@ export const outages: readonly Outage[] = [
   { draw: restartsAfterFencing, needs: withWatchdogsOnly, isPair: true },
   { draw: wakesAlone, needs: withWatchdogsOnly, isPair: true },
   { draw: lostInMigration, needs: { hasOlderAgents: true } },
+  { draw: episode(slowHandOver), needs: { hasPulseDisk: true, keepsIsolated: false } },
+  { draw: episode(deafNode), needs: { hasPulseDisk: true, keepsIsolated: false } },
 ];
 
 /** Each of these replaces the outage of about one seed in 25. */

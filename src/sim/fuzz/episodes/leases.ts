@@ -3,7 +3,7 @@
 import { resetTimeMs } from '../../../core/fencing/budget.js';
 import type { Fault, TimedFault } from '../../faults.js';
 import { expectedBudget, suspicions } from '../patterns.js';
-import { add, at, type Scene } from './scene.js';
+import { add, at, oneOf, type Scene, set } from './scene.js';
 
 /** A resource that was just added runs by then. */
 const runsMs = 6_000;
@@ -17,6 +17,22 @@ export function brokenLink({ random, node, other }: Scene): TimedFault[] {
   const cut: Fault = { kind: 'cut', from: node, to: other, oneWay: random.chance(0.3) };
   // The second one only prolongs the fault.
   return [...at(0, cut), ...at(20_000, cut)];
+}
+
+/** A node still reaches the others, but receives nothing. It may not even have learnt of its newest resource. */
+export function deafNode(scene: Scene): TimedFault[] {
+  const { random, plan, node, nodeIds } = scene;
+  const heard = random.chance(0.5) ? nodeIds : [random.pick(nodeIds) ?? node];
+  const links = heard.filter((to) => to !== node).map((to): Fault => ({ kind: 'link', from: node, to, works: true }));
+  const trigger = { step: 'assignment', delayMs: oneOf(random, 0, 0, runsMs) } as const;
+  const deafness = [cable(node, false), ...links].map((fault) => ({ atMs: runsMs, fault, trigger }));
+  return [
+    // With an armed watchdog, it would soon be reset.
+    ...at(0, ...plan.sids.map((sid) => set(scene, sid, { requested: 'stopped' }))),
+    ...deafness,
+    ...at(runsMs, add(scene, 'ct:399', node)),
+    ...at(2 * runsMs, ...links),
+  ];
 }
 
 /**
@@ -37,5 +53,23 @@ export function lateReset(scene: Scene): TimedFault[] {
     ...(returns
       ? at(runsMs + leaseMs + random.int(2_000, 4_500), cable(node, true))
       : at(runsMs + leaseMs + resetMs - random.int(1_200, resetTimeMs), kill)),
+  ];
+}
+
+/** A node is isolated while its operations on some resources are slow. They may be more than a withdrawal can leave out. */
+export function slowHandOver(scene: Scene): TimedFault[] {
+  const { random, node, other } = scene;
+  const sids = Array.from({ length: oneOf(random, 1, 8, 9, 10) }, (_, i) => `ocf:${410 + i}`);
+  const [hostId, how] = [oneOf(random, node, node, other), oneOf(random, 'slow', 'hangs', 'cannot-begin')];
+  const behave = (sid: string): Fault => ({
+    kind: 'resource-behaves',
+    sid,
+    how,
+    rate: 1,
+    seed: random.int(1, 1_000_000),
+  });
+  return [
+    ...at(0, add(scene, 'vm:393', node), ...sids.map((sid) => add(scene, sid, hostId))),
+    ...at(2 * runsMs, ...sids.map(behave), cable(node, false)),
   ];
 }
