@@ -40,6 +40,12 @@ export function readCampaign({
     minutes: wholeNumber('--minutes', minutes, 0, 100_000),
     seed: wholeNumber('--seed', seed, 0, 999_999_999),
     jobs: wholeNumber('--jobs', jobs, 1, 64),
-    plans: from.flatMap((path) => (statSync(path).isDirectory() ? planFilesIn(path) : path)).map(readPlan),
+    plans: from.flatMap(planFilesAt).map(readPlan),
   };
+}
+
+function planFilesAt(path: string): string[] {
+  const kind = statSync(path, { throwIfNoEntry: false });
+  if (kind === undefined) throw new Error(`${path} does not exist: name a plan, or a directory of plans`);
+  return kind.isDirectory() ? planFilesIn(path) : [path];
 }

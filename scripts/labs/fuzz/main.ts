@@ -29,19 +29,25 @@ const options = readOptions(
   'fuzz',
   usage,
   { ...campaignOptions, lines: { type: 'boolean' }, update: { type: 'boolean' } },
-  (values) => ({ ...values, ...readCampaign(values) }),
+  (values) => {
+    if (values.update && values.from !== undefined)
+      throw new Error('--update would replace the corpus by the plans of --from: copy them to test/corpus instead');
+    return { ...values, ...readCampaign(values) };
+  },
 );
 
 const build = await buildSimulator();
 const search = new Search(options.seed, options.plans);
 const { population, totals } = search;
 const findings = new Findings();
+const failedPlans = new Set<FuzzPlan>();
 let isInterrupted = false;
 process.once('SIGINT', () => {
   isInterrupted = true;
 });
 
 async function report(runner: Runner, plan: FuzzPlan, violation: Violation): Promise<void> {
+  failedPlans.add(plan);
   const shrinks =
     options.minutes > 0 && findings.rules.filter((rule) => rule === violation.rule).length < shrunkPerRule;
   const violationOf = async (shorter: FuzzPlan) => (await runner.run(shorter)).violation;
@@ -74,14 +80,18 @@ await withRunners(build, options.jobs, async (runner) => {
 });
 clearInterval(timer);
 
-const missed = required.filter((goal) => !population.has(goal));
+// Only a whole campaign is expected to reach everything.
+const missed = isInterrupted || options.from !== undefined ? [] : required.filter((goal) => !population.has(goal));
 if (options.lines) console.log(unexecutedLines(build, population).join('\n'));
 if (missed.length > 0) console.log(`FAILED to reach: ${missed.join(', ')}`);
-// The plans that were not replayed would be lost.
-if (options.update && !search.hasGivenPlans) updateCorpus();
-const active = Math.round((100 * totals.activeMs) / totals.simulatedMs);
+// A plan that was not replayed, or that breaks a rule, would be lost.
+const keepsAll = !search.hasGivenPlans && !options.plans.some((plan) => failedPlans.has(plan));
+if (options.update && keepsAll) updateCorpus();
+else if (options.update) console.log('the corpus is unchanged, because not all of its plans have passed');
+const active = Math.round((100 * totals.activeMs) / Math.max(1, totals.simulatedMs));
 console.log(
   `${(totals.simulatedMs / 3_600_000).toFixed(1)} cluster hours, ${active} % within 10 s of a fault or command`,
 );
 console.log(`${progress()}; ${counted(findings.rules.length, 'violation')}`);
-process.exitCode = findings.rules.length + missed.length === 0 ? 0 : 1;
+if (isInterrupted) console.log('the campaign was interrupted');
+process.exitCode = isInterrupted ? 130 : Math.min(1, findings.rules.length + missed.length);
