@@ -5,8 +5,11 @@ import { join } from 'node:path';
 import { root } from '../command.js';
 
 const folders = ['core', 'wire', 'control', 'status', 'agent', 'incidents', 'notify', 'sim', 'corpus'];
-/** These run the core in other processes or from a copy of their own, where no mutant is active. */
-const leftOut = /\/(lease-path|scenarios\/command|scenarios\/files)\.slow\./;
+/**
+ * These run the core in other processes or from a copy of their own, where no mutant is active. The test of the corpus would
+ * count a missed mark as a kill, so its plans are replayed singly instead.
+ */
+const leftOut = /\/(lease-path|scenarios\/command|scenarios\/files|fuzz\/corpus)\.slow\./;
 /** Most mutants die in the first few files, and finding out which one has failed a test repeats that test. */
 const costs = [/\.slow\./, /\/(scenarios|command-sequences|seeds|random-admin)[^/]*\.slow\./, /\/scenarios\/.*slow/];
 
