@@ -334,4 +334,34 @@ export const regressions: Readonly<Record<string, Regression>> = {
     code: 'this.#mayFork ||= !this.#reachesTrueLog(node);',
     replacement: '',
   },
+  'migration-outlasts-pause': {
+    title: 'a VM whose migration ends after its source was paused is not started there again',
+    file: 'src/core/manager/services/services.ts',
+    code: "if (onHost === 'stopped' && !isTargetDead) {",
+    replacement: "if (onHost === 'stopped' && isTargetDead && isHostDead) {",
+  },
+  'fenced-before-its-probe': {
+    title: 'a fenced idle node probes a resource that was assigned to it before it resets its guests',
+    file: 'src/core/node/fenced-boot.ts',
+    code: 'if (lrm.unknown.size > 0 && isCounting(watchdog))',
+    replacement: 'if (lrm.unknown.size > 0 && (isCounting(watchdog) || lrm.mine.size > 0))',
+  },
+  'copy-after-crash': {
+    title: 'an operator stops a second copy that is only reported',
+    file: 'src/sim/fault-injection.ts',
+    code: ' || this.#isOnlyReported(sid))',
+    replacement: ')',
+  },
+  'reset-while-connecting': {
+    title: "corosync works after a reset during the agent's connection to it",
+    file: 'src/sim/world/network/corosync.ts',
+    code: 'if (this.client !== client) return true;',
+    replacement: '',
+  },
+  'storage-not-yet-watched': {
+    title: 'a node knows nothing of a storage before some resource needs it',
+    file: 'src/sim/invariants/rules/evacuations.ts',
+    code: ' && this.#needed.hasHeld(name, noticedMs)',
+    replacement: '',
+  },
 };
