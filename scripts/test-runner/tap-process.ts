@@ -3,8 +3,8 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 
-/** Only there to end a file that hangs. The longest ones compute for five minutes on a busy machine. */
-const timeoutS = 1_200;
+/** Only there to end a file that hangs. The longest one takes ten minutes beside the others, and thrice that on a slow machine. */
+const timeoutS = 1_800;
 /** tap's own timeout comes first, because it says which test hangs. It cannot end a busy loop. */
 const killAfterMs = (timeoutS + 60) * 1_000;
 
