@@ -1,9 +1,10 @@
-/** Checks that the stored schedule of a bug breaks a rule with the bug, and none without it. */
+/** Checks that the stored schedule of a bug breaks a rule with the bug, and none up to that moment without it. */
 
 import { existsSync } from 'node:fs';
 import type { FuzzPlan } from '../../../src/sim/fuzz/plan.js';
 import { readPlan } from '../fuzz/corpus.js';
 import type { Runner } from '../fuzz/runner.js';
+import { lateMs } from './hunt.js';
 import type { Mutant } from './mutants.js';
 
 /** A change of timing can make a schedule miss its bug. It usually hits again with other delays in the world. */
@@ -24,7 +25,7 @@ export async function replay(runner: Runner, { name, schedule }: Mutant, bug: nu
     const plan = { ...stored, seed: stored.seed + tried };
     const { violation } = await runner.run(plan, [bug]);
     if (violation === null) continue;
-    const { violation: anyway } = await runner.run(plan);
+    const { violation: anyway } = await runner.run(plan, [], violation.atMs + lateMs);
     if (anyway !== null)
       return { plan: null, text: `with seed ${plan.seed}, ${anyway.rule} is broken without the bug` };
     const drift = tried === 0 ? '' : ` (only with seed ${plan.seed}, which --update stores)`;
