@@ -44,7 +44,7 @@ export interface LedView {
   readonly memberIds: readonly number[];
   /** The nodes outside the view at which a migration may still arrive. Agents of protocol 2 do not send it. */
   readonly targetIds?: readonly number[];
-  /** The nodes outside the view that hold resources. Agents of protocol 2 do not send it. */
+  /** The nodes outside the view that hold resources, or for whose probe a start waits. Agents of protocol 2 do not send it. */
   readonly holderIds?: readonly number[];
 }
 

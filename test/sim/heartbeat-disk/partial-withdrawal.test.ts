@@ -47,6 +47,15 @@ for (const [what, sid, command] of [
   });
 }
 
+t.test('an idle isolated node delays no first start of a resource that it knows', async (t) => {
+  const { world } = await clusterWith([add('vm:new', { requested: 'stopped' })], { hasPulseDisk: true });
+  world.networkOff(3);
+  await world.runFor(60_000);
+  await request(world, start('vm:new'));
+  t.ok(await within(world, 15, () => /^[12]$/.test(hostsOf(world, 'vm:new'))));
+  t.same([world.resets, world.violations], [[], []]);
+});
+
 t.test('the new resource starts if the isolated node is powered off, or put into maintenance', async (t) => {
   for (const isOff of [true, false]) {
     const world = await isolatedOwner();

@@ -9,8 +9,10 @@ import { lineageOf } from '../../log/lineage.js';
 import { isLive } from '../../log/membership.js';
 import { leads } from '../../log/replica.js';
 import type { Effect } from '../../protocol/effects.js';
-import { provedDead } from '../../state/cluster-state.js';
+import { provedDead, type ServiceRecord } from '../../state/cluster-state.js';
 import { isVoter } from '../../state/electorate.js';
+import { tracksReplacements } from '../../state/needed-version.js';
+import { isNew } from '../../state/workloads.js';
 import { grantFor } from '../grants.js';
 import { hearLineage, hearRemoved } from '../lineage.js';
 import { type ClusterPart, hasHeartbeatDisk, type LocalNode } from '../local-node.js';
@@ -92,7 +94,11 @@ function ledView(node: LocalNode, cluster: ClusterPart, epoch: number): LedView 
   const outsideIds = [...new Set([...cluster.otherIds, ...cluster.disk.slots.keys()])].filter(
     (nodeId) => !isInView(cluster, nodeId),
   );
-  const holderIds = outsideIds.filter((nodeId) => isHolder(node, cluster, nodeId));
+  // A first start waits for the probe of every isolated node, which only a withdrawal reports.
+  const isFirstStart = (resource: ServiceRecord): boolean =>
+    resource.state === 'request_start' && tracksReplacements(committed) && isNew(committed, resource);
+  const asksAll = outsideIds.length > 0 && Object.values(committed.services).some(isFirstStart);
+  const holderIds = outsideIds.filter((nodeId) => asksAll || isHolder(node, cluster, nodeId));
   return { epoch, memberIds: memberIds(cluster), targetIds: outsideIds.filter(isTarget), holderIds };
 }
 

@@ -297,8 +297,9 @@ export class FailoverChecker {
       !group.includes(id) &&
       conditions.onDisk.hasHeld(id);
     this.#kept.note(sid, owners.some(isKeptForNow));
-    // A node that was isolated as the resource was added knows of it, but reports its probe only in a view or a hand-over.
-    const isUnreported = ({ commitIndex }: SimNode): boolean => commitIndex <= service.addedIndex;
+    // An agent that has started outside a view cannot vouch for anything.
+    const isUnreported = ({ commitIndex, agent }: SimNode): boolean =>
+      commitIndex < service.addedIndex || agent?.node.cluster?.acting.hasKnownAll === false;
     const cannotProbe = (node: SimNode): boolean =>
       !group.includes(node.nodeId) && conditions.onDisk.hasHeld(node.nodeId) && isUnreported(node);
     const isFirstStart = state.startsWith('request_start') && !service.isInterrupted;
