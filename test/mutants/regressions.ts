@@ -364,4 +364,28 @@ export const regressions: Readonly<Record<string, Regression>> = {
     code: ' && this.#needed.hasHeld(name, noticedMs)',
     replacement: '',
   },
+  'stop-after-pause': {
+    title: 'a node that resumes after its fencing may stop its own copies',
+    file: 'src/sim/invariants/rules/stops.ts',
+    code: 'if (this.#world.state.nodes[nodeId]?.fencedBootIds.includes(node.bootId)) return;',
+    replacement: '',
+  },
+  'paused-in-error': {
+    title: 'a resource that was in error on a paused node may have run twice',
+    file: 'src/sim/invariants/rules/double-runs.ts',
+    code: ' || hasRemains)',
+    replacement: ')',
+  },
+  'victim-not-yet-reported': {
+    title: 'the manager learns from the next report that a new VM needs a failed storage',
+    file: 'src/sim/invariants/rules/evacuations.ts',
+    code: 'if (!this.#needed.hasHeld(sid, reportGapMs)) return [];',
+    replacement: '',
+  },
+  'isolated-after-reboot': {
+    title: 'a first start waits for a node that has rebooted and is isolated',
+    file: 'src/sim/invariants/rules/failover.ts',
+    code: ' || agent?.node.cluster?.acting.hasKnownAll === false',
+    replacement: '',
+  },
 };

@@ -5,6 +5,7 @@ import type { ApplyResult, ServiceRecord } from '../../core/state/cluster-state.
 import type { FaultInjection } from '../fault-injection.js';
 import type { Fault } from '../faults.js';
 import type { SimIncidents } from '../world/incidents.js';
+import type { SimNode } from '../world/node.js';
 import type { BegunOperation, Reset, TruthChange } from '../world/options.js';
 import type { World } from '../world/world.js';
 import { Conditions } from './conditions.js';
@@ -44,6 +45,9 @@ const brokenByLies: ReadonlySet<Rule> = new Set<Rule>([
   'fenced-alive',
 ]);
 
+/** Both sides of a forced quorum may act for this long after they can hear each other again. */
+const splitLastsMs = 15_000;
+
 export class Checker {
   readonly verdict: Verdict;
   readonly power: PowerChecker;
@@ -69,6 +73,7 @@ export class Checker {
   #epoch = 0;
   /** The last time since the repair at which the newest log was not lost. */
   #logKeptMs = 0;
+  #splitMs = Number.NEGATIVE_INFINITY;
   /** By index, when a leader last sent a new entry. */
   readonly #sentMs = new Map<number, number>();
   /** Time at which each `sid/nodeId` ended last. */
@@ -106,6 +111,7 @@ export class Checker {
   /** Call this every two seconds. */
   check(): void {
     this.#conditions.sample();
+    this.#noteSplit();
     this.#lies.sample();
     this.#evacuations.sample();
     this.#targets.sample();
@@ -136,11 +142,30 @@ export class Checker {
 
   noteViolation({ rule, text, sids = [] }: Violation): void {
     const areAll = (holds: (sid: string) => boolean): boolean => sids.length > 0 && sids.every(holds);
+    this.#noteSplit();
     this.verdict.alarm(rule, text, {
+      'forced-split': this.#world.nowMs - this.#splitMs < splitLastsMs,
       'lying-resource': brokenByLies.has(rule) && areAll((sid) => this.#lies.has(sid)),
       'started-twice': rule === 'runs-twice' && areAll((sid) => this.#world.resources.secondCopies.has(sid)),
       'started-unseen': rule === 'runs-twice' && areAll((sid) => this.#unseen.has(sid)),
     });
+  }
+
+  /** Notes when both sides of a forced quorum are working, and have no path at all on which to learn of each other. */
+  #noteSplit(): void {
+    const { invariants, nodes, network, pulseDisk, nowMs } = this.#world;
+    if (!invariants.hasForked) return;
+    const forcedIndexOf = ({ stored }: SimNode): number => stored?.snapshot.state.forcedIndex ?? 0;
+    const up = nodes.filter((node) => node.up);
+    const newest = Math.max(...up.map(forcedIndexOf));
+    const [forced, lost] = [
+      up.filter((node) => forcedIndexOf(node) === newest),
+      up.filter((node) => forcedIndexOf(node) < newest),
+    ];
+    const hear = (a: number, b: number): boolean =>
+      (network.isLinked(a, b) && network.isLinked(b, a)) || pulseDisk?.connects(a, b) === true;
+    if (lost.length > 0 && !forced.some((one) => lost.some((other) => hear(one.nodeId, other.nodeId))))
+      this.#splitMs = nowMs;
   }
 
   noteCommit(entry: Entry, result: ApplyResult): void {

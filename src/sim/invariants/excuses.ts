@@ -7,8 +7,10 @@ export const excuses = {
   // Safety.
   'lying-resource': 'a node believes a wrong answer of its resource agent, or did so within two minutes',
   'started-twice': 'a user has started a second copy of a running resource, and that copy has not ended yet',
+  'forced-split': 'an operator has forced quorum, and has powered the lost nodes on although no path leads to them',
   'started-unseen': 'it was started manually on a node that could not be probed',
-  'paused-unheard': 'a node was paused just as it became idle, and cannot tell on which side of the pause that was',
+  'paused-unheard':
+    'a node was paused with a resource in error, or just as it became idle, and cannot tell what ran after the pause',
 
   // The reset of a healthy node.
   unstoppable:
@@ -36,7 +38,7 @@ export const excuses = {
     'an operation on it or its set has just failed, or has failed and it has not run since, so it is backing off',
   'unprotected-owner': 'it may be on a lost node that had no armed watchdog, so only an operator can prove it dead',
   'isolated-node-unasked':
-    'it was added while or just before a node was isolated but up, and may be running there unmanaged',
+    'it has never run, and may be running unmanaged on an isolated node that has not heard of it, or whose agent has restarted',
   'late-hand-over':
     'its isolated node is still stopping or probing a resource from which it cannot be released separately',
   'broken-owner': 'its node is reachable, and after an exception only a reset could prove that it is not running there',

@@ -268,6 +268,11 @@ export class Invariants {
     this.#noteServices(this.committedIndex, [...new Set([...this.#history.keys(), ...Object.keys(oracle.services)])]);
   }
 
+  /** The lost nodes of a forced quorum have continued their own log. */
+  get hasForked(): boolean {
+    return this.#mayFork;
+  }
+
   forceRequested(): void {
     this.#lastForceRequestMs = this.#input.nowMs();
   }

@@ -84,7 +84,11 @@ export class DoubleRunChecker {
 
   #notePause(node: SimNode): void {
     const idleMs = this.#world.nowMs - (this.#activeMs.get(node.bootId) ?? Number.NEGATIVE_INFINITY);
-    if (idleMs < believedMs) this.#pausedUnheard.add(node.bootId);
+    // A start that has failed may have left something behind.
+    const hasRemains = Object.values(this.#world.state.services).some(
+      ({ state, bootId }) => state === 'error' && bootId === node.bootId,
+    );
+    if (idleMs < believedMs || hasRemains) this.#pausedUnheard.add(node.bootId);
   }
 
   #noteResume(node: SimNode): void {

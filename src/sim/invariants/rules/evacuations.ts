@@ -21,6 +21,8 @@ const [soonestMs, noticedMs, freshMs] = [25_000, 60_000, 15_000];
  * Storage counts as hung after 20 s, and the next report may come 10 s later. A shorter outage may never be reported.
  */
 const reportedMs = 30_000;
+/** A node's next report names a new resource among the victims of a known fault. */
+const reportGapMs = 12_000;
 
 interface Move {
   readonly sid: string;
@@ -42,7 +44,7 @@ export class EvacuationChecker {
   readonly #knownMs = new Map<string, number>();
   /** The targets that an operator has chosen, until the resources have come to rest again. */
   readonly #chosenIds = new Map<string, number>();
-  /** A node watches only the storage and the networks that some resource needs. */
+  /** A node watches only the storage and the networks that some resource needs. Also by sid, since when it exists. */
   readonly #needed: Spans<string>;
 
   constructor(world: World, verdict: Verdict) {
@@ -59,6 +61,7 @@ export class EvacuationChecker {
   sample(): void {
     const needs = Object.keys(this.#world.state.services).flatMap(needsOf);
     for (const name of [...storages, 'uplink']) this.#needed.note(name, needs.includes(name));
+    for (const sid of Object.keys(this.#world.state.services)) this.#needed.note(sid, true);
     for (const { nodeId } of this.#world.nodes) {
       for (const [name, forMs] of this.#outages(nodeId)) {
         if (forMs < soonestMs) continue;
@@ -126,6 +129,7 @@ export class EvacuationChecker {
 
   /** Returns what the resource needs and the node has lacked for so long that the others must know. */
   #longLost(sid: string, nodeId: number): string[] {
+    if (!this.#needed.hasHeld(sid, reportGapMs)) return [];
     const outages = this.#outages(nodeId);
     return needsOf(sid).filter(
       (name) => (outages.get(name) ?? 0) >= noticedMs && this.#needed.hasHeld(name, noticedMs),

@@ -105,6 +105,8 @@ export class StopChecker {
     const node = this.#world.node(nodeId);
     const known = node.agent?.node.log.committed.services[sid];
     if (operation !== 'stop' || known?.state !== 'started' || known.nodeId !== nodeId || !node.running.has(sid)) return;
+    // After a pause, the copy that counts may be on another node.
+    if (this.#world.state.nodes[nodeId]?.fencedBootIds.includes(node.bootId)) return;
     if (!node.stopsAll) this.#check(known, `${node.name} stops ${sid}`, {});
   }
 
