@@ -45,9 +45,6 @@ const brokenByLies: ReadonlySet<Rule> = new Set<Rule>([
   'fenced-alive',
 ]);
 
-/** Both sides of a forced quorum may act for this long after they can hear each other again. */
-const splitLastsMs = 15_000;
-
 export class Checker {
   readonly verdict: Verdict;
   readonly power: PowerChecker;
@@ -73,7 +70,6 @@ export class Checker {
   #epoch = 0;
   /** The last time since the repair at which the newest log was not lost. */
   #logKeptMs = 0;
-  #splitMs = Number.NEGATIVE_INFINITY;
   /** By index, when a leader last sent a new entry. */
   readonly #sentMs = new Map<number, number>();
   /** Time at which each `sid/nodeId` ended last. */
@@ -144,16 +140,15 @@ export class Checker {
     const areAll = (holds: (sid: string) => boolean): boolean => sids.length > 0 && sids.every(holds);
     this.#noteSplit();
     this.verdict.alarm(rule, text, {
-      'forced-split': this.#world.nowMs - this.#splitMs < splitLastsMs,
       'lying-resource': brokenByLies.has(rule) && areAll((sid) => this.#lies.has(sid)),
       'started-twice': rule === 'runs-twice' && areAll((sid) => this.#world.resources.secondCopies.has(sid)),
       'started-unseen': rule === 'runs-twice' && areAll((sid) => this.#unseen.has(sid)),
     });
   }
 
-  /** Notes when both sides of a forced quorum are working, and have no path at all on which to learn of each other. */
+  /** If both sides of a forced quorum are up and have no path to each other, there is no true log to judge by any more. */
   #noteSplit(): void {
-    const { invariants, nodes, network, pulseDisk, nowMs } = this.#world;
+    const { invariants, nodes, network, pulseDisk } = this.#world;
     if (!invariants.hasForked) return;
     const forcedIndexOf = ({ stored }: SimNode): number => stored?.snapshot.state.forcedIndex ?? 0;
     const up = nodes.filter((node) => node.up);
@@ -165,7 +160,7 @@ export class Checker {
     const hear = (a: number, b: number): boolean =>
       (network.isLinked(a, b) && network.isLinked(b, a)) || pulseDisk?.connects(a, b) === true;
     if (lost.length > 0 && !forced.some((one) => lost.some((other) => hear(one.nodeId, other.nodeId))))
-      this.#splitMs = nowMs;
+      this.verdict.lasting['forced-split'] = true;
   }
 
   noteCommit(entry: Entry, result: ApplyResult): void {

@@ -93,6 +93,8 @@ export class Verdict {
   /** The rules that have had something to check. */
   readonly exercised = new Set<FuzzRule>();
   readonly proofs = new Set<Proof>();
+  /** These apply to every alarm for the rest of the run. */
+  readonly lasting: { -readonly [Name in keyof Pleas]: Pleas[Name] } = {};
   readonly #nowMs: () => number;
 
   constructor(nowMs: () => number) {
@@ -102,7 +104,7 @@ export class Verdict {
   /** Raises an alarm, unless one of the excuses applies. */
   alarm(rule: FuzzRule, text: string, pleas: Pleas = {}): void {
     this.exercised.add(rule);
-    if (!this.isExcused(pleas)) this.violation ??= { atMs: this.#nowMs(), rule, text };
+    if (!this.isExcused({ ...pleas, ...this.lasting })) this.violation ??= { atMs: this.#nowMs(), rule, text };
   }
 
   /** Call this only where an alarm would follow otherwise, because it counts the excuse. */
