@@ -104,6 +104,12 @@ function knowLastView(counting: Answers): boolean {
   return counting.some(([, { viewEpoch, storingIds: ids }]) => viewEpoch === newest && ids?.every(isThere));
 }
 
+/** True if that agent has committed entries that all of these lack. Only a pause can hide such a gap from them. */
+function isAhead(answer: DoViewChange | undefined, counting: Answers): boolean {
+  if (answer === undefined || answer.storing) return false;
+  return counting.every(([, each]) => each.forcedIndex === answer.forcedIndex && each.lastIndex < answer.commitIndex);
+}
+
 /**
  * Returns why the view may not start yet, as a sentence for the operator, or null if it may.
  * @param counting the agents that have entered the epoch with an intact store. They are a quorum together with the
@@ -122,6 +128,8 @@ export function whyNotWithDevice(
     !answeredIds.includes(peer.nodeId) && unprovedMs(hold, peer) < noticeMs(electorate, context);
   if ([...context.participants.values()].some(isAwaited))
     return 'quorum depends on the quorum device, so every reachable agent has to answer';
+  const ahead = namesOf(electorate, (nodeId) => isAhead(answers.get(nodeId), counting));
+  if (ahead !== '') return `the newest log is on ${ahead}, which cannot store anything: repair its disk`;
   const hasEntered = (nodeId: number): boolean => answers.get(nodeId)?.entered === true;
   const absent = namesOf(electorate, (nodeId) => !hasEntered(nodeId));
   const lost = namesOf(electorate, (nodeId) => hasEntered(nodeId) && !counting.some(([id]) => id === nodeId));
