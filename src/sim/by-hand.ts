@@ -33,7 +33,7 @@ export function vanish(world: World, target: SimNode | null, sid: string): void 
 }
 
 export function die(world: World, sid: string, isRebooting: boolean): void {
-  for (const node of world.where(sid)) {
+  for (const node of world.where(sid).filter(({ isPaused }) => !isPaused)) {
     if (isRebooting) world.resources.traces.set(`${node.bootId}/${sid}`, 'rebooting');
     node.setRunning(sid, false);
   }

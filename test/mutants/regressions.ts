@@ -364,12 +364,6 @@ export const regressions: Readonly<Record<string, Regression>> = {
     code: ' && this.#needed.hasHeld(name, noticedMs)',
     replacement: '',
   },
-  'stop-after-pause': {
-    title: 'a node that resumes after its fencing may stop its own copies',
-    file: 'src/sim/invariants/rules/stops.ts',
-    code: 'if (this.#world.state.nodes[nodeId]?.fencedBootIds.includes(node.bootId)) return;',
-    replacement: '',
-  },
   'paused-in-error': {
     title: 'a resource that was in error on a paused node may have run twice',
     file: 'src/sim/invariants/rules/double-runs.ts',
@@ -387,5 +381,23 @@ export const regressions: Readonly<Record<string, Regression>> = {
     file: 'src/sim/invariants/rules/failover.ts',
     code: ' || agent?.node.cluster?.acting.hasKnownAll === false',
     replacement: '',
+  },
+  'crash-during-pause': {
+    title: 'nothing crashes on a paused node',
+    file: 'src/sim/by-hand.ts',
+    code: '.filter(({ isPaused }) => !isPaused)',
+    replacement: '',
+  },
+  'stale-log-after-pause': {
+    title: 'a node that resumes starts no view without the commits of a partner whose disk is slow',
+    file: 'src/core/log/device-views.ts',
+    code: 'if (answer === undefined || answer.storing) return false;',
+    replacement: 'if (answer === undefined || !answer.storing) return false;',
+  },
+  'nine-hung-probes': {
+    title: 'a failover may wait one more lease for more probes than a withdrawal can leave out',
+    file: 'src/sim/invariants/rules/failover.ts',
+    code: 'Math.max(busy.length, stuckCount)',
+    replacement: 'busy.length',
   },
 };

@@ -7,7 +7,8 @@ export const excuses = {
   // Safety.
   'lying-resource': 'a node believes a wrong answer of its resource agent, or did so within two minutes',
   'started-twice': 'a user has started a second copy of a running resource, and that copy has not ended yet',
-  'forced-split': 'after a forced quorum, the lost nodes were powered on and cannot reach the others, against which the status warns',
+  'forced-split':
+    'after a forced quorum, the lost nodes were powered on and cannot reach the others, against which the status warns',
   'started-unseen': 'it was started manually on a node that could not be probed',
   'paused-unheard':
     'a node was paused with a resource in error, or just as it became idle, and cannot tell what ran after the pause',

@@ -27,3 +27,6 @@ export function takeoverMs(world: World): number {
 export function leaseMs(fenceBoundMs: number): number {
   return fenceBoundMs - 3 * Math.min(6_000, fenceBoundMs / 6) - 2_000;
 }
+
+/** A withdrawal can leave out this many resources. */
+export const mostLeftOut = 8;

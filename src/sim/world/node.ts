@@ -188,6 +188,11 @@ export class SimNode implements Machine {
     return (this.#busyUntilMs.get(sid) ?? 0) > this.#world.timeline.nowMs;
   }
 
+  /** The number of resources for which the driver has no usable answer. */
+  get stuckCount(): number {
+    return this.#stops.stuckSinceMs.size;
+  }
+
   hasFailedToStop(sid: string): boolean {
     return this.#stops.unstopped.has(sid);
   }

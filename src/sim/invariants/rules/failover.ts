@@ -15,7 +15,7 @@ import type { World } from '../../world/world.js';
 import { type Conditions, type Group, nodesHitBy } from '../conditions.js';
 import { couldTake, freeNodes, matesOf, shouldRun, waitsForOperator, without } from '../eligibility.js';
 import type { Excuse, Pleas } from '../excuses.js';
-import { deviceMs, newViewMs, takeoverMs } from '../promises.js';
+import { deviceMs, mostLeftOut, newViewMs, takeoverMs } from '../promises.js';
 import { Spans } from '../spans.js';
 import type { Verdict } from '../verdict.js';
 import { type RulesInForce, rulesInForce } from './placement.js';
@@ -327,7 +327,7 @@ export class FailoverChecker {
     const { state, nowMs } = this.#world;
     const { sid, nodeId, addedIndex } = service;
     if (nodeId === null || group.includes(nodeId) || !this.#conditions.onDisk.hasHeld(nodeId)) return 0;
-    const { running, commitIndex, longestBoundMs } = this.#world.node(nodeId);
+    const { running, commitIndex, longestBoundMs, stuckCount } = this.#world.node(nodeId);
     const isOwn = (each: string): boolean => state.services[each]?.nodeId === nodeId;
     const isBusy = (each: string): boolean =>
       running.has(each) ||
@@ -338,7 +338,8 @@ export class FailoverChecker {
     const busy = Object.keys(state.services).filter(isBusy);
     // A node that has not heard of the resource does not know that it is down.
     if (busy.some((each) => related.includes(each) || commitIndex < addedIndex)) return lateHandOverMs + longestBoundMs;
-    return busy.some((each) => isAllOrNothing || !isOwn(each)) ? longestBoundMs : 0;
+    const isTooMuch = Math.max(busy.length, stuckCount) > mostLeftOut || (isAllOrNothing && stuckCount > 0);
+    return isTooMuch || busy.some((each) => isAllOrNothing || !isOwn(each)) ? longestBoundMs : 0;
   }
 
   /**

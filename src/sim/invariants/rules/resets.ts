@@ -10,7 +10,7 @@ import type { Reset } from '../../world/options.js';
 import type { World } from '../../world/world.js';
 import { type Conditions, type Group, linkOf } from '../conditions.js';
 import type { Pleas } from '../excuses.js';
-import { newViewMs } from '../promises.js';
+import { mostLeftOut, newViewMs } from '../promises.js';
 import type { Verdict } from '../verdict.js';
 import { isWarnedOf } from './status.js';
 
@@ -27,9 +27,6 @@ const countedMs = 15_000;
 
 /** A node gives up on a driver that has not answered for this long. */
 const unansweredMs = 120_000;
-
-/** A withdrawal can leave out this many resources. */
-const mostLeft = 8;
 
 /** A failed operation may keep a node from proving that it is idle for this long. */
 const unprovenMs = 300_000;
@@ -224,7 +221,7 @@ export class ResetChecker {
     const { services, clusterVersion = 0 } = this.#world.state;
     const own = Object.values(services).filter((service) => service.nodeId === nodeId);
     const hasForeign = [...left].some((sid) => !own.some((service) => service.sid === sid));
-    const isAllOrNothing = clusterVersion < partialReleaseSince || left.size > mostLeft || hasForeign;
+    const isAllOrNothing = clusterVersion < partialReleaseSince || left.size > mostLeftOut || hasForeign;
     return (
       left.size > 0 && isAllOrNothing && own.some(({ sid, requested }) => requested === 'started' && !left.has(sid))
     );

@@ -105,8 +105,6 @@ export class StopChecker {
     const node = this.#world.node(nodeId);
     const known = node.agent?.node.log.committed.services[sid];
     if (operation !== 'stop' || known?.state !== 'started' || known.nodeId !== nodeId || !node.running.has(sid)) return;
-    // After a pause, the copy that counts may be on another node.
-    if (this.#world.state.nodes[nodeId]?.fencedBootIds.includes(node.bootId)) return;
     if (!node.stopsAll) this.#check(known, `${node.name} stops ${sid}`, {});
   }
 
@@ -139,7 +137,13 @@ export class StopChecker {
     const isLeaving = host?.agent?.stopRequest != null && host.agent.stopRequest !== 'restart';
     // What was killed counts as running until its last writes have arrived.
     const isKilled = host?.writesUntilMs.has(sid) === true;
-    return hasFailed || isLeaving || isKilled || (!isStarting && world.where(sid).length === 0);
+    return (
+      hasFailed ||
+      host?.hasFailedToStop(sid) === true ||
+      isLeaving ||
+      isKilled ||
+      (!isStarting && world.where(sid).length === 0)
+    );
   }
 
   #hasCauseToMove(member: ServiceRecord, members: readonly ServiceRecord[], rules: RulesInForce): boolean {
