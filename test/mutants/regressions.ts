@@ -373,7 +373,7 @@ export const regressions: Readonly<Record<string, Regression>> = {
   'victim-not-yet-reported': {
     title: 'the manager learns from the next report that a new VM needs a failed storage',
     file: 'src/sim/invariants/rules/evacuations.ts',
-    code: 'if (!this.#needed.hasHeld(sid, reportGapMs)) return [];',
+    code: ' && this.#needed.hasHeld(sid, reportGapMs)',
     replacement: '',
   },
   'isolated-after-reboot': {
@@ -399,5 +399,47 @@ export const regressions: Readonly<Record<string, Regression>> = {
     file: 'src/sim/invariants/rules/failover.ts',
     code: 'Math.max(busy.length, stuckCount)',
     replacement: 'busy.length',
+  },
+  'failed-stop-in-hand-over': {
+    title: 'a resource whose stop has failed in a hand-over may be relocated',
+    file: 'src/sim/invariants/rules/stops.ts',
+    code: 'host?.hasFailedToStop(sid) === true ||',
+    replacement: '',
+  },
+  'rule-into-storage-fault': {
+    title: 'a strict rule moves no running VM to a node whose storage has just failed',
+    file: 'src/core/manager/services/moves.ts',
+    code: "{ cause: 'rule', resource, excludes, reason",
+    replacement: "{ cause: 'rule', resource, reason",
+  },
+  'storage-unknown-after-restart': {
+    title: 'a VM that is down may try a node whose agent has just started',
+    file: 'src/sim/invariants/rules/evacuations.ts',
+    code: 'return hasWatched && ',
+    replacement: 'return ',
+  },
+  'fenced-node-as-target': {
+    title: 'a fenced node that waits for its reboot takes no failover',
+    file: 'src/sim/invariants/rules/failover.ts',
+    code: '.filter(({ nodeId, fencedBootIds }) => !fencedBootIds.includes(this.#world.node(nodeId).bootId))',
+    replacement: '',
+  },
+  'recovery-behind-dependant': {
+    title: 'a recovery waits ten seconds for a dependant that stops slowly',
+    file: 'src/sim/invariants/rules/failover.ts',
+    code: '&& this.#hasStoppingDependant(sid)',
+    replacement: '&& false',
+  },
+  'mute-agent-with-device': {
+    title: 'a quorum that needs the device waits for an agent that only renews leases',
+    file: 'src/sim/invariants/conditions.ts',
+    code: ' || isMute(node)',
+    replacement: '',
+  },
+  'power-cycle-behind-halt': {
+    title: 'a node powers another on only once its log has got to the power cycle',
+    file: 'src/sim/invariants/rules/fence-devices.ts',
+    code: '`, powerOnMs);',
+    replacement: '`);',
   },
 };

@@ -3,6 +3,7 @@
  * it comes from the simulated hosts and the true log, never from what an agent believes.
  */
 
+import { isLeaseOnly } from '../../core/node/local-node.js';
 import type { Entry, Message } from '../../core/protocol/messages.js';
 import { isHeldByOther } from '../../core/state/cluster-state.js';
 import { isDeviceQuorum, isDeviceQuorumWithout, isQuorum, isVoter, votersOf } from '../../core/state/electorate.js';
@@ -190,7 +191,9 @@ export class Conditions {
     // An older agent that cannot store still claims the newest log, so nothing may be committed without it.
     const isOlder = ({ nodeId, protocol }: SimNode): boolean =>
       protocol < firstRecordedVersion && this.present.hasHeld(nodeId) && !this.#writes(this.#world.node(nodeId));
-    if (nodes.some(isOlder)) return true;
+    // An agent that only renews leases can neither say how new its log is, nor notice a gap.
+    const isMute = ({ agent }: SimNode): boolean => agent !== null && isLeaseOnly(agent.node);
+    if (nodes.some((node) => isOlder(node) || isMute(node))) return true;
     const { electorate = { nodes: [], expectedVotes: 0 } } = state;
     const absent = votersOf(electorate).filter(({ nodeId }) => !group.includes(nodeId));
     const hasLastView = this.#lastView !== null && [...this.#lastView].every((nodeId) => group.includes(nodeId));

@@ -110,6 +110,8 @@ export class EvacuationChecker {
     const hasOwnNetwork = this.#world.supplies.uplink(nodeId).state === 'works';
     for (const name of this.#longLost(sid, targetId)) {
       if (isChosen && name === 'uplink') continue;
+      // What is down anyway loses nothing on a node that may not know yet.
+      if (this.#world.where(sid).length === 0 && !this.#mustKnow(sid, targetId, name)) continue;
       this.#violate(`${what}, which has no ${name}`, {
         ...pleas,
         'storage-not-mounted': this.#isProvided(sid, targetId, name),
@@ -117,6 +119,12 @@ export class EvacuationChecker {
         'mute-switch': this.#seemsWell(targetId, name),
       });
     }
+  }
+
+  /** True if the node has watched that storage or network for long enough, and has reported since the resource was added. */
+  #mustKnow(sid: string, nodeId: number, name: string): boolean {
+    const hasWatched = this.#world.nowMs - this.#world.node(nodeId).agentSinceMs >= noticedMs;
+    return hasWatched && this.#needed.hasHeld(name, noticedMs) && this.#needed.hasHeld(sid, reportGapMs);
   }
 
   /** True if it is storage, and the VM depends on a resource that might mount it and does not run on that node yet. */
@@ -129,11 +137,8 @@ export class EvacuationChecker {
 
   /** Returns what the resource needs and the node has lacked for so long that the others must know. */
   #longLost(sid: string, nodeId: number): string[] {
-    if (!this.#needed.hasHeld(sid, reportGapMs)) return [];
     const outages = this.#outages(nodeId);
-    return needsOf(sid).filter(
-      (name) => (outages.get(name) ?? 0) >= noticedMs && this.#needed.hasHeld(name, noticedMs),
-    );
+    return needsOf(sid).filter((name) => (outages.get(name) ?? 0) >= noticedMs);
   }
 
   /** Compares the move with what its two nodes can use. */

@@ -41,6 +41,8 @@ const lateOffMs = 150_000;
 const sickMs = 60_000;
 /** A failover waits for the probes of the other nodes for at most this long. */
 const probeWaitMs = 10_000;
+/** A recovery waits for this long until its dependants have stopped. */
+const dependantWaitMs = 10_000;
 /** An isolated node keeps its lease for at most this long to finish its hand-over. */
 const lateHandOverMs = 600_000;
 /** A node counts as up for this long after its last write to the heartbeat disk. */
@@ -233,6 +235,7 @@ export class FailoverChecker {
     if (allRequirementsOf(state, service).some(isKilled)) return [];
     return freeNodes(state, rules, service)
       .filter(({ nodeId, maintenance }) => group.includes(nodeId) && !maintenance && !this.#mayGoOff(nodeId))
+      .filter(({ nodeId, fencedBootIds }) => !fencedBootIds.includes(this.#world.node(nodeId).bootId))
       .filter(({ nodeId }) => supplies.healthyForMs(service.sid, nodeId) > 0)
       .map(({ name }) => name);
   }
@@ -375,7 +378,17 @@ export class FailoverChecker {
     if (state === 'recovery' && [...world.resources.pending].some((each) => each.sid === sid && each.isAlive()))
       return true;
     if (state === 'request_start' || state === 'recovery') return world.nodes.some((node) => isFull(node.nodeId));
+    if (state === 'started' && !this.#starting.hasHeld(sid, dependantWaitMs) && this.#hasStoppingDependant(sid))
+      return true;
     return state !== 'fence' && isFull(nodeId);
+  }
+
+  #hasStoppingDependant(sid: string): boolean {
+    const { state, resources } = this.#world;
+    const isDependant = (each: ServiceRecord): boolean =>
+      allRequirementsOf(state, each).some((base) => base.sid === sid);
+    const stopping = [...resources.pending].flatMap((each) => state.services[each.sid] ?? []);
+    return stopping.some((each) => each.state === 'request_stop' && isDependant(each));
   }
 
   /** True if operations on other VMs, whose storage hangs, hold all the workers that `max_workers` allows. */

@@ -55,6 +55,8 @@ export class PowerChecker {
   readonly #verdict: Verdict;
   readonly #bmcWorks: Spans<number>;
   readonly #leftOff: Spans<number>;
+  /** By a node and one that is held off: the first has committed the power cycle of the second. */
+  readonly #knowsCycle: Spans<string>;
   /** Its links let it hear a quorum. */
   readonly #connected: Spans<number>;
   /** By `linkOf`: the corosync.conf of one end lacks the other, so no pulses count. */
@@ -86,6 +88,7 @@ export class PowerChecker {
     this.#verdict = verdict;
     this.#bmcWorks = new Spans(world);
     this.#leftOff = new Spans(world);
+    this.#knowsCycle = new Spans(world);
     this.#connected = new Spans(world);
     this.#unlisted = new Spans(world);
     this.#on = new Spans(world);
@@ -295,10 +298,11 @@ export class PowerChecker {
 
   #checkLeftOff({ nodeId, name }: SimNode): void {
     this.#verdict.exercised.add('left-off');
-    if (!this.#leftOff.hasHeld(nodeId, powerOnMs) || this.#isLeftToOperator(nodeId)) return;
     const index = this.#cycles.get(nodeId)?.index ?? 0;
-    const knows = (node: SimNode): boolean =>
-      this.#conditions.healthy.hasHeld(node.nodeId, powerOnMs) && node.commitIndex >= index;
+    for (const node of this.#world.nodes) this.#knowsCycle.note(`${node.nodeId} ${nodeId}`, node.commitIndex >= index);
+    if (!this.#leftOff.hasHeld(nodeId, powerOnMs) || this.#isLeftToOperator(nodeId)) return;
+    const knows = ({ nodeId: id }: SimNode): boolean =>
+      this.#conditions.healthy.hasHeld(id, powerOnMs) && this.#knowsCycle.hasHeld(`${id} ${nodeId}`, powerOnMs);
     this.#verdict.alarm('left-off', `${name} has been off for ${powerOnMs / 1_000} s since its BMC powered it off`, {
       'no-power-path': !this.#world.nodes.some(knows) || !this.#bmcWorks.hasHeld(nodeId, powerOnMs),
     });
