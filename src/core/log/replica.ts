@@ -193,6 +193,8 @@ export interface Leadership {
   readonly asked: readonly number[];
   /** Their incarnations. An agent that was restarted since may have the epoch on its disk, but will not answer. */
   readonly askedAgents: readonly string[];
+  /** Those of them that led only if no other could, when they were asked. */
+  readonly askedLastIds: readonly number[];
   readonly answers: Map<number, DoViewChange>;
   /** Some node has already entered this epoch or a higher one for another candidate. */
   refused: boolean;

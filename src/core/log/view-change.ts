@@ -122,7 +122,9 @@ function needsNewView(replica: Replica, leadership: Leadership, context: ViewCon
   const live = livePeers(context.participants, replica.selfId, context.nowMs);
   if (leadership.phase !== 'active') {
     const someoneNew = live.some((peer) => !leadership.asked.includes(peer.nodeId));
-    const again = leadership.phase === 'changing' && (someoneNew || leadership.refused);
+    // A node that took another candidate for a better one has not answered, and may follow this one now.
+    const isReranked = lastIdsOf(live).join() !== leadership.askedLastIds.join();
+    const again = leadership.phase === 'changing' && (someoneNew || isReranked || leadership.refused);
     const limitMs = live.some((peer) => isWriting(peer, leadership)) ? writingLimitMs : phaseLimitMs;
     return inPhaseMs > limitMs || (again && inPhaseMs >= (replica.refusals - 1) * refusedGapMs);
   }
@@ -132,6 +134,10 @@ function needsNewView(replica: Replica, leadership: Leadership, context: ViewCon
   if (hasDevice(electorate) && inPhaseMs > adoptWaitMs && hasChangedRole(leadership, electorate, context)) return true;
   const gone = leadership.members.some((member) => !live.some((peer) => peer.nodeId === member.nodeId));
   return gone || leadership.hasLateAnswer || live.some((peer) => belongsInNewView(peer, leadership, inPhaseMs));
+}
+
+function lastIdsOf(peers: readonly Peer[]): number[] {
+  return peers.flatMap(({ nodeId, heartbeat }) => (heartbeat?.leadsLast ? nodeId : []));
 }
 
 /** True if this peer has received the message of this phase, and will reply when its disk has confirmed the write. */
@@ -186,6 +192,7 @@ function startViewChange(replica: Replica, context: ViewContext, effects: Effect
     hasLateAnswer: false,
     asked: live,
     askedAgents: peers.flatMap((peer) => peer.incarnation ?? []),
+    askedLastIds: lastIdsOf(peers),
     members: [],
     baseIndex: 0,
     acks: new Map(),
