@@ -442,4 +442,16 @@ export const regressions: Readonly<Record<string, Regression>> = {
     code: '`, powerOnMs);',
     replacement: '`);',
   },
+  'candidates-change-places': {
+    title: 'an agent that restarts while all logs are halted gets its lease in time',
+    file: 'src/core/log/view-change.ts',
+    code: ' || isReranked ||',
+    replacement: ' ||',
+  },
+  'redefined-during-move': {
+    title: 'an operator may overfill a node by changing a resource there',
+    file: 'src/sim/invariants/rules/workloads.ts',
+    code: '(part.changes.memoryMiB ?? part.changes.definition)',
+    replacement: 'part.changes.memoryMiB',
+  },
 };

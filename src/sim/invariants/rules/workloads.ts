@@ -80,6 +80,9 @@ export class WorkloadChecker {
     const added = parts.flatMap((part) => (part.type === 'resource-add' ? part.sid : []));
     for (const part of parts) {
       if (part.type === 'service-forget') this.#checkForgotten(part.sid);
+      // It may now need more memory where it runs, or other pages, while another resource is on its way there.
+      if (part.type === 'resource-set' && (part.changes.memoryMiB ?? part.changes.definition) !== undefined)
+        this.#overcommitted.add(this.#placed.get(part.sid) ?? 0);
       // An operator has taken the order into their own hands.
       if (part.type === 'resource-remove' || part.type === 'service-forget') this.#removed.delete(part.sid);
       // A successor that is renamed again passes its wait on. An older log cannot record that.
