@@ -379,8 +379,8 @@ export const regressions: Readonly<Record<string, Regression>> = {
   'isolated-after-reboot': {
     title: 'a first start waits for a node that has rebooted and is isolated',
     file: 'src/sim/invariants/rules/failover.ts',
-    code: ' || agent?.node.cluster?.acting.hasKnownAll === false',
-    replacement: '',
+    code: 'agent?.node.cluster?.acting.hasKnownAll === false',
+    replacement: 'agent === null',
   },
   'crash-during-pause': {
     title: 'nothing crashes on a paused node',
@@ -453,5 +453,29 @@ export const regressions: Readonly<Record<string, Regression>> = {
     file: 'src/sim/invariants/rules/workloads.ts',
     code: '(part.changes.memoryMiB ?? part.changes.definition)',
     replacement: 'part.changes.memoryMiB',
+  },
+  'start-on-draining-node': {
+    title: 'a node that is drained for its reset takes no start',
+    file: 'src/sim/invariants/rules/failover.ts',
+    code: 'if (this.#world.node(nodeId).agent?.node.cluster?.unstoppable.due) return true;',
+    replacement: '',
+  },
+  'first-start-beside-kept': {
+    title: 'a first start waits for an isolated node that keeps its resources',
+    file: 'src/sim/invariants/rules/failover.ts',
+    code: "(world.state.options.isolated === 'keep' && running.size > 0) ||",
+    replacement: '',
+  },
+  'start-during-power-off': {
+    title: 'an operator powers on a node that was powering off when the cluster was started',
+    file: 'src/sim/fuzz/run.ts',
+    code: ' || isOffByRequest(world, node)',
+    replacement: '',
+  },
+  'agent-stopped-on-target': {
+    title: 'a VM may arrive on a node whose agent an operator has just stopped',
+    file: 'src/sim/world/node-checks.ts',
+    code: ' || invariants.oracle.nodes[target.nodeId]?.unprotected',
+    replacement: '',
   },
 };

@@ -186,7 +186,8 @@ class FuzzRun {
     const untilMs = world.nowMs + this.#settleLimitMs();
     while (this.#isOpen && !settling.isDone && world.nowMs < untilMs) {
       if (world.nowMs >= onByMs) settling.checkAllRun();
-      for (const node of world.nodes) if (checker.power.needsOperator(node)) node.powerOn();
+      for (const node of world.nodes)
+        if (checker.power.needsOperator(node) || isOffByRequest(world, node)) node.powerOn();
       for (const node of world.nodes) if (asksForReboot(node)) node.shutDown('reboot');
       if (checker.needsForcedQuorum()) this.#inject({ kind: 'force-quorum', node: world.nodes[0]?.nodeId ?? 1 });
       await world.runFor(sliceMs);
@@ -260,4 +261,10 @@ class FuzzRun {
 
 function asksForReboot({ agent }: SimNode): boolean {
   return agent?.node.cluster?.fencedBoot.phase === 'awaiting-reboot' && agent.node.shutdown === null;
+}
+
+/** A node that had begun to power off for a cluster shutdown does so although the cluster is started again. */
+function isOffByRequest({ state, trueLog }: World, { up, isHeldOff, nodeId, bootId }: SimNode): boolean {
+  if (up || isHeldOff || state.nodes[nodeId]?.releasedBootId !== bootId) return false;
+  return trueLog.some(({ command }) => command.type === 'cluster-shutdown' && command.powersOff);
 }

@@ -28,7 +28,8 @@ export function checkStart(invariants: Invariants, node: CheckedNode, keeper: Si
 
 /** The target's lease may have expired during the move. That is safe if its watchdog is still counting down. */
 export function checkArrival(invariants: Invariants, target: CheckedNode, sid: string): void {
-  if (target.isWatchdogArmed) return;
+  // An operator has stopped its agent meanwhile, so nothing fails over from there without a proof.
+  if (target.isWatchdogArmed || invariants.oracle.nodes[target.nodeId]?.unprotected) return;
   invariants.violate('unprotected', `${sid} arrives on ${target.name}, whose watchdog is not armed`);
 }
 

@@ -254,8 +254,9 @@ export class FailoverChecker {
     this.#obstacles.note('mute-switch', isMute && working.length < 2);
   }
 
-  /** A power-off that was sent to the node may still land. Holdfast has a bounded time to rule that out. */
+  /** The node is being drained for its reset, or a power-off may still land. Holdfast has a bounded time to rule that out. */
   #mayGoOff(nodeId: number): boolean {
+    if (this.#world.node(nodeId).agent?.node.cluster?.unstoppable.due) return true;
     return this.#cycling.hasHeld(nodeId) && !this.#cycling.hasHeld(nodeId, lateOffMs);
   }
 
@@ -300,9 +301,11 @@ export class FailoverChecker {
       !group.includes(id) &&
       conditions.onDisk.hasHeld(id);
     this.#kept.note(sid, owners.some(isKeptForNow));
-    // An agent that has started outside a view cannot vouch for anything.
-    const isUnreported = ({ commitIndex, agent }: SimNode): boolean =>
-      commitIndex < service.addedIndex || agent?.node.cluster?.acting.hasKnownAll === false;
+    // An agent that has started outside a view cannot vouch for anything, and a node that keeps its resources does not.
+    const isUnreported = ({ commitIndex, agent, running }: SimNode): boolean =>
+      (world.state.options.isolated === 'keep' && running.size > 0) ||
+      commitIndex < service.addedIndex ||
+      agent?.node.cluster?.acting.hasKnownAll === false;
     const cannotProbe = (node: SimNode): boolean =>
       !group.includes(node.nodeId) && conditions.onDisk.hasHeld(node.nodeId) && isUnreported(node);
     const isFirstStart = state.startsWith('request_start') && !service.isInterrupted;
