@@ -10,6 +10,7 @@ import { isCounting, newWatchdogControl } from '../fencing/watchdog-control.js';
 import { newAside } from '../links/aside.js';
 import { newDiskLinks, newIsolation } from '../links/heartbeat-disk.js';
 import { newLinks } from '../links/links.js';
+import { isPeerLeaseOnly } from '../log/membership.js';
 import { isSettledLeader, type Leadership, newReplica } from '../log/replica.js';
 import { propose, storedIndex } from '../log/replication.js';
 import { dropSolitaryLog } from '../log/solitary.js';
@@ -33,7 +34,7 @@ import { renamesNodes } from '../state/needed-version.js';
 import { attendanceOf } from './attendance.js';
 import { newDeviceChecks, newHearing, newPowerMemory } from './fence-devices/memory.js';
 import { type ClusterPart, type Configuration, hasHeartbeatDisk, type LocalNode, type Turn } from './local-node.js';
-import { isWitness } from './members.js';
+import { isHolder, isWitness } from './members.js';
 import {
   newActing,
   newBadLinkWatch,
@@ -209,7 +210,7 @@ export function reconfigure(turn: Turn): void {
   if (present === undefined || leadership === null) return;
   if (rename(turn, present)) return;
   const next = present.former ? completion(turn, present, leadership) : change(turn, present, leadership);
-  if (next === null) return;
+  if (next === null || (!present.isForced && hasLeaseOnlyHolder(turn))) return;
   const version = `${leadership.epoch}.${leadership.nextIndex}`;
   const command = { type: 'electorate', electorate: { ...next, version } } as const;
   if (!propose(cluster.replica, [{ command, origin: null }], turn, effects)) return;
@@ -218,6 +219,11 @@ export function reconfigure(turn: Turn): void {
     ? 'the votes are changing: for now, quorum is needed under both the old and the new votes'
     : 'the vote change is complete';
   notice(effects, 'cluster', 'info', `${text} (${fingerprint(next)})`);
+}
+
+/** Such an agent cannot learn of new votes. It would lose its lease, and its node would be reset with its resources. */
+function hasLeaseOnlyHolder({ node, cluster }: Turn): boolean {
+  return [...cluster.peers.values()].some((peer) => isPeerLeaseOnly(peer) && isHolder(node, cluster, peer.nodeId));
 }
 
 /**
