@@ -32,6 +32,8 @@ export interface Filter {
    * not start where it could not follow.
    */
   readonly isCertain?: true;
+  /** It ends within a minute, or becomes another objection. So it also forbids the node to a query that can wait. */
+  readonly isBrief?: true;
   /** A running resource has to leave a node that fails it. */
   readonly evicts?: true;
   readonly test: (situation: Situation, node: PlacementNode, member: PlacedResource) => Reason | null;
@@ -58,9 +60,9 @@ export const filters = {
   'pending-reset': { scope: 'member', forbidsUpTo: 'must-leave', test: pendingReset },
   'failed-start': { scope: 'newcomer', forbidsUpTo: 'optional', test: failedStart },
   'free-memory': { scope: 'set', forbidsUpTo: 'should-leave', test: freeMemory },
-  'new-storage-fault': { ...unproven, refusesRequest: true, test: fault('storage', 'new') },
+  'new-storage-fault': { ...unproven, isBrief: true, refusesRequest: true, test: fault('storage', 'new') },
   'new-network-fault': { ...unproven, test: fault('network', 'new') },
-  unchecked: { ...unproven, test: unchecked },
+  unchecked: { ...unproven, isBrief: true, test: unchecked },
   'failed-migration': { scope: 'newcomer', forbidsUpTo: null, test: failedMigration },
   'past-fault': { scope: 'newcomer', forbidsUpTo: 'optional', test: pastFault },
   unstable: { scope: 'newcomer', forbidsUpTo: 'optional', test: unstable },

@@ -67,7 +67,8 @@ function objectionOf(kind: FilterKind, filter: Filter, situation: Situation, nod
       isBound || isConcerned(filter, situation, node.nodeId, member) ? filter.test(situation, node, member) : null;
     if (found === null) continue;
     const urgency = isBound ? query.urgency : urgencyOf(situation, node, member);
-    if (urgency !== null && forbids(filter, urgency)) return { ...found, kind, forbids: true };
+    if (urgency !== null && (forbids(filter, urgency) || (filter.isBrief && query.canWait)))
+      return { ...found, kind, forbids: true };
     mildest ??= { ...found, kind, forbids: false };
   }
   return mildest;

@@ -21,6 +21,8 @@ export interface PlacementQuery {
   /** `start`: only this member is placed, and it joins the others. `move`: all active members move. */
   readonly kind: 'start' | 'move';
   readonly urgency: Urgency;
+  /** It has to leave, but not before an objection that is about to end or to be confirmed has done so. */
+  readonly canWait?: boolean;
   /** It stays on its current or last node if it may. */
   readonly isSticky?: boolean;
   /** Only this node is considered. */

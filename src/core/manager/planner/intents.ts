@@ -66,7 +66,7 @@ export function isIntent(step: Step): step is Intent {
 
 export function queryOf(intent: Intent): PlacementQuery {
   const { cause, resource, urgency = causes[cause].urgency, targetId, excludes } = intent;
-  const { isSticky = false, isConfined = false, isOffline = false } = intent;
+  const { isSticky = false, isConfined = false, isOffline = false, canWait = false } = intent;
   const { kind } = causes[cause];
-  return { sid: resource.sid, kind, urgency, isSticky, isConfined, isOffline, targetId, excludes };
+  return { sid: resource.sid, kind, urgency, isSticky, isConfined, isOffline, canWait, targetId, excludes };
 }

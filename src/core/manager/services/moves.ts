@@ -89,22 +89,14 @@ export function nextMove(resource: ServiceRecord, round: Round): Step {
   const reason = (): string => 'it makes room for a resource that no other node can take';
   if (targetId !== undefined) return { cause: 'room', resource, targetId, reason };
   const eviction = evictionOf(round.placement, resource.sid, host);
-  if (eviction !== null) return obeyRule(resource, eviction.reason, round);
+  if (eviction !== null)
+    return { cause: 'rule', resource, canWait: true, reason: (merit) => `${eviction.reason}; ${merit}` };
   const gathering = gatheringOf(resource, round);
   const failback = failbackOf(resource, host, round);
   if (gathering === null || failback === null) return gathering ?? failback;
   // Gathering first would move some members twice, but is the way back after a failback that has half failed.
   const hasFailed = round.membersOf(resource).some(({ failedMoves }) => failedMoves > 0);
   return hasFailed ? gathering : { ...failback, otherwise: () => gathering };
-}
-
-/** Unlike a drain, a rule can wait until a new storage fault of the target is over. */
-function obeyRule(resource: ServiceRecord, why: string, { placement }: Round): Intent {
-  const excludes = (node: PlacementNode): string | null => {
-    const objection = vetoOf(situationOf(placement, { sid: resource.sid, kind: 'move', urgency: 'requested' }), node);
-    return objection?.kind === 'new-storage-fault' ? objection.reason : null;
-  };
-  return { cause: 'rule', resource, excludes, reason: (merit) => `${why}; ${merit}` };
 }
 
 function drain(resource: ServiceRecord, { name, unavailable }: PlacementNode, round: Round): Step {
@@ -117,6 +109,7 @@ function drain(resource: ServiceRecord, { name, unavailable }: PlacementNode, ro
   return {
     cause: 'drain',
     resource,
+    canWait: !round.isNodeLeaving(resource),
     reason: (merit) => `${name} ${unavailable?.reason}; ${merit}`,
     relocates: (member, targetId) => cannotWait(member, targetId, round),
     otherwise: waitForNode,
