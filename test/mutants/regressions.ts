@@ -409,7 +409,7 @@ export const regressions: Readonly<Record<string, Regression>> = {
   'rule-into-storage-fault': {
     title: 'a strict rule moves no running VM to a node whose storage has just failed',
     file: 'src/core/manager/services/moves.ts',
-    code: "{ cause: 'rule', resource, excludes, reason",
+    code: "{ cause: 'rule', resource, canWait: true, reason",
     replacement: "{ cause: 'rule', resource, reason",
   },
   'storage-unknown-after-restart': {
@@ -476,6 +476,30 @@ export const regressions: Readonly<Record<string, Regression>> = {
     title: 'a VM may arrive on a node whose agent an operator has just stopped',
     file: 'src/sim/world/node-checks.ts',
     code: ' || invariants.oracle.nodes[target.nodeId]?.unprotected',
+    replacement: '',
+  },
+  'drain-to-unchecked': {
+    title: 'maintenance waits until a restarted agent has checked its storage',
+    file: 'src/core/manager/services/moves.ts',
+    code: 'canWait: !round.isNodeLeaving(resource),',
+    replacement: '',
+  },
+  'votes-change-while-broken': {
+    title: 'the votes do not change under an agent that only renews its lease',
+    file: 'src/core/node/configuration.ts',
+    code: ' || (!present.isForced && hasLeaseOnlyHolder(turn))',
+    replacement: '',
+  },
+  'first-start-with-broken-driver': {
+    title: 'a first start waits for a node whose driver throws',
+    file: 'src/sim/invariants/rules/failover.ts',
+    code: ' || cannotProbe || ',
+    replacement: ' || ',
+  },
+  'dependant-of-booting-vm': {
+    title: 'under max-booting, a dependant waits until the VM counts as booted',
+    file: 'src/sim/invariants/rules/failover.ts',
+    code: 'if (maxBooting > 0 && [...requires, ...after].some(isBooting)) return true;',
     replacement: '',
   },
 };

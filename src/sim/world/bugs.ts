@@ -48,6 +48,10 @@ export class PlantedBugs {
     throw plantedError;
   }
 
+  has(part: BugPart): boolean {
+    return this.#planted.has(part);
+  }
+
   get isEmpty(): boolean {
     return this.#planted.size === 0 && this.#trap === null;
   }

@@ -72,6 +72,8 @@ export class FailoverChecker {
   /** The node is in a quorum, and its power cycle is still open. */
   readonly #cycling: Spans<number>;
   readonly #obstacles: Spans<Excuse>;
+  /** The start waits for a node whose driver throws. Only a failover gives up on a probe. */
+  readonly #unprobed: Spans<string>;
   /** A start or a stop of the resource has failed. */
   readonly #failed: Spans<string>;
   /** The resource is down, and only an operator can prove its node dead. */
@@ -119,6 +121,7 @@ export class FailoverChecker {
     this.#unprovable = new Spans(world);
     this.#starting = new Spans(world);
     this.#kept = new Spans(world);
+    this.#unprobed = new Spans(world);
     this.#late = new Spans(world);
     this.#heldBack = new Spans(world);
     this.#recovering = new Spans(world);
@@ -161,6 +164,7 @@ export class FailoverChecker {
       const isHeard = group?.some((id) => this.#conditions.mayBeHeard(this.#world.node(nodeId), id)) === true;
       this.#broken.note(nodeId, isHeard && agent !== null && isLrmBroken(agent.node));
     }
+    const hasBrokenDriver = this.#world.nodes.some(({ agent, bugs }) => agent !== null && bugs.has('driver'));
     let known: RulesInForce | undefined;
     const rules = (): RulesInForce => (known ??= rulesInForce(state, this.#world));
     for (const service of Object.values(state.services)) {
@@ -170,6 +174,7 @@ export class FailoverChecker {
         service.state === 'started' && (!service.running || this.#world.where(sid).length === 0),
       );
       this.#recovering.note(sid, service.state === 'recovery');
+      this.#unprobed.note(sid, service.state === 'request_start' && hasBrokenDriver);
       this.#forgetFailures(service);
       if (this.#world.where(sid).some(({ nodeId }) => nodeId === service.nodeId)) this.#vanished.delete(sid);
       const isRetried = service.state === 'started' && this.#world.resources.failing.has(sid);
@@ -245,8 +250,8 @@ export class FailoverChecker {
     this.#obstacles.note('conf-differs', !this.#conditions.isConfigured(group));
     this.#obstacles.note('operator-sets-log-aside', this.#conditions.isContested(group));
     this.#obstacles.note('log-may-be-stale', this.#conditions.mayBeStale(group));
-    // A single node with a working uplink hears no beacons either, so it may be the one that has lost the network.
     const { nodes, supplies } = this.#world;
+    // A single node with a working uplink hears no beacons either, so it may be the one that has lost the network.
     const working = nodes.filter(
       ({ nodeId, agent, options }) => agent !== null && !options.isWitness && supplies.uplink(nodeId).state === 'works',
     );
@@ -363,7 +368,7 @@ export class FailoverChecker {
    * True if operations on others of its type hold all workers on its node, or on any node that has to probe it before a
    * start, or if other VMs are booting. A failover also waits for its own probes, but only for `probeWaitMs`.
    */
-  #isQueued({ sid, nodeId, state, hasVanished }: ServiceRecord): boolean {
+  #isQueued({ sid, nodeId, state, hasVanished, requires, after }: ServiceRecord): boolean {
     const world = this.#world;
     const ahead = [...world.resources.pending].filter(
       (each) => each.sid !== sid && typeOf(each.sid) === typeOf(sid) && each.isAlive(),
@@ -377,6 +382,7 @@ export class FailoverChecker {
       typeOf(each) === 'vm' && (this.#starting.heldWithin(each, bootingMs) || isNew(each));
     const booting = Object.keys(world.state.services).filter((each) => each !== sid && isBooting(each));
     if (typeOf(sid) === 'vm' && maxBooting > 0 && booting.length >= maxBooting) return true;
+    if (maxBooting > 0 && [...requires, ...after].some(isBooting)) return true;
     if (state === 'recovery' && !hasVanished && this.#recovering.hasHeld(sid, probeWaitMs)) return false;
     if (state === 'recovery' && [...world.resources.pending].some((each) => each.sid === sid && each.isAlive()))
       return true;
@@ -422,15 +428,16 @@ export class FailoverChecker {
       );
     };
     const lackedStorage = nodes.some(({ nodeId }) => {
-      const { state, sinceMs } = supplies.storage(nodeId, storageOf(sid));
-      return needsStorageAndNetwork(sid) && (state !== 'works' || nowMs - sinceMs < backOffMs);
+      const storage = supplies.storage(nodeId, storageOf(sid));
+      return needsStorageAndNetwork(sid) && (storage.state !== 'works' || nowMs - storage.sinceMs < backOffMs);
     });
+    const cannotProbe = this.#unprobed.heldWithin(sid, promisedMs);
     const hasTried = this.#failed.heldWithin(sid, promisedMs);
     return {
       'conf-differs': this.#obstacles.heldWithin('conf-differs', promisedMs),
       'operator-sets-log-aside': this.#obstacles.heldWithin('operator-sets-log-aside', promisedMs),
       'log-may-be-stale': this.#obstacles.heldWithin('log-may-be-stale', promisedMs),
-      'failing-resource': [sid, ...matesOf(sid, rules)].some(hasFailed) || (lackedStorage && hasTried),
+      'failing-resource': [sid, ...matesOf(sid, rules)].some(hasFailed) || cannotProbe || (lackedStorage && hasTried),
     };
   }
 
