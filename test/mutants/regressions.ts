@@ -343,8 +343,8 @@ export const regressions: Readonly<Record<string, Regression>> = {
   'fenced-before-its-probe': {
     title: 'a fenced idle node probes a resource that was assigned to it before it resets its guests',
     file: 'src/core/node/fenced-boot.ts',
-    code: 'if (lrm.unknown.size > 0 && isCounting(watchdog))',
-    replacement: 'if (lrm.unknown.size > 0 && (isCounting(watchdog) || lrm.mine.size > 0))',
+    code: ' && guests === undefined);',
+    replacement: ');',
   },
   'copy-after-crash': {
     title: 'an operator stops a second copy that is only reported',
@@ -361,8 +361,8 @@ export const regressions: Readonly<Record<string, Regression>> = {
   'storage-not-yet-watched': {
     title: 'a node knows nothing of a storage before some resource needs it',
     file: 'src/sim/invariants/rules/evacuations.ts',
-    code: ' && this.#needed.hasHeld(name, noticedMs)',
-    replacement: '',
+    code: '!this.#mustKnow(sid, targetId, name)',
+    replacement: 'false',
   },
   'paused-in-error': {
     title: 'a resource that was in error on a paused node may have run twice',

@@ -49,8 +49,9 @@ function nextPhase({ node, cluster }: Turn, isOverdue: boolean): FencedBoot['pha
   };
   const excused = [...lrm.present].filter((sid) => lrm.unknown.has(sid) || isLeftHere(sid)).length;
   if (guests === 0 || isLrmBroken(node) || !allStopped(lrm, isolation.areMovesOver, excused)) return 'resetting';
-  // The node waits for no probe of a resource that its watchdog may be guarding.
-  if (lrm.unknown.size > 0 && isCounting(watchdog)) return 'resetting';
+  // The node waits for no probe of a resource that its watchdog may be guarding, and for one of its own only to spare guests.
+  const mayBeRunning = (sid: string): boolean => isCounting(watchdog) || (lrm.mine.has(sid) && guests === undefined);
+  if ([...lrm.unknown].some(mayBeRunning)) return 'resetting';
   if (lrm.unknown.size > 0 || lrm.index < node.log.record.commitIndex) return isOverdue ? 'resetting' : 'probing';
   return guests === undefined && !isOverdue ? 'probing' : 'awaiting-reboot';
 }
