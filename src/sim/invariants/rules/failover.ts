@@ -349,7 +349,7 @@ export class FailoverChecker {
     const busy = Object.keys(state.services).filter(isBusy);
     // A node that has not heard of the resource does not know that it is down.
     if (busy.some((each) => related.includes(each) || commitIndex < addedIndex)) return lateHandOverMs + longestBoundMs;
-    const isTooMuch = Math.max(busy.length, stuckCount) > mostLeftOut || (isAllOrNothing && stuckCount > 0);
+    const isTooMuch = Math.max(busy.length, stuckCount) > mostLeftOut;
     return isTooMuch || busy.some((each) => isAllOrNothing || !isOwn(each)) ? longestBoundMs : 0;
   }
 

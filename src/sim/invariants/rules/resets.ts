@@ -212,16 +212,20 @@ export class ResetChecker {
     this.#verdict.alarm('reset-healthy', text, {
       ...pleas,
       unstoppable: pleas.unstoppable === true || [...stuckSinceMs].some(isGivenUp),
-      'holds-back-failover': this.#holdsBackFailover(nodeId, new Set([...ran, ...stuckSinceMs.keys()])),
+      'holds-back-failover': this.#holdsBackFailover(nodeId, ran, [...stuckSinceMs.keys()]),
     });
   }
 
-  /** @param left the resources that the node has not been able to stop or to probe */
-  #holdsBackFailover(nodeId: number, left: ReadonlySet<string>): boolean {
+  /** @param stuck the resources that the node has not been able to stop or to probe */
+  #holdsBackFailover(nodeId: number, ran: readonly string[], stuck: readonly string[]): boolean {
+    const left = new Set([...ran, ...stuck]);
     const { services, clusterVersion = 0 } = this.#world.state;
     const own = Object.values(services).filter((service) => service.nodeId === nodeId);
-    const hasForeign = [...left].some((sid) => !own.some((service) => service.sid === sid));
-    const isAllOrNothing = clusterVersion < partialReleaseSince || left.size > mostLeftOut || hasForeign;
+    const hasForeign = ran.some((sid) => !own.some((service) => service.sid === sid));
+    const isAllOrNothing =
+      (clusterVersion < partialReleaseSince && own.some(({ sid }) => left.has(sid))) ||
+      left.size > mostLeftOut ||
+      hasForeign;
     return (
       left.size > 0 && isAllOrNothing && own.some(({ sid, requested }) => requested === 'started' && !left.has(sid))
     );
