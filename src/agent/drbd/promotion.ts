@@ -41,10 +41,7 @@ export class DrbdPromotion {
     devices: readonly string[],
     run: () => Promise<OperationResult>,
   ): Promise<OperationResult> {
-    const refusal =
-      operation === 'start'
-        ? await this.#promote(resource, devices).catch((error) => unreadable(resource, error))
-        : null;
+    const refusal = operation === 'start' ? await this.#prepare(resource, devices) : null;
     const result = refusal === null ? await run() : { ...refusal, durationMs: 0 };
     const hasEnded = result.outcome === 'stopped' || (operation === 'start' && result.outcome === 'unable');
     // The next node must not be promoted first: two primaries that meet refuse to connect until an operator steps in.
@@ -66,6 +63,16 @@ export class DrbdPromotion {
   }
 
   /** Returns why the resource cannot start now; null if it can. */
+  async #prepare(resource: DrbdUser, devices: readonly string[]): Promise<DriverOutcome | null> {
+    const refusal = await this.#promote(resource, devices).catch((error) => unreadable(resource, error));
+    if (refusal !== null) return refusal;
+    // A promotion can take seconds, in which a user may have stopped, ignored or removed the resource.
+    const service = this.#node.log.committed.services[resource.sid];
+    if (service?.state === 'started' && service.nodeId === this.#node.cluster?.selfId) return null;
+    await this.#demote(replicaOf(resource, devices, await this.#drbd.read().catch(() => [])));
+    return { outcome: 'unclear', waitMs: retryMs, detail: 'its start is no longer requested' };
+  }
+
   async #promote(resource: DrbdUser, devices: readonly string[]): Promise<DriverOutcome | null> {
     const { sid } = resource;
     await this.#releases.get(sid);
