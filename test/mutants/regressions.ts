@@ -502,4 +502,16 @@ export const regressions: Readonly<Record<string, Regression>> = {
     code: 'if (maxBooting > 0 && [...requires, ...after].some(isBooting)) return true;',
     replacement: '',
   },
+  'ignored-during-promotion': {
+    title: 'a resource that is ignored while DRBD promotes its replica does not start',
+    file: 'src/agent/drbd/promotion.ts',
+    code: "service?.state === 'started' && ",
+    replacement: 'service !== undefined && ',
+  },
+  'paused-drbd-primary': {
+    title: 'a paused DRBD primary neither reads nor writes',
+    file: 'src/sim/world/drbd.ts',
+    code: 'this.#sides.filter(({ nodeId }) => !isSilent(nodeId))',
+    replacement: '[...this.#sides]',
+  },
 };

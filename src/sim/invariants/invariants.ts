@@ -186,8 +186,8 @@ export class Invariants {
     this.#overlaps.set(copyKey(sid, on), new Set(others.map(({ bootId }) => bootId)));
     for (const node of others) this.#overlaps.get(copyKey(sid, node))?.add(on.bootId);
     this.exercised.add('runs-twice');
-    const other = others.find((node) => !this.#outlivesFencing(node));
-    if (other !== undefined && !this.#outlivesFencing(on))
+    const other = others.find((node) => !this.outlivesFencing(node));
+    if (other !== undefined && !this.outlivesFencing(on))
       this.violate('runs-twice', `${sid} runs on ${other.name} and on ${on.name}`, [sid]);
     if (!on.up) this.violate('acts-after-death', `${sid} begins to run on ${on.name}, which is off`);
   }
@@ -435,7 +435,7 @@ export class Invariants {
   }
 
   /** No protocol can prevent what such a node does. It has to be reported, see rules/double-runs.ts. */
-  #outlivesFencing(node: Machine): boolean {
+  outlivesFencing(node: Machine): boolean {
     return node.isDelayed && this.#isFenced(node);
   }
 

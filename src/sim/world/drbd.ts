@@ -31,6 +31,8 @@ export interface DrbdSurroundings {
   readonly random: Random;
   readonly hostOf: (nodeId: number) => DrbdHost;
   readonly isLinked: (a: number, b: number) => boolean;
+  /** True while the host is paused, and from then until its reset if it was fenced meanwhile. */
+  readonly isSilent: (nodeId: number) => boolean;
   /** True while the log says that an operator has accepted this replica. */
   readonly isAccepted: (nodeId: number) => boolean;
   readonly violate: (text: string) => void;
@@ -201,7 +203,7 @@ export class SimDrbd {
   }
 
   #advance(): void {
-    const { timeline, random, hostOf, isLinked, isAccepted } = this.#world;
+    const { timeline, random, hostOf, isLinked, isSilent, isAccepted } = this.#world;
     const [a, b] = this.#sides;
     for (const side of this.#sides) {
       const host = hostOf(side.nodeId);
@@ -213,14 +215,16 @@ export class SimDrbd {
       side.bootId = bootId;
       if (bootId !== null) side.attach();
     }
-    const hasPath = !this.#isCut && (!this.#options.sharesNetwork || isLinked(a.nodeId, b.nodeId));
+    const awake = this.#sides.filter(({ nodeId }) => !isSilent(nodeId));
+    const hasPath =
+      awake.length === 2 && !this.#isCut && (!this.#options.sharesNetwork || isLinked(a.nodeId, b.nodeId));
     if (!hasPath) this.#break();
-    for (const side of this.#sides) if (timeline.nowMs >= (side.noticeMs ?? Infinity)) this.#notice(side);
+    for (const side of awake) if (timeline.nowMs >= (side.noticeMs ?? Infinity)) this.#notice(side);
     const mayConnect = (side: Side): boolean =>
       side.disk !== 'Down' && !side.isConnected && !(side.isPrimary && !side.hasDisk && this.#peerOf(side).lacksWrites);
     if (hasPath && this.#sides.every(mayConnect) && random.chance(0.2)) this.#connect();
     if (timeline.nowMs >= (this.#resyncEndMs ?? Infinity)) this.#endResync();
-    for (const side of this.#sides) if (hostOf(side.nodeId).running.has(this.sid)) this.#write(side);
+    for (const side of awake) if (hostOf(side.nodeId).running.has(this.sid)) this.#write(side);
   }
 
   /** The resource reads and writes all the time. */

@@ -561,6 +561,7 @@ export class World {
       random: this.random,
       hostOf: (nodeId) => this.node(nodeId),
       isLinked: (a, b) => reaches(a, b) && reaches(b, a),
+      isSilent: (nodeId) => this.node(nodeId).isPaused || this.invariants.outlivesFencing(this.node(nodeId)),
       isAccepted: (nodeId) => {
         const record = this.state.services[drbd.sid]?.drbd;
         return record?.isAccepted === true && record.currentIds.includes(nodeId);
