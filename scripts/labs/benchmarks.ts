@@ -1,6 +1,6 @@
 /** The measurements of `npm run bench`: speed of the simulator, duration of a recovery, and speed of the manager. */
 
-import { Foresight } from '../../src/core/explain/loss.js';
+import { lossSteps } from '../../src/core/explain/loss.js';
 import type { ManagerInput } from '../../src/core/manager/input.js';
 import { LeaderState } from '../../src/core/manager/leader.js';
 import { decide } from '../../src/core/manager/manager.js';
@@ -149,8 +149,8 @@ export function foresights(nodes: number, services: number): readonly number[] {
     return result;
   };
   for (const nodeId of input.members.keys()) {
-    const foresight = timed(() => new Foresight(input, nodeId));
-    while (!foresight.isDone) timed(() => foresight.step());
+    const steps = lossSteps(input, nodeId);
+    while (!timed(() => steps.next()).done);
   }
   return times.sort((a, b) => a - b);
 }

@@ -2,7 +2,8 @@
 
 import type { ListPreview } from '../../control/changes/cluster-changes.js';
 import { sentenceOn } from '../../core/explain/blocked.js';
-import type { Place, Preview, PreviewedMove } from '../../core/explain/preview.js';
+import type { PreviewedMove } from '../../core/explain/forecast.js';
+import type { Place, Preview } from '../../core/explain/preview.js';
 import { type Paint, printable } from './output.js';
 
 export function renderPreview(preview: Preview, paint: Paint): readonly string[] {
@@ -30,15 +31,26 @@ export function previewLines(preview: Preview, paint: Paint): readonly string[] 
   return [
     ...(moves.length === 0 ? ['no resource would move'] : ['this would happen:', ...moves.map(moveLine)]),
     ...(changed.length === 0 ? [] : ['before and after:', ...changed]),
+    ...interruptionLines(preview, paint),
     ...unplaced.map(({ sid, reason }) => `${paint('bad', 'NO NODE')} for ${printable(sid)}: ${printable(reason)}`),
     ...staying.map((each) => `${paint('bad', 'BLOCKED:')} ${printable(sentenceOn(each, each.node).text)}`),
     ...warnings.map((warning) => `${paint('notable', 'WARNING:')} ${printable(warning)}`),
   ];
 }
 
-function moveLine({ sid, from, to, how, reason }: PreviewedMove): string {
+function interruptionLines({ moves, interrupted }: Preview, paint: Paint): string[] {
+  if (interrupted === undefined) return [];
+  const kept = moves.flatMap(({ sid, how }) => (how === 'migrate' || how === 'adopt' ? sid : []));
+  const spared = [...new Set(kept)].filter((sid) => !interrupted.includes(sid));
+  return [
+    ...(interrupted.length === 0 ? [] : [`${paint('notable', 'interrupted:')} ${printable(interrupted.join(', '))}`]),
+    ...(spared.length === 0 ? [] : [`not interrupted: ${printable(spared.join(', '))}`]),
+  ];
+}
+
+export function moveLine({ sid, from, to, how, reason, isDelayed }: PreviewedMove): string {
   const way = from === null || to === null ? (to ?? from ?? '') : `${from} -> ${to}`;
-  return `  ${how} ${printable(sid)} ${printable(way)} (${printable(reason)})`;
+  return `  ${how} ${printable(sid)} ${printable(way)}${isDelayed ? ', minutes later' : ''} (${printable(reason)})`;
 }
 
 function placeOf(at: Place | undefined): string {

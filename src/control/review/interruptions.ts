@@ -42,16 +42,9 @@ async function warningsOf(input: ManagerInput, commands: readonly Command[], pre
   const moved = commands.flatMap(
     (command) => (command.type === 'resource-move' && state.services[command.sid]?.stack) || [],
   );
-  const stopsIn = ({ moves }: Preview) =>
-    moves.flatMap(({ sid, how }) => (how === 'stop' || how === 'relocate' ? sid : []));
-  const { moves, ...rest } = preview ?? (await unhurried(previewSteps(input, [commands])));
-  const others = stopsIn({ moves, ...rest }).filter(
-    (sid) => !named.has(sid) && !moved.includes(state.services[sid]?.stack ?? ''),
-  );
-  if (others.length === 0) return [];
-  const anyway = new Set(stopsIn(await unhurried(previewSteps(input, [[]]))));
+  const { moves, interrupted = [] } = preview ?? (await unhurried(previewSteps(input, [commands])));
+  const sids = interrupted.filter((sid) => !named.has(sid) && !moved.includes(state.services[sid]?.stack ?? ''));
   const lastMoves = new Map(moves.map(({ sid, how }) => [sid, how]));
-  const sids = [...new Set(others)].filter((sid) => !anyway.has(sid));
   const stopped = sids.filter((sid) => lastMoves.get(sid) === 'stop');
   const restarted = sids.filter((sid) => lastMoves.get(sid) !== 'stop');
   return [

@@ -1,105 +1,69 @@
-/**
- * Simulates the loss of a node: where its resources would fail over to, and which of them would find no node, or none
- * with enough free memory. It runs placement as if the node were already unreachable.
- */
+/** Forecasts the loss of a node: where its resources fail over to, and which find no node, or none with enough memory. */
 
-import { isWanted, type ManagerInput, resourcesOf } from '../manager/input.js';
-import { placementOf } from '../manager/planner/context.js';
-import type { PlacementContext } from '../placement/context.js';
-import { selectNode } from '../placement/placement.js';
+import { isWanted, type ManagerInput } from '../manager/input.js';
+import { selectStart } from '../manager/planner/planner.js';
+import { Round } from '../manager/round.js';
+import { startIntent } from '../manager/services/services.js';
 import type { ServiceRecord } from '../state/cluster-state.js';
-import { type Findings, lostRequirement, prioritiesOf } from '../state/dependencies.js';
-import { mayRun } from '../state/service-states.js';
+import { mayRun, seeksNode } from '../state/service-states.js';
+import { whyWaiting } from './explanation.js';
+import { Forecast } from './forecast.js';
 
 export interface DisplacedService {
   readonly sid: string;
   /** The node on which it would start; null if none can take it. */
-  readonly nodeId: number | null;
-  /** The node has too little free memory for it. */
+  readonly node: string | null;
+  /** The node has too little free memory for it, or there is none because of memory. */
   readonly lacksMemory: boolean;
   /** The reason for this node, or for none, as a clause that could follow "because". */
   readonly reason: string;
 }
 
-/** The number of resources that one step places. With 32 nodes, each takes up to 0.1 ms. */
+export interface Loss {
+  /** The resources that would have to fail over, in the order in which they would be placed. */
+  readonly displaced: readonly DisplacedService[];
+  readonly forecast: Forecast;
+}
+
+/** Explaining why a resource finds no node means checking every node, which takes up to 0.1 ms. */
 const resourcesPerStep = 50;
 
-/**
- * Simulates the loss of one node in steps, because the agent sends no heartbeat while it computes. The result describes
- * the cluster as it was at the start.
- */
-export class Foresight {
-  readonly nodeId: number;
-  readonly #placed = new Map<string, DisplacedService>();
-  /** For each required resource, the displaced resources that require it. */
-  readonly #dependants = new Map<string, string[]>();
-  readonly #placement: PlacementContext;
-  readonly #waiting: ServiceRecord[];
-
-  constructor(input: ManagerInput, nodeId: number) {
-    const members = new Map(input.members);
-    members.delete(nodeId);
-    const placement = placementOf({ ...input, members });
-    const displaced = resourcesOf(input).filter((resource) => isDisplaced(resource, nodeId));
-    const findings: Findings = new Map();
-    for (const resource of displaced) {
-      placement.release(resource.sid);
-      // It may be running on a requirement that is ignored, but would not be started again.
-      const lost = lostRequirement(input.state, resource, findings);
-      if (lost !== null) this.#placed.set(resource.sid, stranded(resource.sid, lost));
-    }
-    const waiting = displaced.filter(({ sid }) => !this.#placed.has(sid));
-    const size = new Map(waiting.map(({ sid }) => [sid, placement.memoryOfSetBytes(sid)]));
-    const sizeOf = ({ sid }: ServiceRecord): number => size.get(sid) ?? 0;
-    const priorityOf = prioritiesOf(waiting, input.state);
-    // When memory is short, the manager places the largest ones first.
-    waiting.sort((a, b) => priorityOf(b) - priorityOf(a) || sizeOf(b) - sizeOf(a));
-    this.nodeId = nodeId;
-    this.#placement = placement;
-    this.#waiting = waiting;
+/** Works in steps, because the agent sends no heartbeat while it computes. It copies the state in the first one. */
+export function* lossSteps(present: ManagerInput, nodeId: number): Generator<undefined, Loss> {
+  const members = new Map([...present.members].filter(([id]) => id !== nodeId));
+  const unheard = new Set([...present.unheard].filter((id) => id !== nodeId));
+  const forecast = new Forecast({ ...present, members, unheard });
+  const { state } = forecast;
+  const sids = new Set(present.index.order.filter((sid) => isDisplaced(state.services[sid], nodeId)));
+  if (sids.size === 0) return { displaced: [], forecast };
+  // The dependants on other nodes are stopped while the node is being fenced.
+  forecast.apply({ type: 'node-state', nodeId, state: 'fence' });
+  yield* forecast.run();
+  forecast.apply({ type: 'node-fenced', nodeId, bootId: state.nodes[nodeId]?.bootId ?? '', proof: 'operator' });
+  yield* forecast.settle();
+  const round = new Round(forecast.input());
+  const displaced: DisplacedService[] = [];
+  const started = forecast.moves.map(({ sid }) => sid).filter((sid) => sids.has(sid));
+  for (const resource of round.recordsOf([...new Set([...started, ...sids])])) {
+    displaced.push(fateOf(resource, forecast, round));
+    if (displaced.length % resourcesPerStep === 0) yield;
   }
-
-  get isDone(): boolean {
-    return this.#waiting.length === 0;
-  }
-
-  step(): void {
-    for (const { sid, requires } of this.#waiting.splice(0, resourcesPerStep)) {
-      const query = { sid, kind: 'start', urgency: 'down', isSticky: true } as const;
-      const { nodeId, lacksMemory, reason } = selectNode(this.#placement, query);
-      if (nodeId !== null) this.#placement.assign(sid, nodeId);
-      this.#placed.set(sid, { sid, nodeId, lacksMemory, reason });
-      for (const each of requires) this.#dependants.set(each, [...(this.#dependants.get(each) ?? []), sid]);
-    }
-  }
-
-  /** Returns the resources that would have to fail over, in the order in which they would be placed. */
-  result(): DisplacedService[] {
-    const all = new Map(this.#placed);
-    // The loop also visits what it adds to the set.
-    const off = new Set([...all.values()].flatMap(({ sid, nodeId }) => (nodeId === null ? sid : [])));
-    for (const required of off) {
-      for (const sid of this.#dependants.get(required) ?? []) {
-        if (!off.has(sid)) all.set(sid, stranded(sid, `it requires ${required}, which would not run`));
-        off.add(sid);
-      }
-    }
-    return [...all.values()];
-  }
+  return { displaced, forecast };
 }
 
-export function stranded(sid: string, reason: string): DisplacedService {
-  return { sid, nodeId: null, lacksMemory: false, reason };
+function fateOf(resource: ServiceRecord, { starts }: Forecast, round: Round): DisplacedService {
+  const { sid, state, nodeId } = resource;
+  if (state === 'started' && round.hostOf(resource) !== undefined) {
+    const start = starts.get(sid);
+    const { reason = resource.reason, lacksMemory = false } = start?.nodeId === nodeId ? start : {};
+    return { sid, node: round.nameOf(nodeId), lacksMemory, reason };
+  }
+  const mayStart = seeksNode(state) && round.basesOf(resource).every(({ running }) => running);
+  const lacksMemory = mayStart && selectStart(startIntent(resource, round), round).lacksMemory;
+  return { sid, node: null, lacksMemory, reason: whyWaiting(resource, round) ?? resource.reason };
 }
 
-/** Simulates the loss of a node in one go, for a caller that is waiting for the answer. */
-export function lossOf(input: ManagerInput, nodeId: number): DisplacedService[] {
-  const foresight = new Foresight(input, nodeId);
-  while (!foresight.isDone) foresight.step();
-  return foresight.result();
-}
-
-/** A moving resource counts at its target, where it will be in a moment. */
-function isDisplaced(resource: ServiceRecord, nodeId: number): boolean {
-  return (resource.targetId ?? resource.nodeId) === nodeId && mayRun(resource.state) && isWanted(resource);
+function isDisplaced(resource: ServiceRecord | undefined, nodeId: number): boolean {
+  if (resource === undefined || !mayRun(resource.state) || !isWanted(resource)) return false;
+  return resource.nodeId === nodeId || resource.targetId === nodeId;
 }

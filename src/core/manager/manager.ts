@@ -22,7 +22,7 @@ import { sheddingIntents } from './memory/shedding.js';
 import { decideNodes } from './nodes.js';
 import { forgetFailedTargets } from './planner/back-off.js';
 import { type Intent, isIntent } from './planner/intents.js';
-import { plan } from './planner/planner.js';
+import { type Packing, packings, plan } from './planner/planner.js';
 import { Round } from './round.js';
 import { finishStart } from './services/cluster-start.js';
 import { noteStableNodes } from './services/crashes.js';
@@ -30,19 +30,27 @@ import { nextStep } from './services/services.js';
 import { commandsPerRound } from './transitions.js';
 
 export function decide(input: ManagerInput): Command[] {
+  return decideAll(input).commands.slice(0, commandsPerRound);
+}
+
+type Decisions = Pick<Round, 'commands' | 'starts'>;
+
+/** Returns all decisions of a round, even if they do not fit into one message. */
+export function decideAll(input: ManagerInput): Decisions {
   const nodes = decideNodes(input);
   forgetFailedTargets(input);
   // Decisions about resources depend on the committed states of the nodes, so these are committed first.
-  return (nodes.length > 0 ? nodes : decideRound(new Round(input))).slice(0, commandsPerRound);
+  return nodes.length > 0 ? { commands: nodes, starts: new Map() } : decideRound(new Round(input));
 }
 
-function decideRound(first: Round): Command[] {
+function decideRound(first: Round): Decisions {
   const { shutdown } = first.state;
-  if (shutdown !== undefined && shutdown.phase !== 'starting') return decideShutdown(first, shutdown);
+  if (shutdown !== undefined && shutdown.phase !== 'starting')
+    return { commands: decideShutdown(first, shutdown), starts: first.starts };
   const round = decideResources(first, agendaOf(first));
   closeAgenda(round);
   const disarming = decideDisarm(round);
-  if (disarming !== null) return disarming;
+  if (disarming !== null) return { commands: disarming, starts: round.starts };
   round.attempt('evacuation', () => plan(evacuationIntents(round), round));
   round.attempt('cluster start', () => round.commands.push(...finishStart(round)));
   // The loads mean little while nodes are still booting.
@@ -50,27 +58,30 @@ function decideRound(first: Round): Command[] {
   if (isIdle()) round.attempt('memory limit', () => plan(sheddingIntents(round), round));
   if (isIdle()) round.attempt('balancing', () => plan(balancingIntents(round), round));
   round.attempt('crash counts', () => noteStableNodes(round));
-  return round.commands;
+  return round;
 }
 
 /**
  * Resources are placed in the order of their ids, so a small one may take the room that a large one needs. If memory
- * runs short because of that, the round is repeated with the largest resources first. Returns the round that counts.
+ * runs short because of that, the round is repeated in the other orders of `packings`. Returns the round that counts.
  */
 function decideResources(round: Round, agenda: readonly ServiceRecord[]): Round {
   const lackBeforeBytes = round.placement.usage.lackingMemoryBytes();
-  decideInOrder(round, agenda, false);
+  decideInOrder(round, agenda);
   const isShort = (each: Round): boolean =>
     each.placement.usage.lackingMemoryBytes() > lackBeforeBytes ||
     (each.commands.length > 0 && each.withoutRoom.size > 0);
   if (!isShort(round)) return round;
-  const other = new Round(round.input);
-  decideInOrder(other, agenda, true);
-  return isShort(other) ? round : other;
+  for (const packing of packings) {
+    const other = new Round(round.input);
+    decideInOrder(other, agenda, packing);
+    if (!isShort(other)) return other;
+  }
+  return round;
 }
 
 /** Stopped resources come last, because those that should run get the best nodes. */
-function decideInOrder(round: Round, agenda: readonly ServiceRecord[], largestFirst: boolean): void {
+function decideInOrder(round: Round, agenda: readonly ServiceRecord[], packing?: Packing): void {
   const intents: Intent[] = [];
   for (const resource of agenda) {
     const intent = resource.state === 'stopped' ? null : decideOne(round, resource);
@@ -81,7 +92,7 @@ function decideInOrder(round: Round, agenda: readonly ServiceRecord[], largestFi
     )
       intents.push({ cause: 'reservation', resource });
   }
-  plan(intents, round, largestFirst);
+  plan(intents, round, packing);
   for (const resource of agenda) if (resource.state === 'stopped') decideOne(round, resource);
 }
 

@@ -39,7 +39,7 @@ export class ResourceIndex {
   private configurationIndex = -1;
 
   /** @param since the entries that were committed since `logIndex`; null if they are not known */
-  follow(state: ClusterState, logIndex: number, since: readonly Entry[] | null): this {
+  follow(state: ClusterState, logIndex: number, since: readonly Pick<Entry, 'command'>[] | null): this {
     if (state === this.state && logIndex === this.logIndex) return this;
     const commands = state === this.state ? since?.map(({ command }) => command) : undefined;
     if (commands?.every((command) => 'sid' in command)) {

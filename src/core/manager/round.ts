@@ -6,6 +6,7 @@
 import { assert } from '../errors.js';
 import { typeOf } from '../names.js';
 import type { PlacementContext } from '../placement/context.js';
+import type { NodeSelection } from '../placement/placement.js';
 import type { DownService, Heartbeat, HeldService, LrmResult } from '../protocol/messages.js';
 import type { ClusterState, Command, NodeRecord, ServiceRecord } from '../state/cluster-state.js';
 import { provedDead, unmanagedIsGone } from '../state/cluster-state.js';
@@ -53,6 +54,8 @@ export class Round {
   readonly awake = new Set<string>();
   /** Resources for which this round has found no node with enough memory. */
   readonly withoutRoom = new Set<string>();
+  /** The node that this round has selected for each start, and why. */
+  readonly starts = new Map<string, NodeSelection>();
   /** The VMs that count towards `maxBooting`, including those that this round starts. */
   readonly booting = new Set<string>();
   /** The number of resources that are moving, including those that this round moves. */

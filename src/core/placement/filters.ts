@@ -8,6 +8,7 @@ import { list } from '../text.js';
 import { headingFor, isPresentOn, type NodeFault, type PlacedResource, type PlacementNode } from './context.js';
 import { lackOfFreeMemory, lackOfMemory, lackText } from './memory.js';
 import { classOf, isOrigin, type Situation, type urgencies } from './query.js';
+import { nameOfChoice } from './rules.js';
 
 /** What a filter has against a node. */
 export interface Reason {
@@ -89,11 +90,10 @@ export function rulesKeep(ruleIds: readonly string[]): string {
 function nodeRule({ set, asker }: Situation, node: PlacementNode): Reason | null {
   const { choice } = set;
   if (choice === null || classOf(set, node) >= 0) return null;
-  const kind = choice.group === null ? 'rule' : 'group';
-  const limit = `${kind} ${choice.group ?? choice.ruleId} allows only ${list(choice.classes.flat()) || 'no node'}`;
+  const limit = `${nameOfChoice(choice)} allows only ${list(choice.classes.flat()) || 'no node'}`;
   const bound = choice.sids.includes(asker.sid) ? undefined : set.sids.find((sid) => choice.sids.includes(sid));
   const reason = bound === undefined ? limit : `it is kept together with ${bound}, for which ${limit}`;
-  return because(reason, `change the ${kind}`);
+  return because(reason, `change the ${choice.group === null ? 'rule' : 'group'}`);
 }
 
 function antiAffinity({ context, set }: Situation, { nodeId, name }: PlacementNode): Reason | null {

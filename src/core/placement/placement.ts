@@ -10,6 +10,7 @@ import { type Objection, objectionsTo, penaltyOf } from './objections.js';
 import { classOf, isOrigin, least, type PlacementQuery, type Situation, situationOf, turnOf } from './query.js';
 import { whyNone } from './reasons.js';
 import { sparingNodes } from './room.js';
+import { nameOfChoice } from './rules.js';
 
 export interface NodeSelection {
   readonly nodeId: number | null;
@@ -115,6 +116,7 @@ function best(situation: Situation, nodes: readonly PlacementNode[]): Choice | n
   const [node] = least(sparingNodes(situation, due), scoreOf);
   assert(node !== undefined, 'scoring has dropped every node');
   const merit = `${node.name} ${scores ? 'balances the load best' : `runs the fewest resources (${scoreOf(node)})`}`;
-  const rest = classOf(set, node) === 0 ? '' : `; no node that rule ${set.choice?.ruleId} ranks higher can take it`;
+  const isBest = set.choice === null || classOf(set, node) === 0;
+  const rest = isBest ? '' : `; no node that ${nameOfChoice(set.choice)} ranks higher can take it`;
   return { node, reason: merit + rest };
 }

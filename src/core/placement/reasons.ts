@@ -5,6 +5,7 @@ import type { PlacementNode } from './context.js';
 import type { FilterKind, Reason } from './filters.js';
 import { type Objection, objectionsTo, vetoOf } from './objections.js';
 import { classOf, type Situation } from './query.js';
+import { nameOfChoice } from './rules.js';
 
 export interface ConsideredNode {
   readonly nodeId: number;
@@ -33,7 +34,7 @@ function remarksOn({ context, set, asker }: Situation, node: PlacementNode): str
   const level = classOf(set, node);
   const verb = choice?.strict && choice.classes.length === 1 ? 'allows' : 'prefers';
   if (choice !== null && level >= 0)
-    remarks.push(`rule ${choice.ruleId} ${verb} ${level === 0 ? node.name : list(choice.classes[0] ?? [])}`);
+    remarks.push(`${nameOfChoice(choice)} ${verb} ${level === 0 ? node.name : list(choice.classes[0] ?? [])}`);
   if (asker.nodeId === node.nodeId) remarks.push(`${asker.sid} is on ${node.name} now`);
   if (asker.originNodeId === node.nodeId) remarks.push(`it returns to ${node.name} after maintenance`);
   if (node.unavailable === null)

@@ -74,6 +74,11 @@ export interface SortedRules {
   readonly apart: readonly ResourceAffinityRule[];
 }
 
+/** Such as `rule web` or `group rack1`. The rule that stands for a group has an id that users do not know. */
+export function nameOfChoice({ ruleId, group }: Pick<NodeChoice, 'ruleId' | 'group'>): string {
+  return group === null ? `rule ${ruleId}` : `group ${group}`;
+}
+
 /** Returns the resources that have an effect on the compiled rules. Most have none. */
 export function ruledAmong(services: readonly RuledService[], rules: readonly Rule[]): RuledService[] {
   const named = new Set(rules.flatMap(({ resources }) => resources));

@@ -1,7 +1,8 @@
 /** Describes the effect of a change, before the user makes it. */
 
 import type { Mutation } from '../../control/changes/table.js';
-import type { Place, Preview, PreviewedMove } from '../../core/explain/preview.js';
+import type { PreviewedMove } from '../../core/explain/forecast.js';
+import type { Place, Preview } from '../../core/explain/preview.js';
 
 /** A change that interrupts and removes nothing needs no confirmation. */
 export function isHarmless({ path }: Mutation, preview: Preview): boolean {
@@ -11,7 +12,7 @@ export function isHarmless({ path }: Mutation, preview: Preview): boolean {
   if (path === '/v1/options') return false;
   // A resource that already had no node is not a consequence of the change.
   if (unplaced.some(({ sid }) => Object.hasOwn(before, sid) || Object.hasOwn(after, sid))) return false;
-  if (moves.some(({ how }) => how !== 'start')) return false;
+  if (moves.some(({ how }) => how !== 'start' && how !== 'adopt')) return false;
   return Object.entries(before).every(([sid, place]) => !isInterrupted(place, after[sid]));
 }
 
@@ -65,10 +66,12 @@ export function moveText({ from, to, how }: PreviewedMove): string {
   switch (how) {
     case 'start':
       return `starts on ${to}`;
+    case 'adopt':
+      return `is adopted on ${to}, where it is running`;
     case 'stop':
       return from === null ? 'stops' : `stops on ${from}`;
     case 'migrate':
-      return `moves from ${from} to ${to}, live if its type allows that`;
+      return `migrates from ${from} to ${to}, without an interruption`;
     case 'relocate':
       return `stops on ${from}, and starts on ${to}`;
   }

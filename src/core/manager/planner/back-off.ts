@@ -6,7 +6,7 @@ import type { ManagerInput } from '../input.js';
 
 /** Delay before the manager retries a failed move. It doubles whenever a target fails again. */
 const firstDelayMs = 10_000;
-const longestDelayMs = 900_000;
+export const longestDelayMs = 900_000;
 /** Enough for every node of the largest cluster to fail twice. */
 const maxFailedTargets = 128;
 const none: readonly number[] = [];

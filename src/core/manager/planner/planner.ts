@@ -23,8 +23,14 @@ import { whyStartWaits } from './start-gate.js';
 
 const byUrgency: readonly Urgency[] = ['down', 'requested', 'must-leave', 'should-leave', 'joining', 'optional'];
 
-/** @param largestFirst among equals, the sets that need the most memory are placed first */
-export function plan(intents: readonly Intent[], round: Round, largestFirst = false): void {
+/**
+ * The orders that are tried when memory is short. Among equals, both place the sets that need the most memory first. The
+ * second also lets one that waits for another reserve its memory before the smaller ones start.
+ */
+export const packings = ['ready-first', 'largest-first'] as const;
+export type Packing = (typeof packings)[number];
+
+export function plan(intents: readonly Intent[], round: Round, packing?: Packing): void {
   if (intents.length === 0) return;
   const { state, placement } = round;
   const resources = intents.map(({ resource }) => resource);
@@ -36,8 +42,9 @@ export function plan(intents: readonly Intent[], round: Round, largestFirst = fa
     const row: Cause = causes[cause];
     const isStart = row.kind === 'start';
     if (isStart) reserveMemory(resource, round, false);
-    const waits = isStart && resource.requires.length > 0 && waitsFor(state, resource) !== null;
-    const size = largestFirst ? placement.memoryOfSetBytes(resource.sid) : 0;
+    const mayWait = isStart && packing !== 'largest-first' && resource.requires.length > 0;
+    const waits = mayWait && waitsFor(state, resource) !== null;
+    const size = packing === undefined ? 0 : placement.memoryOfSetBytes(resource.sid);
     // A start must not join a base that is about to leave.
     const isLast = isStart && round.basesOf(resource).some(({ sid }) => movingSets.has(placement.setOf(sid)));
     const urgency = isLast ? byUrgency.length : isStart ? 0 : byUrgency.indexOf(row.urgency);
@@ -80,7 +87,9 @@ function planStart(intent: Intent, round: Round): Step {
   const { resource } = intent;
   const waits = whyStartWaits(resource, round);
   if (waits !== null) return intent.otherwise?.(waits) ?? null;
-  const { nodeId, reason, lacksMemory } = selectStart(intent, round);
+  const selection = selectStart(intent, round);
+  const { nodeId, reason, lacksMemory } = selection;
+  round.starts.set(resource.sid, selection);
   if (nodeId === null) {
     if (lacksMemory) sometimes('memory-short');
     if (lacksMemory) round.withoutRoom.add(resource.sid);

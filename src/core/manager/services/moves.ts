@@ -6,6 +6,7 @@ import { evictionOf, vetoOf } from '../../placement/objections.js';
 import { nodeForStart } from '../../placement/placement.js';
 import { classOf, isOrigin, situationOf } from '../../placement/query.js';
 import { findRoom, needsNode, type RoomMoves } from '../../placement/room.js';
+import { nameOfChoice } from '../../placement/rules.js';
 import type { Command, Order, ServiceMemo, ServiceRecord } from '../../state/cluster-state.js';
 import { waitsFor } from '../../state/dependencies.js';
 import { seeksNode } from '../../state/service-states.js';
@@ -21,7 +22,7 @@ import { transition } from '../transitions.js';
  * Then it stops it, and another node starts it. Quick failures take about two minutes if the node is about to go down.
  * During maintenance, operators have more time to fix the cause, such as missing SSH keys.
  */
-const movesTriedBeforeStop = { leaving: 4, maintenance: 8 } as const;
+export const movesTriedBeforeStop = { leaving: 4, maintenance: 8 } as const;
 /** When the first node of a preferred class is back, resources wait this long for the next one before they fail back. */
 const othersReturnMs = 120_000;
 /** A resource that runs apart from its set waits this long before it tries a node where it has failed to start. */
@@ -157,7 +158,7 @@ function failbackOf(resource: ServiceRecord, host: PlacementNode, round: Round):
   const reason = (merit: string, targetId: number): string => {
     const name = round.nameOf(targetId);
     const isPreferred = classOf(set, { name }) < classOf(set, host) && targetId !== resource.maintenanceNodeId;
-    return isPreferred ? `rule ${set.choice?.ruleId} prefers ${name} to ${host.name}` : merit;
+    return isPreferred && set.choice ? `${nameOfChoice(set.choice)} prefers ${name} to ${host.name}` : merit;
   };
   const intent: Intent = { cause: 'failback', resource, excludes, reason };
   return intent;

@@ -1,0 +1,216 @@
+/**
+ * Runs the manager on a copy of the state until nothing is left to do. Every node carries out each request at once, and
+ * succeeds unless it has reported that it cannot. Previews and the loss of a node are forecast in this way, so no
+ * prediction has placement rules of its own.
+ */
+
+import type { ManagerInput } from '../manager/input.js';
+import { LeaderState } from '../manager/leader.js';
+import { decideAll } from '../manager/manager.js';
+import { longestDelayMs } from '../manager/planner/back-off.js';
+import { ResourceIndex } from '../manager/resource-index.js';
+import { movesTriedBeforeStop } from '../manager/services/moves.js';
+import type { NodeSelection } from '../placement/placement.js';
+import { problem } from '../problem.js';
+import type { Heartbeat, LrmResult } from '../protocol/messages.js';
+import { apply } from '../state/apply/apply.js';
+import {
+  type ApplyResult,
+  type ClusterState,
+  type Command,
+  copyState,
+  type ServiceRecord,
+} from '../state/cluster-state.js';
+import { mayRun, seeksNode } from '../state/service-states.js';
+import { nodesToEmpty } from './blocked.js';
+
+export interface PreviewedMove {
+  readonly sid: string;
+  readonly from: string | null;
+  readonly to: string | null;
+  /** `migrate` is a live migration. `relocate` stops it and starts it on the other node. `adopt`: it runs there already. */
+  readonly how: 'start' | 'stop' | 'migrate' | 'relocate' | 'adopt';
+  readonly reason: string;
+  /** It happens only after a delay or a timeout, which may take minutes. Absent if not. */
+  readonly isDelayed?: true;
+  /** It would also happen without the change, which only alters its node. Absent if not. */
+  readonly isPending?: true;
+}
+
+/** If the manager still has something to do after this many rounds, it will never finish. */
+const roundsLimit = 2_000;
+/** Later than every entry of a real log. */
+const firstIndex = 2 ** 52;
+/** These depend on future measurements, which no forecast has. */
+const unforeseeable: readonly string[] = ['balancing', 'evacuation'];
+
+type Answer = Pick<LrmResult, 'outcome'> & { readonly permanent?: true; readonly detail?: string };
+
+export class Forecast {
+  readonly state: ClusterState;
+  /** In the order in which they would happen. */
+  readonly moves: PreviewedMove[] = [];
+  /** The planner's choice for the last start of each resource. */
+  readonly starts = new Map<string, NodeSelection>();
+  /** The resources whose live migration would fail, with the cause. */
+  readonly failedMigrations = new Map<string, string>();
+  hasSettled = true;
+  readonly #present: ManagerInput;
+  readonly #index = new ResourceIndex();
+  readonly #leader = new LeaderState();
+  /** The resources that run on a node to which they are not assigned. */
+  readonly #strays: Map<string, number>;
+  #unindexed: { readonly command: Command }[] = [];
+  #logIndex = firstIndex;
+  #waitedMs = 0;
+
+  /** @param found the nodes on which resources that are about to be added are running */
+  constructor(present: ManagerInput, found: ReadonlyMap<string, number> = new Map()) {
+    this.#present = present;
+    this.state = copyState(present.state);
+    const reported = [...present.members].flatMap(([nodeId, { lrm }]) =>
+      lrm.strays.map((sid) => [sid, nodeId] as const),
+    );
+    this.#strays = new Map([...reported, ...found]);
+  }
+
+  apply(command: Command): ApplyResult {
+    const before = command.type === 'service-state' ? this.state.services[command.sid] : undefined;
+    const result = apply(this.state, command, ++this.#logIndex);
+    this.#unindexed.push({ command });
+    if (result.ok && before !== undefined && command.type === 'service-state') this.#note(before, command);
+    return result;
+  }
+
+  /** Runs the manager until it waits for nothing but time. Yields after each round, to let the agent do other work. */
+  *run(): Generator<undefined, void> {
+    for (let round = 0; round < roundsLimit; round++) {
+      const input = this.input();
+      yield;
+      const { commands, starts } = decideAll(input);
+      if (commands.length === 0) return;
+      for (const [sid, selection] of starts) this.starts.set(sid, selection);
+      for (const command of commands) this.apply(command);
+    }
+    this.hasSettled = false;
+  }
+
+  /** Also lets the manager's delays pass. A drain retries a failed migration several times before it restarts the VM. */
+  *settle(): Generator<undefined, void> {
+    const { members } = this.#present;
+    const isDraining = nodesToEmpty({ members, state: this.state }).length > 0;
+    yield* this.run();
+    for (let left = isDraining ? movesTriedBeforeStop.maintenance + members.size : 1; left > 0; left--) {
+      const logIndex = this.#logIndex;
+      if (this.#index.pending.size === 0 && this.#leader.agenda?.awake.size === 0) return;
+      this.#waitedMs += longestDelayMs;
+      yield* this.run();
+      if (this.#logIndex === logIndex) return;
+    }
+  }
+
+  /** Returns what the leader would know if every node had done what the state asks of it. */
+  input(): ManagerInput {
+    const { state } = this;
+    const index = this.#index.follow(state, this.#logIndex, this.#unindexed);
+    this.#unindexed = [];
+    const pending = index.sorted(state, index.pending);
+    const members = new Map([...this.#present.members].map(([id, each]) => [id, this.#heartbeat(id, each, pending)]));
+    const attempt = (subject: string, decision: () => void): void => {
+      // A retry would only repeat the failure.
+      const isRetry = this.#waitedMs > 0 && state.services[subject]?.state === 'error';
+      if (!isRetry && !unforeseeable.includes(subject)) decision();
+    };
+    const nowMs = this.#present.nowMs + this.#waitedMs;
+    return { ...this.#present, state, index, rules: index.rules, members, nowMs, leader: this.#leader, attempt };
+  }
+
+  nameOf(nodeId: number | null): string | null {
+    return nodeId === null ? null : (this.state.nodes[nodeId]?.name ?? `node ${nodeId}`);
+  }
+
+  #heartbeat(nodeId: number, heartbeat: Heartbeat, pending: readonly ServiceRecord[]): Heartbeat {
+    const { looking: _looking, warmingUp: _warming, held: _held, down: _down, ...report } = heartbeat.lrm;
+    const strays = [...this.#strays].flatMap(([sid, on]) => (on === nodeId && sid in this.state.services ? sid : []));
+    const isDisarmed = this.state.disarm?.phase === 'disarmed';
+    const mode = isDisarmed ? 'disarm' : report.mode === 'disarm' ? 'active' : report.mode;
+    const results = pending.flatMap((resource) => {
+      const answer = this.#answer(resource, nodeId);
+      return answer === null ? [] : { sid: resource.sid, uid: resource.uid, detail: '', ...answer };
+    });
+    const all = Number.MAX_SAFE_INTEGER;
+    const lrm = { ...report, results, strays, mode, probedThrough: all, lookedThrough: all, active: true };
+    return { ...heartbeat, commitIndex: all, lrm };
+  }
+
+  #answer(resource: ServiceRecord, onId: number): Answer | null {
+    const { sid, state, nodeId, targetId, running } = resource;
+    // A migration that was under way has failed with its source, and has not begun without its target.
+    if (state === 'fence' && targetId !== null && (onId === targetId || onId === nodeId))
+      return { outcome: onId === nodeId ? 'running' : 'stopped' };
+    if (onId !== nodeId) return null;
+    if (state === 'request_stop' || state === 'relocate') return { outcome: 'stopped' };
+    if (state === 'migrate') {
+      const detail = this.#whyMigrationFails(resource);
+      return detail === undefined ? { outcome: 'left' } : { outcome: 'running', detail };
+    }
+    if (state !== 'started' || running) return null;
+    const detail = this.#obstacleOn(nodeId, sid);
+    return detail === undefined ? { outcome: 'running' } : { outcome: 'error', permanent: true, detail };
+  }
+
+  #whyMigrationFails({ sid, nodeId, targetId }: ServiceRecord): string | undefined {
+    const refusal = this.#present.loads.get(nodeId ?? 0)?.migrationRefusals?.find((each) => each.sid === sid);
+    return refusal === undefined ? this.#obstacleOn(targetId, sid) : problem(refusal.reason, refusal.remedy).text;
+  }
+
+  #obstacleOn(nodeId: number | null, sid: string): string | undefined {
+    return this.#present.loads.get(nodeId ?? 0)?.obstacles.find((each) => each.prevents && each.sid === sid)?.text;
+  }
+
+  #note(before: ServiceRecord, { sid, state, nodeId, targetId, reason }: Command & { type: 'service-state' }): void {
+    const isFound = mayRun(state) && this.#strays.get(sid) === nodeId && this.#strays.delete(sid);
+    const add = (how: PreviewedMove['how'], fromId: number | null, toId: number | null): void => {
+      const [from, to] = [this.nameOf(fromId), this.nameOf(toId)];
+      this.moves.push({ sid, from, to, how, reason, ...(this.#waitedMs > 0 && { isDelayed: true }) });
+    };
+    if (state === 'request_stop') add('stop', nodeId, null);
+    else if (state === 'relocate') add(state, before.nodeId, targetId);
+    else if (state === 'migrate') {
+      const failure = this.#whyMigrationFails({ ...before, targetId });
+      if (failure === undefined) add(state, before.nodeId, targetId);
+      else this.failedMigrations.set(sid, failure);
+    } else if (state === 'started' && (seeksNode(before.state) || before.state === 'freeze'))
+      add(isFound ? 'adopt' : 'start', null, nodeId);
+  }
+}
+
+/** Returns the moves of a forecast that another one, of the cluster without the change, does not have. */
+export function causedMoves({ moves }: Forecast, baseline: Forecast): PreviewedMove[] {
+  const routesOf = (all: readonly PreviewedMove[]): Map<string, { hows: string; nodes: string }> => {
+    const routes = new Map<string, { hows: string; nodes: string }>();
+    for (const { sid, how, to } of all) {
+      const { hows = '', nodes = '' } = routes.get(sid) ?? {};
+      routes.set(sid, { hows: `${hows} ${how}`, nodes: `${nodes} ${to}` });
+    }
+    return routes;
+  };
+  const [own, anyway] = [routesOf(moves), routesOf(baseline.moves)];
+  return moves.flatMap((move) => {
+    const [route, other] = [own.get(move.sid), anyway.get(move.sid)];
+    if (route?.hows !== other?.hows) return move;
+    return route?.nodes === other?.nodes ? [] : { ...move, isPending: true };
+  });
+}
+
+/** Returns the resources that are running in this state, and that these moves stop, if only for a while. */
+export function interruptedBy(moves: readonly PreviewedMove[], { services }: ClusterState): string[] {
+  const runs = (sid: string): boolean => services[sid]?.running === true || services[sid]?.state === 'migrate';
+  const stops = moves.filter(({ how, isPending }) => !isPending && (how === 'stop' || how === 'relocate'));
+  return [...new Set(stops.map(({ sid }) => sid))].filter(runs);
+}
+
+/** Runs a forecast in one go. */
+export function finished<Result>(steps: Generator<undefined, Result>): Result {
+  for (let step = steps.next(); ; step = steps.next()) if (step.done) return step.value;
+}
