@@ -6,6 +6,7 @@
 import { HoldfastError } from '../core/errors.js';
 import type { MigrationBlocker } from '../core/migration-blocker.js';
 import { typeOf } from '../core/names.js';
+import { withoutRemedy } from '../core/problem.js';
 import type { Obstacle } from '../core/protocol/messages.js';
 import { type ClusterState, type Command, limits, type ServiceRecord } from '../core/state/cluster-state.js';
 import { dependsOnOthers, type LocatedDisks } from '../core/state/disk-locations.js';
@@ -41,6 +42,8 @@ export class Checks {
   #blockers: { readonly lists: readonly unknown[]; readonly all?: readonly MigrationBlocker[] | undefined } = {
     lists: [],
   };
+  readonly #refusals = new Map<string, MigrationBlocker>();
+  #ownRefusals: readonly MigrationBlocker[] = [];
   readonly #request: (command: Command) => Promise<unknown>;
   readonly #drbd: AgentDrbd | undefined;
 
@@ -159,18 +162,36 @@ export class Checks {
     const found = located === null ? own : [...own, ...sharingFindings(resource, located, this.#selfId)];
     this.#found.delete(resource.sid);
     this.#found.set(resource.sid, found);
+    this.#noteRefusal(resource.sid, found);
     return { found, located };
+  }
+
+  #noteRefusal(sid: string, found: readonly Finding[]): void {
+    const refusal = found.find(({ preventsMigration }) => preventsMigration);
+    if (refusal === undefined) this.#refusals.delete(sid);
+    else if (this.#refusals.get(sid)?.reason !== cut(withoutRemedy(refusal)))
+      this.#refusals.set(sid, shortened({ sid, ...refusal, reason: withoutRemedy(refusal) }));
+  }
+
+  /** Returns those of this node's resources, in the same way as the blockers. */
+  migrationRefusals({ services }: ClusterState): readonly MigrationBlocker[] | undefined {
+    for (const sid of this.#refusals.keys()) if (!this.#found.has(sid)) this.#refusals.delete(sid);
+    const own = [...this.#refusals.values()]
+      .filter(({ sid }) => services[sid]?.nodeId === this.#selfId)
+      .slice(0, limits.obstacles);
+    const last = this.#ownRefusals;
+    if (own.length !== last.length || own.some((each, at) => each !== last[at])) this.#ownRefusals = own;
+    return own.length === 0 ? undefined : this.#ownRefusals;
   }
 
   /** The list is the same object until it changes; undefined if it is empty. */
   migrationBlockers(): readonly MigrationBlocker[] | undefined {
     const lists = this.#blocking.map((driver) => driver.migrationBlockers?.());
     if (lists.every((each, at) => each === this.#blockers.lists[at])) return this.#blockers.all;
-    const cut = (text: string): string => text.slice(0, limits.obstacleText);
     const all = lists
       .flatMap((each) => each ?? [])
       .slice(0, limits.obstacles)
-      .map(({ sid, reason, remedy }) => ({ sid, reason: cut(reason), ...(remedy && { remedy: cut(remedy) }) }));
+      .map(shortened);
     this.#blockers = { lists, all: all.length === 0 ? undefined : all };
     return this.#blockers.all;
   }
@@ -187,7 +208,7 @@ export class Checks {
         shared === null ? own : [...own, { ...shared, prevents: true, isFinal: true }];
       for (const finding of findings) {
         const { text, remedy, prevents, isFinal } = finding;
-        if (prevents && !isFinal && dependsOnOthers(service)) continue;
+        if (finding.preventsMigration || (prevents && !isFinal && dependsOnOthers(service))) continue;
         // It may have arrived since the check.
         if (runsHere(service) && (prevents || finding === runsTwice)) continue;
         const isMarked = remedy !== undefined && text.length <= limits.obstacleText;
@@ -201,6 +222,14 @@ export class Checks {
     }
     return obstacles.slice(0, limits.obstacles);
   }
+}
+
+function cut(text: string): string {
+  return text.slice(0, limits.obstacleText);
+}
+
+function shortened({ sid, reason, remedy }: MigrationBlocker): MigrationBlocker {
+  return { sid, reason: cut(reason), ...(remedy && { remedy: cut(remedy) }) };
 }
 
 function driverOf(drivers: ReadonlyMap<string, ResourceDriver>, sid: string): ResourceDriver | undefined {

@@ -84,15 +84,23 @@ export class NodeReporter {
     const base = due ?? cluster?.heartbeats.report;
     if (!base) return null;
     const migrationBlockers = this.#checks.migrationBlockers();
-    const isSame = base.host === host && base.inquiry === inquiry && base.migrationBlockers === migrationBlockers;
+    const migrationRefusals = this.#checks.migrationRefusals(this.#node.log.committed);
     const drbd = this.#drbd?.reports;
-    if (isSame && base.drbd === drbd) return due;
-    const { inquiry: _inquiry, migrationBlockers: _blockers, drbd: _drbd, ...rest } = base;
+    const isSame = base.host === host && base.inquiry === inquiry && base.migrationBlockers === migrationBlockers;
+    if (isSame && base.migrationRefusals === migrationRefusals && base.drbd === drbd) return due;
+    const {
+      inquiry: _inquiry,
+      migrationBlockers: _blockers,
+      migrationRefusals: _refusals,
+      drbd: _drbd,
+      ...rest
+    } = base;
     return {
       ...rest,
       ...(host && { host }),
       ...(inquiry && { inquiry }),
       ...(migrationBlockers && { migrationBlockers }),
+      ...(migrationRefusals && { migrationRefusals }),
       ...(drbd && { drbd }),
     };
   }

@@ -4,6 +4,8 @@ import { sharingRemarks } from '../agent/health/shared-disks.js';
 import { HoldfastError } from '../core/errors.js';
 import { isUsable } from '../core/fencing/watchdog-control.js';
 import { compareText } from '../core/names.js';
+import { nameOfChoice } from '../core/placement/rules.js';
+import { textsOf } from '../core/problem.js';
 import type { ClusterState, ServiceRecord } from '../core/state/cluster-state.js';
 import { mayRun } from '../core/state/service-states.js';
 import type { Finding, ResourceDefinition, ResourceDriver } from '../ports/resource-driver.js';
@@ -64,8 +66,13 @@ export async function checkResource(
   const self = { node: nodes[cluster?.selfId ?? 0]?.name ?? 'this node', isFresh: true };
   const lacks = lacksOf(agent, cluster?.selfId ?? 0, sid);
   const refusals = ownRefusals(agent);
+  const forbidding = (nodeId: number): Objection[] => ruleRefusals(agent, sid, nodeId);
   const own = await agent.checks.of(resource).then(
-    (findings) => ({ ...self, ...verdictOn([...refusals, ...findings, ...lacks]) }),
+    (findings) => {
+      warnings.push(...textsOf(findings.filter(({ preventsMigration }) => preventsMigration)));
+      const obstacles = findings.filter(({ preventsMigration }) => !preventsMigration);
+      return { ...self, ...verdictOn([...refusals, ...forbidding(cluster?.selfId ?? 0), ...obstacles, ...lacks]) };
+    },
     (error: Error) => ({
       ...self,
       canRun: refusals.length > 0 ? false : null,
@@ -81,13 +88,21 @@ export async function checkResource(
     return {
       node,
       isFresh: false,
-      ...verdictOn([...reportedRefusals(agent, nodeId), ...obstaclesOf(agent, nodeId, sid)]),
+      ...verdictOn([...reportedRefusals(agent, nodeId), ...forbidding(nodeId), ...obstaclesOf(agent, nodeId, sid)]),
     };
   });
   return { sid, warnings, nodes: [own, ...reports].sort((a, b) => compareText(a.node, b.node)) };
 }
 
 type Objection = Pick<Finding, 'text' | 'prevents'>;
+
+/** Returns the restricted group or strict rule that keeps the resource off the node. */
+function ruleRefusals(agent: ControlledAgent, sid: string, nodeId: number): Objection[] {
+  const input = agent.managerInput();
+  const choice = input?.rules.sets.get(sid)?.choice;
+  if (choice == null || choice.classes.flat().includes(input?.state.nodes[nodeId]?.name ?? '')) return [];
+  return [{ text: `${nameOfChoice(choice)} does not allow this node`, prevents: true }];
+}
 
 /** Returns why this node runs no resources at all. It knows more about that than its heartbeat says. */
 function ownRefusals(agent: ControlledAgent): Objection[] {

@@ -173,6 +173,8 @@ export interface Finding extends Problem, Pick<Obstacle, 'prevents'> {
   readonly isFinal?: true;
   /** It does not keep the resource from being added. */
   readonly isAdvisory?: true;
+  /** It can run here, but its live migration from here would be refused. */
+  readonly preventsMigration?: true;
 }
 
 /** A setting in a resource's definition that may cause harm one day. The resource can still run. */

@@ -182,6 +182,8 @@ const hostFinding = z.object({
   text: hostText,
   remedy: hostText.nullable(),
   missing: z.exactOptional(hostName),
+  code: z.exactOptional(hostName),
+  isMuted: z.exactOptional(z.literal(true)),
 });
 const hostReport = z.object({
   watchdog: z.object({ device: hostName, identity: hostName }).nullable(),
@@ -218,6 +220,16 @@ const hugePagePool = z.object({
   canGrow: z.boolean(),
 });
 
+const migrationBlockers = z
+  .array(
+    z.object({
+      sid,
+      reason: z.string().max(limits.obstacleText),
+      remedy: z.exactOptional(z.string().max(limits.obstacleText)),
+    }),
+  )
+  .max(limits.obstacles);
+
 const nodeReport = z.object({
   sinceIndex: count,
   node: z.object({
@@ -241,17 +253,8 @@ const nodeReport = z.object({
       }),
     )
     .max(limits.obstacles),
-  migrationBlockers: z.exactOptional(
-    z
-      .array(
-        z.object({
-          sid,
-          reason: z.string().max(limits.obstacleText),
-          remedy: z.exactOptional(z.string().max(limits.obstacleText)),
-        }),
-      )
-      .max(limits.obstacles),
-  ),
+  migrationBlockers: z.exactOptional(migrationBlockers),
+  migrationRefusals: z.exactOptional(migrationBlockers),
   drbd: z.exactOptional(
     z
       .array(

@@ -2,13 +2,13 @@
 
 import { setImmediate } from 'node:timers/promises';
 import { type ErrorCode, HoldfastError } from '../../core/errors.js';
-import { objectionIn, type Preview, previewSteps } from '../../core/explain/preview.js';
+import { noEffect, objectionIn, type Preview, previewSteps } from '../../core/explain/preview.js';
 import { mayGoDown } from '../../core/log/usable-votes.js';
 import { attendanceOf } from '../../core/node/attendance.js';
 import { livesOutside } from '../../core/node/heartbeat-disk/exchange.js';
 import type { Problem } from '../../core/problem.js';
 import { tryOut } from '../../core/state/apply/apply.js';
-import type { ClusterState } from '../../core/state/cluster-state.js';
+import type { ClusterState, Command } from '../../core/state/cluster-state.js';
 import type { ResourceDriver } from '../../ports/resource-driver.js';
 import { warningsAfter } from '../../status/blocked.js';
 import {
@@ -81,7 +81,7 @@ export class ClusterChanges {
    * @param user who requests it, for the log
    */
   async mutate(mutation: Mutation, user?: string): Promise<Committed> {
-    const { command, then, warnings, ...answer } = await this.plan(mutation);
+    const { command, then, warnings, found: _, ...answer } = await this.plan(mutation);
     const staying = command.type === 'node-maintenance' ? warningsAfter(managerInputOf(this.#agent), command) : [];
     if (answer.unchanged) return { index: this.#agent.node.log.record.commitIndex, ...answer, warnings };
     const stops = interruptions(managerInputOf(this.#agent), [command]);
@@ -106,7 +106,7 @@ export class ClusterChanges {
         clusterOf(this.#agent),
         managerInputOf(this.#agent).nowMs,
       );
-      return { refused: null, before: {}, after: {}, moves: [], unplaced: [], staying: [], warnings };
+      return { ...noEffect, warnings };
     }
     refuseIfClosed(this.#agent);
     const { refusals, ...preview } = await this.previewAll([mutation]);
@@ -118,8 +118,10 @@ export class ClusterChanges {
   /** Returns the combined effect of several changes, without making them. Rejects with HF_NO_QUORUM. */
   async previewAll(mutations: readonly Mutation[]): Promise<ListPreview> {
     const { accepted, refusals } = await this.#tryInOrder(mutations, 'skip');
-    const steps = [accepted.map(({ command }) => command), accepted.flatMap(({ then }) => then ?? [])];
-    const preview = await unhurried(previewSteps(managerInputOf(this.#agent), steps));
+    const made = accepted.filter(({ unchanged }) => !unchanged);
+    const steps = [made.map(({ command }) => command), made.flatMap(({ then }) => then ?? [])];
+    const found = new Map(made.flatMap((change) => [...(change.found ?? [])]));
+    const preview = await unhurried(previewSteps(managerInputOf(this.#agent), steps, found));
     const warnings = accepted.flatMap((change) => change.warnings);
     const stops = await interruptions(managerInputOf(this.#agent), steps[0] ?? [], preview);
     return { ...preview, warnings: distinct([...warnings, ...stops, ...preview.warnings]), refusals };
@@ -142,9 +144,7 @@ export class ClusterChanges {
     for (const [at, mutation] of mutations.entries()) {
       try {
         const change = await this.#plan(mutation, state);
-        const { result, after } = tryOut(state, change.command);
-        if (!result.ok) throw new HoldfastError(result.code, result.message);
-        state = after;
+        if (!change.unchanged) state = stateAfter(state, change.command);
         accepted.push(change);
       } catch (error) {
         if (!(error instanceof HoldfastError)) throw error;
@@ -203,6 +203,13 @@ export class ClusterChanges {
       isReal,
     };
   }
+}
+
+/** @throws the refusal of the command */
+function stateAfter(state: ClusterState, command: Command): ClusterState {
+  const { result, after } = tryOut(state, command);
+  if (!result.ok) throw new HoldfastError(result.code, result.message);
+  return after;
 }
 
 function distinct(warnings: readonly string[]): string[] {

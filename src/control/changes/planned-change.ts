@@ -65,6 +65,8 @@ export interface PlannedChange {
   readonly comigrated: readonly string[];
   /** The state is already as requested, so the command is not submitted. */
   readonly unchanged?: true;
+  /** The nodes on which the new resources are already running, by sid. */
+  readonly found?: ReadonlyMap<string, number> | undefined;
   /** The client accepts what the checks object to. */
   readonly isForced?: boolean;
 }

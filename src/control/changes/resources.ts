@@ -64,7 +64,8 @@ export async function planAdd(
   const { warnings, ...kept } = await fixFlaw(driver, resource, wish);
   const tpm = await withTpm(context, driver, { ...command, ...kept });
   const { added, unshared } = await withDiskLocations(context, tpm.added, options);
-  return planned(sid, added, [...fixes, ...unshared, ...warnings, ...tpm.warnings, ...verdict.warnings]);
+  const all = [...fixes, ...unshared, ...warnings, ...tpm.warnings, ...verdict.warnings];
+  return { ...planned(sid, added, all), found: verdict.found };
 }
 
 function refuseAgentless(sid: string, agent: string): void {

@@ -47,7 +47,7 @@ export interface Applied {
 }
 
 /** If there are errors, everything else is empty. */
-export interface ApplyPreview extends Applied, Pick<Preview, 'moves' | 'unplaced' | 'staying'> {
+export interface ApplyPreview extends Applied, Pick<Preview, 'moves' | 'interrupted' | 'unplaced' | 'staying'> {
   readonly errors: readonly DocumentError[];
   /** The names of the items that only the cluster has, and that are left alone. */
   readonly unlisted: readonly string[];
@@ -86,8 +86,8 @@ export class Configuration {
     const { unlisted } = plan;
     if (plan.parts.length === 0) return { ...unchanged, unlisted, errors };
     const input = managerInputOf(this.#agent);
-    const preview = await this.#unhurried(previewSteps(input, [[command]]));
-    const { moves, unplaced, staying } = preview;
+    const preview = await this.#unhurried(previewSteps(input, [[command]], verdict.found));
+    const { moves, interrupted = [], unplaced, staying } = preview;
     const fixes = await fixFindings(verdict.fixes, { fix: true, isReal: false });
     const stops = await interruptions(input, [command], preview);
     const warnings = [...new Set([...fixes, ...plan.warnings, ...verdict.warnings, ...stops, ...preview.warnings])];
@@ -96,6 +96,7 @@ export class Configuration {
       differences,
       warnings,
       moves,
+      interrupted,
       unplaced,
       staying,
       unlisted,

@@ -7,6 +7,7 @@ import { tryOut } from '../../core/state/apply/apply.js';
 import { type ClusterState, type Command, isBatchPart, partsOf } from '../../core/state/cluster-state.js';
 import type { Finding } from '../../ports/resource-driver.js';
 import type { ChangeContext } from '../changes/planned-change.js';
+import { findRunning } from './adoption.js';
 import { reviewChannels } from './channels.js';
 import { reviewDrbd } from './drbd.js';
 import { reviewDevices } from './fence-devices.js';
@@ -21,6 +22,8 @@ import { reviewWorkloads } from './workloads.js';
 export interface Verdict {
   readonly warnings: readonly string[];
   readonly fixes: readonly Finding[];
+  /** See `Scene`. */
+  readonly found?: ReadonlyMap<string, number>;
 }
 
 /** In this order. The last one sends a message, which is pointless for a change that is refused. */
@@ -32,6 +35,7 @@ const checks: readonly ((scene: Scene) => Promise<void>)[] = [
   reviewResources,
   reviewPolicies,
   reviewVms,
+  findRunning,
   reviewChannels,
 ];
 
@@ -45,6 +49,7 @@ export async function review(context: ChangeContext, command: Command, scope: Sc
     parts: partsOf(command).filter(isBatchPart),
     scope,
     fixes: [],
+    found: new Map(),
     after: () => {
       after ??= tryOut(context.state, command).after;
       return after;
@@ -63,5 +68,5 @@ export async function review(context: ChangeContext, command: Command, scope: Sc
   for (const check of scene.parts.length > 0 ? checks : [])
     if (!isRefused || check !== reviewChannels) await check(scene);
   scene.warn(...partsOf(command).flatMap((part) => lostProtection(context.state, part) ?? []));
-  return { warnings: [...warnings], fixes: scene.fixes };
+  return { warnings: [...warnings], fixes: scene.fixes, found: scene.found };
 }

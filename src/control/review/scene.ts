@@ -29,6 +29,8 @@ export interface Scene extends ChangeContext {
   readonly refuse: (part: BatchPart, error: unknown) => void;
   /** To be fixed just before the change is submitted. */
   readonly fixes: Finding[];
+  /** The nodes on which new resources are already running, by sid. */
+  readonly found: Map<string, number>;
 }
 
 export function partsIn<Type extends BatchPart['type']>({ parts }: Scene, ...types: readonly Type[]): Part<Type>[] {

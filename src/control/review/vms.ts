@@ -23,6 +23,9 @@ export async function reviewVms(scene: Scene): Promise<void> {
         (sightings ?? []).flatMap(({ about, problem }) => (about === part.sid ? { node, disk: problem } : [])),
       );
       const [other] = seen;
+      const hostName = seen.find(({ disk }) => disk === null)?.node;
+      const host = Object.values(scene.state.nodes).find(({ name }) => name === hostName);
+      if (host !== undefined) scene.found.set(part.sid, host.nodeId);
       // A VM that runs with these disks proves all other definitions outdated.
       if (other === undefined || seen.some(({ disk }) => disk === null)) continue;
       const cause = `${other.node} defines it with another disk, ${other.disk}, so it might start from old data`;

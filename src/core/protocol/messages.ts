@@ -269,6 +269,11 @@ export interface NodeReport {
   readonly obstacles: readonly Obstacle[];
   /** Absent if there are none. */
   readonly migrationBlockers?: readonly MigrationBlocker[];
+  /**
+   * This node's resources whose live migration is expected to fail. The manager tries it all the same, so only forecasts
+   * use this. Absent if there are none, and before protocol 5.
+   */
+  readonly migrationRefusals?: readonly MigrationBlocker[];
   /** Absent if the node has no replica that Holdfast promotes. */
   readonly drbd?: readonly DrbdReport[];
   /** For the agents only (src/incidents/book.ts). Older ones do not send it. */
@@ -355,6 +360,10 @@ export interface HostFinding {
   readonly remedy: string | null;
   /** What was never set up, such as `heartbeat disk`. Absent from other findings. */
   readonly missing?: string;
+  /** That of the agent's warning. Absent if the check itself has found it. */
+  readonly code?: string;
+  /** An operator has muted that warning, so its level is `note`. Absent if not. */
+  readonly isMuted?: true;
 }
 
 /** How far a Proxmox VE host is on the way from its own HA manager to Holdfast. */

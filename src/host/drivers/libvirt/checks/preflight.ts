@@ -1,5 +1,6 @@
 /** Checks whether this node can run a VM, and what the VM would lose in a migration or failover. Changes nothing. */
 
+import { type Problem, problem } from '../../../../core/problem.js';
 import type { Finding, ResourceDefinition } from '../../../../ports/resource-driver.js';
 import { splitDefinition } from '../definitions/definition.js';
 import type { VmDisks } from '../disks/vm-disks.js';
@@ -31,13 +32,23 @@ export class Preflight {
   async findings(domain: Domain, resource?: ResourceDefinition): Promise<Finding[]> {
     const unknown = await this.#capabilities.problemWith(domain.hardware).catch(() => null);
     const objects = await this.#missingObjects(domain);
-    const { findings, onDemand } = await this.#disks.check(domain, resource);
+    const { findings, onDemand, unsafe } = await this.#disks.check(domain, resource);
     const missing = [
       ...(await this.#requirements.missingFor(domain, onDemand)),
       ...objects,
       ...(unknown === null ? [] : [unknown]),
     ];
-    return [...missing.map((text) => ({ text, prevents: true })), ...findings];
+    const refusal = resource === undefined ? null : ((await this.#whyNotMigratable(domain)) ?? unsafe);
+    const advice = refusal && ({ ...refusal, prevents: false, isAdvisory: true, preventsMigration: true } as const);
+    return [...missing.map((text) => ({ text, prevents: true })), ...findings, ...(advice ? [advice] : [])];
+  }
+
+  async #whyNotMigratable({ uuid, immovable }: Domain): Promise<Problem | null> {
+    const cannot = 'it cannot be live-migrated, because';
+    if (immovable !== null) return problem(`${cannot} ${immovable}`, "use 'holdfast relocate', which restarts it");
+    const path = await this.#libvirt.findByUuid(uuid);
+    if (path === null || (await this.#libvirt.countSnapshots(path)) === 0) return null;
+    return problem(`${cannot} it has snapshots`, 'delete them before maintenance on its node');
   }
 
   /**
@@ -46,18 +57,11 @@ export class Preflight {
    */
   async remarks({ definition }: ResourceDefinition): Promise<readonly string[]> {
     const domain = readDomain(definition);
-    const { uuid, variablesFile, immovable } = domain;
-    const path = await this.#libvirt.findByUuid(uuid);
-    const snapshots = path === null ? 0 : await this.#libvirt.countSnapshots(path);
-    const lacksVariables = variablesFile !== null && splitDefinition(definition).variables === null;
+    const lacksVariables = domain.variablesFile !== null && splitDefinition(definition).variables === null;
     const remarks = [
-      snapshots > 0 &&
-        `it cannot be live-migrated, because it has snapshots: delete them before maintenance on its node`,
       (await hasBlockJob(domain, this.#root)) &&
         "it cannot be live-migrated until its block jobs have finished: see 'virsh domblklist' and 'virsh blockjob'",
-      immovable !== null &&
-        `it cannot be live-migrated, because ${immovable}: use 'holdfast relocate', which restarts it`,
-      ...(await this.#disks.remarks(definition, domain)),
+      ...(await this.#disks.remarks(domain)),
       lacksVariables &&
         'its UEFI variables cannot be stored in the cluster, so it starts elsewhere without its boot entries: put their file on shared storage, with <nvram> in its definition',
       ...(await unmonitoredDevices(definition, this.#requirements, this.#root)),

@@ -5,6 +5,7 @@
 
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { type Problem, problem } from '../../../../core/problem.js';
 import type { Mount } from '../../../os/mounts.js';
 import { parseXml } from '../../../os/xml.js';
 import { devicesOf, isWritableDisk } from '../domain.js';
@@ -28,7 +29,7 @@ const sharedTypes: readonly string[] = [
 ];
 
 /**
- * Returns the cause and the remedy; null if libvirt would not object.
+ * Returns null if libvirt would not object.
  * @param mounts of the writable disks that are files
  * @param root prefix of /etc, for tests
  */
@@ -36,18 +37,21 @@ export async function unsafeMigration(
   definition: string,
   mounts: ReadonlyMap<string, Pick<Mount, 'type'>>,
   root: string,
-): Promise<string | null> {
+): Promise<Problem | null> {
   const refused = 'libvirt refuses its live migration as unsafe, because';
   const disks = devicesOf(parseXml(definition)).filter(isWritableDisk);
   if (disks.some(({ attributes }) => attributes.get('type') === 'nvme')) {
-    return `${refused} it uses an NVMe disk of the host: use 'holdfast relocate', which restarts it`;
+    return problem(`${refused} it uses an NVMe disk of the host`, "use 'holdfast relocate', which restarts it");
   }
   const unshared = [...mounts].filter(([, { type }]) => !sharedTypes.includes(type));
   const declared = unshared.length === 0 ? [] : await declaredShared(root);
   const found = unshared.find(([file]) => !declared.some((directory) => file.startsWith(join(directory, '/'))));
   if (found === undefined) return null;
   const [file, { type }] = found;
-  return `${refused} it does not know the file system of ${file} (${type}) to be shared: move the disk to shared storage, or if it is shared, add its directory to shared_filesystems in qemu.conf`;
+  return problem(
+    `${refused} it does not know the file system of ${file} (${type}) to be shared`,
+    'move the disk to shared storage, or if it is shared, add its directory to shared_filesystems in qemu.conf',
+  );
 }
 
 async function declaredShared(root: string): Promise<string[]> {

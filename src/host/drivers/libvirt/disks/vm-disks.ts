@@ -1,6 +1,6 @@
 /** Asks the storage behind all disks of a VM. What differs between kinds of storage is in host/storage. */
 
-import { textsOf } from '../../../../core/problem.js';
+import { type Problem, textsOf } from '../../../../core/problem.js';
 import { limits } from '../../../../core/state/cluster-state.js';
 import { type LocatedDisks, unsharedDiskRefusal, volumePolicyOf } from '../../../../core/state/disk-locations.js';
 import type { Finding, ResourceDefinition } from '../../../../ports/resource-driver.js';
@@ -40,26 +40,33 @@ export class VmDisks {
     this.#root = root;
   }
 
-  /** Also returns the paths that need not exist before the start. Rejects if the storage does not answer. */
+  /**
+   * Also returns the paths that need not exist before the start, and why libvirt would refuse a live migration. Rejects if
+   * the storage does not answer.
+   */
   async check(
     domain: Domain,
     resource?: ResourceDefinition,
-  ): Promise<{ readonly findings: Finding[]; readonly onDemand: string[] }> {
+  ): Promise<{ readonly findings: Finding[]; readonly onDemand: string[]; readonly unsafe: Problem | null }> {
     const opened = await this.#open(domain, ({ isOptional }) => !isOptional);
     const findings = await Promise.all(opened.map(({ volume, isWritten }) => volume.check(isWritten)));
     const hasAll = domain.images.every(({ isWritten, isOptional }) => !isWritten || !isOptional);
     if (resource !== undefined && hasAll) this.#checked.set(resource, opened);
     const onDemand = opened.filter(({ volume, pool }) => volume.isActivatedOnDemand && pool === null);
-    return { findings: findings.flat(), onDemand: onDemand.map(({ volume }) => volume.label) };
+    const mounts = new Map(
+      opened.flatMap(({ volume: { label, mount }, isWritten }) =>
+        isWritten && mount ? [[label, mount] as const] : [],
+      ),
+    );
+    const unsafe = resource === undefined ? null : await unsafeMigration(resource.definition, mounts, this.#root);
+    return { findings: findings.flat(), onDemand: onDemand.map(({ volume }) => volume.label), unsafe };
   }
 
   /** Storage that does not answer is left to the health checks. */
-  async remarks(definition: string, domain: Domain): Promise<string[]> {
+  async remarks(domain: Domain): Promise<string[]> {
     const volumes = await this.#written(domain);
-    const mounts = new Map(volumes.flatMap(({ label, mount }) => (mount ? [[label, mount] as const] : [])));
-    const unsafe = await unsafeMigration(definition, mounts, this.#root);
     const remarks = await Promise.all(volumes.map((volume) => volume.remarks().catch(() => [])));
-    return [...(unsafe === null ? [] : [unsafe]), ...new Set(textsOf(remarks.flat()))];
+    return [...new Set(textsOf(remarks.flat()))];
   }
 
   /** Rejects if the storage does not answer. */
