@@ -23,8 +23,9 @@ import { stoppingWith } from '../status/blocked.js';
 import { type ShutdownStatus, shutdownStatus } from '../status/cluster-shutdown.js';
 import { diskReport } from '../status/heartbeat-disk/report.js';
 import { isolationOf, isolationWarning } from '../status/isolation.js';
-import { lossReport } from '../status/losses.js';
+import { lossReport, summaryOf } from '../status/losses.js';
 import type { AgentEvent, DiskReport, LossReport } from '../status/report.js';
+import { ifNodeFails } from '../status/verdicts/failure.js';
 import { ClusterChanges } from './changes/cluster-changes.js';
 import { type ForcedQuorumPlan, forcedQuorumPlan } from './changes/forced-quorum.js';
 import { type HostAccess, noHosts, ruleInput } from './changes/planned-change.js';
@@ -181,7 +182,12 @@ export class LocalControl implements AgentControl {
     const input = managerInputOf(this.#agent);
     const { cluster } = this.#agent.node;
     const attendance = cluster?.replica.view ? attendanceOf(this.#agent.node, cluster) : input;
-    return lossReport(input, knownNode(this.#state, node).nodeId, attendance);
+    const { nodeId } = knownNode(this.#state, node);
+    const report = lossReport(input, nodeId, attendance);
+    // The forecast of the status may be some seconds old.
+    const status = { ...this.reports.status(), losses: [{ node: report.node, ...summaryOf(report.resources) }] };
+    const shown = status.nodes.find((each) => each.nodeId === nodeId);
+    return shown === undefined || report.isOutOfReach ? report : { ...report, verdict: ifNodeFails(status, shown) };
   }
 
   spread(interrupts: boolean): Spread {

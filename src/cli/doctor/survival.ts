@@ -4,9 +4,16 @@ import { consequenceOf } from '../../core/log/usable-votes.js';
 import { lastingS } from '../../core/manager/health/faults.js';
 import { patience } from '../../core/node/heartbeat-disk/isolation.js';
 import { durationText, list, plural } from '../../core/text.js';
-import type { NodeStatus, StatusReport } from '../../status/report.js';
+import type { FailureVerdict, NodeStatus, StatusReport } from '../../status/report.js';
+import {
+  clusterFate,
+  ifNodeFails,
+  lockText,
+  longestWaitMs,
+  slowLocks,
+  startText,
+} from '../../status/verdicts/failure.js';
 import { type Facts, type Finding, linksOf, rulesOutGood } from './checks.js';
-import { slowLocks } from './nfs-locks.js';
 
 export interface Outlook extends Finding {
   readonly survives: 'yes' | 'partly' | 'no' | 'unknown';
@@ -14,7 +21,7 @@ export interface Outlook extends Finding {
   readonly recoveryMs: number | null;
 }
 
-type Verdict = readonly [survives: Outlook['survives'], text: string, recoveryMs?: number];
+type Verdict = readonly [survives: Outlook['survives'], text: string, recoveryMs?: number | null];
 type Judge = (status: StatusReport, facts: Facts, findings: readonly Finding[]) => Verdict;
 
 const judges: Readonly<Record<string, Judge>> = {
@@ -36,66 +43,59 @@ export function survival(facts: Facts, findings: readonly Finding[]): Outlook[] 
 function verdictOf(judge: Judge, facts: Facts, findings: readonly Finding[]): Verdict {
   const { status } = facts;
   if (status === null) return ['unknown', 'the agent does not answer'];
-  if (!status.cluster.connected) return ['unknown', 'the agent cannot reach corosync'];
-  if (!status.cluster.quorate) return ['no', 'this node has no quorum, so nothing can fail over'];
-  if (status.proxmox !== undefined && status.proxmox !== 'holdfast') return ['unknown', 'Holdfast is not in charge'];
-  if (status.shutdown !== undefined) return ['unknown', 'the cluster is shut down, or not fully started'];
-  if (status.disarm !== null) return ['no', 'the cluster is disarmed, so nothing fails over'];
-  if (status.nodes.filter(({ state }) => state !== 'gone').length < 2) return ['no', 'the cluster has only one node'];
-  return judge(status, facts, findings);
+  if (status.cluster.quorate && status.shutdown !== undefined)
+    return ['unknown', 'the cluster is shut down, or not fully started'];
+  const [outcome, text] = clusterFate(status) ?? [];
+  return text === undefined ? judge(status, facts, findings) : [outcome === 'unknown' ? outcome : 'no', text];
 }
 
 const isPresent = ({ state, mode }: NodeStatus): boolean => mode !== null && ['online', 'maintenance'].includes(state);
+
+type Failure = NodeStatus & FailureVerdict;
 const named = (nodes: readonly NodeStatus[]): string => list(nodes.map(({ name }) => name));
 
-function nodeFailure({ nodes, losses }: StatusReport): Verdict {
-  const present = nodes.filter(isPresent);
-  const needed = present.filter(({ quorumLeft }) => quorumLeft === 'none');
-  if (needed.length > 0) {
-    const keepsLeases = needed.every(({ othersKeepLeases }) => othersKeepLeases);
-    const worst = needed.filter(({ othersKeepLeases = false }) => othersKeepLeases === keepsLeases);
-    const who = worst.length === present.length ? 'any node' : worst.map(({ name }) => name).join(' or ');
-    return ['no', `if ${who} fails, ${consequenceOf({ keepsLeases })}`];
+/** Sums up the verdicts on all nodes. One that is idle counts too, because it may get resources. */
+function nodeFailure(status: StatusReport): Verdict {
+  const present = status.nodes.filter(isPresent).map((node): Failure => ({ ...node, ...ifNodeFails(status, node) }));
+  for (const worst of ['no-quorum', 'no-commit']) {
+    const needed = present.filter(({ outcome }) => outcome === worst);
+    const who = needed.length === present.length ? 'any node' : needed.map(({ name }) => name).join(' or ');
+    if (needed.length > 0) return ['no', `if ${who} fails, ${consequenceOf({ keepsLeases: worst === 'no-commit' })}`];
   }
   const hosts = present.filter(({ isWitness }) => !isWitness);
   if (hosts.filter(({ state }) => state === 'online').length < 2)
     return ['no', 'no other node could take the resources'];
-  if (hosts.some(({ failover }) => failover === undefined)) return ['unknown', 'the agent is too old to tell'];
-  const timeOf = ({ failover }: NodeStatus): number | null => failover?.fenceDeviceMs ?? failover?.watchdogMs ?? null;
-  const unfenced = hosts.filter((node) => timeOf(node) === null);
+  const unknown = hosts.find(({ outcome }) => outcome === 'unknown');
+  if (unknown !== undefined) return ['unknown', unknown.text];
+  const unfenced = hosts.filter(({ fenceMs }) => fenceMs === null);
   if (unfenced.length > 0) {
     return ['no', `nothing can fence ${named(unfenced)}, so a failover waits for 'holdfast confirm-off'`];
   }
   const locks = slowLocks(hosts);
-  const times = [failoverText(hosts), ...[...locks].map(lockText)].join('; ');
-  const unprotected = hosts.filter(({ protection }) => protection?.startsWith('UNPROTECTED'));
+  const times = [failoverText(hosts), ...locks.map(lockText)].join('; ');
+  const unprotected = hosts.filter(({ isUnproved }) => isUnproved);
   if (unprotected.length > 0) {
     const are = plural(unprotected.length, 'is', 'are');
     return ['no', `${named(unprotected)} ${are} not protected by a watchdog; with one, ${times}`];
   }
-  const recoveryMs = Math.max(...hosts.map((node) => timeOf(node) ?? 0), ...locks.values());
-  const recovery = Number.isFinite(recoveryMs) ? ([recoveryMs] as const) : ([] as const);
-  const left = losses.flatMap(({ nowhere, lackingMemory }) => [...nowhere, ...lackingMemory]);
-  if (left.length === 0) return [recovery.length === 0 ? 'partly' : 'yes', times, ...recovery];
-  return ['partly', `${times}, but no other node can take ${list(left)}`, ...recovery];
+  const recoveryMs = longestWaitMs(longest(hosts, 'fenceMs'), locks);
+  const left = [...new Set(hosts.flatMap(({ stranded, onlyReplicas }) => [...stranded, ...onlyReplicas]))];
+  const text = left.length === 0 ? times : `${times}, but no other node can take ${list(left)}`;
+  return [left.length === 0 && recoveryMs !== null ? 'yes' : 'partly', text, recoveryMs];
 }
 
-function lockText([place, lockMs]: readonly [string, number]): string {
-  const end = Number.isFinite(lockMs) ? `has been down for ${durationText(lockMs)}` : 'has rebooted';
-  return `VMs on ${place} may wait for their NFS locks until the node ${end}`;
+function longest(nodes: readonly Failure[], time: 'fenceMs' | 'watchdogMs'): number {
+  return Math.max(...nodes.map((node) => node[time] ?? 0));
 }
 
-function failoverText(hosts: readonly NodeStatus[]): string {
-  const longest = (some: readonly NodeStatus[], by: 'watchdogMs' | 'fenceDeviceMs'): string =>
-    durationText(Math.max(...some.map(({ failover }) => failover?.[by] ?? 0)));
-  const fast = hosts.filter(({ failover }) => failover?.fenceDeviceMs != null);
-  const slow = hosts.filter((node) => !fast.includes(node));
-  const start = 'resources start elsewhere after';
-  if (fast.length === 0) return `${start} ${longest(slow, 'watchdogMs')}`;
-  const fenced = `${start} ${longest(fast, 'fenceDeviceMs')} plus the time that the fence device takes`;
-  if (slow.length > 0) return `${fenced}, and those of ${named(slow)} after ${longest(slow, 'watchdogMs')}`;
-  if (fast.some(({ failover }) => failover?.watchdogMs === null)) return fenced;
-  return `${fenced}, or after ${longest(fast, 'watchdogMs')} if it fails too`;
+function failoverText(hosts: readonly Failure[]): string {
+  const [fast, slow] = [hosts.filter(({ isByDevice }) => isByDevice), hosts.filter(({ isByDevice }) => !isByDevice)];
+  const isByDevice = fast.length > 0;
+  const hasFallback = slow.length === 0 && fast.every(({ watchdogMs }) => watchdogMs !== null);
+  const watchdogMs = hasFallback ? longest(fast, 'watchdogMs') : null;
+  const text = startText({ fenceMs: longest(isByDevice ? fast : slow, 'fenceMs'), isByDevice, watchdogMs });
+  if (!isByDevice || slow.length === 0) return text;
+  return `${text}, and those of ${named(slow)} after ${durationText(longest(slow, 'fenceMs'))}`;
 }
 
 function switchFailure(

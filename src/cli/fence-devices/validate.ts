@@ -1,6 +1,5 @@
 /** `holdfast fence validate`: evacuates a node, power-cycles it with its fence devices, and reports the result. */
 
-import { setTimeout as sleep } from 'node:timers/promises';
 import { HoldfastError } from '../../core/errors.js';
 import { ownValidationSince } from '../../core/state/needed-version.js';
 import { list } from '../../core/text.js';
@@ -8,7 +7,9 @@ import type { FenceDeviceStatus, NodeStatus, StatusReport } from '../../status/r
 import { AgentClient, type CommonOptions, segment } from '../kit/agent-client.js';
 import { interruptibly } from '../kit/changes.js';
 import { type ExitCode, exitCodes, print, printable, printJson, warn } from '../kit/output.js';
+import { polled } from '../kit/polling.js';
 import { canAsk, isConfirmed } from '../kit/question.js';
+import { whileEmpty } from '../nodes/evacuation.js';
 
 export interface ValidateFenceOptions extends CommonOptions {
   /** Only this level. If absent, all unvalidated levels, or else all. */
@@ -18,11 +19,6 @@ export interface ValidateFenceOptions extends CommonOptions {
   /** The polling interval. */
   readonly lookMs?: number;
 }
-
-/** Live-migrating the resources of a node takes minutes. */
-const emptyMs = 1_800_000;
-/** An agent restart takes less than this. */
-const silenceMs = 30_000;
 
 export async function validateFence(name: string, options: ValidateFenceOptions): Promise<ExitCode> {
   const devices = await validated(name, new Validation(name, options).run());
@@ -120,18 +116,13 @@ class Validation {
 
   /** Runs the tests while the node is empty, and reports on the devices of these levels. */
   async #drained(before: StatusReport, levels: readonly number[], test: () => Promise<void>) {
-    const isOwn = this.#nodeIn(before).maintenance;
-    if (!isOwn) await this.#maintain(true);
-    try {
-      await this.#follow(
-        ({ services, state }) => services === 0 && state === 'maintenance',
-        emptyMs,
-        'is not empty yet',
-      );
-      await test();
-    } finally {
-      if (!isOwn && !this.#hasEndedMaintenance) await this.#maintain(false);
-    }
+    const { timeoutMs, lookMs } = this.#options;
+    const [say, hasEndedMaintenance] = [(text: string) => this.#say(text), () => this.#hasEndedMaintenance];
+    await whileEmpty(
+      before,
+      { client: this.#client, name: this.#name, timeoutMs, lookMs, say, hasEndedMaintenance },
+      test,
+    );
     const after = this.#devicesIn(await this.#client.get('/v1/status')).filter(({ level }) => levels.includes(level));
     for (const device of after) await this.#say(verdict(device));
     return after;
@@ -165,41 +156,20 @@ class Validation {
     await this.#client.change(`/v1/nodes/${segment(this.#name)}/fence-validation`, body, this.#options.timeoutMs);
     this.#hasEndedMaintenance = endsMaintenance;
     await this.#say(`${this.#name} is being powered off by its fence devices of level ${level}`);
-    // The cluster gives up by itself, with a reason.
-    const { power } = await this.#follow((node) => node.power !== 'off', Number.POSITIVE_INFINITY, '');
+    const { power } = await this.#follow((node) => node.power !== 'off');
     // A device that does not answer has powered nothing off.
     if (power === null) return;
     await this.#say(`${this.#name} is being powered on again: waiting for it to boot`);
-    await this.#follow((node) => node.power === null, Number.POSITIVE_INFINITY, '');
+    await this.#follow((node) => node.power === null);
   }
 
-  async #maintain(enabled: boolean): Promise<void> {
-    const name = this.#name;
-    await this.#client.change(`/v1/nodes/${segment(name)}/maintenance`, { enabled }, this.#options.timeoutMs);
-    await this.#say(
-      enabled ? `${name} is being evacuated: its resources move to other nodes` : `${name} accepts resources again`,
-    );
-  }
-
-  /** Polls the node until it is in the wanted state. */
-  async #follow(isWanted: (node: NodeStatus) => boolean, limitMs: number, fault: string): Promise<NodeStatus> {
-    const startMs = performance.now();
-    let heardMs = startMs;
-    for (; ; await sleep(this.#options.lookMs ?? 1_000)) {
-      const report = await this.#client.get('/v1/status').catch((error: unknown) => {
-        if (performance.now() - heardMs >= silenceMs) throw error;
-        return null;
-      });
-      if (report === null) continue;
-      heardMs = performance.now();
-      const node = this.#nodeIn(report);
-      if (isWanted(node)) return node;
-      // Before the validation, nothing should power it off.
-      const isLost = node.power === null && !isPresent(node);
-      if (isLost) throw new HoldfastError('HF_CONFLICT', `${this.#name} is unreachable: bring it back first`);
-      if (performance.now() - startMs < limitMs) continue;
-      throw new HoldfastError('HF_CONFLICT', `${this.#name} ${fault}: 'holdfast status' shows what is left there`);
-    }
+  /** Polls the node until it is in the wanted state. The cluster gives up by itself, with a reason. */
+  async #follow(isWanted: (node: NodeStatus) => boolean): Promise<NodeStatus> {
+    const times = { waitMs: Number.POSITIVE_INFINITY, lookMs: this.#options.lookMs };
+    const read = () => this.#client.get('/v1/status');
+    const { last, isInterrupted } = await polled(times, read, async (report) => isWanted(this.#nodeIn(report)));
+    if (isInterrupted) throw new HoldfastError('HF_OUTCOME_UNKNOWN', 'interrupted, but the validation continues');
+    return this.#nodeIn(last);
   }
 
   /** @throws HF_NOT_FOUND */

@@ -4,18 +4,32 @@ import { HoldfastError } from '../../core/errors.js';
 import { type BlockedResource, sentenceOn } from '../../core/explain/blocked.js';
 import { list, plural } from '../../core/text.js';
 import type { ServiceStatus, StatusReport } from '../../status/report.js';
+import { isStarting, runningOf } from '../../status/running.js';
+import { type PowerOffAnswer, servicesOn } from '../../status/verdicts/power-off.js';
 import { AgentClient, type Change } from '../kit/agent-client.js';
 import { interruptibly } from '../kit/changes.js';
 import { type ExitCode, exitCodes, print, printable, printJson, warn } from '../kit/output.js';
-import { polled } from '../kit/polling.js';
 import { commit, type WaitOptions } from '../kit/waiting.js';
-import { maySwitchOff, type PowerOffAnswer, servicesOn } from './power-off.js';
+import { followVerdict } from './evacuation.js';
 
 export async function emptyAndWait(given: string, wanted: Change, options: WaitOptions): Promise<ExitCode> {
   const { json } = options;
   const { name, warnings } = await begin(given, wanted, options);
   const progress = new Progress(name, warnings, json ? async () => true : (line) => print(printable(line)));
-  const { last, isInterrupted } = await settled(name, options, progress);
+  const left = new Set<string>();
+  const onStatus = async (report: StatusReport, answer: PowerOffAnswer): Promise<boolean> => {
+    for (const sid of answer.remaining) left.add(sid);
+    // A script drains the next node as soon as this returns.
+    const unready = answer.maySwitchOff === true ? arriving(report, name, left) : [];
+    if (unready.length > 0) await progress.note(report, { ...answer, maySwitchOff: null, answer: notReady(unready) });
+    else if (answer.maySwitchOff === null) await progress.note(report, answer);
+    return unready.length === 0;
+  };
+  const client = new AgentClient(options.socket);
+  const { report, answer, isInterrupted } = await followVerdict(client, name, { ...options, onStatus });
+  const down = runningOf(report).missing.flatMap(({ sid }) => (left.has(sid) ? sid : []));
+  const unready = answer.maySwitchOff === true ? [...new Set([...arriving(report, name, left), ...down])] : [];
+  const last = { ...answer, warnings: [...answer.warnings, ...(unready.length > 0 ? [notReady(unready)] : [])] };
   const final = last.maySwitchOff === null ? unfinished(last, isInterrupted) : last;
   if (json) await printJson(final);
   else await printAnswer(final);
@@ -46,25 +60,13 @@ async function begin(given: string, wanted: Change, { socket, timeoutMs, json }:
   }
 }
 
-/** Polls the cluster until there is an answer, the timeout expires or the user interrupts. */
-async function settled(name: string, options: WaitOptions, progress: Progress) {
-  const client = new AgentClient(options.socket);
-  const askedWallMs = Date.now();
-  let before: string | null = null;
-  const { last, isInterrupted } = await polled(
-    options,
-    () => client.get('/v1/status'),
-    async (report) => {
-      const answer = maySwitchOff(report, name, askedWallMs);
-      // A node that leaves or joins can make a refusal wrong for a moment.
-      const isSure = answer.maySwitchOff === true || answer.answer === before;
-      before = answer.answer;
-      if (answer.maySwitchOff !== null && isSure) return true;
-      await progress.note(report, answer);
-      return false;
-    },
-  );
-  return { last: maySwitchOff(last, name, askedWallMs), isInterrupted };
+/** Returns the evacuated resources that are starting on their new node, or warming up there. */
+function arriving({ services }: StatusReport, name: string, left: ReadonlySet<string>): string[] {
+  return services.flatMap((each) => ((left.has(each.sid) || each.origin === name) && isStarting(each) ? each.sid : []));
+}
+
+function notReady(sids: readonly string[]): string {
+  return `${list(sids)} ${plural(sids.length, 'has', 'have')} left, but ${plural(sids.length, 'is', 'are')} not ready yet`;
 }
 
 function unfinished(last: PowerOffAnswer, isInterrupted: boolean): PowerOffAnswer {

@@ -3,6 +3,7 @@
 import { HoldfastError } from '../../core/errors.js';
 import { list, plural } from '../../core/text.js';
 import type { ServiceStatus, StatusReport } from '../../status/report.js';
+import { isReady, isStarting } from '../../status/running.js';
 import { AgentClient, type Change } from '../kit/agent-client.js';
 import { printLines } from '../kit/answers.js';
 import { interruptibly } from '../kit/changes.js';
@@ -67,7 +68,8 @@ export class ReturnWatch {
   readonly #askedWallMs: number;
   /** When the node was last absent, or something was last on its way there. */
   #busyWallMs: number | null = null;
-  #wereRunning: ReadonlySet<string> | null = null;
+  /** The resources that return, and their dependants. */
+  readonly #affected = new Set<string>();
 
   constructor(name: string, askedWallMs: number) {
     this.#name = name;
@@ -80,9 +82,12 @@ export class ReturnWatch {
     const arriving = wanted.filter((service) => isArriving(service, name)).map(({ sid }) => sid);
     const away = wanted.filter(({ origin, node }) => origin === name && node !== name).map(({ sid }) => sid);
     const remaining = [...new Set([...arriving, ...away])].sort();
-    // Their dependants on other nodes are restarted, and the next node must not be drained before that.
-    const restarting = wanted.filter((service) => this.#wereRunning?.has(service.sid) && !isUp(service));
-    this.#wereRunning ??= new Set(wanted.filter(isUp).map(({ sid }) => sid));
+    for (const sid of remaining) this.#affected.add(sid);
+    // Their dependants on other nodes are restarted, and the next node must not be drained before that. The loop also
+    // visits what it adds to the set.
+    for (const sid of this.#affected)
+      for (const each of wanted) if (each.requires?.includes(sid)) this.#affected.add(each.sid);
+    const restarting = wanted.filter((service) => this.#affected.has(service.sid) && !isReady(service));
     const absence = this.#whyAbsent(report);
     if (absence !== null || arriving.length > 0 || this.#busyWallMs === null) this.#busyWallMs = report.wallMs;
     const verdict = (isBack: boolean, answer: string): ReturnAnswer => ({ node: name, isBack, answer, remaining });
@@ -114,12 +119,4 @@ function isArriving(service: ServiceStatus, name: string): boolean {
   return (
     service.target === name || (service.node === name && (service.state === 'request_start' || isStarting(service)))
   );
-}
-
-function isStarting({ state, running }: ServiceStatus): boolean {
-  return state === 'started' && !running;
-}
-
-function isUp({ state, running }: ServiceStatus): boolean {
-  return state === 'started' && running;
 }

@@ -8,6 +8,7 @@ import type { CommonOptions } from '../kit/agent-client.js';
 import { ask, printAnswer, show } from '../kit/answers.js';
 import { section } from '../kit/format.js';
 import { type ExitCode, exitCodes, type Paint, paintFor, printable, type Tone } from '../kit/output.js';
+import { moveLine } from '../kit/preview.js';
 import { withStacks } from '../kit/service-names.js';
 
 export async function explain(sid: string, options: CommonOptions): Promise<ExitCode> {
@@ -61,22 +62,24 @@ export function renderExplanation(explanation: Explanation, paint: Paint): reado
 }
 
 export function renderLoss(report: LossReport, paint: Paint): readonly string[] {
-  const { node, isOutOfReach, endsQuorum, resources } = report;
+  const { node, isOutOfReach, endsQuorum, resources, moves = [], verdict } = report;
   if (isOutOfReach && resources.length === 0)
     return [`${printable(node)} is already unreachable, and has nothing left to fail over`];
+  const ifItFailed = `if ${printable(node)} failed now`;
   if (report.othersKeepLeases)
-    return [paint('bad', `if ${printable(node)} failed now, the cluster could not commit, so nothing would fail over`)];
+    return [paint('bad', `${ifItFailed}, the cluster could not commit, so nothing would fail over`)];
   if (endsQuorum)
-    return [
-      paint('bad', `if ${printable(node)} failed now, the cluster would have no quorum, and all resources would stop`),
-    ];
-  if (resources.length === 0) return [`if ${printable(node)} failed now, nothing would need to fail over`];
-  return section(
-    `if ${node} failed now:`,
-    resources.map(({ sid, node: target, lacksMemory, reason }) => {
-      const place = target === null ? paint('bad', 'NOWHERE') : `-> ${printable(target)}`;
-      const lack = lacksMemory ? `${paint('notable', 'NOT ENOUGH MEMORY')}, ` : '';
-      return `${printable(sid)} ${place} (${lack}${printable(reason)})`;
-    }),
-  );
+    return [paint('bad', `${ifItFailed}, the cluster would have no quorum, and all resources would stop`)];
+  if (resources.length === 0 && !verdict?.onlyReplicas.length)
+    return [`${ifItFailed}, nothing would need to fail over`];
+  const lines = resources.map(({ sid, node: target, lacksMemory, isDelayed, reason }) => {
+    const place = target === null ? paint('bad', 'NOWHERE') : `-> ${printable(target)}`;
+    const lack = lacksMemory ? `${paint('notable', 'NOT ENOUGH MEMORY')}, ` : '';
+    return `${printable(sid)} ${place}${isDelayed ? ', minutes later' : ''} (${lack}${printable(reason)})`;
+  });
+  return [
+    ...section(`if ${node} failed now:`, lines),
+    ...(moves.length === 0 ? [] : ['on the other nodes:', ...moves.map(moveLine)]),
+    ...(verdict === undefined ? [] : [printable(verdict.text)]),
+  ];
 }

@@ -16,9 +16,10 @@ import type { KnownWatchdog } from '../../host/watchdog/choice.js';
 import { findWatchdogs, heldBy, refusalToArm } from '../../host/watchdog/devices.js';
 import { HostGuestProcesses } from '../../proxmox/drivers/processes.js';
 import { isProxmoxHost } from '../../proxmox/host.js';
+import { meaningOf } from '../../status/protection.js';
 import type { StatusReport } from '../../status/report.js';
+import { whyNeeded } from '../../status/verdicts/power-off.js';
 import { AgentClient } from '../kit/agent-client.js';
-import { harmWithout } from '../nodes/power-off.js';
 
 function howToEmpty(node: string): string {
   return `'holdfast maintenance enable ${node}' moves resources to other nodes, and 'holdfast disable SID' stops those that cannot move`;
@@ -80,18 +81,12 @@ export function refusalOfCluster({
 }: StatusReport): string | null {
   // Proxmox VE's HA manager starts nothing on a node whose watchdog is free.
   if (!cluster.connected || !cluster.quorate || proxmox === 'proxmox') return null;
-  if (watchdog.state === 'refused' && protection.startsWith('UNPROTECTED')) return null;
+  if (watchdog.state === 'refused' && meaningOf(protection).kind === 'unprotected') return null;
   const own = nodes.find(({ nodeId }) => nodeId === local.nodeId);
   if (own === undefined)
     return 'this node is about to join the cluster, which may then start resources on it: try again in a minute';
   if (own.maintenance || services.length === 0) return null;
   return `the cluster may start resources on this node before the reset: run 'holdfast maintenance enable ${own.name}' first`;
-}
-
-/** Returns why the other nodes cannot do without this one while it is reset, or null if they can. */
-export function refusalOfVotes(report: StatusReport, name: string): string | null {
-  const harm = harmWithout(report, name);
-  return harm && `without ${name}, ${harm.text}`;
 }
 
 function runsHere(services: readonly { readonly sid: string }[], remedy: string): string {
@@ -125,7 +120,7 @@ export async function refuseIfInUse(socket: string, stateDir: string, bootId: st
   const report = await agentReport(socket);
   const stored = report === null || report.local.name === null;
   const refusal = stored ? refusalOfStore(await storedStates(stateDir), bootId) : refusalOfAgent(report);
-  const byCluster = report && (refusalOfCluster(report) ?? refusalOfVotes(report, report.local.name ?? ''));
+  const byCluster = report && (refusalOfCluster(report) ?? whyNeeded(report, report.local.name ?? ''));
   const later = refusal ?? byCluster ?? refusalOfGuests();
   if (later !== null) throw new HoldfastError('HF_CONFLICT', later);
 }

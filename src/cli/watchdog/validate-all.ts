@@ -2,14 +2,16 @@
 
 import { HoldfastError } from '../../core/errors.js';
 import { list } from '../../core/text.js';
+import { meaningOf } from '../../status/protection.js';
 import type { NodeStatus, StatusReport } from '../../status/report.js';
+import { whyNeeded } from '../../status/verdicts/power-off.js';
 import { bySsh, type OnNode } from '../cluster/ssh.js';
-import { AgentClient, segment } from '../kit/agent-client.js';
+import { AgentClient } from '../kit/agent-client.js';
 import { printLines } from '../kit/answers.js';
 import { type ExitCode, exitCodes } from '../kit/output.js';
 import { polled } from '../kit/polling.js';
 import { canAsk, isConfirmed } from '../kit/question.js';
-import { refusalOfVotes } from './refusals.js';
+import { whileEmpty } from '../nodes/evacuation.js';
 
 export interface ValidateAllOptions {
   readonly socket: string;
@@ -23,8 +25,6 @@ export interface ValidateAllOptions {
 
 /** A server may test its memory for a quarter of an hour before it boots. */
 const returnMs = 1_200_000;
-/** Live-migrating the resources of a node takes minutes. */
-const emptyMs = 1_800_000;
 const changeMs = 30_000;
 const lostConnection = 255;
 
@@ -58,38 +58,16 @@ async function whileEvacuated<T>(
   options: ValidateAllOptions,
   validate: (wasEvacuated: boolean) => Promise<T>,
 ): Promise<T> {
-  const read = () => client.get('/v1/status');
-  const nodeIn = ({ nodes }: StatusReport) => nodes.find((node) => node.name === name);
-  const before = await read();
+  const before = await client.get('/v1/status');
   refuseUnsafe(before, name);
-  const node = nodeIn(before);
-  if (before.services.length === 0 || node?.maintenance || !node?.protection?.startsWith('protected'))
-    return validate(false);
-  const maintain = (enabled: boolean) => client.change(`/v1/nodes/${segment(name)}/maintenance`, { enabled }, changeMs);
-  await maintain(true);
-  try {
-    await printLines([`${name} is being evacuated: its resources move to other nodes`]);
-    const isIdle = (report: StatusReport): boolean =>
-      nodeIn(report)?.services === 0 && nodeIn(report)?.lrm !== 'active';
-    const isOver = async (report: StatusReport) => isIdle(report) || (nodeIn(report)?.staying.length ?? 0) > 0;
-    const { last, isInterrupted } = await polled({ ...options, waitMs: emptyMs }, read, isOver);
-    if (isInterrupted || !isIdle(last))
-      throw new HoldfastError(
-        'HF_CONFLICT',
-        `${name} was not reset, because it is not empty: 'holdfast maintenance enable ${name} --dry-run' shows what stays there`,
-      );
-    return await validate(true);
-  } finally {
-    await maintain(false);
-  }
+  const node = before.nodes.find((each) => each.name === name);
+  if (before.services.length === 0 || meaningOf(node?.protection).kind !== 'protected') return validate(false);
+  const say = (text: string) => printLines([text]);
+  return whileEmpty(before, { client, name, timeoutMs: changeMs, lookMs: options.lookMs, say }, validate);
 }
 
 function needsValidation({ protection }: NodeStatus): boolean {
-  return (
-    protection === 'UNPROTECTED (unvalidated)' ||
-    protection === 'UNPROTECTED (no watchdog)' ||
-    protection === 'protected (hardware not validated)'
-  );
+  return meaningOf(protection).needsValidation === true;
 }
 
 function refuseAbsent({ nodes }: StatusReport): void {
@@ -100,10 +78,10 @@ function refuseAbsent({ nodes }: StatusReport): void {
   }
 }
 
-/** The node itself refuses while resources may run on it. Those on the others need its vote. */
+/** The node itself refuses while resources may run on it. Those on the others need its vote and its replicas. */
 function refuseUnsafe(report: StatusReport, name: string): void {
   refuseAbsent(report);
-  const refusal = refusalOfVotes(report, name);
+  const refusal = whyNeeded(report, name);
   if (refusal !== null) throw new HoldfastError('HF_CONFLICT', refusal);
 }
 

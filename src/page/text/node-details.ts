@@ -1,9 +1,16 @@
 /** Describes what protects a node of a live cluster, and what it depends on, also when all is well. */
 
-import { consequenceOf } from '../../core/log/usable-votes.js';
-import { durationText, list } from '../../core/text.js';
-import type { FenceDeviceStatus, MonitoredPart, NodeStatus, StatusReport } from '../../status/report.js';
-import { isShutDownOnPurpose } from '../../status/running.js';
+import { capitalized, list } from '../../core/text.js';
+import { meaningOf } from '../../status/protection.js';
+import type {
+  FailureVerdict,
+  FenceDeviceStatus,
+  MonitoredPart,
+  NodeStatus,
+  StatusReport,
+} from '../../status/report.js';
+import { ifNodeFails } from '../../status/verdicts/failure.js';
+import { maySwitchOff } from '../../status/verdicts/power-off.js';
 import type { NodeDetail } from '../view.js';
 
 type Line = NodeDetail['lines'][number];
@@ -25,6 +32,7 @@ export function nodeDetails(node: NodeStatus, status: StatusReport): NodeDetail[
     { title: 'VM networks', lines: known(partLines(node.networks)) },
     load,
     ...(isHeard ? failoverDetail(node, status) : []),
+    ...powerOffDetail(node, status),
   ];
 }
 
@@ -33,7 +41,8 @@ const silentMs = 5_000;
 
 function watchdogLines({ watchdog, protection, lrm }: NodeStatus): Line[] | null {
   if (protection === null) return null;
-  const tone = protection === 'protected' ? 'good' : protection.startsWith('UNPROTECTED') ? 'bad' : 'notable';
+  const { kind, isComplete } = meaningOf(protection);
+  const tone = isComplete ? 'good' : kind === 'unprotected' ? 'bad' : 'notable';
   const state = `${protection}, ${lrm === 'active' ? 'armed' : 'not armed'}`;
   return [line(tone, watchdog ? `${watchdog.device} (${watchdog.identity}): ${state}` : state)];
 }
@@ -94,26 +103,27 @@ function loadLines({ load }: NodeStatus): Line[] | null {
   ];
 }
 
+const outcomeTones: Readonly<Record<FailureVerdict['outcome'], Line['tone']>> = {
+  unknown: 'plain',
+  suspended: 'notable',
+  'no-quorum': 'bad',
+  'no-commit': 'bad',
+  idle: 'plain',
+  unfenced: 'bad',
+  failover: 'plain',
+};
+
 function failoverDetail(node: NodeStatus, status: StatusReport): NodeDetail[] {
-  const failover = failoverLine(node, status);
-  return failover === null ? [] : [{ title: 'If it fails now', lines: [failover] }];
+  if (node.failover === undefined || node.quorumLeft === null) return [];
+  const { outcome, text, stranded, onlyReplicas } = ifNodeFails(status, node);
+  const isPartial = outcomeTones[outcome] === 'plain' && stranded.length + onlyReplicas.length > 0;
+  const words = outcome === 'unknown' ? `Unknown: ${text}` : capitalized(text);
+  return [{ title: 'If it fails now', lines: [line(isPartial ? 'notable' : outcomeTones[outcome], words)] }];
 }
 
-function failoverLine(node: NodeStatus, status: StatusReport): Line | null {
-  const { name, failover, quorumLeft, othersKeepLeases, services } = node;
-  if (failover === undefined || quorumLeft === null) return null;
-  if (status.proxmox !== undefined && status.proxmox !== 'holdfast')
-    return line('plain', 'Unknown: Holdfast is not in charge');
-  if (isShutDownOnPurpose(status)) return line('plain', 'Nothing fails over, because the cluster is shut down');
-  if (status.disarm !== null) return line('notable', 'Nothing fails over, because the cluster is disarmed');
-  if (othersKeepLeases) return line('bad', consequenceOf({ keepsLeases: true }, 'The other nodes'));
-  if (quorumLeft === 'none') return line('bad', 'The other nodes lose quorum, and all resources stop');
-  if (services === 0) return line('plain', 'It has no resources that would fail over');
-  const ms = failover.fenceDeviceMs ?? failover.watchdogMs;
-  if (ms === null) return line('bad', 'Nothing can fence it, so its resources stay down');
-  const { nowhere = [], lackingMemory = [] } = status.losses.find(({ node }) => node === name) ?? {};
-  const left = [...nowhere, ...lackingMemory];
-  if (left.length > 0) return line('notable', `No other node can take ${list(left)}`);
-  const device = failover.fenceDeviceMs === null ? '' : ', plus the time that its fence device takes';
-  return line('plain', `Its resources start elsewhere after ${durationText(ms)}${device}`);
+function powerOffDetail({ name, maintenance }: NodeStatus, status: StatusReport): NodeDetail[] {
+  if (!maintenance) return [];
+  const { maySwitchOff: isSafe, answer, warnings } = maySwitchOff(status, name);
+  const lines = [line(isSafe ? 'good' : 'notable', answer), ...warnings.map((text) => line('notable', text))];
+  return [{ title: 'Powering it off', lines }];
 }

@@ -2,9 +2,9 @@
 
 import t from 'tap';
 import { metricsText } from '../../../src/api/metrics.js';
-import { maySwitchOff } from '../../../src/cli/nodes/power-off.js';
 import { drbdAlert } from '../../../src/notify/drbd.js';
 import type { DrbdResource } from '../../../src/ports/drbd.js';
+import { maySwitchOff } from '../../../src/status/verdicts/power-off.js';
 import { add } from '../../fixtures/core/add-resource.js';
 import { within } from '../../fixtures/sim/cluster-shutdown.js';
 import { running, servers, sid } from '../../fixtures/sim/drbd.js';

@@ -1,6 +1,6 @@
 import t from 'tap';
-import { maySwitchOff } from '../../../src/cli/nodes/power-off.js';
 import type { World } from '../../../src/sim/world/world.js';
+import { maySwitchOff } from '../../../src/status/verdicts/power-off.js';
 import { add } from '../../fixtures/core/add-resource.js';
 import { within } from '../../fixtures/sim/cluster-shutdown.js';
 import { statusOf } from '../../fixtures/sim/simulated-status.js';

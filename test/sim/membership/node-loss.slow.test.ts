@@ -1,9 +1,9 @@
 /** Compares what the status says about the loss of each node with what happens when that node is powered off. */
 
 import t from 'tap';
-import { maySwitchOff } from '../../../src/cli/nodes/power-off.js';
 import type { WorldOptions } from '../../../src/sim/world/options.js';
 import type { World } from '../../../src/sim/world/world.js';
+import { maySwitchOff } from '../../../src/status/verdicts/power-off.js';
 import { add } from '../../fixtures/core/add-resource.js';
 import { ask } from '../../fixtures/sim/cluster-with-devices.js';
 import { newWorld } from '../../fixtures/sim/simulated-cluster.js';

@@ -1,6 +1,6 @@
 import t from 'tap';
-import { maySwitchOff } from '../../../src/cli/nodes/power-off.js';
 import type { NodeStatus, ServiceStatus, StatusReport } from '../../../src/status/report.js';
+import { maySwitchOff } from '../../../src/status/verdicts/power-off.js';
 import { healthyReport } from '../../fixtures/agent/fake-agent-control.js';
 
 const [plainNode] = healthyReport.nodes;

@@ -1,14 +1,14 @@
-/** Decides from the cluster status whether a node is safe to power off now. */
+/** Decides from the cluster status whether a node is safe to power off now. Every command and display uses this. */
 
 import { type BlockedResource, sentenceOn } from '../../core/explain/blocked.js';
 import { type Problem, problem } from '../../core/problem.js';
 import { mayRun, serviceStates } from '../../core/state/service-states.js';
 import { list, plural } from '../../core/text.js';
-import type { NodeStatus, ServiceStatus, StatusReport } from '../../status/report.js';
-import { isKept } from '../../status/running.js';
-import { isReported, olderAgentSentence } from '../kit/older-agent.js';
+import type { DrbdStatus } from '../drbd.js';
+import type { NodeStatus, ServiceStatus, StatusReport } from '../report.js';
+import { isKept } from '../running.js';
 
-/** The command prints this with --json. */
+/** `holdfast maintenance enable --wait` prints this with --json. */
 export interface PowerOffAnswer {
   readonly node: string;
   /** Null while waiting may still help. */
@@ -29,7 +29,11 @@ type Verdict = Pick<PowerOffAnswer, 'maySwitchOff' | 'answer'> & { readonly warn
  * @param askedWallMs when the wait began, by this host's clock. A node that has not been heard since then may be lost,
  * and its vote must not count.
  */
-export function maySwitchOff(report: StatusReport, name: string, askedWallMs: number): PowerOffAnswer {
+export function maySwitchOff(
+  report: StatusReport,
+  name: string,
+  askedWallMs = Number.NEGATIVE_INFINITY,
+): PowerOffAnswer {
   const node = report.nodes.find((each) => each.name === name);
   const staying = node?.staying ?? [];
   const remaining = [...new Set([...servicesOn(report, name), ...staying].map(({ sid }) => sid))];
@@ -79,7 +83,6 @@ function checkNode(
       `the state of ${name} is unknown, because it is no longer in corosync's node list: check the host itself`,
     );
   }
-  if (!isReported(node.staying)) return refuses(olderAgentSentence(`cannot tell whether ${name} may be powered off`));
   switch (node.state) {
     case 'released':
       if (node.heardOnDiskOnly) return checkIdle(report, node, `${name} is isolated, and runs no managed resources`);
@@ -131,8 +134,6 @@ function checkPresent(report: StatusReport, node: NodeStatus, remaining: readonl
   if (remaining.length > 0)
     return waits(`${list(remaining)} ${plural(remaining.length, 'is', 'are')} still on ${name}`);
   if (node.empty !== true) return waits(`${name} has not yet confirmed that nothing runs there`);
-  const needed = checkReplicas(report, name);
-  if (needed !== null) return needed;
   const { otherGuests } = node;
   if (otherGuests === null || otherGuests === 0) return checkQuorum(report, node, `${name} is empty`);
   return checkIdle(report, node, `${name} no longer runs any managed resources`);
@@ -150,12 +151,21 @@ function checkIdle(report: StatusReport, node: NodeStatus, fact: string): Verdic
   return { ...verdict, warnings: [...(verdict.warnings ?? []), others] };
 }
 
+/** Returns why the other nodes cannot do without this one, even if it is empty; null if they can. */
+export function whyNeeded(report: StatusReport, name: string): string | null {
+  const harm = harmWithout(report, name);
+  return checkReplicas(report, name)?.answer ?? (harm && `without ${name}, ${harm.text}`);
+}
+
+export function onlyReplicasOn({ drbd = [] }: StatusReport, name: string): DrbdStatus[] {
+  return drbd
+    .filter(({ replicas }) => replicas.some(({ node }) => node === name))
+    .filter(({ replicas }) => replicas.every(({ node, state }) => (node === name) === (state === 'current')));
+}
+
 /** Returns null unless the node has the only current DRBD replica of a resource. */
-function checkReplicas({ drbd = [] }: StatusReport, name: string): Verdict | null {
-  const only = drbd.filter(({ replicas }) =>
-    replicas.every(({ node, state }) => (node === name) === (state === 'current')),
-  );
-  const needed = only.filter(({ replicas }) => replicas.some(({ node }) => node === name));
+function checkReplicas(report: StatusReport, name: string): Verdict | null {
+  const needed = onlyReplicasOn(report, name);
   if (needed.length === 0) return null;
   const fact = `has the only current DRBD replica of ${list(needed.map(({ sid }) => sid))}`;
   return needed.every(({ replicas }) => replicas.some(({ state }) => state === 'resyncing' || state === 'synced'))
@@ -163,8 +173,10 @@ function checkReplicas({ drbd = [] }: StatusReport, name: string): Verdict | nul
     : refuses(`do not power off ${name}, because it ${fact}: 'holdfast status' says why`);
 }
 
-/** The node itself is empty. Without its vote, the others could lose their quorum and self-fence. */
+/** The node itself is empty, but the others may need its DRBD replicas or its vote. */
 function checkQuorum(report: StatusReport, { name, quorumLeft }: NodeStatus, fact: string): Verdict {
+  const needed = checkReplicas(report, name);
+  if (needed !== null) return needed;
   const yes = { maySwitchOff: true, answer: `${fact}: you can power it off now` };
   const others = report.nodes.filter((node) => node.name !== name && node.state !== 'gone');
   if (quorumLeft === null) return waits(`it is unknown whether the other nodes have a quorum without ${name}`);
@@ -182,7 +194,7 @@ function checkQuorum(report: StatusReport, { name, quorumLeft }: NodeStatus, fac
 }
 
 /** Returns what the nodes that run resources would suffer without the vote of this one; null if nothing. */
-export function harmWithout({ nodes, disarm }: StatusReport, name: string): Problem | null {
+function harmWithout({ nodes, disarm }: StatusReport, name: string): Problem | null {
   const lost = nodes.find((node) => node.name === name);
   if (lost?.quorumLeft !== 'none' || disarm?.phase === 'disarmed') return null;
   const others = nodes.filter((node) => node !== lost && node.state !== 'gone');

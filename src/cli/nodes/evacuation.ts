@@ -1,0 +1,81 @@
+/** Evacuates a node, and follows the verdict on whether it may be powered off. */
+
+import { HoldfastError } from '../../core/errors.js';
+import type { StatusReport } from '../../status/report.js';
+import { maySwitchOff, type PowerOffAnswer } from '../../status/verdicts/power-off.js';
+import { type AgentClient, segment } from '../kit/agent-client.js';
+import { isReported, olderAgentSentence } from '../kit/older-agent.js';
+import { polled } from '../kit/polling.js';
+
+interface Following {
+  readonly waitMs: number;
+  readonly lookMs?: number | undefined;
+  /** Sees each status. Resolves with false if the wait has to go on although there is an answer. */
+  readonly onStatus: (report: StatusReport, answer: PowerOffAnswer) => Promise<boolean>;
+}
+
+/** Polls the cluster until there is an answer, the timeout expires or the user interrupts. */
+export async function followVerdict(client: AgentClient, name: string, { onStatus, ...times }: Following) {
+  const askedWallMs = Date.now();
+  const read = async () => {
+    const report = await client.get('/v1/status');
+    const answer = maySwitchOff(report, name, askedWallMs);
+    if (report.nodes.every(({ staying }) => isReported(staying))) return { report, answer };
+    const tooOld = olderAgentSentence(`cannot tell whether ${name} may be powered off`);
+    return { report, answer: { ...answer, maySwitchOff: false, answer: tooOld } };
+  };
+  let before: string | null = null;
+  const { last, isInterrupted } = await polled(times, read, async ({ report, answer }) => {
+    // A node that leaves or joins can make a refusal wrong for a moment.
+    const isSure = answer.maySwitchOff === true || (answer.maySwitchOff === false && answer.answer === before);
+    before = answer.answer;
+    return (await onStatus(report, answer)) && isSure;
+  });
+  return { ...last, isInterrupted };
+}
+
+/** Live-migrating the resources of a node takes minutes. */
+const emptyMs = 1_800_000;
+
+export interface Validation {
+  readonly client: AgentClient;
+  readonly name: string;
+  readonly timeoutMs: number;
+  readonly lookMs?: number | undefined;
+  readonly say: (text: string) => Promise<unknown>;
+  /** True if the cluster ends the maintenance by itself. */
+  readonly hasEndedMaintenance?: () => boolean;
+}
+
+/**
+ * Resets a node for a validation once it may be powered off, and keeps it in maintenance meanwhile.
+ * @param reset learns whether the maintenance was begun for it
+ */
+export async function whileEmpty<Result>(
+  before: StatusReport,
+  { client, name, timeoutMs, lookMs, say, hasEndedMaintenance }: Validation,
+  reset: (isEvacuated: boolean) => Promise<Result>,
+): Promise<Result> {
+  const nodeIn = ({ nodes }: StatusReport) => nodes.find((node) => node.name === name);
+  const maintain = async (enabled: boolean): Promise<void> => {
+    await client.change(`/v1/nodes/${segment(name)}/maintenance`, { enabled }, timeoutMs);
+    await say(
+      `${name} ${enabled ? 'is being evacuated: its resources move to other nodes' : 'accepts resources again'}`,
+    );
+  };
+  const isOwn = nodeIn(before)?.maintenance !== true;
+  if (isOwn) await maintain(true);
+  try {
+    // The watchdog stays armed for some seconds after the last resource.
+    const onStatus = async (report: StatusReport, { maySwitchOff }: PowerOffAnswer) =>
+      maySwitchOff === false || nodeIn(report)?.lrm !== 'active';
+    const { report, answer, isInterrupted } = await followVerdict(client, name, { waitMs: emptyMs, lookMs, onStatus });
+    if (isInterrupted || answer.maySwitchOff !== true)
+      throw new HoldfastError('HF_CONFLICT', `${name} was not reset: ${isInterrupted ? 'interrupted' : answer.answer}`);
+    if (nodeIn(report)?.state !== 'maintenance')
+      throw new HoldfastError('HF_CONFLICT', `${name} is unreachable: bring it back first`);
+    return await reset(isOwn);
+  } finally {
+    if (isOwn && !hasEndedMaintenance?.()) await maintain(false);
+  }
+}
