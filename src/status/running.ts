@@ -45,6 +45,16 @@ function runs(service: ServiceStatus, report: Known): boolean {
   return ((state === 'started' && running) || state === 'migrate') && isKnown && service.isUnknown !== true;
 }
 
+/** True if it has been started, and its dependants need not wait for it any more. */
+export function isReady({ state, running, isWarmingUp }: ServiceStatus): boolean {
+  return state === 'started' && running && !isWarmingUp;
+}
+
+/** True if it is being started or is warming up, and has not failed. */
+export function isStarting(service: ServiceStatus): boolean {
+  return service.state === 'started' && !isReady(service) && !service.hasFailed;
+}
+
 /** True if a node is isolated but known to be alive, and keeps running its resources until its network is back. */
 export function isKept({ heardOnDiskOnly, unprotected }: NodeStatus, { options }: Pick<Known, 'options'>): boolean {
   return heardOnDiskOnly && (options.isolated === 'keep' || unprotected);

@@ -5,10 +5,11 @@ import type { Difference, KeyDifference } from '../../control/configuration/diff
 import type { DocumentError, Value } from '../../control/configuration/document.js';
 import { HoldfastError } from '../../core/errors.js';
 import { counted, list } from '../../core/text.js';
+import { goalsOf } from '../../status/verdicts/wait.js';
 import { AgentClient, type CommonOptions } from '../kit/agent-client.js';
 import { printAnswer } from '../kit/answers.js';
 import { interruptibly } from '../kit/changes.js';
-import { awaitOutcomes, conclude, goalsOf } from '../kit/outcomes.js';
+import { awaitOutcomes, conclude } from '../kit/outcomes.js';
 import {
   type ExitCode,
   exitCodes,

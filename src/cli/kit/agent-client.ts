@@ -12,6 +12,7 @@ import type { Preview } from '../../core/explain/preview.js';
 import type { Problem } from '../../core/problem.js';
 import { prefixed, problem } from '../../core/problem.js';
 import type { AgentEvent } from '../../status/report.js';
+import type { Goal } from '../../status/verdicts/wait.js';
 import {
   actCompletions,
   completePreview,
@@ -361,6 +362,8 @@ export interface Change {
   readonly body: unknown;
   /** Returns the success message, such as "added ocf:web". The argument is the full name of the changed thing. */
   readonly done: (name: string) => string;
+  /** The same if the cluster was already as requested. By default: it already exists with these settings. */
+  readonly unchanged?: (name: string) => string;
   /** Makes the change if that takes more than one request. */
   readonly make?: (client: AgentClient, timeoutMs: number) => Promise<ChangeAnswer>;
   /** What to do if the outcome is unknown, as a clause. By default: check before you retry. */
@@ -376,11 +379,3 @@ export function resourcePath(sid: string, action?: string): string {
   const path = `/v1/resources/${segment(sid)}`;
   return action === undefined ? path : `${path}/${action}`;
 }
-
-/**
- * What a change should achieve for a resource. `requested`: whatever its requested state is. `kept`: the same, for one that
- * the change does not touch. `left`: it runs on another node than `node`.
- */
-export type Goal =
-  | { readonly kind: 'requested' | 'kept' | 'stopped' | 'removed' }
-  | { readonly kind: 'moved' | 'left'; readonly node: string };

@@ -2,10 +2,11 @@
 
 import type { ChangeAnswer } from '../../api/answers.js';
 import { HoldfastError } from '../../core/errors.js';
+import { type Goal, goalsOf, type Outcome } from '../../status/verdicts/wait.js';
 import { nothingToDo } from '../proxmox/ha-manager.js';
-import { AgentClient, type Change, type CommonOptions, type Goal } from './agent-client.js';
+import { AgentClient, type Change, type CommonOptions } from './agent-client.js';
 import { printAnswer, printLines } from './answers.js';
-import { awaitOutcomes, conclude, goalsOf, type Outcome } from './outcomes.js';
+import { awaitOutcomes, conclude } from './outcomes.js';
 import {
   type ExitCode,
   exitCodes,
@@ -51,7 +52,7 @@ async function makeChange(wanted: Change, options: ChangeOptions): Promise<ExitC
   }
   const others = await alsoAwaited(wanted, options);
   const answer = await made(wanted, options);
-  if (!json) await printChange(answer, wanted.done);
+  if (!json) await printChange(answer, wanted);
   const outcomes = await outcomesOf([{ change: wanted, answer }], options, others);
   if (json) await printJson({ ...answer, ...(outcomes && { outcomes }) });
   return conclude(outcomes ?? [], json);
@@ -100,13 +101,14 @@ export async function made(
   }
 }
 
-async function printChange(answer: ChangeAnswer, done: Change['done']): Promise<void> {
+function alreadyExists(name: string): string {
+  return `${name} already exists with these settings: nothing was changed`;
+}
+
+async function printChange(answer: ChangeAnswer, { done, unchanged = alreadyExists }: Change): Promise<void> {
   const name = answer.sid ?? answer.group ?? answer.rule ?? answer.device ?? answer.node ?? '';
   const others = answer.comigrated.map((sid) => `${sid} moves too, because a rule keeps them on the same node`);
-  await printLines([
-    answer.unchanged && name !== '' ? `${name} already exists with these settings: nothing was changed` : done(name),
-    ...others,
-  ]);
+  await printLines([answer.unchanged && name !== '' ? unchanged(name) : done(name), ...others]);
   for (const warning of answer.warnings) warn(warning);
 }
 

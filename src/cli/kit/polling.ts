@@ -7,7 +7,7 @@ const silenceMs = 30_000;
 
 /** Polls the agent until `isOver` accepts an answer, the timeout expires or the user interrupts. */
 export async function polled<Answer>(
-  { waitMs, lookMs = 1_000 }: { readonly waitMs: number; readonly lookMs?: number },
+  { waitMs, lookMs = 1_000 }: { readonly waitMs: number; readonly lookMs?: number | undefined },
   read: () => Promise<Answer>,
   isOver: (answer: Answer) => Promise<boolean>,
 ): Promise<{ readonly last: Answer; readonly isInterrupted: boolean }> {

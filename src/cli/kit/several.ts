@@ -8,7 +8,8 @@ import type { ListPreview } from '../../control/changes/cluster-changes.js';
 import { stackNamed } from '../../control/changes/stacks.js';
 import { type ErrorCode, HoldfastError } from '../../core/errors.js';
 import { plural } from '../../core/text.js';
-import { AgentClient, type Change, type Goal } from './agent-client.js';
+import type { Goal } from '../../status/verdicts/wait.js';
+import { AgentClient, type Change } from './agent-client.js';
 import { alsoAwaited, type ChangeOptions, change, made, outcomesOf } from './changes.js';
 import { conclude } from './outcomes.js';
 import {
@@ -193,7 +194,8 @@ async function makeAll(changes: readonly Named[], atOnce: number, options: Sever
 
 async function resultOf({ sid, change }: Named, options: SeveralOptions, showsProgress: boolean): Promise<Result> {
   try {
-    return { sid, answer: await made(change, options, showsProgress) };
+    const answer = await made(change, options, showsProgress);
+    return answer.unchanged && change.unchanged ? { sid, answer, unchanged: change.unchanged(sid) } : { sid, answer };
   } catch (error) {
     if (!(error instanceof HoldfastError)) throw error;
     const { code, message } = error;
@@ -202,13 +204,15 @@ async function resultOf({ sid, change }: Named, options: SeveralOptions, showsPr
 }
 
 async function printResult(result: Result, { done }: Change): Promise<void> {
-  if ('answer' in result) {
+  if ('unchanged' in result) await print(printable(result.unchanged));
+  else if ('answer' in result) {
     await print(printable(done(result.sid)));
     for (const warning of result.answer.warnings) warn(warning);
-  } else if ('unchanged' in result) await print(printable(result.unchanged));
+  }
 }
 
 function shown(result: Result): object {
+  if ('unchanged' in result) return { sid: result.sid, unchanged: result.unchanged };
   return 'answer' in result ? { ...result.answer, sid: result.sid } : result;
 }
 

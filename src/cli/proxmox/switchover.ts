@@ -1,6 +1,5 @@
 /** `holdfast proxmox`: checks the cluster, and requests and follows a take-over or a give-back. The agents carry them out. */
 
-import { setTimeout as sleep } from 'node:timers/promises';
 import { HoldfastError } from '../../core/errors.js';
 import { type Problem, withoutRemedy } from '../../core/problem.js';
 import type { ProxmoxStage } from '../../core/protocol/messages.js';
@@ -19,6 +18,7 @@ import {
   printable,
   warn,
 } from '../kit/output.js';
+import { polled } from '../kit/polling.js';
 
 const headlines: Readonly<Record<ProxmoxStatus['manager'], string>> = {
   proxmox: "Proxmox VE's HA manager is in charge, and Holdfast only observes",
@@ -111,18 +111,21 @@ async function follow(
   };
   /** The nodes that have taken part. Their agents restart, and do not report meanwhile. */
   const seen = new Set<string>();
-  for (const untilMs = performance.now() + timeoutMs; performance.now() < untilMs; await sleep(pollMs)) {
-    const status = await client.get('/v1/proxmox').catch(unlessRestarting);
-    if (status === null || status.manager === 'unknown') continue;
+  let reached: ProxmoxStatus | undefined;
+  const read = async () => ({ status: await client.get('/v1/proxmox').catch(unlessRestarting) });
+  await polled({ waitMs: timeoutMs, lookMs: pollMs }, read, async ({ status }) => {
+    if (status === null || status.manager === 'unknown') return false;
     for (const node of status.nodes) if (node.stage !== null) seen.add(node.name);
     const silent = status.nodes.filter((node) => node.stage === null && seen.has(node.name)).map((node) => node.name);
     const isReported = status.nodes.some(({ stage }) => stage !== null);
-    if (status.manager === goal && silent.length === 0 && isReported) return status;
-    if (status.manager !== goal && status.manager !== during)
+    if (status.manager === goal && silent.length === 0 && isReported) reached = status;
+    else if (status.manager !== goal && status.manager !== during)
       throw new HoldfastError('HF_CONFLICT', `the ${name} was undone meanwhile: see 'holdfast proxmox check'`);
-    if (isReported) say(`waiting for ${status.waitsFor ?? `the agent of ${list(silent)}`}`);
+    else if (isReported) say(`waiting for ${status.waitsFor ?? `the agent of ${list(silent)}`}`);
     if (status.manager === during) for (const { text } of status.findings) say(`warning: ${text}`);
-  }
+    return reached !== undefined;
+  });
+  if (reached !== undefined) return reached;
   throw new HoldfastError('HF_OUTCOME_UNKNOWN', `after ${timeoutMs / 1_000} s, ${unfinished}`);
 }
 
@@ -133,14 +136,16 @@ function unlessRestarting(error: unknown): null {
 
 /** Waits until the running guests are protected, and says so. */
 async function adopted(client: AgentClient): Promise<string> {
-  for (const untilMs = performance.now() + adoptionMs; ; await sleep(pollMs)) {
+  const read = async () => {
     // After an undone give-back, the guests that it has let go are adopted again.
     const { unadopted } = await client.get('/v1/proxmox');
     const status = await client.get('/v1/status');
-    const { missing } = runningOf(status);
-    if (missing.length + unadopted.length > 0 && performance.now() < untilMs) continue;
-    if (missing.length > 0) warn(`${list(missing.map(({ sid }) => sid))} should be running: see 'holdfast status'`);
-    for (const { about, text } of status.warnings) if (about === 'proxmox') warn(text);
-    return `Holdfast manages ${counted(status.services.length, 'resource')}; 'holdfast proxmox give-back' undoes that`;
-  }
+    return { unadopted, status, missing: runningOf(status).missing };
+  };
+  const times = { waitMs: adoptionMs, lookMs: pollMs };
+  const { last } = await polled(times, read, async ({ missing, unadopted }) => missing.length + unadopted.length === 0);
+  const { missing, status } = last;
+  if (missing.length > 0) warn(`${list(missing.map(({ sid }) => sid))} should be running: see 'holdfast status'`);
+  for (const { about, text } of status.warnings) if (about === 'proxmox') warn(text);
+  return `Holdfast manages ${counted(status.services.length, 'resource')}; 'holdfast proxmox give-back' undoes that`;
 }

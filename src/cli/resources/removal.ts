@@ -1,8 +1,8 @@
 /** Removes a resource from Holdfast and leaves it running. */
 
-import { setTimeout as sleep } from 'node:timers/promises';
 import { HoldfastError } from '../../core/errors.js';
 import { type AgentClient, type Change, resourcePath } from '../kit/agent-client.js';
+import { polled } from '../kit/polling.js';
 
 const pollMs = 200;
 
@@ -27,14 +27,9 @@ export function removalOfRunning(sid: string, purge: boolean): Change {
 }
 
 async function untilIgnored(client: AgentClient, sid: string, timeoutMs: number): Promise<void> {
-  const untilMs = performance.now() + timeoutMs;
-  for (;;) {
-    const { state } = await client.get('/v1/resources/{sid}/explanation', { name: sid });
-    if (state === 'ignored') return;
-    if (performance.now() > untilMs) {
-      const text = `${sid} has not been removed yet, because it is still in the state ${state}: repeat the command once it has left that state`;
-      throw new HoldfastError('HF_BUSY', text);
-    }
-    await sleep(pollMs);
-  }
+  const read = async () => (await client.get('/v1/resources/{sid}/explanation', { name: sid })).state;
+  const { last } = await polled({ waitMs: timeoutMs, lookMs: pollMs }, read, async (state) => state === 'ignored');
+  if (last === 'ignored') return;
+  const text = `${sid} has not been removed yet, because it is still in the state ${last}: repeat the command once it has left that state`;
+  throw new HoldfastError('HF_BUSY', text);
 }

@@ -5,6 +5,7 @@ import { consequenceOf } from '../../core/log/usable-votes.js';
 import { typeOf } from '../../core/names.js';
 import { compileRules } from '../../core/placement/compiled-rules.js';
 import type { ColocationSet } from '../../core/placement/rules.js';
+import { nameOfChoice } from '../../core/placement/rules.js';
 import { problem } from '../../core/problem.js';
 import { isRestartPending } from '../../core/state/apply/resources.js';
 import type { ClusterState, NodeRecord, Order, ServiceRecord } from '../../core/state/cluster-state.js';
@@ -83,12 +84,15 @@ export function planMove(context: ChangeContext, sid: string, node: string, kind
   if (isRestartPending(context.state, service))
     throw new HoldfastError('HF_CONFLICT', `${service.sid} is being restarted: wait until it is running`);
   refuseUnmovable(service);
+  const command = { type: 'resource-move', sid: service.sid, kind, nodeId: target.nodeId } as const;
+  if ((service.order?.nodeId ?? service.targetId ?? service.nodeId) === target.nodeId)
+    return { ...planned(service.sid, command), unchanged: true };
   refuseTarget(context, service, target);
   const set = compileRules(ruleInput(context.state, context.nodeNames)).sets.get(service.sid);
   refuseRestart(context, service, kind, set);
   const others = (set?.sids ?? []).filter((other) => other !== service.sid && !isOn(context, other, target));
   return {
-    command: { type: 'resource-move', sid: service.sid, kind, nodeId: target.nodeId },
+    command,
     subject: service.sid,
     warnings: [
       ...context.obstaclesOf(target.nodeId, service.sid).map(({ text }) => `on ${target.name}, ${text}`),
@@ -154,8 +158,8 @@ function refuseTarget(
 ): void {
   const { name } = target;
   if ((targetId ?? nodeId) === target.nodeId) {
-    const where = targetId === null ? 'is already on' : 'is already moving to';
-    throw new HoldfastError('HF_EXISTS', `${sid} ${where} ${name}: nothing was changed`);
+    const text = `${sid} is about to leave ${name}, because a move was requested: move it back when that is over`;
+    throw new HoldfastError('HF_CONFLICT', text);
   }
   const objection = objectionTo(sid, target.nodeId);
   if (objection === undefined) return;
@@ -192,5 +196,5 @@ function returnWarnings({ state }: ChangeContext, set: ColocationSet | undefined
   const classes = choice?.classes.map((names) => names.filter((each) => online.has(each))) ?? [];
   const best = classes.find((names) => names.length > 0) ?? [];
   if (choice === null || set?.failback !== true || best.length === 0 || best.includes(name)) return [];
-  return [`rule ${choice.ruleId} prefers ${best.join(', ')}, so the resource will fail back automatically`];
+  return [`${nameOfChoice(choice)} prefers ${best.join(', ')}, so the resource will fail back automatically`];
 }
