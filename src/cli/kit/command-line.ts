@@ -6,6 +6,7 @@ import { parseBoolean, splitList } from '../../core/state/settings.js';
 import type { Change, CommonOptions } from './agent-client.js';
 import type { ChangeOptions } from './changes.js';
 import type { ExitCode } from './output.js';
+import { warn } from './output.js';
 import type { Several, SeveralOptions } from './several.js';
 
 const defaultTimeoutS = 30;
@@ -99,6 +100,15 @@ export function changeOptions(command: Command): ChangeOptions {
 /** Declares a boolean option. As in Proxmox VE, the option alone means 1. */
 export function flag(name: string, description: string): Option {
   return new Option(`--${name} [0|1]`, description).argParser((text) => parseFlag(`--${name}`, text));
+}
+
+/** Proxmox VE refuses a change if its file has another digest. Holdfast changes only the given settings, in one step. */
+export function withDigest(command: Command): Command {
+  if (!isHaManager(command)) return command;
+  return command.option('--digest <sha1>', 'accepted for scripts, and not checked').hook('preAction', () => {
+    if (command.opts().digest !== undefined)
+      warn('--digest is not checked, because Holdfast has no configuration files');
+  });
 }
 
 /** Collects the values of an option that may be repeated. */

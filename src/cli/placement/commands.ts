@@ -15,6 +15,7 @@ import {
   severally,
   severalOptions,
   type UnsetArguments,
+  withDigest,
   withUnset,
 } from '../kit/command-line.js';
 import { parseNodes } from '../kit/node-list.js';
@@ -54,13 +55,14 @@ export function addGroupCommands(program: Command, finish: Finish): void {
       finish(await run(command, { path: '/v1/groups', body, done: (group) => `added group ${group}` }));
     },
   );
-  withUnset(withGroupOptions(changing(program, 'groupset <group>', 'change a node group'), false), 'a setting').action(
-    async (name: string, given: GroupArguments, command: Command) => {
-      const body = { ...groupBody(given), unset: parseUnset(given) };
-      const path = `/v1/groups/${segment(name)}`;
-      finish(await run(command, { path, body, done: (group) => `changed group ${group}` }));
-    },
-  );
+  withUnset(
+    withGroupOptions(withDigest(changing(program, 'groupset <group>', 'change a node group')), false),
+    'a setting',
+  ).action(async (name: string, given: GroupArguments, command: Command) => {
+    const body = { ...groupBody(given), unset: parseUnset(given) };
+    const path = `/v1/groups/${segment(name)}`;
+    finish(await run(command, { path, body, done: (group) => `changed group ${group}` }));
+  });
   changing(program, 'groupremove <group>', 'remove a node group').action(
     async (name: string, _options, command: Command) => {
       const path = `/v1/groups/${segment(name)}/remove`;
@@ -126,7 +128,7 @@ export function addRuleCommands(program: Command, finish: Finish): void {
       finish(await run(command, change));
     },
   );
-  withUnset(withRuleOptions(changing(rules, 'set <type> <id>', 'change a rule')), 'a setting').action(
+  withUnset(withRuleOptions(withDigest(changing(rules, 'set <type> <id>', 'change a rule'))), 'a setting').action(
     async (type: string, id: string, given: RuleArguments, command: Command) => {
       const body = { type, ...ruleBody(given), unset: parseUnset(given) };
       const change: Change = { path: `/v1/rules/${segment(id)}`, body, done: (rule) => `changed rule ${rule}` };

@@ -6,9 +6,11 @@ import type { CommonOptions } from '../kit/agent-client.js';
 import { ask, printAnswer, show } from '../kit/answers.js';
 import { comment, nodeList, section, word } from '../kit/format.js';
 import { type ExitCode, exitCodes, type Paint, paintFor, printable } from '../kit/output.js';
+import { renderManagerGroup } from '../proxmox/ha-manager.js';
 
-export async function groups(options: CommonOptions): Promise<ExitCode> {
-  await show(options, '/v1/groups', (answer) => answer.groups.flatMap(renderGroup));
+export async function groups(options: CommonOptions & { readonly asHaManager?: boolean }): Promise<ExitCode> {
+  const render = options.asHaManager ? renderManagerGroup : renderGroup;
+  await show(options, '/v1/groups', (answer) => answer.groups.flatMap(render));
   return exitCodes.done;
 }
 

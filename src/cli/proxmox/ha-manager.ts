@@ -3,10 +3,14 @@
  * applies to `holdfast`.
  */
 
+import type { ShownResource } from '../../control/control.js';
 import { HoldfastError } from '../../core/errors.js';
 import { sidRule } from '../../core/names.js';
+import type { Group } from '../../core/state/cluster-state.js';
+import { type ResourceSetting, resourceSettings, showValue } from '../../core/state/settings.js';
 import type { NodeStatus, ServiceStatus, StatusReport } from '../../status/report.js';
 import { AgentClient, type Change } from '../kit/agent-client.js';
+import { nodeList } from '../kit/format.js';
 import { printable } from '../kit/output.js';
 
 /** The resource types that Proxmox VE has. A number stands for one of them. */
@@ -29,6 +33,33 @@ export async function nothingToDo(error: unknown, { path, body }: Change, socket
   if (!path.endsWith('/disarm')) return error.message;
   const { disarm } = await new AgentClient(socket).get('/v1/status');
   return disarm?.mode === Reflect.get(Object(body), 'mode') ? error.message : null;
+}
+
+// ---- config ----
+
+/** As `ha-manager config` prints a record: its keys sorted, its values unquoted, and an empty line at its end. */
+function managerRecord(title: string, values: Readonly<Record<string, string>>): string[] {
+  const keys = Object.keys(values).sort();
+  return [printable(title), ...keys.map((key) => `\t${printable(`${key} ${values[key]}`)}`), ''];
+}
+
+/** A setting that Proxmox VE lacks has the name of its flag. */
+export function renderManagerResource(resource: ShownResource): string[] {
+  const { sid, state, agent, parameters } = resource;
+  const settings = Object.entries<ResourceSetting>(resourceSettings).flatMap(([name, row]) => {
+    const text = showValue(Reflect.get(resource, name) ?? row.default);
+    return text === showValue(row.default) ? [] : [[row.pveName ?? row.flag, text] as const];
+  });
+  const given = Object.entries(parameters).map(([name, value]) => [
+    `param ${name}`,
+    value ?? '(only root sees the value)',
+  ]);
+  return managerRecord(sid, { state, ...(agent && { agent }), ...Object.fromEntries([...settings, ...given]) });
+}
+
+export function renderManagerGroup({ name, nodes, restricted, nofailback, comment }: Group): string[] {
+  const flags = { ...(restricted && { restricted: '1' }), ...(nofailback && { nofailback: '1' }) };
+  return managerRecord(`group: ${name}`, { nodes: nodeList(nodes), ...flags, ...(comment && { comment }) });
 }
 
 // ---- status ----

@@ -27,6 +27,7 @@ import {
   severally,
   type UnsetArguments,
   waitable,
+  withDigest,
   withUnset,
 } from '../kit/command-line.js';
 import { readParameters } from '../kit/parameters.js';
@@ -106,7 +107,9 @@ export function addResourceCommands(program: Command, finish: Finish): void {
       const body = { sid, node: given.node, fix: given.fix, ...(await bodyOf(pairs, given)) };
       finish(await run(command, { path: '/v1/resources', body, goal: requested, done: (name) => `added ${name}` }));
     });
-  const set = severally(program, 'set <sid> [name=value...]', 'change the settings or parameters of resources');
+  const set = withDigest(
+    severally(program, 'set <sid> [name=value...]', 'change the settings or parameters of resources'),
+  );
   if (!isHaManager(program)) set.usage('[options] <sid...> [name=value...]');
   withUnset(withResourceOptions(set), 'a setting or parameter').action(
     async (sid: string, rest: readonly string[], given: ResourceArguments & UnsetArguments, command: Command) => {
@@ -314,6 +317,7 @@ export function addMoveCommands(parent: Command, finish: Finish): void {
         body: { node },
         goal: { kind: 'moved', node },
         done: (name) => `${name} will move to ${node}`,
+        unchanged: (name) => `${name} is already on ${node}, or moving there: nothing was changed`,
       });
       finish(await runSeveral(command, { names: words.slice(0, -1), verb: 'Move', changeOf, isMove: true }));
     });

@@ -7,20 +7,22 @@ import type { CommonOptions } from '../kit/agent-client.js';
 import { ask, printAnswer } from '../kit/answers.js';
 import { section, word } from '../kit/format.js';
 import { type ExitCode, exitCodes, printable } from '../kit/output.js';
+import { renderManagerResource } from '../proxmox/ha-manager.js';
 
 export async function config(
   sid: string | undefined,
   type: string | undefined,
-  { socket, json }: CommonOptions,
+  { socket, json, asHaManager }: CommonOptions & { readonly asHaManager?: boolean },
 ): Promise<ExitCode> {
+  const render = asHaManager ? renderManagerResource : renderResource;
   if (sid !== undefined) {
     const resource = await ask(socket, '/v1/resources/{sid}', { name: sid });
-    await printAnswer(resource, json, () => renderResource(resource));
+    await printAnswer(resource, json, () => render(resource));
     return exitCodes.done;
   }
   const all = await ask(socket, '/v1/resources');
   const resources = all.resources.filter((each) => type === undefined || each.sid.startsWith(`${type}:`));
-  await printAnswer({ resources }, json, () => resources.flatMap(renderResource));
+  await printAnswer({ resources }, json, () => resources.flatMap(render));
   return exitCodes.done;
 }
 
