@@ -273,7 +273,8 @@ export class IncidentBook {
   /** Returns the incidents for display, oldest first. For `sinceMs` see `AgentControl`. */
   tell(sinceMs: number): readonly Incident[] {
     const nowMs = this.#options.clock.wallMs();
-    return fold(this.all(), nowMs)
+    // A loss that is not over is listed at once. It raises no alarm until it has lasted.
+    return fold(this.all(), Number.POSITIVE_INFINITY)
       .filter((each) => (endOf(each) ?? nowMs) >= sinceMs || isUnseen(each))
       .map(incidentFrom)
       .sort((a, b) => a.beganMs - b.beganMs);
