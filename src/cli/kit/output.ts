@@ -38,6 +38,8 @@ export function exitCodeOf(code: ErrorCode): ExitCode {
 /** The part of a writable stream that printing needs. */
 export interface OutputStream {
   readonly isTTY?: boolean;
+  readonly rows?: number;
+  readonly columns?: number;
   write(text: string, done?: (error?: Error | null) => void): boolean;
 }
 

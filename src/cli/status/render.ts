@@ -1,7 +1,15 @@
 /** The status as text. Its lines follow those of `ha-manager status`. */
 
 import { counted, list, plural } from '../../core/text.js';
-import type { HeartbeatDiskStatus, NodeStatus, ServiceStatus, StatusReport, StoreState } from '../../status/report.js';
+import { meaningOf } from '../../status/protection.js';
+import type {
+  HeartbeatDiskStatus,
+  NodeStatus,
+  ServiceStatus,
+  StatusReport,
+  StoreState,
+  Warning,
+} from '../../status/report.js';
 import { isOutdated, isUnderWay, runningOf } from '../../status/running.js';
 import { renderOptions } from '../cluster/options.js';
 import { drbdLines } from '../drbd/render.js';
@@ -12,14 +20,23 @@ import { renderUnseen, shownUnseen } from './incidents.js';
 
 export function renderStatus(report: StatusReport, paint: Paint, verbose: boolean): readonly string[] {
   return [
-    ...warningLines(report, paint),
+    ...shownWarnings(report).map((warning) => warningLine(warning, paint)),
+    ...missingLines(report, paint),
     ...renderUnseen(report, paint),
+    ...mutedLine(report, paint),
+    ...detailLines(report, paint, verbose),
+  ];
+}
+
+/** @param listed the resources that get a line */
+export function detailLines(report: StatusReport, paint: Paint, verbose: boolean, listed = report.services): string[] {
+  return [
     quorumLine(report, paint),
     leaderLine(report, paint),
     fencingLine(report, paint),
     ...countLine(report, paint),
     ...report.nodes.map((node) => lrmLine(node, report, paint, verbose)),
-    ...report.services.map((service) => serviceLine(service, report, paint, verbose)),
+    ...listed.map((service) => serviceLine(service, report, paint, verbose)),
     ...drbdLines(report.drbd ?? [], paint),
     ...report.rulesDropped.map(
       ({ ruleId, reason }) => `rule ${printable(ruleId)} (${paint('bad', 'NOT IN FORCE')}, ${printable(reason)})`,
@@ -36,20 +53,19 @@ export function renderStatus(report: StatusReport, paint: Paint, verbose: boolea
 /** More lines than this would hide everything else. */
 const maxMissing = 10;
 
-/** Returns what needs attention: the agent's warnings, and the resources that should be running but are not. */
-function warningLines(report: StatusReport, paint: Paint): readonly string[] {
+/** Names the resources that should be running but are not. */
+export function missingLines(report: StatusReport, paint: Paint): readonly string[] {
   // A node without quorum has only a stale state, and its resources may have failed over since.
   if (!report.cluster.quorate) {
     const remedy =
       report.cutOff?.kind === 'no-network' ? 'no node knows more until the network is back' : 'ask another node';
     const hint = `this node does not know what is running, and shows the last known states: ${remedy}`;
-    return [...agentWarnings(withoutRepeats(report), paint), `${paint('bad', 'UNKNOWN:')} ${hint}`];
+    return [`${paint('bad', 'UNKNOWN:')} ${hint}`];
   }
   const { missing, unmonitored } = runningOf(report);
   const more = missing.length - maxMissing;
   const left = `${counted(unmonitored, 'resource')}, left as ${unmonitored === 1 ? 'it was' : 'they were'} when the cluster was disarmed`;
   return [
-    ...agentWarnings(withoutRepeats(report), paint),
     ...(unmonitored > 0 ? [`${paint('notable', 'NOT MONITORED:')} ${left}`] : []),
     ...missing.slice(0, maxMissing).map((service) => {
       const isPassing = isUnderWay(service, report);
@@ -60,19 +76,23 @@ function warningLines(report: StatusReport, paint: Paint): readonly string[] {
   ];
 }
 
-/** Omits the warning about a reset if its incident is shown as well. */
-function withoutRepeats(report: StatusReport): StatusReport {
+/** Other lines say the same as these. */
+const repeatedCodes: readonly string[] = ['proxmox-observing', 'disarmed', 'resource-unknown', 'node-unfenceable'];
+
+/** Also omits the warning about a reset if its incident is shown. */
+export function shownWarnings(report: StatusReport): readonly Warning[] {
   const shown = shownUnseen(report).map(({ id }): unknown => id);
-  return {
-    ...report,
-    warnings: report.warnings.filter((each) => !('incidentId' in each && shown.includes(each.incidentId))),
-  };
+  return report.warnings.filter(({ code, incidentId }) => !repeatedCodes.includes(code) && !shown.includes(incidentId));
 }
 
-function agentWarnings({ warnings }: StatusReport, paint: Paint): readonly string[] {
-  // The line about fencing says that Holdfast only observes.
-  const shown = warnings.filter(({ about, level }) => about !== 'proxmox' || level !== 'note');
-  return shown.map(({ text }) => `${paint('notable', 'WARNING:')} ${printable(text)}`);
+export function warningLine({ text }: Warning, paint: Paint): string {
+  return `${paint('notable', 'WARNING:')} ${printable(text)}`;
+}
+
+export function mutedLine({ mutedWarnings }: StatusReport, paint: Paint): readonly string[] {
+  const codes = printable([...new Set(mutedWarnings.map(({ code }) => code))].join(', '));
+  const text = `${counted(mutedWarnings.length, 'warning')} (${codes}): see 'holdfast mute'`;
+  return mutedWarnings.length === 0 ? [] : [`${paint('faint', 'MUTED:')} ${text}`];
 }
 
 /** Counts those that should run. */
@@ -87,7 +107,7 @@ function countLine(report: StatusReport, paint: Paint): readonly string[] {
 /** Shows only these resources, plus whatever needs attention. */
 export function renderServices(report: StatusReport, paint: Paint, verbose: boolean): readonly string[] {
   return [
-    ...agentWarnings(report, paint),
+    ...shownWarnings({ ...report, incidents: [] }).map((warning) => warningLine(warning, paint)),
     ...report.services.map((service) => serviceLine(service, report, paint, verbose)),
     ...(report.services.length === 0 ? ['no resource matches'] : countLine(report, paint)),
   ];
@@ -157,7 +177,7 @@ function fencingLine(report: StatusReport, paint: Paint): string {
 
 function hasNoWatchdog(node: NodeStatus, { local, watchdog }: StatusReport): boolean {
   if (node.nodeId === local.nodeId && watchdog.state === 'refused') return true;
-  return node.unprotected || node.protection === 'UNPROTECTED (no watchdog)';
+  return node.unprotected || meaningOf(node.protection).lacksWatchdog === true;
 }
 
 const nodeTones: Readonly<Record<NodeStatus['state'], Tone>> = {
@@ -181,14 +201,14 @@ const modes: Readonly<Record<NonNullable<NodeStatus['mode']>, string>> = {
 function lrmLine(node: NodeStatus, report: StatusReport, paint: Paint, verbose: boolean): string {
   const up = node.state === 'online' || node.state === 'maintenance';
   const state = paint(nodeTones[node.state], node.state);
-  const isObserving = node.protection === 'not needed (observing)';
+  const { isObserving, isComplete } = meaningOf(node.protection);
   const facts = node.isWitness
     ? ['witness', ...(up ? [] : [state])]
     : [up ? (isObserving ? 'observing' : node.lrm) : state];
   const mode = up && node.mode !== null ? modes[node.mode] : '';
   if (mode !== '') facts.push(paint('notable', mode));
   else if (node.maintenance) facts.push(paint('notable', 'maintenance requested'));
-  if (!node.isWitness && !isObserving && node.protection !== null && node.protection !== 'protected')
+  if (!node.isWitness && !isObserving && node.protection !== null && !isComplete)
     facts.push(paint('notable', node.protection));
   // A node that is known to be alive hands its resources over itself, or keeps them.
   if (node.takeoverInMs !== null && !node.heardOnDiskOnly)
@@ -216,8 +236,7 @@ function viewOf(node: NodeStatus, { local, watchdog, lease }: StatusReport): rea
     if (node.heardOnDiskOnly) return ['reachable only over the heartbeat disk'];
     return [node.lastHeardAgoMs === null ? 'not heard yet' : `heard ${seconds(node.lastHeardAgoMs)} ago`];
   }
-  if ((node.isWitness && watchdog.state === 'idle') || node.protection === 'not needed (observing)')
-    return ['this node'];
+  if ((node.isWitness && watchdog.state === 'idle') || meaningOf(node.protection).isObserving) return ['this node'];
   const left = lease.held ? [`lease ${seconds(lease.remainingMs)}`] : [];
   return [`watchdog ${watchdog.state === 'idle' ? 'not armed' : watchdog.state}`, ...left, 'this node'];
 }
@@ -271,11 +290,11 @@ function leaseLine({ lease }: StatusReport, paint: Paint): string {
 }
 
 function watchdogLine({ watchdog, protection }: StatusReport, paint: Paint): string {
-  if (protection.startsWith('not needed')) return `watchdog ${paint('faint', protection)}`;
+  if (meaningOf(protection).kind === 'not-needed') return `watchdog ${paint('faint', protection)}`;
   const healthy = watchdog.state === 'armed' || watchdog.state === 'idle' || watchdog.state === 'open';
   const state = watchdog.state === 'idle' ? 'not armed' : watchdog.state;
   const facts = [paint(watchdog.state === 'armed' ? 'good' : healthy ? 'faint' : 'bad', state)];
-  if (protection !== 'protected') facts.push(paint('notable', protection));
+  if (!meaningOf(protection).isComplete) facts.push(paint('notable', protection));
   if (watchdog.identity !== null) facts.push(printable(watchdog.identity));
   const { secondary } = watchdog;
   if (secondary)

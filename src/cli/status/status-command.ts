@@ -2,7 +2,9 @@
 
 import { type Command, Option } from 'commander';
 import { splitList } from '../../core/state/settings.js';
-import { common, type Finish, isHaManager } from '../kit/command-line.js';
+import { common, type Finish, flag, isHaManager } from '../kit/command-line.js';
+
+const verboseHelp = 'also show the load of the nodes and the cluster options';
 
 /** Only `holdfast` can filter the resources. */
 export function addStatusCommand(program: Command, finish: Finish): void {
@@ -10,9 +12,10 @@ export function addStatusCommand(program: Command, finish: Finish): void {
   const command = program
     .command(isPve ? 'status' : 'status [sid...]')
     .description(isPve ? 'show the cluster, its nodes and its resources' : 'show the cluster, or some of its resources')
-    .option('--verbose', 'also show the load of the nodes and the cluster options');
+    .addOption(isPve ? flag('verbose', verboseHelp) : new Option('--verbose', verboseHelp));
   if (!isPve) {
     command
+      .option('--all', 'list every resource, even if that does not fit on the terminal')
       .addOption(
         new Option('--node <node>', 'only resources on this node; may be repeated').argParser(
           (text, earlier: readonly string[] = []) => [...earlier, ...splitList(text)],
@@ -27,8 +30,8 @@ export function addStatusCommand(program: Command, finish: Finish): void {
   }
   command.action(async (...given: readonly unknown[]) => {
     const { status } = await import('./status.js');
-    const { verbose, node: on, state: states, sort } = command.opts();
+    const { verbose, all, node: on, state: states, sort } = command.opts();
     const filter = { names: isPve ? [] : (given[0] as readonly string[]), nodes: on, states, sort };
-    finish(await status(filter, { ...common(command), verbose: verbose === true }));
+    finish(await status(filter, { ...common(command), verbose: verbose === true, all: all === true }));
   });
 }

@@ -5,10 +5,11 @@ import { compareSids, compareText, nearestName } from '../../core/names.js';
 import { type ServiceState, serviceStates } from '../../core/state/service-states.js';
 import type { ServiceStatus, StatusReport } from '../../status/report.js';
 import { AgentClient, type CommonOptions } from '../kit/agent-client.js';
-import { type ExitCode, exitCodes, paintFor, print, printJson, warn, withProgress } from '../kit/output.js';
+import { type ExitCode, exitCodes, output, paintFor, print, printJson, warn, withProgress } from '../kit/output.js';
 import { sidsNamed, withStacks } from '../kit/service-names.js';
 import { renderManagerStatus } from '../proxmox/ha-manager.js';
 import { renderServices, renderStatus } from './render.js';
+import { renderOnTerminal } from './terminal.js';
 
 export const orders = ['name', 'node', 'state'] as const;
 
@@ -22,6 +23,7 @@ export interface ServiceFilter {
 
 export interface StatusOptions extends CommonOptions {
   readonly verbose: boolean;
+  readonly all?: boolean;
   readonly asHaManager: boolean;
 }
 
@@ -33,7 +35,15 @@ export async function status(filter: ServiceFilter, options: StatusOptions): Pro
   const paint = paintFor();
   const render = (): readonly string[] => {
     if (options.asHaManager) return renderManagerStatus(report, verbose);
-    return isPart ? renderServices(report, paint, verbose) : renderStatus(report, paint, verbose);
+    if (isPart) return renderServices(report, paint, verbose);
+    const { isTTY, rows, columns } = output.stdout;
+    if (!isTTY) return renderStatus(report, paint, verbose);
+    // A serial console may not know its size.
+    const screen = { rows: rows || 24, columns: columns || 80 };
+    return renderOnTerminal(report, paint, screen, {
+      verbose,
+      listsAll: options.all === true || filter.sort !== undefined,
+    });
   };
   if (json) await printJson(report);
   else await print(render().join('\n'));
