@@ -8,6 +8,7 @@ import { isIdleWitness } from '../core/node/members.js';
 import { stallOf } from '../core/node/progress.js';
 import { whyNotSetAside } from '../core/node/set-aside.js';
 import { nextTickMs, step } from '../core/node/step.js';
+import type { Problem } from '../core/problem.js';
 import { type BugPart, noteBug } from '../core/protocol/bugs.js';
 import type { DurableRecord, ReplacedLog } from '../core/protocol/durable-record.js';
 import type { Effect } from '../core/protocol/effects.js';
@@ -226,7 +227,7 @@ export class Agent {
   }
 
   /** Returns why the last save failed, or null if it succeeded. */
-  get storeProblem(): string | null {
+  get storeProblem(): Problem | null {
     return this.#saver.problem;
   }
 

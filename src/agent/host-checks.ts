@@ -133,11 +133,13 @@ function withinLimits(findings: readonly HostFinding[]): HostFinding[] {
   );
   return findings
     .filter((finding) => kept.has(finding))
-    .map(({ check, level, text, remedy, missing }) => ({
+    .map(({ check, level, text, remedy, missing, code, isMuted }) => ({
       check: check.slice(0, nameCharacters),
       level,
       text: text.slice(0, textCharacters),
       remedy: remedy?.slice(0, textCharacters) ?? null,
       ...(missing && { missing: missing.slice(0, nameCharacters) }),
+      ...(code && { code: code.slice(0, nameCharacters) }),
+      ...(isMuted && { isMuted }),
     }));
 }

@@ -1,5 +1,6 @@
 import { HoldfastError } from '../core/errors.js';
 import type { NodeEvent } from '../core/node/local-node.js';
+import type { Problem } from '../core/problem.js';
 import type { DurableRecord, ReplacedLog } from '../core/protocol/durable-record.js';
 import type { Store } from '../ports/store.js';
 
@@ -13,7 +14,7 @@ interface Listener {
 /** Saves one record at a time. Of those that arrive during a save, only the newest is saved next. */
 export class RecordSaver {
   /** Why the last save failed; null if it succeeded. */
-  problem: string | null = null;
+  problem: Problem | null = null;
   readonly #store: Store;
   readonly #listener: Listener;
   #isSaving = false;
@@ -58,7 +59,7 @@ export class RecordSaver {
         this.#listener.event({ type: 'saved', record });
       } catch (error) {
         if (!(error instanceof HoldfastError)) throw error;
-        this.problem = error.message;
+        this.problem = error.problem;
         this.#listener.event({ type: 'save-failed', detail: error.message });
       }
     }

@@ -4,6 +4,7 @@
  */
 
 import type { ReplicaStatus } from '../status/drbd.js';
+import { meaningOf } from '../status/protection.js';
 import type { NodeHeartbeatDisk, StatusSummary } from '../status/report.js';
 import type { ResourceFaults } from '../status/resource-faults.js';
 
@@ -26,6 +27,13 @@ const metrics: readonly Metric[] = [
   ['holdfast_build_info', 'Version of this agent.', ({ version }) => ({ [version]: 1 }), 'version'],
   ['holdfast_updated_timestamp_seconds', 'Time at which these values were read.', (_, nowMs) => nowMs / 1_000],
   ['holdfast_warnings', "Number of warnings in 'holdfast status' on this node.", ({ warnings }) => warnings.length],
+  [
+    'holdfast_warning',
+    'Number of these warnings with each code. Absent for a code that has none.',
+    ({ warnings }) => countsByCode(warnings),
+    'code',
+  ],
+  ['holdfast_muted_warning', 'The same for the muted warnings.', (s) => countsByCode(s.mutedWarnings), 'code'],
   [
     'holdfast_unacknowledged_incidents',
     'Unacknowledged failures in the cluster, at most 20.',
@@ -100,7 +108,7 @@ const metrics: readonly Metric[] = [
   [
     'holdfast_protected',
     'Whether this node has a validated, working watchdog. Absent on a witness.',
-    ({ protection }) => (protection.startsWith('not needed') ? {} : protection.startsWith('protected')),
+    ({ protection }) => (meaningOf(protection).kind === 'not-needed' ? {} : meaningOf(protection).kind === 'protected'),
   ],
   ['holdfast_watchdog_armed', 'Whether the watchdog is armed.', ({ watchdog }) => watchdog.state === 'armed'],
   [
@@ -201,6 +209,12 @@ export function metricsText(status: MetricsInput, nowMs: number = Date.now()): s
     return [`# HELP ${name} ${help}`, `# TYPE ${name} ${name.endsWith('_total') ? 'counter' : 'gauge'}`, ...samples];
   });
   return `${lines.join('\n')}\n`;
+}
+
+function countsByCode(warnings: StatusSummary['warnings']): Record<string, number> {
+  const counts: Record<string, number> = {};
+  for (const { code } of warnings) counts[code] = (counts[code] ?? 0) + 1;
+  return counts;
 }
 
 function named(sids: readonly string[] | null | undefined): Record<string, number> {

@@ -16,7 +16,7 @@ import { addBalance } from './placement/commands.js';
 import { addCrmCommands, addImport, addProxmoxCommands } from './proxmox/commands.js';
 import { addReport } from './report/commands.js';
 import { addSimulate } from './simulate/commands.js';
-import { addUi, addWhy } from './status/commands.js';
+import { addMuteCommands, addUi, addWhy } from './status/commands.js';
 import { addStoreCommands } from './store/commands.js';
 import { addWatchdogList, addWatchdogValidate } from './watchdog/commands.js';
 
@@ -55,6 +55,7 @@ export function addClusterCommands(program: Command, finish: Finish): void {
   addDiskCommands(program, finish);
   if (!isHaManager(program)) addDrbdCommands(program, finish);
   addNotifyCommands(program, finish);
+  if (!isHaManager(program)) addMuteCommands(program, finish);
   if (!isHaManager(program)) addConfigurationCommands(program, finish);
   if (!isHaManager(program)) addUpgradeCommands(program, finish);
   addShutdown(program, finish);

@@ -65,7 +65,7 @@ import type { Store } from '../ports/store.js';
 import { ResetFiles, ResetHistory, type ThisBoot } from '../resets/history.js';
 import { type BootNotes, NotesWriter } from '../resets/notes.js';
 import { resourceFaults } from '../status/resource-faults.js';
-import { keeperWeaknesses, pauseWarning, protectionWarning } from '../status/warnings.js';
+import { keeperWeaknesses, pauseWarning, protectionWarning } from '../status/warnings/watchdog.js';
 import { connectHost, createDrivers } from './drivers.js';
 import { exit } from './exit.js';
 import { createHostChecks } from './host-checks.js';
@@ -255,15 +255,7 @@ async function main(argv: readonly string[]): Promise<void> {
     proxmox,
     otherKeyIds: () => pulses.otherKeyIds(),
   });
-  const notifications = new Notifications({
-    agent,
-    status: reports.status,
-    notifier,
-    incidents,
-    ...(proxmox && { proxmox: () => proxmox.status() }),
-    clock,
-    log,
-  });
+  const notifications = new Notifications({ agent, input: reports.input, notifier, incidents, clock, log });
   notifications.start();
   const summary = (): MetricsInput => ({ ...reports.summary(), faults: resourceFaults(agent.node, clock.bootMs()) });
   const control = new LocalControl(

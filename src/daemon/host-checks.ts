@@ -27,6 +27,8 @@ const printed = z.array(
     text: z.string(),
     remedy: z.string().nullable(),
     missing: z.exactOptional(z.string()),
+    code: z.exactOptional(z.string()),
+    isMuted: z.exactOptional(z.literal(true)),
     nodes: z.array(z.string()).default([]),
   }),
 );

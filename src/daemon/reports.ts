@@ -9,10 +9,9 @@ import type { IncidentBook } from '../incidents/book.js';
 import type { Clock } from '../ports/clock.js';
 import type { ResetHistory } from '../resets/history.js';
 import { resetWarnings } from '../resets/report.js';
-import { aboutCorosyncConf, proxmoxWarnings } from '../status/proxmox.js';
-import type { StatusSummary, Warning } from '../status/report.js';
+import type { ReportInput } from '../status/input.js';
+import { aboutCorosyncConf } from '../status/proxmox.js';
 import { statusReport, statusSummary, timingReport } from '../status/status.js';
-import type { ReportInput } from '../status/warnings.js';
 import type { LocalWatchdog } from './watchdog.js';
 
 export interface ReportSources {
@@ -31,7 +30,7 @@ export interface ReportSources {
   readonly otherKeyIds: () => readonly number[];
 }
 
-export function createReports(sources: ReportSources): Omit<Reports, 'testNotifications'> {
+export function createReports(sources: ReportSources): Omit<Reports, 'testNotifications'> & { input(): ReportInput } {
   const { agent, configProblem, watchdog, history, notifier, clock, incidents, version, resourceTypes, hypervisor } =
     sources;
   const { info, keeper, problem, protection } = watchdog;
@@ -44,35 +43,47 @@ export function createReports(sources: ReportSources): Omit<Reports, 'testNotifi
     connected: agent.connected,
     failed: agent.failed,
     protection,
-    watchdog: keeper?.status().info ?? null,
-    watchdogCaveat: keeper?.status().caveat ?? null,
-    secondaryWatchdog: keeper?.status().secondary ?? null,
     watchdogProblem: problem,
-    keeper: keeper?.stats() ?? null,
     storeProblem: agent.storeProblem,
     hypervisor,
     resourceTypes,
     counts: agent.counts,
-    losses: agent.losses(),
     unwatched: agent.supplies.problem,
-    otherKeyIds: sources.otherKeyIds(),
     incidents,
+    configProblem,
+    // Notifications read a few of these every second.
+    get watchdog() {
+      return keeper?.status().info ?? null;
+    },
+    get watchdogCaveat() {
+      return keeper?.status().caveat ?? null;
+    },
+    get secondaryWatchdog() {
+      return keeper?.status().secondary ?? null;
+    },
+    get keeper() {
+      return keeper?.stats() ?? null;
+    },
+    get losses() {
+      return agent.losses();
+    },
+    get otherKeyIds() {
+      return sources.otherKeyIds();
+    },
+    get proxmox() {
+      return sources.proxmox?.status();
+    },
+    get channelProblems() {
+      return notifier.problems();
+    },
+    get resets() {
+      return resetWarnings(history.unexplained());
+    },
   });
-  const complete = <Report extends StatusSummary>(report: Report): Report => {
-    const about = (check: Warning['about'], problems: readonly Problem[]): Warning[] =>
-      problems.map((found) => ({ about: check, level: 'warning', ...found }));
-    const proxmox = sources.proxmox?.status();
-    const more = [
-      ...(proxmox === undefined ? [] : proxmoxWarnings(proxmox)),
-      ...about('agent', configProblem === null ? [] : [configProblem]),
-      ...about('notifications', notifier.problems()),
-      ...about('resets', resetWarnings(history.unexplained())),
-    ];
-    return { ...report, ...(proxmox && { proxmox: proxmox.manager }), warnings: [...report.warnings, ...more] };
-  };
   return {
-    status: () => complete(statusReport(input())),
-    summary: () => complete(statusSummary(input())),
+    input,
+    status: () => statusReport(input()),
+    summary: () => statusSummary(input()),
     timing: () => {
       const report = timingReport(agent.node, kappaSource);
       if (report.fits || sources.proxmox === null) return report;

@@ -1,44 +1,29 @@
 /**
- * The alerts, with the text of each. They are written for an operator who is paged at night: what has happened, why,
+ * The alerts that begin with a committed command, with the text of each. They are written for an operator who is paged at night: what has happened, why,
  * and what comes next. The report for the next morning is in src/incidents.
  *
- * An alert begins with one committed command, or with a state of this node. All its consequences belong to it, so the
- * loss of a node with 200 resources leads to two or three messages and not to 600.
+ * All consequences of the command belong to its alert, so the loss of a node with 200 resources leads to two or three messages and not to 600.
  */
 
 import type { Proof } from '../core/fencing/proofs.js';
 import { isProof, proofWords } from '../core/fencing/proofs.js';
-import { isEnforced } from '../core/fencing/watchdog-control.js';
-import { largePacketProblems } from '../core/links/large-packets.js';
-import { isInquorate } from '../core/log/membership.js';
-import { leads } from '../core/log/replica.js';
-import { unseen } from '../core/lrm/report.js';
-import { healthFaults, lastingS } from '../core/manager/health/faults.js';
 import { isWanted } from '../core/manager/input.js';
 import { sortedUnique } from '../core/names.js';
-import { rebootRequest } from '../core/node/fenced-boot.js';
-import { protectionOf } from '../core/node/heartbeats.js';
 import type { LocalNode } from '../core/node/local-node.js';
 import { isInView } from '../core/node/members.js';
-import { linkReports } from '../core/node/pulses.js';
-import { textsOf } from '../core/problem.js';
 import type { NodeRecord, ServiceRecord } from '../core/state/cluster-state.js';
 import { needsFencing } from '../core/state/service-states.js';
 import { list, plural } from '../core/text.js';
-import type { NotificationEvent } from '../ports/notifier.js';
 import { oneLine } from '../resets/report.js';
-import { fenceDeviceStatus, fenceWarnings } from '../status/fence-devices.js';
-import { healthWarnings, lostSupplies } from '../status/health.js';
-import { heartbeatDiskStatus } from '../status/heartbeat-disk/verdict.js';
-import { isolationWarning } from '../status/isolation.js';
-import type { AgentEvent, FenceDeviceStatus, NodeHeartbeatDisk, NodeStatus, StatusReport } from '../status/report.js';
+import type { AgentEvent, NodeStatus, StatusReport } from '../status/report.js';
 import { isKept } from '../status/running.js';
-import type { StallDetector } from './stall-detector.js';
 
 export interface Alert {
-  readonly event: NotificationEvent;
-  /** Tells apart local alerts of one event that can be open together. */
-  readonly key?: string;
+  readonly event: string;
+  /** It leaves no trace in the log, so it is recorded as an incident. */
+  readonly isIncident?: boolean;
+  /** It is sent even while the cluster is disarmed. */
+  readonly ignoresDisarm?: boolean;
   readonly node: string | null;
   /** It concerns the notifying node itself, so it continues without a view of the cluster. */
   readonly isLocal?: true;
@@ -61,6 +46,8 @@ export interface Account {
   /** Sentences and lines that follow the title. */
   readonly more: string;
   readonly resources?: readonly string[];
+  /** The codes of the warnings that it is about. */
+  readonly codes?: readonly string[];
   /** False if all is well again, so that no `solved` message follows. Default true. */
   readonly isProblem?: boolean;
   /** The age of the fault, if it began before the alert. */
@@ -71,24 +58,15 @@ export interface Account {
 export interface Knowledge {
   readonly node: LocalNode;
   readonly status: () => StatusReport;
-  readonly decisions: Pick<StallDetector, 'areMissing' | 'isNotifier'>;
 }
 
 /** An agent or corosync restart takes less than this. */
 const patienceMs = 15_000;
-/** A cluster that has just been powered on reaches quorum within this time. */
-const assemblyMs = 60_000;
 /** The resources of a lost node have this long to start elsewhere. Those that take longer are named as not running. */
 const recoveryMs = 120_000;
-/**
- * How long the cluster must be unable to commit. A view change takes less, as does a corosync restart that clears the
- * fault.
- */
-const undecidedMs = 60_000;
 /** Resources that fail together share one notification. */
 const gatherMs = 10_000;
-const maxLines = 10;
-const maxMonitored = 3;
+export const maxLines = 10;
 
 /** Returns the alert that begins with a committed command, as the event stream describes it; null if none does. */
 export function alertFor(known: Knowledge, { command, nodeId, sid, state, proof }: AgentEvent['detail']) {
@@ -238,244 +216,4 @@ function recovered(known: Knowledge, sids: readonly string[]): Account {
       ? `${list(running)} ${plural(running.length, 'is', 'are')} running again`
       : `${list(sids)} ${plural(sids.length, 'is', 'are')} no longer supposed to run`;
   return { title, more: '', resources: sids };
-}
-
-// ---- the whole cluster ----
-
-// Both last as long as all nodes see them, and the node with the lowest id notifies. So a change of that node ends
-// neither.
-
-function noDecisions({ decisions, node, status }: Knowledge): Alert {
-  return {
-    event: 'no-decisions',
-    node: null,
-    isLocal: true,
-    begin: (ageMs) => {
-      if (ageMs < undecidedMs || !decisions.isNotifier) return null;
-      const { cutOff } = status();
-      if (cutOff?.kind === 'no-network') {
-        const title = 'The network between the nodes is down';
-        return { title, more: `${isolationWarning(cutOff).text}.`, ageMs: cutOff.ms };
-      }
-      const causes = ['links', 'corosync', 'quorum'].flatMap((about) =>
-        status().warnings.filter((warning) => warning.about === about && warning.level !== 'note'),
-      );
-      const more = [
-        'Nothing has been committed for a minute. If a resource or a node fails now, there is no failover.',
-        ...causes.map(({ text }) => oneLine(text)),
-        ...[node.cluster?.replica.waitingFor ?? []].flat(),
-      ].join('\n');
-      return { title: 'The cluster cannot commit', more };
-    },
-    isOver: () => !decisions.areMissing,
-    end: () => ({ title: 'The cluster can commit again', more: '' }),
-  };
-}
-
-function largePacketsLost({ node, decisions }: Knowledge): Alert {
-  const problems = (): readonly string[] => {
-    const { cluster } = node;
-    return cluster === null
-      ? []
-      : textsOf(largePacketProblems(linkReports(cluster, cluster.links.sentMs), cluster.electorate));
-  };
-  return {
-    event: 'mtu-mismatch',
-    node: null,
-    isLocal: true,
-    begin: (ageMs) => {
-      if (ageMs < assemblyMs || !decisions.isNotifier) return null;
-      return { title: 'Large packets are lost between the nodes', more: problems().join('\n') };
-    },
-    isOver: () => problems().length === 0,
-    end: () => ({ title: 'Large packets pass between all nodes again', more: '' }),
-  };
-}
-
-/** The disk is only needed when the network fails, so a short storage restart needs no notification. */
-const diskPatienceMs = 60_000;
-
-function heartbeatDiskFailed({ node, decisions }: Knowledge): Alert {
-  const all = (): readonly NodeHeartbeatDisk[] => (node.cluster && heartbeatDiskStatus(node.cluster))?.nodes ?? [];
-  const failing = () => all().filter(({ state }) => state === 'failed' || state === 'other');
-  return {
-    event: 'pulse-disk-failed',
-    node: null,
-    isLocal: true,
-    begin: (ageMs) => {
-      if (ageMs < diskPatienceMs || !decisions.isNotifier) return null;
-      const nodes = failing();
-      const reasons = nodes.map(({ node: name, path, problem }) =>
-        oneLine(`${name}: ${path} ${problem ?? 'is not the same disk as on the other nodes'}`),
-      );
-      return {
-        title: `${list(nodes.map(({ node: name }) => name))} cannot reach the heartbeat disk`,
-        more: [
-          'Resources keep running. If the whole network fails before the disk is back, nodes will self-fence.',
-          ...reasons,
-        ].join('\n'),
-      };
-    },
-    isOver: () => failing().length === 0,
-    end: () => {
-      const unproven = all().flatMap(({ node: name, state }) => (state === 'ok' ? [] : [name]));
-      if (unproven.length === 0) return { title: 'All nodes can reach the heartbeat disk again', more: '' };
-      const more = `It is not known to work on ${list(unproven)}: see 'holdfast disk'.`;
-      return { title: 'No node reports a heartbeat disk fault any more', more };
-    },
-  };
-}
-
-/** A BMC restart takes less than this. */
-const devicePatienceMs = 300_000;
-
-function fenceDevicesFailed({ node, decisions }: Knowledge): Alert {
-  const failing = (): readonly FenceDeviceStatus[] =>
-    fenceDeviceStatus(node, node.cluster).filter(({ state, failures }) => state === 'doubted' || failures.length > 0);
-  return {
-    event: 'fence-device-failed',
-    node: null,
-    isLocal: true,
-    begin: (ageMs) => {
-      if (ageMs < devicePatienceMs || !decisions.isNotifier) return null;
-      const devices = failing();
-      const names = sortedUnique(devices.map((device) => device.node));
-      const nodes = list(names);
-      return {
-        title: `The fence devices of ${nodes} are not working`,
-        more: [
-          `If ${plural(names.length, nodes, 'one of these nodes')} is lost now, its failover takes a minute.`,
-          ...textsOf(fenceWarnings(devices)).map(oneLine),
-        ].join('\n'),
-      };
-    },
-    isOver: () => failing().length === 0,
-    end: () => ({ title: 'All fence devices are working again', more: '' }),
-  };
-}
-
-// ---- this node ----
-
-function healthFaultAlert({ node }: Knowledge, name: string): Alert {
-  const self = () => node.cluster?.peers.get(node.cluster.selfId);
-  return {
-    event: 'supply-lost',
-    node: name,
-    isLocal: true,
-    begin: () => {
-      const all = node.cluster === null ? [] : lostSupplies(node.log.committed, node.cluster, self()?.heardMs ?? 0);
-      const lost = all.filter((each) => each.node === name);
-      if (lost.length === 0) return null;
-      const names = lost.slice(0, maxMonitored).map((each) => `the ${each.kind} ${each.name}`);
-      return {
-        title: oneLine(`${name} cannot use ${list(lost.length > maxMonitored ? [...names, 'more'] : names)}`),
-        more: textsOf(healthWarnings(lost)).slice(0, maxLines).map(oneLine).join('\n'),
-        resources: sortedUnique(lost.flatMap(({ sids }) => sids)),
-        ageMs: lastingS * 1_000,
-      };
-    },
-    // Only its own report counts: the fault does not end when other nodes leave, or when corosync delivers nothing.
-    isOver: () => {
-      const own = self();
-      return own?.load != null && healthFaults(new Map([[own.nodeId, own.load]])).every(({ isUnused }) => isUnused);
-    },
-    end: () => ({ title: `The VM storage and networks of ${name} are working again`, more: '' }),
-  };
-}
-
-/** A restart of libvirtd or systemd, or the search for a vanished VM, takes less than this. */
-const unknownMs = 60_000;
-
-function resourcesUnknown(known: Knowledge, name: string): Alert {
-  const sids = (): string[] => {
-    const { cluster, log } = known.node;
-    if (cluster === null) return [];
-    // A vanished VM belongs to no node, so the leader notifies.
-    const all = leads(cluster.replica) ? Object.values(log.committed.services) : [];
-    const vanished = all.filter((service) => service.hasVanished && isWanted(service));
-    return sortedUnique([...unseen(cluster.lrm), ...vanished].map(({ sid }) => sid));
-  };
-  return {
-    event: 'resource-unknown',
-    node: name,
-    isLocal: true,
-    begin: (ageMs) => {
-      if (ageMs < unknownMs) return null;
-      const resources = sids();
-      const title = `${name} cannot determine whether ${list(resources)} ${plural(resources.length, 'is', 'are')} running`;
-      return { title, more: `Nothing is restarted until that is known.\n${reasons(known, resources)}`, resources };
-    },
-    isOver: () => sids().length === 0,
-    end: () => ({ title: `${name} knows the state of its resources again`, more: '' }),
-  };
-}
-
-/** Returns the alerts that only this node can raise, because they are not in the log or the log is unavailable. */
-export function localAlerts(known: Knowledge, name: string): readonly Alert[] {
-  const { node, status } = known;
-  return [
-    noDecisions(known),
-    largePacketsLost(known),
-    heartbeatDiskFailed(known),
-    fenceDevicesFailed(known),
-    healthFaultAlert(known, name),
-    resourcesUnknown(known, name),
-    {
-      event: 'node-unprotected',
-      node: name,
-      isLocal: true,
-      begin: (ageMs) => {
-        if (ageMs < patienceMs) return null;
-        const more =
-          `Reason: ${status().watchdog.detail ?? 'its watchdog does not work'}. The node gets no new resources. If it ` +
-          "is lost now, its resources cannot fail over until it is back. See 'holdfast watchdog list'.";
-        return { title: `${name} is not protected by its watchdog`, more };
-      },
-      isOver: () => node.cluster === null || protectionOf(node, node.cluster) !== 'UNPROTECTED (no watchdog)',
-      end: () => ({ title: `${name} is protected by its watchdog again`, more: '' }),
-    },
-    {
-      event: 'reboot-required',
-      node: name,
-      isLocal: true,
-      begin: () => ({ title: `${name} has to be rebooted`, more: `${rebootRequest(name).text}.` }),
-      // The agent of the next boot does not know this alert. `node-lost` ends when the node is back.
-      isOver: () => node.cluster?.fencedBoot.phase !== 'awaiting-reboot',
-      end: () => ({ title: `${name} takes resources again`, more: '' }),
-    },
-    {
-      event: 'store-failed',
-      node: name,
-      isLocal: true,
-      begin: (ageMs) => {
-        if (ageMs < patienceMs) return null;
-        const more = `Reason: ${status().store.detail ?? 'unknown'}. The cluster continues without its vote. If too many nodes have this fault, the cluster cannot commit.`;
-        return { title: `${name} cannot write to its disk`, more };
-      },
-      isOver: () => node.cluster?.replica.storing !== false,
-      end: () => ({ title: `${name} can write to its disk again`, more: '' }),
-    },
-    {
-      event: 'no-quorum',
-      node: name,
-      isLocal: true,
-      begin: (ageMs) => {
-        const { cluster } = node;
-        const isDoomed = cluster?.leaseWatch.isRunningOut === true && isEnforced(cluster.watchdog);
-        if (ageMs < (isDoomed ? patienceMs : assemblyMs)) return null;
-        const { cutOff, lease } = status();
-        // All nodes have this fault, and one of them reports that the cluster cannot commit.
-        if (cutOff?.kind === 'no-network') return null;
-        if (cutOff !== null)
-          return { title: `${name} has no quorum`, more: `Reason: ${isolationWarning(cutOff).text}.` };
-        const inS = Math.round(lease.remainingMs / 1_000);
-        const next = isDoomed
-          ? `Unless it regains quorum, it self-fences in ${inS} s, so that its resources can fail over.`
-          : 'No resource starts there until it regains quorum.';
-        return { title: `${name} has no quorum`, more: `Too few other nodes are reachable. ${next}` };
-      },
-      isOver: () => !isInquorate(node.membership),
-      end: () => ({ title: `${name} has quorum again`, more: '' }),
-    },
-  ];
 }

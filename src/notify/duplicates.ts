@@ -43,6 +43,7 @@ export function duplicateAlert(name: string, first: AgentEvent['detail']): Alert
     event: 'resource-duplicate',
     node: name,
     isLocal: true,
+    isIncident: true,
     begin: (ageMs) => {
       const isAnyProved = [...copies.values()].some(({ isProved }) => isProved);
       if (ageMs < (isAnyProved ? verdictMs : adoptionMs) && !haveAllEnded()) return null;

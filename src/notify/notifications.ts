@@ -15,25 +15,23 @@ import type { Channels } from '../core/state/cluster-state.js';
 import { nodeName } from '../core/state/electorate.js';
 import type { IncidentBook } from '../incidents/book.js';
 import type { Clock } from '../ports/clock.js';
-import type { ChannelReport, Notification, NotificationEvent, Notifier } from '../ports/notifier.js';
-import type { ProxmoxStatus } from '../status/proxmox.js';
+import type { ChannelReport, Notification, Notifier } from '../ports/notifier.js';
+import type { ReportInput } from '../status/input.js';
 import type { AgentEvent } from '../status/report.js';
-import { type Account, type Alert, alertFor, type Knowledge, localAlerts } from './alerts.js';
+import { statusReport } from '../status/status.js';
+import { type Account, type Alert, alertFor, type Knowledge } from './alerts.js';
+import { archiveAlert } from './archives.js';
 import { shutdownAlert } from './cluster-shutdown.js';
 import { DoubleRunMessages } from './double-runs.js';
-import { drbdAlert } from './drbd.js';
 import { duplicateAlert } from './duplicates.js';
-import { proxmoxAlert } from './proxmox.js';
-import { archiveAlert, replicaAlerts } from './replicas.js';
-import { StallDetector } from './stall-detector.js';
+import { WarningAlerts } from './warnings.js';
 
-export interface NotificationOptions extends Pick<Knowledge, 'status'> {
+export interface NotificationOptions {
   readonly agent: Pick<Agent, 'node' | 'subscribe'>;
   readonly notifier: Notifier;
   /** Records what is not in the log. */
   readonly incidents?: Pick<IncidentBook, 'noteFault' | 'endFaultsOf' | 'all' | 'put'>;
-  /** Absent unless this is a Proxmox VE host. */
-  readonly proxmox?: () => ProxmoxStatus;
+  readonly input: () => ReportInput;
   readonly clock: Clock;
   readonly log: Pick<AgentLog, 'error'>;
 }
@@ -49,6 +47,7 @@ interface Followed {
 
 interface Outgoing {
   readonly notification: Notification;
+  readonly isIncident: boolean;
   /** Wall clock at the start of the fault. The notification is delayed, in case the fault clears by itself. */
   readonly beganMs: number;
   readonly atMs: number;
@@ -61,27 +60,12 @@ const repeatedMs = 60_000;
 /** An entry is committed in the view in which it was ordered, or in one soon after. */
 const viewsKept = 8;
 const maxResources = 100;
-/** These leave no trace in the log. */
-const unlogged: readonly NotificationEvent[] = [
-  'node-unprotected',
-  'no-decisions',
-  'mtu-mismatch',
-  'store-failed',
-  'internal-error',
-  'log-conflict',
-  'pulse-disk-failed',
-  'fence-device-failed',
-  'supply-lost',
-  'resource-duplicate',
-  'resource-unknown',
-  'proxmox-problem',
-];
 
 export class Notifications {
   readonly #options: NotificationOptions;
-  readonly #decisions = new StallDetector();
   readonly #known: Knowledge;
-  readonly #proxmoxAlert: Alert | undefined;
+  readonly #warnings: WarningAlerts;
+  #lastIdMs = 0;
   readonly #doubleRuns: DoubleRunMessages | undefined;
   #followed: Followed[] = [];
   #outgoing: Outgoing[] = [];
@@ -92,8 +76,8 @@ export class Notifications {
 
   constructor(options: NotificationOptions) {
     this.#options = options;
-    this.#known = { node: options.agent.node, status: options.status, decisions: this.#decisions };
-    this.#proxmoxAlert = options.proxmox && proxmoxAlert(options.proxmox, this.#decisions, options.clock);
+    this.#known = { node: options.agent.node, status: () => statusReport(options.input()) };
+    this.#warnings = new WarningAlerts(this.#known, options.input);
     this.#doubleRuns = options.incidents && new DoubleRunMessages(options.incidents);
   }
 
@@ -120,19 +104,19 @@ export class Notifications {
     try {
       this.#sendDoubleRuns();
       this.#followView();
-      this.#decisions.look(this.#known.node);
       this.#endEarlierFaults();
-      this.#checkThisNode();
+      this.#followWarnings();
       // Work that was announced with `disarm` or `cluster shutdown` must not page anyone.
       const { committed } = this.#known.node.log;
-      if (committed.disarm === null && !isShutDown(committed)) {
-        this.#followed = this.#followed.filter((followed) => this.#keepsRunning(followed));
-      }
+      const isQuiet = ({ alert }: Followed) =>
+        isShutDown(committed) || (committed.disarm !== null && !alert.ignoresDisarm);
+      this.#followed = this.#followed.filter((followed) => isQuiet(followed) || this.#keepsRunning(followed));
       this.#send();
     } catch (error) {
       // A bug here must not crash the agent, or flood its log every second.
       this.#followed = [];
-      this.#options.log.error({ err: error }, `an alert could not be sent: ${(error as Error).message}`);
+      this.#warnings.reset();
+      this.#logBug(error);
     }
   }
 
@@ -189,20 +173,17 @@ export class Notifications {
     this.#options.incidents?.endFaultsOf(this.#name);
   }
 
-  #checkThisNode(): void {
+  #followWarnings(): void {
     const name = this.#name;
-    for (const alert of [
-      ...localAlerts(this.#known, name),
-      ...replicaAlerts(this.#known.node, name),
-      drbdAlert(this.#known, () => this.#options.clock.bootMs()),
-      ...(this.#proxmoxAlert ? [this.#proxmoxAlert] : []),
-    ]) {
-      const isKnown = this.#followed.some(
-        (other) => other.alert.event === alert.event && other.alert.key === alert.key,
-      );
-      if (isKnown || alert.isOver() || this.#known.node.shutdown !== null) continue;
-      this.#follow(`${name}-${this.#options.clock.wallMs()}${alert.key ?? ''}`, alert, this.#self);
+    for (const alert of this.#warnings.look(name, (error) => this.#logBug(error))) {
+      // Two alerts may begin within a millisecond.
+      this.#lastIdMs = Math.max(this.#options.clock.wallMs(), this.#lastIdMs + 1);
+      this.#follow(`${name}-${this.#lastIdMs}`, alert, this.#self);
     }
+  }
+
+  #logBug(error: unknown): void {
+    this.#options.log.error({ err: error }, `an alert could not be sent: ${(error as Error).message}`);
   }
 
   #follow(id: string, alert: Alert, sender: string): void {
@@ -241,20 +222,21 @@ export class Notifications {
   }
 
   #enqueue({ id, alert, sinceMs, sender }: Followed, status: Notification['status'], account: Account): void {
-    const { event, node } = alert;
+    const { event, node, isIncident = false } = alert;
     const { clock } = this.#options;
     const beganMs = clock.wallMs() - Math.max(clock.bootMs() - sinceMs, account.ageMs ?? 0);
     const notification = this.#notification({ id, event, node }, status, account);
-    this.#outgoing.push({ notification, beganMs, atMs: clock.bootMs(), sender, isSent: false });
+    this.#outgoing.push({ notification, isIncident, beganMs, atMs: clock.bootMs(), sender, isSent: false });
   }
 
   #notification(
     about: Pick<Notification, 'id' | 'event' | 'node'>,
     status: Notification['status'],
-    { title, more, resources = [] }: Account,
+    { title, more, codes, resources = [] }: Account,
   ): Notification {
     return {
       ...about,
+      ...(codes && { codes }),
       status,
       cluster: this.#cluster,
       resources: resources.slice(0, maxResources),
@@ -271,14 +253,14 @@ export class Notifications {
       if (outgoing.isSent || outgoing.sender !== this.#self) continue;
       outgoing.isSent = true;
       notifier.send(outgoing.notification);
-      if (this.#isIncident(outgoing.notification)) incidents?.noteFault(outgoing.notification, outgoing.beganMs);
+      if (outgoing.isIncident && this.#isIncident(outgoing.notification))
+        incidents?.noteFault(outgoing.notification, outgoing.beganMs);
     }
     this.#outgoing = this.#outgoing.filter(({ atMs }) => clock.bootMs() - atMs < repeatedMs);
   }
 
   /** Debian starts corosync with a sample cluster of one node, and watchdogs are validated before resources are added. */
   #isIncident({ event, status }: Notification): boolean {
-    if (!unlogged.includes(event)) return false;
     const { cluster, log } = this.#known.node;
     const isBeingSetUp = event === 'node-unprotected' || cluster?.configuration.nodes.length === 1;
     return status !== 'problem' || !isBeingSetUp || Object.keys(log.committed.services).length > 0;

@@ -33,6 +33,7 @@ export const optionHelp: Readonly<Partial<Record<OptionName, string>>> = {
   maxBooting: 'VMs that may boot at once; 0 is unlimited',
   heartbeatDisk: "Set it with 'holdfast disk set PATH', which also initializes the disk",
   fenceBoundS: "Seconds within which a lost node resets itself; 'holdfast timing' recommends a value",
+  mutedWarnings: 'The warnings that are muted, as `holdfast mute` writes them',
   migrateUri: 'The libvirt URI for live migration; empty for ssh',
 };
 

@@ -5,8 +5,10 @@ import type { Explanation } from '../core/explain/explanation.js';
 import type { Proof } from '../core/fencing/proofs.js';
 import { isProof } from '../core/fencing/proofs.js';
 import type { Group } from '../core/state/cluster-state.js';
+import { meaningOf } from '../status/protection.js';
 import type { AgentEvent, IsolationStatus, NodeStatus, ServiceStatus, StatusReport } from '../status/report.js';
 import { isKept } from '../status/running.js';
+import { maySwitchOff } from '../status/verdicts/power-off.js';
 import { markOf, shot } from './text/fence-devices.js';
 import { label } from './text/labels.js';
 import { nodeDetails } from './text/node-details.js';
@@ -93,6 +95,7 @@ export function liveView(
     votes: { present: cluster.votes, expected: cluster.expectedVotes },
     log: events.slice(-mostEntries).map(logEntry),
     warnings: status.warnings,
+    mutedWarnings: status.mutedWarnings.length,
     incidents: status.incidents,
     rules: rules.map(({ rule, dropped }) => ({
       id: rule.id,
@@ -207,11 +210,11 @@ function isHere({ state }: NodeStatus): boolean {
 }
 
 function isExposed({ unprotected, protection }: NodeStatus): boolean {
-  return unprotected || protection?.startsWith('UNPROTECTED') === true;
+  return unprotected || meaningOf(protection).kind === 'unprotected';
 }
 
 function stateOf(node: NodeStatus, status: StatusReport): string {
-  const { name, state, maintenance, staying, empty, quorumLeft, lastHeardAgoMs } = node;
+  const { name, state, maintenance, staying, otherGuests, lastHeardAgoMs } = node;
   const cutOff = isolationOf(node, status);
   if (cutOff !== null) return isolationStates[cutOff.kind];
   if (isSilent(node, status)) {
@@ -222,7 +225,7 @@ function stateOf(node: NodeStatus, status: StatusReport): string {
   if (node.isWitness) words.push('witness');
   if (node.power !== null) words.push(`being powered ${node.power}`);
   if (staying.length > 0) words.push('cannot be evacuated');
-  else if (maintenance && empty && (quorumLeft ?? 'none') !== 'none' && status.disarm === null)
+  else if (maintenance && isHere(node) && !otherGuests && maySwitchOff(status, name).maySwitchOff)
     words.push('safe to power off');
   if (isHere(node) && name === status.leader) words.push('leader');
   if (isHere(node) && isExposed(node)) words.push('UNPROTECTED');

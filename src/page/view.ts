@@ -40,6 +40,8 @@ export interface View {
   readonly log: readonly LogEntry[];
   /** Must always be shown. The simulator has none. */
   readonly warnings: readonly Warning[];
+  /** Their number. */
+  readonly mutedWarnings: number;
   readonly rules: readonly { readonly id: string; readonly text: string }[];
   readonly groups: readonly { readonly name: string; readonly text: string }[];
   readonly options: ClusterOptions;

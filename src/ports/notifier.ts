@@ -17,7 +17,10 @@ export interface Notification {
   readonly id: string;
   /** Each `problem` is followed by a `solved` when it ends. `info` stands alone. */
   readonly status: 'problem' | 'solved' | 'info';
-  readonly event: NotificationEvent;
+  /** What has happened, such as `node-lost`. */
+  readonly event: string;
+  /** The codes of the warnings that it is about. Absent if it is about none. */
+  readonly codes?: readonly string[];
   readonly cluster: string | null;
   /** The node that the notification is about; null if it is only about resources. */
   readonly node: string | null;
@@ -31,46 +34,6 @@ export interface Notification {
   /** The node that sent the notification. */
   readonly sender: string;
 }
-
-export type NotificationEvent =
-  /** A node has become unreachable. */
-  | 'node-lost'
-  /** A lost node is proved dead, and its resources were started on other nodes. */
-  | 'node-fenced'
-  | 'node-unprotected'
-  /** A fenced node has stayed up for its unmanaged guests, and takes no resources until it is rebooted. */
-  | 'reboot-required'
-  | 'no-quorum'
-  /** The nodes have quorum, but the cluster cannot commit. */
-  | 'no-decisions'
-  /** The network loses packets of the size that corosync sends. */
-  | 'mtu-mismatch'
-  | 'resource-error'
-  /** A resource is running on a node to which it is not assigned, or that was declared fenced, so it may be running twice. */
-  | 'resource-duplicate'
-  /** A node has been unable for a while to determine whether its resources are running. */
-  | 'resource-unknown'
-  /** A node cannot write to the disk with the log. */
-  | 'store-failed'
-  /** An agent has hit a bug, and skips the work concerned or has restarted itself. */
-  | 'internal-error'
-  /** Nodes have foreign, forked or diverged logs. */
-  | 'log-conflict'
-  /** The log of a node was archived and replaced. */
-  | 'log-replaced'
-  /** Nodes cannot reach the heartbeat disk. */
-  | 'pulse-disk-failed'
-  /** Fence devices do not respond, or are no longer trusted. */
-  | 'fence-device-failed'
-  /** A node has lost storage or a network that VMs need. */
-  | 'supply-lost'
-  /** A DRBD replica is stale or disconnected, or its I/O is frozen. */
-  | 'drbd-degraded'
-  /** On Proxmox VE, guests are not protected as configured, or /etc/pve does not work. */
-  | 'proxmox-problem'
-  /** The whole cluster is shutting down. */
-  | 'cluster-shutdown'
-  | 'test';
 
 /** The result of sending the test notification through one channel. */
 export interface ChannelReport {

@@ -5,6 +5,7 @@
 
 import { LocalControl } from '../control/local-control.js';
 import { assert, HoldfastError } from '../core/errors.js';
+import { finished } from '../core/explain/forecast.js';
 import { previewSteps } from '../core/explain/preview.js';
 import type { Spread } from '../core/explain/spreading.js';
 import { whyNotSetAside } from '../core/node/set-aside.js';
@@ -18,10 +19,9 @@ import {
   type Setting,
   showValue,
 } from '../core/state/settings.js';
-import { statusReport, timingReport } from '../status/status.js';
 import type { HostedAgent } from './world/agent.js';
-import { noReports } from './world/no-reports.js';
 import type { SimNode } from './world/node.js';
+import { reportsOf } from './world/reports.js';
 import type { World } from './world/world.js';
 
 const pollMs = 400;
@@ -76,15 +76,14 @@ export class Watchers {
   }
 }
 
-function everything({ drivers, clock }: SimNode, agent: HostedAgent): unknown[] {
-  const { node, connected, failed, counts } = agent;
+function everything(host: SimNode, agent: HostedAgent): unknown[] {
+  const { drivers, clock } = host;
+  const { node } = agent;
   const { services, nodes } = node.log.committed;
-  const control = new LocalControl(agent, drivers, noReports);
-  const host = { watchdog: null, watchdogProblem: null, keeper: null, storeProblem: null, hypervisor: null };
-  const about = { wallMs: clock.wallMs(), version: '', protection: 'protected', resourceTypes: [] } as const;
+  const control = new LocalControl(agent, drivers, reportsOf(host, agent));
   const reads: (() => unknown)[] = [
-    () => statusReport({ node, connected, failed, counts, nowMs: clock.bootMs(), ...host, ...about }),
-    () => timingReport(node, 'the simulator'),
+    control.reports.status,
+    control.reports.timing,
     () => [control.rules(), control.groups(), control.options(), control.channelNames(), control.disks()],
     () => checkSpelling(resourceSettings, control.resources()),
     () => checkSpelling(clusterOptions, [control.options()]),
@@ -121,10 +120,6 @@ function checkSpelling(table: Readonly<Record<string, Setting>>, configured: rea
 function checkFingerprint(state: ClusterState): void {
   const [cached, fresh] = [state, structuredClone(state)].map((each) => finished(fingerprintSteps(each)));
   assert(cached === fresh, 'the fingerprint of the configuration is out of date');
-}
-
-function finished<Result>(steps: Generator<undefined, Result>): Result {
-  for (let step = steps.next(); ; step = steps.next()) if (step.done) return step.value;
 }
 
 function checked(spread: Spread): Spread {

@@ -7,11 +7,12 @@ import { Round } from '../core/manager/round.js';
 import type { LocalNode } from '../core/node/local-node.js';
 import { managerInput } from '../core/node/manager-turn.js';
 import { modeByPolicy } from '../core/node/shutdown/shutdown.js';
-import { type Problem, problem, textsOf } from '../core/problem.js';
+import { problem, textsOf } from '../core/problem.js';
 import type { Heartbeat } from '../core/protocol/messages.js';
 import { tryOut } from '../core/state/apply/apply.js';
 import type { Command } from '../core/state/cluster-state.js';
 import { nodeName } from '../core/state/electorate.js';
+import type { Found } from './warnings/found.js';
 
 /** The resources by node id. */
 export type BlockedByNode = ReadonlyMap<number, readonly BlockedResource[]>;
@@ -34,8 +35,14 @@ export function blockedIn(
 export function warningsAfter(input: ManagerInput, command: Command & { readonly type: 'node-maintenance' }): string[] {
   const { after } = tryOut(input.state, command);
   const staying = blockedResources(new Round({ ...input, state: after, ...indexed(after) })).get(command.nodeId) ?? [];
-  return textsOf(blockedProblems(after.nodes[command.nodeId]?.name ?? '', staying));
+  const name = after.nodes[command.nodeId]?.name ?? '';
+  const rest = staying.length - maxNamed;
+  const more = rest > 0 ? [problem(`${rest} more resources cannot leave ${name}`, "see 'holdfast status'")] : [];
+  return textsOf([...staying.slice(0, maxNamed).map((service) => sentenceOn(service, name)), ...more]);
 }
+
+/** More warnings than this would hide the others. */
+const maxNamed = 5;
 
 /** Returns the resources that would stop if the node went down now, because no other node can take them. */
 export function stoppingWith(input: ManagerInput, nodeId: number, kind: 'reboot' | 'poweroff'): BlockedResource[] {
@@ -50,19 +57,9 @@ export function stoppingWith(input: ManagerInput, nodeId: number, kind: 'reboot'
   return (staying.get(nodeId) ?? []).filter(({ sid }) => runs.has(state.services[sid]?.state));
 }
 
-/** More warnings than this would hide the others. */
-const maxNamed = 5;
-
-/** Returns a warning for each resource, up to a limit. */
-export function blockedWarnings({ cluster }: LocalNode, staying: BlockedByNode): Problem[] {
+export function blockedWarnings({ cluster }: LocalNode, staying: BlockedByNode): Found[] {
   return [...staying].flatMap(([nodeId, services]) => {
     const name = cluster === null ? `node ${nodeId}` : nodeName(cluster.electorate, nodeId);
-    return blockedProblems(name, services);
+    return services.map((service) => ({ ...sentenceOn(service, name), subjects: [service.sid] }));
   });
-}
-
-function blockedProblems(node: string, services: readonly BlockedResource[]): Problem[] {
-  const rest = services.length - maxNamed;
-  const named = services.slice(0, maxNamed).map((service) => sentenceOn(service, node));
-  return rest > 0 ? [...named, problem(`${rest} more resources cannot leave ${node}`, "see 'holdfast status'")] : named;
 }

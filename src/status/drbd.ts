@@ -16,6 +16,7 @@ import {
   wordsForReplica,
 } from '../core/state/drbd.js';
 import { nodeName } from '../core/state/electorate.js';
+import type { Found } from './warnings/found.js';
 
 export interface DrbdStatus {
   readonly sid: string;
@@ -67,18 +68,15 @@ export function drbdStatus(
   });
 }
 
-export interface DrbdWarning extends Problem {
-  readonly sid: string;
-  /** The resource cannot work. Otherwise it only cannot fail over. */
-  readonly isDown: boolean;
-}
-
-/** Returns at most one for each resource. */
-export function drbdWarnings(all: readonly DrbdStatus[]): DrbdWarning[] {
+/**
+ * Returns at most one warning for each resource.
+ * @param isDown those for resources that cannot work; otherwise for those that only cannot fail over
+ */
+export function drbdWarnings(all: readonly DrbdStatus[], isDown: boolean): Found[] {
   return all.flatMap((status) => {
     const outage = outageOf(status);
-    const found = outage ?? weaknessOf(status);
-    return found === null ? [] : { ...found, sid: status.sid, isDown: outage !== null };
+    const found = isDown ? outage : outage === null && weaknessOf(status);
+    return found ? { ...found, subjects: [status.sid] } : [];
   });
 }
 

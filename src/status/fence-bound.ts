@@ -8,13 +8,12 @@ import { patience } from '../core/node/heartbeat-disk/isolation.js';
 import { type ClusterPart, hasHeartbeatDisk, type LocalNode } from '../core/node/local-node.js';
 import { isWitness } from '../core/node/members.js';
 import { configuredBoundMs } from '../core/node/times.js';
-import { type Problem, prefixed, problem } from '../core/problem.js';
+import { type Problem, problem } from '../core/problem.js';
 import { type ClusterOptions, clusterOptions, defaultOptions } from '../core/state/settings.js';
 import { list } from '../core/text.js';
 import { outrunsDevices } from './fence-devices.js';
 import { leaseForWritesMs } from './heartbeat-disk/report.js';
 import { heartbeatDiskStatus } from './heartbeat-disk/verdict.js';
-import { withMarkedRemedy } from './remedies.js';
 import type { BoundAdvice, HeartbeatDiskStatus, StatusReport } from './report.js';
 
 /** An agent needs about 2 s until it pets again. */
@@ -25,7 +24,7 @@ const s = (ms: number): string => `${Math.round(ms / 100) / 10} s`;
 /** Returns null if this node has the bound and the watchdog timeout that it is configured for. */
 export function whyBoundLags({ log, options }: LocalNode, { selfId, times }: ClusterPart): Problem | null {
   if (times.retimeFailure !== null)
-    return prefixed('the new fence bound is not fully in force: ', withMarkedRemedy(times.retimeFailure.problem));
+    return problem(`the new fence bound is not fully in force: ${times.retimeFailure.problem}`);
   const [registeredMs, { fenceBoundMs }] = [registeredBoundMs(log, selfId, options.bootId) ?? 0, times.budget];
   if (registeredMs <= fenceBoundMs) return null;
   const text = `this node's fence bound is still ${s(registeredMs)}, and becomes ${s(fenceBoundMs)} when its present lease has run out`;

@@ -7,7 +7,6 @@ import { leastLimitMs } from '../core/manager/fence-devices.js';
 import { deviceProblems } from '../core/node/fence-devices/checks.js';
 import { requiredSilenceMs } from '../core/node/fence-devices/hearing.js';
 import type { ClusterPart, LocalNode } from '../core/node/local-node.js';
-import type { Problem } from '../core/problem.js';
 import { problem } from '../core/problem.js';
 import { isSecret } from '../core/secrets.js';
 import type { NodeRecord } from '../core/state/cluster-state.js';
@@ -17,6 +16,7 @@ import { list } from '../core/text.js';
 import { deviceWaitMs, newRingMs } from './quorum-device.js';
 import { withMarkedRemedy } from './remedies.js';
 import type { FenceDeviceStatus, TimingLine } from './report.js';
+import type { Found } from './warnings/found.js';
 
 export function fenceDeviceStatus({ log }: LocalNode, cluster: ClusterPart | null): FenceDeviceStatus[] {
   const { fenceDevices = {}, nodes } = log.committed;
@@ -58,40 +58,26 @@ function failuresOf(cluster: ClusterPart): { readonly id: string; readonly node:
   return [...own, ...others].map(({ nodeId, ...each }) => ({ ...each, node: nodeName(electorate, nodeId) }));
 }
 
-export function fenceWarnings(devices: readonly FenceDeviceStatus[]): Problem[] {
-  const nodes = [...new Set(devices.map(({ node }) => node))];
-  const untried = nodes.filter((node) => devices.some((each) => each.node === node && each.state === 'new'));
-  const whose = `the fence devices of ${list(untried)}`;
-  const name = untried.length === 1 ? untried[0] : '--all';
-  return [
-    ...(untried.length === 0
-      ? []
-      : [
-          problem(
-            `${whose} are not used, because they have not been validated`,
-            `run 'holdfast fence validate ${name}'`,
-          ),
-        ]),
-    ...devices.flatMap(({ id, node, problem: cause }) =>
-      cause === null
-        ? []
-        : [
-            problem(
-              `the fence device ${id} is not used, because ${cause}`,
-              `fix that, then run 'holdfast fence validate ${node}'`,
-            ),
-          ],
-    ),
-    ...devices.flatMap(({ id, failures }) => {
-      const [first] = failures;
-      if (first === undefined) return [];
-      return [
-        withMarkedRemedy(
-          `${list(failures.map(({ node }) => node))} cannot use the fence device ${id}, because it ${first.problem}`,
-        ),
-      ];
-    }),
-  ];
+export function unvalidatedDeviceWarning(devices: readonly FenceDeviceStatus[]): Found | null {
+  const untried = devices.filter(({ state }) => state === 'new');
+  const nodes = [...new Set(untried.map(({ node }) => node))];
+  if (nodes.length === 0) return null;
+  const cause = `the fence devices of ${list(nodes)} are not used, because they have not been validated`;
+  const remedy = `run 'holdfast fence validate ${nodes.length === 1 ? nodes[0] : '--all'}'`;
+  return { ...problem(cause, remedy), subjects: untried.map(({ id }) => id) };
+}
+
+export function failedDeviceWarnings(devices: readonly FenceDeviceStatus[]): Found[] {
+  return devices.flatMap(({ id, node, problem: doubt, failures }) => {
+    const [first] = failures;
+    const users = list(failures.map((each) => each.node));
+    const remedy = `fix that, then run 'holdfast fence validate ${node}'`;
+    const found = [
+      doubt !== null && problem(`the fence device ${id} is not used, because ${doubt}`, remedy),
+      first && withMarkedRemedy(`${users} cannot use the fence device ${id}, because it ${first.problem}`),
+    ];
+    return found.flatMap((each) => (each ? { ...each, subjects: [id] } : []));
+  });
 }
 
 /** The power state is read twice, and the result must be committed. */

@@ -7,6 +7,7 @@ import {
   faultsToReport,
   type HealthFault,
   healthFaults,
+  lastingS,
   readOnlyError,
   wordsForLack,
 } from '../core/manager/health/faults.js';
@@ -18,6 +19,7 @@ import { nodeName } from '../core/state/electorate.js';
 import { durationText, list } from '../core/text.js';
 import { parseNetworkName } from '../ports/guest-networks.js';
 import type { HealthFaultStatus, TimingLine } from './report.js';
+import type { Found } from './warnings/found.js';
 
 type Known = Pick<ClusterPart, 'electorate' | 'peers'>;
 
@@ -72,40 +74,46 @@ function problemOf(fault: HealthFault, nameOf: (nodeId: number) => string): Prob
 }
 
 /** Returns the faults as warnings, with the affected resources. */
-export function healthWarnings(lost: readonly HealthFaultStatus[]): Problem[] {
+export function healthWarnings(lost: readonly HealthFaultStatus[]): Found[] {
   return lost.map((each) => {
-    const { sids, remedy } = each;
-    if (sids.length === 0) return problem(withoutRemedy(each), remedy);
-    const [first = ''] = sids;
-    const who = sids.length === 1 ? `${first} is` : `${sids.length} resources there are`;
-    return problem(`${withoutRemedy(each)}; ${who} affected`, remedy);
+    const { sids, remedy, node } = each;
+    const who = sids.length === 1 ? `${sids[0]} is` : `${sids.length} resources there are`;
+    const cause = withoutRemedy(each) + (sids.length === 0 ? '' : `; ${who} affected`);
+    return { ...problem(cause, remedy), node, subjects: [node, ...sids] };
   });
+}
+
+export const reportedAfterMs = lastingS * 1_000;
+
+/** Only the node's own report counts: its fault does not end when other nodes leave, or when corosync delivers nothing. */
+export function hasOwnFault(cluster: ClusterPart | null): boolean {
+  const own = cluster?.peers.get(cluster.selfId);
+  return own?.load == null || healthFaults(new Map([[own.nodeId, own.load]])).some(({ isUnused }) => !isUnused);
 }
 
 /**
  * A full disk pauses VMs although it can be read, so no other warning covers that. After a failed flush, QEMU may
  * neither migrate nor, with a disk that uses the page cache, ever resume. Only a restart helps then.
  */
-export function ioErrorWarnings({ services }: ClusterState, { electorate, peers }: Known, nowMs: number): Problem[] {
+export function ioErrorWarnings({ services }: ClusterState, { electorate, peers }: Known, nowMs: number): Found[] {
   return [...loadsOf(peers, nowMs)].flatMap(([nodeId, { supplies }]) => {
     const halted = supplies?.halted ?? [];
     const stranded = halted.find((sid) => (services[sid]?.failedMoves ?? 0) > 0);
     const sid = stranded ?? halted[0];
     if (sid === undefined) return [];
     const who = halted.length === 1 ? sid : `${sid} and ${halted.length - 1} more`;
-    const what = `an I/O error has paused ${who} on ${nodeName(electorate, nodeId)}`;
+    const about = { node: nodeName(electorate, nodeId), subjects: halted };
+    const what = `an I/O error has paused ${who} on ${about.node}`;
     if (stranded === undefined) {
       const restart = `if ${sid} then stays paused, run 'holdfast stop ${sid} 0' and 'holdfast start ${sid}'`;
       const hasRbd = supplies?.storage.some(({ place }) => place.startsWith('rbd://'));
       const lock = hasRbd
         ? `; on Ceph, a failed node may still hold the image's lock, see 'holdfast check ${sid}'`
         : '';
-      return problem(what, `repair the storage or free up space${lock}; ${restart}`);
+      return { ...problem(what, `repair the storage or free up space${lock}; ${restart}`), ...about };
     }
-    return problem(
-      `${what}, and its live migration has failed`,
-      `repair the storage, or restart the VM elsewhere with 'holdfast relocate ${sid} NODE'`,
-    );
+    const remedy = `repair the storage, or restart the VM elsewhere with 'holdfast relocate ${sid} NODE'`;
+    return { ...problem(`${what}, and its live migration has failed`, remedy), ...about };
   });
 }
 

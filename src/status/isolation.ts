@@ -12,6 +12,7 @@ import { nodeName } from '../core/state/electorate.js';
 import { mayRun } from '../core/state/service-states.js';
 import { durationText, list } from '../core/text.js';
 import type { IsolationStatus } from './report.js';
+import type { Found } from './warnings/found.js';
 
 /**
  * Returns null if the node is in a view, has no heartbeat disk, or has not yet learned the other nodes' state from it.
@@ -54,7 +55,7 @@ export function isolationWarning({ kind, ms }: IsolationStatus): Problem {
 }
 
 /** Returns warnings for the rest of the cluster that an isolated node is alive, and what happens to its resources. */
-export function othersIsolated(node: LocalNode, cluster: ClusterPart, nowMs: number): Problem[] {
+export function othersIsolated(node: LocalNode, cluster: ClusterPart, nowMs: number): Found[] {
   const { nodes, services } = node.log.committed;
   if (cluster.replica.view === null) return [];
   const lost = Object.values(nodes).filter(({ state }) => state === 'unknown' || state === 'fence');
@@ -73,6 +74,7 @@ export function othersIsolated(node: LocalNode, cluster: ClusterPart, nowMs: num
         ? 'Its resources keep running there, and cannot be moved or stopped'
         : releasing;
     const name = nodeName(cluster.electorate, nodeId);
-    return [problem(`${name} is isolated, and reachable only over the heartbeat disk. ${fate}`, 'check its network')];
+    const cause = `${name} is isolated, and reachable only over the heartbeat disk. ${fate}`;
+    return { ...problem(cause, 'check its network'), node: name };
   });
 }

@@ -3,17 +3,18 @@
  * enough memory. The operator needs to know that before a node fails.
  */
 
-import { type DisplacedService, Foresight, lossOf, stranded } from '../core/explain/loss.js';
+import { causedMoves, Forecast, finished, interruptedBy } from '../core/explain/forecast.js';
+import { type Loss, lossSteps } from '../core/explain/loss.js';
 import { type Attendance, mayGoDown } from '../core/log/usable-votes.js';
 import type { ManagerInput } from '../core/manager/input.js';
 import { compareText } from '../core/names.js';
 import type { LocalNode } from '../core/node/local-node.js';
 import { managerInput } from '../core/node/manager-turn.js';
 import { memberIds } from '../core/node/members.js';
-import type { Problem } from '../core/problem.js';
 import { problem } from '../core/problem.js';
 import { nodeName } from '../core/state/electorate.js';
 import type { LossReport, NodeLoss } from './report.js';
+import type { Found } from './warnings/found.js';
 
 /** By node id. A node that is unreachable, or has not been simulated yet, is missing. */
 export type Losses = ReadonlyMap<number, Omit<NodeLoss, 'node'>>;
@@ -32,7 +33,7 @@ export class LossForecast {
   readonly #losses = new Map<number, Omit<NodeLoss, 'node'>>();
   /** The nodes that are left in this pass. */
   #waiting: number[] = [];
-  #foresight: Foresight | null = null;
+  #current: { readonly nodeId: number; readonly steps: Generator<undefined, Loss> } | null = null;
   #dueMs = Number.NEGATIVE_INFINITY;
 
   get losses(): Losses {
@@ -41,14 +42,18 @@ export class LossForecast {
 
   /** True if a pass takes too long to be made when the status is read, so that `advance` has to be called all the time. */
   needsSteps({ cluster }: LocalNode): boolean {
-    if (this.#foresight !== null || this.#waiting.length > 0) return true;
+    if (this.#current !== null || this.#waiting.length > 0) return true;
     return cluster !== null && (cluster.lrm.resources.size > atOnce.services || cluster.peers.size > atOnce.nodes);
   }
 
   /** Takes the next step if one is due. */
   advance(node: LocalNode, nowMs: number): void {
-    if (this.#foresight !== null) this.#step(this.#foresight);
-    else if (nowMs >= this.#dueMs) this.#begin(node, nowMs);
+    if (this.#current === null && nowMs >= this.#dueMs) this.#begin(node, nowMs);
+    const current = this.#current;
+    const step = current?.steps.next();
+    if (current === null || !step?.done) return;
+    this.#losses.set(current.nodeId, summaryOf(step.value.displaced));
+    this.#current = null;
   }
 
   #begin(node: LocalNode, nowMs: number): void {
@@ -63,28 +68,21 @@ export class LossForecast {
     }
     const input = managerInput(node, cluster, nowMs);
     if (input.index.order.length <= atOnce.services && members.length <= atOnce.nodes) {
-      for (const nodeId of members) this.#losses.set(nodeId, summaryOf(lossOf(input, nodeId)));
+      for (const nodeId of members) this.#losses.set(nodeId, summaryOf(finished(lossSteps(input, nodeId)).displaced));
       this.#waiting = [];
       return;
     }
     const left = this.#waiting.filter((nodeId) => members.includes(nodeId));
     const [next, ...later] = left.length > 0 ? left : members;
-    if (next !== undefined) this.#foresight = new Foresight(input, next);
+    if (next !== undefined) this.#current = { nodeId: next, steps: lossSteps(input, next) };
     this.#waiting = later;
     if (later.length > 0) this.#dueMs = nowMs + input.index.order.length * pausePerServiceMs;
   }
-
-  #step(foresight: Foresight): void {
-    foresight.step();
-    if (!foresight.isDone) return;
-    this.#losses.set(foresight.nodeId, summaryOf(foresight.result()));
-    this.#foresight = null;
-  }
 }
 
-function summaryOf(displaced: readonly DisplacedService[]): Omit<NodeLoss, 'node'> {
+export function summaryOf(displaced: Loss['displaced']): Omit<NodeLoss, 'node'> {
   return {
-    nowhere: displaced.flatMap(({ sid, nodeId, lacksMemory }) => (nodeId === null && !lacksMemory ? sid : [])),
+    nowhere: displaced.flatMap(({ sid, node, lacksMemory }) => (node === null && !lacksMemory ? sid : [])),
     lackingMemory: displaced.flatMap(({ sid, lacksMemory }) => (lacksMemory ? sid : [])),
   };
 }
@@ -92,20 +90,15 @@ function summaryOf(displaced: readonly DisplacedService[]): Omit<NodeLoss, 'node
 /** More names than this would hide the rest of the sentence. */
 const maxNamed = 3;
 
+const lacks = { nowhere: 'there is no failover target', lackingMemory: 'no other node has enough memory' } as const;
+
 /** Returns a warning for each node whose resources could not all fail over. */
-export function lossWarnings({ cluster }: LocalNode, losses: Losses): Problem[] {
-  if (cluster === null) return [];
-  return [...losses].flatMap(([nodeId, { nowhere, lackingMemory }]) => {
+export function lossWarnings({ cluster }: LocalNode, losses: Losses | undefined, kind: keyof typeof lacks): Found[] {
+  return [...(losses ?? [])].flatMap(([nodeId, { [kind]: subjects }]) => {
+    if (cluster === null || subjects.length === 0) return [];
     const name = nodeName(cluster.electorate, nodeId);
-    const details = `see 'holdfast explain --without ${name}'`;
-    return [
-      ...(nowhere.length === 0
-        ? []
-        : [problem(`if ${name} fails, there is no failover target for ${resources(nowhere)}`, details)]),
-      ...(lackingMemory.length === 0
-        ? []
-        : [problem(`if ${name} fails, no other node has enough memory for ${resources(lackingMemory)}`, details)]),
-    ];
+    const cause = `if ${name} fails, ${lacks[kind]} for ${resources(subjects)}`;
+    return { ...problem(cause, `see 'holdfast explain --without ${name}'`), subjects };
   });
 }
 
@@ -122,26 +115,27 @@ export function lossStatus({ cluster }: LocalNode, losses: Losses): NodeLoss[] {
   return all.sort((a, b) => compareText(a.node, b.node));
 }
 
-/**
- * Simulates the loss of one node now. Unlike the forecast, this considers the quorum, for which the status has its own
- * warning.
- */
+/** Forecasts the loss of one node now. Unlike `LossForecast`, this considers the quorum, which has a warning of its own. */
 export function lossReport(input: ManagerInput, nodeId: number, attendance: Attendance = input): LossReport {
-  const name = (id: number): string => nodeName(input.electorate, id);
-  const { isSafe: isQuorate, keepsLeases } = mayGoDown(attendance, [nodeId]);
-  const displaced = lossOf(input, nodeId).map((each) =>
-    isQuorate ? each : stranded(each.sid, 'the other nodes would have no quorum'),
-  );
+  const { isSafe, keepsLeases } = mayGoDown(attendance, [nodeId]);
+  const { displaced, forecast } = finished(lossSteps(input, nodeId));
+  const baseline = new Forecast(input);
+  finished(baseline.settle());
+  const own = new Set(displaced.map(({ sid }) => sid));
+  const delayed = new Set(forecast.moves.flatMap(({ sid, isDelayed }) => (isDelayed ? sid : [])));
+  const moves = isSafe && own.size > 0 ? causedMoves(forecast, baseline).filter(({ sid }) => !own.has(sid)) : [];
+  const noQuorum = { node: null, lacksMemory: false, reason: 'the other nodes would have no quorum' };
   return {
-    node: name(nodeId),
+    node: nodeName(input.electorate, nodeId),
     ...(!input.members.has(nodeId) && { isOutOfReach: true }),
-    ...(!isQuorate && { endsQuorum: true }),
-    ...(!isQuorate && keepsLeases && { othersKeepLeases: true }),
-    resources: displaced.map(({ sid, nodeId: targetId, lacksMemory, reason }) => ({
-      sid,
-      node: targetId === null ? null : name(targetId),
-      lacksMemory,
-      reason,
+    ...(!isSafe && { endsQuorum: true }),
+    ...(!isSafe && keepsLeases && { othersKeepLeases: true }),
+    resources: displaced.map((each) => ({
+      ...each,
+      ...(delayed.has(each.sid) && { isDelayed: true }),
+      ...(!isSafe && noQuorum),
     })),
+    moves,
+    interrupted: interruptedBy(moves, input.state),
   };
 }

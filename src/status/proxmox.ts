@@ -2,7 +2,7 @@
 
 import { type Problem, problem } from '../core/problem.js';
 import type { ProxmoxStage } from '../core/protocol/messages.js';
-import type { ProxmoxManager, Warning } from './report.js';
+import type { ProxmoxManager } from './report.js';
 
 export interface ProxmoxFinding extends Problem {
   /** While Proxmox VE is in charge, a `problem` prevents the take-over. */
@@ -33,34 +33,26 @@ export const aboutCorosyncConf = problem(
   'make any change in /etc/pve/corosync.conf, and raise its config_version',
 );
 
-/** More would hide the other warnings. */
-const mostShown = 8;
+export const observingWarning = problem(
+  "Holdfast only observes, and Proxmox VE's HA manager is in charge of the guests",
+  "'holdfast proxmox check' says whether Holdfast can take over",
+);
 
-export function proxmoxWarnings({ manager, waitsFor, findings }: ProxmoxStatus): Warning[] {
-  const warning = (level: Warning['level'], found: Problem): Warning => ({ about: 'proxmox', level, ...found });
-  if (manager === 'proxmox') {
-    const cause = "Holdfast only observes, and Proxmox VE's HA manager is in charge of the guests";
-    return [warning('note', problem(cause, "'holdfast proxmox check' says whether Holdfast can take over"))];
-  }
-  const unprotected = (what: string, remedy: string): Warning =>
-    warning('problem', problem(`guests may be UNPROTECTED while the ${what} is waiting for ${waitsFor}`, remedy));
-  const headlines: Readonly<Record<typeof manager, Warning[]>> = {
+export function proxmoxWarnings(
+  { manager, waitsFor, findings }: ProxmoxStatus,
+  level: ProxmoxFinding['level'],
+): Problem[] {
+  if (manager === 'proxmox') return [];
+  const unprotected = (what: string, remedy: string): ProxmoxFinding => ({
+    level: 'problem',
+    ...problem(`guests may be UNPROTECTED while the ${what} is waiting for ${waitsFor}`, remedy),
+  });
+  const unknown = `it is not known which HA manager is in charge, because ${waitsFor}`;
+  const headlines: Readonly<Record<typeof manager, readonly ProxmoxFinding[]>> = {
     holdfast: [],
     'taking-over': [unprotected('take-over', "wait, or undo it with 'holdfast proxmox give-back'")],
     'giving-back': [unprotected('give-back', "follow it with 'holdfast proxmox give-back'")],
-    unknown: [
-      warning(
-        'warning',
-        problem(`it is not known which HA manager is in charge, because ${waitsFor}`, "run 'holdfast proxmox check'"),
-      ),
-    ],
+    unknown: [{ level: 'warning', ...problem(unknown, "run 'holdfast proxmox check'") }],
   };
-  const more = findings.length - mostShown;
-  return [
-    ...headlines[manager],
-    ...findings.slice(0, mostShown).map(({ level, ...found }) => warning(level, found)),
-    ...(more > 0
-      ? [warning('warning', problem(`there are ${more} more findings`, "run 'holdfast proxmox check'"))]
-      : []),
-  ];
+  return [...headlines[manager], ...findings].filter((each) => each.level === level);
 }

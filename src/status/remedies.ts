@@ -1,4 +1,4 @@
-/** Marks the remedy in sentences that are stored, or sent by other agents, as plain text. */
+/** Marks the remedy in the sentences that other agents send as plain text. Nothing else may be parsed. */
 
 import { type Problem, problem } from '../core/problem.js';
 

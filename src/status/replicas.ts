@@ -11,10 +11,11 @@ import { describeBug, reportsOfBugs } from '../core/protocol/bugs.js';
 import type { BugReport } from '../core/protocol/messages.js';
 import { nodeName } from '../core/state/electorate.js';
 import { list } from '../core/text.js';
+import type { Found } from './warnings/found.js';
 
 export const reportBug = "attach 'holdfast report' to a bug report";
 
-export function bugProblem(name: string, bug: BugReport): Problem {
+function bugProblem(name: string, bug: BugReport): Problem {
   const remedies: Readonly<Record<string, string>> = {
     manager: `undo the change that triggers it or run 'holdfast disarm', and ${reportBug}`,
     entry: `if the log stays halted, undo a recent upgrade or ${forceQuorum} to drop that entry, and ${reportBug}`,
@@ -22,14 +23,21 @@ export function bugProblem(name: string, bug: BugReport): Problem {
   return problem(describeBug(name, bug), Object.hasOwn(remedies, bug.part) ? remedies[bug.part] : reportBug);
 }
 
-export function bugWarnings({ bugs, cluster }: LocalNode): Problem[] {
+export function bugWarnings({ bugs, cluster }: LocalNode): Found[] {
   const own = reportsOfBugs(bugs);
-  if (cluster === null) return own.map((bug) => bugProblem('this node', bug));
+  if (cluster === null) return own.map((bug) => ({ ...bugProblem('this node', bug), subjects: [bug.part] }));
   const { configured, peers, selfId } = cluster;
-  const found = configured.nodes.flatMap(({ nodeId, name }) =>
-    (nodeId === selfId ? own : (peers.get(nodeId)?.heartbeat?.bugs ?? [])).map((bug) => bugProblem(name, bug)),
-  );
-  return [...found, ...configured.nodes.flatMap(({ nodeId }) => leadershipWarning(cluster, nodeId) ?? [])];
+  return configured.nodes.flatMap(({ nodeId, name: node }) => {
+    const all = nodeId === selfId ? own : (peers.get(nodeId)?.heartbeat?.bugs ?? []);
+    return all.map((bug) => ({ ...bugProblem(node, bug), node, subjects: [node, bug.part] }));
+  });
+}
+
+export function leadershipWarnings(cluster: ClusterPart): Found[] {
+  return cluster.configured.nodes.flatMap(({ nodeId, name: node }) => {
+    const found = leadershipWarning(cluster, nodeId);
+    return found === null ? [] : { ...found, node };
+  });
 }
 
 /** Says why the usual leader does not lead, or why one that is failing still does. */
@@ -59,12 +67,13 @@ function leadershipWarning(cluster: ClusterPart, nodeId: number): Problem | null
       );
 }
 
-export function slowDiskWarnings({ peers, configured }: ClusterPart): Problem[] {
+export function slowDiskWarnings({ peers, configured }: ClusterPart): Found[] {
   return [...peers.values()].flatMap(({ nodeId, heartbeat }) => {
     if (heartbeat?.slowSaveMs === undefined) return [];
     const took = `its last write of the log took ${(heartbeat.slowSaveMs / 1_000).toFixed(1)} s`;
-    const cause = `${nodeName(configured, nodeId)} has a slow disk (${took}), which can delay changes and failovers`;
-    return problem(cause, 'check the load on the disk of its state directory');
+    const node = nodeName(configured, nodeId);
+    const cause = `${node} has a slow disk (${took}), which can delay changes and failovers`;
+    return { ...problem(cause, 'check the load on the disk of its state directory'), node };
   });
 }
 

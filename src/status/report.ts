@@ -4,6 +4,7 @@
  */
 
 import type { BlockedResource } from '../core/explain/blocked.js';
+import type { PreviewedMove } from '../core/explain/forecast.js';
 import type { QuorumLeft } from '../core/log/usable-votes.js';
 import type { RuleNote } from '../core/placement/rules.js';
 import type { Problem } from '../core/problem.js';
@@ -119,6 +120,12 @@ export interface ServiceStatus {
   readonly running: boolean;
   /** That node cannot determine whether it runs, or it may run on an unreachable node. Absent if not. */
   readonly isUnknown?: true;
+  /** It runs, but its health probe has not succeeded yet, or its start delay is not over. Absent if not. */
+  readonly isWarmingUp?: true;
+  /** It has crashed or failed its health probe, and is about to be restarted on its node. Absent if not. */
+  readonly hasFailed?: true;
+  /** Absent if it requires nothing. */
+  readonly requires?: readonly string[];
   /** A restart was requested, and it has not stopped yet. Absent if not. */
   readonly isRestarting?: true;
   /** It is being removed from the cluster. Absent if not. */
@@ -186,6 +193,32 @@ export interface NodeLoss {
   readonly lackingMemory: readonly string[];
 }
 
+/** What happens if a node fails now. */
+export interface FailureVerdict {
+  /**
+   * `suspended`: nothing fails over now, whichever node fails. `no-quorum`: the other nodes self-fence. `no-commit`: they
+   * keep running, but decide nothing. `idle`: it runs nothing. `unfenced`: a failover needs an operator.
+   */
+  readonly outcome: 'unknown' | 'suspended' | 'no-quorum' | 'no-commit' | 'idle' | 'unfenced' | 'failover';
+  /** All of this, as clauses. */
+  readonly text: string;
+  /** From its last sign of life until all its resources may start elsewhere. Null if that is never, or not known. */
+  readonly afterMs: number | null;
+  /** The part of that which fencing takes, without the time of a fence device itself. Null if nothing can fence it. */
+  readonly fenceMs: number | null;
+  readonly isByDevice: boolean;
+  /** See `FailoverTimes`. */
+  readonly watchdogMs: number | null;
+  /** Its watchdog is not known to reset it. */
+  readonly isUnproved: boolean;
+  /** The NFS mounts on which its locks outlast its fencing, with their time. Null: until it has rebooted. */
+  readonly locks: readonly { readonly place: string; readonly ms: number | null }[];
+  /** Its resources that would find no node, or none with enough memory. */
+  readonly stranded: readonly string[];
+  /** The resources of which it has the only current DRBD replica. */
+  readonly onlyReplicas: readonly string[];
+}
+
 /** Where the resources of a node would start if it failed now. */
 export interface LossReport {
   readonly node: string;
@@ -204,11 +237,24 @@ export interface LossReport {
     readonly lacksMemory: boolean;
     /** The reason for this node, or for none, as a clause that could follow "because". */
     readonly reason: string;
+    /** It gets there only after a delay of its own, such as the wait for a resource that finds no node. Absent if not. */
+    readonly isDelayed?: true;
   }[];
+  /** What would happen to the resources of other nodes. Absent in the answers of older agents, as are the next fields. */
+  readonly moves?: readonly PreviewedMove[];
+  /** Those of them that would be stopped, if only for a while. */
+  readonly interrupted?: readonly string[];
+  readonly verdict?: FailureVerdict;
 }
 
 /** Something that is wrong, for instance that this node is not protected. */
 export interface Warning extends Problem {
+  /** It is stable, and holdfast-warnings(7) lists it. `unknown` in the answer of an older agent. */
+  readonly code: string;
+  /** The nodes, resources or fence devices that it is about. Empty if it is about the whole cluster. */
+  readonly subjects: readonly string[];
+  /** Wall clock; null if it is muted for good. Absent if it is not muted. */
+  readonly mutedUntilMs?: number | null;
   /** The unacknowledged incident that tells the same. Absent if there is none. */
   readonly incidentId?: string;
   /** The check of `holdfast doctor` that it belongs to. */
@@ -218,6 +264,7 @@ export interface Warning extends Problem {
     | 'disk'
     | 'fence-devices'
     | 'links'
+    | 'moves'
     | 'nodes'
     | 'notifications'
     | 'proxmox'
@@ -306,6 +353,8 @@ export interface StatusReport {
   readonly proxmox?: ProxmoxManager;
   /** Must be shown with every status. */
   readonly warnings: readonly Warning[];
+  /** Those that an operator has muted. They are not among `warnings`. */
+  readonly mutedWarnings: readonly Warning[];
   readonly nodes: readonly NodeStatus[];
   /** The lossy links. `lost` is the fraction of lost messages, 0 to 1, in the worse direction. */
   readonly badLinks: readonly { readonly nodes: readonly [string, string]; readonly lost: number }[];

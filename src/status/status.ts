@@ -22,7 +22,7 @@ import { isWitness } from '../core/node/members.js';
 import { linkReports } from '../core/node/pulses.js';
 import { risksOf } from '../core/node/risks.js';
 import { effectiveMsOf } from '../core/node/times.js';
-import { problem, textsOf } from '../core/problem.js';
+import { type Problem, problem, textsOf } from '../core/problem.js';
 import type { ClusterState, Disarm, NodeRecord, ServiceRecord } from '../core/state/cluster-state.js';
 import { configuredState } from '../core/state/cluster-state.js';
 import { levelInStack } from '../core/state/dependencies.js';
@@ -37,11 +37,12 @@ import { fenceDeviceStatus, fenceTimes } from './fence-devices.js';
 import { lockTimes, lostSupplies, pauseOf } from './health.js';
 import { heartbeatDiskTimes } from './heartbeat-disk/report.js';
 import { heartbeatDiskStatus } from './heartbeat-disk/verdict.js';
+import { presentProtection, type ReportInput } from './input.js';
 import { isolationOf } from './isolation.js';
 import { lossStatus } from './losses.js';
 import { failoverTimes, reportedDetails } from './node-details.js';
 import { withDeviceTimes } from './quorum-device.js';
-import { bugWarnings, reportBug } from './replicas.js';
+import { reportBug } from './replicas.js';
 import type {
   LeaseStatus,
   NodeStatus,
@@ -49,19 +50,19 @@ import type {
   StatusReport,
   StatusSummary,
   TimingReport,
-  Warning,
   WatchdogStatus,
 } from './report.js';
 import { hasRebooted } from './resource-faults.js';
 import { storeState } from './store.js';
 import { versionStatus } from './upgrade.js';
 import { unusableVotes, voteStatus } from './votes.js';
-import { badLinkStatus, presentProtection, type ReportInput, warnings } from './warnings.js';
+import { badLinkStatus } from './warnings/nodes.js';
+import { allWarnings } from './warnings/warnings.js';
 
 export function statusReport(input: ReportInput): StatusReport {
   const { node, nowMs } = input;
   const { cluster } = node;
-  const gaps: Warning[] = [];
+  const gaps: Problem[] = [];
   const round = orElse(undefined, gaps, () =>
     cluster === null ? undefined : new Round(managerInput(node, cluster, nowMs)),
   );
@@ -79,7 +80,7 @@ export function statusReport(input: ReportInput): StatusReport {
     .map((service) => serviceStatus(cluster, service, details));
   const nodes = cluster?.electorate.nodes ?? [];
   return {
-    ...statusSummary(input, staying, gaps),
+    ...statusSummary(input, gaps),
     nodes: cluster === null ? [] : nodes.map(({ nodeId }) => nodeStatus(input, cluster, nodeId, staying)),
     badLinks: cluster === null ? [] : badLinkStatus(cluster, nowMs),
     services,
@@ -88,23 +89,23 @@ export function statusReport(input: ReportInput): StatusReport {
 }
 
 /** The status runs much of the manager's code, and is needed most when that has a bug. `gaps` says what is missing. */
-function orElse<Value>(fallback: Value, gaps: Warning[], compute: () => Value): Value {
+function orElse<Value>(fallback: Value, gaps: Problem[], compute: () => Value): Value {
   try {
     return compute();
   } catch (error) {
-    gaps[0] ??= {
-      about: 'agent',
-      level: 'problem',
-      ...problem(`this status is incomplete because of a bug (${error})`, reportBug),
-    };
+    gaps[0] ??= problem(`this status is incomplete because of a bug (${error})`, reportBug);
     return fallback;
   }
 }
 
-export function statusSummary(input: ReportInput, blocked?: BlockedByNode, gaps: Warning[] = []): StatusSummary {
-  const staying = blocked ?? orElse<BlockedByNode>(new Map(), gaps, () => blockedIn(input));
-  const bugs = bugWarnings(input.node).map((found): Warning => ({ about: 'agent', level: 'problem', ...found }));
-  const { node } = input;
+export function statusSummary(given: ReportInput, gaps: Problem[] = []): StatusSummary {
+  const input = {
+    ...given,
+    get gap() {
+      return gaps[0];
+    },
+  };
+  const { node, proxmox } = input;
   const { cluster } = node;
   const electorate = cluster?.electorate ?? { nodes: [], expectedVotes: 0 };
   const view = cluster?.replica.view ?? null;
@@ -136,7 +137,7 @@ export function statusSummary(input: ReportInput, blocked?: BlockedByNode, gaps:
     cutOff: cluster && isolationOf(node, cluster, input.nowMs),
     store: {
       ok: cluster?.replica.storing ?? true,
-      detail: input.storeProblem,
+      detail: input.storeProblem?.text ?? null,
       state: storeState(node, input.nowMs),
       clusterId: node.log.committed.clusterId ?? null,
     },
@@ -146,7 +147,8 @@ export function statusSummary(input: ReportInput, blocked?: BlockedByNode, gaps:
     lostSupplies: cluster === null ? [] : lostSupplies(node.log.committed, cluster, input.nowMs),
     ...(drbd.length > 0 && { drbd }),
     incidents: unseenIncidents(input),
-    warnings: [...bugs, ...orElse([], gaps, () => warnings(input, staying)), ...gaps],
+    ...(proxmox && { proxmox: proxmox.manager }),
+    ...allWarnings(input, (find) => orElse([], gaps, find)),
     disarm: node.log.committed.disarm && disarmStatus(node.log.committed.disarm),
     ...(node.log.committed.shutdown && { shutdown: node.log.committed.shutdown.phase }),
     ...(cluster && shorterBound(node, cluster)),
@@ -293,6 +295,8 @@ function serviceStatus(cluster: ClusterPart | null, service: ServiceRecord, deta
   // The search for a vanished VM ends when the operator stops it.
   const isSought = service.hasVanished === true && service.requested === 'started';
   const isUnknown = isSought || reported(cluster, service, 'unseen') !== undefined;
+  const hasFailed = reported(cluster, service, 'down') !== undefined;
+  const isWarmingUp = cluster?.peers.get(service.nodeId ?? 0)?.heartbeat?.lrm.warmingUp?.includes(service.sid);
   return {
     sid: service.sid,
     state,
@@ -301,11 +305,10 @@ function serviceStatus(cluster: ClusterPart | null, service: ServiceRecord, deta
     group: service.group,
     ...(service.stack !== '' && { stack: { name: service.stack, level: levelInStack(cluster?.lrm.state, service) } }),
     node: name(service.nodeId),
-    running:
-      service.running &&
-      !isUnknown &&
-      !hasRebooted(cluster, service) &&
-      reported(cluster, service, 'down') === undefined,
+    running: service.running && !isUnknown && !hasRebooted(cluster, service) && !hasFailed,
+    ...(isWarmingUp && { isWarmingUp }),
+    ...(hasFailed && { hasFailed }),
+    ...(service.requires.length > 0 && { requires: service.requires }),
     ...(isUnknown && { isUnknown }),
     target: name(service.targetId),
     order: order && { kind: order.kind, node: name(order.nodeId) ?? '' },

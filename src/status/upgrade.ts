@@ -3,11 +3,11 @@
 import { isTooOld, protocolOf, requiredVersion } from '../core/log/compatibility.js';
 import { downgradeWindowMs } from '../core/node/cluster-version.js';
 import type { ClusterPart, LocalNode } from '../core/node/local-node.js';
-import type { Problem } from '../core/problem.js';
 import { problem } from '../core/problem.js';
 import { nodeName } from '../core/state/electorate.js';
 import { releaseOf } from '../core/versions.js';
 import type { VersionStatus } from './report.js';
+import type { Found } from './warnings/found.js';
 
 export function versionStatus({ log, options, cluster }: LocalNode, nowMs: number): VersionStatus {
   const version = cluster === null ? log.version : requiredVersion(cluster.replica, cluster.peers);
@@ -32,12 +32,10 @@ function leftOut({ replica, peers, electorate }: ClusterPart): { readonly name: 
   });
 }
 
-export function versionWarnings(cluster: ClusterPart): Problem[] {
+export function versionWarnings(cluster: ClusterPart): Found[] {
   const required = requiredVersion(cluster.replica, cluster.peers);
-  return leftOut(cluster).map(({ name, protocol }) =>
-    problem(
-      `${name} is excluded from the cluster, because its agent speaks protocol version ${protocol} and the cluster needs ${required}`,
-      `upgrade ${name} to ${releaseOf(required)} or later`,
-    ),
-  );
+  return leftOut(cluster).map(({ name: node, protocol }) => {
+    const cause = `${node} is excluded from the cluster, because its agent speaks protocol version ${protocol} and the cluster needs ${required}`;
+    return { ...problem(cause, `upgrade ${node} to ${releaseOf(required)} or later`), node };
+  });
 }

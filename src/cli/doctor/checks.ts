@@ -10,11 +10,11 @@ import { counted, list, plural } from '../../core/text.js';
 import { isDebianDefault } from '../../host/corosync/conf.js';
 import { systemdRemedy } from '../../host/watchdog/devices.js';
 import { doubleRunPrefix } from '../../incidents/double-runs.js';
+import { meaningOf } from '../../status/protection.js';
 import { aboutCorosyncConf } from '../../status/proxmox.js';
-import { withMarkedRemedy } from '../../status/remedies.js';
 import type { CheckedHost, StatusReport, Warning } from '../../status/report.js';
 import { isUnderWay, runningOf } from '../../status/running.js';
-import { protectionLevel, protectionWarning } from '../../status/warnings.js';
+import { protectionWarning } from '../../status/warnings/watchdog.js';
 import { upgradeSentence } from '../cluster/upgrade.js';
 import type { WatchdogList } from '../watchdog/render.js';
 import type { CorosyncFacts } from './corosync-facts.js';
@@ -63,7 +63,7 @@ export interface Finding extends HostFinding {
   readonly nodes: readonly string[];
 }
 
-type Line = readonly [Warning['level'], Problem & Pick<Finding, 'missing'>];
+type Line = readonly [Warning['level'], Problem & Pick<Finding, 'missing' | 'code' | 'isMuted'>];
 
 interface Check {
   readonly name:
@@ -72,7 +72,6 @@ interface Check {
     | 'clock'
     | 'configuration'
     | 'encryption'
-    | 'moves'
     | 'nfs-locks'
     | 'permissions'
     | 'sleep'
@@ -105,7 +104,7 @@ const withoutCluster = ({ corosyncConf }: Facts): string | null =>
 
 /** A witness or an observing agent needs no watchdog, and may sleep: it runs nothing that could run twice. */
 function runsResources({ status, isWitness }: Facts): boolean {
-  return status === null ? !isWitness : !status.protection.startsWith('not needed');
+  return status === null ? !isWitness : meaningOf(status.protection).kind !== 'not-needed';
 }
 
 function hasOtherNodes({ nodes }: StatusReport): boolean {
@@ -139,6 +138,7 @@ export const checks: Readonly<Record<string, readonly Check[]>> = {
       isNeeded: runsResources,
       good: ({ watchdogs }) => `${watchdogs.choice?.device} resets the node, and no other program uses it`,
       find: checkWatchdog,
+      remedy: "see 'holdfast watchdog list'",
     },
     {
       name: 'sleep',
@@ -304,8 +304,12 @@ export function diagnose(facts: Facts): readonly Finding[] {
         remedy: each.remedy ?? check.remedy ?? null,
         nodes: isLocal || !check.isClusterWide ? [facts.name] : [],
         ...(each.missing && { missing: each.missing }),
+        ...(each.code && { code: each.code }),
+        ...(each.isMuted && { isMuted: true }),
       });
-      const reported = (facts.status?.warnings ?? []).filter(({ about }) => about === check.name);
+      const { warnings = [], mutedWarnings = [] } = facts.status ?? {};
+      const muted = mutedWarnings.map((each) => ({ ...each, level: 'note', isMuted: true }) as const);
+      const reported = [...warnings, ...muted].filter(({ about }) => about === check.name);
       const found = [
         ...reported.map((warning) => finding([warning.level, warning], warning.isLocal === true)),
         ...(check.find?.(facts) ?? []).map((line) => finding(line, false)),
@@ -315,8 +319,8 @@ export function diagnose(facts: Facts): readonly Finding[] {
     });
 }
 
-export function rulesOutGood({ level, missing }: HostFinding): boolean {
-  return level === 'warning' || level === 'problem' || missing !== undefined;
+export function rulesOutGood({ level, missing, isMuted }: HostFinding): boolean {
+  return level === 'warning' || level === 'problem' || missing !== undefined || isMuted === true;
 }
 
 /** Returns the finding of a check that has found nothing wrong. */
@@ -423,19 +427,13 @@ function checkWatchdog({
   watchdogs: { watchdogs, choice, notes: remarks, unloadedDrivers = [] },
   rivals,
 }: Facts): Line[] {
-  const lines: Line[] = remarks.map((remark) => ['warning', withMarkedRemedy(remark)]);
-  if (status?.disarm) {
-    lines.push([
-      'warning',
-      problem('the cluster is disarmed, so failed resources are not recovered', "run 'holdfast arm' when you are done"),
-    ]);
-  }
+  const lines: Line[] = remarks.map((remark) => ['warning', problem(remark)]);
   if (choice === null) return lines;
   const { device, protection, remedy, holder, holderRemedy } = choice;
   const cause = choice.problem === null ? (choice.caveat ?? null) : { text: choice.problem, ...(remedy && { remedy }) };
   // A running agent has its own warning about this.
   const warning = status === null ? protectionWarning(protection, device, cause) : null;
-  if (warning !== null) lines.push([protectionLevel(protection), warning]);
+  if (warning !== null) lines.push([meaningOf(protection).kind === 'protected' ? 'warning' : 'problem', warning]);
   if (protection === 'protected (not by hardware)')
     lines.push(...unloadedDrivers.map(({ module: _, ...found }): Line => ['note', found]));
   if (holder !== null) lines.push(['problem', { text: holder, ...(holderRemedy && { remedy: holderRemedy }) }]);
@@ -472,7 +470,7 @@ function checkNodes({ status, hosts }: Facts): Line[] {
     }
     return [
       ...(host === undefined ? [] : [notChecked(host)]),
-      ...(protection?.startsWith('UNPROTECTED')
+      ...(meaningOf(protection).kind === 'unprotected'
         ? [problem(`${name} is ${protection}`, "run 'holdfast watchdog list' there")]
         : []),
       ...(storeOk === false ? [problem(`${name} cannot write to its disk`, 'free up space there, or repair it')] : []),

@@ -67,12 +67,11 @@ function nextStep(findings: readonly Finding[], { name }: Facts): Finding {
     if (check === 'links' && level === 'problem') return -1;
     return (level === 'problem' ? 0 : 100) + (gain.includes(check) ? gain.indexOf(check) : gain.length);
   };
-  const [first] = findings
-    .filter((each) => rulesOutGood(each) && each.remedy !== null)
-    .sort((a, b) => rank(a) - rank(b));
+  const isOpen = (each: Finding): boolean => rulesOutGood(each) && !each.isMuted;
+  const [first] = findings.filter((each) => isOpen(each) && each.remedy !== null).sort((a, b) => rank(a) - rank(b));
   const next = { check: 'next', nodes: [] };
   if (first === undefined) {
-    const isWell = !findings.some(rulesOutGood);
+    const isWell = !findings.some(isOpen);
     const text = isWell ? 'nothing is left to set up' : 'see the findings above';
     return { ...next, level: isWell ? 'good' : 'note', text, remedy: null };
   }

@@ -16,7 +16,6 @@ import { Libvirt } from '../../host/drivers/libvirt/libvirt.js';
 import { storageProblems } from '../../host/heartbeat-disk/storage-problems.js';
 import { volatileWarning } from '../../host/os/machine.js';
 import { deviceKey } from '../../host/watchdog/devices.js';
-import { withMarkedRemedy } from '../../status/remedies.js';
 import type { CheckedHost, StatusReport } from '../../status/report.js';
 import { AgentClient } from '../kit/agent-client.js';
 import { type ExitCode, exitCodes, paintFor, print, printJson, withProgress } from '../kit/output.js';
@@ -123,8 +122,7 @@ async function moveProblems(status: StatusReport | null, migrateUri: string): Pr
   const here = (status?.services ?? []).filter(({ sid, node }) => sid.startsWith('vm:') && node === self);
   const settings = { migrateUri, nodes: nodes.map(({ name }) => name), sids: here.map(({ sid }) => sid) };
   const bus = new Bus();
-  const found = await findMoveProblems(settings, new Libvirt(bus)).finally(() => bus.close());
-  return found.map(([level, each]) => [level, each.remedy === undefined ? withMarkedRemedy(each.text) : each]);
+  return findMoveProblems(settings, new Libvirt(bus)).finally(() => bus.close());
 }
 
 async function guardProblems(status: StatusReport | null): Promise<Facts['startGuardProblems']> {

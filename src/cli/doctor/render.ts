@@ -8,7 +8,9 @@ import { type Outlook, outlooks } from './survival.js';
 
 type Mark = readonly [string, Tone];
 
-const marks: Readonly<Record<Finding['level'] | Outlook['survives'], Mark>> = {
+const marks: Readonly<Record<Finding['level'] | 'missing' | 'muted' | Outlook['survives'], Mark>> = {
+  missing: ['MISSING', 'notable'],
+  muted: ['muted', 'faint'],
   good: ['good', 'good'],
   note: ['note', 'faint'],
   warning: ['WARNING', 'notable'],
@@ -58,8 +60,9 @@ function summaryOf(findings: readonly Finding[]): string {
 }
 
 function renderFinding(finding: Finding | Outlook, paint: Paint): readonly string[] {
-  const { check, level, text, remedy, missing } = finding;
-  const [mark, tone]: Mark = missing ? ['MISSING', 'notable'] : marks['survives' in finding ? finding.survives : level];
+  const { check, level, text, remedy, missing, isMuted } = finding;
+  const kind = missing ? 'missing' : isMuted ? 'muted' : level;
+  const [mark, tone] = marks['survives' in finding ? finding.survives : kind];
   const line = `${paint(tone, mark)}${' '.repeat(markWidth - mark.length)}${printable(check)}: ${printable(text)}`;
   return remedy === null ? [line] : [line, `${' '.repeat(markWidth)}-> ${printable(remedy)}`];
 }

@@ -67,6 +67,7 @@ const statusDefaults = {
   losses: unreported,
   lostSupplies: unreported,
   incidents: unreported,
+  mutedWarnings: [],
 } satisfies Partial<StatusReport>;
 
 const storeDefaults = { state: null, clusterId: null } satisfies Partial<StatusReport['store']>;
@@ -80,7 +81,13 @@ const nodeDefaults = {
   quorumLeft: null,
 } satisfies Partial<NodeStatus>;
 
-const restartWarning: Warning = { about: 'agent', level: 'warning', ...olderAgentProblem('may report less') };
+const uncoded = { code: 'unknown', subjects: [] } as const;
+const restartWarning: Warning = {
+  ...uncoded,
+  about: 'agent',
+  level: 'warning',
+  ...olderAgentProblem('may report less'),
+};
 
 /** The texts of released agents no longer change, and their remedy follows the last colon. */
 function withRemedy(warning: Warning): Warning {
@@ -100,7 +107,7 @@ function completeStatus(report: StatusReport): StatusReport {
     store: { ...storeDefaults, ...report.store },
     nodes: report.nodes.map((node) => ({ ...nodeDefaults, ...node })),
     services: report.services.map(withDetailFields),
-    warnings: [...report.warnings.map(withRemedy), restartWarning],
+    warnings: [...report.warnings.map((warning) => ({ ...uncoded, ...withRemedy(warning) })), restartWarning],
   };
 }
 

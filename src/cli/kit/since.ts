@@ -3,14 +3,26 @@ import { HoldfastError } from '../../core/errors.js';
 const unitsMs = { s: 1_000, min: 60_000, m: 60_000, h: 3_600_000, d: 86_400_000, w: 604_800_000 } as const;
 const help = 'write 2h, 3d, yesterday, 01:00 or "2026-12-24 01:00"';
 
+function durationIn(text: string): number | null {
+  const [, amount = '', unit] = /^(\d{1,6}) ?(s|min|m|h|d|w)$/.exec(text) ?? [];
+  return unit === undefined ? null : Number(amount) * unitsMs[unit as keyof typeof unitsMs];
+}
+
+/** Returns milliseconds. @throws HF_ARGUMENT */
+export function parseDuration(text: string): number {
+  const ms = durationIn(text);
+  if (ms !== null && ms > 0 && ms <= 520 * unitsMs.w) return ms;
+  throw new HoldfastError('HF_ARGUMENT', `"${text}" is not a duration of up to ten years: write 30m, 2h, 3d or 4w`);
+}
+
 /**
  * Parses a time: an age such as `2h`, a day, a time of day, or both. All of them are local. A time of day that is still
  * to come today means yesterday.
  * @throws HF_ARGUMENT
  */
 export function parseSince(text: string, nowMs: number): number {
-  const [, amount = '', unit] = /^(\d{1,6}) ?(s|min|m|h|d|w)$/.exec(text) ?? [];
-  if (unit !== undefined) return Math.max(0, nowMs - Number(amount) * unitsMs[unit as keyof typeof unitsMs]);
+  const ageMs = durationIn(text);
+  if (ageMs !== null) return Math.max(0, nowMs - ageMs);
   const midnight = new Date(nowMs);
   midnight.setHours(0, 0, 0, 0);
   if (text === 'today') return midnight.getTime();

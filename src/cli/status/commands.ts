@@ -1,8 +1,18 @@
 /** Declares the commands that show the cluster and its history. */
 
 import { type Command, InvalidArgumentError, Option } from 'commander';
-import { common, type Finish, namedSocket, parseInteger, portOption, withConfig } from '../kit/command-line.js';
-import { parseSince } from '../kit/since.js';
+import {
+  changeOptions,
+  changing,
+  common,
+  type Finish,
+  namedSocket,
+  parseInteger,
+  portOption,
+  run,
+  withConfig,
+} from '../kit/command-line.js';
+import { parseDuration, parseSince } from '../kit/since.js';
 import { addStatusCommand } from './status-command.js';
 
 export function addInformationCommands(program: Command, finish: Finish): void {
@@ -86,6 +96,30 @@ function since(description: string, name = 'since'): Option {
 function oneNode(node: string, earlier: string | undefined): string {
   if (earlier !== undefined) throw new InvalidArgumentError('Name one node at a time.');
   return node;
+}
+
+export function addMuteCommands(program: Command, finish: Finish): void {
+  changing(program, 'mute [code] [name...]', 'mute a warning for what it is about now, or list the muted ones')
+    .addOption(new Option('--for <time>', 'only for this long, such as 2h or 3d').argParser(parseDuration))
+    .option('--all', 'also for the nodes and resources that it is about in the future')
+    .action(async (code: string | undefined, names: readonly string[], given, command: Command) => {
+      const { listMutes, mute } = await import('./mute.js');
+      const request = { code: code ?? '', names, isForAll: given.all === true, forMs: given.for };
+      if (code !== undefined) finish(await mute(request, changeOptions(command)));
+      else if (request.isForAll || request.forMs !== undefined)
+        command.error("error: missing required argument 'code'");
+      else finish(await listMutes(common(command)));
+    });
+  changing(program, 'unmute <code> [name...]', 'show a muted warning again').action(
+    async (code: string, subjects: readonly string[], _options, command: Command) =>
+      finish(
+        await run(command, {
+          path: '/v1/warnings/unmute',
+          body: { code, subjects },
+          done: () => `${code} is not muted${subjects.length === 0 ? '' : ` for ${subjects.join(', ')}`}`,
+        }),
+      ),
+  );
 }
 
 export function addWhy(program: Command, finish: Finish): void {

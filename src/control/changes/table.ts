@@ -18,6 +18,7 @@ import { planClusterShutdown, planClusterStart } from './cluster-shutdown.js';
 import { planAcceptReplica, refuseUnconfirmedLoss } from './drbd.js';
 import { planFenceAdd, planFenceRemove, planFenceSet, planFenceValidate } from './fence-devices.js';
 import { planForcedQuorum } from './forced-quorum.js';
+import { muteBody, planMute, planUnmute, unmuteBody } from './mutes.js';
 import { planCancel, planConfirmOff, planMaintenance, planMove } from './nodes.js';
 import { type PlannedChange, planned, type RowContext } from './planned-change.js';
 import { planGroupAdd, planGroupRemove, planGroupSet, planRuleAdd, planRuleRemove, planRuleSet } from './policies.js';
@@ -172,6 +173,18 @@ const rows = {
     check: (_name, changes) => refuseNoChange('the notification channels', changes, []),
     plan: ({ state }, _name, changes) =>
       planned('', { type: 'channels-set', channels: { ...noChannels, ...state.channels, ...changes } }),
+  }),
+  '/v1/warnings/mute': row({
+    description: 'mutes a warning for these subjects or all, until a time or for good: {code, subjects, untilMs}',
+    subject: null,
+    body: muteBody,
+    plan: (context, _name, body) => planMute(context, body),
+  }),
+  '/v1/warnings/unmute': row({
+    description: 'shows it again: {code, subjects}',
+    subject: null,
+    body: unmuteBody,
+    plan: (context, _name, body) => planUnmute(context, body),
   }),
   '/v1/nodes/{node}/maintenance': row({
     description: 'starts or ends its maintenance: {enabled}',

@@ -5,7 +5,7 @@ import { isQuorate } from '../log/membership.js';
 import { type Attendance, canStore, consequenceOf, isJoining, mayGoDown } from '../log/usable-votes.js';
 import { type Problem, prefixed, problem, textsOf } from '../problem.js';
 import { notice } from '../protocol/effects.js';
-import { type Voter, votersOf } from '../state/electorate.js';
+import { nodeName, type Voter, votersOf } from '../state/electorate.js';
 import { list, plural } from '../text.js';
 import { attendanceOf, voteRemedies, whyVoteIsUnusable } from './attendance.js';
 import { probationMs } from './configuration.js';
@@ -13,15 +13,21 @@ import type { ClusterPart, LocalNode, Turn } from './local-node.js';
 import type { RiskWatch } from './memory.js';
 import { whyShutdownWaits } from './shutdown/staying.js';
 
+export interface Risk extends Problem {
+  readonly kind: 'exit-waits' | 'forced' | 'stuck-change' | 'node-needed' | 'device-gone' | 'vote-missing';
+  /** The names of the nodes that it is about. Absent if it is about none in particular. */
+  readonly subjects?: readonly string[];
+}
+
 /** Returns each risk with its remedy. Empty if the cluster survives the loss of any node. */
-export function risksOf(node: LocalNode, cluster: ClusterPart): Problem[] {
+export function risksOf(node: LocalNode, cluster: ClusterPart): Risk[] {
   const delay = whyExitWaits(node, cluster);
-  if (delay !== null) return [delay];
+  if (delay !== null) return [{ ...delay, kind: 'exit-waits' }];
   if (!isQuorate(node.membership)) return [];
   const attendance = attendanceOf(node, cluster);
-  if (cluster.electorate.isForced) return forcedRisks(attendance);
+  if (cluster.electorate.isForced) return forcedRisks(attendance).map((risk) => ({ ...risk, kind: 'forced' }));
   const stuck = stuckChange(cluster);
-  if (stuck !== null) return [stuck];
+  if (stuck !== null) return [{ ...stuck, kind: 'stuck-change' }];
   // Before its first view, an agent does not know who takes part.
   const losses = attendance.members.size === 0 ? [] : lossRisks(node, cluster, attendance);
   if (losses.length > 0) return losses;
@@ -32,10 +38,10 @@ function whyExitWaits(node: LocalNode, cluster: ClusterPart): Problem | null {
   return node.shutdown === null ? (node.end?.delay ?? null) : whyShutdownWaits(node, cluster, cluster.links.sentMs);
 }
 
-const deviceGone = problem(
-  'the quorum device is not voting',
-  'check corosync-qdevice on the nodes and corosync-qnetd on its host',
-);
+const deviceGone: Risk = {
+  ...problem('the quorum device is not voting', 'check corosync-qdevice on the nodes and corosync-qnetd on its host'),
+  kind: 'device-gone',
+};
 
 function isDeviceGone({ electorate, configuration }: ClusterPart): boolean {
   return (electorate.deviceVotes ?? 0) > 0 && configuration.deviceIsVoting === false;
@@ -44,7 +50,7 @@ function isDeviceGone({ electorate, configuration }: ClusterPart): boolean {
 const namesOf = (voters: readonly Voter[]): string[] => voters.map(({ name }) => name);
 
 /** Names the nodes that the cluster cannot lose, in one sentence for each consequence. */
-function lossRisks(node: LocalNode, cluster: ClusterPart, attendance: Attendance): Problem[] {
+function lossRisks(node: LocalNode, cluster: ClusterPart, attendance: Attendance): Risk[] {
   const { electorate, members } = attendance;
   const voters = votersOf(electorate).filter(({ votes }) => votes > 0 || electorate.former);
   if (voters.length < 2) return [];
@@ -61,7 +67,8 @@ function lossRisks(node: LocalNode, cluster: ClusterPart, attendance: Attendance
     if (needed.length === 0) return [];
     const who = needed.length === upCount ? 'any node' : namesOf(needed).join(' or ');
     const remedy = remedyOf(node, cluster, attendance, voters.length);
-    return problem(`if ${who} fails now, ${consequenceOf({ keepsLeases })}`, remedy);
+    const risk = problem(`if ${who} fails now, ${consequenceOf({ keepsLeases })}`, remedy);
+    return { ...risk, kind: 'node-needed', subjects: namesOf(needed) };
   });
 }
 
@@ -77,11 +84,12 @@ function remedyOf(node: LocalNode, cluster: ClusterPart, attendance: Attendance,
 }
 
 /** The node itself has a warning with the cause. */
-function failingStores(node: LocalNode, cluster: ClusterPart, attendance: Attendance): Problem[] {
+function failingStores(node: LocalNode, cluster: ClusterPart, attendance: Attendance): Risk[] {
   return [...attendance.members].flatMap(([nodeId, heartbeat]) => {
     if (nodeId === cluster.selfId || isJoining(heartbeat) || canStore(heartbeat)) return [];
     const why = whyVoteIsUnusable(node, cluster, attendance, nodeId);
-    return why === null ? [] : prefixed('a vote is missing, because ', why);
+    const subjects = [nodeName(cluster.electorate, nodeId)];
+    return why === null ? [] : { ...prefixed('a vote is missing, because ', why), kind: 'vote-missing', subjects };
   });
 }
 

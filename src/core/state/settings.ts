@@ -416,6 +416,17 @@ export const clusterOptions = {
     pveName: 'migrate-uri',
     since: 3,
   },
+  /** `holdfast mute` writes it, and only status/warnings/mutes.ts reads it. */
+  mutedWarnings: {
+    type: 'text',
+    default: '',
+    syntax: {
+      pattern: /^(?:[a-z-]+(?:,[^\s,]*(?:,\d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ)?)?(?: |$))+$/,
+      rule: 'entries such as no-failover-target,vm:100,2030-01-31T00:00:00Z, separated by spaces',
+    },
+    pveName: 'muted-warnings',
+    since: 5,
+  },
 } as const satisfies Readonly<Record<string, ClusterOption>>;
 
 type ValueOf<Row extends Setting> = Row extends { readonly words: readonly (infer Word)[] }

@@ -4,6 +4,7 @@ import { type BigIntStats, constants } from 'node:fs';
 import { mkdir, open, readlink, rename, rm } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { HoldfastError } from '../../core/errors.js';
+import { problem } from '../../core/problem.js';
 
 export interface FilePart {
   readonly text: string;
@@ -170,5 +171,7 @@ const remedies: Readonly<Record<string, string>> = {
 export function storeError(failed: 'read' | 'write', path: string, error: unknown): HoldfastError {
   const { code, message } = error as NodeJS.ErrnoException;
   const remedy = remedies[code ?? ''] ?? 'check its file system';
-  return new HoldfastError('HF_STORE', `cannot ${failed} ${path}: ${code ?? message}: ${remedy}`, { cause: error });
+  return new HoldfastError('HF_STORE', problem(`cannot ${failed} ${path}: ${code ?? message}`, remedy), {
+    cause: error,
+  });
 }

@@ -12,7 +12,7 @@ import type { Command } from '../../core/state/cluster-state.js';
 import type { ResourceDriver } from '../../ports/resource-driver.js';
 import type { Fault } from '../../sim/faults.js';
 import { cutAt, longestMs, RecordedRun, type Recording } from '../../sim/recording.js';
-import { noReports } from '../../sim/world/no-reports.js';
+import { reportsOf } from '../../sim/world/reports.js';
 import type { LogEntry, View } from '../view.js';
 import { pollIntervalMs, Watch } from './watch.js';
 
@@ -165,7 +165,7 @@ export class Simulation {
       prepareShutdown: notHere,
       setAside: notHere,
     };
-    return new LocalControl(controlled, drivers, noReports);
+    return new LocalControl(controlled, drivers, reportsOf(node, agent));
   }
 }
 

@@ -220,6 +220,7 @@ export class Watch {
       votes: { present: present.reduce((sum, { votes }) => sum + votes, 0), expected: electorate?.expectedVotes ?? 0 },
       log: this.#log.slice(-mostEntries),
       warnings: [],
+      mutedWarnings: 0,
       incidents: [],
       rules: Object.values(rules).map((rule) => ({ id: rule.id, text: ruleText(rule) })),
       groups: Object.values(groups).map((group) => ({ name: group.name, text: groupText(group) })),

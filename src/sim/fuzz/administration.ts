@@ -56,6 +56,8 @@ const changes: Readonly<Record<ChangePath, (scene: Scene) => Drawn>> = {
   '/v1/notifications': ({ random }) => ({
     body: random.chance(0.5) ? { command: ['/bin/true'] } : { webhook: 'https://192.0.2.1/hook' },
   }),
+  '/v1/warnings/mute': ({ sid }) => ({ body: { code: 'no-failover-target', subjects: [sid] } }),
+  '/v1/warnings/unmute': () => ({ body: { code: 'no-failover-target' } }),
   '/v1/nodes/{node}/maintenance': ({ random, node }) => ({ name: node, body: { enabled: random.chance(0.7) } }),
   '/v1/nodes/{node}/confirm-off': (scene) => ({ kind: 'confirm-off', node: scene.nodeId, by: anyNode(scene) }),
   '/v1/fence-devices': ({ node }) => ({ body: { node, level: 9, agent: 'fence_ipmilan', parameters: { ip: 'liar' } } }),

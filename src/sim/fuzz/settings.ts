@@ -35,6 +35,7 @@ const optionValues: Values & Partial<Record<keyof typeof clusterOptions, readonl
   fenceSilenceS: [4.5, 10],
   maxBooting: [0, 1, 2],
   heartbeatDisk: [''],
+  mutedWarnings: ['', 'quorum-at-risk'],
   migrateUri: ['', 'qemu+ssh://{node}/system'],
 };
 

@@ -5,7 +5,6 @@ import { compareText, sortedUnique } from '../../core/names.js';
 import { forcedStopMs, patience } from '../../core/node/heartbeat-disk/isolation.js';
 import { heartbeatMs } from '../../core/node/heartbeats.js';
 import { type ClusterPart, hasHeartbeatDisk, type LocalNode } from '../../core/node/local-node.js';
-import type { Problem } from '../../core/problem.js';
 import { problem } from '../../core/problem.js';
 import type { SharedStorage, StorageReport } from '../../core/protocol/messages.js';
 import { nodeName } from '../../core/state/electorate.js';
@@ -13,6 +12,7 @@ import { list } from '../../core/text.js';
 import type { DiskCondition } from '../../ports/heartbeat-disk.js';
 import { storageLimits } from '../../wire/codec.js';
 import type { DiskCandidate, DiskReport, HeartbeatDiskStatus, NodeHeartbeatDisk, TimingLine } from '../report.js';
+import type { Found } from '../warnings/found.js';
 import { diskUsers, heartbeatDiskStatus, loadOf, type Reporters } from './verdict.js';
 
 // ---- this node's report ----
@@ -88,7 +88,9 @@ export function heartbeatDiskTimes(node: LocalNode, cluster: ClusterPart): Timin
   ];
 }
 
-export function heartbeatDiskWarnings(status: HeartbeatDiskStatus | null): Problem[] {
+export type DiskFault = 'failed' | 'missing' | 'slow';
+
+export function heartbeatDiskWarnings(status: HeartbeatDiskStatus | null, kind: DiskFault): Found[] {
   if (status === null) return [];
   const { nodes, isReachedByMajority } = status;
   const those = (state: NodeHeartbeatDisk['state']) => nodes.filter((each) => each.state === state);
@@ -101,7 +103,7 @@ export function heartbeatDiskWarnings(status: HeartbeatDiskStatus | null): Probl
   const namedDisks = `${list(sortedUnique(misnamed.map((each) => each.path ?? '')))} instead of ${path}`;
   const setPath = `run 'holdfast disk set ${path}'`;
   const dropOverride = `correct or remove heartbeatDisk in holdfast.conf there, restart holdfastd, and ${setPath}`;
-  const faults = [
+  const failures = [
     [
       those('failed'),
       'cannot reach the heartbeat disk',
@@ -120,6 +122,8 @@ export function heartbeatDiskWarnings(status: HeartbeatDiskStatus | null): Probl
       `do not see the same heartbeat disk as ${usualNames}`,
       `check that ${path} is mounted there and is the same storage`,
     ],
+  ] as const;
+  const gaps = [
     [those('none'), 'has no heartbeat disk', 'have no heartbeat disk', setPath],
     [
       those('outdated'),
@@ -128,19 +132,21 @@ export function heartbeatDiskWarnings(status: HeartbeatDiskStatus | null): Probl
       'upgrade Holdfast there',
     ],
   ] as const;
-  const warnings = faults.flatMap(([some, ofOne, ofMany, remedy]) => {
+  const about = (some: readonly NodeHeartbeatDisk[]) => ({ subjects: some.map(({ node }) => node) });
+  const warnings = [...(kind === 'failed' ? failures : gaps)].flatMap(([some, ofOne, ofMany, remedy]) => {
     if (some.length === 0) return [];
     const [fault, they] = some.length === 1 ? [ofOne, 'it'] : [ofMany, 'they'];
     const fate = isReachedByMajority
       ? `so ${they} would self-fence in a total network outage`
       : 'and the disk protects no node, because no majority is known to reach it';
-    return [problem(`${named(some)} ${fault}, ${fate}`, remedy)];
+    return { ...problem(`${named(some)} ${fault}, ${fate}`, remedy), ...about(some) };
   });
+  if (kind !== 'slow') return warnings;
   const slow = those('ok').filter(({ tookMs }) => (tookMs ?? 0) >= slowMs);
-  if (slow.length === 0) return warnings;
+  if (slow.length === 0) return [];
   const tookS = Math.max(...slow.map(({ tookMs }) => tookMs ?? 0)) / 1_000;
   const text = `a write to the heartbeat disk takes ${tookS.toFixed(1)} s on ${named(slow)}, so nodes may self-fence in a total network outage`;
-  return [...warnings, problem(text, 'find out what slows it down, or choose faster storage')];
+  return [{ ...problem(text, 'find out what slows it down, or choose faster storage'), ...about(slow) }];
 }
 
 // ---- candidates ----

@@ -20,7 +20,7 @@ import {
   type Validation,
   ValidationFiles,
 } from '../../../src/host/watchdog/validation-record.js';
-import { protectionWarning } from '../../../src/status/warnings.js';
+import { protectionWarning } from '../../../src/status/warnings/watchdog.js';
 import { type FakeRoot, fakeRoot, i6300esb, itco, softdog } from '../../fixtures/watchdog/watchdog-trees.js';
 
 const noLoading = () => Promise.reject(new Error('softdog must not be loaded'));

@@ -6,7 +6,13 @@ import type { View } from '../../view.js';
 import type { Send } from '../simulator.js';
 import { breakPart } from './node-card.js';
 
-export function Headline({ view: { story, nodes, warnings, incidents }, send }: { view: View; send: Send }) {
+export function Headline({
+  view: { story, nodes, warnings, mutedWarnings, incidents },
+  send,
+}: {
+  view: View;
+  send: Send;
+}) {
   const { headline, more, offer } = story;
   const accept = (): void => {
     if (offer?.part === 'switch') send({ type: 'act', fault: { kind: 'switch', works: true } });
@@ -44,11 +50,12 @@ export function Headline({ view: { story, nodes, warnings, incidents }, send }: 
           </button>
         </p>
       )}
+      {mutedWarnings > 0 && <p class="muted-warnings">{counted(mutedWarnings, 'warning is', 'warnings are')} muted</p>}
       {warnings.length > 0 && (
         <ul class="warnings" aria-label="Warnings">
-          {warnings.map(({ level, text }) => (
+          {warnings.map(({ level, text, code }) => (
             <li key={text} class={level}>
-              {text}
+              {text} <code>{code}</code>
             </li>
           ))}
         </ul>

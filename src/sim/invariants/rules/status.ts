@@ -1,8 +1,8 @@
 /** Checks that the status of every node agrees with the world, once the cluster has settled. */
 
 import type { ServiceStatus, StatusReport } from '../../../status/report.js';
-import { statusReport } from '../../../status/status.js';
 import type { SimNode } from '../../world/node.js';
+import { reportsOf } from '../../world/reports.js';
 import type { World } from '../../world/world.js';
 import type { Pleas } from '../excuses.js';
 import type { Verdict } from '../verdict.js';
@@ -42,12 +42,8 @@ export function isWarnedOf(world: World, nodeId: number, byIds: readonly number[
   });
 }
 
-function statusOf({ agent, clock }: SimNode): StatusReport | null {
-  if (agent === null) return null;
-  const { node, connected, failed, counts } = agent;
-  const host = { watchdog: null, watchdogProblem: null, keeper: null, storeProblem: null, hypervisor: null };
-  const about = { wallMs: 0, version: '', protection: 'protected', resourceTypes: [] } as const;
-  return statusReport({ node, connected, failed, counts, nowMs: clock.bootMs(), ...host, ...about });
+function statusOf(node: SimNode): StatusReport | null {
+  return node.agent && reportsOf(node, node.agent).status();
 }
 
 /** A resource that should run and does not has to come with a reason. */

@@ -1,0 +1,30 @@
+/** The reports of a simulated agent, which has no daemon around it to make them. */
+
+import type { Reports } from '../../control/local-control.js';
+import { AssertionError } from '../../core/errors.js';
+import type { ReportInput } from '../../status/input.js';
+import { statusReport, statusSummary, timingReport } from '../../status/status.js';
+import type { HostedAgent } from './agent.js';
+import type { SimNode } from './node.js';
+
+function notHere(): never {
+  throw new AssertionError('a simulated agent is not asked for this report');
+}
+
+export function reportInputOf({ clock }: Pick<SimNode, 'clock'>, agent: HostedAgent): ReportInput {
+  const { node, connected, failed, counts, storeProblem } = agent;
+  const host = { watchdog: null, watchdogProblem: null, keeper: null, hypervisor: null };
+  const about = { nowMs: clock.bootMs(), wallMs: clock.wallMs(), version: '', resourceTypes: [] };
+  return { node, connected, failed, counts, storeProblem, protection: 'protected', ...host, ...about };
+}
+
+export function reportsOf(host: Pick<SimNode, 'clock'>, agent: HostedAgent): Reports {
+  return {
+    status: () => statusReport(reportInputOf(host, agent)),
+    summary: () => statusSummary(reportInputOf(host, agent)),
+    timing: () => timingReport(agent.node, 'the simulator'),
+    resets: notHere,
+    acknowledgeResets: notHere,
+    testNotifications: notHere,
+  };
+}

@@ -1,0 +1,54 @@
+/** Everything that the status is built from. An expensive field may be a getter, so only read those that you need. */
+
+import { protectionOf } from '../core/node/heartbeats.js';
+import type { LocalNode } from '../core/node/local-node.js';
+import type { Problem } from '../core/problem.js';
+import type { IncidentBook } from '../incidents/book.js';
+import type { KeeperStats, Protection, SecondaryWatchdog, WatchdogInfo } from '../ports/watchdog.js';
+import type { EventCounts } from './event-counts.js';
+import type { Losses } from './losses.js';
+import type { ProxmoxStatus } from './proxmox.js';
+
+export interface ReportInput {
+  readonly node: LocalNode;
+  readonly nowMs: number;
+  readonly wallMs: number;
+  readonly version: string;
+  readonly connected: boolean;
+  /** The error that has stopped the agent; null if it works. */
+  readonly failed: Error | null;
+  readonly protection: Protection;
+  readonly watchdog: WatchdogInfo | null;
+  /** Why there is no usable watchdog, or why it is not trusted. */
+  readonly watchdogProblem: Problem | null;
+  /** Why the node is protected less well than it could be. */
+  readonly watchdogCaveat?: Problem | null;
+  readonly secondaryWatchdog?: SecondaryWatchdog | null;
+  readonly keeper: KeeperStats | null;
+  readonly storeProblem: Problem | null;
+  /** The hypervisor, if this node is a VM; otherwise null. */
+  readonly hypervisor: string | null;
+  readonly resourceTypes: readonly string[];
+  readonly counts: EventCounts;
+  /** Absent if they are not simulated. */
+  readonly losses?: Losses;
+  /** The VM storage that is not monitored; null or absent if all of it is. */
+  readonly unwatched?: Problem | null;
+  /** The nodes whose direct heartbeats are signed with another key. */
+  readonly otherKeyIds?: readonly number[];
+  /** Absent if incidents are not recorded. */
+  readonly incidents?: Pick<IncidentBook, 'unseen'>;
+  /** Absent unless this is a Proxmox VE host. */
+  readonly proxmox?: ProxmoxStatus | undefined;
+  /** Why the agent is not using the current holdfast.conf. */
+  readonly configProblem?: Problem | null;
+  readonly channelProblems?: readonly Problem[];
+  /** The unacknowledged resets of this node. */
+  readonly resets?: readonly (Problem & { readonly incidentId?: string })[];
+  /** The exception that has kept a part of this status from being built. */
+  readonly gap?: Problem | undefined;
+}
+
+export function presentProtection({ node, protection }: ReportInput): Protection {
+  return node.cluster === null ? protection : (protectionOf(node, node.cluster) as Protection);
+}

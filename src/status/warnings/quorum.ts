@@ -1,0 +1,128 @@
+/** The warnings about corosync, the quorum and the lease. */
+
+import { isEnforced } from '../../core/fencing/watchdog-control.js';
+import { forceQuorum } from '../../core/log/forced-quorum.js';
+import { isInquorate } from '../../core/log/membership.js';
+import { heartbeatMs } from '../../core/node/heartbeats.js';
+import type { ClusterPart } from '../../core/node/local-node.js';
+import { memberIds } from '../../core/node/members.js';
+import { type Stall, stallOf } from '../../core/node/progress.js';
+import { linkReports } from '../../core/node/pulses.js';
+import { reportsNoDeviceVote } from '../../core/node/quorum-device/vote.js';
+import { type Problem, problem } from '../../core/problem.js';
+import { isQuorum, nodeName } from '../../core/state/electorate.js';
+import type { ReportInput } from '../input.js';
+import { isolationOf } from '../isolation.js';
+import { logConflicts } from '../replicas.js';
+import type { IsolationStatus } from '../report.js';
+import { forceObstacle, onlyWitnesses } from '../store.js';
+import type { Found } from './found.js';
+import type { Occasion } from './row.js';
+
+export function notConnected({ connected, node: { cluster } }: ReportInput): Problem | null {
+  if (connected) return null;
+  return (cluster?.aside.state ?? 'in') === 'in'
+    ? problem('corosync does not answer, so this status may be out of date', 'start corosync, or check its journal')
+    : problem(
+        'corosync was stopped on this node because of bad links, and will be restarted when they recover',
+        'check the network',
+      );
+}
+
+/** Corosync delivers every message to its sender too, so silence means that it is hung. */
+export function deliversNothing(cluster: ClusterPart, { nowMs, connected }: ReportInput): Problem | false {
+  const silentMs = nowMs - (cluster.heartbeats.heardMs.get(cluster.selfId) ?? nowMs);
+  if (!connected || silentMs < 3 * heartbeatMs) return false;
+  const silence = `corosync has delivered nothing for ${Math.round(silentMs / 1_000)} s`;
+  const { otherIds, links } = cluster;
+  const isHeard = (nodeId: number): boolean => nowMs - (links.heard.get(nodeId)?.atMs ?? 0) < 3 * heartbeatMs;
+  // After a network failure, its ring takes a few seconds to form again.
+  if (otherIds.length > 0 && !otherIds.some(isHeard)) {
+    return problem(
+      `${silence}, and no other node is reachable over the network`,
+      "check the network, then corosync's journal",
+    );
+  }
+  return problem(`${silence}, so this status may be out of date`, "check corosync's journal");
+}
+
+export function deviceVoteWarnings(cluster: ClusterPart): Found[] {
+  return memberIds(cluster).flatMap((nodeId) => {
+    const node = nodeName(cluster.electorate, nodeId);
+    const cause = `${node} cannot reach the quorum device, so it cannot run resources and may delay a failover`;
+    return reportsNoDeviceVote(cluster, nodeId) ? { ...problem(cause, 'check corosync-qdevice there'), node } : [];
+  });
+}
+
+export function leaseWarning({ node, nowMs, keeper }: ReportInput): Problem | null {
+  const { cluster } = node;
+  if (keeper?.state === 'expired') return problem('the lease has expired, and this node is about to self-fence');
+  if (!cluster?.leaseWatch.isRunningOut || !isEnforced(cluster.watchdog) || isolationOf(node, cluster, nowMs))
+    return null;
+  const leftS = Math.max(0, Math.round((cluster.lease.deadlineMs - nowMs) / 1_000));
+  return problem(
+    `this node will self-fence in ${leftS} s unless it reaches enough other nodes again`,
+    'check its network',
+  );
+}
+
+/** Returns null unless no node reaches another over the network. */
+export function outageOf({ node, nowMs }: ReportInput): IsolationStatus | null {
+  const cutOff = node.cluster && isolationOf(node, node.cluster, nowMs);
+  return cutOff?.kind === 'no-network' ? cutOff : null;
+}
+
+/** True if this node knows of no view. If the heartbeat disk fails too, the network is still down. */
+export function isAlone({ node: { cluster } }: ReportInput): boolean {
+  return cluster?.replica.view === null && cluster.isolation.others === null;
+}
+
+export function noQuorumWarning(cluster: ClusterPart, input: ReportInput): Problem | false | null {
+  return isInquorate(input.node.membership) && stallWarning(cluster, input);
+}
+
+/** A node without quorum does not know whether the others can commit. One without corosync knows from their pulses. */
+export function noCommitWarning(cluster: ClusterPart, input: ReportInput): Problem | false | null {
+  if (input.connected) return !isInquorate(input.node.membership) && stallWarning(cluster, input);
+  const others = linkReports(cluster, input.nowMs).filter(({ nodeId }) => nodeId !== cluster.selfId);
+  const inRing = others.flatMap(({ nodeId, inRing }) => (inRing ? nodeId : []));
+  const cause = 'the cluster cannot commit, because corosync runs on too few of the reachable nodes';
+  return !isQuorum(cluster.electorate, inRing) && problem(cause, 'start corosync on each node');
+}
+
+export function effectOfStall({ status }: Occasion): string {
+  const causes = status().warnings.filter(({ about }) => about === 'links' || about === 'corosync');
+  const effect = 'Nothing has been committed for a minute. If a resource or a node fails now, there is no failover.';
+  return [effect, ...causes.map(({ text }) => text)].join('\n');
+}
+
+function stallWarning(cluster: ClusterPart, { node, nowMs, connected }: ReportInput): Problem | null {
+  const stall = connected && isolationOf(node, cluster, nowMs) === null ? stallOf(node, cluster) : null;
+  return stall === null || stall.cause === 'no-device-vote' ? null : wordsFor(stall, cluster, nowMs);
+}
+
+/** A cluster that is merely forming has a view by then. */
+const unexplainedMs = 30_000;
+
+function wordsFor(stall: Stall, cluster: ClusterPart, nowMs: number): Problem {
+  const { progress, replica } = cluster;
+  const obstacle = forceObstacle(cluster, nowMs);
+  if (stall.cause === 'no-quorum')
+    return problem(
+      'there is no quorum, so nothing can be committed and this status may be out of date',
+      obstacle === onlyWitnesses
+        ? obstacle.remedy
+        : `bring back the missing nodes${obstacle === null ? `, or ${forceQuorum} if they are off for good` : ''}`,
+    );
+  if (stall.cause === 'no-view' && logConflicts(cluster, nowMs).length > 0)
+    return problem('this node cannot commit while the logs are in conflict');
+  // Only the candidate knows why no view starts, and a view that cannot commit gives no cause.
+  const isUnexplained = replica.waitingFor === null && progress.stalledMs > unexplainedMs;
+  const hint = isUnexplained
+    ? (obstacle?.remedy ??
+      `see 'holdfast status' on the other nodes, and if nodes or stores are lost for good, ${forceQuorum}`)
+    : undefined;
+  if (stall.cause === 'no-view' && replica.waitingFor !== null)
+    return problem('the cluster cannot commit yet', replica.waitingFor);
+  return problem(`the cluster cannot commit${stall.cause === 'no-view' ? ' yet' : ''} (${stall.text})`, hint);
+}

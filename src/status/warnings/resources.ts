@@ -1,0 +1,71 @@
+/** The warnings about single resources. */
+
+import { overdueMs } from '../../core/lrm/queue.js';
+import { unseen } from '../../core/lrm/report.js';
+import { isWanted } from '../../core/manager/input.js';
+import { confirmRemoval } from '../../core/manager/planner/start-gate.js';
+import type { ClusterPart, LocalNode } from '../../core/node/local-node.js';
+import { memberIds, reportOf } from '../../core/node/members.js';
+import { prefixed, problem } from '../../core/problem.js';
+import { nodeName } from '../../core/state/electorate.js';
+import { counted, list } from '../../core/text.js';
+import type { ReportInput } from '../input.js';
+import { withMarkedRemedy } from '../remedies.js';
+import type { Found } from './found.js';
+import type { Occasion } from './row.js';
+
+export function removalWarnings({ log: { committed } }: LocalNode): Found[] {
+  return Object.values(committed.services).flatMap(({ sid, removing, stopFailed, nodeId }) => {
+    if (!removing || !stopFailed) return [];
+    const text = `${sid} was removed, but may still be running on ${committed.nodes[nodeId ?? 0]?.name}, which cannot stop it`;
+    return { ...problem(text, confirmRemoval(sid)), subjects: [sid] };
+  });
+}
+
+/** A vanished VM belongs to no node, so the leader speaks for it. */
+export function unknownWarnings(cluster: ClusterPart, { node: { log } }: ReportInput): Found[] {
+  const { selfId, peers, lrm, replica, electorate } = cluster;
+  const warning = (nodeId: number, sid: string, why: string): Found => {
+    const cause = `it is unknown whether ${sid} is running (${why}), so it is not restarted`;
+    return { ...problem(cause, `see 'holdfast explain ${sid}'`), node: nodeName(electorate, nodeId), subjects: [sid] };
+  };
+  const reported = [...new Set([selfId, ...memberIds(cluster)])].flatMap((nodeId) => {
+    const all = nodeId === selfId ? unseen(lrm) : (peers.get(nodeId)?.heartbeat?.lrm.unseen ?? []);
+    return all.map(({ sid, detail }) => warning(nodeId, sid, detail));
+  });
+  const vanished = Object.values(log.committed.services).filter((each) => each.hasVanished && isWanted(each));
+  return [...reported, ...vanished.map(({ sid, reason }) => warning(replica.view?.leaderId ?? 0, sid, reason))];
+}
+
+export function overdueWarnings(cluster: ClusterPart): Found[] {
+  return memberIds(cluster).flatMap((nodeId) => {
+    const overdue = reportOf(cluster, nodeId)?.lrm.overdue;
+    if (overdue === undefined) return [];
+    const [what, node] = [counted(overdue, 'monitor is', 'monitors are'), nodeName(cluster.electorate, nodeId)];
+    const cause = `${what} more than ${overdueMs / 1_000} s overdue on ${node}, so crashes are detected late`;
+    return { ...problem(cause, "raise the option max_workers, or the resources' --monitor-interval"), node };
+  });
+}
+
+/** Returns the findings of all nodes that do not prevent a start, such as a resource that runs twice or starts at boot. */
+export function findingsOfChecks({ peers, electorate }: ClusterPart): Found[] {
+  return [...peers.values()].flatMap(({ nodeId, load }) =>
+    (load?.obstacles ?? []).flatMap(({ sid, text, prevents, remedyAt }) => {
+      if (prevents) return [];
+      const found = remedyAt ? { text, remedy: text.slice(remedyAt) } : withMarkedRemedy(text);
+      return { ...prefixed(`${sid} on ${nodeName(electorate, nodeId)}: `, found), subjects: [sid] };
+    }),
+  );
+}
+
+export function refusalWarnings({ peers }: ClusterPart): Found[] {
+  const refusals = [...peers.values()].flatMap(({ load }) => load?.migrationRefusals ?? []);
+  return refusals.map(({ sid, reason, remedy }) => ({ ...problem(`${sid}: ${reason}`, remedy), subjects: [sid] }));
+}
+
+const maxNamed = 3;
+
+export function lostSupplyTitle({ node, status }: Occasion): string {
+  const names = status().lostSupplies.flatMap((each) => (each.node === node ? `the ${each.kind} ${each.name}` : []));
+  return `${node} cannot use ${list(names.length > maxNamed ? [...names.slice(0, maxNamed), 'more'] : names)}`;
+}

@@ -1,0 +1,56 @@
+/** Looks for the warnings of the table, and sets the muted ones apart. */
+
+import { problem } from '../../core/problem.js';
+import { nodeName } from '../../core/state/electorate.js';
+import type { ReportInput } from '../input.js';
+import type { StatusReport, Warning } from '../report.js';
+import { mutedUntil, parseMutes } from './mutes.js';
+import type { Row } from './row.js';
+import { warningTable } from './table.js';
+
+export const rows: readonly (readonly [code: string, Row])[] = Object.entries<Row>(warningTable);
+
+export type RowWarning = Warning & {
+  /** See `Found`. */
+  readonly node?: string;
+};
+
+/** Returns all warnings of a row. The muted ones have `mutedUntilMs`. */
+export function warningsOf(code: string, { about, level, find, notify }: Row, input: ReportInput): RowWarning[] {
+  const all = [find(input) || []].flat();
+  if (all.length === 0) return [];
+  const { cluster, log } = input.node;
+  const mutes = parseMutes(log.committed.options.mutedWarnings);
+  const isOfNode = typeof notify === 'string' ? about === 'watchdog' || about === 'resets' : notify.scope === 'node';
+  const self = cluster !== null && isOfNode ? nodeName(cluster.electorate, cluster.selfId) : [];
+  return all.map(({ subjects: named, ...found }) => {
+    const subjects = named ?? [found.node ?? self].flat();
+    const mutedUntilMs = mutedUntil(mutes, { code, subjects }, input.wallMs);
+    return { code, about, level, ...found, subjects, ...(mutedUntilMs !== undefined && { mutedUntilMs }) };
+  });
+}
+
+/** @param contain returns the fallback if a row throws */
+export function allWarnings(
+  input: ReportInput,
+  contain: (find: () => RowWarning[]) => RowWarning[],
+): Pick<StatusReport, 'warnings' | 'mutedWarnings'> {
+  const warnings: Warning[] = [];
+  const mutedWarnings: Warning[] = [];
+  for (const [code, row] of rows) {
+    const all = contain(() => warningsOf(code, row, input)).map(({ node: _, ...warning }) => warning);
+    const unmuted = all.filter(({ mutedUntilMs }) => mutedUntilMs === undefined);
+    warnings.push(...limited(unmuted, row));
+    mutedWarnings.push(...all.filter(({ mutedUntilMs }) => mutedUntilMs !== undefined));
+  }
+  return { warnings, mutedWarnings };
+}
+
+function limited(all: readonly Warning[], { limit: [count, remedy] = [all.length, ''] }: Row): readonly Warning[] {
+  const [first, ...others] = all.slice(count);
+  if (first === undefined) return all;
+  const { code, about, level } = first;
+  const subjects = [...new Set([first, ...others].flatMap((each) => each.subjects))];
+  const rest = problem(`${others.length + 1} more of this kind`, remedy);
+  return [...all.slice(0, count), { code, about, level, ...rest, subjects }];
+}
