@@ -514,4 +514,22 @@ export const regressions: Readonly<Record<string, Regression>> = {
     code: 'this.#sides.filter(({ nodeId }) => !isSilent(nodeId))',
     replacement: '[...this.#sides]',
   },
+  'stale-health-report': {
+    title: 'a node that has stopped reporting does not count as healthy',
+    file: 'src/core/log/membership.ts',
+    code: '{ ...rest, staleSupplies: supplies }',
+    replacement: 'rest',
+  },
+  'storage-lost-unreported': {
+    title: 'a running VM does not fail back to a node that has stopped reporting',
+    file: 'src/core/manager/planner/nodes.ts',
+    code: 'report === undefined || isStale || ',
+    replacement: 'report === undefined || ',
+  },
+  'fault-outlasts-report': {
+    title: 'a storage fault lasts until a report clears it, even for a VM that has to leave',
+    file: 'src/core/manager/planner/nodes.ts',
+    code: 'isStale ? staleFaults(nodeId) : faults.get(nodeId)',
+    replacement: 'faults.get(nodeId)',
+  },
 };

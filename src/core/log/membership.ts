@@ -1,6 +1,6 @@
 /** The reachable nodes: whether they have quorum, and each agent's last heartbeat. */
 
-import type { Heartbeat, NodeReport } from '../protocol/messages.js';
+import type { HealthReport, Heartbeat, NodeReport } from '../protocol/messages.js';
 import { quorumVotes, type Votes, votesOf } from '../state/electorate.js';
 
 /** Identifies a corosync ring: the set of nodes that deliver the same messages in the same order. */
@@ -141,16 +141,22 @@ export function livePeers(peers: Peers, selfId: number, nowMs: number): Peer[] {
 /** Load reports come every ten seconds. */
 const oldLoadMs = 25_000;
 
+export interface LastReport extends NodeReport {
+  /** The `supplies` of a stale report. They may count against the node as a target, but never for it or for an evacuation. */
+  readonly staleSupplies?: HealthReport;
+}
+
 /**
- * Returns the last load report of each node. Storage and network health is dropped from a stale one: a wrong answer
- * could move resources to a node that has neither.
+ * Returns the last load report of each node. A stale one has no `supplies`: a wrong answer could move resources to a node
+ * that has neither storage nor network.
  */
-export function loadsOf(peers: Peers, nowMs: number): Map<number, NodeReport> {
-  const loads = new Map<number, NodeReport>();
+export function loadsOf(peers: Peers, nowMs: number): Map<number, LastReport> {
+  const loads = new Map<number, LastReport>();
   for (const { nodeId, load, loadMs } of peers.values()) {
     if (load === null) continue;
     const { supplies, ...rest } = load;
-    loads.set(nodeId, supplies === undefined || nowMs - loadMs < oldLoadMs ? load : rest);
+    const isCurrent = supplies === undefined || nowMs - loadMs < oldLoadMs;
+    loads.set(nodeId, isCurrent ? load : { ...rest, staleSupplies: supplies });
   }
   return loads;
 }

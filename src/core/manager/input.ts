@@ -1,9 +1,10 @@
 /** What the manager decides from, and the queries that need nothing else. */
 
 import type { SilenceReport } from '../fencing/takeover.js';
+import type { LastReport } from '../log/membership.js';
 import { typeOf } from '../names.js';
 import type { CompiledRules } from '../placement/rules.js';
-import type { Heartbeat, NodeReport } from '../protocol/messages.js';
+import type { Heartbeat } from '../protocol/messages.js';
 import type { ClusterState, NodeRecord, ServiceRecord } from '../state/cluster-state.js';
 import { type Findings, lostRequirement } from '../state/dependencies.js';
 import type { Electorate } from '../state/electorate.js';
@@ -35,7 +36,7 @@ export interface ManagerInput {
   /** The nodes outside the view that are up, as the heartbeat disk shows. */
   readonly isolatedIds?: readonly number[];
   /** The last load report of each node. */
-  readonly loads: ReadonlyMap<number, NodeReport>;
+  readonly loads: ReadonlyMap<number, LastReport>;
   /** The load of each resource, as last reported by its node. */
   readonly serviceLoads: ReadonlyMap<string, ServiceLoad>;
   /** A node that has been lost for longer than this has lost its lease, and cannot resume where it left off. */
@@ -66,7 +67,7 @@ export function pendingOf({ index, state }: ManagerInput): ServiceRecord[] {
 }
 
 /** Returns the load reports of the reachable nodes. */
-export function presentLoads({ loads, members }: ManagerInput): ReadonlyMap<number, NodeReport> {
+export function presentLoads({ loads, members }: ManagerInput): ReadonlyMap<number, LastReport> {
   return new Map([...loads].filter(([nodeId]) => members.has(nodeId)));
 }
 

@@ -20,7 +20,15 @@ export function placementNodes(
   const loads = presentLoads(input);
   const memoryLimitOf = memoryLimits(input);
   const faults = faultsByNode(loads);
-  const isMonitored = [...loads.values()].some(
+  const lastKnown = new Map(
+    [...loads].map(([id, each]) => [id, each.staleSupplies ? { ...each, supplies: each.staleSupplies } : each]),
+  );
+  // A fault lasts until a report clears it.
+  const staleFaults = (nodeId: number): NodeFault[] | undefined =>
+    faultsByNode(lastKnown)
+      .get(nodeId)
+      ?.map((fault) => ({ ...fault, text: `${fault.text}, as last reported` }));
+  const isMonitored = [...lastKnown.values()].some(
     ({ supplies }) => supplies !== undefined && supplies.storage.length + supplies.bridges.length > 0,
   );
   // After a restart of all agents, none reports storage that hangs, but a VM's definition shows that there may be some.
@@ -31,7 +39,8 @@ export function placementNodes(
     const stuckSid = stuckOn.get(nodeId) ?? null;
     // What cannot be migrated off a node that goes down is recovered like the resources of a failed one.
     const blockers = input.members.get(nodeId)?.lrm.leaving === false ? report?.migrationBlockers : undefined;
-    const isChecking = report === undefined || report.supplies?.isLooking === true;
+    const isStale = report?.staleSupplies !== undefined;
+    const isChecking = report === undefined || isStale || report.supplies?.isLooking === true;
     return {
       nodeId,
       name,
@@ -43,7 +52,7 @@ export function placementNodes(
       obstacles: new Map(report?.obstacles.flatMap(({ sid, text, prevents }) => (prevents ? [[sid, text]] : []))),
       migrationBlockers: blockers && new Map(blockers.map((each) => [each.sid, each])),
       replicaOf: (sid) => replicaOn(nodeId, sid, input),
-      faults: faults.get(nodeId) ?? [],
+      faults: (isStale ? staleFaults(nodeId) : faults.get(nodeId)) ?? [],
       isUnchecked: (sid) => isChecking && mayNeedCheck(sid),
       instability: instabilityOf(record),
       unstoppableSid: mayReset ? null : stuckSid,
