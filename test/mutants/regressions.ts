@@ -532,4 +532,10 @@ export const regressions: Readonly<Record<string, Regression>> = {
     code: 'isStale ? staleFaults(nodeId) : faults.get(nodeId)',
     replacement: 'faults.get(nodeId)',
   },
+  'old-report-in-new-view': {
+    title: 'a new view does not make an old health report current',
+    file: 'src/core/node/heartbeats.ts',
+    code: 'isFirstInView && nowMs - heartbeats.reportMs < repeatReportMs',
+    replacement: 'isFirstInView',
+  },
 };

@@ -35,6 +35,9 @@ import { effectiveMsOf } from './times.js';
 
 export const heartbeatMs = 1_000;
 
+/** The others date a report by its arrival, so an older one is not repeated. The agent makes one every ten seconds. */
+const repeatReportMs = 15_000;
+
 /**
  * Returns the shortest time between two heartbeats. Only the first one in a view is sent at once, because leases depend
  * on it. When all nodes have news, each handles those of all others, so the work grows with the square of their number.
@@ -56,7 +59,8 @@ export function sendHeartbeat({ node, cluster, nowMs, effects }: Turn, isResting
   const isFirstInView = epoch !== last.epoch;
   if (!isFirstInView && sinceMs < (heartbeats.isDue ? heartbeatGapMs(cluster) : heartbeatMs)) return;
   // The manager waits for the first heartbeat of each member, and then needs the capacity of their nodes.
-  const load = isFirstInView || report !== last.report ? report : null;
+  const isRepeated = isFirstInView && nowMs - heartbeats.reportMs < repeatReportMs;
+  const load = isRepeated || report !== last.report ? report : null;
   if (isResting && !heartbeats.isDue && load === null && skipHeartbeatAtRest(node, cluster, nowMs)) return;
   const message = heartbeat(node, cluster, load, nowMs);
   if (!heartbeats.isDue && skipHeartbeat(node, cluster, message, nowMs)) return;
@@ -72,8 +76,9 @@ export function hastenHeartbeat(heartbeats: Heartbeats, nowMs: number): void {
 }
 
 /** Keeps the agent's new report for the next heartbeat. */
-export function onReport(heartbeats: Heartbeats, report: NodeReport): void {
+export function onReport(heartbeats: Heartbeats, report: NodeReport, nowMs: number): void {
   heartbeats.report = report;
+  heartbeats.reportMs = nowMs;
 }
 
 /** Returns the facts that the others should hear at once when they change. */

@@ -21,6 +21,7 @@ export interface Heartbeats {
   isDue: boolean;
   /** The newest report of this node; null until the agent has made one. */
   report: NodeReport | null;
+  reportMs: number;
   /** When corosync delivered the last heartbeat of each node, or a pulse repeated it (quiet.ts). */
   readonly heardMs: Map<number, number>;
   /** The load of each resource, as last reported by the node that ran it. It is still needed when that node is lost. */
@@ -46,6 +47,7 @@ export function newHeartbeats(): Heartbeats {
     last: { atMs: 0, sentMs: 0, message: null, epoch: 0, facts: [], report: null, awaitsNone: false },
     isDue: true,
     report: null,
+    reportMs: 0,
     heardMs: new Map(),
     serviceLoads: new Map(),
   };

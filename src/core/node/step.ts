@@ -317,7 +317,7 @@ function onEvent(turn: Turn, event: NodeEvent): void {
       onLocalRequest(turn, event);
       break;
     case 'report':
-      onReport(cluster.heartbeats, event.report);
+      onReport(cluster.heartbeats, event.report, turn.nowMs);
       break;
     case 'set-aside':
       onSetAside(turn);
