@@ -538,4 +538,10 @@ export const regressions: Readonly<Record<string, Regression>> = {
     code: 'isFirstInView && nowMs - heartbeats.reportMs < repeatReportMs',
     replacement: 'isFirstInView',
   },
+  'health-watch-throws': {
+    title: 'a node whose health monitoring keeps throwing does not count as checked',
+    file: 'src/agent/health/watch.ts',
+    code: ' || nowMs - this.#advancedMs > 3 * gapMs',
+    replacement: '',
+  },
 };

@@ -94,6 +94,8 @@ export class HealthWatch {
   /** When the first probe ends, or ended. Null before the first report. */
   #firstProbeEndMs: number | null = null;
   #lastMs = Number.NEGATIVE_INFINITY;
+  /** When `advance` last got to its end. */
+  #advancedMs = Number.NEGATIVE_INFINITY;
   /** The `#outline` of the last report; null before the first one. */
   #reported: string | null = null;
   #comparedMs = Number.NEGATIVE_INFINITY;
@@ -136,6 +138,7 @@ export class HealthWatch {
       older.map(({ nodeId }) => nodeId),
     );
     this.#networks.note(guestNetworks?.conditions() ?? [], nowMs);
+    this.#advancedMs = nowMs;
   }
 
   #takeIn({ nodeName: name, rules, peers }: Surroundings, nodeId: number, nowMs: number): void {
@@ -214,7 +217,9 @@ export class HealthWatch {
     const bridges = faultsFirst(this.#bridges(nowMs));
     const [halted, paused] = [this.#pausedBy('storage'), this.#pausedBy('other')];
     const pauses = { ...(halted.length > 0 && { halted }), ...(paused.length > 0 && { paused }) };
-    return { supplies: { storage, bridges, ...pauses, ...(this.#isProbing(nowMs) && { isLooking: true }) } };
+    // While `advance` keeps throwing, the storage and networks of new definitions are missing from the report.
+    const isLooking = this.#isProbing(nowMs) || nowMs - this.#advancedMs > 3 * gapMs;
+    return { supplies: { storage, bridges, ...pauses, ...(isLooking && { isLooking: true }) } };
   }
 
   /**
