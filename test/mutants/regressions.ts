@@ -544,4 +544,10 @@ export const regressions: Readonly<Record<string, Regression>> = {
     code: ' || nowMs - this.#advancedMs > 3 * gapMs',
     replacement: '',
   },
+  'idle-foreign-force': {
+    title: 'an idle node with a forced foreign log does not keep a booted majority from working',
+    file: 'src/core/log/lineage.ts',
+    code: 'mayHaveView && !staysIdle(other)',
+    replacement: 'mayHaveView',
+  },
 };

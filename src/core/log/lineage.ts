@@ -82,6 +82,17 @@ export function currentConflicts({ conflicts }: Replica, nowMs: number): Conflic
   );
 }
 
+/** Returns `idleSinceMs` of a conflict with a node that has just announced this. */
+export function idleSinceMsOf({ provisional }: Lineage, last: Conflict | undefined, nowMs: number): number | null {
+  if (!provisional?.isIdle) return null;
+  return last !== undefined && nowMs < last.heardMs + conflictMs ? (last.idleSinceMs ?? nowMs) : nowMs;
+}
+
+/** A node that has just booted is idle until its first view. So being idle counts no sooner than being silent does. */
+function staysIdle({ idleSinceMs, heardMs }: Conflict): boolean {
+  return idleSinceMs !== null && heardMs - idleSinceMs >= conflictMs;
+}
+
 /** Returns the removed nodes that are heard now, and are working or have a log that conflicts with this one. */
 export function rivalRemovedIds({ removed, conflicts }: Replica, nowMs: number): number[] {
   return [...removed].flatMap(([nodeId, work]) =>
@@ -106,12 +117,15 @@ export function whyInConflict(replica: Replica, liveIds: readonly number[], cont
   const isRegistered = (nodeId: number): boolean =>
     committed.nodes[nodeId] !== undefined &&
     committed.nodes[nodeId].bootId === participants.get(nodeId)?.heartbeat?.bootId;
-  const blocks = ({ kind, lineage, mayHaveView, activeUntilMs }: Conflict): boolean => {
+  const blocks = (other: Conflict): boolean => {
+    const { kind, lineage, mayHaveView, activeUntilMs } = other;
     // An overruled node may have started resources before it heard of that.
     if (kind !== 'foreign') return (kind === 'contested' || nowMs < activeUntilMs) && !liveIds.some(isRegistered);
     // Quorum may have been forced on a reinstalled node, which now runs this cluster's resources.
-    if (isQuorum(configured, liveIds))
-      return mayHaveView && (lineage.forcedIndex ?? 0) > forcedIndexOf(replica.log) && !liveIds.some(isRegistered);
+    if (isQuorum(configured, liveIds)) {
+      const mayRun = mayHaveView && !staysIdle(other);
+      return mayRun && (lineage.forcedIndex ?? 0) > forcedIndexOf(replica.log) && !liveIds.some(isRegistered);
+    }
     // Corosync's quorum may rest on the votes of the other cluster's nodes.
     return (
       mayHaveView || !(isDeviceQuorum(configured, liveIds) || (electorate?.isForced && liveIds.some(isRegistered)))

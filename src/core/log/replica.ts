@@ -109,6 +109,8 @@ export interface Conflict {
   readonly lineage: Lineage;
   /** Only a heartbeat shows that it has none. */
   readonly mayHaveView: boolean;
+  /** Since when it has said that it runs nothing by its forced log; null if it does not. Pulses and disk slots say that too. */
+  readonly idleSinceMs: number | null;
   /** Until then it may be running resources by a forced log. */
   readonly activeUntilMs: number;
   readonly heardMs: number;

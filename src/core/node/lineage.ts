@@ -8,6 +8,7 @@ import {
   conflictWith,
   describeConflict,
   hasChangedSince,
+  idleSinceMsOf,
   isOverruled,
   lineageOf,
   noteOverruled,
@@ -53,6 +54,7 @@ export function hearLineage(
     kind,
     lineage,
     mayHaveView: peers.get(fromId)?.heartbeat?.epoch !== 0,
+    idleSinceMs: idleSinceMsOf(lineage, replica.conflicts.get(fromId), nowMs),
     heardMs: nowMs,
   };
   if (replica.conflicts.get(fromId)?.kind !== kind)

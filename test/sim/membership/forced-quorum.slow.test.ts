@@ -420,6 +420,30 @@ t.test('a forced empty store does not replace the logs of the hosts that return'
   );
 });
 
+for (const [title, firstMs] of [
+  ['runs their resource', 60_000],
+  ['boots with them, and is about to run their resource', 0],
+] as const)
+  t.test(`a returning majority starts nothing beside a reinstalled node that ${title}`, async (t) => {
+    const world = await clusterAtHome(1, 3, { ...short, hasPulseDisk: true });
+    for (const node of world.nodes) node.powerOff();
+    world.node(3).disk.swap(null);
+    await powerOutage(world, 3);
+    await force(world, 3, true);
+    await ask(world, add('vm:1'), 'node3');
+    world.configure({ nodes: world.nodeList([3]) }, [3]);
+    await world.runFor(40_000);
+    world.node(3).powerOff();
+    world.node(3).powerOn();
+    await world.runFor(firstMs);
+    for (const nodeId of [1, 2]) world.node(nodeId).powerOn();
+    await world.runFor(90_000);
+    t.strictSame(
+      [1, 2, 3].map((nodeId) => runningOn(world, nodeId)),
+      [[], [], ['vm:1']],
+    );
+  });
+
 t.test('a forced empty store does not keep a running majority from its next view', async (t) => {
   const world = await clusterAtHome(1, 3, short);
   world.node(3).powerOff();
