@@ -550,4 +550,10 @@ export const regressions: Readonly<Record<string, Regression>> = {
     code: 'mayHaveView && !staysIdle(other)',
     replacement: 'mayHaveView',
   },
+  'slow-monitors-take-turns': {
+    title: 'slow monitors that take turns at the workers starve nothing',
+    file: 'src/sim/invariants/rules/workloads.ts',
+    code: 'return turns.get(sid) === running.atMs;',
+    replacement: 'return false;',
+  },
 };

@@ -18,7 +18,10 @@ import { Spans } from '../spans.js';
 import type { Verdict } from '../verdict.js';
 import { isAt } from './placement.js';
 
-/** No running resource is left without a monitor for this long. The longest interval in a random run is 40 s. */
+/**
+ * No running resource is left without a monitor for this long, unless it is in a queue of monitors that moves. The longest
+ * interval in a random run is 40 s.
+ */
 const starvedMs = 90_000;
 /** A node that has been in a working cluster for this long knows what runs on the others. */
 const settledMs = 15_000;
@@ -38,6 +41,13 @@ interface Removed {
   readonly isTracked: boolean;
 }
 
+interface LastOperation {
+  readonly operation: BegunOperation['operation'];
+  readonly atMs: number;
+  /** By sid, the beginning of the first monitor that was seen in progress while this resource's next one was late. */
+  readonly turns: Map<string, number>;
+}
+
 export class WorkloadChecker {
   readonly #world: World;
   readonly #conditions: Conditions;
@@ -52,7 +62,7 @@ export class WorkloadChecker {
   /** The log asks for its stop. */
   readonly #stopping: Spans<string>;
   /** By `sid/nodeId`: the last operation that began there. */
-  readonly #last = new Map<string, { readonly operation: BegunOperation['operation']; readonly atMs: number }>();
+  readonly #last = new Map<string, LastOperation>();
   /** The resources that Holdfast has stopped, and that have not run since. */
   readonly #stopped = new Set<string>();
   /** The removed resources that still run. */
@@ -115,7 +125,7 @@ export class WorkloadChecker {
   }
 
   noteOperation({ nodeId, sid, operation }: BegunOperation): void {
-    this.#last.set(`${sid}/${nodeId}`, { operation, atMs: this.#world.nowMs });
+    this.#last.set(`${sid}/${nodeId}`, { operation, atMs: this.#world.nowMs, turns: new Map() });
     if (operation !== 'start' && operation !== 'stop') return;
     const node = this.#world.node(nodeId);
     // A node cannot keep an order that it has not learned of yet.
@@ -158,8 +168,9 @@ export class WorkloadChecker {
       this.#competing.note(sid, isDue && ahead.length > 0);
       if (!this.#competing.hasHeld(sid, starvedMs)) continue;
       this.#verdict.exercised.add('operation-starved');
-      const waitedMs = nowMs - (this.#last.get(`${sid}/${nodeId}`)?.atMs ?? nowMs);
-      if (waitedMs < starvedMs || !this.#isSettled([nodeId], starvedMs)) continue;
+      const last = this.#last.get(`${sid}/${nodeId}`);
+      if (last === undefined || nowMs - last.atMs < starvedMs || !this.#isSettled([nodeId], starvedMs)) continue;
+      if (ahead.some((each) => typeOf(each.sid) === typeOf(sid) && this.#hasFirstTurn(each, last))) continue;
       const isHung = ahead.some((each) => nowMs - (this.#last.get(`${each.sid}/${nodeId}`)?.atMs ?? 0) > settledMs);
       this.#verdict.alarm(
         'operation-starved',
@@ -169,6 +180,14 @@ export class WorkloadChecker {
         },
       );
     }
+  }
+
+  /** `max_workers` limits the monitors, so each of the others may go first once, however slow it is. */
+  #hasFirstTurn({ sid, nodeId }: Pick<BegunOperation, 'sid' | 'nodeId'>, { turns }: LastOperation): boolean {
+    const running = this.#last.get(`${sid}/${nodeId}`);
+    if (running?.operation !== 'monitor') return false;
+    if (!turns.has(sid)) turns.set(sid, running.atMs);
+    return turns.get(sid) === running.atMs;
   }
 
   #noteOvercommit(): void {
