@@ -107,3 +107,8 @@ export function movesLive({ sid, drbd }: ServiceRecord, host: Heartbeat | undefi
   if (drbd !== undefined) return false;
   return host?.lrm.migratesLive.includes(typeOf(sid)) ?? false;
 }
+
+/** True if the last report of its node covers the resource as it runs now. */
+export function isMeasured({ running, nodeId, uid }: ServiceRecord, { loads }: ManagerInput): boolean {
+  return running && (loads.get(nodeId ?? 0)?.sinceIndex ?? 0) >= uid;
+}

@@ -9,7 +9,7 @@ import type { ClusterState, ServiceRecord } from '../../state/cluster-state.js';
 import { bytesPerMiB } from '../../state/load.js';
 import { managesWorkloads } from '../../state/needed-version.js';
 import { mayRun } from '../../state/service-states.js';
-import { type ManagerInput, resourcesOf } from '../input.js';
+import { isMeasured, type ManagerInput, resourcesOf } from '../input.js';
 import { poolFor } from './huge-pages.js';
 
 export function limitsMemory(state: ClusterState): boolean {
@@ -33,18 +33,19 @@ export function memoryLimits(input: ManagerInput): (nodeId: number) => Placement
     return (enoughBytes) => {
       const unusedBytes = report.node.memoryBytes - report.node.usedMemoryBytes;
       if (unusedBytes >= enoughBytes && heartbeat.lrm.strays.length === 0) return unusedBytes;
-      hosted ??= byNode(resourcesOf(input));
+      hosted ??= byNode(input);
       usable ??= usableBytes(state, report, hosted.get(nodeId) ?? [], heartbeat.lrm.strays);
       return usable;
     };
   };
 }
 
-/** Returns the resources of known size that may run on each node. */
-function byNode(resources: readonly ServiceRecord[]): Map<number | null, ServiceRecord[]> {
+/** Returns the resources of known size that each node's report covers. One that has started since then uses none of it. */
+function byNode(input: ManagerInput): Map<number | null, ServiceRecord[]> {
   const hosted = new Map<number | null, ServiceRecord[]>();
-  for (const resource of resources) {
-    if (resource.memoryMiB === 0 || !mayRun(resource.state)) continue;
+  for (const resource of resourcesOf(input)) {
+    const isCovered = resource.state === 'started' ? isMeasured(resource, input) : mayRun(resource.state);
+    if (resource.memoryMiB === 0 || !isCovered) continue;
     if (!hosted.has(resource.nodeId)) hosted.set(resource.nodeId, []);
     hosted.get(resource.nodeId)?.push(resource);
   }

@@ -7,7 +7,15 @@ import type { ClusterState, ServiceRecord } from '../../state/cluster-state.js';
 import { type Findings, lostRequirement } from '../../state/dependencies.js';
 import { bytesPerMiB, type ServiceLoad } from '../../state/load.js';
 import { mayRun, seeksNode } from '../../state/service-states.js';
-import { isRestarting, type ManagerInput, movesLive, pendingOf, spreadsStarts, wasEvacuated } from '../input.js';
+import {
+  isMeasured,
+  isRestarting,
+  type ManagerInput,
+  movesLive,
+  pendingOf,
+  spreadsStarts,
+  wasEvacuated,
+} from '../input.js';
 import { isAtRest } from '../resource-index.js';
 import { backOffLeftMs, failedTargetsOf } from './back-off.js';
 import { placementNodes } from './nodes.js';
@@ -78,10 +86,6 @@ function loadOf({ sid, cpus, memoryMiB }: ServiceRecord, { serviceLoads }: Manag
     cpus: measured?.cpus ?? 0,
     memoryBytes: measured?.memoryBytes ?? 0,
   };
-}
-
-function isMeasured({ running, nodeId, uid }: ServiceRecord, { loads }: ManagerInput): boolean {
-  return running && (loads.get(nodeId ?? 0)?.sinceIndex ?? 0) >= uid;
 }
 
 function placed(resource: ServiceRecord, input: ManagerInput): PlacedResource {
