@@ -296,7 +296,7 @@ function serviceStatus(cluster: ClusterPart | null, service: ServiceRecord, deta
   const isSought = service.hasVanished === true && service.requested === 'started';
   const isUnknown = isSought || reported(cluster, service, 'unseen') !== undefined;
   const hasFailed = reported(cluster, service, 'down') !== undefined;
-  const isWarmingUp = cluster?.peers.get(service.nodeId ?? 0)?.heartbeat?.lrm.warmingUp?.includes(service.sid);
+  const isWarmingUp = whyUnready(cluster, service) !== null;
   return {
     sid: service.sid,
     state,
@@ -317,6 +317,12 @@ function serviceStatus(cluster: ClusterPart | null, service: ServiceRecord, deta
     restarts: localServiceOf(cluster, service)?.restarts ?? null,
     ...(service.removing ? removalOf(service, details) : detailOf(cluster, service, details)),
   };
+}
+
+function whyUnready(cluster: ClusterPart | null, { sid, nodeId }: ServiceRecord): string | null {
+  const { warmingUp, probesOverdue } = cluster?.peers.get(nodeId ?? 0)?.heartbeat?.lrm ?? {};
+  if (probesOverdue?.includes(sid)) return 'its health probe has not succeeded yet';
+  return warmingUp?.includes(sid) ? 'its health probe or start delay is pending' : null;
 }
 
 function removalOf(service: ServiceRecord, { whyWaits }: Details): Pick<ServiceStatus, 'detail' | 'isRemoving'> {
@@ -382,7 +388,7 @@ function serviceDetail(
       const ended = reported(cluster, service, 'down');
       const isHandedOver = cluster !== null && service.nodeId === cluster.selfId && isIsolated(cluster);
       if (ended !== undefined) return isHandedOver ? 'stopped, because this node is isolated' : `restarting: ${ended}`;
-      const warming = lrm?.warmingUp?.includes(service.sid) && 'its health probe or start delay is pending';
+      const warming = whyUnready(cluster, service);
       const facts = [warming, pauseOf(host?.load?.supplies, service.sid), staying.get(service.sid)].filter(Boolean);
       return facts.join('; ') || (service.running ? null : 'starting');
     }

@@ -76,6 +76,7 @@ const lrmReport = z.object({
     z.array(z.object({ sid, by: sid, role: z.enum(['requirement', 'dependant']) })).max(limits.services),
   ),
   warmingUp: z.exactOptional(z.array(sid).max(limits.services)),
+  probesOverdue: z.exactOptional(z.array(sid).max(limits.services)),
   storageWaits: z.exactOptional(z.array(z.object({ sid, detail: z.string().max(16_384) })).max(limits.services)),
   outOfTime: z.exactOptional(z.array(sid).max(limits.services)),
   overdue: z.exactOptional(count),

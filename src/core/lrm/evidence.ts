@@ -6,8 +6,11 @@
  * D-Bus name or a timeout is not evidence, because a resource keeps running regardless.
  */
 export type Outcome =
-  /** It was seen running. `awaitsProbe`: it has a health probe, which has not succeeded yet and still has time to. */
-  | { readonly outcome: 'running'; readonly awaitsProbe?: true }
+  /**
+   * It was seen running. `awaitsProbe`: it has a health probe, which has not succeeded yet and still has time to.
+   * `isProbeOverdue`: that time is over, so its dependants no longer wait.
+   */
+  | { readonly outcome: 'running'; readonly awaitsProbe?: true; readonly isProbeOverdue?: true }
   /**
    * No part of it was found running here. `hasVanished`: it ran here and was not seen to stop, so it may have been
    * migrated to any node. It must not be restarted before the other nodes have probed it.

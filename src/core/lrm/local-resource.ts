@@ -45,6 +45,8 @@ export interface LocalResource {
   endedUid: number | null;
   /** It is migrating here, and its old node has reported it paused on an I/O error. See also `isToResume` in the log. */
   arrivesPaused: boolean;
+  /** As the last operation has reported, see evidence.ts. */
+  isProbeOverdue: boolean;
 }
 
 export function newLocalResource(record: ServiceRecord): LocalResource {
@@ -68,6 +70,7 @@ export function newLocalResource(record: ServiceRecord): LocalResource {
     moveDeadline: null,
     endedUid: null,
     arrivesPaused: false,
+    isProbeOverdue: false,
   };
 }
 
@@ -80,7 +83,7 @@ export function isSettled(local: LocalResource, resource: ServiceRecord): boolea
 export function simplyRuns(local: LocalResource, resource: ServiceRecord): boolean {
   const { blocker, storageWait, failure } = local.request;
   const isDelayed = blocker !== null || storageWait !== null || isWarmingUp(local) || local.moveDeadline === 'passed';
-  return isSettled(local, resource) && failure === null && !isInDoubt(local) && !isDelayed;
+  return isSettled(local, resource) && failure === null && !isInDoubt(local) && !isDelayed && !local.isProbeOverdue;
 }
 
 /** True if a stop has failed. The resource is still monitored, because it may end, or an operator may clean up. */

@@ -78,6 +78,7 @@ export function onOutcome(lrm: Lrm, reported: OperationOutcome, nowMs: number, e
   wake(lrm, local.sid);
   local.operationId = null;
   local.progress = null;
+  local.isProbeOverdue = outcome.outcome === 'running' && outcome.isProbeOverdue === true;
   local.checkedMs = nowMs;
   local.nextMonitorMs =
     nowMs + (freshness === 'changed' ? changeGapMs : monitorIntervalOf(resource ?? {}, outcome.monitorIntervalMs));
@@ -100,7 +101,7 @@ export function onOutcome(lrm: Lrm, reported: OperationOutcome, nowMs: number, e
 }
 
 function isSteady(local: LocalResource, resource: ServiceRecord): boolean {
-  return isSettled(local, resource) && !isInDoubt(local) && local.request.storageWait === null;
+  return isSettled(local, resource) && !isInDoubt(local) && local.request.storageWait === null && !local.isProbeOverdue;
 }
 
 const handlers = { monitor: afterMonitor, start: afterStart, stop: afterStop, migrate: afterMigrate } as const;

@@ -137,9 +137,10 @@ export function answersOf(lrm: Lrm): string {
 function delaysOf(
   lrm: Lrm,
   among: readonly ServiceRecord[],
-): Pick<LrmReport, 'held' | 'warmingUp' | 'outOfTime' | 'storageWaits'> {
+): Pick<LrmReport, 'held' | 'warmingUp' | 'probesOverdue' | 'outOfTime' | 'storageWaits'> {
   const held: HeldService[] = [];
   const warmingUp: string[] = [];
+  const probesOverdue: string[] = [];
   const outOfTime: string[] = [];
   const storageWaits: { sid: string; detail: string }[] = [];
   for (const { sid } of among) {
@@ -148,12 +149,14 @@ function delaysOf(
     const { blocker, storageWait } = local.request;
     if (blocker !== null) held.push({ sid, by: blocker.sid, role: blocker.role });
     if (isWarmingUp(local)) warmingUp.push(sid);
+    if (local.isProbeOverdue) probesOverdue.push(sid);
     if (local.moveDeadline === 'passed') outOfTime.push(sid);
     if (storageWait !== null) storageWaits.push({ sid, detail: storageWait });
   }
   return {
     ...(held.length > 0 && { held }),
     ...(warmingUp.length > 0 && { warmingUp }),
+    ...(probesOverdue.length > 0 && { probesOverdue }),
     ...(outOfTime.length > 0 && { outOfTime }),
     ...(storageWaits.length > 0 && { storageWaits }),
   };

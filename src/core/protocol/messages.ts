@@ -131,6 +131,8 @@ export interface LrmReport {
   readonly held?: readonly HeldService[];
   /** Resources that run, but whose health probe has not succeeded yet or whose start delay is not over. */
   readonly warmingUp?: readonly string[];
+  /** Resources whose health probe has not succeeded yet either, but has had its time. For display only. */
+  readonly probesOverdue?: readonly string[];
   /** The resources whose start or stop waits for their storage, with the reason. Absent if there are none. */
   readonly storageWaits?: readonly { readonly sid: string; readonly detail: string }[];
   /** Resources whose migrate timeout is over. */

@@ -168,8 +168,11 @@ class Probes {
     if (!this.#inFlight.has(sid) && nowMs - health.begunMs >= intervalMs - earlyMs) {
       void this.#probe(probe, definition, health, isStart);
     }
-    const isAwaited = !health.hasSucceeded && nowMs - health.sinceMs < probeStartS * 1_000;
-    return isAwaited ? { ...result, awaitsProbe: true } : result;
+    if (health.hasSucceeded) return result;
+    return {
+      ...result,
+      ...(nowMs - health.sinceMs < probeStartS * 1_000 ? { awaitsProbe: true } : { isProbeOverdue: true }),
+    };
   }
 
   #healthOf(sid: string, probe: string, nowMs: number): Health {

@@ -345,6 +345,7 @@ function booting(settings: Partial<ResourceDefinition> = {}) {
 }
 
 const awaiting = { ...running, awaitsProbe: true };
+const overdue = { ...running, isProbeOverdue: true };
 
 t.test('a resource awaits its probe until the first success, which is announced once', async (t) => {
   const { start, monitor, endProbe, pending, changed } = booting();
@@ -374,7 +375,7 @@ t.test('nothing is awaited after the time for the start, without a probe, or whi
   const late = booting();
   await late.start();
   t.strictSame(await late.monitor({}, 299_000), awaiting);
-  t.strictSame(await late.monitor({}, 1_000), running);
+  t.strictSame(await late.monitor({}, 1_000), overdue);
   t.strictSame(await booting({ probe: '' }).start(), running);
   const paused = booting();
   paused.state.result = { ...running, paused: 'other' };
@@ -385,7 +386,7 @@ t.test('the probe that a start begins cannot fail the resource', async (t) => {
   const { start, monitor, endProbe } = booting({ probeStartS: 0 });
   await start();
   await endProbe(1);
-  t.strictSame(await monitor(), running);
+  t.strictSame(await monitor(), overdue);
   await endProbe(1);
   t.equal((await monitor()).outcome, 'failed');
 });
