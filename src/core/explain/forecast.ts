@@ -22,7 +22,9 @@ import {
   type ServiceRecord,
 } from '../state/cluster-state.js';
 import { mayRun, seeksNode } from '../state/service-states.js';
+import { isStoppable } from '../state/stop-order.js';
 import { nodesToEmpty } from './blocked.js';
+import { laterLoads } from './later-loads.js';
 
 export interface PreviewedMove {
   readonly sid: string;
@@ -61,17 +63,30 @@ export class Forecast {
   /** The resources that run on a node to which they are not assigned. */
   readonly #strays: Map<string, number>;
   #unindexed: { readonly command: Command }[] = [];
+  #loads: ManagerInput['loads'];
   #logIndex = firstIndex;
   #waitedMs = 0;
+  /** The log index at which time has last passed. */
+  #waitedAtIndex = 0;
 
   /** @param found the nodes on which resources that are about to be added are running */
   constructor(present: ManagerInput, found: ReadonlyMap<string, number> = new Map()) {
     this.#present = present;
+    this.#loads = present.loads;
     this.state = copyState(present.state);
     const reported = [...present.members].flatMap(([nodeId, { lrm }]) =>
       lrm.strays.map((sid) => [sid, nodeId] as const),
     );
     this.#strays = new Map([...reported, ...found]);
+  }
+
+  /** Only the leader knows for how long a resource has been waiting. This assumes that it is long, and starts those timers. */
+  *begin(): Generator<undefined, void> {
+    const input = this.input();
+    if (input.index.pending.size === 0) return;
+    yield;
+    decideAll({ ...input, nowMs: input.nowMs - longestDelayMs });
+    this.#leader.agenda = null;
   }
 
   apply(command: Command): ApplyResult {
@@ -101,11 +116,12 @@ export class Forecast {
     const isDraining = nodesToEmpty({ members, state: this.state }).length > 0;
     yield* this.run();
     for (let left = isDraining ? movesTriedBeforeStop.maintenance + members.size : 1; left > 0; left--) {
-      const logIndex = this.#logIndex;
       if (this.#index.pending.size === 0 && this.#leader.agenda?.awake.size === 0) return;
       this.#waitedMs += longestDelayMs;
+      this.#loads = laterLoads(this.#present, this.state);
+      this.#waitedAtIndex = this.#logIndex;
       yield* this.run();
-      if (this.#logIndex === logIndex) return;
+      if (this.#logIndex === this.#waitedAtIndex) return;
     }
   }
 
@@ -122,7 +138,8 @@ export class Forecast {
       if (!isRetry && !unforeseeable.includes(subject)) decision();
     };
     const nowMs = this.#present.nowMs + this.#waitedMs;
-    return { ...this.#present, state, index, rules: index.rules, members, nowMs, leader: this.#leader, attempt };
+    const [loads, leader] = [this.#loads, this.#leader];
+    return { ...this.#present, state, index, rules: index.rules, members, loads, nowMs, leader, attempt };
   }
 
   nameOf(nodeId: number | null): string | null {
@@ -130,7 +147,7 @@ export class Forecast {
   }
 
   #heartbeat(nodeId: number, heartbeat: Heartbeat, pending: readonly ServiceRecord[]): Heartbeat {
-    const { looking: _looking, warmingUp: _warming, held: _held, down: _down, ...report } = heartbeat.lrm;
+    const { looking: _looking, held: _held, down: _down, ...report } = heartbeat.lrm;
     const strays = [...this.#strays].flatMap(([sid, on]) => (on === nodeId && sid in this.state.services ? sid : []));
     const isDisarmed = this.state.disarm?.phase === 'disarmed';
     const mode = isDisarmed ? 'disarm' : report.mode === 'disarm' ? 'active' : report.mode;
@@ -138,8 +155,11 @@ export class Forecast {
       const answer = this.#answer(resource, nodeId);
       return answer === null ? [] : { sid: resource.sid, uid: resource.uid, detail: '', ...answer };
     });
+    // What is warming up now is ready only after the change has had its other effects.
+    const isAsBefore = (sid: string): boolean => (this.state.services[sid]?.uid ?? firstIndex) < firstIndex;
+    const warmingUp = this.#waitedMs > 0 ? [] : (report.warmingUp ?? []).filter(isAsBefore);
     const all = Number.MAX_SAFE_INTEGER;
-    const lrm = { ...report, results, strays, mode, probedThrough: all, lookedThrough: all, active: true };
+    const lrm = { ...report, results, strays, warmingUp, mode, probedThrough: all, lookedThrough: all, active: true };
     return { ...heartbeat, commitIndex: all, lrm };
   }
 
@@ -149,7 +169,8 @@ export class Forecast {
     if (state === 'fence' && targetId !== null && (onId === targetId || onId === nodeId))
       return { outcome: onId === nodeId ? 'running' : 'stopped' };
     if (onId !== nodeId) return null;
-    if (state === 'request_stop' || state === 'relocate') return { outcome: 'stopped' };
+    if (state === 'request_stop' || state === 'relocate')
+      return this.#awaitsDependants(sid) ? null : { outcome: 'stopped' };
     if (state === 'migrate') {
       const detail = this.#whyMigrationFails(resource);
       return detail === undefined ? { outcome: 'left' } : { outcome: 'running', detail };
@@ -157,6 +178,16 @@ export class Forecast {
     if (state !== 'started' || running) return null;
     const detail = this.#obstacleOn(nodeId, sid);
     return detail === undefined ? { outcome: 'running' } : { outcome: 'error', permanent: true, detail };
+  }
+
+  /** A node stops a resource only after its dependants, unless that takes minutes (lrm/order.ts). */
+  #awaitsDependants(sid: string): boolean {
+    if (this.#waitedAtIndex === this.#logIndex) return false;
+    // The loop also visits what it adds to the set.
+    const all = new Set(this.#index.dependantsOf(sid));
+    for (const each of all) for (const next of this.#index.dependantsOf(each)) all.add(next);
+    const records = [...all].flatMap((each) => this.state.services[each] ?? []);
+    return records.some((each) => isStoppable(each) && this.#present.members.has(each.nodeId ?? 0));
   }
 
   #whyMigrationFails({ sid, nodeId, targetId }: ServiceRecord): string | undefined {

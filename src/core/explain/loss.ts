@@ -36,6 +36,7 @@ export function* lossSteps(present: ManagerInput, nodeId: number): Generator<und
   const { state } = forecast;
   const sids = new Set(present.index.order.filter((sid) => isDisplaced(state.services[sid], nodeId)));
   if (sids.size === 0) return { displaced: [], forecast };
+  yield* forecast.begin();
   // The dependants on other nodes are stopped while the node is being fenced.
   forecast.apply({ type: 'node-state', nodeId, state: 'fence' });
   yield* forecast.run();
@@ -58,8 +59,12 @@ function fateOf(resource: ServiceRecord, { starts }: Forecast, round: Round): Di
     const { reason = resource.reason, lacksMemory = false } = start?.nodeId === nodeId ? start : {};
     return { sid, node: round.nameOf(nodeId), lacksMemory, reason };
   }
-  const mayStart = seeksNode(state) && round.basesOf(resource).every(({ running }) => running);
-  const lacksMemory = mayStart && selectStart(startIntent(resource, round), round).lacksMemory;
+  const missing = resource.requires.find((each) => round.state.services[each]?.running !== true);
+  if (missing !== undefined) {
+    const reason = round.lostRequirement(resource) ?? `it requires ${missing}, which would not run`;
+    return { sid, node: null, lacksMemory: false, reason };
+  }
+  const lacksMemory = seeksNode(state) && selectStart(startIntent(resource, round), round).lacksMemory;
   return { sid, node: null, lacksMemory, reason: whyWaiting(resource, round) ?? resource.reason };
 }
 

@@ -60,6 +60,7 @@ export function* previewSteps(
   // The live state keeps changing while the generator is suspended.
   const state = copyState(present.state);
   const [forecast, baseline] = [new Forecast(present, found), new Forecast(present)];
+  yield* forecast.begin();
   for (const commands of steps) {
     for (const command of commands) {
       const result = forecast.apply(command);
@@ -67,6 +68,7 @@ export function* previewSteps(
     }
     if (commands.length > 0) yield* forecast.settle();
   }
+  yield* baseline.begin();
   yield* baseline.settle();
   const [anyway, final] = [new Round(baseline.input()), new Round(forecast.input())];
   const named = new Set(

@@ -1,12 +1,12 @@
 import t from 'tap';
 import { explain } from '../../../src/core/explain/explanation.js';
-import { lossOf } from '../../../src/core/explain/loss.js';
 import { decide } from '../../../src/core/manager/manager.js';
 import type { BridgeHealth, HealthReport, NodeReport, StorageHealth } from '../../../src/core/protocol/messages.js';
 import type { Command } from '../../../src/core/state/cluster-state.js';
 import { versionNeededBy } from '../../../src/core/state/needed-version.js';
 import type { ClusterOptions } from '../../../src/core/state/settings.js';
 import { add } from '../../fixtures/core/add-resource.js';
+import { lossOf } from '../../fixtures/core/forecasts.js';
 import { ManagerWorld } from '../../fixtures/core/manager-world.js';
 import { restrict, together } from '../../fixtures/core/placement-world.js';
 
@@ -336,14 +336,14 @@ t.test('a node that has just recovered takes a VM that has no other place', asyn
   for (const nodes of [2, 3]) {
     const cluster = new Cluster(nodes, 1, 'move');
     cluster.storage(2, { isSuspect: true });
-    t.not(lossOf(cluster.input(), 1)[0]?.nodeId, null);
+    t.match(lossOf(cluster, 1), [{ node: /node/ }]);
     cluster.bridge(1, { downS: 60, deafS: 60 });
     t.same(cluster.next(), [`vm:1 migrate move ${nodes}`]);
   }
   const cluster = new Cluster(3, 1, 'move');
   cluster.storage(2, { isSuspect: true });
   cluster.bridge(3, { isSuspect: true });
-  t.equal(lossOf(cluster.input(), 1)[0]?.nodeId, 2, 'the forecast knows that');
+  t.equal(lossOf(cluster, 1)[0]?.node, 'node2', 'the forecast knows that');
 });
 
 t.test('a VM that has its network does not move to a node that hears no beacons', async (t) => {

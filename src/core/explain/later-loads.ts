@@ -1,0 +1,22 @@
+/** The memory that the nodes will report once the resources that a forecast stops have released theirs. */
+
+import { isMeasured, type ManagerInput, resourcesOf } from '../manager/input.js';
+import type { NodeReport } from '../protocol/messages.js';
+import type { ClusterState } from '../state/cluster-state.js';
+import { bytesPerMiB } from '../state/load.js';
+
+/** manager/memory/limit.ts already discounts the guests that a report lists, as long as they are resources. */
+export function laterLoads(present: ManagerInput, later: ClusterState): Map<number, NodeReport> {
+  const loads = new Map(present.loads);
+  for (const resource of resourcesOf(present)) {
+    const { sid, uid, nodeId, memoryMiB } = resource;
+    const [report, after] = [loads.get(nodeId ?? 0), later.services[sid]];
+    if (nodeId === null || report === undefined || after?.uid === uid || !isMeasured(resource, present)) continue;
+    const listedBytes = report.services.find((each) => each.sid === sid)?.memoryBytes ?? 0;
+    const freedBytes = listedBytes === 0 ? memoryMiB * bytesPerMiB : after === undefined ? listedBytes : 0;
+    if (after?.state === 'ignored' || freedBytes === 0) continue;
+    const usedMemoryBytes = Math.max(0, report.node.usedMemoryBytes - freedBytes);
+    loads.set(nodeId, { ...report, node: { ...report.node, usedMemoryBytes } });
+  }
+  return loads;
+}
