@@ -21,6 +21,8 @@ export type Losses = ReadonlyMap<number, Omit<NodeLoss, 'node'>>;
 
 /** The pause between two passes over all nodes. */
 const gapMs = 10_000;
+/** The pause of a large cluster whose state and members have not changed. Only the nodes' reports can differ then. */
+const idleGapMs = 60_000;
 /** A cluster that is at most this large simulates all its nodes at once. A larger one takes one step per tick. */
 const atOnce = { services: 100, nodes: 8 } as const;
 /**
@@ -35,6 +37,8 @@ export class LossForecast {
   #waiting: number[] = [];
   #current: { readonly nodeId: number; readonly steps: Generator<undefined, Loss> } | null = null;
   #dueMs = Number.NEGATIVE_INFINITY;
+  /** The log index and the members with which the last stepwise pass began, and when its last node did. */
+  #lastPass = { basis: '', atMs: 0 };
 
   get losses(): Losses {
     return this.#losses;
@@ -73,6 +77,10 @@ export class LossForecast {
       return;
     }
     const left = this.#waiting.filter((nodeId) => members.includes(nodeId));
+    this.#waiting = left;
+    const basis = left.length > 0 ? this.#lastPass.basis : `${input.index.logIndex} ${members}`;
+    if (left.length === 0 && basis === this.#lastPass.basis && nowMs < this.#lastPass.atMs + idleGapMs) return;
+    this.#lastPass = { basis, atMs: nowMs };
     const [next, ...later] = left.length > 0 ? left : members;
     if (next !== undefined) this.#current = { nodeId: next, steps: lossSteps(input, next) };
     this.#waiting = later;
@@ -120,6 +128,7 @@ export function lossReport(input: ManagerInput, nodeId: number, attendance: Atte
   const { isSafe, keepsLeases } = mayGoDown(attendance, [nodeId]);
   const { displaced, forecast } = finished(lossSteps(input, nodeId));
   const baseline = new Forecast(input);
+  finished(baseline.begin());
   finished(baseline.settle());
   const own = new Set(displaced.map(({ sid }) => sid));
   const delayed = new Set(forecast.moves.flatMap(({ sid, isDelayed }) => (isDelayed ? sid : [])));

@@ -26,7 +26,7 @@ t.test('each node knows which loss would leave a resource without a failover tar
   const { world, host, node, cluster, forecast } = await forecastWith(['node1']);
   t.equal(host.name, 'node1');
   forecast.advance(node, world.nowMs);
-  t.same(textsOf(lossWarnings(node, forecast.losses)), [
+  t.same(textsOf(lossWarnings(node, forecast.losses, 'nowhere')), [
     "if node1 fails, there is no failover target for vm:1: see 'holdfast explain --without node1'",
   ]);
   t.same(lossStatus(node, forecast.losses), [
@@ -62,7 +62,7 @@ t.test('an agent of a large cluster has them ready', async (t) => {
 t.test('there is no warning while all is well, or before the next pass is due', async (t) => {
   const { world, node, forecast } = await forecastWith(['node1', 'node2']);
   forecast.advance(node, world.nowMs);
-  t.same(textsOf(lossWarnings(node, forecast.losses)), []);
+  t.same(textsOf(lossWarnings(node, forecast.losses, 'nowhere')), []);
   await Promise.all([world.request('node1', { type: 'rule-remove', id: 'db' }), world.runFor(5_000)]);
   const before = [...forecast.losses.values()];
   forecast.advance(node, world.nowMs);
@@ -76,7 +76,8 @@ t.test('there is no warning while all is well, or before the next pass is due', 
 t.test('many resources are counted, and a few of them named', async (t) => {
   const { node } = await forecastWith(['node1', 'node2']);
   const lackingMemory = ['vm:1', 'vm:2', 'vm:3', 'vm:4'];
-  t.same(textsOf(lossWarnings(node, new Map([[2, { nowhere: ['vm:7', 'vm:8'], lackingMemory }]]))), [
+  const losses = new Map([[2, { nowhere: ['vm:7', 'vm:8'], lackingMemory }]]);
+  t.same(textsOf([...lossWarnings(node, losses, 'nowhere'), ...lossWarnings(node, losses, 'lackingMemory')]), [
     "if node2 fails, there is no failover target for 2 resources (vm:7, vm:8): see 'holdfast explain --without node2'",
     "if node2 fails, no other node has enough memory for 4 resources (vm:1, vm:2, vm:3, …): see 'holdfast explain --without node2'",
   ]);
@@ -86,15 +87,30 @@ t.test('a large cluster is simulated in steps, while its resources come and go',
   const { world, node, forecast } = await forecastWith(['node1']);
   const sids = Array.from({ length: 120 }, (_, i) => `vm:${100 + i}`);
   await Promise.all([...sids.map((sid) => world.request('node1', { ...add(sid), nodeId: 1 })), world.runFor(90_000)]);
-  const known: number[] = [];
-  for (let tick = 0; tick < 8; tick++) {
+  let ticks = 0;
+  for (; forecast.losses.size < 3 && ticks < 100; ticks++) {
     forecast.advance(node, world.nowMs);
-    known.push(forecast.losses.size);
-    const removal = world.request('node1', { type: 'resource-remove', sid: `vm:${219 - tick}`, purge: true });
-    await Promise.all([removal, world.runFor(5_000)]);
+    const removal = world.request('node1', { type: 'resource-remove', sid: `vm:${219 - ticks}`, purge: true });
+    await Promise.all([removal, world.runFor(1_000)]);
   }
-  t.same(known, [0, 0, 0, 1, 1, 2, 2, 3], 'one tick prepares a node, and each further one places 50 resources');
+  t.ok(ticks > 9 && ticks < 40, `each tick takes one round of the manager, or explains 50 resources (${ticks} ticks)`);
   t.same(forecast.losses.get(1), { nowhere: ['vm:1'], lackingMemory: [] });
+});
+
+t.test('a large cluster in which nothing changes is simulated only once a minute', async (t) => {
+  const { world, node, forecast } = await forecastWith(['node1']);
+  const sids = Array.from({ length: 101 }, (_, i) => `vm:${100 + i}`);
+  await Promise.all([...sids.map((sid) => world.request('node1', add(sid))), world.runFor(30_000)]);
+  let { nowMs } = world;
+  const isRenewedWithin = (ms: number): boolean => {
+    const before = forecast.losses.get(3);
+    for (const endMs = nowMs + ms; nowMs < endMs && forecast.losses.get(3) === before; nowMs += 250)
+      forecast.advance(node, nowMs);
+    return forecast.losses.get(3) !== before;
+  };
+  t.same([20_000, 50_000, 30_000].map(isRenewedWithin), [true, false, true]);
+  await Promise.all([world.request('node1', { type: 'rule-remove', id: 'db' }), world.runFor(1_000)]);
+  t.ok(isRenewedWithin(20_000), 'a change does not wait for that');
 });
 
 t.test('no node is named if the loss would end the quorum', async (t) => {
