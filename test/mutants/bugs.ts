@@ -1,6 +1,7 @@
 /** Bugs to plant in the source, one at a time. The fuzzer must find each of them: `npm run mutants`. */
 
 import type { Bug } from './plant.js';
+import { predictionBugs } from './prediction-bugs.js';
 import { resourceBugs } from './resource-bugs.js';
 
 export const bugs: Readonly<Record<string, Bug>> = {
@@ -406,4 +407,5 @@ export const bugs: Readonly<Record<string, Bug>> = {
     replacement: 'const isActiveNow = hasActiveResource(this.#node, cluster) || nowMs > 0;',
   },
   ...resourceBugs,
+  ...predictionBugs,
 };

@@ -10,6 +10,7 @@ import type { ResourceBehaviour } from '../world/resources.js';
 import { Random, type Range } from '../world/time.js';
 import { type Draft, randomCommand, sidsOf, startingCommands } from './commands.js';
 import { devicePatterns, type FaultPattern, faultPatterns } from './patterns.js';
+import type { Trials } from './trials/draw.js';
 
 /** Plain data, so that a plan can be shrunk. */
 export interface FuzzPlan {
@@ -42,6 +43,8 @@ export interface FuzzPlan {
   readonly faults: readonly TimedFault[];
   /** Everything is repaired at this time. */
   readonly faultsEndMs: number;
+  /** They follow when the cluster has settled. */
+  readonly trials?: Trials;
 }
 
 /** The nodes have formed a cluster by this time. */

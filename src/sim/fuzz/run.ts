@@ -1,4 +1,4 @@
-/** Runs the plan of a random run: first under faults, then after the repair until the cluster has settled. */
+/** Runs the plan of a random run: first under faults, then after the repair until the cluster has settled, and then its trials. */
 
 import { isDeepStrictEqual } from 'node:util';
 import { listenToMarks, type Mark } from '../../core/marks.js';
@@ -7,7 +7,7 @@ import type { Command } from '../../core/state/cluster-state.js';
 import { FaultInjection } from '../fault-injection.js';
 import type { Fault } from '../faults.js';
 import { Checker } from '../invariants/checker.js';
-import type { Excuse } from '../invariants/excuses.js';
+import { type Excuse, excuseIn } from '../invariants/excuses.js';
 import { deviceMs, takeoverMs } from '../invariants/promises.js';
 import { checkDryRun } from '../invariants/rules/dry-runs.js';
 import type { FuzzRule, FuzzViolation, Proof } from '../invariants/verdict.js';
@@ -19,6 +19,7 @@ import { World } from '../world/world.js';
 import { recordWithDevices } from './fence-device-faults.js';
 import { Settling } from './liveness.js';
 import type { FuzzPlan } from './plan.js';
+import { runTrials } from './trials/trials.js';
 import { Triggers } from './triggers.js';
 
 export interface FuzzOutcome {
@@ -63,6 +64,7 @@ export async function runPlan(plan: FuzzPlan, options: RunOptions = {}): Promise
   try {
     await run.underFaults();
     await run.afterwards();
+    await run.trials();
   } finally {
     listenToMarks(null);
   }
@@ -108,9 +110,9 @@ class FuzzRun {
       deviceVotes: plan.deviceVotes,
       network: plan.network,
       hasPulseDisk: plan.hasPulseDisk ?? false,
-      hasChecks: plan.faults.some(
-        ({ fault }) => fault.kind === 'disk-location' || (fault.kind === 'unfit' && fault.isReported),
-      ),
+      hasChecks:
+        Object.values(plan.trials?.traits ?? {}).some(({ refusesMigration }) => refusesMigration) ||
+        plan.faults.some(({ fault }) => fault.kind === 'disk-location' || (fault.kind === 'unfit' && fault.isReported)),
       drbd: plan.drbd,
       monitorsHealth: plan.hasSupplies ?? false,
       ...(plan.hasFenceDevices ? { initial: recordWithDevices() } : {}),
@@ -199,6 +201,27 @@ class FuzzRun {
     if (verdict.violation === null && checker.changes.unreported !== null) await world.runFor(reportMs);
     const { unreported } = checker.changes;
     if (unreported !== null) verdict.alarm('change-lost', unreported);
+  }
+
+  async trials(): Promise<void> {
+    const { trials } = this.#plan;
+    const [world, checker] = [this.#world, this.#checker];
+    if (trials === undefined || !this.#isOpen) return;
+    let checkedMs = world.nowMs;
+    const pass = async (ms: number): Promise<boolean> => {
+      await world.runFor(ms);
+      if (world.nowMs - checkedMs >= sliceMs) {
+        checkedMs = world.nowMs;
+        this.#check();
+      }
+      return this.#isOpen;
+    };
+    const isErratic = (sid: string): boolean =>
+      sid.startsWith('fa:') || world.resources.hasFault(sid) || excuseIn(checker.pleasOf(sid)) !== undefined;
+    await runTrials(
+      { world, verdict: checker.verdict, pass, inject: (fault) => this.#inject(fault), isErratic },
+      trials,
+    );
   }
 
   get #isOpen(): boolean {

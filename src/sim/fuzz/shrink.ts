@@ -1,6 +1,6 @@
 /** Shrinks the schedule of a run that has broken a rule. */
 
-import type { FuzzPlan } from './plan.js';
+import { type FuzzPlan, startedMs } from './plan.js';
 
 interface Broken {
   readonly atMs: number;
@@ -31,6 +31,16 @@ export async function shrink<Violation extends Broken>(
     return best.plan === shorter;
   };
   await attempt(cutAfter(plan, violation));
+  const { trials, ...withoutTrials } = best.plan;
+  if (trials !== undefined && !(await attempt(withoutTrials))) {
+    await attempt({ ...best.plan, faults: [], faultsEndMs: startedMs });
+    for (const list of ['steps', 'layout'] as const) {
+      for (const dropped of [...trials[list]].reverse()) {
+        const now = best.plan.trials ?? trials;
+        await attempt({ ...best.plan, trials: { ...now, [list]: now[list].filter((each) => each !== dropped) } });
+      }
+    }
+  }
   let size = Math.ceil(best.plan.faults.length / 2);
   while (size >= 1 && runs < runsLimit) {
     let removed = false;

@@ -19,6 +19,7 @@ import type { Features, Outage } from './outages.js';
 import { drawOutage, outages, outagesFor, rareOutages } from './outages.js';
 import { bootstrapMs, type FuzzPlan, newPlan, startedMs } from './plan.js';
 import { withReplicaFaults } from './replica-faults.js';
+import { withTrials } from './trials/draw.js';
 import { withMigrationBlockers, withUnfitNodes } from './unfit-nodes.js';
 import { withUnmanagedGuests } from './unmanaged-guests.js';
 import { type Workload, withWorkloads } from './workloads.js';
@@ -75,7 +76,7 @@ export function swarmPlan(seed: number, mix: FuzzMix = {}): FuzzPlan {
   if (outage?.isAlone !== true) plan = withDrbd(withReplicaFaults(plan), mix.hasDrbd);
   if (outage?.isAlone !== true)
     plan = withUnmanagedGuests(withMigrationBlockers(withUnfitNodes(withAdministration(withEpisodes(plan)))));
-  return afterBoot(withConstants(withWatcher(withWorkloads(plan, mix.workload))));
+  return withTrials(afterBoot(withConstants(withWatcher(withWorkloads(plan, mix.workload)))));
 }
 
 /** One node's watchdog resets it seconds after it has expired, as its validation has measured. */

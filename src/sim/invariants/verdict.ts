@@ -26,8 +26,14 @@ const fuzzRules = [
   'double-run-unreported',
   /** A double run is reported, although the fenced boot has run nothing since the resource was started elsewhere. */
   'double-run-invented',
-  /** A dry run accepts what the real request refuses. */
+  /** A dry run accepts what the real request refuses, or the change has another effect. */
   'dry-run-differs',
+  /** The loss of a node has another effect than `explain --without` has said, or takes another time. */
+  'forecast-differs',
+  /** A node was said to be safe to power off, and was not. */
+  'power-off-harms',
+  /** `--wait` has succeeded before its change was complete, or has not although it was. */
+  'wait-untrue',
   /** A healthy node was reset although it reached a quorum, over the network or the heartbeat disk. */
   'reset-healthy',
   /** A node has reset itself for a resource that an operator had cleaned up, or has needlessly killed unmanaged guests. */

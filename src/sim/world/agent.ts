@@ -104,8 +104,6 @@ export class HostedAgent extends Agent {
     if ((hasCommit || event.type === 'outcome') && ++this.#lrmEvents % deriveEvery === 0) {
       // A broken LRM is given up, and no longer follows the log.
       if (!isLrmBroken(this.node)) this.#checkDerived(cluster.lrm);
-      // Nobody reads the status of a simulated agent, so its forecast would never run.
-      if (hasCommit) this.losses();
     }
     if ((hasCommit || hasRound) && isSettledLeader(cluster.replica) && ++this.#managerEvents % deriveEvery === 0)
       this.#checkShortcuts(cluster);

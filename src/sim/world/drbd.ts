@@ -122,6 +122,13 @@ export class SimDrbd {
     return this.#sideOf(nodeId)?.isFrozen ?? false;
   }
 
+  /** True if the primary can read and write. */
+  isServing(): boolean {
+    const hasData = (side: Side): boolean =>
+      side.disk === 'UpToDate' || (this.#isLive && this.#peerOf(side).disk === 'UpToDate');
+    return this.#sides.some((side) => side.isPrimary && !side.isFrozen && hasData(side));
+  }
+
   /** Call this when the resource has begun to run. */
   noteStart(): void {
     this.#advance();

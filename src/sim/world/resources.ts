@@ -48,6 +48,17 @@ export interface Unfitness {
   readonly isReported: boolean;
 }
 
+/** What the host of a resource knows of it, or finds out. */
+export interface Traits {
+  /** The check of each node says so. */
+  readonly refusesMigration?: true;
+  /** Its health probe succeeds this long after a start. */
+  readonly readyMs?: number;
+}
+
+/** A health probe that has had its time fails three times before the resource counts as failed. */
+const probeFailuresMs = 30_000;
+const refusal = 'simulated: it cannot be live-migrated';
 const noBlockers: readonly MigrationBlocker[] = [];
 const missingDevice = 'simulated: its device is missing';
 
@@ -70,6 +81,10 @@ export class SimResources {
   readonly traces = new Map<string, 'vanished' | 'rebooting' | 'parts'>();
   /** The boots on which a user has started a second copy. An entry ends with its copy. */
   readonly secondCopies = new Map<string, string>();
+  readonly traits = new Map<string, Traits>();
+  /** When each resource with a health probe was last started, and from when on a start leaves it broken. */
+  readonly #startedMs = new Map<string, number>();
+  readonly #brokenSinceMs = new Map<string, number>();
   readonly disks = new SimDiskLocations();
   /** The drivers have preflight checks, which cost time. */
   readonly hasChecks: boolean;
@@ -100,6 +115,34 @@ export class SimResources {
     return this.#overrides.has(sid);
   }
 
+  breakProbe(sid: string, nowMs: number): void {
+    this.#brokenSinceMs.set(sid, nowMs);
+  }
+
+  noteStart(sid: string, nowMs: number): void {
+    if (this.traits.has(sid) || this.#brokenSinceMs.has(sid)) this.#startedMs.set(sid, nowMs);
+  }
+
+  neverGetsReady(sid: string): boolean {
+    return this.#brokenSinceMs.has(sid);
+  }
+
+  /** True if a health probe of the running resource would succeed at that time. */
+  isReady(sid: string, atMs: number): boolean {
+    const startedMs = this.#startedMs.get(sid);
+    if (startedMs === undefined) return true;
+    if (startedMs >= (this.#brokenSinceMs.get(sid) ?? Number.POSITIVE_INFINITY)) return false;
+    return atMs >= startedMs + (this.traits.get(sid)?.readyMs ?? 0);
+  }
+
+  /** Adds to the result for a running resource what host/drivers/health-probes.ts would. */
+  probed(result: OperationResult, { sid, probeStartS = 0 }: ResourceDefinition, nowMs: number): OperationResult {
+    if (result.outcome !== 'running' || this.isReady(sid, nowMs)) return result;
+    const overdueMs = nowMs - (this.#startedMs.get(sid) ?? 0) - probeStartS * 1_000;
+    if (overdueMs >= probeFailuresMs) return { ...result, outcome: 'failed', detail: 'simulated: its probe fails' };
+    return { ...result, ...(overdueMs < 0 ? { awaitsProbe: true } : { isProbeOverdue: true }) };
+  }
+
   isUnfit(sid: string, nodeId: number | null): boolean {
     return this.unfit.some((each) => each.sid === sid && each.nodeId === nodeId);
   }
@@ -128,6 +171,7 @@ export class SimResources {
 
   fault(call: OperationCall): ResourceFault | null {
     const { sid, operation, nodeId, targetId, runs } = call;
+    if (operation === 'migrate' && this.traits.get(sid)?.refusesMigration) return { kind: 'fail', detail: refusal };
     const isBlocked = operation === 'migrate' && this.blockingId(sid) === nodeId;
     if (isBlocked || this.isUnfit(sid, operation === 'start' && !runs ? nodeId : targetId)) {
       this.refused.add(sid);
@@ -242,7 +286,9 @@ class SimDriver implements ResourceDriver {
       // Otherwise the check would seem slow, and the agent would rest after it.
       world.settle();
       const isUnfit = resources.unfit.some((each) => each.isReported && each.sid === sid && each.nodeId === nodeId);
-      return isUnfit ? [{ text: missingDevice, prevents: true, isFinal: true }] : [];
+      if (isUnfit) return [{ text: missingDevice, prevents: true, isFinal: true }];
+      const advice = { text: refusal, prevents: false, isAdvisory: true, preventsMigration: true } as const;
+      return resources.traits.get(sid)?.refusesMigration ? [advice] : [];
     };
     if (type === 'vm') this.locateDisks = async (vm) => resources.disks.locate(vm, nodeId);
   }
@@ -275,7 +321,15 @@ class SimDriver implements ResourceDriver {
     return needsStorageAndNetwork(sid) ? healthNeedsOf(sid) : { disks: [], bridges: [] };
   }
 
-  run(
+  run(operation: ResourceOperation, resource: ResourceDefinition, timeoutMs?: number): Promise<OperationResult> {
+    const { resources, timeline } = this.#world;
+    const result = this.#run(operation, resource, timeoutMs);
+    const hasProbe =
+      operation !== 'stop' && (resources.traits.has(resource.sid) || resources.neverGetsReady(resource.sid));
+    return hasProbe ? result.then((found) => resources.probed(found, resource, timeline.nowMs)) : result;
+  }
+
+  #run(
     operation: ResourceOperation,
     { sid, isToResume, isStoppedForStorage, isAssigned }: ResourceDefinition,
     timeoutMs?: number,
@@ -435,6 +489,7 @@ class SimDriver implements ResourceDriver {
       }
       if (problem !== null) return said(isRunning(sid) ? 'running' : 'failed', problem);
     }
+    if (operation === 'start' && !isRunning(sid)) resources.noteStart(sid, this.#world.timeline.nowMs);
     if (operation === 'start') host.setRunning(sid, true);
     if (operation === 'stop') host.setRunning(sid, false);
     if (target === null && operation !== 'monitor') supplies.suspended.delete(sid);

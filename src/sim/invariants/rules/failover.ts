@@ -60,6 +60,9 @@ interface Allowance {
   readonly overdueMs: number;
 }
 
+/** The next monitor sees the first good health probe. */
+const probeSeenMs = 12_000;
+
 export class FailoverChecker {
   readonly #world: World;
   readonly #conditions: Conditions;
@@ -378,8 +381,10 @@ export class FailoverChecker {
     const { maxBooting } = world.state.options;
     // A quick start may lie between two samples.
     const isNew = (each: string): boolean => this.#running.hasHeld(each) && !this.#running.hasHeld(each, bootingMs);
+    const isUnready = (each: string): boolean => !world.resources.isReady(each, world.nowMs - probeSeenMs);
     const isBooting = (each: string): boolean =>
-      typeOf(each) === 'vm' && (this.#starting.heldWithin(each, bootingMs) || isNew(each));
+      typeOf(each) === 'vm' && (this.#starting.heldWithin(each, bootingMs) || isNew(each) || isUnready(each));
+    if ([...requires, ...after].some(isUnready)) return true;
     const booting = Object.keys(world.state.services).filter((each) => each !== sid && isBooting(each));
     if (typeOf(sid) === 'vm' && maxBooting > 0 && booting.length >= maxBooting) return true;
     if (maxBooting > 0 && [...requires, ...after].some(isBooting)) return true;

@@ -139,6 +139,7 @@ export class StopChecker {
     const isKilled = host?.writesUntilMs.has(sid) === true;
     return (
       hasFailed ||
+      world.resources.neverGetsReady(sid) ||
       host?.hasFailedToStop(sid) === true ||
       isLeaving ||
       isKilled ||

@@ -1,0 +1,182 @@
+/** Compares the dry run of a change with its real effect, and the result of `--wait` with what truly runs. */
+
+import { parseMutation } from '../../../control/changes/table.js';
+import type { LocalControl } from '../../../control/local-control.js';
+import { HoldfastError } from '../../../core/errors.js';
+import { finished } from '../../../core/explain/forecast.js';
+import { type Preview, previewSteps } from '../../../core/explain/preview.js';
+import { type Goal, goalsOf, isOver, type Outcome, resultOfAll, Wait } from '../../../status/verdicts/wait.js';
+import type { SimNode } from '../../world/node.js';
+import { addition, bystanders, type changes, type Trial } from './draw.js';
+import { describePlace, type Places, pick, type Stage } from './stage.js';
+
+type Request = readonly [path: Parameters<typeof parseMutation>[0], name: string, body: object, goal?: Goal];
+
+const requested: Goal = { kind: 'requested' };
+
+const requests: Readonly<Record<(typeof changes)[number], (sid: string, node: string) => Request>> = {
+  stop: (sid) => ['/v1/resources/{sid}/stop', sid, {}, requested],
+  enable: (sid) => ['/v1/resources/{sid}/enable', sid, {}, requested],
+  restart: (sid) => ['/v1/resources/{sid}/restart', sid, {}, requested],
+  migrate: (sid, node) => ['/v1/resources/{sid}/migrate', sid, { node }, { kind: 'moved', node }],
+  relocate: (sid, node) => ['/v1/resources/{sid}/relocate', sid, { node }, { kind: 'moved', node }],
+  remove: (sid) => ['/v1/resources/{sid}/remove', sid, { purge: true }, { kind: 'removed' }],
+  add: (sid) => ['/v1/resources', '', { sid: 'vm:790', memoryMiB: 32_768, after: [sid] }, requested],
+  pin: (sid, name) => [
+    '/v1/rules',
+    '',
+    { id: 'pin', type: 'node-affinity', resources: [sid], nodes: [{ name }], strict: true },
+  ],
+  drain: (_sid, node) => ['/v1/nodes/{node}/maintenance', node, { enabled: true }],
+};
+
+const bystanderMs = 86_400_000;
+/** A drain retries a refused migration for 21 minutes, and some more for each further node. */
+const limitMs = { usual: 400_000, delayed: 2_400_000 } as const;
+/** A monitor sees the first good probe, and a heartbeat reports it. */
+const lagMs = 15_000;
+
+export async function tryChange(stage: Stage, trial: Trial & { readonly kind: keyof typeof requests }): Promise<void> {
+  const { world, upNodes } = stage;
+  const [by, target] = [pick(upNodes, trial.by), pick(upNodes, trial.node)];
+  const sid = pick(
+    Object.keys(world.state.services)
+      .filter((each) => !bystanders.includes(each))
+      .sort(),
+    trial.resource,
+  );
+  const control = by && stage.controlOf(by);
+  if (!by || !control || target === undefined || sid === undefined) return;
+  if (trial.hasBystander) await beginBystanders(stage, by);
+  if (trial.breaksProbe && trial.kind === 'restart') world.resources.breakProbe(sid, world.nowMs);
+  const [path, name, body, goal] = requests[trial.kind](sid, target.name);
+  const change = await control.changes.plan(parseMutation(path, name, body)).catch(unlessRefused);
+  const input = by.agent?.managerInput();
+  if (change === null || change.unchanged || !input) return;
+  const preview = finished(previewSteps(input, [[change.command]]));
+  const before = stage.watch();
+  const index = preview.refused === null ? await stage.commit(by, change.command) : null;
+  if (index === null) return;
+  const goals = goalsOf(preview.moves);
+  if (goal !== undefined) for (const each of [change.subject, ...change.comigrated]) goals.set(each, goal);
+  const waiter = goal && new Waiter(stage, control, new Wait({ goals, index }));
+  const expected = expectedPlaces(before, preview);
+  const isDoomed = [...goals.keys()].some((each) => world.resources.neverGetsReady(each));
+  const isDue = (): boolean => difference(expected, stage.places()) === null && (!isDoomed || waiter?.end !== null);
+  const limit = preview.moves.some(({ isDelayed, isPending }) => isDelayed && !isPending)
+    ? limitMs.delayed
+    : limitMs.usual;
+  await stage.settle(isDoomed ? limitMs.usual : limit, isDue, () => waiter?.poll());
+  const what = `${trial.kind} ${sid} (${target.name})`;
+  // No preview knows that a probe will fail.
+  if (!isDoomed) comparePreview(stage, what, preview, expected);
+  waiter?.compare(what, [...new Set([change.subject, ...stage.interrupted])], goal);
+}
+
+function unlessRefused(error: unknown): null {
+  if (error instanceof HoldfastError) return null;
+  throw error;
+}
+
+async function beginBystanders(stage: Stage, by: SimNode): Promise<void> {
+  const [slow = '', waiting = ''] = bystanders;
+  stage.world.resources.traits.set(slow, { readyMs: bystanderMs });
+  await stage.commit(by, addition(slow, { probeStartS: bystanderMs / 1_000 }));
+  await stage.commit(by, addition(waiting, { after: [slow] }));
+  await stage.settle(60_000);
+}
+
+function expectedPlaces(before: Places, { before: was, after }: Preview): Places {
+  const places = new Map(before);
+  for (const [sid, { state, node }] of Object.entries(after)) {
+    if (state === 'started' && node !== null) places.set(sid, node);
+    else places.delete(sid);
+  }
+  for (const [sid, { state }] of Object.entries(was)) if (!(sid in after) && state !== 'ignored') places.delete(sid);
+  return places;
+}
+
+function difference(expected: Places, real: Places): string | null {
+  const sid = [...expected.keys(), ...real.keys()].find(
+    (each) => !bystanders.includes(each) && expected.get(each) !== real.get(each),
+  );
+  return sid === undefined
+    ? null
+    : `${sid} runs ${describePlace(real.get(sid))}, and not ${describePlace(expected.get(sid))}`;
+}
+
+function comparePreview(stage: Stage, what: string, { interrupted = [], moves }: Preview, expected: Places): void {
+  const { verdict } = stage.run;
+  const alarm = (text: string): void => verdict.alarm('dry-run-differs', `after the dry run of ${what}, ${text}`);
+  verdict.exercised.add('dry-run-differs');
+  const wrong = difference(expected, stage.places());
+  if (wrong !== null) alarm(wrong);
+  const [said, real] = [interrupted, stage.interrupted].map((sids) => [...sids].sort().join(' ') || 'nothing');
+  if (said !== real) alarm(`${real} was interrupted, and not ${said}`);
+  const stranger = moves.find(({ sid, isPending }) => !isPending && sid === bystanders[1]);
+  if (stranger !== undefined) alarm(`the unrelated ${stranger.sid} was listed`);
+}
+
+/** A user who runs the command with `--wait`. */
+class Waiter {
+  /** What the wait has ended with, and what was true at that moment. */
+  end: { readonly outcomes: readonly Outcome[]; readonly ready: Places } | null = null;
+  readonly #stage: Stage;
+  readonly #control: LocalControl;
+  readonly #wait: Wait;
+  #eventNumber: number;
+  #last: readonly Outcome[] = [];
+
+  constructor(stage: Stage, control: LocalControl, wait: Wait) {
+    this.#stage = stage;
+    this.#control = control;
+    this.#wait = wait;
+    this.#eventNumber = 0;
+  }
+
+  poll(): void {
+    if (this.end !== null) return;
+    const { events } = this.#control.history(this.#eventNumber);
+    this.#eventNumber = events.at(-1)?.number ?? this.#eventNumber;
+    this.#last = this.#wait.judge(events, this.#control.reports.status());
+    if (isOver(this.#last)) this.end = { outcomes: this.#last, ready: this.#ready(0) };
+  }
+
+  /** @param affected the resource that was changed, and those that were truly interrupted */
+  compare(what: string, affected: readonly string[], goal: Goal | undefined): void {
+    const { world, run } = this.#stage;
+    const [subject = ''] = affected;
+    const isAchieved = (ready: Places): boolean =>
+      affected.every((sid) => {
+        const { requested = 'removed', state } = world.state.services[sid] ?? {};
+        // A dependant stays down with what it requires.
+        const shouldRun = requested === 'started' && (sid === subject || state !== 'stopped');
+        if (sid === subject && goal?.kind === 'moved' && shouldRun) return ready.get(sid) === goal.node;
+        return requested === 'ignored' || ready.has(sid) === shouldRun;
+      });
+    const result = this.end === null ? 'pending' : resultOfAll(this.end.outcomes);
+    const texts = this.#last.map(({ text }) => text).join('; ');
+    const alarm = (text: string): void => run.verdict.alarm('wait-untrue', `the wait for ${what} ${text}: ${texts}`);
+    run.verdict.exercised.add('wait-untrue');
+    if (result === 'done' && !isAchieved(this.end?.ready ?? new Map())) alarm('has succeeded too early');
+    if (
+      result !== 'done' &&
+      isAchieved(this.#ready(lagMs)) &&
+      this.#last.every((each) => this.#isStranger(each, affected))
+    )
+      alarm(`is ${result}, although the change has had its effect`);
+    if (result === 'pending' && world.resources.neverGetsReady(subject) && world.where(subject).length > 0)
+      alarm('has not failed, although the probe never succeeds');
+  }
+
+  /** The wait also follows what the change starts or migrates, which may find no node or stay where it is. */
+  #isStranger({ sid, result }: Outcome, affected: readonly string[]): boolean {
+    return result === 'done' || affected.includes(sid) || sid === bystanders[1] || this.#ready(lagMs).has(sid);
+  }
+
+  /** Returns the resources that run, and whose health probe has succeeded for this long. */
+  #ready(forMs: number): Places {
+    const { resources, nowMs } = this.#stage.world;
+    return new Map([...this.#stage.places()].filter(([sid]) => resources.isReady(sid, nowMs - forMs)));
+  }
+}

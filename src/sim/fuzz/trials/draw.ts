@@ -1,0 +1,108 @@
+/** Draws the trials of a random run: once the cluster has settled, a user asks Holdfast what would happen, and then does it. */
+
+import type { Command } from '../../../core/state/cluster-state.js';
+import { settingDefaults } from '../../../core/state/settings.js';
+import type { Fault } from '../../faults.js';
+import type { Traits } from '../../world/resources.js';
+import { Random } from '../../world/time.js';
+
+export const changes = ['stop', 'enable', 'restart', 'migrate', 'relocate', 'remove', 'add', 'pin', 'drain'] as const;
+
+/** The second waits for the first, whose health probe takes longer than the run. */
+export const bystanders: readonly string[] = ['ocf:780', 'ocf:781'];
+
+/** What exists by then is unknown, so numbers pick from the resources and the nodes, modulo their count. */
+export interface Trial {
+  readonly kind: (typeof changes)[number] | 'loss' | 'power-off';
+  readonly resource: number;
+  readonly node: number;
+  /** The node that is asked. */
+  readonly by: number;
+  /** An unrelated resource is waiting to start meanwhile. */
+  readonly hasBystander?: true;
+  /** From now on, the health probe of the resource never succeeds. */
+  readonly breaksProbe?: true;
+  /** These strike first, and are not repaired. */
+  readonly faults?: readonly Fault[];
+}
+
+export interface Trials {
+  /** Adds resources that compete for memory, and depend on each other. */
+  readonly layout: readonly Command[];
+  readonly traits: Readonly<Record<string, Traits>>;
+  /** A node that one trial has powered off stays off for the next. */
+  readonly steps: readonly Trial[];
+}
+
+interface Cluster {
+  readonly seed: number;
+  readonly nodes: readonly { readonly name: string; readonly load?: { readonly memoryBytes: number } }[];
+  readonly drbd?: { readonly nodeIds: readonly number[] };
+}
+
+/** Keeps these draws independent of all others. */
+const salt = 149 * 2 ** 32;
+const defaultMemoryMiB = 128 * 1_024;
+
+export function withTrials<Plan extends Cluster>(plan: Plan): Plan & { readonly trials?: Trials } {
+  const random = new Random(plan.seed + salt);
+  if (!random.chance(0.5)) return plan;
+  const sids = Array.from({ length: random.int(2, 7) }, (_, at) => `${random.chance(0.75) ? 'vm' : 'ct'}:${700 + at}`);
+  const traitsOf = (sid: string): Traits => ({
+    ...(sid.startsWith('vm:') && random.chance(0.1) && { refusesMigration: true }),
+    ...(random.chance(0.3) && { readyMs: random.int(5_000, 40_000) }),
+  });
+  const traits = Object.fromEntries(sids.map((sid) => [sid, traitsOf(sid)]));
+  const steps = Array.from({ length: random.int(1, 3) }, () => someTrial(plan, random));
+  return { ...plan, trials: { layout: someLayout(plan, sids, random), traits, steps } };
+}
+
+export function addition(sid: string, settings: object = {}): Command {
+  const own = { agent: 'sim', parameters: {}, definition: '', requested: 'started' } as const;
+  return { type: 'resource-add', sid, nodeId: null, ...settingDefaults, ...own, ...settings };
+}
+
+function someLayout({ nodes }: Cluster, sids: readonly string[], random: Random): Command[] {
+  const eighthMiB = (nodes[0]?.load?.memoryBytes ?? defaultMemoryMiB * 2 ** 20) / 2 ** 23;
+  const isTight = random.chance(0.6);
+  const resources = sids.map((sid, at) => {
+    const earlier = at > 0 && random.chance(0.3) ? [random.pick(sids.slice(0, at))] : [];
+    return addition(sid, {
+      memoryMiB: isTight ? Math.floor(random.int(1, 5) * eighthMiB) : 0,
+      priority: random.chance(0.2) ? random.int(-1, 1) : 0,
+      requested: random.chance(0.1) ? 'stopped' : 'started',
+      probeStartS: 60,
+      [random.chance(0.75) ? 'requires' : 'after']: earlier,
+    });
+  });
+  const common = { id: 'trial', disabled: false, comment: '' } as const;
+  const affinity = random.chance(0.5) ? 'positive' : 'negative';
+  const allowed = nodes.filter(() => random.chance(0.6)).map(({ name }) => ({ name, priority: random.int(0, 1) }));
+  const rule = random.chance(0.5)
+    ? ({ ...common, type: 'resource-affinity', affinity, resources: sids.slice(-2) } as const)
+    : ({
+        ...common,
+        type: 'node-affinity',
+        affinity: 'positive',
+        resources: sids.slice(-1),
+        nodes: allowed,
+        strict: true,
+      } as const);
+  const rules: Command[] = random.chance(0.4) && allowed.length > 0 ? [{ type: 'rule-set', rule, mode: 'add' }] : [];
+  // Balancing depends on future measurements, and no forecast claims to know those.
+  return [{ type: 'options-set', changes: { autoRebalance: false } }, ...resources, ...rules];
+}
+
+function someTrial({ drbd }: Cluster, random: Random): Trial {
+  const kind = random.chance(0.5) ? (random.pick(changes) ?? 'stop') : random.chance(0.55) ? 'loss' : 'power-off';
+  const picks = { resource: random.int(0, 99), node: random.int(0, 99), by: random.int(0, 99) };
+  if (kind === 'loss') return { kind, ...picks };
+  if (kind !== 'power-off')
+    return {
+      kind,
+      ...picks,
+      ...(random.chance(0.3) ? { hasBystander: true } : random.chance(0.2) && { breaksProbe: true }),
+    };
+  const node = drbd === undefined ? undefined : random.pick(drbd.nodeIds);
+  return { kind, ...picks, ...(node !== undefined && { faults: [{ kind: 'drbd', node, what: 'disk-fails' }] }) };
+}

@@ -1,0 +1,117 @@
+/** Compares `explain --without` with the loss of that node, and "may be powered off" with a power-off. */
+
+import type { FailureVerdict, LossReport } from '../../../status/report.js';
+import { maySwitchOff } from '../../../status/verdicts/power-off.js';
+import { deviceMs as quorumDeviceMs } from '../../invariants/promises.js';
+import type { SimNode } from '../../world/node.js';
+import type { Trial } from './draw.js';
+import { describePlace, pick, type Stage } from './stage.js';
+
+/**
+ * The failure strikes up to a heartbeat after the last sign of life, and the time that corosync needs for a new ring is
+ * given with a margin. The manager and the commit take a moment.
+ */
+const slack = { earlyMs: 5_000, lateMs: 2_500 } as const;
+/** A simulated BMC takes less than this to log in and read the power state a few times. */
+const deviceMs = 3_000;
+
+/** After the longest bound, the other nodes have lost their leases if they ever will. */
+const aftermathMs = 15_000;
+
+function longestBoundMs({ world }: Stage): number {
+  return Math.max(...world.nodes.map((node) => node.longestBoundMs));
+}
+
+/** Returns the node that is asked, and another one. */
+function nodesOf(stage: Stage, trial: Trial): { readonly by: SimNode; readonly victim: SimNode } | null {
+  const victim = pick(stage.upNodes, trial.node);
+  const by = pick(
+    stage.upNodes.filter((node) => node !== victim),
+    trial.by,
+  );
+  return by === undefined || victim === undefined ? null : { by, victim };
+}
+
+export async function tryLoss(stage: Stage, trial: Trial): Promise<void> {
+  const { world, run } = stage;
+  const nodes = nodesOf(stage, trial);
+  const report = nodes && stage.controlOf(nodes.by)?.loss(nodes.victim.name);
+  if (!report?.verdict || nodes === null) return;
+  const { victim } = nodes;
+  const { outcome, fenceMs } = report.verdict;
+  const [before, lostMs, boots] = [stage.watch(), world.nowMs, victim.boots];
+  const alarm = (text: string): void => run.verdict.alarm('forecast-differs', `without ${victim.name}, ${text}`);
+  run.inject({ kind: 'power-off', nodes: [victim.nodeId] });
+  const waitMs = outcome === 'no-quorum' ? longestBoundMs(stage) + aftermathMs : (fenceMs ?? 0);
+  const isDue = (): boolean => world.nowMs - lostMs > waitMs && differenceOf(stage, report) === null;
+  const isDelayed = report.resources.some((each) => each.isDelayed);
+  await stage.settle(waitMs + (isDelayed ? 900_000 : 200_000), isDue);
+  // A fence device has powered it on again.
+  if (victim.boots !== boots) return;
+  run.verdict.exercised.add('forecast-differs');
+  const others = [...before].flatMap(([sid, node]) => (node === victim.name ? [] : sid));
+  const stopped = others.filter((sid) => stage.interrupted.has(sid));
+  if (outcome === 'no-quorum') {
+    const survivor = others.find((sid) => !stopped.includes(sid) && world.state.services[sid]?.state !== 'ignored');
+    if (survivor !== undefined) alarm(`${survivor} keeps running, although the quorum was said to end`);
+    return;
+  }
+  const wrong = differenceOf(stage, report);
+  if (wrong !== null) alarm(wrong);
+  const [said, real] = [report.interrupted ?? [], stopped].map((sids) => [...sids].sort().join(' ') || 'nothing');
+  if (said !== real) alarm(`${real} was interrupted on the other nodes, and not ${said}`);
+  const declared = world.declarations.find(({ bootId }) => bootId === victim.bootId);
+  const late = outcome === 'failover' && whyUntimely(stage, report.verdict, declared && declared.atMs - lostMs);
+  if (late) alarm(late);
+}
+
+function differenceOf(stage: Stage, { resources }: LossReport): string | null {
+  const places = stage.places();
+  const wrong = resources.find(({ sid, node }) => (places.get(sid) ?? null) !== node);
+  return wrong
+    ? `${wrong.sid} runs ${describePlace(places.get(wrong.sid))}, and not ${describePlace(wrong.node)}`
+    : null;
+}
+
+/** A fence device may find the node off before it would be used, and a quorum device drops it at some time within its timeout. */
+function whyUntimely(
+  { world }: Stage,
+  { fenceMs, isByDevice }: FailureVerdict,
+  tookMs: number | undefined,
+): string | null {
+  if (tookMs === undefined || fenceMs === null) return 'the node is never fenced';
+  const isLate = tookMs > fenceMs + slack.lateMs + (isByDevice ? deviceMs : 0);
+  const isEarly = !isByDevice && tookMs < fenceMs - slack.earlyMs - quorumDeviceMs(world) / 2;
+  return isLate || isEarly ? `the failover begins after ${Math.round(tookMs)} ms, and not after ${fenceMs} ms` : null;
+}
+
+export async function tryPowerOff(stage: Stage, trial: Trial): Promise<void> {
+  const { world, run } = stage;
+  const nodes = nodesOf(stage, trial);
+  const control = nodes && stage.controlOf(nodes.by);
+  if (nodes === null || control === null) return;
+  const { by, victim } = nodes;
+  const askedWallMs = by.clock.wallMs();
+  await stage.commit(by, { type: 'node-maintenance', nodeId: victim.nodeId, enabled: true });
+  const ask = () => maySwitchOff(control.reports.status(), victim.name, askedWallMs);
+  for (const untilMs = world.nowMs + 120_000; ask().maySwitchOff !== true; )
+    if (world.nowMs >= untilMs || ask().maySwitchOff === false || !(await run.pass(1_000))) return;
+  // A resource that is still on its way is stopped for that, and not for the power-off.
+  const isAtRest = (sid: string): boolean => world.state.services[sid]?.state === 'started';
+  const ran = [...stage.watch().keys()].filter((sid) => victim.running.has(sid) || isAtRest(sid));
+  const [resets, startMs] = [world.resets.length, world.nowMs];
+  run.inject({ kind: 'power-off', nodes: [victim.nodeId] });
+  while (world.nowMs - startMs < longestBoundMs(stage) + aftermathMs && (await stage.step()));
+  run.verdict.exercised.add('power-off-harms');
+  const frozen = world.drbd?.isServing() === false && ran.includes(world.drbd.sid) ? [world.drbd.sid] : [];
+  const harmed = [
+    ...ran.filter((sid) => stage.interrupted.has(sid)),
+    ...frozen,
+    ...world.resets.slice(resets).map(({ node }) => node),
+  ];
+  if (harmed.length > 0)
+    run.verdict.alarm(
+      'power-off-harms',
+      `${victim.name} was said to be safe to power off, which has harmed ${harmed.join(' ')}`,
+    );
+}

@@ -1,0 +1,130 @@
+/** What all trials share: the settled world, a user's view of it, and what truly happens meanwhile. */
+
+import { LocalControl } from '../../../control/local-control.js';
+import type { Command, ServiceRecord } from '../../../core/state/cluster-state.js';
+import type { Fault } from '../../faults.js';
+import type { Verdict } from '../../invariants/verdict.js';
+import type { SimNode } from '../../world/node.js';
+import { reportsOf } from '../../world/reports.js';
+import type { World } from '../../world/world.js';
+import { bystanders } from './draw.js';
+
+export interface Run {
+  readonly world: World;
+  readonly verdict: Verdict;
+  /** Lets time pass under the eyes of the checker. Resolves with false if the run is over. */
+  readonly pass: (ms: number) => Promise<boolean>;
+  readonly inject: (fault: Fault) => void;
+  /** True if the resource may misbehave in a way that no agent knows of. */
+  readonly isErratic: (sid: string) => boolean;
+}
+
+/** As often as `--wait` polls. */
+export const pollMs = 300;
+/** Longer than the wait for probes, and than the interval of monitors and of reports. */
+const quietMs = 22_000;
+
+/** By sid, the name of the node on which it truly runs. */
+export type Places = ReadonlyMap<string, string>;
+
+export class Stage {
+  readonly run: Run;
+  readonly world: World;
+  /** The resources that ran when `watch` was last called, and have been seen down since. */
+  readonly interrupted = new Set<string>();
+  #watched: Places = new Map();
+
+  constructor(run: Run) {
+    this.run = run;
+    this.world = run.world;
+  }
+
+  get upNodes(): SimNode[] {
+    return this.world.nodes.filter(({ agent }) => agent !== null);
+  }
+
+  controlOf(node: SimNode): LocalControl | null {
+    return node.agent && new LocalControl(node.agent, node.drivers, reportsOf(node, node.agent));
+  }
+
+  places(): Places {
+    return new Map(this.world.nodes.flatMap(({ name, running }) => [...running].map((sid) => [sid, name] as const)));
+  }
+
+  /** Returns the present places. */
+  watch(): Places {
+    this.interrupted.clear();
+    this.#watched = this.places();
+    return this.#watched;
+  }
+
+  async step(): Promise<boolean> {
+    const isOpen = await this.run.pass(pollMs);
+    for (const sid of this.#watched.keys()) if (this.world.where(sid).length === 0) this.interrupted.add(sid);
+    return isOpen;
+  }
+
+  /** Resolves with the log index, or null if the command is refused or not committed in time. */
+  async commit(node: SimNode, command: Command): Promise<number | null> {
+    let index: number | null | undefined;
+    const note = (answer: number | null): void => {
+      index = answer;
+    };
+    this.world.request(node.name, command).then(note, () => note(null));
+    for (let left = 100; index === undefined && left > 0 && (await this.step()); left--);
+    return index ?? null;
+  }
+
+  /**
+   * Resolves with true once no resource has changed for a while.
+   * @param isDue false as long as something else is expected
+   */
+  async settle(limitMs: number, isDue: () => boolean = () => true, onStep?: () => void): Promise<boolean> {
+    const { world } = this;
+    const untilMs = world.nowMs + limitMs;
+    let last = { records: [] as readonly unknown[], sinceMs: world.nowMs };
+    while (world.nowMs < untilMs && (await this.step())) {
+      onStep?.();
+      const records = Object.values(world.state.services);
+      const isSame = records.length === last.records.length && records.every((each, at) => each === last.records[at]);
+      if (!isSame || records.some((each) => this.#isBusy(each))) last = { records, sinceMs: world.nowMs };
+      if (world.nowMs - last.sinceMs >= quietMs && isDue()) return true;
+    }
+    return false;
+  }
+
+  #isBusy({ sid, state, running }: ServiceRecord): boolean {
+    const { resources, nowMs } = this.world;
+    if (state !== 'started') return state === 'migrate' || state === 'relocate' || state === 'request_stop';
+    return !resources.neverGetsReady(sid) && !(running && (bystanders.includes(sid) || resources.isReady(sid, nowMs)));
+  }
+
+  /** False if something may happen by itself, such as the retry of a failed operation, which is no effect of a trial. */
+  get isPredictable(): boolean {
+    const { state, resources, supplies, nowMs } = this.world;
+    const isOnProbation = (sid: string): boolean =>
+      this.upNodes.some(({ nodeId }) => supplies.healthyForMs(sid, nodeId) < Math.min(nowMs, probationMs));
+    return (
+      Object.values(state.services).every(
+        ({ sid, state: now, failedMoves, rescue, removing }) =>
+          now !== 'error' &&
+          failedMoves === 0 &&
+          rescue === undefined &&
+          !removing &&
+          !this.run.isErratic(sid) &&
+          !isOnProbation(sid),
+      ) && resources.unfit.every(({ isReported }) => isReported)
+    );
+  }
+}
+
+/** After a fault of its storage or network, a node is avoided for this long. */
+const probationMs = 630_000;
+
+export function pick<Item>(items: readonly Item[], number: number): Item | undefined {
+  return items[number % items.length];
+}
+
+export function describePlace(node: string | null | undefined): string {
+  return node == null ? 'nowhere' : `on ${node}`;
+}
