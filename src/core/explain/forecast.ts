@@ -12,7 +12,7 @@ import { ResourceIndex } from '../manager/resource-index.js';
 import { movesTriedBeforeStop } from '../manager/services/moves.js';
 import type { NodeSelection } from '../placement/placement.js';
 import { problem } from '../problem.js';
-import type { Heartbeat, LrmResult } from '../protocol/messages.js';
+import type { Heartbeat, LrmMode, LrmResult } from '../protocol/messages.js';
 import { apply } from '../state/apply/apply.js';
 import {
   type ApplyResult,
@@ -150,7 +150,7 @@ export class Forecast {
     const { looking: _looking, held: _held, down: _down, ...report } = heartbeat.lrm;
     const strays = [...this.#strays].flatMap(([sid, on]) => (on === nodeId && sid in this.state.services ? sid : []));
     const isDisarmed = this.state.disarm?.phase === 'disarmed';
-    const mode = isDisarmed ? 'disarm' : report.mode === 'disarm' ? 'active' : report.mode;
+    const mode: LrmMode = isDisarmed ? 'disarm' : report.mode === 'disarm' ? 'active' : report.mode;
     const results = pending.flatMap((resource) => {
       const answer = this.#answer(resource, nodeId);
       return answer === null ? [] : { sid: resource.sid, uid: resource.uid, detail: '', ...answer };

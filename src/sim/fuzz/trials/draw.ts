@@ -104,5 +104,9 @@ function someTrial({ drbd }: Cluster, random: Random): Trial {
       ...(random.chance(0.3) ? { hasBystander: true } : random.chance(0.2) && { breaksProbe: true }),
     };
   const node = drbd === undefined ? undefined : random.pick(drbd.nodeIds);
-  return { kind, ...picks, ...(node !== undefined && { faults: [{ kind: 'drbd', node, what: 'disk-fails' }] }) };
+  if (node === undefined) return { kind, ...picks };
+  // While all nodes are up, this picks the one with the other replica.
+  const peer = (drbd?.nodeIds.find((each) => each !== node) ?? node) - 1;
+  const faults: Fault[] = [{ kind: 'drbd', node, what: 'disk-fails' }];
+  return { kind, ...picks, ...(random.chance(0.7) && { node: peer }), faults };
 }
