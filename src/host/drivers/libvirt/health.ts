@@ -1,6 +1,7 @@
 /** The storage and the networks that the agent monitors for a VM, and those that it cannot monitor. */
 
 import { join } from 'node:path';
+import { type Problem, problem } from '../../../core/problem.js';
 import { networkName, parseNetworkName } from '../../../ports/guest-networks.js';
 import type { HealthNeeds } from '../../../ports/resource-driver.js';
 import { uplinksOf } from '../../health/bridges.js';
@@ -32,23 +33,22 @@ export async function unmonitoredDevices(
   definition: string,
   requirements: Requirements,
   root: string,
-): Promise<string[]> {
+): Promise<Problem[]> {
   const { disks, nics } = await coverageOf(definition, requirements, root);
   const remedy = "monitor it yourself, or give the VM a health probe with 'holdfast set --probe'";
   const stacks = new BlockStacks(root);
-  const remarks: string[] = [];
+  const remarks: Problem[] = [];
   for (const disk of disks) {
-    if ('gap' in disk) remarks.push(`its disk ${disk.label} is not monitored, because ${disk.gap}: ${remedy}`);
+    if ('gap' in disk) remarks.push(problem(`its disk ${disk.label} is not monitored, because ${disk.gap}`, remedy));
     const [path = ''] = 'names' in disk ? disk.names : [];
     if (!path.startsWith('/dev/') || !(await stacks.of(path))?.isExclusive) continue;
     const cause = 'a read from another node would compete for the device';
-    remarks.push(
-      `its disk ${disk.label} is monitored only on the node that runs it, because ${cause}: if that node loses it, move the VM yourself`,
-    );
+    const gap = `its disk ${disk.label} is monitored only on the node that runs it, because ${cause}`;
+    remarks.push(problem(gap, 'if that node loses it, move the VM yourself'));
   }
   for (const nic of nics) {
     const gap = 'gap' in nic ? nic.gap : await missingUplink(nic.names, root);
-    if (gap !== null) remarks.push(`its NIC ${nic.label} is not monitored, because ${gap}: ${remedy}`);
+    if (gap !== null) remarks.push(problem(`its NIC ${nic.label} is not monitored, because ${gap}`, remedy));
   }
   return remarks;
 }

@@ -9,7 +9,7 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { assert, HoldfastError } from '../../../core/errors.js';
-import { problem } from '../../../core/problem.js';
+import { type Problem, problem, textsOf } from '../../../core/problem.js';
 import type { Sighting, VmOutline } from '../../../core/protocol/messages.js';
 import type { LocatedDisks } from '../../../core/state/disk-locations.js';
 import { settingDefaults } from '../../../core/state/settings.js';
@@ -250,8 +250,13 @@ export class VmDriver implements ResourceDriver {
     return [...missing, { ...atBoot, prevents: false, fix: () => this.#libvirt.keepOffAtBoot(known) }];
   }
 
-  remarks(resource: ResourceDefinition): Promise<readonly string[]> {
-    return this.#preflight.remarks(resource);
+  async remarks(resource: ResourceDefinition): Promise<readonly string[]> {
+    return textsOf(await this.#preflight.remarks(resource));
+  }
+
+  /** Returns the remarks on a VM that is defined here, with their remedies. */
+  async remarksOn(sid: string): Promise<readonly Problem[]> {
+    return this.#preflight.remarks(await this.find(sid));
   }
 
   async locateDisks(resource: ResourceDefinition): Promise<LocatedDisks> {

@@ -30,7 +30,9 @@ async function look(t: Test, devices: string) {
   }
   const definition = `<domain><name>a</name><uuid>${uuid}</uuid><devices>${devices}</devices></domain>`;
   const given = [definition, new Requirements(runChild, root), root] as const;
-  const remarks = (await unmonitoredDevices(...given)).map((remark) => remark.slice(0, remark.lastIndexOf(': ')));
+  const remarks = (await unmonitoredDevices(...given)).map(({ text: remark }) =>
+    remark.slice(0, remark.lastIndexOf(': ')),
+  );
   return { ...(await healthNeedsOf(...given)), remarks, root };
 }
 

@@ -1,7 +1,7 @@
 /** Finds obstacles to moving VMs, before maintenance or a node failure exposes them. */
 
 import type { Problem } from '../../../../core/problem.js';
-import { problem } from '../../../../core/problem.js';
+import { prefixed, problem } from '../../../../core/problem.js';
 import { list } from '../../../../core/text.js';
 import { type CommandRunner, runChild } from '../../../os/process.js';
 import { lastLineOf } from '../../../storage/inspections.js';
@@ -35,11 +35,8 @@ export async function findMoveProblems(
 ): Promise<MoveProblem[]> {
   if (sids.length === 0) return [];
   const driver = new VmDriver(libvirt, { migrateUri: () => migrateUri, run });
-  const remarksOn = async (sid: string): Promise<MoveProblem[]> => {
-    const { definition } = await driver.find(sid);
-    const remarks = await driver.remarks({ sid, agent: '', parameters: {}, definition });
-    return remarks.map((remark) => ['note', problem(`${sid}: ${remark}`)]);
-  };
+  const remarksOn = async (sid: string): Promise<MoveProblem[]> =>
+    (await driver.remarksOn(sid)).map((remark) => ['note', prefixed(`${sid}: `, remark)]);
   const found = await Promise.all([
     problemsWithNodes(nodes, migrateUri, run),
     // If the local libvirt does not answer, the agent's own checks report it.

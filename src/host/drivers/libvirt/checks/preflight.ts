@@ -55,15 +55,21 @@ export class Preflight {
    * Describes what a VM loses when it moves or starts elsewhere, as sentences with a remedy. It can still run, so these
    * are not findings. Shown when the VM is added, and by `holdfast doctor`.
    */
-  async remarks({ definition }: ResourceDefinition): Promise<readonly string[]> {
+  async remarks({ definition }: Pick<ResourceDefinition, 'definition'>): Promise<readonly Problem[]> {
     const domain = readDomain(definition);
     const lacksVariables = domain.variablesFile !== null && splitDefinition(definition).variables === null;
     const remarks = [
       (await hasBlockJob(domain, this.#root)) &&
-        "it cannot be live-migrated until its block jobs have finished: see 'virsh domblklist' and 'virsh blockjob'",
+        problem(
+          'it cannot be live-migrated until its block jobs have finished',
+          "see 'virsh domblklist' and 'virsh blockjob'",
+        ),
       ...(await this.#disks.remarks(domain)),
       lacksVariables &&
-        'its UEFI variables cannot be stored in the cluster, so it starts elsewhere without its boot entries: put their file on shared storage, with <nvram> in its definition',
+        problem(
+          'its UEFI variables cannot be stored in the cluster, so it starts elsewhere without its boot entries',
+          'put their file on shared storage, with <nvram> in its definition',
+        ),
       ...(await unmonitoredDevices(definition, this.#requirements, this.#root)),
     ];
     return remarks.filter((remark) => remark !== false);

@@ -1,6 +1,6 @@
 /** Asks the storage behind all disks of a VM. What differs between kinds of storage is in host/storage. */
 
-import { type Problem, textsOf } from '../../../../core/problem.js';
+import type { Problem } from '../../../../core/problem.js';
 import { limits } from '../../../../core/state/cluster-state.js';
 import { type LocatedDisks, unsharedDiskRefusal, volumePolicyOf } from '../../../../core/state/disk-locations.js';
 import type { Finding, ResourceDefinition } from '../../../../ports/resource-driver.js';
@@ -63,10 +63,10 @@ export class VmDisks {
   }
 
   /** Storage that does not answer is left to the health checks. */
-  async remarks(domain: Domain): Promise<string[]> {
+  async remarks(domain: Domain): Promise<Problem[]> {
     const volumes = await this.#written(domain);
     const remarks = await Promise.all(volumes.map((volume) => volume.remarks().catch(() => [])));
-    return [...new Set(textsOf(remarks.flat()))];
+    return [...new Map(remarks.flat().map((remark) => [remark.text, remark])).values()];
   }
 
   /** Rejects if the storage does not answer. */
