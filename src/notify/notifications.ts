@@ -77,7 +77,7 @@ export class Notifications {
   constructor(options: NotificationOptions) {
     this.#options = options;
     this.#known = { node: options.agent.node, status: () => statusReport(options.input()) };
-    this.#warnings = new WarningAlerts(this.#known, options.input);
+    this.#warnings = new WarningAlerts(this.#known, options.input, (error) => this.#logBug(error));
     this.#doubleRuns = options.incidents && new DoubleRunMessages(options.incidents);
   }
 
@@ -175,7 +175,7 @@ export class Notifications {
 
   #followWarnings(): void {
     const name = this.#name;
-    for (const alert of this.#warnings.look(name, (error) => this.#logBug(error))) {
+    for (const alert of this.#warnings.look(name)) {
       // Two alerts may begin within a millisecond.
       this.#lastIdMs = Math.max(this.#options.clock.wallMs(), this.#lastIdMs + 1);
       this.#follow(`${name}-${this.#lastIdMs}`, alert, this.#self);

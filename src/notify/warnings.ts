@@ -4,8 +4,9 @@ import { slotLifeMs } from '../core/node/heartbeat-disk/exchange.js';
 import { linkReports } from '../core/node/pulses.js';
 import { oneLine } from '../resets/report.js';
 import type { ReportInput } from '../status/input.js';
+import { forgottenS, lastingS } from '../status/warnings/notices.js';
 import { outageOf } from '../status/warnings/quorum.js';
-import { lastingS, type Notice, type Occasion, type Row } from '../status/warnings/row.js';
+import type { Notice, Occasion, Row } from '../status/warnings/row.js';
 import { type RowWarning, rows, warningsOf } from '../status/warnings/warnings.js';
 import { type Account, type Alert, type Knowledge, maxLines } from './alerts.js';
 
@@ -18,7 +19,7 @@ interface Watch {
   found: readonly RowWarning[];
   /** It has had warnings, and this node cannot tell whether they have ended. */
   isUnknown: boolean;
-  isMuted: boolean;
+  muted: readonly RowWarning[];
 }
 
 const longestGapMs = 60_000;
@@ -26,6 +27,7 @@ const longestGapMs = 60_000;
 export class WarningAlerts {
   readonly #known: Knowledge;
   readonly #input: () => ReportInput;
+  readonly #onBug: (error: unknown) => void;
   readonly #byEvent = new Map<string, Watch[]>();
   /** By event, the subjects that have been notified. A new one gets an alert of its own. */
   readonly #notified = new Map<string, Set<string>>();
@@ -33,56 +35,59 @@ export class WarningAlerts {
   readonly #waiting = new Set<string>();
   #name = '';
 
-  constructor(known: Knowledge, input: () => ReportInput) {
+  /** @param onBug a row has thrown, and the others continue */
+  constructor(known: Knowledge, input: () => ReportInput, onBug: (error: unknown) => void) {
+    this.#onBug = onBug;
     this.#known = known;
     this.#input = input;
     for (const [code, row] of rows) {
       const { notify: notice } = row;
       if (typeof notice === 'string') continue;
-      const watch = { code, row, notice, dueMs: 0, found: [], isUnknown: false, isMuted: false };
+      const watch = { code, row, notice, dueMs: 0, found: [], isUnknown: false, muted: [] };
       this.#byEvent.set(notice.event ?? code, [...(this.#byEvent.get(notice.event ?? code) ?? []), watch]);
     }
   }
 
-  /** Call this once a second. Returns the alerts that begin. @param onBug a row has thrown, and the others continue */
-  look(name: string, onBug: (error: unknown) => void): Alert[] {
+  /** Call this once a second. Returns the alerts that begin. */
+  look(name: string): Alert[] {
     const input = this.#input();
     this.#name = name;
     return [...this.#byEvent].flatMap(([event, watches]) => {
-      // A fault may turn into another of the same event, which must not look like its end.
-      const isOpen = watches.some(isActive);
-      for (const watch of watches.some(({ dueMs }) => input.nowMs >= dueMs) ? watches : []) {
-        try {
-          this.#refresh(watch, input, isOpen);
-        } catch (error) {
-          watch.dueMs = input.nowMs + longestGapMs;
-          onBug(error);
-        }
-      }
+      if (watches.some(({ dueMs }) => input.nowMs >= dueMs)) this.#refresh(event, watches, input);
       if (!watches.some(isActive)) this.#notified.delete(event);
       const isNew = !this.#waiting.has(event) && this.#known.node.shutdown === null;
       return isNew && this.#fresh(event, watches).length > 0 ? this.#alert(event, watches) : [];
     });
   }
 
-  #refresh(watch: Watch, input: ReportInput, isOpen: boolean): void {
-    const { code, row, notice } = watch;
-    const { afterS, scope } = notice;
-    watch.dueMs = input.nowMs + (isOpen && afterS <= 60 ? 0 : Math.min(longestGapMs, afterS * 100));
-    // The rare looks may be expensive, so only the node that would notify makes them.
-    if (afterS >= lastingS && !isOpen && !isNotifier(input, scope)) return;
-    const own = warningsOf(code, row, input).filter(({ node = this.#name }) => scope !== 'node' || node === this.#name);
-    const found = own.filter(({ mutedUntilMs }) => mutedUntilMs === undefined);
-    watch.isUnknown = own.length === 0 && isActive(watch) && notice.isUnknown?.(input) === true;
-    watch.isMuted = own.length > found.length;
-    watch.found = found;
+  /** Looks at all rows of an event together, because one fault may turn into another, which is not its end. */
+  #refresh(event: string, watches: readonly Watch[], input: ReportInput): void {
+    const isOpen = watches.some(isActive);
+    for (const watch of watches) {
+      const { afterS, scope } = watch.notice;
+      watch.dueMs = input.nowMs + (isOpen && afterS <= 60 ? 0 : Math.min(longestGapMs, afterS * 100));
+      try {
+        // The rare looks may be expensive, and a node that stands in for a moment must not repeat the notification.
+        const isLeftToOther = afterS >= lastingS && !this.#notified.has(event) && !isNotifier(input, scope);
+        const all = isLeftToOther ? [] : warningsOf(watch.code, watch.row, input);
+        const own = all.filter(({ node = this.#name }) => scope !== 'node' || node === this.#name);
+        watch.isUnknown = !isLeftToOther && own.length === 0 && isActive(watch) && !!watch.notice.isUnknown?.(input);
+        watch.found = own.filter(({ mutedUntilMs }) => mutedUntilMs === undefined);
+        watch.muted = own.filter(({ mutedUntilMs }) => mutedUntilMs !== undefined);
+      } catch (error) {
+        watch.dueMs = input.nowMs + longestGapMs;
+        this.#onBug(error);
+      }
+    }
   }
 
   /** Returns the rows that have a warning about something that has not been notified. */
   #fresh(event: string, watches: readonly Watch[]): Watch[] {
     const notified = this.#notified.get(event);
-    const isFresh = ({ subjects }: RowWarning): boolean => !notified || subjects.some((each) => !notified.has(each));
-    return watches.filter(({ found }) => found.some(isFresh));
+    return watches.filter(({ found, notice: { coveredBy = event } }) => {
+      const isFresh = (subject: string) => !notified?.has(subject) && !this.#notified.get(coveredBy)?.has(subject);
+      return found.some(({ subjects }) => (subjects.length === 0 ? !notified : subjects.some(isFresh)));
+    });
   }
 
   #alert(event: string, watches: readonly Watch[]): Alert {
@@ -96,8 +101,12 @@ export class WarningAlerts {
       isIncident,
       ignoresDisarm,
       begin: (ageMs) => {
-        const { notice } = this.#fresh(event, watches).find((each) => ageMs >= each.notice.afterS * 1_000) ?? {};
-        if (notice === undefined || !isNotifier(this.#input(), notice.scope)) return null;
+        const input = this.#input();
+        const due = () => this.#fresh(event, watches).find(({ notice }) => isDue(notice, ageMs, input))?.notice;
+        // The last look may be a minute old, and what has ended since must not page anyone.
+        if (due() !== undefined) this.#refresh(event, watches, input);
+        const notice = due();
+        if (notice === undefined) return null;
         const found = watches.flatMap((each) => each.found);
         const subjects = [...new Set(found.flatMap((each) => each.subjects))];
         const occasion = { node: this.#name, subjects, status: this.#known.status };
@@ -114,7 +123,9 @@ export class WarningAlerts {
       },
       end: () => {
         const { codes = [], resources = [] } = sent?.account ?? {};
-        const isMuted = watches.some((each) => each.isMuted);
+        const isSent = (subject: string) => sent?.occasion.subjects.includes(subject);
+        const muted = watches.flatMap((each) => each.muted);
+        const isMuted = muted.some(({ subjects }) => subjects.length === 0 || subjects.some(isSent));
         const solved = isMuted ? undefined : sent?.notice.solved?.(sent.occasion);
         const where = scope === 'cluster' ? '' : ` on ${this.#name}`;
         const title = solved ?? `The warning ${codes.join(', ')} ${isMuted ? 'was muted' : 'has cleared'}${where}`;
@@ -142,6 +153,10 @@ export class WarningAlerts {
 
 function isActive({ found, isUnknown }: Watch): boolean {
   return found.length > 0 || isUnknown;
+}
+
+function isDue({ afterS, scope, isExpected }: Notice, ageMs: number, input: ReportInput): boolean {
+  return ageMs >= afterS * 1_000 && isNotifier(input, scope) && (ageMs >= forgottenS * 1_000 || !isExpected?.(input));
 }
 
 /** All nodes see a fault of the cluster, and the one with the lowest id notifies. A change of that node ends no alert. */

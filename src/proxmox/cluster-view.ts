@@ -84,7 +84,7 @@ export function viewOf(node: LocalNode, nowMs: number): ClusterView | null {
     standing: cluster.acting.standing,
     isShuttingDown: node.shutdown !== null,
     isWitness: isWitness(cluster, selfId),
-    corosyncRefusal: refusalOf(cluster.configuration),
+    corosyncRefusal: refusalOf(cluster.configuration)?.text ?? null,
     hasCorosyncQuorum: node.membership.quorum?.quorate === true,
     hasVotes: isQuorum(configured, ringIds) || (hasDevice(configured) && isDeviceQuorum(configured, ringIds)),
     takeoverMs: cluster.times.budget.takeoverMs,

@@ -17,6 +17,7 @@ import { dropSolitaryLog } from '../log/solitary.js';
 import { canStore, mayGoDown } from '../log/usable-votes.js';
 import { newLrm, setWitness } from '../lrm/lrm.js';
 import { sometimes } from '../marks.js';
+import { type Problem, problem } from '../problem.js';
 import { type Effect, notice } from '../protocol/effects.js';
 import { newNames } from '../state/apply/rename.js';
 import { holdersOf, provedDead } from '../state/cluster-state.js';
@@ -68,7 +69,7 @@ export function onConfiguration(node: LocalNode, configuration: Configuration, e
   const otherIds = configured.nodes.map(({ nodeId }) => nodeId).filter((id) => id !== configuration.localNodeId);
   const electorate = node.log.electorate ?? configured;
   const isSelfWitness = isWitness({ configuration }, configuration.localNodeId);
-  const refusal = (isSelfWitness ? null : options.refusal) ?? refusalOf(configuration);
+  const refusal = (isSelfWitness ? null : options.refusal) ?? refusalOf(configuration)?.text ?? null;
   const before = node.cluster?.refusal ?? null;
   if (node.cluster !== null) {
     const { selfId } = node.cluster;
@@ -175,7 +176,7 @@ function newClusterPart(node: LocalNode, derived: Derived): ClusterPart {
  */
 const unsafeOptions = ['auto_tie_breaker', 'last_man_standing', 'allow_downscale', 'device.master_wins'];
 
-export function refusalOf({ quorumOptions, deviceVotes }: Configuration): string | null {
+export function refusalOf({ quorumOptions, deviceVotes }: Configuration): Problem | null {
   if (quorumOptions.includes('two_node')) {
     const danger = 'so both nodes could continue alone and run the same resource (split brain)';
     // A device that is added after the option never votes. Without the option and without a third vote, the loss of
@@ -184,11 +185,12 @@ export function refusalOf({ quorumOptions, deviceVotes }: Configuration): string
       deviceVotes > 0
         ? "remove two_node from corosync.conf on both, run 'corosync-cfgtool -R', and restart corosync-qdevice on both"
         : 'add a witness, a quorum device or a third node, and remove two_node from corosync.conf';
-    return `corosync's quorum.two_node is on, ${danger}: ${remedy}`;
+    return problem(`corosync's quorum.two_node is on, ${danger}`, remedy);
   }
   const unsafe = unsafeOptions.find((option) => quorumOptions.includes(option));
   if (unsafe === undefined) return null;
-  return `corosync's quorum.${unsafe} is on, so two partitions could have quorum at once: remove it from corosync.conf`;
+  const cause = `corosync's quorum.${unsafe} is on, so two partitions could have quorum at once`;
+  return problem(cause, 'remove it from corosync.conf');
 }
 
 /**

@@ -1,7 +1,9 @@
 /** The reports of a simulated agent, which has no daemon around it to make them. */
 
+import type { Agent } from '../../agent/agent.js';
 import type { Reports } from '../../control/local-control.js';
 import { AssertionError } from '../../core/errors.js';
+import type { Clock } from '../../ports/clock.js';
 import type { ReportInput } from '../../status/input.js';
 import { statusReport, statusSummary, timingReport } from '../../status/status.js';
 import type { HostedAgent } from './agent.js';
@@ -11,7 +13,7 @@ function notHere(): never {
   throw new AssertionError('a simulated agent is not asked for this report');
 }
 
-export function reportInputOf({ clock }: Pick<SimNode, 'clock'>, agent: HostedAgent): ReportInput {
+export function reportInputOf({ clock }: { readonly clock: Clock }, agent: Agent): ReportInput {
   const { node, connected, failed, counts, storeProblem } = agent;
   const host = { watchdog: null, watchdogProblem: null, keeper: null, hypervisor: null };
   const about = { nowMs: clock.bootMs(), wallMs: clock.wallMs(), version: '', resourceTypes: [] };

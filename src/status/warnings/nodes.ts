@@ -2,18 +2,17 @@
 
 import { countedPulses, provenBadLinks } from '../../core/links/links.js';
 import { instabilityOf } from '../../core/manager/planner/nodes.js';
+import { refusalOf } from '../../core/node/configuration.js';
 import { rebootRequest } from '../../core/node/fenced-boot.js';
 import type { ClusterPart, LocalNode } from '../../core/node/local-node.js';
 import { memberIds, roleOf } from '../../core/node/members.js';
 import { linkReports } from '../../core/node/pulses.js';
-import { problem } from '../../core/problem.js';
+import { prefixed, problem } from '../../core/problem.js';
 import { provedDead } from '../../core/state/cluster-state.js';
 import { nodeName } from '../../core/state/electorate.js';
 import type { ReportInput } from '../input.js';
 import type { StatusReport } from '../report.js';
-import { ifNodeFails } from '../verdicts/failure.js';
 import type { Found } from './found.js';
-import type { Occasion } from './row.js';
 
 function about(node: string, cause: string, remedy: string): Found {
   return { ...problem(cause, remedy), node };
@@ -24,9 +23,15 @@ export function agentFailure({ failed }: ReportInput): Found | null {
 }
 
 /** The watchdog has a warning of its own. */
-export function refusalWarning({ refusal }: ClusterPart, { watchdogProblem }: ReportInput): Found | null {
+export function refusalWarning(
+  { refusal, configuration }: ClusterPart,
+  { watchdogProblem }: ReportInput,
+): Found | null {
   if (refusal === null || refusal === watchdogProblem?.text) return null;
-  return { ...problem(`nothing can start on this node: ${refusal}`), isLocal: true };
+  return {
+    ...prefixed('nothing can start on this node: ', refusalOf(configuration) ?? problem(refusal)),
+    isLocal: true,
+  };
 }
 
 export function rebootWarnings({ peers, electorate, selfId, fencedBoot }: ClusterPart): Found[] {
@@ -85,20 +90,4 @@ export function linkWarnings(cluster: ClusterPart, { nowMs }: ReportInput): Foun
     const cause = `${Math.round(lost * 100)} % of the messages between ${nodes.join(' and ')} are lost`;
     return { ...problem(cause, 'check the network between them'), subjects: nodes };
   });
-}
-
-export function diskSolved({ status }: Occasion): string {
-  const isProved = status().pulseDisk?.nodes.every(({ state }) => state === 'ok') ?? false;
-  return isProved ? 'All nodes can reach the heartbeat disk again' : 'No node reports a heartbeat disk fault any more';
-}
-
-/** Returns the nodes of the fence devices that a notification is about. */
-export function ownersOf({ subjects, status }: Occasion): string[] {
-  return [...new Set(status().fenceDevices.flatMap(({ id, node }) => (subjects.includes(id) ? node : [])))];
-}
-
-export function effectOfDevices(occasion: Occasion): string {
-  const [report, names] = [occasion.status(), ownersOf(occasion)];
-  const nodes = report.nodes.filter(({ name }) => names.includes(name));
-  return nodes.map((node) => `If ${node.name} fails now, ${ifNodeFails(report, node).text}.`).join('\n');
 }

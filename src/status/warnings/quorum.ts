@@ -12,12 +12,11 @@ import { reportsNoDeviceVote } from '../../core/node/quorum-device/vote.js';
 import { type Problem, problem } from '../../core/problem.js';
 import { isQuorum, nodeName } from '../../core/state/electorate.js';
 import type { ReportInput } from '../input.js';
-import { isolationOf } from '../isolation.js';
+import { isolationOf, isolationWarning } from '../isolation.js';
 import { logConflicts } from '../replicas.js';
 import type { IsolationStatus } from '../report.js';
 import { forceObstacle, onlyWitnesses } from '../store.js';
 import type { Found } from './found.js';
-import type { Occasion } from './row.js';
 
 export function notConnected({ connected, node: { cluster } }: ReportInput): Problem | null {
   if (connected) return null;
@@ -72,9 +71,14 @@ export function outageOf({ node, nowMs }: ReportInput): IsolationStatus | null {
   return cutOff?.kind === 'no-network' ? cutOff : null;
 }
 
-/** True if this node knows of no view. If the heartbeat disk fails too, the network is still down. */
-export function isAlone({ node: { cluster } }: ReportInput): boolean {
-  return cluster?.replica.view === null && cluster.isolation.others === null;
+export function outageWarning(input: ReportInput): Problem | null {
+  const outage = outageOf(input);
+  return outage && isolationWarning(outage);
+}
+
+export function isolatedWarning(cluster: ClusterPart, { node, nowMs }: ReportInput): Problem | null {
+  const cutOff = isolationOf(node, cluster, nowMs);
+  return cutOff === null || cutOff.kind === 'no-network' ? null : isolationWarning(cutOff);
 }
 
 export function noQuorumWarning(cluster: ClusterPart, input: ReportInput): Problem | false | null {
@@ -90,15 +94,11 @@ export function noCommitWarning(cluster: ClusterPart, input: ReportInput): Probl
   return !isQuorum(cluster.electorate, inRing) && problem(cause, 'start corosync on each node');
 }
 
-export function effectOfStall({ status }: Occasion): string {
-  const causes = status().warnings.filter(({ about }) => about === 'links' || about === 'corosync');
-  const effect = 'Nothing has been committed for a minute. If a resource or a node fails now, there is no failover.';
-  return [effect, ...causes.map(({ text }) => text)].join('\n');
-}
-
 function stallWarning(cluster: ClusterPart, { node, nowMs, connected }: ReportInput): Problem | null {
   const stall = connected && isolationOf(node, cluster, nowMs) === null ? stallOf(node, cluster) : null;
-  return stall === null || stall.cause === 'no-device-vote' ? null : wordsFor(stall, cluster, nowMs);
+  if (stall?.cause !== 'no-device-vote') return stall && wordsFor(stall, cluster, nowMs);
+  const cause = 'this node has no quorum without the vote of the quorum device';
+  return isInquorate(node.membership) ? problem(cause, 'check its network, and corosync-qdevice') : null;
 }
 
 /** A cluster that is merely forming has a view by then. */

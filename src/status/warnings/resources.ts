@@ -8,11 +8,10 @@ import type { ClusterPart, LocalNode } from '../../core/node/local-node.js';
 import { memberIds, reportOf } from '../../core/node/members.js';
 import { prefixed, problem } from '../../core/problem.js';
 import { nodeName } from '../../core/state/electorate.js';
-import { counted, list } from '../../core/text.js';
+import { counted } from '../../core/text.js';
 import type { ReportInput } from '../input.js';
 import { withMarkedRemedy } from '../remedies.js';
 import type { Found } from './found.js';
-import type { Occasion } from './row.js';
 
 export function removalWarnings({ log: { committed } }: LocalNode): Found[] {
   return Object.values(committed.services).flatMap(({ sid, removing, stopFailed, nodeId }) => {
@@ -61,11 +60,4 @@ export function findingsOfChecks({ peers, electorate }: ClusterPart): Found[] {
 export function refusalWarnings({ peers }: ClusterPart): Found[] {
   const refusals = [...peers.values()].flatMap(({ load }) => load?.migrationRefusals ?? []);
   return refusals.map(({ sid, reason, remedy }) => ({ ...problem(`${sid}: ${reason}`, remedy), subjects: [sid] }));
-}
-
-const maxNamed = 3;
-
-export function lostSupplyTitle({ node, status }: Occasion): string {
-  const names = status().lostSupplies.flatMap((each) => (each.node === node ? `the ${each.kind} ${each.name}` : []));
-  return `${node} cannot use ${list(names.length > maxNamed ? [...names.slice(0, maxNamed), 'more'] : names)}`;
 }

@@ -41,26 +41,12 @@ export interface Notice {
   readonly ageMs?: (input: ReportInput) => number | null | undefined;
   /** It is a failure that leaves no trace in the log, so it is recorded as an incident. */
   readonly isIncident?: true;
+  /** True while the operator knows a likely cause. It is then notified only once that seems forgotten. */
+  readonly isExpected?: (input: ReportInput) => boolean;
+  /** It is not notified for the subjects of this event's open alerts, which name the cause. */
+  readonly coveredBy?: string;
   /** It is sent even while the cluster is disarmed. */
   readonly ignoresDisarm?: true;
-}
-
-/** A reboot, or a short maintenance, takes less than this. */
-export const lastingS = 900;
-
-/** For a loss of protection that the cluster as a whole has. */
-export function lasting(title: string, afterS = lastingS): Notice {
-  return { afterS, scope: 'cluster', title: () => title, isUnknown: ({ node }) => node.cluster?.replica.view == null };
-}
-
-/** For a loss of protection that one node has. @param predicate follows the name of the node */
-export function lastingOnNode(predicate: string, afterS = lastingS): Notice {
-  return { afterS, scope: 'node', title: ({ node }) => `${node} ${predicate}` };
-}
-
-/** For a failure of one node, which is recorded as an incident. */
-export function failureOfNode(event: string, afterS: number, predicate: string, solved: string): Notice {
-  return { ...lastingOnNode(predicate, afterS), event, solved: ({ node }) => `${node} ${solved}`, isIncident: true };
 }
 
 /** For a warning that needs corosync's configuration. */

@@ -6,12 +6,14 @@ import { presentProtection, type ReportInput } from '../input.js';
 import { meaningOf } from '../protection.js';
 import type { Row } from './row.js';
 
+const seeList = "see 'holdfast watchdog list'";
+
 export function warningFor(...labels: readonly Protection[]): Row['find'] {
   return (input) => {
     const protection = presentProtection(input);
     if (!labels.includes(protection)) return null;
     const failure = input.node.cluster?.watchdog.detail ?? null;
-    const fault = failure === null ? input.watchdogProblem : problem(failure);
+    const fault = failure === null ? input.watchdogProblem : problem(`its watchdog has failed (${failure})`, seeList);
     const cause = meaningOf(protection).kind === 'protected' ? (input.watchdogCaveat ?? null) : fault;
     return protectionWarning(protection, input.watchdog?.device ?? null, cause);
   };
