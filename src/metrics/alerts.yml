@@ -103,8 +103,8 @@ groups:
         annotations:
           summary: "The cluster is disarmed: nothing is fenced or recovered until you run 'holdfast arm'"
       - alert: HoldfastWarnings
-        expr: holdfast_warnings > 0
+        expr: holdfast_warning > 0
         for: 15m
         labels: { severity: warning }
         annotations:
-          summary: "'holdfast status' on {{ $labels.instance }} shows warnings"
+          summary: "'holdfast status' on {{ $labels.instance }} has the warning {{ $labels.code }}: see holdfast-warnings(7)"

@@ -13,7 +13,7 @@ import { replacedWith } from '../fixtures/core/stored-log.js';
 import { clusterAtHome, until } from '../fixtures/corosync/cluster-at-home.js';
 import { ask } from '../fixtures/sim/cluster-with-devices.js';
 import { newWorld } from '../fixtures/sim/simulated-cluster.js';
-import { controlOf, statusOf } from '../fixtures/sim/simulated-status.js';
+import { controlOf, inputOf, statusOf } from '../fixtures/sim/simulated-status.js';
 
 const short = { tokenMs: 1_000, consensusMs: 1_200, hasPulseDisk: false };
 
@@ -45,7 +45,7 @@ async function notifiedAfterBoot(world: World, node: SimNode): Promise<Notificat
       agent,
       clock,
       notifier,
-      status: () => statusOf(node),
+      input: () => inputOf(node),
       log: { error: () => undefined },
     }).start();
   await world.runFor(30_000);

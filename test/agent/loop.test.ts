@@ -93,7 +93,7 @@ t.test('a failed save is reported, but an unexpected error stops the agent', asy
   all.store.failure = new HoldfastError('HF_STORE', 'the disk is full (ENOSPC)');
   const asked = ask(all, add('ocf:web'));
   await all.settle(1_000);
-  t.match(all.agent.storeProblem, /ENOSPC/);
+  t.match(all.agent.storeProblem?.text, /ENOSPC/);
   t.strictSame(all.failures, []);
   all.store.failure = null;
   await all.settle(10_000);

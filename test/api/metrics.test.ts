@@ -46,6 +46,7 @@ const report = {
   ],
   faults: { down: Array.from({ length: 10_000 }, (_, i) => `vm:${i}`), stray: ['vm:7'] },
   counts,
+  warnings: [{ code: 'disarmed', subjects: [], about: 'watchdog', level: 'warning', text: '' } as const],
   losses: [{ node: 'node2', nowhere: ['vm:1'], lackingMemory: ['vm:2', 'vm:3'] }],
 };
 const text = metricsText(report, 1_700_000_000_000);

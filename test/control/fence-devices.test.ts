@@ -16,7 +16,7 @@ import { apply } from '../../src/core/state/apply/apply.js';
 import { type ClusterState, type Command, emptyState } from '../../src/core/state/cluster-state.js';
 import { protocolVersion } from '../../src/core/versions.js';
 import type { FenceDevices, PoweredBy } from '../../src/ports/fence-devices.js';
-import { fenceDeviceStatus, fenceWarnings } from '../../src/status/fence-devices.js';
+import { failedDeviceWarnings, fenceDeviceStatus, unvalidatedDeviceWarning } from '../../src/status/fence-devices.js';
 import { add } from '../fixtures/core/add-resource.js';
 
 const someOptions: NodeOptions = {
@@ -200,7 +200,7 @@ t.test('the status shows which devices are usable, and never a password', async 
     ],
   );
   t.notMatch(JSON.stringify(devices), password);
-  t.strictSame(textsOf(fenceWarnings(devices)), [
+  t.strictSame(textsOf([unvalidatedDeviceWarning(devices) ?? [], failedDeviceWarnings(devices)].flat()), [
     "the fence devices of node1 are not used, because they have not been validated: run 'holdfast fence validate node1'",
     "the fence device node3/1 is not used, because node2 went down when the devices powered off node3: fix that, then run 'holdfast fence validate node3'",
   ]);
@@ -212,7 +212,7 @@ t.test('the status shows which devices are usable, and never a password', async 
     state: 'validated',
     failures: [{ node: 'node2', problem: 'is silent: check it' }],
   } as const;
-  t.strictSame(textsOf(fenceWarnings([failing])), [
+  t.strictSame(textsOf(failedDeviceWarnings([failing])), [
     'node2 cannot use the fence device node1/1, because it is silent: check it',
   ]);
 });

@@ -2,70 +2,13 @@
 
 import t from 'tap';
 import { transition } from '../../src/core/manager/transitions.js';
-import { Notifications } from '../../src/notify/notifications.js';
 import type { Notification } from '../../src/ports/notifier.js';
 import { FaultInjection } from '../../src/sim/fault-injection.js';
-import type { HostedAgent } from '../../src/sim/world/agent.js';
-import type { SimNode } from '../../src/sim/world/node.js';
-import type { World } from '../../src/sim/world/world.js';
 import { add } from '../fixtures/core/add-resource.js';
 import { shutdown, start } from '../fixtures/sim/cluster-shutdown.js';
+import { beginnings, messagesOf } from '../fixtures/sim/notified.js';
 import { newWorld } from '../fixtures/sim/simulated-cluster.js';
-import { statusOf } from '../fixtures/sim/simulated-status.js';
 import { request } from '../fixtures/sim/workloads.js';
-
-interface Sent extends Notification {
-  readonly atMs: number;
-}
-
-/** Gives each agent its notifications, as the daemon does. Returns the messages that all of them send. */
-function messagesOf(world: World): Sent[] {
-  const sent: Sent[] = [];
-  const known = new Set<HostedAgent>();
-  const attach = (): void => {
-    for (const node of world.nodes) {
-      if (node.agent === null || known.has(node.agent)) continue;
-      known.add(node.agent);
-      notificationsOf(world, node, node.agent, sent).start();
-    }
-    world.after(100, attach);
-  };
-  attach();
-  return sent;
-}
-
-/** When each fault that was passed to the incidents began, by id. */
-const beginnings = new Map<string, number>();
-
-function notificationsOf(world: World, host: SimNode, agent: HostedAgent, sent: Sent[]): Notifications {
-  return new Notifications({
-    agent,
-    status: () => statusOf(host),
-    notifier: {
-      send: (notification) => void sent.push({ ...notification, atMs: world.nowMs }),
-      test: async () => [],
-    },
-    incidents: {
-      noteFault: ({ id, status }, beganMs) => void (status === 'problem' && beginnings.set(id, beganMs)),
-      endFaultsOf: () => undefined,
-      all: () => [],
-      put: () => undefined,
-    },
-    clock: {
-      bootMs: () => world.nowMs,
-      wallMs: () => world.nowMs,
-      after: (delayMs, run) => {
-        const event = world.after(delayMs, () => host.agent === agent && run());
-        return () => world.cancel(event);
-      },
-    },
-    log: {
-      error: (_detail, text) => {
-        throw new Error(text);
-      },
-    },
-  });
-}
 
 /** Nodes with a fence bound of 60 s, and resources on all of them. */
 async function cluster(resources: number, nodes = 3, hasPulseDisk = false) {
@@ -232,7 +175,12 @@ t.test('a node without quorum notifies by itself', async (t) => {
   await world.runFor(25_000);
   const own = sent.filter(({ sender }) => sender === 'node2');
   t.match(own, [
-    { status: 'problem', event: 'no-quorum', title: 'node2 has no quorum', text: /it self-fences in \d\d s/ },
+    {
+      status: 'problem',
+      event: 'no-quorum',
+      title: 'node2 has no quorum',
+      text: /this node will self-fence in \d\d s/,
+    },
   ]);
   world.networkOn('node2');
   await world.runFor(20_000);

@@ -12,7 +12,7 @@ import type { SimNodeOptions, WorldOptions } from '../../src/sim/world/options.j
 import { World } from '../../src/sim/world/world.js';
 import { KeptIncidents } from '../fixtures/agent/kept-incidents.js';
 import { add } from '../fixtures/core/add-resource.js';
-import { statusOf } from '../fixtures/sim/simulated-status.js';
+import { inputOf } from '../fixtures/sim/simulated-status.js';
 
 /** vm:1 runs on node3, and vm:2 on node1, which leads. A node that was reset stays off. */
 async function cluster(options: Partial<WorldOptions> = {}, third: Partial<SimNodeOptions> = {}) {
@@ -34,7 +34,7 @@ async function cluster(options: Partial<WorldOptions> = {}, third: Partial<SimNo
       known.add(agent);
       new Notifications({
         agent,
-        status: () => statusOf(node),
+        input: () => inputOf(node),
         notifier: { send: (each) => each.event === 'resource-duplicate' && sent.push(each), test: async () => [] },
         incidents: book,
         clock: {

@@ -4,11 +4,11 @@ import type { NodeReport, SharedStorage, StorageReport } from '../../src/core/pr
 import { Notifications } from '../../src/notify/notifications.js';
 import type { DiskCondition, HeartbeatDisk } from '../../src/ports/heartbeat-disk.js';
 import type { Notification } from '../../src/ports/notifier.js';
+import { reportInputOf } from '../../src/sim/world/reports.js';
 import { diskReport, heartbeatDiskWarnings, storageReport } from '../../src/status/heartbeat-disk/report.js';
 import { heartbeatDiskStatus } from '../../src/status/heartbeat-disk/verdict.js';
 import { timingReport } from '../../src/status/status.js';
 import { Decoder, encode } from '../../src/wire/codec.js';
-import { healthyReport } from '../fixtures/agent/fake-agent-control.js';
 import { world } from '../fixtures/agent/fake-ports.js';
 import { add } from '../fixtures/core/add-resource.js';
 import { heartbeat } from '../fixtures/core/heartbeat.js';
@@ -51,7 +51,12 @@ function clusterOf(...reports: Reports) {
 const withDisk = (condition: DiskCondition | null, ...shared: readonly SharedStorage[]) =>
   storageReport(condition, hearsAll, shared);
 const states = (...reports: Reports) => heartbeatDiskStatus(clusterOf(...reports))?.nodes.map(({ state }) => state);
-const warnings = (...reports: Reports) => textsOf(heartbeatDiskWarnings(heartbeatDiskStatus(clusterOf(...reports))));
+const warnings = (...reports: Reports) =>
+  textsOf(
+    (['failed', 'missing', 'slow'] as const).flatMap((fault) =>
+      heartbeatDiskWarnings(heartbeatDiskStatus(clusterOf(...reports)), fault),
+    ),
+  );
 
 t.test('the times of the heartbeat disk are accurate', async (t) => {
   const untilMs = 60_000;
@@ -194,7 +199,7 @@ t.test(
     const notifier = { send: (each: Notification) => void sent.push(each), test: async () => [] };
     new Notifications({
       agent: all.agent,
-      status: () => healthyReport,
+      input: () => reportInputOf(all, all.agent),
       notifier,
       clock: all.clock,
       log: { error: (_detail, text) => void t.fail(text) },
@@ -225,6 +230,9 @@ t.test(
         'solved pulse-disk-failed: All nodes can reach the heartbeat disk again',
       ],
     );
-    t.match(sent[0]?.text, /\nnode1: \/mnt\/ha does not answer: check its storage$/);
+    t.match(
+      sent[0]?.text,
+      /\nnode1 cannot reach the heartbeat disk, .*: \/mnt\/ha does not answer: check its storage$/,
+    );
   },
 );

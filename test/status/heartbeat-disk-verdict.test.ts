@@ -56,13 +56,16 @@ for (const olderIds of [[], [3], [2, 3]]) {
   });
 }
 
+const warningsOn = (world: World, nodeId: number) =>
+  (['failed', 'missing', 'slow'] as const).flatMap((fault) => heartbeatDiskWarnings(statusOn(world, nodeId), fault));
+
 t.test('a node whose writes reach no other node has failed, on every node', async (t) => {
   const world = await cluster();
   t.strictSame(statesOnAll(world), ['ok ok ok']);
   world.setHeartbeatDisk([3], { fails: true });
   await world.runFor(25_000);
   t.strictSame(statesOnAll(world), ['ok ok failed']);
-  t.match(textsOf(heartbeatDiskWarnings(statusOn(world, 3))), [
+  t.match(textsOf(warningsOn(world, 3)), [
     /^node3 cannot reach .*: \/shared accepts writes, but node3 exchanges no heartbeats through it with node1 and node2: check/,
   ]);
   world.setHeartbeatDisk([3], null);
@@ -83,8 +86,7 @@ t.test('a node that is off is unknown, and neither its loss nor its boot raises 
   const watch = async (seconds: number): Promise<void> => {
     for (let i = 0; i < 4 * seconds; i++) {
       await world.runFor(250);
-      for (const { nodeId } of world.nodes)
-        for (const { text } of heartbeatDiskWarnings(statusOn(world, nodeId))) warnings.add(text);
+      for (const { nodeId } of world.nodes) for (const { text } of warningsOn(world, nodeId)) warnings.add(text);
     }
   };
   world.node(3).powerOff();

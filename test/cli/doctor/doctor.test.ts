@@ -179,7 +179,13 @@ const faults: readonly (readonly [string, Partial<Facts>, string, Finding['level
   ['corosync wants it', { rivals: ['corosync'] }, 'watchdog', 'warning', /next start/, /^set watchdog_device to off/],
   [
     'a disarmed cluster',
-    { status: { ...status, disarm: { mode: 'freeze', phase: 'disarmed' } } },
+    warned({
+      code: 'disarmed',
+      subjects: [],
+      about: 'watchdog',
+      level: 'warning',
+      ...problem('the cluster is disarmed', "run 'holdfast arm'"),
+    }),
     'watchdog',
     'warning',
     /disarmed/,
@@ -281,12 +287,18 @@ const faults: readonly (readonly [string, Partial<Facts>, string, Finding['level
     { watchdogs: { ...healthy.watchdogs, notes: ['/w cannot be read (EIO: i/o error): repair it (see: dmesg)'] } },
     'watchdog',
     'warning',
-    /^\/w cannot be read \(EIO: i\/o error\)$/,
-    /^repair it \(see: dmesg\)$/,
+    /^\/w cannot be read \(EIO: i\/o error\): repair it \(see: dmesg\)$/,
+    /^see 'holdfast watchdog list'$/,
   ],
   [
     'a failing notification channel',
-    warned({ about: 'notifications', level: 'warning', text: 'notifications cannot be sent (webhook): 500' }),
+    warned({
+      code: 'channel-failed',
+      subjects: [],
+      about: 'notifications',
+      level: 'warning',
+      text: 'notifications cannot be sent (webhook): 500',
+    }),
     'notifications',
     'warning',
     /: 500$/,
@@ -313,7 +325,15 @@ const faults: readonly (readonly [string, Partial<Facts>, string, Finding['level
     {
       status: {
         ...status,
-        warnings: [{ about: 'versions', level: 'problem', ...problem('node3 is left out', 'upgrade it') }],
+        warnings: [
+          {
+            code: 'agent-too-old',
+            subjects: [],
+            about: 'versions',
+            level: 'problem',
+            ...problem('node3 is left out', 'upgrade it'),
+          },
+        ],
       },
     },
     'versions',
@@ -355,7 +375,9 @@ for (const [name, facts, check, level, text, remedy] of faults) {
 t.test("the agent's warnings are listed under their check, with the remedy separate", async (t) => {
   const times = { kappa: 1, minTimeoutS: 1, maxTimeoutS: 0, tokenMs: 30_000, consensusMs: 36_000 } as const;
   const [late = problem('')] = deriveBudget({ fenceBoundMs: 60_000, ...times }).problems;
-  const findings = found(warned({ about: 'times', level: 'warning', ...late }));
+  const findings = found(
+    warned({ code: 'timing-inconsistent', subjects: [], about: 'times', level: 'warning', ...late }),
+  );
   t.match(findings, [
     { check: 'times', level: 'warning', text: /corosync may need/, remedy: /^set token to \d+, .* -R$/ },
   ]);
@@ -365,7 +387,13 @@ t.test("the agent's warnings are listed under their check, with the remedy separ
 t.test('a note leaves the check good', async (t) => {
   const findings = diagnose({
     ...healthy,
-    ...warned({ about: 'watchdog', level: 'note', ...problem('this is a VM', 'never pause it') }),
+    ...warned({
+      code: 'node-is-vm',
+      subjects: [],
+      about: 'watchdog',
+      level: 'note',
+      ...problem('this is a VM', 'never pause it'),
+    }),
   });
   t.match(
     findings.filter(({ check }) => check === 'watchdog'),

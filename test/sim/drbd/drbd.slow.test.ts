@@ -2,12 +2,12 @@
 
 import t from 'tap';
 import { metricsText } from '../../../src/api/metrics.js';
-import { drbdAlert } from '../../../src/notify/drbd.js';
 import type { DrbdResource } from '../../../src/ports/drbd.js';
 import { maySwitchOff } from '../../../src/status/verdicts/power-off.js';
 import { add } from '../../fixtures/core/add-resource.js';
 import { within } from '../../fixtures/sim/cluster-shutdown.js';
 import { running, servers, sid } from '../../fixtures/sim/drbd.js';
+import { messagesOf } from '../../fixtures/sim/notified.js';
 import { statusOf } from '../../fixtures/sim/simulated-status.js';
 import { hostsOf, request } from '../../fixtures/sim/workloads.js';
 
@@ -70,15 +70,16 @@ t.test('a stale replica is not started until an operator accepts it', async (t) 
   world.node(1).powerOff();
   await world.runFor(15_000);
   await t.rejects(accept(), { code: 'HF_CONFLICT', message: /may be running on node1/ });
+  const [sent, fromMs] = [messagesOf(world), world.nowMs];
   await world.runFor(300_000);
   t.strictSame([operations, status().services[0]?.state], [[], 'recovery']);
   t.match(
     warnings(),
     /vm:1 cannot start, because its DRBD replica on node2 is stale: .*'holdfast drbd accept vm:1 node2'/,
   );
-  const known = { node: world.node(2).agent?.node, decisions: { isNotifier: true } };
-  const alert = drbdAlert(known as Parameters<typeof drbdAlert>[0], () => world.node(2).clock.bootMs());
-  t.match([alert.begin(1_000), alert.begin(60_000)], [null, { resources: [sid] }]);
+  const pages = sent.filter(({ event }) => event === 'drbd-degraded');
+  t.match(pages, { length: 1, 0: { resources: [sid] } });
+  t.equal(Math.floor(((pages[0]?.atMs ?? 0) - fromMs) / 10_000), 6, 'it is notified after a minute');
   await t.rejects(accept(false), { code: 'HF_ARGUMENT' });
   t.match((await accept()).warnings[0], /everything that vm:1 has written since it lost its peer will be lost/);
   t.ok(await within(world, 10, () => hostsOf(world, sid) === '2'));
