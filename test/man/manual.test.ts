@@ -9,8 +9,8 @@ import { type ErrorCode, errorCodes } from '../../src/core/errors.js';
 import { serviceStates } from '../../src/core/state/service-states.js';
 import { resourceSettings } from '../../src/core/state/settings.js';
 import { parseConfig } from '../../src/host/config.js';
-import type { NotificationEvent } from '../../src/ports/notifier.js';
 import { optionNames } from '../../src/proxmox/formats/datacenter.js';
+import { rows } from '../../src/status/warnings/warnings.js';
 import { healthyReport } from '../fixtures/agent/fake-agent-control.js';
 import { runHoldfast } from '../fixtures/agent/run-holdfast.js';
 
@@ -20,30 +20,10 @@ const api = {
   metrics: captures(metricsText(healthyReport), /^# TYPE (\S+)/gm),
 };
 
-/** The events exist only as a type, so the compiler keeps this list complete. */
-const events: Readonly<Record<NotificationEvent, true>> = {
-  'node-lost': true,
-  'cluster-shutdown': true,
-  'node-fenced': true,
-  'node-unprotected': true,
-  'reboot-required': true,
-  'no-quorum': true,
-  'no-decisions': true,
-  'mtu-mismatch': true,
-  'proxmox-problem': true,
-  'resource-error': true,
-  'resource-duplicate': true,
-  'resource-unknown': true,
-  'store-failed': true,
-  'internal-error': true,
-  'log-conflict': true,
-  'log-replaced': true,
-  'pulse-disk-failed': true,
-  'fence-device-failed': true,
-  'supply-lost': true,
-  'drbd-degraded': true,
-  test: true,
-};
+/** The events that no warning causes are literals in src/notify. */
+const events = readdirSync(new URL('../../../src/notify', import.meta.url)).flatMap((file) =>
+  captures(readFileSync(new URL(`../../../src/notify/${file}`, import.meta.url), 'utf8'), /\bevent: '([a-z-]+)'/g),
+);
 
 // ---- reading the manual ----
 
@@ -186,7 +166,23 @@ t.test('holdfast-troubleshooting(7) has each error code with its exit status', a
 t.test('the manual has the routes, metrics and notifications', async (t) => {
   compare(t, 'routes', api.routes, firstColumn(section('holdfast-api.7', 'ROUTES')));
   compare(t, 'metrics', api.metrics, firstColumn(section('holdfast-monitoring.7', 'METRICS')));
-  compare(t, 'events', Object.keys(events), firstColumn(section('holdfast-monitoring.7', 'NOTIFICATIONS')));
+  compare(t, 'events', events, firstColumn(section('holdfast-monitoring.7', 'NOTIFICATIONS')));
+});
+
+t.test('holdfast-warnings(7) has each code, with the delay and the event of its notification', async (t) => {
+  const timeOf = (s: number): string => (s < 60 ? `${s} s` : s < 3_600 ? `${s / 60} min` : `${s / 3_600} h`);
+  const actual = rows.map(([code, { notify }]) => {
+    if (typeof notify === 'string') return `\`${code}\``;
+    const { afterS, event = code } = notify;
+    return `\`${code}\` (${timeOf(afterS)}${event === code ? '' : `, \`${event}\``})`;
+  });
+  const terms = captures(pages.get('holdfast-warnings.7') ?? '', /^- (`.*?): /gm);
+  compare(
+    t,
+    'warnings',
+    actual,
+    terms.flatMap((term) => captures(term, /(`[^`]+`(?: \([^)]*\))?)/g)),
+  );
 });
 
 t.test('holdfast.conf(5) has the keys of the configuration', async (t) => {
