@@ -4,7 +4,8 @@ import { HoldfastError } from '../../core/errors.js';
 import { type BlockedResource, sentenceOn } from '../../core/explain/blocked.js';
 import { list, plural } from '../../core/text.js';
 import type { ServiceStatus, StatusReport } from '../../status/report.js';
-import { isStarting, runningOf } from '../../status/running.js';
+import { isStarting } from '../../status/running.js';
+import { Arrivals, type Readiness, unreadyText } from '../../status/verdicts/arrivals.js';
 import { type PowerOffAnswer, servicesOn } from '../../status/verdicts/power-off.js';
 import { AgentClient, type Change } from '../kit/agent-client.js';
 import { interruptibly } from '../kit/changes.js';
@@ -16,25 +17,32 @@ export async function emptyAndWait(given: string, wanted: Change, options: WaitO
   const { json } = options;
   const { name, warnings } = await begin(given, wanted, options);
   const progress = new Progress(name, warnings, json ? async () => true : (line) => print(printable(line)));
-  const left = new Set<string>();
+  const arrivals = new Arrivals();
+  let readiness: Readiness = { pending: [], failed: [] };
   const onStatus = async (report: StatusReport, answer: PowerOffAnswer): Promise<boolean> => {
-    for (const sid of answer.remaining) left.add(sid);
-    // A script drains the next node as soon as this returns.
-    const unready = answer.maySwitchOff === true ? arriving(report, name, left) : [];
-    if (unready.length > 0) await progress.note(report, { ...answer, maySwitchOff: null, answer: notReady(unready) });
+    // These may have left before the first status was read.
+    const arriving = report.services.flatMap((each) => (each.origin === name && isStarting(each) ? each.sid : []));
+    readiness = arrivals.judge(report, [...answer.remaining, ...arriving]);
+    const isEarly = answer.maySwitchOff === true && readiness.pending.length > 0;
+    if (isEarly) await progress.note(report, { ...answer, maySwitchOff: null, answer: emptyBut(name, readiness) });
     else if (answer.maySwitchOff === null) await progress.note(report, answer);
-    return unready.length === 0;
+    return !isEarly;
   };
-  const client = new AgentClient(options.socket);
-  const { report, answer, isInterrupted } = await followVerdict(client, name, { ...options, onStatus });
-  const down = runningOf(report).missing.flatMap(({ sid }) => (left.has(sid) ? sid : []));
-  const unready = answer.maySwitchOff === true ? [...new Set([...arriving(report, name, left), ...down])] : [];
-  const last = { ...answer, warnings: [...answer.warnings, ...(unready.length > 0 ? [notReady(unready)] : [])] };
+  const { answer, isInterrupted } = await followVerdict(new AgentClient(options.socket), name, {
+    ...options,
+    onStatus,
+  });
+  const unready = answer.maySwitchOff === true ? [...readiness.pending, ...readiness.failed] : [];
+  const last = unready.length === 0 ? answer : { ...answer, answer: emptyBut(name, readiness), unready };
   const final = last.maySwitchOff === null ? unfinished(last, isInterrupted) : last;
   if (json) await printJson(final);
   else await printAnswer(final);
-  if (final.maySwitchOff === true) return exitCodes.done;
+  if (final.maySwitchOff === true && unready.length === 0) return exitCodes.done;
   return isInterrupted ? exitCodes.interrupted : exitCodes.failed;
+}
+
+function emptyBut(name: string, readiness: Readiness): string {
+  return `${name} is no longer needed, but ${unreadyText(readiness)}`;
 }
 
 interface Begun {
@@ -58,15 +66,6 @@ async function begin(given: string, wanted: Change, { socket, timeoutMs, json }:
     if (error instanceof HoldfastError && error.code === 'HF_EXISTS') return { name: given, warnings: [] };
     throw error;
   }
-}
-
-/** Returns the evacuated resources that are starting on their new node, or warming up there. */
-function arriving({ services }: StatusReport, name: string, left: ReadonlySet<string>): string[] {
-  return services.flatMap((each) => ((left.has(each.sid) || each.origin === name) && isStarting(each) ? each.sid : []));
-}
-
-function notReady(sids: readonly string[]): string {
-  return `${list(sids)} ${plural(sids.length, 'has', 'have')} left, but ${plural(sids.length, 'is', 'are')} not ready yet`;
 }
 
 function unfinished(last: PowerOffAnswer, isInterrupted: boolean): PowerOffAnswer {

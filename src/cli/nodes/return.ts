@@ -3,7 +3,8 @@
 import { HoldfastError } from '../../core/errors.js';
 import { list, plural } from '../../core/text.js';
 import type { ServiceStatus, StatusReport } from '../../status/report.js';
-import { isReady, isStarting } from '../../status/running.js';
+import { isStarting } from '../../status/running.js';
+import { Arrivals, patienceMs, unreadyText } from '../../status/verdicts/arrivals.js';
 import { AgentClient, type Change } from '../kit/agent-client.js';
 import { printLines } from '../kit/answers.js';
 import { interruptibly } from '../kit/changes.js';
@@ -19,18 +20,14 @@ export interface ReturnAnswer {
   readonly answer: string;
   /** The resources that left the node for its maintenance, and are not running on it yet. */
   readonly remaining: readonly string[];
+  /** The resources that were moved or restarted, and did not become ready. Absent if there are none. */
+  readonly unready?: readonly string[];
 }
-
-/**
- * The manager begins a move within a second, or retries a failed one within 20 s. What has not begun to return in this
- * time is kept away by a rule, by the memory limit or by repeated failures.
- */
-const patienceMs = 30_000;
 
 export async function returnAndWait(given: string, wanted: Change, options: WaitOptions): Promise<ExitCode> {
   const client = new AgentClient(options.socket);
   const name = await begin(client, given, wanted, options);
-  const watch = new ReturnWatch(name, Date.now());
+  const watch = new ReturnWatch(name);
   let printed = '';
   const { last, isInterrupted } = await polled(
     options,
@@ -46,6 +43,7 @@ export async function returnAndWait(given: string, wanted: Change, options: Wait
   if (options.json) await printJson({ ...last, answer });
   else await printLines([answer]);
   if (!last.isBack) return isInterrupted ? exitCodes.interrupted : exitCodes.failed;
+  if (last.unready !== undefined) return exitCodes.failed;
   return last.remaining.length === 0 ? exitCodes.done : exitCodes.warned;
 }
 
@@ -65,51 +63,45 @@ async function begin(client: AgentClient, given: string, wanted: Change, options
 /** Judges one status after another. */
 export class ReturnWatch {
   readonly #name: string;
-  readonly #askedWallMs: number;
+  /** That of the first status. */
+  #askedWallMs: number | null = null;
   /** When the node was last absent, or something was last on its way there. */
   #busyWallMs: number | null = null;
-  /** The resources that return, and their dependants. */
-  readonly #affected = new Set<string>();
+  readonly #arrivals = new Arrivals();
 
-  constructor(name: string, askedWallMs: number) {
+  constructor(name: string) {
     this.#name = name;
-    this.#askedWallMs = askedWallMs;
   }
 
   judge(report: StatusReport): ReturnAnswer {
     const name = this.#name;
+    this.#askedWallMs ??= report.wallMs;
     const wanted = report.services.filter(({ requested }) => requested === 'started');
     const arriving = wanted.filter((service) => isArriving(service, name)).map(({ sid }) => sid);
     const away = wanted.filter(({ origin, node }) => origin === name && node !== name).map(({ sid }) => sid);
     const remaining = [...new Set([...arriving, ...away])].sort();
-    for (const sid of remaining) this.#affected.add(sid);
-    // Their dependants on other nodes are restarted, and the next node must not be drained before that. The loop also
-    // visits what it adds to the set.
-    for (const sid of this.#affected)
-      for (const each of wanted) if (each.requires?.includes(sid)) this.#affected.add(each.sid);
-    const restarting = wanted.filter((service) => this.#affected.has(service.sid) && !isReady(service));
-    const absence = this.#whyAbsent(report);
+    const readiness = this.#arrivals.judge(report, remaining);
+    const absence = this.#whyAbsent(report, this.#askedWallMs);
     if (absence !== null || arriving.length > 0 || this.#busyWallMs === null) this.#busyWallMs = report.wallMs;
     const verdict = (isBack: boolean, answer: string): ReturnAnswer => ({ node: name, isBack, answer, remaining });
     if (absence !== null) return verdict(false, absence);
     const isPatient = report.wallMs - this.#busyWallMs < patienceMs;
-    if (remaining.length === 0 && restarting.length > 0 && (isPatient || restarting.some(isStarting)))
-      return verdict(
-        false,
-        `${list(restarting.map(({ sid }) => sid))} ${plural(restarting.length, 'is', 'are')} not running yet`,
-      );
+    const unready = unreadyText(readiness);
+    if (unready !== null && readiness.pending.length === 0)
+      return { ...verdict(true, `${name} is back, but ${unready}`), unready: readiness.failed };
+    if (unready !== null && (remaining.length === 0 || !isPatient)) return verdict(false, unready);
     if (remaining.length === 0) return verdict(true, `${name} is back, and its resources have returned`);
     const have = `${list(remaining)} ${plural(remaining.length, 'has', 'have')}`;
     if (isPatient) return verdict(false, `${have} yet to return to ${name}`);
     return verdict(true, `${name} is back, but ${have} not returned: 'holdfast explain ${remaining[0]}' says why`);
   }
 
-  #whyAbsent({ nodes, cluster, leader, wallMs }: StatusReport): string | null {
+  #whyAbsent({ nodes, cluster, leader, wallMs }: StatusReport, askedWallMs: number): string | null {
     const node = nodes.find(({ name }) => name === this.#name);
     if (!cluster.quorate || leader === null) return 'this node has no quorum';
     if (node?.maintenance) return `${this.#name} is in maintenance again`;
     // The log shows a node as online for some seconds after it has gone down.
-    const isHeard = node?.lastHeardAgoMs != null && wallMs - node.lastHeardAgoMs > this.#askedWallMs;
+    const isHeard = node?.lastHeardAgoMs != null && wallMs - node.lastHeardAgoMs > askedWallMs;
     return node?.state === 'online' && node.mode === 'active' && isHeard ? null : `${this.#name} is not back yet`;
   }
 }

@@ -83,7 +83,7 @@ t.test('the end of maintenance is awaited until the node is back and its resourc
   world.node(2).shutDown('reboot', 20_000);
   await world.runFor(5_000);
   await Promise.all([world.request(1, { type: 'node-maintenance', nodeId: 2, enabled: false }), world.runFor(500)]);
-  const watch = new ReturnWatch('node2', world.nowMs);
+  const watch = new ReturnWatch('node2');
   const judge = () => watch.judge({ ...statusOf(world.node(1)), wallMs: world.nowMs });
   t.match(judge(), { isBack: false, answer: 'node2 is not back yet', remaining: ['ocf:db'] });
   t.ok(await world.runUntil(() => judge().isBack, world.nowMs + 60_000));

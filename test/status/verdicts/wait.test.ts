@@ -1,0 +1,53 @@
+import t from 'tap';
+import type { ServiceStatus, StatusReport } from '../../../src/status/report.js';
+import { Arrivals } from '../../../src/status/verdicts/arrivals.js';
+import { type Goal, Wait } from '../../../src/status/verdicts/wait.js';
+import { healthyReport } from '../../fixtures/agent/fake-agent-control.js';
+
+const [web] = healthyReport.services;
+if (web === undefined) throw new Error('the report lacks a resource');
+const report = (...all: readonly Partial<ServiceStatus>[]): StatusReport => ({
+  ...healthyReport,
+  services: all.map((each) => ({ ...web, ...each })),
+});
+const renamed = (status: StatusReport, names: Readonly<Record<string, string>>): StatusReport => ({
+  ...status,
+  nodes: status.nodes.map((node) => ({ ...node, name: names[node.name] ?? node.name })),
+});
+
+t.test('a wait follows a node that is renamed meanwhile', async (t) => {
+  const resultOf = (goal: Goal, node: string, names: Readonly<Record<string, string>>) => {
+    const wait = new Wait({ goals: new Map([[web.sid, goal]]), index: 1 });
+    wait.judge([], report({ state: 'relocate', target: 'node2' }));
+    return wait.judge([], renamed(report({ node }), names))[0]?.result;
+  };
+  const [moved, left] = [
+    { kind: 'moved', node: 'node2' },
+    { kind: 'left', node: 'node1' },
+  ] as const;
+  const swapped = { node1: 'node2', node2: 'node1' };
+  t.equal(resultOf(moved, 'berlin', { node2: 'berlin' }), 'done');
+  t.equal(resultOf(moved, 'node1', swapped), 'done');
+  t.equal(resultOf(moved, 'node2', swapped), 'pending', 'another node has taken the name');
+  t.equal(resultOf(left, 'berlin', { node1: 'berlin' }), 'pending', 'it has not left');
+});
+
+t.test('maintenance answers only for resources that it has affected', async (t) => {
+  const app = { sid: 'ocf:app', requires: [web.sid] };
+  const [down, waiting] = [
+    { state: 'error', running: false },
+    { state: 'request_start', running: false },
+  ];
+  const after = (first: StatusReport, then: StatusReport, wallMs = 2_000) => {
+    const arrivals = new Arrivals();
+    arrivals.judge(first, [web.sid]);
+    return arrivals.judge({ ...then, wallMs }, []);
+  };
+  const both = report({}, app);
+  t.same(after(both, report({}, { ...app, ...down })), { pending: [], failed: [app.sid] });
+  t.same(after(report({}, { ...app, ...down }), report({}, { ...app, ...down })), { pending: [], failed: [] });
+  t.same(after(report({}, { sid: app.sid }), report({}, { sid: app.sid, ...down })), { pending: [], failed: [] });
+  t.same(after(both, report({}, { ...app, ...waiting })), { pending: [app.sid], failed: [] });
+  t.same(after(both, report({}, { ...app, ...waiting }), 40_000), { pending: [], failed: [app.sid] });
+  t.same(after(both, report({}, { ...app, ...waiting, requested: 'stopped' })), { pending: [], failed: [] });
+});
