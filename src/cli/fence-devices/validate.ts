@@ -9,7 +9,7 @@ import { interruptibly } from '../kit/changes.js';
 import { type ExitCode, exitCodes, print, printable, printJson, warn } from '../kit/output.js';
 import { polled } from '../kit/polling.js';
 import { canAsk, isConfirmed } from '../kit/question.js';
-import { whileEmpty } from '../nodes/evacuation.js';
+import { whenDispensable, whileEmpty } from '../nodes/evacuation.js';
 
 export interface ValidateFenceOptions extends CommonOptions {
   /** Only this level. If absent, all unvalidated levels, or else all. */
@@ -96,7 +96,7 @@ class Validation {
     const levels = this.#levels(before);
     refuseUnready(before, this.#name);
     await this.#confirm(before);
-    return this.#drained(before, levels, async () => {
+    return this.#drained(levels, async () => {
       for (const level of levels) await this.#test(level);
     });
   }
@@ -106,7 +106,7 @@ class Validation {
     const before = await this.#client.get('/v1/status');
     const [level = 1, ...later] = this.#levels(before);
     refuseUnready(before, this.#name);
-    return this.#drained(before, [level], async () => {
+    return this.#drained([level], async () => {
       const next =
         later.length === 0 ? "'holdfast fence list' shows the result" : 'repeat this command for the next level';
       await this.#say(`this command ends with ${this.#name}: when it is back, ${next}`);
@@ -115,14 +115,11 @@ class Validation {
   }
 
   /** Runs the tests while the node is empty, and reports on the devices of these levels. */
-  async #drained(before: StatusReport, levels: readonly number[], test: () => Promise<void>) {
+  async #drained(levels: readonly number[], test: () => Promise<void>) {
     const { timeoutMs, lookMs } = this.#options;
     const [say, hasEndedMaintenance] = [(text: string) => this.#say(text), () => this.#hasEndedMaintenance];
-    await whileEmpty(
-      before,
-      { client: this.#client, name: this.#name, timeoutMs, lookMs, say, hasEndedMaintenance },
-      test,
-    );
+    const validation = { client: this.#client, name: this.#name, timeoutMs, lookMs, say, hasEndedMaintenance };
+    await whileEmpty(await whenDispensable(validation), validation, test);
     const after = this.#devicesIn(await this.#client.get('/v1/status')).filter(({ level }) => levels.includes(level));
     for (const device of after) await this.#say(verdict(device));
     return after;

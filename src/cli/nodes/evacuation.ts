@@ -2,7 +2,7 @@
 
 import { HoldfastError } from '../../core/errors.js';
 import type { StatusReport } from '../../status/report.js';
-import { maySwitchOff, type PowerOffAnswer } from '../../status/verdicts/power-off.js';
+import { awaitsResync, maySwitchOff, type PowerOffAnswer, whyNeeded } from '../../status/verdicts/power-off.js';
 import { type AgentClient, segment } from '../kit/agent-client.js';
 import { isReported, olderAgentSentence } from '../kit/older-agent.js';
 import { polled } from '../kit/polling.js';
@@ -16,9 +16,10 @@ interface Following {
 
 /** Polls the cluster until there is an answer, the timeout expires or the user interrupts. */
 export async function followVerdict(client: AgentClient, name: string, { onStatus, ...times }: Following) {
-  const askedWallMs = Date.now();
+  let askedWallMs: number | undefined;
   const read = async () => {
     const report = await client.get('/v1/status');
+    askedWallMs ??= report.wallMs;
     const answer = maySwitchOff(report, name, askedWallMs);
     if (report.nodes.every(({ staying }) => isReported(staying))) return { report, answer };
     const tooOld = olderAgentSentence(`cannot tell whether ${name} may be powered off`);
@@ -45,6 +46,24 @@ export interface Validation {
   readonly say: (text: string) => Promise<unknown>;
   /** True if the cluster ends the maintenance by itself. */
   readonly hasEndedMaintenance?: () => boolean;
+}
+
+/**
+ * Returns a status in which the other nodes can do without this one. It waits for a resync, because the reset of the
+ * previous node has caused one. @throws HF_CONFLICT
+ */
+export async function whenDispensable({ client, name, lookMs, say }: Validation): Promise<StatusReport> {
+  let isSaid = false;
+  const read = () => client.get('/v1/status');
+  const { last, isInterrupted } = await polled({ waitMs: emptyMs, lookMs }, read, async (report) => {
+    if (!awaitsResync(report, name)) return true;
+    if (!isSaid) await say(`${whyNeeded(report, name)}`);
+    isSaid = true;
+    return false;
+  });
+  const need = isInterrupted ? `${name} was not reset: interrupted` : whyNeeded(last, name);
+  if (need !== null) throw new HoldfastError('HF_CONFLICT', need);
+  return last;
 }
 
 /**

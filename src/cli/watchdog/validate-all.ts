@@ -11,7 +11,7 @@ import { printLines } from '../kit/answers.js';
 import { type ExitCode, exitCodes } from '../kit/output.js';
 import { polled } from '../kit/polling.js';
 import { canAsk, isConfirmed } from '../kit/question.js';
-import { whileEmpty } from '../nodes/evacuation.js';
+import { whenDispensable, whileEmpty } from '../nodes/evacuation.js';
 
 export interface ValidateAllOptions {
   readonly socket: string;
@@ -58,12 +58,13 @@ async function whileEvacuated<T>(
   options: ValidateAllOptions,
   validate: (wasEvacuated: boolean) => Promise<T>,
 ): Promise<T> {
-  const before = await client.get('/v1/status');
-  refuseUnsafe(before, name);
+  const say = (text: string) => printLines([text]);
+  const validation = { client, name, timeoutMs: changeMs, lookMs: options.lookMs, say };
+  refuseAbsent(await client.get('/v1/status'));
+  const before = await whenDispensable(validation);
   const node = before.nodes.find((each) => each.name === name);
   if (before.services.length === 0 || meaningOf(node?.protection).kind !== 'protected') return validate(false);
-  const say = (text: string) => printLines([text]);
-  return whileEmpty(before, { client, name, timeoutMs: changeMs, lookMs: options.lookMs, say }, validate);
+  return whileEmpty(before, validation, validate);
 }
 
 function needsValidation({ protection }: NodeStatus): boolean {

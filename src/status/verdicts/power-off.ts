@@ -157,6 +157,11 @@ export function whyNeeded(report: StatusReport, name: string): string | null {
   return checkReplicas(report, name)?.answer ?? (harm && `without ${name}, ${harm.text}`);
 }
 
+/** True if the node has the only current replica of a resource, but only until a resync is complete. */
+export function awaitsResync(report: StatusReport, name: string): boolean {
+  return checkReplicas(report, name)?.maySwitchOff === null;
+}
+
 export function onlyReplicasOn({ drbd = [] }: StatusReport, name: string): DrbdStatus[] {
   return drbd
     .filter(({ replicas }) => replicas.some(({ node }) => node === name))

@@ -51,6 +51,7 @@ class Cluster extends FakeAgentControl {
     const node2: NodeStatus = {
       ...{ ...node1, nodeId: 2, name: 'node2', maintenance: this.#isInMaintenance },
       ...{ state: this.#isInMaintenance ? 'maintenance' : 'online', services: this.#services },
+      ...{ empty: this.#services === 0, lrm: this.#services === 0 ? 'idle' : 'active' },
       power: step === 'end' ? null : step,
     } as NodeStatus;
     if (this.#isInMaintenance) this.#services = 0;
@@ -62,7 +63,14 @@ class Cluster extends FakeAgentControl {
           ]
         : [node1, node2];
     const versions = { protocol: 3, cluster: 3, downgradeTo: null, finishesInMs: null, leftOut: [] };
-    return { ...healthyReport, versions, nodes: nodes as NodeStatus[], fenceDevices: this.devices };
+    return {
+      ...healthyReport,
+      versions,
+      wallMs: Date.now(),
+      services: [],
+      nodes: nodes as NodeStatus[],
+      fenceDevices: this.devices,
+    };
   }
 
   override async mutate(mutation: Mutation): Promise<Committed> {

@@ -26,7 +26,9 @@ class Cluster extends FakeAgentControl {
   override mutate(mutation: Mutation, user?: string) {
     if (mutation.path === '/v1/nodes/{node}/maintenance') {
       steps.push(`${mutation.body.enabled ? 'evacuate' : 'return'} ${mutation.name}`);
-      setTimeout(() => this.change(mutation.name, { services: 0, lrm: 'idle' }), 30);
+      const { enabled: maintenance } = mutation.body;
+      this.change(mutation.name, { maintenance, state: maintenance ? 'maintenance' : 'online' });
+      setTimeout(() => this.change(mutation.name, { services: 0, lrm: 'idle', empty: true }), 30);
     }
     return super.mutate(mutation, user);
   }

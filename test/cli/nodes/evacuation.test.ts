@@ -1,0 +1,139 @@
+/** Both validations and `holdfast shutdown` ask the same verdict before a node goes down. */
+
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { dirname, join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import t, { type Test } from 'tap';
+import { createStatusServer } from '../../../src/api/status-server.js';
+import { validateFence } from '../../../src/cli/fence-devices/validate.js';
+import { AgentClient } from '../../../src/cli/kit/agent-client.js';
+import { whenDispensable, whileEmpty } from '../../../src/cli/nodes/evacuation.js';
+import { shutdown } from '../../../src/cli/nodes/shutdown.js';
+import { validateAllWatchdogs } from '../../../src/cli/watchdog/validate-all.js';
+import type { Mutation } from '../../../src/control/changes/table.js';
+import type { ReplicaState } from '../../../src/core/state/drbd.js';
+import type { NodeStatus, StatusReport } from '../../../src/status/report.js';
+import { FakeAgentControl } from '../../fixtures/agent/fake-agent-control.js';
+import { withOutput } from '../../fixtures/agent/run-holdfast.js';
+import { checkingDrivers } from '../../fixtures/configuration.js';
+import { node, status } from '../../fixtures/doctor-facts.js';
+import { ServedCluster } from '../../fixtures/sim/served-cluster.js';
+
+/** node2 runs nothing, and has a current replica of a resource that runs on node1. */
+class Cluster extends FakeAgentControl {
+  /** The replica on node1, before and during the maintenance of node2. */
+  peer: readonly [ReplicaState, ReplicaState] = ['current', 'current'];
+  self = 'node1';
+  steps: string[] = [];
+  polls = 0;
+
+  override status(): StatusReport {
+    this.polls++;
+    const maintenance = this.steps.at(-1) === 'evacuate';
+    const protection = this.steps.includes('reset') ? 'protected' : 'protected (hardware not validated)';
+    const own: Partial<NodeStatus> = { services: 0, lrm: 'idle', empty: true, protection, maintenance };
+    const nodes = [node(1), node(2, { ...own, state: maintenance ? 'maintenance' : 'online' }), node(3)];
+    const replica = { disk: null, connection: null, isPrimary: false, isFrozen: false, resyncPercent: null };
+    const replicas = [
+      { ...replica, node: 'node1', state: this.peer[maintenance ? 1 : 0] },
+      { ...replica, node: 'node2', state: 'current' },
+    ] as const;
+    const drbd = [{ sid: 'ocf:web', names: ['r0'], replicas }];
+    return { ...status, nodes, drbd, wallMs: Date.now(), local: { ...status.local, name: this.self } };
+  }
+
+  override mutate(mutation: Mutation) {
+    const isMaintenance = mutation.path === '/v1/nodes/{node}/maintenance';
+    this.steps.push(isMaintenance ? (mutation.body.enabled ? 'evacuate' : 'return') : 'reset');
+    return super.mutate(mutation);
+  }
+}
+
+async function serve(t: Test, ...peer: Cluster['peer']) {
+  const control = Object.assign(new Cluster(), { peer });
+  const socket = join(mkdtempSync(join(tmpdir(), 'holdfast-evacuation-')), 'socket');
+  const log = { warn: () => undefined, error: () => undefined };
+  const clientCredentials = () => ({ pid: 1, uid: 0, gid: 0 });
+  const server = createStatusServer({ socketPath: socket, control, clientCredentials, log });
+  await server.listen();
+  t.teardown(async () => {
+    await server.close();
+    rmSync(dirname(socket), { recursive: true });
+  });
+  const polledOften = async (): Promise<void> => {
+    for (const polls = control.polls + 8; control.polls < polls; ) await sleep(5);
+  };
+  return { control, socket, polledOften };
+}
+
+const validations = {
+  fence: (socket: string) => validateFence('node2', { socket, json: false, yes: true, timeoutMs: 5_000, lookMs: 5 }),
+  watchdog: (socket: string, { steps }: Cluster) => {
+    const onNode = async () => ({ status: steps.push('reset') && 255, stdout: '' });
+    return validateAllWatchdogs({ socket, yes: true, timeoutS: null, onNode, validateOwn: async () => 0, lookMs: 5 });
+  },
+};
+
+for (const [kind, validate] of Object.entries(validations)) {
+  t.test(`${kind} validate does not reset the only current replica`, async (t) => {
+    for (const [before, during, steps] of [
+      ['diskless', 'diskless', []],
+      ['stale', 'stale', []],
+      ['current', 'down', ['evacuate', 'return']],
+    ] as const) {
+      const { control, socket } = await serve(t, before, during);
+      const refusal = { code: 'HF_CONFLICT', message: /only current DRBD replica of ocf:web/ };
+      await t.rejects(
+        withOutput(() => validate(socket, control)),
+        refusal,
+      );
+      t.same(control.steps, steps);
+    }
+  });
+
+  t.test(`${kind} validate waits for a resync, and resets nothing if it is interrupted`, async (t) => {
+    for (const before of ['resyncing', 'current'] as const) {
+      for (const isInterrupted of [false, true]) {
+        const { control, socket, polledOften } = await serve(t, before, 'resyncing');
+        const ended = withOutput(() => validate(socket, control)).catch((error: Error) => error);
+        await polledOften();
+        t.notOk(control.steps.includes('reset'));
+        if (isInterrupted) process.emit('SIGINT');
+        control.peer = ['current', 'current'];
+        t.match(await ended, isInterrupted ? { message: /interrupted/ } : { exitCode: 0 });
+        while (control.steps.at(-1) === 'evacuate') await sleep(5);
+        const untouched = before === 'current' ? ['evacuate', 'return'] : [];
+        t.same(control.steps, isInterrupted ? untouched : ['evacuate', 'reset', 'return']);
+      }
+    }
+  });
+}
+
+t.test('shutdown does not say that the only current replica can be powered off', async (t) => {
+  for (const peer of ['current', 'diskless', 'resyncing', 'stale'] as const) {
+    const { control, socket } = await serve(t, peer, peer);
+    control.self = 'node2';
+    const needed = { stdout: /other nodes still need it/, stderr: /only current DRBD replica of ocf:web/ };
+    const ended = await withOutput(() => shutdown('poweroff', { socket, json: false }));
+    t.match(ended, { exitCode: 0, ...(peer === 'current' ? { stdout: /can power off now/ } : needed) });
+  }
+});
+
+for (const [nodes, ...commands] of [
+  [1, 'add ocf:a --agent Dummy --state stopped'],
+  [2, 'add ocf:a --agent Dummy --state stopped'],
+  [2, 'add ocf:a --agent Dummy --node node1 --wait', 'disarm'],
+  [3, 'add ocf:a --agent Dummy --node node3 --wait'],
+] as const) {
+  t.test(`the last of ${nodes} nodes can be validated after ${commands.join(', ')}`, async (t) => {
+    const cluster = await ServedCluster.start(t, checkingDrivers, 1, { nodes });
+    for (const line of commands) t.match(await cluster.holdfast(...line.split(' ')), { exitCode: 0 });
+    await cluster.world.runFor(30_000);
+    const client = new AgentClient(cluster.path('socket'));
+    const validation = { client, name: `node${nodes}`, timeoutMs: 9_000, lookMs: 5, say: async () => undefined };
+    const reset = async () => [...cluster.world.node(nodes).running];
+    const run = async () => whileEmpty(await whenDispensable(validation), validation, reset);
+    t.same(await cluster.whileTimePasses(run()), []);
+  });
+}

@@ -1,0 +1,51 @@
+/** The page, `doctor` and `explain --without` say the same about the failure of a node. */
+
+import t from 'tap';
+import { survival } from '../../../src/cli/doctor/survival.js';
+import { plain } from '../../../src/cli/kit/output.js';
+import { renderLoss } from '../../../src/cli/status/explain.js';
+import { nodeDetails } from '../../../src/page/text/node-details.js';
+import type { NodeStatus, StatusReport } from '../../../src/status/report.js';
+import { ifNodeFails } from '../../../src/status/verdicts/failure.js';
+import { healthy, node, status } from '../../fixtures/doctor-facts.js';
+
+function answers(of: Partial<NodeStatus>, more: Partial<StatusReport> = {}) {
+  const services = status.services.map((each) => ({ ...each, sid: 'vm:1' }));
+  const report = { ...status, services, nodes: [1, 2, 3].map((id) => node(id, of)), ...more };
+  const verdict = ifNodeFails(report, node(1, of));
+  const resources = [{ sid: 'vm:1', node: 'node2', lacksMemory: false, reason: 'it has room' }];
+  const loss = { node: 'node1', isOutOfReach: false, endsQuorum: false, resources, verdict };
+  const doctor = survival({ ...healthy, status: report }, []).find(({ check }) => check === 'node-failure');
+  const page = nodeDetails(node(1, of), report).find(({ title }) => title === 'If it fails now');
+  return { verdict, doctor, texts: [doctor?.text, page?.lines[0]?.text, renderLoss(loss, plain).at(-1)] };
+}
+
+const byWatchdog = (watchdogMs: number) => ({ failover: { watchdogMs, fenceDeviceMs: null } });
+const onNfs = (leaseS: number | null) =>
+  ({ storage: [{ name: '/vms', state: 'ok', detail: null, locks: { leaseS } }] }) as const;
+
+const cases: readonly (readonly [Partial<NodeStatus>, number | null, RegExp])[] = [
+  [byWatchdog(15_000), 15_000, /after 15 s$/],
+  [{ ...byWatchdog(61_000), ...onNfs(90) }, 90_000, /after 61 s; VMs on \/vms .* down for 90 s$/],
+  [{ ...byWatchdog(100_000), ...onNfs(90) }, 100_000, /after 100 s$/],
+  [{ ...byWatchdog(61_000), ...onNfs(null) }, null, /until the node has rebooted$/],
+  [onNfs(20), 20_000, /after 10 s plus .* or after 61 s if it fails too; .* down for 20 s$/],
+];
+for (const [of, afterMs, text] of cases) {
+  t.test(`all give the same time: ${text}`, async (t) => {
+    const { verdict, doctor, texts } = answers(of);
+    t.strictSame([verdict.afterMs, doctor?.recoveryMs], [afterMs, afterMs]);
+    for (const each of texts) t.match(each, text);
+  });
+}
+
+t.test('all name a resource whose only current replica is on the node', async (t) => {
+  const replica = { disk: null, connection: null, isPrimary: false, isFrozen: false, resyncPercent: null };
+  const replicas = [
+    { ...replica, node: 'node1', state: 'current' },
+    { ...replica, node: 'node2', state: 'diskless' },
+  ] as const;
+  const { doctor, texts } = answers({}, { drbd: [{ sid: 'vm:2', names: ['r0'], replicas }] });
+  t.equal(doctor?.survives, 'partly');
+  for (const each of texts) t.match(each, /vm:2/);
+});
