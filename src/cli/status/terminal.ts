@@ -3,10 +3,11 @@
  * resources that are as requested are only counted, and the problems come last, the gravest at the bottom.
  */
 
-import { counted, plural } from '../../core/text.js';
+import { stripVTControlCharacters } from 'node:util';
+import { counted, list, plural } from '../../core/text.js';
 import type { ServiceStatus, StatusReport, Warning } from '../../status/report.js';
 import { isReady, isUnderWay, runningOf } from '../../status/running.js';
-import { type Paint, plain, printable } from '../kit/output.js';
+import { type Paint, printable } from '../kit/output.js';
 import { renderUnseen } from './incidents.js';
 import { detailLines, missingLines, mutedLine, shownWarnings, warningLine } from './render.js';
 
@@ -25,38 +26,75 @@ export interface Detail {
 const maxListed = 10;
 
 export function renderOnTerminal(report: StatusReport, paint: Paint, screen: Screen, detail: Detail): string[] {
-  const heightOf = (lines: readonly string[]): number =>
-    lines.reduce((rows, line) => rows + Math.ceil(Math.max(1, line.length) / screen.columns), 0);
-  // The prompt takes a row.
-  const layout = heightOf(problemsFirst(report, plain, detail)) < screen.rows ? problemsFirst : problemsLast;
-  return layout(report, paint, detail);
-}
-
-function problemsFirst(report: StatusReport, paint: Paint, { verbose }: Detail): string[] {
-  return [
-    ...warningLines(report, paint, ['problem', 'warning', 'note']),
+  const verdict = verdictLine(report, paint);
+  const whole = [
+    ...warningLines(shownWarnings(report), paint, ['problem', 'warning', 'note']),
     ...missingLines(report, paint),
     ...renderUnseen(report, paint),
     ...mutedLine(report, paint),
-    ...detailLines(report, paint, verbose),
-    verdictLine(report, paint),
+    ...detailLines(report, paint, detail.verbose),
+    verdict,
+  ];
+  // The prompt takes a row.
+  if (heightOf(whole, screen) < screen.rows) return whole;
+  const hint = paint('faint', 'scroll up for more');
+  const groups = alarmsOf(report, paint);
+  const kept = chosen(groups, screen.rows - 1 - heightOf([hint, verdict], screen), screen);
+  const all = groups.toReversed().flat();
+  const above = all.filter((line) => !kept.has(line));
+  return [
+    ...above,
+    ...shortDetails(report, paint, detail),
+    ...mutedLine(report, paint),
+    ...(above.length === 0 ? [] : [hint]),
+    ...all.filter((line) => kept.has(line)),
+    verdict,
   ];
 }
 
-function problemsLast(report: StatusReport, paint: Paint, { verbose, listsAll }: Detail): string[] {
+function heightOf(lines: readonly string[], { columns }: Screen): number {
+  return lines.reduce((rows, line) => rows + Math.ceil(stripVTControlCharacters(line).length / columns), 0);
+}
+
+type Alarms = readonly [problems: string[], missing: string[], incidents: string[], warnings: string[]];
+
+function alarmsOf(report: StatusReport, paint: Paint): Alarms {
+  // The lines that repeat a warning may have scrolled off the screen.
+  const warnings = report.warnings.filter(
+    (each) => shownWarnings(report).includes(each) || (each.level !== 'note' && each.incidentId === undefined),
+  );
+  // Only the first ones are named, so those that are merely starting come last.
+  const services = report.services.toSorted((a, b) => Number(isUnderWay(a, report)) - Number(isUnderWay(b, report)));
+  const incidents = renderUnseen(report, paint);
+  return [
+    warningLines(warnings, paint, ['problem']),
+    [...missingLines({ ...report, services }, paint)],
+    [...incidents.slice(0, -1).reverse(), ...incidents.slice(-1)],
+    warningLines(warnings, paint, ['warning', 'note']),
+  ];
+}
+
+/** Returns the lines that stay visible. The grave kinds take turns, so that a flood of one does not hide the others. */
+function chosen([problems, missing, incidents, warnings]: Alarms, rows: number, screen: Screen): ReadonlySet<string> {
+  const turns = [problems, missing, incidents, warnings.slice(0, 1)]
+    .flatMap((lines) => lines.map((line, turn) => ({ line, turn })))
+    .sort((a, b) => a.turn - b.turn);
+  const kept: string[] = [];
+  for (const line of [...turns.map((each) => each.line), ...warnings.slice(1)]) {
+    if (kept.length > 0 && heightOf([...kept, line], screen) > rows) break;
+    kept.push(line);
+  }
+  return new Set(kept);
+}
+
+function shortDetails(report: StatusReport, paint: Paint, { verbose, listsAll }: Detail): string[] {
   const missing = new Set(runningOf(report).missing);
   const notable = report.services.filter((each) => !missing.has(each) && !isAsRequested(each)).slice(0, maxListed);
-  const isComplete = listsAll || notable.length === report.services.length;
+  if (listsAll || notable.length === report.services.length) return detailLines(report, paint, verbose);
   const drbd = report.drbd?.filter(({ replicas }) => replicas.some(({ state }) => state !== 'current')) ?? [];
   return [
-    ...(isComplete ? detailLines(report, paint, verbose) : detailLines({ ...report, drbd }, paint, verbose, notable)),
-    ...(isComplete ? [] : [paint('faint', `${countsByNode(report)}; 'holdfast status --all' lists them`)]),
-    ...mutedLine(report, paint),
-    ...warningLines(report, paint, ['note', 'warning']),
-    ...renderUnseen(report, paint),
-    ...missingLines(report, paint),
-    ...warningLines(report, paint, ['problem']),
-    verdictLine(report, paint),
+    ...detailLines({ ...report, drbd }, paint, verbose, notable),
+    paint('faint', `${countsByNode(report)} ('status --all' lists them)`),
   ];
 }
 
@@ -76,19 +114,20 @@ function countsByNode({ nodes, services, cluster }: StatusReport): string {
   return `resources${cluster.quorate ? '' : ' (last known)'}: ${counts.join(', ') || 'none is running'}`;
 }
 
-function warningLines(report: StatusReport, paint: Paint, levels: readonly Warning['level'][]): string[] {
-  const all = shownWarnings(report);
+function warningLines(all: readonly Warning[], paint: Paint, levels: readonly Warning['level'][]): string[] {
   const ordered = levels.flatMap((wanted) => all.filter(({ level }) => level === wanted));
   return ordered.map((warning) => `${warningLine(warning, paint)} ${paint('faint', `[${printable(warning.code)}]`)}`);
 }
 
 function verdictLine(report: StatusReport, paint: Paint): string {
-  const { warnings, mutedWarnings, incidents, cluster, rulesDropped } = report;
+  const { warnings, mutedWarnings, incidents, cluster, rulesDropped, nodes } = report;
   const { wanted, missing, unmonitored } = runningOf(report);
   const count = (level: Warning['level']): number => warnings.filter((each) => each.level === level).length;
   const some = (number: number, one: string, many?: string): string[] =>
     number > 0 ? [counted(number, one, many)] : [];
+  const absent = nodes.flatMap(({ name, state }) => (['online', 'maintenance', 'gone'].includes(state) ? [] : name));
   const open = [
+    ...(absent.length === 0 ? [] : [`${printable(list(absent))} ${plural(absent.length, 'is', 'are')} not online`]),
     ...some(count('problem'), 'problem'),
     ...some(count('warning'), 'warning'),
     ...some(incidents.length, 'unacknowledged incident'),
@@ -96,7 +135,8 @@ function verdictLine(report: StatusReport, paint: Paint): string {
   ];
   const rest = [...open, ...some(unmonitored, 'resource not monitored', 'resources not monitored')];
   const words = (first: string): string => [first, ...rest, ...some(mutedWarnings.length, 'muted warning')].join(', ');
-  if (!cluster.quorate || !cluster.connected) return `${paint('bad', 'UNKNOWN:')} ${words('this node has no quorum')}`;
+  if (!cluster.connected) return `${paint('bad', 'UNKNOWN:')} ${words('this node cannot reach corosync')}`;
+  if (!cluster.quorate) return `${paint('bad', 'UNKNOWN:')} ${words('this node has no quorum')}`;
   const running = `${wanted - missing.length} of ${wanted} ${plural(wanted, 'resource is', 'resources are')} running`;
   const isBad = count('problem') > 0 || missing.some((each) => !isUnderWay(each, report));
   const isWell = rest.length + missing.length === 0;

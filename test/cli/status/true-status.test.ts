@@ -22,7 +22,14 @@ t.test('a disarmed cluster does not know whether its resources run', async (t) =
 });
 
 t.test('a reset that has an incident is shown once', async (t) => {
-  const reset = { about: 'resets', level: 'warning', incidentId: '25', ...problem('this node was reset') } as const;
+  const reset = {
+    code: 'unexpected-reset',
+    subjects: [],
+    about: 'resets',
+    level: 'warning',
+    incidentId: '25',
+    ...problem('this node was reset'),
+  } as const;
   const incidents = [{ id: '25', beganMs: 0, endedMs: 1, title: 'node1 was reset', outcome: null }];
   t.match(textOf({ warnings: [reset], incidents }).match(/was reset/g), { length: 1 });
   t.match(textOf({ warnings: [reset] }), /this node was reset/);
