@@ -256,6 +256,18 @@ t.test('a resource can be moved, and named by its number alone', async (t) => {
   t.same(planMove(cluster.context, 'vm:100', 'node2', 'migrate').warnings, []);
 });
 
+t.test('a move to where the resource is, or is going, changes nothing', async (t) => {
+  const cluster = new Cluster();
+  cluster.run('vm:100', 1);
+  const move = (node: string) => planMove(cluster.context, 'vm:100', node, 'migrate');
+  t.match([move('node1'), move('node2')], [{ unchanged: true }, { unchanged: undefined }]);
+  cluster.apply(move('node2').command);
+  t.match(move('node2'), { unchanged: true });
+  t.throws(() => move('node1'), { code: 'HF_CONFLICT', message: /is about to leave node1/ });
+  cluster.apply(serviceState(cluster.state, 'vm:100', 'migrate', 1, 2));
+  t.match(move('node2'), { unchanged: true });
+});
+
 t.test('a migration can be cancelled', async (t) => {
   const cluster = new Cluster();
   cluster.run('vm:100', 1);
@@ -280,7 +292,6 @@ t.test('a move is refused if the target cannot take the resource', async (t) => 
   cluster.run('vm:7', 1);
   const refused = (sid: string, node: string, code: string, message: RegExp) =>
     t.throws(() => planMove(cluster.context, sid, node, 'migrate'), { code, message }, `${sid} to ${node}`);
-  refused('vm:100', 'node1', 'HF_EXISTS', /is already on node1/);
   refused('vm:100', 'nod2', 'HF_NOT_FOUND', /no node nod2: did you mean node\d\?/);
   refused('vm:101', 'node2', 'HF_NOT_FOUND', /did you mean vm:100\?/);
   refused('7', 'node2', 'HF_ARGUMENT', /7 could mean ct:7 or vm:7/);

@@ -1,6 +1,7 @@
 /** `holdfast check` for a node that runs no resources at all, asked there and on another node. */
 
 import t from 'tap';
+import { type ChangePath, parseMutation } from '../../src/control/changes/table.js';
 import type { NodeOptions } from '../../src/core/node/local-node.js';
 import { FakeDriver } from '../fixtures/agent/fake-ports.js';
 import { add } from '../fixtures/core/add-resource.js';
@@ -56,4 +57,25 @@ t.test('an unvalidated watchdog that the node may use is no objection, nor is a 
 t.test("a node that observes Proxmox VE's HA manager needs no watchdog yet", async (t) => {
   const { checkOn } = await cluster({ isObserving: true, refusal: 'it only observes' });
   for (const nodeId of [1, 3]) t.match(await checkOn(nodeId), [yes, yes, yes]);
+});
+
+t.test('a node that a restricted group or a strict rule forbids cannot run the resource', async (t) => {
+  const { world, checkOn } = await cluster();
+  const change = async (path: ChangePath, name: string, body: object) => {
+    const made = controlOf(world.node(1), new Map([['ocf', new FakeDriver()]])).changes.mutate(
+      parseMutation(path, name, body),
+    );
+    for (let step = 0; step < 20; step++) await world.runFor(100).then(() => new Promise(setImmediate));
+    await made;
+  };
+  const nodes = ['node1', 'node2'].map((name) => ({ name, priority: 0 }));
+  await change('/v1/groups', '', { name: 'ONE', nodes });
+  await request(world, { type: 'resource-set', sid: 'ocf:web', changes: { group: 'ONE' }, unset: [] });
+  t.match(await checkOn(1), [yes, yes, yes], 'the group is only a preference');
+  await change('/v1/groups/{group}', 'ONE', { restricted: true });
+  for (const nodeId of [1, 3]) t.match(await checkOn(nodeId), [yes, yes, no(/^group ONE does not allow this node$/)]);
+  await change('/v1/resources/{sid}', 'ocf:web', { unset: ['group'] });
+  const rule = { type: 'node-affinity', id: 'r', resources: ['ocf:web'], strict: true };
+  await change('/v1/rules', '', { ...rule, affinity: 'negative', nodes: [{ name: 'node2' }] });
+  t.match(await checkOn(1), [yes, no(/^rule r does not allow/), yes]);
 });

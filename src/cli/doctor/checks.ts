@@ -245,7 +245,7 @@ export const checks: Readonly<Record<string, readonly Check[]>> = {
     {
       name: 'moves',
       isNeeded: (facts) => runsResources(facts) && facts.status?.proxmox === undefined,
-      good: () => 'nothing prevents the VMs from migrating',
+      good: () => 'the nodes with VMs reach the others for live migration',
       unknown: withoutCorosync,
       find: ({ moveProblems }) => moveProblems,
     },

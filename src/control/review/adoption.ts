@@ -12,8 +12,8 @@ export async function findRunning(scene: Scene): Promise<void> {
   const added = partsIn(scene, 'resource-add').filter(({ definition }) => definition === '');
   if (isReal || selfId === null) return;
   await eachPart(scene, added.slice(0, maxProbes), async ({ sid, agent, parameters, definition }) => {
-    const probe = driverOf(scene, sid).run('monitor', { sid, agent, parameters, definition });
-    if ((await probe.catch(() => null))?.outcome === 'running') found.set(sid, selfId);
+    const probe = async () => driverOf(scene, sid).run('monitor', { sid, agent, parameters, definition });
+    if ((await probe().catch(() => null))?.outcome === 'running') found.set(sid, selfId);
     return [];
   });
 }

@@ -158,7 +158,7 @@ export function ChangeDialog({
 }
 
 function Consequences({ mutation, preview }: { mutation: Mutation; preview: Preview }) {
-  const { moves, unplaced, staying, warnings } = preview;
+  const { moves, interrupted = [], unplaced, staying, warnings } = preview;
   const quiet = quietChanges(preview);
   return (
     <>
@@ -170,12 +170,14 @@ function Consequences({ mutation, preview }: { mutation: Mutation; preview: Prev
           <ol>
             {moves.map((move, i) => (
               <li key={`${i} ${move.sid}`}>
-                <b>{move.sid}</b> {moveText(move)} <span class="muted">{move.reason}</span>
+                <b>{move.sid}</b> {moveText(move)}
+                {move.isDelayed && ', minutes later'} <span class="muted">{move.reason}</span>
               </li>
             ))}
           </ol>
         </>
       )}
+      <Facts title="Resources that are interrupted" items={interrupted} />
       <Facts title="What else changes" items={quiet} />
       <Facts
         title="Resources without a node"

@@ -10,13 +10,13 @@ t.test('a file is unsafe unless libvirt knows its file system to be shared, or i
   const root = t.testdir({ etc: { libvirt: { 'qemu.conf': conf } } });
   const verdict = (file: string, type: string) => unsafeMigration(vm(), new Map([[file, { type }]]), root);
   for (const type of ['nfs4', 'ceph', 'fuse.glusterfs', 'ocfs2']) t.equal(await verdict('/srv/a', type), null);
-  t.match(await verdict('/srv/a', 'ext4'), /as unsafe.* \/srv\/a \(ext4\) .*: move the disk/);
+  t.match(await verdict('/srv/a', 'ext4'), { text: /as unsafe.* \/srv\/a \(ext4\) .*: move the disk/ });
   t.equal(await verdict('/srv/moose/a', 'fuse'), null);
-  for (const file of ['/srv/moose2/a', '/srv/old/a']) t.match(await verdict(file, 'fuse'), /unsafe/);
+  for (const file of ['/srv/moose2/a', '/srv/old/a']) t.match(await verdict(file, 'fuse'), { text: /unsafe/ });
 });
 
 t.test('an NVMe disk of the host is unsafe if it is writable', async (t) => {
-  t.match(await unsafeMigration(vm('<disk type="nvme"/>'), new Map(), '/'), /NVMe/);
+  t.match(await unsafeMigration(vm('<disk type="nvme"/>'), new Map(), '/'), { text: /NVMe/ });
   t.equal(await unsafeMigration(vm('<disk type="nvme"><readonly/></disk>'), new Map(), '/'), null);
 });
 

@@ -650,8 +650,15 @@ t.test('a stopped VM is fixed in its newest definition', async (t) => {
 });
 
 t.test('obstacles to migration are known before maintenance', async (t) => {
-  const { bus, libvirt } = await start(t);
-  libvirt.define(definition).snapshots = 2;
+  const { bus, libvirt, driver } = await start(t);
+  const domain = libvirt.define(definition);
+  const refusals = async () =>
+    (await driver.check({ sid: 'vm:100', agent: '', parameters: {}, definition })).filter(
+      (each) => each.preventsMigration,
+    );
+  t.same(await refusals(), []);
+  domain.snapshots = 2;
+  t.match(await refusals(), [{ text: /^it cannot be live-migrated, because it has snapshots: /, prevents: false }]);
   putIntoPath(t)('virsh', 'case "$2" in *node3*) echo "error: Host key verification failed." >&2; exit 1;; esac');
   const settings = { migrateUri: 'qemu+ssh://{node}/system', nodes: ['node2', 'node3'], sids: ['vm:100', 'vm:gone'] };
   t.match(await findMoveProblems(settings, new Libvirt(bus)), [
@@ -661,7 +668,6 @@ t.test('obstacles to migration are known before maintenance', async (t) => {
         text: /^VMs cannot be live-migrated to node3, .*Host key verification failed.*: run 'virsh --connect qemu\+ssh:\/\/node3/,
       },
     ],
-    ['note', { text: /^vm:100: it cannot be live-migrated, because it has snapshots: / }],
   ]);
   t.same(await findMoveProblems({ ...settings, sids: [] }, new Libvirt(bus)), [], 'there is nothing to move');
 });

@@ -47,7 +47,8 @@ export class Preflight {
     const cannot = 'it cannot be live-migrated, because';
     if (immovable !== null) return problem(`${cannot} ${immovable}`, "use 'holdfast relocate', which restarts it");
     const path = await this.#libvirt.findByUuid(uuid);
-    if (path === null || (await this.#libvirt.countSnapshots(path)) === 0) return null;
+    // Advice must not fail the check, for instance if the VM has been undefined meanwhile.
+    if (path === null || (await this.#libvirt.countSnapshots(path).catch(() => 0)) === 0) return null;
     return problem(`${cannot} it has snapshots`, 'delete them before maintenance on its node');
   }
 
