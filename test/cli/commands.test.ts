@@ -481,7 +481,7 @@ t.test('explanations, decisions, rules, groups and options', async (t) => {
     ['rules list --type node-affinity', /^$/],
     [
       'options',
-      /^ha=static\n.*\nfreeze-limit=0\nmax_workers=4\nretry-errors=1\nisolated=keep\nfence-bound=60\nfence-silence=4.5\non-degraded=migrate\novercommit=0\nmax-booting=0\nheartbeat-disk=\nmigrate-uri=\n$/s,
+      /^ha=static\n.*\nfreeze-limit=0\nmax_workers=4\nretry-errors=1\nisolated=keep\nfence-bound=60\nfence-silence=4.5\non-degraded=migrate\novercommit=0\nmax-booting=0\nheartbeat-disk=\nmigrate-uri=\nmuted-warnings=\n$/s,
     ],
     ['config --type vm', /^vm:100\n/],
     ['config --type ct', /^$/],
@@ -564,8 +564,8 @@ t.test('shutdown waits until no resource runs here', async (t) => {
   t.same(control.prepared.slice(length), ['reboot', 'poweroff']);
   const path = join(directory, 'slow.sock');
   let asked = 0;
-  const slow = createHttpServer((_request, response) => {
-    asked += 1;
+  const slow = createHttpServer((request, response) => {
+    if (request.method === 'POST') asked += 1;
     response.end(JSON.stringify({ prepared: asked === 3 }));
   }).listen(path);
   t.match(await run(['shutdown', '--socket', path]), { exitCode: 0 });

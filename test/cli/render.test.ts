@@ -83,8 +83,8 @@ t.test('status of a node with faults', async (t) => {
     },
     store: { ok: false, detail: 'ENOSPC', state: 'failed', clusterId: null },
     warnings: [
-      { about: 'quorum', level: 'problem', text: 'waiting for nodes' },
-      { about: 'watchdog', level: 'problem', text: 'no watchdog' },
+      { code: 'no-quorum', subjects: [], about: 'quorum', level: 'problem', text: 'waiting for nodes' },
+      { code: 'no-watchdog', subjects: [], about: 'watchdog', level: 'problem', text: 'no watchdog' },
     ],
     nodes: [
       {
@@ -193,7 +193,7 @@ t.test('control characters in names and messages are escaped', async (t) => {
   const report: StatusReport = {
     ...healthyReport,
     leader: evil,
-    warnings: [{ about: 'quorum', level: 'problem', text: evil }],
+    warnings: [{ code: evil, subjects: [evil], about: 'quorum', level: 'problem', text: evil }],
     watchdog: { ...healthyReport.watchdog, identity: evil, detail: evil, device: evil },
     store: { ok: false, detail: evil, state: 'failed', clusterId: evil },
     nodes: healthyReport.nodes.map((node) => ({ ...node, name: evil })),
@@ -475,6 +475,7 @@ t.test('groups, rules and options', async (t) => {
     'max-booting=0',
     'heartbeat-disk=',
     'migrate-uri=',
+    'muted-warnings=',
   ]);
 });
 

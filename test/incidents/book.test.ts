@@ -195,3 +195,13 @@ t.test('all nodes keep the observation with the earliest recovery', async (t) =>
   exchange(books);
   for (const book of books) t.has(book.all(), [{ id: '7', events: 3, observed: observations[2] }]);
 });
+
+t.test('the loss of a node is listed while it lasts, and forgotten if it was brief', async (t) => {
+  const listed = (more: Partial<IncidentRecord>) => {
+    const { proved: _, ...unproved } = lost(1, more);
+    return newBook([textOf(unproved)]).book.tell(0);
+  };
+  for (const agoMs of [1_000, 10_000, 20_000])
+    t.match(listed({ atMs: nowMs - agoMs, endedMs: null }), [{ endedMs: null }]);
+  t.same(listed({ atMs: nowMs - 3_000, endedMs: nowMs }), []);
+});

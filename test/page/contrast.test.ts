@@ -69,7 +69,7 @@ const services = [
   someService('ocf:wait', null, { state: 'request_start', detail: 'waiting: no node has room' }),
 ];
 const warnings = (['problem', 'warning', 'note'] as const).map(
-  (level) => ({ about: 'store', level, text: level }) as const,
+  (level) => ({ code: 'store-failed', subjects: [], about: 'store', level, text: level }) as const,
 );
 
 t.test('every text has enough contrast', async (t) => {

@@ -223,7 +223,9 @@ t.test("power fencing is shown from the agent's events, even once the node is ba
 });
 
 t.test('nothing that is wrong is left out', async (t) => {
-  const warnings = [{ about: 'watchdog', level: 'problem', text: 'this node is not protected' }] as const;
+  const warnings = [
+    { code: 'no-watchdog', subjects: [], about: 'watchdog', level: 'problem', text: 'this node is not protected' },
+  ] as const;
   const unprotected = node(2, { protection: 'UNPROTECTED (no watchdog)' });
   const seen = view({ warnings, nodes: [node(1), unprotected, node(3)] });
   t.same(seen.warnings, warnings);
@@ -268,7 +270,9 @@ t.test('all is well only if it is', async (t) => {
 
   const exposed = node(2, { protection: 'UNPROTECTED (no watchdog)' });
   t.equal(said({ nodes: [node(1), exposed], services }), '2 of 2 resources are running, but node2 is not protected');
-  const warnings = [{ about: 'store', level: 'problem', text: 'this node cannot store the log' }] as const;
+  const warnings = [
+    { code: 'store-failed', subjects: [], about: 'store', level: 'problem', text: 'this node cannot store the log' },
+  ] as const;
   t.equal(said({ warnings, services }), '2 of 2 resources are running, but there is a problem');
 
   const silence = { ageMs: 3 * 3_600_000, why: 'The agent has ended.' };

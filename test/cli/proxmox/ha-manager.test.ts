@@ -7,7 +7,12 @@ import t from 'tap';
 import { createStatusServer } from '../../../src/api/status-server.js';
 import { HoldfastError } from '../../../src/core/errors.js';
 import type { Explanation } from '../../../src/core/explain/explanation.js';
-import { FakeAgentControl, healthyReport, someExplanation } from '../../fixtures/agent/fake-agent-control.js';
+import {
+  FakeAgentControl,
+  healthyReport,
+  plainResource,
+  someExplanation,
+} from '../../fixtures/agent/fake-agent-control.js';
 import { runHoldfast } from '../../fixtures/agent/run-holdfast.js';
 
 const directory = mkdtempSync(join(tmpdir(), 'holdfast-pve-'));
@@ -116,6 +121,46 @@ t.test('commands take one resource, and never prompt', async (t) => {
   t.equal(control.mutations.length, before);
   control.looks = 0;
   await run('remove', 'vm:web');
+});
+
+t.test('config and groupconfig have the format that scripts parse', async (t) => {
+  const settings = { ...plainResource, maxRestart: 3, maxRelocate: 0, comment: 'web "shop"', group: 'east' };
+  const resources = [
+    { ...settings, sid: 'vm:100' },
+    { ...plainResource, sid: 'ct:101', state: 'stopped' },
+  ] as const;
+  t.capture(control, 'resources', () => resources);
+  const first = 'vm:100\n\tcomment web "shop"\n\tgroup east\n\tmax_relocate 0\n\tmax_restart 3\n\tstate started\n\n';
+  t.equal((await run('config')).stdout, `${first}ct:101\n\tstate stopped\n\n`);
+  t.equal((await run('config', '--type', 'vm')).stdout, first);
+  t.match((await runHoldfast(['config'])).stdout, /max-restart 3/);
+  const nodes = [
+    { name: 'n1', priority: 2 },
+    { name: 'n2', priority: 0 },
+  ];
+  t.capture(control, 'groups', () => [{ name: 'east', nodes, restricted: true, nofailback: false, comment: 'a b' }]);
+  t.equal((await run('groupconfig')).stdout, 'group: east\n\tcomment a b\n\tnodes n1:2,n2\n\trestricted 1\n\n');
+});
+
+t.test('--digest and a value for --verbose are accepted', async (t) => {
+  await run('add', 'vm:100');
+  for (const line of [
+    'set vm:100 --max_restart 2',
+    'groupset east --nodes n1',
+    'rules set node-affinity r --strict 1',
+  ]) {
+    const before = control.mutations.length;
+    t.match(
+      await run(...line.split(' '), '--digest', 'da39'),
+      { exitCode: 0, stderr: /--digest is not checked/ },
+      line,
+    );
+    t.equal(control.mutations.length, before + 1);
+    t.notMatch(JSON.stringify(control.mutations.at(-1)), /da39/);
+  }
+  for (const line of ['--verbose 1', '-verbose 1', '--verbose=1'])
+    t.match((await run('status', ...line.split(' '))).stdout, /full cluster state/, line);
+  t.match(await run('status', '--verbose', '0'), { exitCode: 0, stdout: /^(?!.*full cluster state)/s });
 });
 
 t.test('status has the format that scripts parse', async (t) => {
