@@ -173,11 +173,11 @@ export class Checks {
       this.#refusals.set(sid, shortened({ sid, ...refusal, reason: withoutRemedy(refusal) }));
   }
 
-  /** Returns those of this node's resources, in the same way as the blockers. */
+  /** Returns those of the resources that should run on this node, in the same way as the blockers. */
   migrationRefusals({ services }: ClusterState): readonly MigrationBlocker[] | undefined {
     for (const sid of this.#refusals.keys()) if (!this.#found.has(sid)) this.#refusals.delete(sid);
     const own = [...this.#refusals.values()]
-      .filter(({ sid }) => services[sid]?.nodeId === this.#selfId)
+      .filter(({ sid }) => services[sid]?.nodeId === this.#selfId && services[sid].requested === 'started')
       .slice(0, limits.obstacles);
     const last = this.#ownRefusals;
     if (own.length !== last.length || own.some((each, at) => each !== last[at])) this.#ownRefusals = own;

@@ -62,6 +62,10 @@ t.test('a migration that libvirt would refuse is not promised', async (t) => {
   );
   const { stdout } = await cluster.holdfast('explain', '--without', 'node2');
   t.match(stdout, /\nits resources start elsewhere after 1\d s\n$/, "that is this cluster's fence bound");
+  await cluster.holdfast('stop', 'vm:1');
+  await world.runFor(30_000);
+  t.match(moves(), [{ level: 'good' }], 'a stopped VM needs no live migration');
+  await cluster.holdfast('start', 'vm:1');
   refusals = [];
   await world.runFor(150_000);
   t.match(await preview('maintenance enable node2'), /\nnot interrupted: vm:1, vm:2\n/);

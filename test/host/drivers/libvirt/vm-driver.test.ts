@@ -285,7 +285,8 @@ t.test('a check finds what a VM lacks on this node, and what would start it at b
     { text: /^the network bridge no-such-bridge is missing/, prevents: true },
     { text: /^it needs 9216000000 MiB of memory/, prevents: true },
   ]);
-  t.equal(findings.length, 3);
+  // Whether libvirt would migrate it depends on the file system of the test directory.
+  t.equal(findings.filter(({ preventsMigration }) => !preventsMigration).length, 3);
 
   const domain = libvirt.define(definition);
   domain.state = domainStates.running;
@@ -589,12 +590,12 @@ t.test('adding a VM reports what it would lose', async (t) => {
   writeFileSync(join(t.testdirName, 'run/libvirt/qemu/100.xml'), notes);
   const devices = `<os firmware='efi'/><devices><tpm><backend type='emulator'/></tpm><hostdev type='pci'/></devices>`;
   libvirt.define(definition).snapshots = 1;
-  t.match(await driver.remarks({ ...vm, definition: definition.replace('</domain>', `${devices}</domain>`) }), [
-    /snapshots/,
-    /block jobs/,
-    /host device/,
-    /UEFI/,
-  ]);
+  const equipped = { ...vm, definition: definition.replace('</domain>', `${devices}</domain>`) };
+  t.match(await driver.remarks(equipped), [/block jobs/, /UEFI/]);
+  const refusalOf = async (resource: ResourceDefinition) =>
+    (await driver.check(resource)).find(({ preventsMigration }) => preventsMigration);
+  t.match(await refusalOf(vm), { text: /snapshots/, isAdvisory: true });
+  t.match(await refusalOf(equipped), { text: /host device/, isAdvisory: true });
 });
 
 const diskWith = (driver: string) =>
