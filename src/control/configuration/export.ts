@@ -89,7 +89,8 @@ export function optionsTable(options: ClusterOptions): Table {
     if (typeof value === 'string') return [row.pveName, literal(row.spellings?.[value] ?? value)];
     return [row.pveName, typeof value === 'number' ? value / (row.unit ?? 1) : value];
   });
-  return Object.fromEntries(entries);
+  // Otherwise every `apply` of the file would end the mutes since, and an older release would refuse it.
+  return Object.fromEntries(entries.filter(([name, value]) => name !== clusterOptions.mutedWarnings.pveName || value));
 }
 
 export function channelsTable(channels: Channels | undefined, hide: Hide): Table {
