@@ -16,7 +16,11 @@ import { request } from '../fixtures/sim/workloads.js';
 const drivers = checkingDrivers.map(
   (driver): ResourceDriver => ({
     ...driver,
-    run: async (_operation, { sid }) => ({ outcome: sid === 'ocf:up' ? 'running' : 'stopped', detail: '' }),
+    run: async (_operation, { sid }) => ({
+      outcome: sid === 'ocf:up' ? 'running' : 'stopped',
+      detail: '',
+      durationMs: 1,
+    }),
   }),
 );
 const hosts: HostAccess = {

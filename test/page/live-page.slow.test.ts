@@ -21,11 +21,14 @@ const choice = (page: Page, name: string) => page.getByRole('combobox', { name: 
 t.test('nothing is interrupted before the user has seen the effect', async (t) => {
   const { page, control } = await openLivePage(t, clusterOf(nodes, services));
   await headline(page, /^All is well: 2 of 2 resources are running$/);
+  const adoption = { sid: 'ocf:ip', from: null, to: 'node2', how: 'adopt', reason: 'found' } as const;
+  control.foretold = { ...control.foretold, moves: [...control.foretold.moves, adoption], interrupted: ['ocf:web'] };
   await button(page, 'ocf:web').click();
   await button(page, 'Stop').click();
   const told = (await dialog(page).textContent()) ?? '';
   t.match(told, /Stop ocf:web\?/);
   t.match(told, /ocf:web stops on node1, and starts on node2 node1 is entering maintenance/);
+  t.match(told, /ocf:ip is adopted on node2.*Resources that are interruptedocf:web/);
   t.match(told, /ocf:db cannot run: no node has room/);
   t.match(told, /node3 was not heard/);
   t.equal(await page.locator(':focus').textContent(), 'Cancel');

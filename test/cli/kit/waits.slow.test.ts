@@ -50,7 +50,11 @@ t.test('it does not succeed if the probe never does', async (t) => {
   ] as const) {
     world.setBehaviour(sid, { monitorIntervalMs: 2_000, stopMs: [3_000, 3_000] });
     addProbe(world, sid, 3_000).isHealthy = false;
-    t.match(await holdfast(`${line} --wait`), { exitCode: 1, stdout: /FAILED: .* before it was ready/ }, line);
+    t.match(
+      await holdfast(`${line} --wait --wait-timeout 40`),
+      { exitCode: 1, stdout: /FAILED: .* before it was ready/ },
+      line,
+    );
   }
   addProbe(world, 'ocf:c', Number.POSITIVE_INFINITY);
   t.match(await holdfast('add ocf:c --agent Dummy --wait --wait-timeout 2'), { exitCode: 4 });
