@@ -48,9 +48,10 @@ function interruptionLines({ moves, interrupted }: Preview, paint: Paint): strin
   ];
 }
 
-export function moveLine({ sid, from, to, how, reason, isDelayed }: PreviewedMove): string {
+export function moveLine({ sid, from, to, how, reason, isDelayed, isPending }: PreviewedMove): string {
   const way = from === null || to === null ? (to ?? from ?? '') : `${from} -> ${to}`;
-  return `  ${how} ${printable(sid)} ${printable(way)}${isDelayed ? ', minutes later' : ''} (${printable(reason)})`;
+  const when = `${isDelayed ? ', minutes later' : ''}${isPending ? ', instead of on another node' : ''}`;
+  return `  ${how} ${printable(sid)} ${printable(way)}${when} (${printable(reason)})`;
 }
 
 function placeOf(at: Place | undefined): string {

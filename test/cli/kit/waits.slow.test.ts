@@ -64,6 +64,11 @@ t.test('a wait and a dry run ignore what happens anyway', async (t) => {
   const { cluster, world, holdfast, add } = await start(t);
   addProbe(world, 'ocf:db', Number.POSITIVE_INFINITY);
   await add('ocf:mail --node node1', 'ocf:db', 'ocf:shop --requires ocf:db');
+  // The move would free a node for it. That is an effect, but not one to wait for.
+  t.match((await holdfast('relocate ocf:mail node3 --dry-run')).stdout, /start ocf:shop .*instead of on another node/);
+  for (const node of ['node3', 'node1'])
+    t.match(await holdfast(`relocate ocf:mail ${node} --wait --wait-timeout 20`), { exitCode: 0 });
+  await holdfast('rules add node-affinity pin --resources ocf:shop --nodes node2');
   const file = cluster.write('c.toml', '[resources."ocf:mail"]\nagent = "Dummy"');
   for (const line of ['relocate ocf:mail node3', 'restart ocf:mail', 'stop ocf:mail', `apply ${file} --yes`]) {
     t.notMatch((await holdfast(`${line} --dry-run`)).stdout, /start ocf:shop/, line);
