@@ -82,10 +82,10 @@ export class Forecast {
 
   /** Only the leader knows for how long a resource has been waiting. This assumes that it is long, and starts those timers. */
   *begin(): Generator<undefined, void> {
-    const input = this.input();
+    const input = this.input(-longestDelayMs);
     if (input.index.pending.size === 0) return;
     yield;
-    decideAll({ ...input, nowMs: input.nowMs - longestDelayMs });
+    decideAll(input);
     this.#leader.agenda = null;
   }
 
@@ -126,18 +126,18 @@ export class Forecast {
   }
 
   /** Returns what the leader would know if every node had done what the state asks of it. */
-  input(): ManagerInput {
+  input(afterMs = this.#waitedMs): ManagerInput {
     const { state } = this;
     const index = this.#index.follow(state, this.#logIndex, this.#unindexed);
     this.#unindexed = [];
     const pending = index.sorted(state, index.pending);
     const members = new Map([...this.#present.members].map(([id, each]) => [id, this.#heartbeat(id, each, pending)]));
     const attempt = (subject: string, decision: () => void): void => {
-      // A retry would only repeat the failure.
-      const isRetry = this.#waitedMs > 0 && state.services[subject]?.state === 'error';
+      // No time passes for a resource in error, because an automatic retry would only repeat the failure.
+      const isRetry = afterMs !== 0 && state.services[subject]?.state === 'error';
       if (!isRetry && !unforeseeable.includes(subject)) decision();
     };
-    const nowMs = this.#present.nowMs + this.#waitedMs;
+    const nowMs = this.#present.nowMs + afterMs;
     const [loads, leader] = [this.#loads, this.#leader];
     return { ...this.#present, state, index, rules: index.rules, members, loads, nowMs, leader, attempt };
   }
