@@ -1,7 +1,9 @@
 /** Turns the warnings that last into alerts, as their rows in status/warnings/table.ts say. */
 
+import { protocolOf } from '../core/log/compatibility.js';
 import { slotLifeMs } from '../core/node/heartbeat-disk/exchange.js';
 import { linkReports } from '../core/node/pulses.js';
+import { isShutDown } from '../core/state/cluster-shutdown.js';
 import { oneLine } from '../resets/report.js';
 import type { ReportInput } from '../status/input.js';
 import { forgottenS, lastingS } from '../status/warnings/notices.js';
@@ -33,6 +35,8 @@ export class WarningAlerts {
   readonly #notified = new Map<string, Set<string>>();
   /** The events with an alert that has not been sent yet. */
   readonly #waiting = new Set<string>();
+  /** Those of them that planned work has explained at the last look. Their delay counts from its end. */
+  readonly #explained = new Set<string>();
   #name = '';
 
   /** @param onBug a row has thrown, and the others continue */
@@ -54,7 +58,8 @@ export class WarningAlerts {
     this.#name = name;
     return [...this.#byEvent].flatMap(([event, watches]) => {
       if (watches.some(({ dueMs }) => input.nowMs >= dueMs)) this.#refresh(event, watches, input);
-      if (!watches.some(isActive)) this.#notified.delete(event);
+      this.#forgetEnded(event, watches);
+      if (this.#waiting.has(event) && watches.some((each) => isExplained(each, input))) this.#explained.add(event);
       const isNew = !this.#waiting.has(event) && this.#known.node.shutdown === null;
       return isNew && this.#fresh(event, watches).length > 0 ? this.#alert(event, watches) : [];
     });
@@ -68,10 +73,11 @@ export class WarningAlerts {
       watch.dueMs = input.nowMs + (isOpen && afterS <= 60 ? 0 : Math.min(longestGapMs, afterS * 100));
       try {
         // The rare looks may be expensive, and a node that stands in for a moment must not repeat the notification.
-        const isLeftToOther = afterS >= lastingS && !this.#notified.has(event) && !isNotifier(input, scope);
+        const isLeftToOther = afterS >= lastingS && !this.#notified.has(event) && !isNotifier(input, watch.notice);
         const all = isLeftToOther ? [] : warningsOf(watch.code, watch.row, input);
         const own = all.filter(({ node = this.#name }) => scope !== 'node' || node === this.#name);
-        watch.isUnknown = !isLeftToOther && own.length === 0 && isActive(watch) && !!watch.notice.isUnknown?.(input);
+        const wasThere = isActive(watch) || watch.muted.length > 0;
+        watch.isUnknown = !isLeftToOther && own.length === 0 && wasThere && !!watch.notice.isUnknown?.(input);
         watch.found = own.filter(({ mutedUntilMs }) => mutedUntilMs === undefined);
         watch.muted = own.filter(({ mutedUntilMs }) => mutedUntilMs !== undefined);
       } catch (error) {
@@ -79,6 +85,16 @@ export class WarningAlerts {
         this.#onBug(error);
       }
     }
+  }
+
+  /** A subject whose warning has ended is notified again if it recurs, even while another one keeps the event open. */
+  #forgetEnded(event: string, watches: readonly Watch[]): void {
+    const notified = this.#notified.get(event);
+    if (notified === undefined || watches.some(({ isUnknown }) => isUnknown)) return;
+    const found = watches.flatMap((each) => each.found);
+    const present = new Set(found.flatMap(({ subjects }) => subjects));
+    for (const subject of notified) if (!present.has(subject)) notified.delete(subject);
+    if (found.length === 0) this.#notified.delete(event);
   }
 
   /** Returns the rows that have a warning about something that has not been notified. */
@@ -93,7 +109,9 @@ export class WarningAlerts {
   #alert(event: string, watches: readonly Watch[]): Alert {
     const { scope, isIncident = false, ignoresDisarm = false } = watches[0]?.notice ?? {};
     let sent: { readonly notice: Notice; readonly account: Account; readonly occasion: Occasion } | null = null;
+    let explainedAtAgeMs = 0;
     this.#waiting.add(event);
+    this.#explained.delete(event);
     return {
       event,
       node: scope === 'cluster' ? null : this.#name,
@@ -102,7 +120,12 @@ export class WarningAlerts {
       ignoresDisarm,
       begin: (ageMs) => {
         const input = this.#input();
-        const due = () => this.#fresh(event, watches).find(({ notice }) => isDue(notice, ageMs, input))?.notice;
+        if (this.#explained.delete(event)) explainedAtAgeMs = ageMs;
+        const isDue = ({ notice }: Watch): boolean =>
+          (notice.isExpected?.(input)
+            ? ageMs >= forgottenS * 1_000
+            : ageMs - explainedAtAgeMs >= notice.afterS * 1_000) && isNotifier(input, notice);
+        const due = () => this.#fresh(event, watches).find(isDue)?.notice;
         // The last look may be a minute old, and what has ended since must not page anyone.
         if (due() !== undefined) this.#refresh(event, watches, input);
         const notice = due();
@@ -116,19 +139,20 @@ export class WarningAlerts {
         return sent.account;
       },
       isOver: () => {
-        if (sent !== null) return !watches.some(isActive);
+        // A mute solves nothing.
+        const isSent = ({ subjects }: RowWarning): boolean =>
+          subjects.length === 0 || subjects.some((each) => sent?.occasion.subjects.includes(each));
+        if (sent !== null) return !watches.some((each) => isActive(each) || each.muted.some(isSent));
         const isOver = this.#fresh(event, watches).length === 0 && !watches.some(({ isUnknown }) => isUnknown);
         if (isOver) this.#waiting.delete(event);
         return isOver;
       },
       end: () => {
         const { codes = [], resources = [] } = sent?.account ?? {};
-        const isSent = (subject: string) => sent?.occasion.subjects.includes(subject);
-        const muted = watches.flatMap((each) => each.muted);
-        const isMuted = muted.some(({ subjects }) => subjects.length === 0 || subjects.some(isSent));
-        const solved = isMuted ? undefined : sent?.notice.solved?.(sent.occasion);
-        const where = scope === 'cluster' ? '' : ` on ${this.#name}`;
-        const title = solved ?? `The warning ${codes.join(', ')} ${isMuted ? 'was muted' : 'has cleared'}${where}`;
+        // The row's own words may claim that all is well.
+        const solved = watches.some(({ muted }) => muted.length > 0) ? undefined : sent?.notice.solved?.(sent.occasion);
+        const title =
+          solved ?? `The warning ${codes.join(', ')} has cleared${scope === 'cluster' ? '' : ` on ${this.#name}`}`;
         return { title, more: '', codes, resources };
       },
     };
@@ -155,18 +179,26 @@ function isActive({ found, isUnknown }: Watch): boolean {
   return found.length > 0 || isUnknown;
 }
 
-function isDue({ afterS, scope, isExpected }: Notice, ageMs: number, input: ReportInput): boolean {
-  return ageMs >= afterS * 1_000 && isNotifier(input, scope) && (ageMs >= forgottenS * 1_000 || !isExpected?.(input));
+function isExplained({ found, notice }: Watch, input: ReportInput): boolean {
+  const { committed } = input.node.log;
+  const isQuiet = isShutDown(committed) || (committed.disarm !== null && !notice.ignoresDisarm);
+  return found.length > 0 && (isQuiet || notice.isExpected?.(input) === true);
 }
 
 /** All nodes see a fault of the cluster, and the one with the lowest id notifies. A change of that node ends no alert. */
-function isNotifier(input: ReportInput, scope: Notice['scope']): boolean {
+function isNotifier(input: ReportInput, { scope, since = 0 }: Notice): boolean {
   const { cluster } = input.node;
   if (cluster === null || scope === 'node') return true;
-  const { selfId, replica, disk } = cluster;
+  const { selfId, replica, disk, peers } = cluster;
   if (scope === 'view') return (replica.view?.leaderId ?? selfId) === selfId;
   const isHeard = (atMs: number | null): boolean => atMs !== null && input.nowMs - atMs < slotLifeMs;
   if (outageOf(input) !== null) return [...disk.slots].every(([nodeId, { atMs }]) => nodeId > selfId || !isHeard(atMs));
-  // Older agents do not send these notifications, and do not report on large packets either.
-  return linkReports(cluster, input.nowMs).every(({ nodeId, large }) => nodeId >= selfId || large === undefined);
+  const isTooOld = (nodeId: number): boolean => {
+    const heartbeat = peers.get(nodeId)?.heartbeat;
+    return heartbeat != null && protocolOf(heartbeat) < since;
+  };
+  // The oldest agents send none of these notifications, and do not report on large packets either.
+  return linkReports(cluster, input.nowMs).every(
+    ({ nodeId, large }) => nodeId >= selfId || large === undefined || isTooOld(nodeId),
+  );
 }

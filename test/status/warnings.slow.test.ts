@@ -166,13 +166,12 @@ t.test('a risk is not solved by the loss of the quorum', async (t) => {
 
 const mute = (mutedWarnings: string): Step => ({ type: 'options-set', changes: { mutedWarnings } });
 
-t.test('a mute ends the alert, is still counted, and does not hide a new subject', async (t) => {
-  const { play, pass, summary, metrics, told, sent } = await clusterFor({ before: [vm(1), vm(1, 2), pin()] });
+t.test('a mute solves no alert, is still counted, and does not hide a new subject', async (t) => {
+  const { play, pass, summary, metrics, told } = await clusterFor({ before: [vm(1), vm(1, 2), pin()] });
   await pass(2 * lastingS);
   await play(mute('no-failover-target,vm:1'));
   await pass(2 * lastingS);
-  t.same(told(), ['problem no-failover-target vm:1', 'solved no-failover-target vm:1']);
-  t.has(sent[1], { id: sent[0]?.id, title: 'The warning no-failover-target was muted' });
+  t.same(told(), ['problem no-failover-target vm:1']);
   t.match(summary(), { warnings: { length: 0 }, mutedWarnings: [{ subjects: ['vm:1'], mutedUntilMs: null }] });
   t.match(metrics(), /^holdfast_muted_warning\{code="no-failover-target"\} 1$/m);
   t.notMatch(metrics(), /^holdfast_warning\{/m);
@@ -181,7 +180,9 @@ t.test('a mute ends the alert, is still counted, and does not hide a new subject
   await pass(2 * lastingS);
   t.match(summary().warnings, [{ code: 'no-failover-target', subjects: ['vm:1', 'vm:2'] }]);
   await play(unpin(2), 2 * lookS);
-  t.same(told().slice(2), ['problem no-failover-target vm:1 vm:2', 'solved no-failover-target vm:1 vm:2']);
+  t.same(told().slice(1), ['problem no-failover-target vm:1 vm:2']);
+  await play(unpin(1), 2 * lookS);
+  t.same(told().slice(2), ['solved no-failover-target vm:1', 'solved no-failover-target vm:1 vm:2']);
 });
 
 t.test('a mute for a time ends by itself, and the warning is notified again', async (t) => {
@@ -201,4 +202,25 @@ t.test('a second resource that loses its protection is notified while the first 
   await play(pin(2), 10);
   await pass(2 * lastingS);
   t.same(told(), ['problem no-failover-target vm:1', 'problem no-failover-target vm:1 vm:2']);
+  await play(unpin(2), 2 * lookS, pin(2), 10);
+  await pass(2 * lastingS);
+  t.same(told().slice(2), ['problem no-failover-target vm:1 vm:2'], 'and again if that recurs');
+});
+
+t.test('the end of long maintenance pages nobody while the node is still booting', async (t) => {
+  const { play, pass, has, told } = await clusterFor({ before: [vm(1)] });
+  await play(maintenance(3), shutDown(3), 30);
+  await pass(2 * lastingS);
+  await play({ type: 'node-maintenance', nodeId: 3, enabled: false }, 2 * lookS);
+  t.same([has('quorum-at-risk'), told()], [true, []]);
+  await pass(lastingS);
+  t.same(told(), ['problem quorum-at-risk'], 'unless it does not come back');
+});
+
+t.test('a warning that only newer agents know is notified although an older one has the lowest id', async (t) => {
+  const { world, play, pass, sent } = await clusterFor({ before: [vm(1), pin()], nodeOptions: { protocol: 4 } });
+  world.node(2).protocol = 5;
+  await play({ kind: 'end-agent', node: 2, restartMs: 1_000 }, 15);
+  await pass(2 * lastingS);
+  t.ok(sent.some(({ event, sender }) => event === 'no-failover-target' && sender === 'node2'));
 });

@@ -22,7 +22,8 @@ export const forgottenS = 12 * 3_600;
 
 /** For a loss of protection that the cluster as a whole has. */
 export function lasting(title: string, afterS = lastingS): Notice {
-  return { afterS, scope: 'cluster', title: () => title, isUnknown: ({ node }) => node.cluster?.replica.view == null };
+  const isUnknown = ({ node }: ReportInput): boolean => node.cluster?.replica.view == null;
+  return { afterS, scope: 'cluster', since: 5, title: () => title, isUnknown };
 }
 
 /** For a loss of protection that one node has. @param predicate follows the name of the node */

@@ -31,6 +31,8 @@ export interface Notice {
   readonly afterS: number;
   /** Who notifies: the node that has the fault, the leader of each view, or one node for the whole cluster. */
   readonly scope: 'node' | 'view' | 'cluster';
+  /** Agents before this protocol version do not send it, so a newer one has to. */
+  readonly since?: number;
   readonly title: (occasion: Occasion) => string;
   /** Sentences that precede the warnings. */
   readonly effect?: (occasion: Occasion) => string;
