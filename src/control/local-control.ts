@@ -178,12 +178,13 @@ export class LocalControl implements AgentControl {
     return { ...explanation, sentences: [first, ...explanation.sentences] };
   }
 
-  loss(node: string): LossReport {
+  /** With thousands of resources this takes seconds, so it yields after each round of the manager. */
+  *loss(node: string): Generator<undefined, LossReport> {
     const input = managerInputOf(this.#agent);
     const { cluster } = this.#agent.node;
     const attendance = cluster?.replica.view ? attendanceOf(this.#agent.node, cluster) : input;
     const { nodeId } = knownNode(this.#state, node);
-    const report = lossReport(input, nodeId, attendance);
+    const report = yield* lossReport(input, nodeId, attendance);
     // The forecast of the status may be some seconds old.
     const status = { ...this.reports.status(), losses: [{ node: report.node, ...summaryOf(report.resources) }] };
     const shown = status.nodes.find((each) => each.nodeId === nodeId);

@@ -94,7 +94,7 @@ function everything(host: SimNode, agent: HostedAgent): unknown[] {
     () => control.previewShutdown('poweroff'),
     () => checked(control.spread(node.log.record.commitIndex % 2 === 0)),
     ...Object.keys(services).map((sid) => () => control.explain(sid)),
-    ...Object.values(nodes).map((each) => () => control.loss(each.name)),
+    ...Object.values(nodes).map((each) => () => finished(control.loss(each.name))),
   ];
   return reads.map((read) => {
     try {

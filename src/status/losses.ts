@@ -101,7 +101,13 @@ const maxNamed = 3;
 const lacks = { nowhere: 'there is no failover target', lackingMemory: 'no other node has enough memory' } as const;
 
 /** Returns a warning for each node whose resources could not all fail over. */
-export function lossWarnings({ cluster }: LocalNode, losses: Losses | undefined, kind: keyof typeof lacks): Found[] {
+export function lossWarnings(
+  { cluster, log }: LocalNode,
+  losses: Losses | undefined,
+  kind: keyof typeof lacks,
+): Found[] {
+  // Nothing fails over then, which has a warning of its own.
+  if (log.committed.disarm !== null) return [];
   return [...(losses ?? [])].flatMap(([nodeId, { [kind]: subjects }]) => {
     if (cluster === null || subjects.length === 0) return [];
     const name = nodeName(cluster.electorate, nodeId);
@@ -124,12 +130,16 @@ export function lossStatus({ cluster }: LocalNode, losses: Losses): NodeLoss[] {
 }
 
 /** Forecasts the loss of one node now. Unlike `LossForecast`, this considers the quorum, which has a warning of its own. */
-export function lossReport(input: ManagerInput, nodeId: number, attendance: Attendance = input): LossReport {
+export function* lossReport(
+  input: ManagerInput,
+  nodeId: number,
+  attendance: Attendance = input,
+): Generator<undefined, LossReport> {
   const { isSafe, keepsLeases } = mayGoDown(attendance, [nodeId]);
-  const { displaced, forecast } = finished(lossSteps(input, nodeId));
   const baseline = new Forecast(input);
-  finished(baseline.begin());
-  finished(baseline.settle());
+  const { displaced, forecast } = yield* lossSteps(input, nodeId);
+  yield* baseline.begin();
+  yield* baseline.settle();
   const own = new Set(displaced.map(({ sid }) => sid));
   const delayed = new Set(forecast.moves.flatMap(({ sid, isDelayed }) => (isDelayed ? sid : [])));
   const moves = isSafe && own.size > 0 ? causedMoves(forecast, baseline).filter(({ sid }) => !own.has(sid)) : [];

@@ -40,7 +40,7 @@ export interface PreviewedMove {
 }
 
 /** If the manager still has something to do after this many rounds, it will never finish. */
-const roundsLimit = 2_000;
+const roundsLimit = { least: 2_000, perResource: 4 } as const;
 /** Later than every entry of a real log. */
 const firstIndex = 2 ** 52;
 /** These depend on future measurements, which no forecast has. */
@@ -99,7 +99,8 @@ export class Forecast {
 
   /** Runs the manager until it waits for nothing but time. Yields after each round, to let the agent do other work. */
   *run(): Generator<undefined, void> {
-    for (let round = 0; round < roundsLimit; round++) {
+    const limit = roundsLimit.least + roundsLimit.perResource * this.#present.index.order.length;
+    for (let round = 0; round < limit; round++) {
       const input = this.input();
       yield;
       const { commands, starts } = decideAll(input);
@@ -212,7 +213,7 @@ export class Forecast {
       if (failure === undefined) add(state, before.nodeId, targetId);
       else this.failedMigrations.set(sid, failure);
     } else if (state === 'started' && (seeksNode(before.state) || before.state === 'freeze'))
-      add(isFound ? 'adopt' : 'start', null, nodeId);
+      add(isFound || isKeptByDisarm(before, this.#present.state) ? 'adopt' : 'start', null, nodeId);
   }
 }
 
@@ -235,10 +236,20 @@ export function causedMoves({ moves }: Forecast, baseline: Forecast): PreviewedM
 }
 
 /** Returns the resources that are running in this state, and that these moves stop, if only for a while. */
-export function interruptedBy(moves: readonly PreviewedMove[], { services }: ClusterState): string[] {
-  const runs = (sid: string): boolean => services[sid]?.running === true || services[sid]?.state === 'migrate';
+export function interruptedBy(moves: readonly PreviewedMove[], state: ClusterState): string[] {
+  const runs = (sid: string): boolean => {
+    const resource = state.services[sid];
+    return (
+      resource !== undefined && (resource.running || resource.state === 'migrate' || isKeptByDisarm(resource, state))
+    );
+  };
   const stops = moves.filter(({ how, isPending }) => !isPending && (how === 'stop' || how === 'relocate'));
   return [...new Set(stops.map(({ sid }) => sid))].filter(runs);
+}
+
+/** A resource that `disarm` has frozen keeps running, although nothing monitors it. */
+function isKeptByDisarm(resource: ServiceRecord, { disarm }: ClusterState): boolean {
+  return resource.state === 'freeze' && disarm !== null;
 }
 
 /** Runs a forecast in one go. */

@@ -60,11 +60,12 @@ function fateOf(resource: ServiceRecord, { starts }: Forecast, round: Round): Di
     return { sid, node: round.nameOf(nodeId), lacksMemory, reason };
   }
   const missing = resource.requires.find((each) => round.state.services[each]?.running !== true);
-  if (missing !== undefined) {
+  if (missing !== undefined && round.state.disarm === null) {
     const reason = round.lostRequirement(resource) ?? `it requires ${missing}, which would not run`;
     return { sid, node: null, lacksMemory: false, reason };
   }
-  const lacksMemory = seeksNode(state) && selectStart(startIntent(resource, round), round).lacksMemory;
+  const lacksMemory =
+    missing === undefined && seeksNode(state) && selectStart(startIntent(resource, round), round).lacksMemory;
   return { sid, node: null, lacksMemory, reason: whyWaiting(resource, round) ?? resource.reason };
 }
 

@@ -77,6 +77,17 @@ t.test('the memory that a stop releases is counted, although no report has it ye
   t.same(movesOf(previewOf(world, stop('ocf:db'))), ['stop ocf:db', 'start vm:1 node1 later']);
 });
 
+t.test('arming starts nothing that has kept running, and interrupts what was stopped meanwhile', async (t) => {
+  const world = cluster('vm:1', 'vm:2');
+  world.run({ type: 'disarm', mode: 'freeze' });
+  for (const nodeId of [1, 2]) world.reports.set(nodeId, { mode: 'disarm' });
+  world.settle();
+  world.run(stop('vm:2'));
+  const preview = previewOf(world, { type: 'arm' });
+  t.match(movesOf(preview), ['adopt vm:1 node1']);
+  t.same(preview.interrupted, ['vm:2']);
+});
+
 t.test('a preview leaves the cluster as it is', async (t) => {
   const world = cluster('vm:1', 'ct:2');
   const before = structuredClone(world.state);

@@ -1,5 +1,6 @@
 /** Compares `explain --without` with the loss of that node, and "may be powered off" with a power-off. */
 
+import { finished } from '../../../core/explain/forecast.js';
 import type { FailureVerdict, LossReport } from '../../../status/report.js';
 import { maySwitchOff } from '../../../status/verdicts/power-off.js';
 import { deviceMs as quorumDeviceMs } from '../../invariants/promises.js';
@@ -35,7 +36,8 @@ function nodesOf(stage: Stage, trial: Trial): { readonly by: SimNode; readonly v
 export async function tryLoss(stage: Stage, trial: Trial): Promise<void> {
   const { world, run } = stage;
   const nodes = nodesOf(stage, trial);
-  const report = nodes && stage.controlOf(nodes.by)?.loss(nodes.victim.name);
+  const control = nodes && stage.controlOf(nodes.by);
+  const report = nodes && control && finished(control.loss(nodes.victim.name));
   if (!report?.verdict || nodes === null) return;
   const { victim } = nodes;
   const { outcome, fenceMs } = report.verdict;
