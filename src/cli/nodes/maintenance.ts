@@ -4,7 +4,7 @@ import { HoldfastError } from '../../core/errors.js';
 import { type BlockedResource, sentenceOn } from '../../core/explain/blocked.js';
 import { list, plural } from '../../core/text.js';
 import type { ServiceStatus, StatusReport } from '../../status/report.js';
-import { isStarting } from '../../status/running.js';
+import { isReady } from '../../status/running.js';
 import { Arrivals, type Readiness, unreadyText } from '../../status/verdicts/arrivals.js';
 import { type PowerOffAnswer, servicesOn } from '../../status/verdicts/power-off.js';
 import { AgentClient, type Change } from '../kit/agent-client.js';
@@ -20,9 +20,8 @@ export async function emptyAndWait(given: string, wanted: Change, options: WaitO
   const arrivals = new Arrivals();
   let readiness: Readiness = { pending: [], failed: [] };
   const onStatus = async (report: StatusReport, answer: PowerOffAnswer): Promise<boolean> => {
-    // These may have left before the first status was read.
-    const arriving = report.services.flatMap((each) => (each.origin === name && isStarting(each) ? each.sid : []));
-    readiness = arrivals.judge(report, [...answer.remaining, ...arriving]);
+    const moved = report.services.flatMap((each) => (each.origin === name && !isReady(each) ? each.sid : []));
+    readiness = arrivals.judge(report, answer.remaining, moved);
     const isEarly = answer.maySwitchOff === true && readiness.pending.length > 0;
     if (isEarly) await progress.note(report, { ...answer, maySwitchOff: null, answer: emptyBut(name, readiness) });
     else if (answer.maySwitchOff === null) await progress.note(report, answer);

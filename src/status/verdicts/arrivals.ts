@@ -28,11 +28,15 @@ export class Arrivals {
   readonly #failed = new Set<string>();
   #busyWallMs = 0;
 
-  /** @param moving the resources that are moving now, or are about to */
-  judge(report: StatusReport, moving: readonly string[]): Readiness {
+  /**
+   * @param moving the resources that are moving now, or are about to
+   * @param moved those that have moved already, perhaps before this wait began
+   */
+  judge(report: StatusReport, moving: readonly string[], moved: readonly string[] = []): Readiness {
     const all = isShutDownOnPurpose(report) ? [] : report.services;
     const wanted = all.filter(({ requested, isRemoving }) => requested === 'started' && !isRemoving);
-    for (const sid of moving) this.#affected.add(sid);
+    for (const sid of [...moving, ...moved]) this.#affected.add(sid);
+    for (const sid of moved) this.#wereUp.add(sid);
     // The loop also visits what it adds to the set.
     for (const sid of this.#affected)
       for (const each of wanted) if (each.requires?.includes(sid)) this.#affected.add(each.sid);

@@ -103,6 +103,12 @@ t.test('a node that is already in maintenance gets an answer, as one JSON value'
   await t.rejects(ask([empty]), { code: 'HF_NOT_FOUND' });
 });
 
+t.test('a repeated wait fails too while a resource that has moved is in error', async (t) => {
+  const services = [{ ...web, node: 'node1', origin: 'node2', state: 'error', running: false }];
+  const { exitCode, stdout } = await ask([{ ...empty, services }]);
+  t.match([exitCode, stdout], [1, `node2 is no longer needed, but ${web.sid} did not become ready`]);
+});
+
 t.test('a change that was refused for lack of a leader is retried', async (t) => {
   control.refusal = new HoldfastError('HF_NO_QUORUM', 'nothing was changed: the leader is not ready, try again');
   setTimeout(() => {
