@@ -27,7 +27,9 @@ export function ifNodeFails(report: StatusReport, node: NodeStatus): FailureVerd
     stranded: [...nowhere, ...lackingMemory],
     onlyReplicas: onlyReplicasOn(report, name).map(({ sid }) => sid),
   };
-  const [outcome, text] = clusterFate(report) ?? nodeFate(node, facts);
+  const { maxBooting } = report.options;
+  const queue = hasVms && maxBooting > 0 ? [`VMs wait for their turn to boot (max-booting is ${maxBooting})`] : [];
+  const [outcome, text] = clusterFate(report) ?? nodeFate(node, facts, queue);
   return { outcome, text, ...facts, afterMs: outcome === 'failover' ? facts.afterMs : null };
 }
 
@@ -44,7 +46,11 @@ export function clusterFate(report: StatusReport): Fate | null {
     : null;
 }
 
-function nodeFate({ quorumLeft, othersKeepLeases, failover, services }: NodeStatus, facts: Facts): Fate {
+function nodeFate(
+  { quorumLeft, othersKeepLeases, failover, services }: NodeStatus,
+  facts: Facts,
+  delays: readonly string[],
+): Fate {
   const { fenceMs, stranded, onlyReplicas } = facts;
   if (quorumLeft === 'none') {
     const consequence = consequenceOf({ keepsLeases: othersKeepLeases === true }, 'the other nodes');
@@ -57,6 +63,7 @@ function nodeFate({ quorumLeft, othersKeepLeases, failover, services }: NodeStat
   if (fenceMs === null) return ['unfenced', "nothing can fence it, so a failover waits for 'holdfast confirm-off'"];
   const clauses = [
     `its ${startText(facts)}`,
+    ...delays,
     ...facts.locks.map(lockText),
     ...(stranded.length === 0 ? [] : [`no other node can take ${list(stranded)}`]),
     ...drbd,

@@ -39,6 +39,11 @@ for (const [of, afterMs, text] of cases) {
   });
 }
 
+t.test('the verdict says that max-booting delays the VMs', async (t) => {
+  const { verdict } = answers(byWatchdog(61_000), { options: { ...status.options, maxBooting: 2 } });
+  t.match(verdict.text, /after 61 s; VMs wait for their turn to boot \(max-booting is 2\)$/);
+});
+
 t.test('all name a resource whose only current replica is on the node', async (t) => {
   const replica = { disk: null, connection: null, isPrimary: false, isFrozen: false, resyncPercent: null };
   const replicas = [
