@@ -105,10 +105,11 @@ function alreadyExists(name: string): string {
   return `${name} already exists with these settings: nothing was changed`;
 }
 
-async function printChange(answer: ChangeAnswer, { done, unchanged = alreadyExists }: Change): Promise<void> {
+async function printChange(answer: ChangeAnswer, { done, unchanged }: Change): Promise<void> {
   const name = answer.sid ?? answer.group ?? answer.rule ?? answer.device ?? answer.node ?? '';
   const others = answer.comigrated.map((sid) => `${sid} moves too, because a rule keeps them on the same node`);
-  await printLines([answer.unchanged && name !== '' ? unchanged(name) : done(name), ...others]);
+  const ifUnchanged = unchanged ?? (name === '' ? done : alreadyExists);
+  await printLines([answer.unchanged ? ifUnchanged(name) : done(name), ...others]);
   for (const warning of answer.warnings) warn(warning);
 }
 

@@ -97,7 +97,12 @@ function withRemedy(warning: Warning): Warning {
 
 function withDetailFields(service: ServiceStatus): ServiceStatus {
   const [, waitsFor] = /^waiting: (.*)/s.exec(service.detail ?? '') ?? [];
-  return { ...service, ...(service.detail === 'being removed' && { isRemoving: true }), ...(waitsFor && { waitsFor }) };
+  return {
+    ...service,
+    ...(service.detail === 'being removed' && { isRemoving: true }),
+    ...(service.detail?.startsWith('its health probe or start delay is pending') && { isWarmingUp: true }),
+    ...(waitsFor && { waitsFor }),
+  };
 }
 
 function completeStatus(report: StatusReport): StatusReport {

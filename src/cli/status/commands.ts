@@ -116,7 +116,8 @@ export function addMuteCommands(program: Command, finish: Finish): void {
         await run(command, {
           path: '/v1/warnings/unmute',
           body: { code, subjects },
-          done: () => `${code} is not muted${subjects.length === 0 ? '' : ` for ${subjects.join(', ')}`}`,
+          done: () => `${code} is no longer muted${subjects.length === 0 ? '' : ` for ${subjects.join(', ')}`}`,
+          unchanged: () => `${code} was not muted, so nothing was changed`,
         }),
       ),
   );

@@ -23,7 +23,7 @@ export async function mute({ code, names, isForAll, forMs }: MuteRequest, option
     throw new HoldfastError('HF_ARGUMENT', '--all covers every name: leave out one of them');
   const path = '/v1/warnings/mute';
   const client = new AgentClient(options.socket);
-  const { warnings, mutedWarnings } = await client.get('/v1/status');
+  const { warnings, mutedWarnings, nodes, services, fenceDevices } = await client.get('/v1/status');
   const shown = [...warnings, ...mutedWarnings].filter((each) => each.code === code);
   const present = [...new Set(shown.flatMap((each) => each.subjects))];
   if (shown.length === 0 && names.length === 0 && !isForAll) {
@@ -35,6 +35,16 @@ export async function mute({ code, names, isForAll, forMs }: MuteRequest, option
   const subjects = isForAll || names.length > 0 ? names : present;
   const others = subjects.length === 0 ? [] : present.filter((each) => !subjects.includes(each));
   if (others.length > 0) warn(`${code} is also about ${list(others)}, and is shown until that is muted too`);
+  const known = [
+    ...present,
+    ...nodes.map(({ name }) => name),
+    ...services.map(({ sid }) => sid),
+    ...fenceDevices.map(({ id }) => id),
+  ];
+  for (const name of names.filter((each) => !known.includes(each)))
+    warn(
+      `there is no node, resource or fence device "${name}", so that mutes nothing yet: use the full name, such as vm:100`,
+    );
   const untilMs = forMs === undefined ? undefined : Date.now() + forMs;
   const done = (): string => `muted ${textOf({ code, subject: list(subjects), untilMs: untilMs ?? null })}`;
   return change({ path, body: { code, subjects, untilMs }, done }, options);

@@ -94,7 +94,7 @@ function shortDetails(report: StatusReport, paint: Paint, { verbose, listsAll }:
   const drbd = report.drbd?.filter(({ replicas }) => replicas.some(({ state }) => state !== 'current')) ?? [];
   return [
     ...detailLines({ ...report, drbd }, paint, verbose, notable),
-    paint('faint', `${countsByNode(report)} ('status --all' lists them)`),
+    paint('faint', `${countsByNode(report, missing)} ('status --all' lists them)`),
   ];
 }
 
@@ -104,9 +104,9 @@ function isAsRequested(service: ServiceStatus): boolean {
   return isThere && detail === null && order === null && !restarts;
 }
 
-function countsByNode({ nodes, services, cluster }: StatusReport): string {
+function countsByNode({ nodes, services, cluster }: StatusReport, missing: ReadonlySet<ServiceStatus>): string {
   const running = nodes.flatMap(({ name }) => {
-    const count = services.filter(({ node, running }) => node === name && running).length;
+    const count = services.filter((each) => each.node === name && each.running && !missing.has(each)).length;
     return count === 0 ? [] : `${count} on ${printable(name)}`;
   });
   const stopped = services.filter(({ state }) => state === 'stopped').length;
@@ -134,12 +134,13 @@ function verdictLine(report: StatusReport, paint: Paint): string {
     ...some(rulesDropped.length, 'rule not in force', 'rules not in force'),
   ];
   const rest = [...open, ...some(unmonitored, 'resource not monitored', 'resources not monitored')];
-  const words = (first: string): string => [first, ...rest, ...some(mutedWarnings.length, 'muted warning')].join(', ');
+  const words = (first: string | null): string =>
+    [...(first === null ? [] : [first]), ...rest, ...some(mutedWarnings.length, 'muted warning')].join(', ');
   if (!cluster.connected) return `${paint('bad', 'UNKNOWN:')} ${words('this node cannot reach corosync')}`;
   if (!cluster.quorate) return `${paint('bad', 'UNKNOWN:')} ${words('this node has no quorum')}`;
   const running = `${wanted - missing.length} of ${wanted} ${plural(wanted, 'resource is', 'resources are')} running`;
   const isBad = count('problem') > 0 || missing.some((each) => !isUnderWay(each, report));
   const isWell = rest.length + missing.length === 0;
   const mark = isBad ? paint('bad', 'PROBLEM:') : isWell ? paint('good', 'OK:') : paint('notable', 'ATTENTION:');
-  return `${mark} ${words(wanted === 0 ? 'no resource should be running' : running)}`;
+  return `${mark} ${words(wanted > 0 ? running : unmonitored > 0 ? null : 'no resource should be running')}`;
 }

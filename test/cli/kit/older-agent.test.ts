@@ -11,8 +11,8 @@ import t, { type Test } from 'tap';
 import { createStatusServer } from '../../../src/api/status-server.js';
 import { packageVersion, versionHeader } from '../../../src/api/version.js';
 import { AgentClient } from '../../../src/cli/kit/agent-client.js';
-import { isOlderVersion } from '../../../src/cli/kit/older-agent.js';
-import { FakeAgentControl } from '../../fixtures/agent/fake-agent-control.js';
+import { isOlderVersion, readCompletions } from '../../../src/cli/kit/older-agent.js';
+import { FakeAgentControl, healthyReport } from '../../fixtures/agent/fake-agent-control.js';
 import { runHoldfast } from '../../fixtures/agent/run-holdfast.js';
 
 const restart = /the running agent is older than this command, .*: restart it with 'systemctl restart holdfast'/;
@@ -151,4 +151,10 @@ t.test('the agent announces its version, even in an error', async (t) => {
     const [response] = await once(get({ socketPath, path, agent: false }), 'response');
     t.equal(response.resume().headers[versionHeader], packageVersion, path);
   }
+});
+
+t.test('a resource of an older agent is not ready while it awaits its probe', async (t) => {
+  const detail = 'its health probe or start delay is pending';
+  const services = healthyReport.services.map((each) => ({ ...each, detail }));
+  t.match(readCompletions['/v1/status']?.({ ...healthyReport, services }).services, [{ isWarmingUp: true }]);
 });

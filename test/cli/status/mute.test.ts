@@ -47,9 +47,11 @@ t.test('it mutes what the warning is about now, and status and doctor still coun
   t.match(await holdfast('mute', code, '--all'), { exitCode: 0, stdout: 'for everything' });
   t.same(codes(), []);
   t.match(await holdfast('unmute', code, 'node1'), { exitCode: 3, stderr: /muted for everything/ });
-  t.match(await holdfast('unmute', code), { exitCode: 0 });
+  t.match(await holdfast('unmute', code), { exitCode: 0, stdout: /is no longer muted/ });
   t.same([codes(), stored()], [[code], '']);
-  t.match(await holdfast('unmute', code), { exitCode: 0 });
+  t.match(await holdfast('unmute', code), { exitCode: 0, stdout: /was not muted/ });
+  t.match(await holdfast('mute', code, 'nod2'), { exitCode: 0, stderr: /no node, resource or fence device "nod2"/ });
+  await holdfast('unmute', code);
 });
 
 t.test('a mute for a time survives export and apply', async (t) => {

@@ -75,3 +75,12 @@ t.test('the verdict is OK only if all is well', async (t) => {
   const warnings = [warning('problem', 0, 'node-unfenceable')];
   t.match(screenOf({ ...large, warnings }), /\[node-unfenceable\]\nPROBLEM: .*, 1 problem\n$/);
 });
+
+t.test('frozen resources are not said to be unwanted, and those of a lost node do not count as running', async (t) => {
+  const frozen = cluster(3, () => ({ state: 'freeze' }));
+  const disarm = { mode: 'freeze', phase: 'disarmed' } as const;
+  t.match(screenOf({ ...frozen, disarm }), /\nATTENTION: 300 resources not monitored\n$/);
+  const large = cluster(3);
+  const nodes = [node(1), node(2), node(3, { state: 'unknown' })];
+  t.match(linesOf({ ...large, nodes }).join('\n'), /^resources: 100 on node1, 100 on node2 \(/m);
+});
