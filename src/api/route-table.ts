@@ -15,7 +15,6 @@ import { applyRequest } from '../control/configuration/configuration.js';
 import { maxConfigurationBytes } from '../control/configuration/document.js';
 import type { AgentControl, History, ShownResource, StoredDefinition } from '../control/control.js';
 import { parseBody, quoted } from '../control/parse-body.js';
-import { unhurried } from '../control/unhurried.js';
 import { HoldfastError } from '../core/errors.js';
 import type { Explanation } from '../core/explain/explanation.js';
 import type { ResetsReport } from '../resets/report.js';
@@ -177,7 +176,7 @@ export const routes: readonly Route[] = [
   ),
   read('/v1/nodes', 'the nodes, as in the status', (control) => ({ nodes: control.reports.status().nodes })),
   read('/v1/nodes/{node}/loss', 'the nodes on which its resources would start if it failed now', (control, name) =>
-    unhurried(control.loss(name)),
+    control.loss(name),
   ),
   ...changeRoutes('/v1/nodes/{node}/maintenance', '/v1/fence-devices'),
   read('/v1/fence-devices', 'the fence devices, and whether they work', (control) => ({

@@ -53,7 +53,12 @@ export interface EventsRoute extends Described {
 
 export type Route = ReadRoute | AskRoute | ChangeRoute | ActRoute | EventsRoute;
 
-export type Read<Answer> = (control: AgentControl, name: string, query: URLSearchParams, seesAll: boolean) => Answer;
+export type Read<Answer> = (
+  control: AgentControl,
+  name: string,
+  query: URLSearchParams,
+  seesAll: boolean,
+) => Answer | Generator<undefined, Answer>;
 
 /** True if only root and the admin group may use the route. */
 export function isPrivileged(route: Route): boolean {

@@ -1,9 +1,11 @@
 /** Finds the route of a request and answers it. */
 
 import type { IncomingMessage, ServerResponse } from 'node:http';
+import { isGeneratorObject } from 'node:util/types';
 import { changeTable, parseMutation } from '../control/changes/table.js';
 import type { AgentControl } from '../control/control.js';
 import { quoted } from '../control/parse-body.js';
+import { unhurried } from '../control/unhurried.js';
 import { HoldfastError } from '../core/errors.js';
 import type { Preview } from '../core/explain/preview.js';
 import { nearestName } from '../core/names.js';
@@ -26,7 +28,8 @@ export interface RouteContext {
 /** Caches the answers to reads since the agent handled its last event. They cannot change before the next one. */
 export class KnownAnswers {
   readonly #control: AgentControl;
-  readonly #known = new Map<string, Buffer>();
+  readonly #known = new Map<string, Buffer | Promise<Buffer>>();
+  #lastLong: Promise<unknown> = Promise.resolve();
   #revision = -1;
 
   constructor(control: AgentControl) {
@@ -34,15 +37,26 @@ export class KnownAnswers {
   }
 
   /** Returns the cached answer to a request, or builds it. A text stays as it is, and anything else becomes JSON. */
-  get(question: string, make: () => unknown): Buffer {
+  get(question: string, make: () => unknown): Buffer | Promise<Buffer> {
     const { revision } = this.#control;
     if (revision !== this.#revision) this.clear();
     this.#revision = revision;
     const known = this.#known.get(question);
     if (known !== undefined) return known;
     const made = make();
-    const answer = typeof made === 'string' ? Buffer.from(made) : jsonBytes(made);
+    const answer = isGeneratorObject(made)
+      ? this.#inTurn(made)
+      : typeof made === 'string'
+        ? Buffer.from(made)
+        : jsonBytes(made);
     this.#known.set(question, answer);
+    return answer;
+  }
+
+  /** Long answers are built one at a time, because each has its own copy of the state. */
+  #inTurn(steps: Generator<unknown, unknown>): Promise<Buffer> {
+    const answer = this.#lastLong.then(() => unhurried(steps)).then(jsonBytes);
+    this.#lastLong = answer.catch(() => undefined);
     return answer;
   }
 
@@ -172,7 +186,8 @@ export async function serve(
     const seesAll = route.confidential && asker.mayChange();
     const question = `${seesAll} ${request.url}`;
     const answer = context.answers.get(question, () => route.read(context.control, name, query, seesAll));
-    send(response, 200, answer, route.mediaType === undefined ? {} : { 'content-type': route.mediaType });
+    const headers = route.mediaType === undefined ? {} : { 'content-type': route.mediaType };
+    send(response, 200, answer instanceof Promise ? await answer : answer, headers);
     return;
   }
   const body = await readJson(request, 'act' in route ? route.maxBodyBytes : undefined);

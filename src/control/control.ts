@@ -100,7 +100,7 @@ export interface AgentControl {
   /** @throws HF_CONFLICT unless this is a Proxmox VE host */
   proxmox(): ProxmoxControl;
   /** @throws HF_NOT_FOUND */
-  loss(node: string): LossReport;
+  loss(node: string): Generator<undefined, LossReport>;
   disks(): DiskReport;
   /** @throws HF_CONFLICT, HF_BUSY or HF_NO_QUORUM if quorum cannot be forced now */
   forcedQuorumPlan(): ForcedQuorumPlan;

@@ -15,7 +15,7 @@ export function newPause(): () => Promise<void> {
   };
 }
 
-export async function unhurried<Result>(work: Generator<undefined, Result>, pause = newPause()): Promise<Result> {
+export async function unhurried<Result>(work: Generator<unknown, Result>, pause = newPause()): Promise<Result> {
   for (let part = work.next(); ; part = work.next()) {
     if (part.done) return part.value;
     await pause();
