@@ -74,7 +74,7 @@ t.test('VMs, rules, groups and maintenance, and a recording that replays the sam
     .getByRole('button', { name: 'Add' })
     .click();
   // They are on the same node, so one has to move.
-  t.match((await page.getByRole('dialog').textContent()) ?? '', /vm:10[17] moves from node1 to node\d/);
+  t.match((await page.getByRole('dialog').textContent()) ?? '', /vm:10[17] migrates from node1 to node\d/);
   await button(page, 'Do it').click();
   await page.getByText('vm:101 and vm:107 keep apart').first().waitFor();
 
@@ -84,7 +84,7 @@ t.test('VMs, rules, groups and maintenance, and a recording that replays the sam
     .click();
   await button(page, 'Maintenance').click();
   await page.getByText('What happens, in this order').waitFor();
-  t.match((await page.getByRole('dialog').textContent()) ?? '', /vm:10\d moves from node1 to node\d/);
+  t.match((await page.getByRole('dialog').textContent()) ?? '', /vm:10\d migrates from node1 to node\d/);
   await button(page, 'Do it').click();
   await page.getByText('In maintenance').first().waitFor();
   await headline(page, /^All is well: 7 of 7 resources are running$/);
