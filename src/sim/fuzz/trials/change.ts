@@ -54,6 +54,9 @@ export async function tryChange(stage: Stage, trial: Trial & { readonly kind: ke
   const input = by.agent?.managerInput();
   if (change === null || change.unchanged || !input) return;
   const preview = finished(previewSteps(input, [[change.command]]));
+  const isDelayed = preview.moves.some((move) => move.isDelayed && !move.isPending);
+  // The forecast takes the bystander's probe to have succeeded by then, and cannot know better.
+  if (isDelayed && trial.hasBystander) return;
   const before = stage.watch();
   const index = preview.refused === null ? await stage.commit(by, change.command) : null;
   if (index === null) return;
@@ -63,10 +66,7 @@ export async function tryChange(stage: Stage, trial: Trial & { readonly kind: ke
   const expected = expectedPlaces(before, preview);
   const isDoomed = [...goals.keys()].some((each) => world.resources.neverGetsReady(each));
   const isDue = (): boolean => difference(expected, stage.places()) === null && (!isDoomed || waiter?.end !== null);
-  const limit = preview.moves.some(({ isDelayed, isPending }) => isDelayed && !isPending)
-    ? limitMs.delayed
-    : limitMs.usual;
-  await stage.settle(isDoomed ? limitMs.usual : limit, isDue, () => waiter?.poll());
+  await stage.settle(isDelayed && !isDoomed ? limitMs.delayed : limitMs.usual, isDue, () => waiter?.poll());
   const what = `${trial.kind} ${sid} (${target.name})`;
   // No preview knows that a probe will fail.
   if (!isDoomed) comparePreview(stage, what, preview, expected);
