@@ -1,12 +1,16 @@
 /** A checksum of the replicated state. It detects accidents, not attacks, and does not depend on the order of keys. */
 
 import type { ClusterState } from './cluster-state.js';
+import { type ClusterOptions, clusterOptions } from './settings.js';
+
+/** Agents compare checksums from protocol version 4 on, and know no option that is newer than they are. */
+const laterOptions = Object.entries(clusterOptions).filter(([, row]) => 'since' in row && row.since > 4);
 
 /** Records never change, so each is hashed once. */
 const recordHashes = new WeakMap<object, number>();
 
-export function digestOf({ services, ...rest }: ClusterState): number {
-  let sum = hashOf(rest);
+export function digestOf({ services, options, ...rest }: ClusterState): number {
+  let sum = hashOf({ ...rest, options: withoutUnused(options) });
   for (const service of Object.values(services)) {
     let hash = recordHashes.get(service);
     if (hash === undefined) {
@@ -16,6 +20,12 @@ export function digestOf({ services, ...rest }: ClusterState): number {
     sum = (sum + hash) | 0;
   }
   return sum >>> 0;
+}
+
+/** A later option can be set only when all agents know it. Until then, it must not change the checksum. */
+function withoutUnused(options: ClusterOptions): object {
+  const unused = laterOptions.filter(([name, row]) => Reflect.get(options, name) === row.default);
+  return { ...options, ...Object.fromEntries(unused.map(([name]) => [name, undefined])) };
 }
 
 /** Returns a signed 32-bit hash of plain data. Values that are equal after a JSON round trip have the same one. */

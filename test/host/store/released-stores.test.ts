@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import t, { type Test } from 'tap';
 import { blankRecord } from '../../../src/core/log/log.js';
 import { apply } from '../../../src/core/state/apply/apply.js';
+import { digestOf } from '../../../src/core/state/digest.js';
 import { FileStore } from '../../../src/host/store/file-store.js';
 
 async function opened(t: Test, release: string) {
@@ -64,7 +65,10 @@ t.test(
       'utf8',
     );
     const state = await opened(t, '75c6278a');
-    t.strictSame(JSON.parse(JSON.stringify(state)), JSON.parse(written));
+    const released = JSON.parse(written);
+    const options = { ...released.options, mutedWarnings: '' };
+    t.strictSame(JSON.parse(JSON.stringify(state)), { ...released, options });
+    t.equal(digestOf(state), digestOf(released), 'so both releases agree on its checksum');
     t.has(state.services, { 'vm:1': { drbd: {} }, 'vm:2': { tpm: {} }, 'ocf:old': { removing: true } });
   },
 );
