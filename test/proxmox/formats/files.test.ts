@@ -332,7 +332,7 @@ t.test('every option is shown in the form in which it can be set', async (t) => 
     t.ok(parsed !== null && 'changes' in parsed, name);
     if (parsed === null || !('changes' in parsed)) continue;
     t.same({ ...defaultOptions, ...parsed.changes }, defaultOptions, name);
-    t.match(parseOption(name, 'nonsense'), { problem: new RegExp(`^${name} must be `) });
+    t.match(parseOption(name, 'nonsense!'), { problem: new RegExp(`^${name} must be `) });
   }
   t.equal(parseOption('toString', '1'), null);
 });
