@@ -119,8 +119,16 @@ export class WorkloadChecker {
     }
   }
 
+  /** The copy on a paused node that was declared fenced does not count: no agent can know of it. */
+  #stillRuns(sid: string): boolean {
+    const nodeId = this.#placed.get(sid);
+    if (nodeId === undefined) return false;
+    const { isDelayed, bootId } = this.#world.node(nodeId);
+    return !(isDelayed && this.#world.declarations.some((each) => each.bootId === bootId));
+  }
+
   #checkForgotten(sid: string): void {
-    if (this.#removed.get(sid)?.isTracked && this.#placed.has(sid) && this.#world.state.services[sid] === undefined)
+    if (this.#removed.get(sid)?.isTracked && this.#stillRuns(sid) && this.#world.state.services[sid] === undefined)
       this.#verdict.alarm('order-broken', `${sid} is forgotten, while it still runs`);
   }
 
@@ -217,7 +225,7 @@ export class WorkloadChecker {
   #checkStart(node: SimNode, { sid, requires, stack }: ServiceRecord): void {
     const { state, resources } = this.#world;
     for (const [old, { added }] of this.#removed) {
-      if (added.includes(sid) && this.#placed.has(old))
+      if (added.includes(sid) && this.#stillRuns(old))
         this.#verdict.alarm('order-broken', `${node.name} starts ${sid}, while ${old} still runs`, this.#pleasOf(old));
     }
     for (const required of requires) {
