@@ -23,6 +23,8 @@ export interface Run {
 export const pollMs = 300;
 /** Longer than the wait for probes, and than the interval of monitors and of reports. */
 const quietMs = 22_000;
+/** Under `max-booting`, the next VM may start this much later. */
+const bootingMs = 30_000;
 
 /** By sid, the name of the node on which it truly runs. */
 export type Places = ReadonlyMap<string, string>;
@@ -88,7 +90,8 @@ export class Stage {
       const records = Object.values(world.state.services);
       const isSame = records.length === last.records.length && records.every((each, at) => each === last.records[at]);
       if (!isSame || records.some((each) => this.#isBusy(each))) last = { records, sinceMs: world.nowMs };
-      if (world.nowMs - last.sinceMs >= quietMs && isDue()) return true;
+      const neededMs = quietMs + (world.state.options.maxBooting > 0 ? bootingMs : 0);
+      if (world.nowMs - last.sinceMs >= neededMs && isDue()) return true;
     }
     return false;
   }
