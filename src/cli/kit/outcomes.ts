@@ -37,7 +37,7 @@ export async function awaitOutcomes(
   return last.filter(({ sid, result }) => result !== 'done' || !isKept(sid) || shown.has(sid));
 }
 
-/** A restarted agent numbers its events anew. */
+/** A restarted agent numbers its events from the start. */
 async function historyAfter(
   client: AgentClient,
   { agent, number }: { readonly agent: string; readonly number: number },

@@ -10,7 +10,7 @@ import { polled } from '../kit/polling.js';
 interface Following {
   readonly waitMs: number;
   readonly lookMs?: number | undefined;
-  /** Sees each status. Resolves with false if the wait has to go on although there is an answer. */
+  /** Sees each status. Resolves with false if the wait has to continue although there is an answer. */
   readonly onStatus: (report: StatusReport, answer: PowerOffAnswer) => Promise<boolean>;
 }
 
