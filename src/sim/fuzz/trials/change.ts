@@ -54,7 +54,7 @@ export async function tryChange(stage: Stage, trial: Trial & { readonly kind: ke
   const input = by.agent?.managerInput();
   if (change === null || change.unchanged || !input) return;
   const preview = finished(previewSteps(input, [[change.command]]));
-  const isDelayed = preview.moves.some((move) => move.isDelayed && !move.isPending);
+  const isDelayed = preview.moves.some((move) => move.isDelayed && !move.isPending && !bystanders.includes(move.sid));
   // The forecast takes the bystander's probe to have succeeded by then, and cannot know better.
   if (isDelayed && trial.hasBystander) return;
   const before = stage.watch();
@@ -67,6 +67,7 @@ export async function tryChange(stage: Stage, trial: Trial & { readonly kind: ke
   const isDoomed = [...goals.keys()].some((each) => world.resources.neverGetsReady(each));
   const isDue = (): boolean => difference(expected, stage.places()) === null && (!isDoomed || waiter?.end !== null);
   await stage.settle(isDelayed && !isDoomed ? limitMs.delayed : limitMs.usual, isDue, () => waiter?.poll());
+  if (!stage.isOpen) return;
   const what = `${trial.kind} ${sid} (${target.name})`;
   // No preview knows that a probe will fail.
   if (!isDoomed) comparePreview(stage, what, preview, expected);

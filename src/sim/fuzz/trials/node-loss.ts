@@ -48,8 +48,8 @@ export async function tryLoss(stage: Stage, trial: Trial): Promise<void> {
   const isDue = (): boolean => world.nowMs - lostMs > waitMs && differenceOf(stage, report) === null;
   const isDelayed = report.resources.some((each) => each.isDelayed);
   await stage.settle(waitMs + (isDelayed ? 900_000 : 200_000), isDue);
-  // A fence device has powered it on again.
-  if (victim.boots !== boots) return;
+  // A fence device may have powered it on again.
+  if (!stage.isOpen || victim.boots !== boots) return;
   run.verdict.exercised.add('forecast-differs');
   const others = [...before].flatMap(([sid, node]) => (node === victim.name ? [] : sid));
   const stopped = others.filter((sid) => stage.interrupted.has(sid));

@@ -34,6 +34,8 @@ export class Stage {
   readonly world: World;
   /** The resources that ran when `watch` was last called, and have been seen down since. */
   readonly interrupted = new Set<string>();
+  /** False once the run has been cut short. What has not happened by then proves nothing. */
+  isOpen = true;
   #watched: Places = new Map();
 
   constructor(run: Run) {
@@ -61,9 +63,9 @@ export class Stage {
   }
 
   async step(): Promise<boolean> {
-    const isOpen = await this.run.pass(pollMs);
+    this.isOpen = await this.run.pass(pollMs);
     for (const sid of this.#watched.keys()) if (this.world.where(sid).length === 0) this.interrupted.add(sid);
-    return isOpen;
+    return this.isOpen;
   }
 
   /** Resolves with the log index, or null if the command is refused or not committed in time. */
