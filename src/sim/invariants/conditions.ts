@@ -290,6 +290,12 @@ export class Conditions {
     return !disk.full && disk.delayMs <= slowDiskMs && disk.hangsUntilMs <= this.#world.nowMs;
   }
 
+  /** Unlike `onDisk`, this includes a disk that is slow or tears writes, over which the others may still hear the node. */
+  mayBeOnDisk({ nodeId, options }: SimNode): boolean {
+    const behaviour = options.isWitness ? undefined : this.#world.pulseDisk?.behaviourOn(nodeId);
+    return behaviour !== undefined && !behaviour.fails && !behaviour.hangs;
+  }
+
   #isOnDisk({ nodeId, agent, options }: SimNode): boolean {
     const { pulseDisk, nowMs } = this.#world;
     if (pulseDisk === null || agent === null || options.isWitness) return false;

@@ -315,7 +315,7 @@ export class FailoverChecker {
       commitIndex < service.addedIndex ||
       agent?.node.cluster?.acting.hasKnownAll === false;
     const cannotProbe = (node: SimNode): boolean =>
-      !group.includes(node.nodeId) && conditions.onDisk.hasHeld(node.nodeId) && isUnreported(node);
+      !group.includes(node.nodeId) && conditions.mayBeOnDisk(node) && isUnreported(node);
     const isFirstStart = state.startsWith('request_start') && !service.isInterrupted;
     this.#unasked.note(sid, isFirstStart && world.nodes.some((node) => node.agent !== null && cannotProbe(node)));
     const isOverdue = this.#down.hasHeld(sid, promisedMs + queuedMs + sickMs);
