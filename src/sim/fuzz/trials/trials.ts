@@ -1,5 +1,6 @@
 /** Holds Holdfast to its word: in the settled cluster of a random run, it asks, then acts, then compares. */
 
+import type { ServiceRecord } from '../../../core/state/cluster-state.js';
 import { tryChange } from './change.js';
 import type { Trials } from './draw.js';
 import { tryLoss, tryPowerOff } from './node-loss.js';
@@ -7,14 +8,19 @@ import { type Run, Stage } from './stage.js';
 
 const settleMs = 400_000;
 
+/** No forecast knows how long a migration takes. */
+function mayTimeOut({ timeoutMigrateS }: ServiceRecord): boolean {
+  return timeoutMigrateS > 0 && timeoutMigrateS < 60;
+}
+
 export async function runTrials(run: Run, { layout, traits, steps }: Trials): Promise<void> {
   const stage = new Stage(run);
   const { world } = run;
   const [node] = stage.upNodes;
   if (node === undefined) return;
   for (const [sid, each] of Object.entries(traits)) world.resources.traits.set(sid, each);
-  for (const sid of Object.keys(world.state.services).filter(run.isErratic))
-    await stage.commit(node, { type: 'resource-remove', sid, purge: true });
+  const erratic = Object.values(world.state.services).filter((each) => run.isErratic(each.sid) || mayTimeOut(each));
+  for (const { sid } of erratic) await stage.commit(node, { type: 'resource-remove', sid, purge: true });
   for (const command of layout) await stage.commit(node, command);
   for (const trial of steps) {
     for (const fault of trial.faults ?? []) run.inject(fault);
