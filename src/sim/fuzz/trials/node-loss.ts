@@ -101,11 +101,13 @@ export async function tryPowerOff(stage: Stage, trial: Trial): Promise<void> {
   // A resource that is still on its way is stopped for that, and not for the power-off.
   const isAtRest = (sid: string): boolean => world.state.services[sid]?.state === 'started';
   const ran = [...stage.watch().keys()].filter((sid) => victim.running.has(sid) || isAtRest(sid));
+  const wasServing = world.drbd?.isServing() === true;
   const [resets, startMs] = [world.resets.length, world.nowMs];
   run.inject({ kind: 'power-off', nodes: [victim.nodeId] });
   while (world.nowMs - startMs < longestBoundMs(stage) + aftermathMs && (await stage.step()));
   run.verdict.exercised.add('power-off-harms');
-  const frozen = world.drbd?.isServing() === false && ran.includes(world.drbd.sid) ? [world.drbd.sid] : [];
+  const frozen =
+    wasServing && world.drbd?.isServing() === false && ran.includes(world.drbd.sid) ? [world.drbd.sid] : [];
   const harmed = [
     ...ran.filter((sid) => stage.interrupted.has(sid)),
     ...frozen,
