@@ -11,6 +11,7 @@ import { isWanted } from '../core/manager/input.js';
 import { sortedUnique } from '../core/names.js';
 import type { LocalNode } from '../core/node/local-node.js';
 import { isInView } from '../core/node/members.js';
+import { isShutDown } from '../core/state/cluster-shutdown.js';
 import type { NodeRecord, ServiceRecord } from '../core/state/cluster-state.js';
 import { needsFencing } from '../core/state/service-states.js';
 import { list, plural } from '../core/text.js';
@@ -39,6 +40,11 @@ export interface Alert {
   covers?(event: AgentEvent['detail']): boolean;
   /** Called after `begin` has returned something. True if this event only repeats it. */
   repeats?(event: AgentEvent['detail']): boolean;
+}
+
+/** Work that was announced with `disarm` or `cluster shutdown` must not page anyone. */
+export function isQuiet({ log: { committed } }: LocalNode, { ignoresDisarm }: Pick<Alert, 'ignoresDisarm'>): boolean {
+  return isShutDown(committed) || (committed.disarm !== null && !ignoresDisarm);
 }
 
 export interface Account {

@@ -10,7 +10,6 @@ import { hostname } from 'node:os';
 import type { Agent } from '../agent/agent.js';
 import type { AgentLog } from '../agent/event-log.js';
 import { type AdoptedView, leads } from '../core/log/replica.js';
-import { isShutDown } from '../core/state/cluster-shutdown.js';
 import type { Channels } from '../core/state/cluster-state.js';
 import { nodeName } from '../core/state/electorate.js';
 import type { IncidentBook } from '../incidents/book.js';
@@ -19,7 +18,7 @@ import type { ChannelReport, Notification, Notifier } from '../ports/notifier.js
 import type { ReportInput } from '../status/input.js';
 import type { AgentEvent } from '../status/report.js';
 import { statusReport } from '../status/status.js';
-import { type Account, type Alert, alertFor, type Knowledge } from './alerts.js';
+import { type Account, type Alert, alertFor, isQuiet, type Knowledge } from './alerts.js';
 import { archiveAlert } from './archives.js';
 import { shutdownAlert } from './cluster-shutdown.js';
 import { DoubleRunMessages } from './double-runs.js';
@@ -106,11 +105,8 @@ export class Notifications {
       this.#followView();
       this.#endEarlierFaults();
       this.#followWarnings();
-      // Work that was announced with `disarm` or `cluster shutdown` must not page anyone.
-      const { committed } = this.#known.node.log;
-      const isQuiet = ({ alert }: Followed) =>
-        isShutDown(committed) || (committed.disarm !== null && !alert.ignoresDisarm);
-      this.#followed = this.#followed.filter((followed) => isQuiet(followed) || this.#keepsRunning(followed));
+      const { node } = this.#known;
+      this.#followed = this.#followed.filter((each) => isQuiet(node, each.alert) || this.#keepsRunning(each));
       this.#send();
     } catch (error) {
       // A bug here must not crash the agent, or flood its log every second.

@@ -3,14 +3,13 @@
 import { protocolOf } from '../core/log/compatibility.js';
 import { slotLifeMs } from '../core/node/heartbeat-disk/exchange.js';
 import { linkReports } from '../core/node/pulses.js';
-import { isShutDown } from '../core/state/cluster-shutdown.js';
 import { oneLine } from '../resets/report.js';
 import type { ReportInput } from '../status/input.js';
 import { forgottenS, lastingS } from '../status/warnings/notices.js';
 import { outageOf } from '../status/warnings/quorum.js';
 import type { Notice, Occasion, Row } from '../status/warnings/row.js';
 import { type RowWarning, rows, warningsOf } from '../status/warnings/warnings.js';
-import { type Account, type Alert, type Knowledge, maxLines } from './alerts.js';
+import { type Account, type Alert, isQuiet, type Knowledge, maxLines } from './alerts.js';
 
 /** The warnings of one row, as they were last found. */
 interface Watch {
@@ -180,9 +179,7 @@ function isActive({ found, isUnknown }: Watch): boolean {
 }
 
 function isExplained({ found, notice }: Watch, input: ReportInput): boolean {
-  const { committed } = input.node.log;
-  const isQuiet = isShutDown(committed) || (committed.disarm !== null && !notice.ignoresDisarm);
-  return found.length > 0 && (isQuiet || notice.isExpected?.(input) === true);
+  return found.length > 0 && (isQuiet(input.node, notice) || notice.isExpected?.(input) === true);
 }
 
 /** All nodes see a fault of the cluster, and the one with the lowest id notifies. A change of that node ends no alert. */
