@@ -138,11 +138,14 @@ export function* lossReport(
   const { isSafe, keepsLeases } = mayGoDown(attendance, [nodeId]);
   const baseline = new Forecast(input);
   const { displaced, forecast } = yield* lossSteps(input, nodeId);
-  yield* baseline.begin();
-  yield* baseline.settle();
   const own = new Set(displaced.map(({ sid }) => sid));
+  const failsOver = isSafe && own.size > 0;
+  if (failsOver) {
+    yield* baseline.begin();
+    yield* baseline.settle();
+  }
   const delayed = new Set(forecast.moves.flatMap(({ sid, isDelayed }) => (isDelayed ? sid : [])));
-  const moves = isSafe && own.size > 0 ? causedMoves(forecast, baseline).filter(({ sid }) => !own.has(sid)) : [];
+  const moves = failsOver ? causedMoves(forecast, baseline).filter(({ sid }) => !own.has(sid)) : [];
   const noQuorum = { node: null, lacksMemory: false, reason: 'the other nodes would have no quorum' };
   return {
     node: nodeName(input.electorate, nodeId),
