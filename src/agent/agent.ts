@@ -663,7 +663,7 @@ export class Agent {
       .then(({ definition, summary = '', paused, ...outcome }) => {
         this.#report('operations', () => {
           this.supplies.noteResult(service.sid, { outcome: outcome.outcome, ...(paused && { paused }) });
-          this.counts.onOperated(operation, outcome.outcome, resource.isHere === true);
+          this.counts.onOperated(operation, outcome.outcome, resource.place === 'here');
         });
         // This comes first: as soon as the manager knows the outcome, another node may start the resource.
         if (definition !== undefined)

@@ -11,7 +11,14 @@ import type { Obstacle } from '../core/protocol/messages.js';
 import { type ClusterState, type Command, limits, type ServiceRecord } from '../core/state/cluster-state.js';
 import { dependsOnOthers, type LocatedDisks } from '../core/state/disk-locations.js';
 import { tracksOwnership } from '../core/state/needed-version.js';
-import { type Finding, type ResourceDefinition, type ResourceDriver, runsTwice } from '../ports/resource-driver.js';
+import {
+  type Finding,
+  type Guests,
+  type Place,
+  type ResourceDefinition,
+  type ResourceDriver,
+  runsTwice,
+} from '../ports/resource-driver.js';
 import type { AgentDrbd } from './drbd/drbd.js';
 import { nextRecord, sharingFindings } from './health/shared-disks.js';
 
@@ -38,7 +45,8 @@ export class Checks {
   /** Resources with disks, as they were when their last check began. */
   readonly #checked = new Map<string, ServiceRecord>();
   #selfId: number | null = null;
-  readonly #blocking: readonly ResourceDriver[];
+  #services: ClusterState['services'] = {};
+  readonly #guests: readonly Guests[];
   #blockers: { readonly lists: readonly unknown[]; readonly all?: readonly MigrationBlocker[] | undefined } = {
     lists: [],
   };
@@ -56,13 +64,14 @@ export class Checks {
     this.#drbd = drbd;
     this.#drivers = drivers;
     this.#request = request;
-    this.#blocking = [...drivers.values()].filter(({ migrationBlockers }) => migrationBlockers !== undefined);
+    this.#guests = [...drivers.values()].flatMap(({ guests }) => guests ?? []);
   }
 
   /** Starts the next check if it is due. */
   advance(state: ClusterState, selfId: number, nowMs: number): void {
     const { services } = state;
     this.#selfId = selfId;
+    this.#services = services;
     const sinceMs = nowMs - this.#lastMs;
     if (sinceMs < gapMs) return;
     if (this.#isChecking) {
@@ -86,10 +95,9 @@ export class Checks {
     const service = sid === undefined ? undefined : services[sid];
     if (service === undefined) return;
     this.#isChecking = true;
-    const isElsewhere = service.running && service.state === 'started' && service.nodeId !== selfId;
     if (driverOf(this.#drivers, service.sid)?.locateDisks !== undefined) this.#checked.set(service.sid, service);
     const isRecorder = service.nodeId === selfId && tracksOwnership(state);
-    this.#check({ ...service, isElsewhere }, isRecorder)
+    this.#check({ ...service, place: this.#placeOf(service) }, isRecorder)
       .then(({ located }) => {
         if (isRecorder && located !== null) this.#record(service, located, state, selfId);
       })
@@ -113,6 +121,13 @@ export class Checks {
       if (hasStartedHere || isRedefined || now.diskLocations !== before.diskLocations) return sid;
     }
     return undefined;
+  }
+
+  /** A resource that is starting or moving may be on either node, so only one that simply runs has a place. */
+  #placeOf(service: ServiceRecord | undefined): Place {
+    if (service === undefined) return 'being-added';
+    if (!service.running || service.state !== 'started') return 'nowhere';
+    return service.nodeId === this.#selfId ? 'here' : 'elsewhere';
   }
 
   /** A resource that has no result yet does not wait for the end of a rest. */
@@ -142,7 +157,7 @@ export class Checks {
 
   /** Checks one resource now. Rejects with a HoldfastError if the check is inconclusive. */
   async of(resource: ResourceDefinition): Promise<readonly Finding[]> {
-    return (await this.#check(resource, false)).found;
+    return (await this.#check({ place: this.#placeOf(this.#services[resource.sid]), ...resource }, false)).found;
   }
 
   /**
@@ -186,12 +201,9 @@ export class Checks {
 
   /** The list is the same object until it changes; undefined if it is empty. */
   migrationBlockers(): readonly MigrationBlocker[] | undefined {
-    const lists = this.#blocking.map((driver) => driver.migrationBlockers?.());
+    const lists = this.#guests.map((guests) => guests.migrationBlockers());
     if (lists.every((each, at) => each === this.#blockers.lists[at])) return this.#blockers.all;
-    const all = lists
-      .flatMap((each) => each ?? [])
-      .slice(0, limits.obstacles)
-      .map(shortened);
+    const all = lists.flat().slice(0, limits.obstacles).map(shortened);
     this.#blockers = { lists, all: all.length === 0 ? undefined : all };
     return this.#blockers.all;
   }
@@ -199,7 +211,7 @@ export class Checks {
   /** Returns the latest findings. A resource that runs here can run here, regardless of the check. */
   obstacles(runsHere: (service: ServiceRecord) => boolean, { services }: ClusterState): Obstacle[] {
     const obstacles: Obstacle[] = [];
-    const common = new Map([...this.#drivers].map(([type, driver]) => [type, driver.commonObstacle?.() ?? null]));
+    const common = new Map([...this.#drivers].map(([type, driver]) => [type, driver.guests?.commonObstacle() ?? null]));
     for (const [sid, own] of this.#found) {
       const service = services[sid];
       if (service === undefined) continue;

@@ -17,6 +17,7 @@ import type {
   Custody,
   DefinitionChange,
   DefinitionKeeper,
+  Place,
   ResourceDefinition,
   ResourceDriver,
 } from '../ports/resource-driver.js';
@@ -41,12 +42,15 @@ interface Followed {
 const backgroundMs = 60_000;
 const retryMs = 5_000;
 
+function placeOf(service: ServiceRecord, bootId: string): Place {
+  if (!mayRun(service.state)) return 'nowhere';
+  if (service.bootId === bootId) return service.state === 'started' && service.running ? 'here' : 'assigned';
+  return service.targetBootId === bootId ? 'nowhere' : 'elsewhere';
+}
+
 function describe(service: ServiceRecord, bootId: string): ResourceDefinition {
-  const isAssigned = mayRun(service.state) && service.bootId === bootId;
   return {
-    isAssigned,
-    isHere: isAssigned && service.state === 'started' && service.running,
-    isElsewhere: mayRun(service.state) && service.bootId !== bootId && service.targetBootId !== bootId,
+    place: placeOf(service, bootId),
     isCalledBack: isCalledBack(service),
     isStoppedForStorage: isToBeKilled(service),
     isToResume: false,
@@ -87,7 +91,7 @@ export class Definitions {
 
   constructor(options: DefinitionsOptions) {
     this.#options = options;
-    for (const [type, { definitions }] of options.drivers) if (definitions) this.#keepers.set(type, definitions);
+    for (const [type, { vms }] of options.drivers) if (vms) this.#keepers.set(type, vms.definitions);
   }
 
   start(): void {
@@ -172,7 +176,7 @@ export class Definitions {
   }
 
   #revisionAfter({ sid, definition: before }: ServiceRecord, definition: string): { readonly revision?: string } {
-    const format = this.#options.drivers.get(typeOf(sid))?.definitionFormat;
+    const format = this.#options.drivers.get(typeOf(sid))?.vms?.format;
     if (format === undefined || !storesRevisions(this.#options.node.log.committed)) return {};
     const revision = format.revisionAfter(before, definition);
     return revision === null ? {} : { revision };

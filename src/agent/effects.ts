@@ -47,7 +47,7 @@ export async function operate(
   const { durationMs: _, definition, ...result } = await ended;
   const monitorIntervalMs = await interval;
   // Only the owner according to the log may change the definition, because that of a duplicate may be years old.
-  const changed = definition === undefined || service.isElsewhere ? {} : { definition };
+  const changed = definition === undefined || service.place === 'elsewhere' ? {} : { definition };
   return { operationId, ...result, ...changed, isHalted: result.paused === 'storage', monitorIntervalMs };
 }
 

@@ -17,5 +17,5 @@ export function driverOf({ drivers }: Pick<ChangeContext, 'drivers'>, sid: strin
 
 /** Returns the full name of a resource agent, which may be given without its provider. */
 export async function agentNamed(driver: ResourceDriver, name: string): Promise<string> {
-  return name === '' || name.includes(':') ? name : ((await driver.agentNamed?.(name)) ?? name);
+  return name === '' || name.includes(':') ? name : ((await driver.agents?.named(name)) ?? name);
 }

@@ -34,7 +34,7 @@ export async function fixFlaw(
   node: string | null = null,
 ): Promise<{ readonly definition: string; readonly warnings: readonly string[] }> {
   const { sid, definition } = resource;
-  const flaw = driver.flawOf?.(resource) ?? null;
+  const flaw = driver.vms?.flawOf(resource) ?? null;
   if (flaw === null) return { definition, warnings: [] };
   if (!fix || node !== null) {
     const where = node === null ? '' : ` on ${node}`;

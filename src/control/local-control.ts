@@ -129,7 +129,7 @@ export class LocalControl implements AgentControl {
   definition(name: string): StoredDefinition {
     const service = this.#service(name);
     const { sid, nodeId } = service;
-    const definition = this.#drivers.get(typeOf(sid))?.definitions?.show(service);
+    const definition = this.#drivers.get(typeOf(sid))?.vms?.definitions.show(service);
     if (definition === undefined) {
       const text = `the cluster keeps no definition of ${sid}, because only VMs have one: run 'holdfast config ${sid}' for its settings`;
       throw new HoldfastError('HF_ARGUMENT', text);
@@ -217,13 +217,13 @@ export class LocalControl implements AgentControl {
   }
 
   async agents(): Promise<readonly string[]> {
-    const found = await Promise.all([...this.#drivers.values()].map((driver) => driver.agents?.() ?? []));
+    const found = await Promise.all([...this.#drivers.values()].map((driver) => driver.agents?.list() ?? []));
     return found.flat().sort(compareText);
   }
 
   async describeAgent(agent: string): Promise<AgentDescription> {
     const driver = this.#drivers.get(typeOf(agent));
-    if (driver?.describeAgent !== undefined) return driver.describeAgent(agent);
+    if (driver?.agents !== undefined) return driver.agents.describe(agent);
     throw new HoldfastError('HF_NOT_FOUND', `this node has no resource agent ${agent}: GET /v1/agents lists them`);
   }
 

@@ -55,7 +55,7 @@ export async function checkResource(
   const sid = known?.sid ?? newSid(given, typed);
   const driver = driverOf({ drivers }, sid);
   const agentName = await agentNamed(driver, typed);
-  const found = known === undefined ? await driver.find?.(sid) : known;
+  const found = known === undefined ? await driver.vms?.find(sid) : known;
   const resource = known ?? { sid, agent: agentName, parameters, definition: found?.definition ?? '' };
   if (known === undefined) await driver.validate(resource);
   const warnings = await fixResource(agent, driver, resource, fix, user ?? null);

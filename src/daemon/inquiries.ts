@@ -16,7 +16,7 @@ export function createInquiries(
   clock: Clock,
 ): Inquiries {
   const examine = async (question: HostQuestion): Promise<readonly Sighting[]> => {
-    if (question.kind === 'vms') return (await drivers.get('vm')?.sightingsOf?.(question.vms)) ?? [];
+    if (question.kind === 'vms') return (await drivers.get('vm')?.vms?.sightingsOf(question.vms)) ?? [];
     const { path, clusterName } = question;
     const hidden = isService() ? sandboxProblem(path) : null;
     if (hidden !== null) return [{ about: 'hidden', problem: hidden }];

@@ -22,14 +22,10 @@ export interface ResourceDefinition extends Partial<CommonSettings> {
   readonly nodeId?: number | null;
   readonly diskLocations?: readonly RecordedLocation[];
   readonly tpm?: TpmState;
-  /** According to the cluster's record, it has been running on this node since its last start. */
-  readonly isHere?: boolean;
-  /** According to that record, this boot of the node may run it, whether it has started yet or not. */
-  readonly isAssigned?: boolean;
-  /** Absent: this node is the owner if it is asked to start the resource, or if `isHere`. */
+  /** Default: `nowhere`. */
+  readonly place?: Place;
+  /** Absent: this node is the owner. */
   readonly custody?: Custody;
-  /** According to that record, another node runs it. */
-  readonly isElsewhere?: boolean;
   /** It is moving to another node, and the operator has cancelled that. */
   readonly isCalledBack?: boolean;
   /** It has arrived here by a migration, paused on an I/O error from its old node. It has to be resumed. */
@@ -39,6 +35,21 @@ export interface ResourceDefinition extends Partial<CommonSettings> {
    * with the outcome `running`.
    */
   readonly isStoppedForStorage?: boolean;
+}
+
+/**
+ * Where a resource is, according to the cluster's record.
+ * - `here`: it has been running on this node since its last start.
+ * - `assigned`: this boot of the node may run it, but is starting, stopping or moving it.
+ * - `elsewhere`: another node runs it.
+ * - `nowhere`: no node may run it, or it is migrating to this one.
+ * - `being-added`: it has no record, so it is unknown where it has run before.
+ */
+export type Place = 'here' | 'assigned' | 'elsewhere' | 'nowhere' | 'being-added';
+
+/** True if this boot of the node may run the resource, whether it has started yet or not. */
+export function isAssigned({ place }: { readonly place?: Place | undefined }): boolean {
+  return place === 'here' || place === 'assigned';
 }
 
 /** This node's role in keeping the definition of a resource, according to the log. */
@@ -185,7 +196,7 @@ export interface Flaw {
   readonly fix: () => Promise<string>;
 }
 
-/** Finding for a resource that runs on this node although `isElsewhere`. */
+/** Finding for a resource that runs on this node although its place is `elsewhere`. */
 export const runsTwice: Finding = {
   ...problem('it is running there too, so it runs twice', 'stop that copy, which was started outside Holdfast'),
   prevents: false,
@@ -251,46 +262,71 @@ export interface ResourceUsage {
 /** Reads the usage from the kernel, within a millisecond. Returns null once the resource has stopped. */
 export type UsageReader = () => ResourceUsage | null;
 
+/** What only a driver with resource agents has. */
+export interface ResourceAgents {
+  /** Returns the names of those on this node, sorted. */
+  list(): Promise<readonly string[]>;
+  /**
+   * Returns the full name of one on this node: `ocf:heartbeat:IPaddr2` for `IPaddr2`. Rejects with a HoldfastError if there
+   * is none, or more than one.
+   */
+  named(name: string): Promise<string>;
+  /** Asks one for its parameters, within a time limit. Rejects with HF_ARGUMENT or HF_AGENT. */
+  describe(agent: string): Promise<AgentDescription>;
+}
+
+/** What a driver has if two of its resources could run the same thing. */
+export interface Workloads {
+  /** Names what the resource runs, such as its unit. Must not block. */
+  of(definition: ResourceDefinition): string;
+  /** Returns the workloads that it would start and stop, under all their names. No other resource may have one of them. */
+  overlapsOf(definition: ResourceDefinition): Promise<readonly string[]>;
+}
+
+/** What only the driver for libvirt has, whose VMs are defined in the cluster. */
+export interface DefinedVms {
+  readonly definitions: DefinitionKeeper;
+  readonly format: DefinitionFormat;
+  /** For the health probe `guest-agent`. */
+  readonly guestAgent: GuestAgent;
+  /** Finds a VM that is defined on this node, when it is added. Rejects with a HoldfastError if there is none. */
+  find(sid: string): Promise<FoundResource>;
+  /** Compares VMs that are about to be added with their definitions on this node. */
+  sightingsOf(vms: readonly VmOutline[]): Promise<readonly Sighting[]>;
+  /** Checks a definition that an operator has written to replace a working one. Rejects with a HoldfastError. */
+  validateReplacement(before: string, after: string): Promise<void>;
+  flawOf(definition: ResourceDefinition): Flaw | null;
+}
+
+/** What the guests of a hypervisor need from their node, and what keeps them on it or off it. None of it may block. */
+export interface Guests {
+  /** Reads the definition, and touches nothing that it names. */
+  healthNeedsOf(definition: ResourceDefinition): Promise<HealthNeeds>;
+  /** Returns a value that changes with those needs. */
+  versionOfNeeds(definition: ResourceDefinition): unknown;
+  /**
+   * Returns what keeps every guest of this type from starting here now; null if nothing does. Unlike a finding of `check`, it
+   * ends for all of them at once.
+   */
+  commonObstacle(): Problem | null;
+  /** Returns what keeps guests of this type on this node. The list is the same object until it changes. */
+  migrationBlockers(): readonly MigrationBlocker[];
+}
+
 export interface ResourceDriver {
   /** The part of a sid before the colon. */
   readonly type: string;
-  /** Absent if the type keeps no definition in the cluster. */
-  readonly definitions?: DefinitionKeeper;
-  readonly definitionFormat?: DefinitionFormat;
-  /**
-   * Returns the full name of a resource agent on this node: `ocf:heartbeat:IPaddr2` for `IPaddr2`. Rejects with a
-   * HoldfastError if there is none, or more than one. Absent if the type needs no agents.
-   */
-  agentNamed?(name: string): Promise<string>;
+  readonly agents?: ResourceAgents;
+  readonly workloads?: Workloads;
+  readonly vms?: DefinedVms;
+  readonly guests?: Guests;
   /** Checks the definition, for instance against the metadata of its resource agent. Rejects with a HoldfastError. */
   validate(definition: ResourceDefinition): Promise<void>;
-  /** Names what the resource runs, such as its unit. Must not block. Absent if the type cannot say. */
-  workloadOf?(definition: ResourceDefinition): string;
-  /** Returns the workloads that it would start and stop, under all their names. No other resource may have one of them. */
-  overlapsOf?(definition: ResourceDefinition): Promise<readonly string[]>;
-  /** Compares VMs that are about to be added with their definitions on this node. Absent if the type has none. */
-  sightingsOf?(vms: readonly VmOutline[]): Promise<readonly Sighting[]>;
-  /** Absent unless the type supports the health probe `guest-agent`. */
-  readonly guestAgent?: GuestAgent;
-  /** Checks a definition that an operator has written to replace a working one. Rejects with a HoldfastError. */
-  validateReplacement?(before: string, after: string): Promise<void>;
-  /**
-   * Finds a resource that is defined on this node, when it is added. Absent if the type keeps no definition in the
-   * cluster. Rejects with a HoldfastError if there is none.
-   */
-  find?(sid: string): Promise<FoundResource>;
   /**
    * Checks for obstacles to running a resource on this node, without changing anything. Rejects if that cannot be
    * determined now.
    */
   check?(definition: ResourceDefinition): Promise<readonly Finding[]>;
-  /**
-   * Returns what keeps every resource of this type from starting here now; null if nothing does. Unlike a finding of
-   * `check`, it ends for all of them at once. Must not block.
-   */
-  commonObstacle?(): Problem | null;
-  /** Returns what keeps resources of this type on this node. The list is the same object until it changes. Must not block. */
-  migrationBlockers?(): readonly MigrationBlocker[];
   /**
    * Says what will not work as the operator may expect, such as what a resource loses when it moves, as sentences with a
    * remedy. `holdfast add` shows them. Absent if the type has nothing to say.
@@ -303,8 +339,6 @@ export interface ResourceDriver {
   locateDisks?(definition: ResourceDefinition): Promise<LocatedDisks>;
   /** Returns the DRBD devices that it opens, which the agent then promotes. Must not block, and is called often. */
   drbdDevicesOf?(definition: ResourceDefinition): readonly string[];
-  /** Checks the definition for a flaw. Absent if the type keeps no definition in the cluster. */
-  flawOf?(definition: ResourceDefinition): Flaw | null;
   /**
    * Carries out one operation. Never rejects: failures are in the result. The caller must run only one operation per
    * resource at a time. `timeoutMs` replaces the default of the type or the resource agent, whether longer or shorter.
@@ -322,10 +356,6 @@ export interface ResourceDriver {
    * not all: a change may be missed. Absent if the type reports no changes.
    */
   onChange?(listener: (sid: string) => void): void;
-  /** Returns the names of the resource agents on this node, sorted. Absent if the type has none. */
-  agents?(): Promise<readonly string[]>;
-  /** Asks a resource agent for its parameters, within a time limit. Rejects with HF_ARGUMENT or HF_AGENT. */
-  describeAgent?(agent: string): Promise<AgentDescription>;
   /** Returns the monitor interval of the resource agent's metadata, milliseconds. */
   monitorIntervalMs(definition: ResourceDefinition): Promise<number>;
   /**
@@ -333,10 +363,6 @@ export interface ResourceDriver {
    * place. May take a minute, or reject, if systemd does not answer.
    */
   findUsage?(definition: ResourceDefinition): Promise<UsageReader | null>;
-  /** Reads the definition, and touches nothing that it names. Absent if the type has no such definition. */
-  healthNeedsOf?(definition: ResourceDefinition): Promise<HealthNeeds>;
-  /** Returns a value that changes with those needs, if the definition does not. Must not block. */
-  versionOfNeeds?(sid: string): unknown;
   /**
    * Counts the running VMs or containers of this type that are not among `managed`. Absent if it has neither. It reads
    * only files in memory, so that it answers while storage or a daemon hangs, which is when a reset depends on it.

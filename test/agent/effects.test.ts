@@ -22,7 +22,15 @@ t.test('only the owner according to the log may change the definition of a resou
   const stop = { type: 'operate', operationId: 1, operation: 'stop', service } as const;
   const effect = { ...stop, timeoutMs: 0, targetId: null, isToResume: false };
   const definitionIf = async (isElsewhere: boolean) =>
-    (await operate(new Map([['vm', driver]]), effect, { ...service, isElsewhere }, '', undefined)).definition;
+    (
+      await operate(
+        new Map([['vm', driver]]),
+        effect,
+        { ...service, place: isElsewhere ? 'elsewhere' : 'here' },
+        '',
+        undefined,
+      )
+    ).definition;
   t.equal(await definitionIf(false), 'local');
   t.equal(await definitionIf(true), undefined);
 });

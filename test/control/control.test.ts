@@ -8,13 +8,14 @@ import { parseMutation } from '../../src/control/changes/table.js';
 import type { ResourceConfig } from '../../src/control/control.js';
 import { LocalControl } from '../../src/control/local-control.js';
 import { HoldfastError } from '../../src/core/errors.js';
-import type { Finding, ResourceDefinition } from '../../src/ports/resource-driver.js';
+import type { DefinedVms, Finding } from '../../src/ports/resource-driver.js';
 import type { ReportInput } from '../../src/status/input.js';
 import type { StatusReport, TimingReport } from '../../src/status/report.js';
 import { statusReport } from '../../src/status/status.js';
 import { plainResource } from '../fixtures/agent/fake-agent-control.js';
 import { type World, world } from '../fixtures/agent/fake-ports.js';
 import { noFenceDevices } from '../fixtures/agent/no-fence-devices.js';
+import { fakeVms } from '../fixtures/drivers/fake-vms.js';
 
 const agent = 'ocf:heartbeat:Dummy';
 
@@ -79,6 +80,15 @@ function remove(sid: string): Mutation {
 
 function set(sid: string, options: ResourceOptions, unset: readonly string[] = []): Mutation {
   return { path: '/v1/resources/{sid}', name: sid, body: { ...options, unset } };
+}
+
+function flawedVms(fix: () => Promise<string>): DefinedVms {
+  return {
+    ...fakeVms,
+    format: { ...fakeVms.format, identityOf: (definition) => definition, outlineOf: () => ({ uuid: '', disks: [] }) },
+    find: async () => ({ definition: 'flawed', cpus: 1, memoryMiB: 1 }),
+    flawOf: ({ definition }) => (definition === 'flawed' ? { text: 'it may break', fix } : null),
+  };
 }
 
 t.test('a new resource has the defaults for all settings that are not given', async (t) => {
@@ -427,10 +437,8 @@ t.test('what may harm a resource is fixed on its node, and in the cluster', asyn
   };
   const atBoot: Finding = { text: "it starts at boot: run 'x'", prevents: false, fix: disable };
   Object.assign(driver, {
-    find: async () => ({ definition: 'flawed', cpus: 1, memoryMiB: 1 }),
     check: async () => (here.startsAtBoot ? [atBoot] : []),
-    flawOf: ({ definition }: ResourceDefinition) =>
-      definition === 'flawed' ? { text: 'it may break', fix: repair } : null,
+    vms: flawedVms(repair),
   });
   const settled = async <Answer>(answer: Promise<Answer>): Promise<Answer> => {
     answer.catch(() => undefined);
@@ -477,8 +485,7 @@ t.test('what may harm a resource is fixed on its node, and in the cluster', asyn
 t.test('a new resource is stored without its flaw', async (t) => {
   const { control, driver, agent: running, settle } = await controlled();
   Object.assign(driver, {
-    find: async () => ({ definition: 'flawed', cpus: 1, memoryMiB: 1 }),
-    flawOf: () => ({ text: 'it may break', fix: async () => 'sound' }),
+    vms: flawedVms(async () => 'sound'),
   });
   const answer = control.changes.mutate({
     path: '/v1/resources',
@@ -495,8 +502,7 @@ t.test('only a resource that may be running has to wait for its fix', async (t) 
   const warningsWith = async (findUsage: () => Promise<unknown>) => {
     Object.assign(driver, {
       findUsage,
-      find: async () => ({ definition: 'flawed', cpus: 1, memoryMiB: 1 }),
-      flawOf: () => ({ text: 'it may break', fix: async () => 'sound' }),
+      vms: flawedVms(async () => 'sound'),
     });
     return (await control.check({ sid: 'ocf:web', agent, fix: true })).warnings;
   };

@@ -13,8 +13,10 @@ const drivers = checkingDrivers.map((driver): ResourceDriver => {
   if (driver.type !== 'ocf') return driver;
   return {
     ...driver,
-    workloadOf: ({ sid, parameters }) => parameters.ip ?? sid,
-    overlapsOf: async ({ parameters }) => (parameters.ip === undefined ? [] : [parameters.ip]),
+    workloads: {
+      of: ({ sid, parameters }) => parameters.ip ?? sid,
+      overlapsOf: async ({ parameters }) => (parameters.ip === undefined ? [] : [parameters.ip]),
+    },
     remarks: async ({ timeoutStopS }) => (timeoutStopS === 1 ? ['the agent advises a longer stop timeout'] : []),
     validate: async (resource) => {
       await driver.validate(resource);

@@ -7,6 +7,7 @@ import { currentIdsOf, remedyForReplica, replicaStateOf, wordsForReplica } from 
 import type { Clock } from '../../ports/clock.js';
 import type { Drbd } from '../../ports/drbd.js';
 import type { DriverOutcome, OperationResult, ResourceOperation } from '../../ports/resource-driver.js';
+import { isAssigned } from '../../ports/resource-driver.js';
 import { type DrbdUser, managedIn, obstacleTo, type Replica, replicaOf, reportOf } from './replica.js';
 
 /** After a boot, DRBD needs up to ten seconds to connect. When this wait is over, the manager tries the other node. */
@@ -46,7 +47,7 @@ export class DrbdPromotion {
     const hasEnded = result.outcome === 'stopped' || (operation === 'start' && result.outcome === 'unable');
     // The next node must not be promoted first: two primaries that meet refuse to connect until an operator steps in.
     // If the demotion fails, the resource has stopped all the same, and `release` repeats it.
-    if (hasEnded && (operation === 'stop' || resource.isAssigned))
+    if (hasEnded && (operation === 'stop' || isAssigned(resource)))
       await this.#demote(replicaOf(resource, devices, await this.#drbd.read().catch(() => [])));
     return result;
   }

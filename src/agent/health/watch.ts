@@ -172,15 +172,15 @@ export class HealthWatch {
 
   async #read(services: ClusterState['services'], nowMs: number): Promise<void> {
     this.#isReading = true;
-    const versionOf = ({ sid, definition }: ServiceRecord): unknown =>
-      this.#ports.drivers.get(typeOf(sid))?.versionOfNeeds?.(sid) ?? definition;
+    const versionOf = (service: ServiceRecord): unknown =>
+      this.#ports.drivers.get(typeOf(service.sid))?.guests?.versionOfNeeds(service);
     const unread = Object.values(services).filter((service) => {
       const known = this.#known.get(service.sid);
       return known === undefined || known.version !== versionOf(service) || nowMs - known.readMs >= readAgainMs;
     });
     for (const service of unread.slice(0, readAtOnce)) {
       const [driver, version] = [this.#ports.drivers.get(typeOf(service.sid)), versionOf(service)];
-      const supplies = (await driver?.healthNeedsOf?.(service).catch(() => nothing)) ?? nothing;
+      const supplies = (await driver?.guests?.healthNeedsOf(service).catch(() => nothing)) ?? nothing;
       this.#known.set(service.sid, { version, readMs: nowMs, supplies });
     }
     this.#isReading = false;

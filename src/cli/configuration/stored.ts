@@ -26,7 +26,10 @@ export async function exportStored({ store, from = 'store', config }: StoredSour
   const drivers: Drivers = new Map(
     Object.keys(state.services)
       .map(typeOf)
-      .map((type) => [type, isLibvirt && type === 'vm' ? { definitionFormat, locateDisks: true } : common(type)]),
+      .map((type) => [
+        type,
+        isLibvirt && type === 'vm' ? { vms: { format: definitionFormat }, locateDisks: true } : common(type),
+      ]),
   );
   return unhurried(exportSteps(state, drivers));
 }

@@ -39,7 +39,7 @@ export async function planAdd(
   const place = knownPlace(context, sid, node);
   const driver = driverOf(context, sid);
   const agent = await agentNamed(driver, typed);
-  const { definition = '', ...found } = (await driver.find?.(sid)) ?? {};
+  const { definition = '', ...found } = (await driver.vms?.find(sid)) ?? {};
   const resource = { sid, agent, parameters, definition };
   await driver.validate(resource);
   // Until its replicas are recorded, the manager does not know which nodes have one.

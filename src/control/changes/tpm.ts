@@ -19,7 +19,7 @@ interface WithTpm {
 /** Adds this node's TPM state, because the first start may be on another node. If it cannot be stored, the VM starts here. */
 export async function withTpm(context: ChangeContext, driver: ResourceDriver, command: Addition): Promise<WithTpm> {
   const { state, selfId } = context;
-  const found = await driver.definitions?.tpm?.find(command.definition).catch(({ message }: Error) => {
+  const found = await driver.vms?.definitions.tpm?.find(command.definition).catch(({ message }: Error) => {
     throw new HoldfastError('HF_BUSY', `${command.sid} cannot be added, because ${message}`);
   });
   if (!found || selfId === null) return { added: command, warnings: [] };
@@ -30,7 +30,7 @@ export async function withTpm(context: ChangeContext, driver: ResourceDriver, co
 
 /** Records only which node has the state. That node stores it when it can. */
 export function withTpmOn(context: ChangeContext, driver: ResourceDriver, command: Addition, nodeId: number): WithTpm {
-  const id = driver.definitions?.tpm?.idOf(command.definition) ?? null;
+  const id = driver.vms?.definitions.tpm?.idOf(command.definition) ?? null;
   if (id === null) return { added: command, warnings: [] };
   const added = storesTpm(context.state) ? { ...command, tpm: { id, data: '', nodeId } } : command;
   return { added, warnings: [unstored(context)] };
@@ -39,7 +39,7 @@ export function withTpmOn(context: ChangeContext, driver: ResourceDriver, comman
 /** For a move that is not live. */
 export function tpmWarnings(context: ChangeContext, service: ServiceRecord, targetId: number): string[] {
   const driver = context.drivers.get(typeOf(service.sid));
-  const isLost = tpmSourceOf(service) !== targetId && driver?.definitions?.tpm?.isUnstored(service);
+  const isLost = tpmSourceOf(service) !== targetId && driver?.vms?.definitions.tpm?.isUnstored(service);
   return isLost ? [unstored(context)] : [];
 }
 

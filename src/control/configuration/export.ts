@@ -29,13 +29,16 @@ import {
   settingDefaults,
   splitList,
 } from '../../core/state/settings.js';
-import type { ResourceDriver } from '../../ports/resource-driver.js';
+import type { DefinedVms, ResourceDriver } from '../../ports/resource-driver.js';
 import { shownGroup, shownRule } from '../changes/policies.js';
 import { type ConfigurationDocument, documentFormat, type Table, type Value } from './document.js';
 import { type Hide, literal, SecretCollector, type Secrets } from './references.js';
 
 /** What an export needs to know of a driver. It only asks whether there is a `locateDisks`. */
-type DriverTraits = Pick<ResourceDriver, 'definitionFormat' | 'defaults'> & { readonly locateDisks?: unknown };
+type DriverTraits = Pick<ResourceDriver, 'defaults'> & {
+  readonly vms?: Pick<DefinedVms, 'format'>;
+  readonly locateDisks?: unknown;
+};
 
 export type Drivers = ReadonlyMap<string, DriverTraits>;
 
@@ -167,7 +170,7 @@ export function resourceTable(state: ClusterState, service: ServiceRecord, drive
   // It keeps requiring a removed resource only until that has stopped.
   const requires = service.requires.filter((each) => state.services[each]?.removal === undefined);
   const after = service.after.filter((each) => state.services[each]?.removal === undefined);
-  const written = definition === '' ? undefined : driver?.definitionFormat?.write(literal(definition), hide);
+  const written = definition === '' ? undefined : driver?.vms?.format.write(literal(definition), hide);
   return {
     ...(agent !== '' && { agent }),
     ...(requested !== 'started' && { state: requested }),

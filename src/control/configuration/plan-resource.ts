@@ -42,7 +42,7 @@ export async function planResource(
   const { sid, parameters, requested } = wanted;
   const known = context.state.services[sid];
   const driver = driverOf(context, sid);
-  if (wanted.agent === '' && driver.agentNamed !== undefined)
+  if (wanted.agent === '' && driver.agents !== undefined)
     throw new HoldfastError('HF_ARGUMENT', `${sid} needs a resource agent: add one, such as agent = "IPaddr2"`);
   const agent = await agents.fullName(driver, wanted.agent);
   const { summary, ...found } = await definitionOf(driver, wanted, known);
@@ -87,13 +87,13 @@ async function definitionOf(
         'HF_ARGUMENT',
         'uefi-variables needs a definition: add it, or remove this key',
       );
-    if (driver.find === undefined) return {};
+    if (driver.vms === undefined) return {};
     return known === undefined
-      ? driver.find(sid)
+      ? driver.vms.find(sid)
       : { definition: known.definition, cpus: known.cpus, memoryMiB: known.memoryMiB };
   }
   try {
-    const { definitionFormat: format } = driver;
+    const format = driver.vms?.format;
     if (format === undefined)
       throw new HoldfastError('HF_ARGUMENT', `only libvirt VMs have a definition: remove that of ${sid}`);
     const found = format.read({ text: definition, variables: variables ?? null }, known?.definition ?? null);
@@ -133,7 +133,7 @@ async function planAddition(
   const isRevised = definition !== undefined && revision !== '' && storesRevisions(context.state);
   const command = { type: 'resource-add', sid, nodeId, ...settings, ...(isRevised && { revision }) } as const;
   await driver.validate(command);
-  const flaw = driver.flawOf?.(command) ?? null;
+  const flaw = driver.vms?.flawOf(command) ?? null;
   // An export names the node with the newest TPM state, which then stores it. This node may have an old one.
   const isOfOtherNode = definition !== undefined && nodeId !== null && nodeId !== context.selfId;
   const tpm = isOfOtherNode ? withTpmOn(context, driver, command, nodeId) : await withTpm(context, driver, command);
@@ -157,7 +157,7 @@ async function planChange(
   const driver = driverOf(context, sid);
   if (changes.agent !== undefined || changes.parameters !== undefined) await driver.validate({ sid, ...wanted });
   if (changes.definition !== undefined)
-    await driver.validateReplacement?.(definition, changes.definition).catch(inDefinition);
+    await driver.vms?.validateReplacement(definition, changes.definition).catch(inDefinition);
   const unset = Object.keys(parameters).filter((name) => !Object.hasOwn(wanted.parameters, name));
   return { type: 'resource-set', sid, changes, unset };
 }

@@ -51,7 +51,7 @@ async function remarksOn(scene: Scene, resource: ResourceDefinition): Promise<re
 /** The probe would never succeed, and a healthy VM would be restarted for ever. */
 function refuseUnreachableProbe(scene: Scene, resource: ResourceDefinition): void {
   if (resource.probe !== guestAgentProbe) return;
-  const { guestAgent } = driverOf(scene, resource.sid);
+  const guestAgent = driverOf(scene, resource.sid).vms?.guestAgent;
   const obstacle = guestAgent ? guestAgent.obstacleOf(resource) : 'only libvirt VMs have one: choose another probe';
   if (obstacle === null) return;
   throw new HoldfastError('HF_ARGUMENT', `${resource.sid} cannot be probed through a guest agent, because ${obstacle}`);

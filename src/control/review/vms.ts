@@ -11,7 +11,7 @@ export async function reviewVms(scene: Scene): Promise<void> {
   for (let at = 0; at < added.length; at += hostLimits.sightings) {
     const slice = added.slice(at, at + hostLimits.sightings);
     const vms = slice.flatMap(({ sid, definition }) => {
-      const outline = scene.drivers.get(typeOf(sid))?.definitionFormat?.outlineOf(definition);
+      const outline = scene.drivers.get(typeOf(sid))?.vms?.format.outlineOf(definition);
       return outline === undefined ? [] : { sid, ...outline };
     });
     const replies = vms.length === 0 ? [] : await scene.hosts.askHosts({ kind: 'vms', vms });

@@ -16,7 +16,7 @@ export async function reviewWorkloads(scene: Scene): Promise<void> {
     const driver = scene.drivers.get(typeOf(part.sid));
     const identity = part.type === 'resource-add' && parts.length > 1 ? identityOf(scene, part) : null;
     // If the driver cannot answer, its other checks say so.
-    const overlaps = (resource && (await driver?.overlapsOf?.(resource).catch(() => []))) ?? [];
+    const overlaps = (resource && (await driver?.workloads?.overlapsOf(resource).catch(() => []))) ?? [];
     for (const workload of identity === null ? overlaps : [identity]) {
       owners ??= ownersOf(scene);
       const twin = owners.get(workload)?.find((sid) => sid !== part.sid);
@@ -34,7 +34,7 @@ export async function reviewWorkloads(scene: Scene): Promise<void> {
 
 /** The driver itself compares a new VM with those that the cluster already has. */
 function identityOf({ drivers }: Scene, { sid, definition }: ResourceDefinition): string | null {
-  return definition === '' ? null : (drivers.get(typeOf(sid))?.definitionFormat?.identityOf(definition) ?? null);
+  return definition === '' ? null : (drivers.get(typeOf(sid))?.vms?.format.identityOf(definition) ?? null);
 }
 
 /** Returns the resources of each workload after the change, those that have had it before first. */
@@ -57,7 +57,7 @@ function ownersOf(scene: Scene): Map<string, string[]> {
 
 function workloadOf({ drivers }: Scene, resource: ResourceDefinition): string | null {
   try {
-    return drivers.get(typeOf(resource.sid))?.workloadOf?.(resource) ?? null;
+    return drivers.get(typeOf(resource.sid))?.workloads?.of(resource) ?? null;
   } catch (error) {
     // A resource with an invalid definition runs nothing.
     if (error instanceof HoldfastError) return null;

@@ -33,13 +33,13 @@ export function withProbes(
   now = () => performance.now(),
   warn: (text: string) => void = () => undefined,
 ): ResourceDriver {
-  const probes = new Probes(new Attempts(run), driver.guestAgent, now, warn);
+  const probes = new Probes(new Attempts(run), driver.vms?.guestAgent, now, warn);
   const { migrate } = driver;
   const changed: Partial<ResourceDriver> = {
     check: async (definition) => {
       const found = (await driver.check?.(definition)) ?? [];
       const probe = parseProbe(definition.probe ?? '');
-      const obstacle = probe?.type === 'guest-agent' ? driver.guestAgent?.obstacleOf(definition) : null;
+      const obstacle = probe?.type === 'guest-agent' ? driver.vms?.guestAgent.obstacleOf(definition) : null;
       if (obstacle)
         return [...found, { text: `its probe cannot reach a guest agent, because ${obstacle}`, prevents: false }];
       if (probe?.type !== 'command') return found;

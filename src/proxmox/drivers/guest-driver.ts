@@ -9,12 +9,13 @@ import { HoldfastError } from '../../core/errors.js';
 import { freezeLimitOf } from '../../core/manager/services/freeze-limit.js';
 import type { MigrationBlocker } from '../../core/migration-blocker.js';
 import { typeOf } from '../../core/names.js';
-import { type Problem, problem } from '../../core/problem.js';
+import { problem } from '../../core/problem.js';
 import { carryOut, forcedOff, running, stopped, unclear } from '../../host/drivers/outcomes.js';
 import { controlGroupUsage } from '../../host/drivers/systemd/control-group.js';
 import type {
   DriverOutcome,
   Finding,
+  Guests,
   HealthNeeds,
   OperationResult,
   ResourceDefinition,
@@ -60,6 +61,13 @@ const sendWaitMs = 300_000;
 
 export class GuestDriver implements ResourceDriver {
   readonly type: string;
+  readonly guests: Guests = {
+    healthNeedsOf: (resource) => this.#healthNeedsOf(resource),
+    // Every edit of a guest leads to a new answer.
+    versionOfNeeds: ({ sid }) => this.ports.files.latest?.guests.get(sid)?.preconditions,
+    commonObstacle: () => this.ports.files.fault,
+    migrationBlockers: () => this.#migrationBlockers(),
+  };
   protected readonly ports: GuestDriverPorts;
   /** When each guest was last seen running, by the wall clock. */
   readonly #seenMs = new Map<string, number>();
@@ -101,7 +109,7 @@ export class GuestDriver implements ResourceDriver {
     if (result.outcome !== 'stopped') return result;
     const seenMs = this.#seenMs.get(sid);
     this.#seenMs.delete(sid);
-    const guest = resource.isHere ? (await this.#readFiles())?.guests.get(sid) : undefined;
+    const guest = resource.place === 'here' ? (await this.#readFiles())?.guests.get(sid) : undefined;
     const task =
       stoppingTaskUnder(guest?.lock ?? null) ?? (seenMs === undefined ? null : await stoppingTask(sid, seenMs));
     if (task !== null) return { outcome: 'stopped', isRebooting: true, detail: `a user has asked for a ${task}` };
@@ -119,7 +127,7 @@ export class GuestDriver implements ResourceDriver {
 
   /** Finds out whether the guest runs here, and cleans up after an interrupted migration. */
   protected async probe(resource: ResourceDefinition): Promise<DriverOutcome> {
-    const { sid, isHere = false, isToResume = false } = resource;
+    const { sid, place, isToResume = false } = resource;
     const { processes, view, guestFiles } = this.ports;
     let state = await processes.stateOf(sid);
     const isAmbiguous = ambiguousStates.has(state);
@@ -129,7 +137,7 @@ export class GuestDriver implements ResourceDriver {
     if (isAmbiguous && (await processes.stateOf(sid)) !== state) return this.probe(resource);
     // A container's processes may briefly outlive its monitor.
     if (state === 'orphaned') state = await this.#until(sid, termMs, (each) => each !== 'orphaned');
-    const verdict = verdictOn(state, { sid, isHere, isToResume, view: view(), files: snapshot });
+    const verdict = verdictOn(state, { sid, isHere: place === 'here', isToResume, view: view(), files: snapshot });
     if (verdict.action === 'end') {
       return (await this.#end(sid))
         ? stopped(verdict.detail)
@@ -157,7 +165,7 @@ export class GuestDriver implements ResourceDriver {
     await lastWrites.forget(sid);
     const { end, message } = await helper.run(sid, ['start'], timeoutMs);
     if (end === 'not-begun') return unclear(message);
-    const after = await (end === 'done' ? this.probe({ ...resource, isHere: true }) : this.#probeForStart(resource));
+    const after = await (end === 'done' ? this.probe({ ...resource, place: 'here' }) : this.#probeForStart(resource));
     if (after.outcome === 'unclear' && end !== 'done') return after;
     if (after.outcome !== 'running') return { outcome: 'error', detail: end === 'done' ? after.detail : message };
     this.#seenMs.set(sid, Date.now());
@@ -334,7 +342,7 @@ export class GuestDriver implements ResourceDriver {
     return (await this.#end(sid)) ? null : { outcome: 'error', detail: result.detail };
   }
 
-  migrationBlockers(): readonly MigrationBlocker[] {
+  #migrationBlockers(): readonly MigrationBlocker[] {
     const { latest } = this.ports.files;
     if (latest === this.#blockers.of) return this.#blockers.all;
     const self = this.ports.view()?.self.name;
@@ -351,15 +359,10 @@ export class GuestDriver implements ResourceDriver {
 
   // ---- what it needs ----
 
-  async healthNeedsOf({ sid }: ResourceDefinition): Promise<HealthNeeds> {
+  async #healthNeedsOf({ sid }: ResourceDefinition): Promise<HealthNeeds> {
     const { files } = this.ports;
     const bridges = (files.latest ?? (await files.read())).guests.get(sid)?.bridges ?? [];
     return { disks: this.#disks.paths(sid), bridges };
-  }
-
-  /** Every edit of a guest leads to a new answer. */
-  versionOfNeeds(sid: string): unknown {
-    return this.ports.files.latest?.guests.get(sid)?.preconditions;
   }
 
   async check({ sid }: ResourceDefinition): Promise<readonly Finding[]> {
@@ -370,10 +373,6 @@ export class GuestDriver implements ResourceDriver {
     const guest = before && (await preconditions.update(before, known)) ? (await files.read()).guests.get(sid) : before;
     const found = guest === undefined ? null : missingHere(guest, self);
     return found === null ? [] : [{ ...found, prevents: true, isFinal: true }];
-  }
-
-  commonObstacle(): Problem | null {
-    return this.ports.files.fault;
   }
 
   async findUsage({ sid, cpus = 0, memoryMiB = 0 }: ResourceDefinition): Promise<UsageReader> {

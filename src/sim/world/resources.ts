@@ -5,13 +5,13 @@ import type { Failpoint } from '../../core/protocol/bugs.js';
 import type { HugePagePool, NodeLoad, ServiceLoad } from '../../core/state/load.js';
 import type { LoadMeter } from '../../ports/load-meter.js';
 import type {
-  HealthNeeds,
   MoveWatch,
   OperationResult,
   ResourceDefinition,
   ResourceDriver,
   ResourceOperation,
 } from '../../ports/resource-driver.js';
+import { type Guests, isAssigned, type Workloads } from '../../ports/resource-driver.js';
 import { SimDiskLocations } from './disk-locations.js';
 import { drbdDevice, type SimDrbd } from './drbd.js';
 import { healthNeedsOf, needsStorageAndNetwork, type SimHealth, storageOf } from './health.js';
@@ -275,6 +275,19 @@ class SimDriver implements ResourceDriver {
   readonly type: string;
   readonly check?: NonNullable<ResourceDriver['check']>;
   readonly locateDisks?: NonNullable<ResourceDriver['locateDisks']>;
+  /** Like a resource agent whose parameters are all unique. */
+  readonly workloads: Workloads = {
+    of: ({ parameters }) => JSON.stringify(parameters),
+    overlapsOf: async (resource) =>
+      Object.keys(resource.parameters).length === 0 ? [] : [this.workloads.of(resource)],
+  };
+  readonly guests: Guests = {
+    healthNeedsOf: async ({ sid }) => (needsStorageAndNetwork(sid) ? healthNeedsOf(sid) : { disks: [], bridges: [] }),
+    versionOfNeeds: ({ definition }) => definition,
+    commonObstacle: () => null,
+    // The list has all types, so one driver reports it.
+    migrationBlockers: () => (this.type === 'vm' ? this.#world.resources.blockersOn(this.#world.nodeId) : noBlockers),
+  };
   readonly #world: DriverSurroundings;
 
   constructor(type: string, world: DriverSurroundings) {
@@ -295,30 +308,12 @@ class SimDriver implements ResourceDriver {
 
   async validate(): Promise<void> {}
 
-  workloadOf({ parameters }: ResourceDefinition): string {
-    return JSON.stringify(parameters);
-  }
-
-  /** Like a resource agent whose parameters are all unique. */
-  async overlapsOf(definition: ResourceDefinition): Promise<readonly string[]> {
-    return Object.keys(definition.parameters).length === 0 ? [] : [this.workloadOf(definition)];
-  }
-
-  /** The list has all types, so one driver reports it. */
-  migrationBlockers(): readonly MigrationBlocker[] {
-    return this.type === 'vm' ? this.#world.resources.blockersOn(this.#world.nodeId) : noBlockers;
-  }
-
   drbdDevicesOf({ sid }: ResourceDefinition): readonly string[] {
     return sid === this.#world.drbd?.sid ? [drbdDevice] : [];
   }
 
   async monitorIntervalMs({ sid }: ResourceDefinition): Promise<number> {
     return this.#world.resources.behaviour(sid).monitorIntervalMs;
-  }
-
-  async healthNeedsOf({ sid }: ResourceDefinition): Promise<HealthNeeds> {
-    return needsStorageAndNetwork(sid) ? healthNeedsOf(sid) : { disks: [], bridges: [] };
   }
 
   run(operation: ResourceOperation, resource: ResourceDefinition, timeoutMs?: number): Promise<OperationResult> {
@@ -331,7 +326,7 @@ class SimDriver implements ResourceDriver {
 
   #run(
     operation: ResourceOperation,
-    { sid, isToResume, isStoppedForStorage, isAssigned }: ResourceDefinition,
+    { sid, isToResume, isStoppedForStorage, place }: ResourceDefinition,
     timeoutMs?: number,
   ): Promise<OperationResult> {
     const { supplies, nodeId, bootId, resources, isRunning } = this.#world;
@@ -341,7 +336,7 @@ class SimDriver implements ResourceDriver {
       this.operate('monitor', sid, null).then((result) =>
         result.outcome === 'stopped' ? Object.assign(result, found) : result,
       );
-    if (trace === 'vanished' && isAssigned) return probe({ hasVanished: true });
+    if (trace === 'vanished' && isAssigned({ place })) return probe({ hasVanished: true });
     if (trace === 'parts' && operation === 'monitor') return probe(said('failed', 'simulated: parts of it are left'));
     resources.traces.delete(key);
     if (trace === 'rebooting' && operation === 'monitor') return probe({ isRebooting: true });

@@ -6,7 +6,7 @@ import { faultsToReport, healthFaults } from '../../../src/core/manager/health/f
 import { compileRules } from '../../../src/core/placement/compiled-rules.js';
 import type { Rule, ServiceRecord } from '../../../src/core/state/cluster-state.js';
 import type { BridgeCondition } from '../../../src/ports/guest-networks.js';
-import type { HealthNeeds, ResourceDriver } from '../../../src/ports/resource-driver.js';
+import type { Guests, HealthNeeds, ResourceDriver } from '../../../src/ports/resource-driver.js';
 import type { StorageCondition } from '../../../src/ports/storage-watch.js';
 import { lockTimes } from '../../../src/status/health.js';
 import { reportedDetails } from '../../../src/status/node-details.js';
@@ -27,11 +27,12 @@ function world() {
   const watched: (readonly string[])[] = [];
   const asked = { isInUse: (_disk: string): boolean => false, unsigned: [] as readonly number[] };
   const peers: Peers = new Map();
-  const driver: Pick<ResourceDriver, 'healthNeedsOf'> = {
+  const guests: Pick<Guests, 'healthNeedsOf' | 'versionOfNeeds'> = {
+    versionOfNeeds: ({ definition }) => definition,
     healthNeedsOf: async ({ sid }) => supplies[sid] ?? Promise.reject(new Error('no definition')),
   };
   const watch = new HealthWatch({
-    drivers: new Map([['vm', driver as ResourceDriver]]),
+    drivers: new Map([['vm', { guests } as ResourceDriver]]),
     storageWatch: {
       watch: (paths, isInUse) => {
         watched.push(paths);

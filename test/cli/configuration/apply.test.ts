@@ -250,7 +250,7 @@ t.test('an edit that is stored while the file is being checked is not overwritte
   };
   const cluster: ServedCluster = await ServedCluster.start(
     t,
-    checkingDrivers.map((driver) => ({ ...driver, validateReplacement })),
+    checkingDrivers.map((driver) => (driver.vms ? { ...driver, vms: { ...driver.vms, validateReplacement } } : driver)),
   );
   await cluster.holdfast('apply', '--yes', cluster.write('c.toml', everything));
   const edited = cluster.write('c.toml', everything.replace('<vcpu>2', '<vcpu>4'));

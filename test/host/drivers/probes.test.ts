@@ -316,11 +316,11 @@ t.test('a driver keeps its optional capabilities', async (t) => {
     validate: driver.validate,
     run: driver.run,
     monitorIntervalMs: driver.monitorIntervalMs,
-    find: async (sid) => ({ definition: sid, cpus: 1, memoryMiB: 1 }),
+    remarks: async ({ sid }) => [sid],
   };
   const other = withProbes(plain);
   t.notOk('migrate' in other);
-  t.match(await other.find?.('vm:1'), { definition: 'vm:1' });
+  t.same(await other.remarks?.(definition), [definition.sid]);
 });
 
 /** A resource with a command as its probe. The test decides when and how each probe ends. */

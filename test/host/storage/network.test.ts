@@ -86,7 +86,7 @@ t.test('a failed iSCSI login is an outage only if the target is unreachable', as
     `<source protocol='iscsi' name='iqn.a/1'>${host}</source>`,
   );
   const watch = async () => {
-    const [name = ''] = (await driver.healthNeedsOf(vm)).disks;
+    const [name = ''] = (await driver.guests.healthNeedsOf(vm)).disks;
     const unused = { mount: undefined, stack: undefined, isInUse: () => true, isHung: () => false };
     const monitoring = await new Storage(run, root).monitoringOf({ ...unused, name, stacks: new BlockStacks(root) });
     return monitoring?.newReader?.().read(name);

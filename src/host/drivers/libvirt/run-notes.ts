@@ -19,12 +19,12 @@ export class RunNotes {
   }
 
   /** @param status null if libvirt does not know the VM */
-  hasVanished({ sid, isHere, isAssigned }: ResourceDefinition, status: DomainStatus | null): boolean {
+  hasVanished({ sid, place }: ResourceDefinition, status: DomainStatus | null): boolean {
     // libvirtd forgets why a VM is off when it restarts.
     const isUnexplained =
       status === null ||
       (status.state === 'off' && (status.reason === offBy.migration || status.reason === offBy.unknown));
-    return isUnexplained && (isHere === true || (isAssigned === true && this.#has(sid)));
+    return isUnexplained && (place === 'here' || (place === 'assigned' && this.#has(sid)));
   }
 
   /** Records what an operation has seen. Returns true if the VM has vanished. */

@@ -11,9 +11,11 @@ import type {
   DriverOutcome,
   Finding,
   OperationResult,
+  ResourceAgents,
   ResourceDefinition,
   ResourceDriver,
   ResourceOperation,
+  Workloads,
 } from '../../../ports/resource-driver.js';
 import {
   type GroupMember,
@@ -64,6 +66,15 @@ const timeoutSettings = { start: 'timeoutStartS', stop: 'timeoutStopS', monitor:
 
 export class OcfDriver implements ResourceDriver {
   readonly type = 'ocf';
+  readonly agents: ResourceAgents = {
+    list: () => installedAgents(this.#directories.ocfRoot),
+    named: (name) => findFullName(this.#directories.ocfRoot, name),
+    describe: (agent) => this.#describeAgent(agent),
+  };
+  readonly workloads: Workloads = {
+    of: ({ agent, parameters }) => JSON.stringify([agent, Object.entries(parameters).sort()]),
+    overlapsOf: (definition) => this.#overlapsOf(definition),
+  };
   readonly #directories: AgentDirectories;
   readonly #metaDataTimeoutMs: number;
   readonly #killGraceMs: number;
@@ -101,19 +112,11 @@ export class OcfDriver implements ResourceDriver {
     checkParameters(definition, metaData);
   }
 
-  workloadOf({ agent, parameters }: ResourceDefinition): string {
-    return JSON.stringify([agent, Object.entries(parameters).sort()]);
-  }
-
   /** Many agents tell their instances apart by the resource's name, so equal parameters alone prove nothing. */
-  async overlapsOf(definition: ResourceDefinition): Promise<readonly string[]> {
+  async #overlapsOf(definition: ResourceDefinition): Promise<readonly string[]> {
     const { parameters } = await this.metaData(checkDefinition(definition));
     const isIdentified = Object.keys(definition.parameters).some((name) => parameters.get(name)?.isUnique);
-    return isIdentified ? [this.workloadOf(definition)] : [];
-  }
-
-  agentNamed(name: string): Promise<string> {
-    return findFullName(this.#directories.ocfRoot, name);
+    return isIdentified ? [this.workloads.of(definition)] : [];
   }
 
   async check(definition: ResourceDefinition): Promise<readonly Finding[]> {
@@ -149,11 +152,7 @@ export class OcfDriver implements ResourceDriver {
     return action?.intervalMs ?? defaultIntervalMs;
   }
 
-  agents(): Promise<readonly string[]> {
-    return installedAgents(this.#directories.ocfRoot);
-  }
-
-  async describeAgent(agent: string): Promise<AgentDescription> {
+  async #describeAgent(agent: string): Promise<AgentDescription> {
     const { summary, parameters } = await this.metaData(parseAgentName(agent));
     const described = [...parameters].map(([name, { description: _, ...parameter }]) => ({
       name,

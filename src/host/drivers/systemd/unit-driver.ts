@@ -11,6 +11,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { HoldfastError } from '../../../core/errors.js';
 import { problem } from '../../../core/problem.js';
+import type { Workloads } from '../../../ports/resource-driver.js';
 import {
   type DriverOutcome,
   type Finding,
@@ -99,6 +100,10 @@ const unrunnable: ReadonlyMap<number, string> = new Map([
 
 export class UnitDriver implements ResourceDriver {
   readonly type: string = 'unit';
+  readonly workloads: Workloads = {
+    of: (definition) => this.unitOf(definition),
+    overlapsOf: (definition) => this.#overlapsOf(definition),
+  };
   protected readonly systemd: Systemd;
   protected readonly controlGroups: string;
   readonly #systemdDirectory: string;
@@ -141,7 +146,7 @@ export class UnitDriver implements ResourceDriver {
     if (load !== 'loaded') return prevented(`systemd cannot load ${unit}: see 'systemctl status ${unit}'`);
     const obstacle = await this.problemOf(definition);
     if (obstacle !== null) return prevented(obstacle);
-    const twice = definition.isElsewhere && runs(state) ? [runsTwice] : [];
+    const twice = definition.place === 'elsewhere' && runs(state) ? [runsTwice] : [];
     const start = await findBootStart(this.systemd, unit);
     if (start === null) return twice;
     const atBoot = problem(
@@ -151,11 +156,7 @@ export class UnitDriver implements ResourceDriver {
     return [...twice, { ...atBoot, prevents: false, ...(start.fix === undefined ? {} : { fix: start.fix }) }];
   }
 
-  workloadOf(definition: ResourceDefinition): string {
-    return this.unitOf(definition);
-  }
-
-  async overlapsOf(definition: ResourceDefinition): Promise<readonly string[]> {
+  async #overlapsOf(definition: ResourceDefinition): Promise<readonly string[]> {
     const unit = this.unitOf(definition);
     const state = existsSync(this.#systemdDirectory) ? await this.systemd.stateOf(unit) : null;
     if (state?.load !== 'loaded') return [unit];

@@ -66,7 +66,7 @@ class Node {
 
   /** Syncs, and commits the change if there is one. Returns its summary. */
   async sync(): Promise<string | undefined> {
-    const { change } = await this.driver.definitions.sync(this.resource);
+    const { change } = await this.driver.vms.definitions.sync(this.resource);
     if (change !== undefined) this.log({}, change.definition);
     return change?.summary;
   }
@@ -78,7 +78,7 @@ class Node {
   }
 
   async findings(): Promise<string[]> {
-    return (await this.driver.check({ ...this.resource, isElsewhere: false })).map(({ text }) => text);
+    return (await this.driver.check({ ...this.resource, place: 'nowhere' })).map(({ text }) => text);
   }
 
   /** Returns the definitions that the findings name. */
@@ -111,7 +111,7 @@ t.test('edits that overtake their own commits all survive', async (t) => {
   const proposals: string[] = [];
   for (const cpus of [2, 3]) {
     node.libvirt.define(xmlOf({ cpus }));
-    proposals.push((await node.restart().definitions.sync(node.resource)).change?.definition ?? '');
+    proposals.push((await node.restart().vms.definitions.sync(node.resource)).change?.definition ?? '');
   }
   node.log({}, proposals[0]);
   await node.sync();
@@ -133,7 +133,7 @@ t.test('a node forgets a VM that has left it, and keeps what cannot be re-create
   await node.sync();
   t.equal(node.libvirt.domains.size, 2, 'not by a log that may be outdated');
   node.log({ role: 'other' }, xmlOf({ cpus: 2 }));
-  await node.restart().definitions.sync(node.resource);
+  await node.restart().vms.definitions.sync(node.resource);
   t.same([...node.libvirt.domains.values()], [foreign]);
   t.equal(Number(node.flags[0]) & (4 | 8 | 32 | 64), 8 | 64, 'UEFI variables and TPM state stay');
   const [finding = '', ...others] = await node.findings();
@@ -314,7 +314,7 @@ t.test('a running VM that was undefined is defined again when its block job has 
   await node.syncAfterGrace();
   t.equal(node.local, xmlOf({ disk: 'copy' }));
   node.libvirt.undefine(domain);
-  t.match(await node.driver.run('stop', { ...node.resource, isAssigned: true }), { hasVanished: undefined });
+  t.match(await node.driver.run('stop', { ...node.resource, place: 'assigned' }), { hasVanished: undefined });
   t.equal(node.local, xmlOf({ disk: 'copy' }), 'a stop does not wait');
 });
 
@@ -365,7 +365,7 @@ t.test('a renamed VM stays the same resource', async (t) => {
     code: 'HF_EXISTS',
     message: /managed under its former name, as vm:web/,
   });
-  node.driver.definitions.retain(new Set());
+  node.driver.vms.definitions.retain(new Set());
   await t.resolves(node.driver.validate(again));
   t.equal(node.local, xmlOf({ name: 'www' }), 'a VM that is removed from Holdfast stays defined');
   const last = join(node.state, 'web.last.xml');
@@ -383,7 +383,7 @@ t.test('the autostart flag is cleared', async (t) => {
 t.test('a VM starts without the installation medium that libvirt would demand', async (t) => {
   const node = new Node(t);
   node.libvirt.define(xmlOf({ more: "<disk type='file' device='cdrom'><source file='/gone.iso'/></disk>" }));
-  node.definition = (await node.driver.find('vm:web')).definition;
+  node.definition = (await node.driver.vms.find('vm:web')).definition;
   await node.driver.run('start', node.resource);
   t.match(node.libvirt.domains.get('web')?.live, /startupPolicy='optional'/);
   t.equal(await node.sync(), undefined);
@@ -391,8 +391,8 @@ t.test('a VM starts without the installation medium that libvirt would demand', 
 
 t.test('an edit without an event is detected through its file, or by polling', async (t) => {
   const node = await owner(t);
-  t.equal((await node.driver.definitions.sync(node.resource)).againMs, undefined);
-  const noticed = new Promise((resolve) => node.driver.definitions.onChange(resolve));
+  t.equal((await node.driver.vms.definitions.sync(node.resource)).againMs, undefined);
+  const noticed = new Promise((resolve) => node.driver.vms.definitions.onChange(resolve));
   const directory = join(node.root, 'etc/libvirt/qemu');
   // The watcher does not keep the process alive.
   const timer = setInterval(() => undefined, 1_000);
@@ -401,7 +401,7 @@ t.test('an edit without an event is detected through its file, or by polling', a
   renameSync(join(directory, 'web.xml.new'), join(directory, 'web.xml'));
   t.equal(await noticed, 'vm:web');
   renameSync(directory, `${directory}.away`);
-  t.equal((await node.restart().definitions.sync(node.resource)).againMs, 5_000);
+  t.equal((await node.restart().vms.definitions.sync(node.resource)).againMs, 5_000);
   mkdirSync(directory);
-  t.equal((await node.driver.definitions.sync(node.resource)).againMs, undefined);
+  t.equal((await node.driver.vms.definitions.sync(node.resource)).againMs, undefined);
 });

@@ -177,7 +177,7 @@ t.test('a leftover medium that hangs is left out of one run, and stays in the de
   t.same([started.outcome, started.definition], ['running', undefined]);
   const { live, definition } = libvirt.domains.get('100') ?? {};
   t.same([live?.includes('/nas/x'), live?.split('<source').length, definition?.includes('/nas/x')], [false, 3, true]);
-  t.equal((await driver.run('monitor', { ...vm, isHere: true })).definition, undefined);
+  t.equal((await driver.run('monitor', { ...vm, place: 'here' })).definition, undefined);
   const notes = join(root, 'run/libvirt/qemu/100.xml');
   write(notes, definition);
   t.match((await driver.migrate(vm, 'node2')).detail, /medium \/nas\/x/, 'it would hang the libvirt of its target');

@@ -59,7 +59,7 @@ t.test('libvirt gets the whole timeout of a start, and never less than for any c
 
 t.test('the lookup of a new VM leaves libvirtd the time to start', async (t) => {
   const { driver, limitsMs } = await start(t, 20_000);
-  await driver.find('vm:100');
+  await driver.vms.find('vm:100');
   t.ok(Number(limitsMs.get('DomainLookupByName')) > 60_000);
   t.equal(limitsMs.get('GetXMLDesc'), 20_000);
 });

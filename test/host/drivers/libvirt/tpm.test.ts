@@ -94,7 +94,7 @@ class Node {
       warn: (text) => this.warnings.push(text),
       times: { pollMs: 1 },
     });
-    this.driver.definitions.tpm.connect(
+    this.driver.vms.definitions.tpm.connect(
       {
         isAvailable: () => storesTpm(cluster.state),
         hasRoom: (_, data) => hasRoomForTpm(cluster.state, sid, data),
@@ -115,7 +115,7 @@ class Node {
     const tpmClaimUid = tpmClaimUidOf(service, this.#id);
     return {
       ...service,
-      isAssigned,
+      place: isAssigned ? 'assigned' : 'nowhere',
       custody: { role, index, ranElsewhereIndex: 0, lateEdit: 'store', isTpmSource, tpmClaimUid },
     };
   }
@@ -157,8 +157,8 @@ class Node {
   }
 
   async sync(): Promise<void> {
-    await this.driver.definitions.sync(this.resource);
-    await this.driver.definitions.tpm.poll();
+    await this.driver.vms.definitions.sync(this.resource);
+    await this.driver.vms.definitions.tpm.poll();
   }
 
   assign(state: 'started' | 'stopped' | 'ignored' | 'request_stop'): void {
@@ -221,7 +221,7 @@ t.test('a change that missed a failover is archived, and never replaces a later 
   await b.start();
   t.same(b.content, stored);
   const { tpm } = cluster.service;
-  await a.driver.definitions.tpm.poll();
+  await a.driver.vms.definitions.tpm.poll();
   t.equal(cluster.service.tpm, tpm);
   await a.driver.run('stop', a.resource, 0);
   await a.sync();
@@ -299,7 +299,7 @@ t.test('after an upgrade, the state of a stopped VM comes from its last node, an
   await a.stop();
   await b.change();
   b.assign('stopped');
-  t.ok(b.driver.definitions.tpm.isUnstored(b.resource));
+  t.ok(b.driver.vms.definitions.tpm.isUnstored(b.resource));
   cluster.commit({ type: 'cluster-version', version: 4 });
   for (const node of [b, a, b]) await node.sync();
   t.same(b.content, first);
@@ -349,12 +349,16 @@ t.test('a state that is too large is reported once, and by a move', async (t) =>
     await a.sync();
   }
   t.same([a.warnings.length, cluster.index - index], [1, 1]);
-  t.match(a.driver.definitions.tpm.findings(sid), [{ text: /too large/, prevents: false }]);
+  t.match(a.driver.vms.definitions.tpm.findings(sid), [{ text: /too large/, prevents: false }]);
   t.match(warningsOf('relocate'), /TPM state is not stored/);
   t.notMatch(warningsOf('migrate'), /TPM/);
   a.fileSystem = 'nfs';
   await a.stop();
-  t.same([a.driver.definitions.tpm.findings(sid), warningsOf('relocate')], [[], ''], 'shared storage is the remedy');
+  t.same(
+    [a.driver.vms.definitions.tpm.findings(sid), warningsOf('relocate')],
+    [[], ''],
+    'shared storage is the remedy',
+  );
   await b.start();
   t.match(b.warnings, [/starts with an older TPM state/]);
   t.same([b.content, cluster.service.tpm?.isOutdated], [first, undefined]);
@@ -441,7 +445,7 @@ for (const [version, size, warning] of [
 
 t.test('a node reads few files at once, and none during the sync of a VM that it does not own', async (t) => {
   const { b } = await start(t);
-  const { definitions } = b.driver;
+  const { definitions } = b.driver.vms;
   for (let count = 0; count < 6; count++) await definitions.sync({ ...b.resource, sid: `vm:${count}` });
   t.equal(b.accesses, 0);
   await Promise.all([definitions.tpm.poll(), definitions.tpm.poll()]);

@@ -7,7 +7,8 @@ import { Bus } from '../../../../src/host/drivers/dbus/bus.js';
 import { findMoveProblems } from '../../../../src/host/drivers/libvirt/checks/moves.js';
 import { joinDefinition } from '../../../../src/host/drivers/libvirt/definitions/definition.js';
 import { Libvirt } from '../../../../src/host/drivers/libvirt/libvirt.js';
-import { VmDriver, type VmDriverOptions } from '../../../../src/host/drivers/libvirt/vm-driver.js';
+import { VmDriver } from '../../../../src/host/drivers/libvirt/vm-driver.js';
+import type { VmDriverOptions } from '../../../../src/host/drivers/libvirt/vm-host.js';
 import { type CommandRunner, runProcess } from '../../../../src/host/os/process.js';
 import type { ResourceDefinition } from '../../../../src/ports/resource-driver.js';
 import { domainEvents, domainStates, FakeLibvirt } from '../../../fixtures/drivers/fake-libvirt.js';
@@ -259,10 +260,10 @@ for (const language of languages)
 t.test('a VM is added by its name', async (t) => {
   const { libvirt, driver } = await start(t);
   libvirt.define(definition);
-  t.same(await driver.find('vm:100'), { definition: full, cpus: 4, memoryMiB: 2048 });
+  t.same(await driver.vms.find('vm:100'), { definition: full, cpus: 4, memoryMiB: 2048 });
   libvirt.define(definition.replace('100', 'odd').replace('<uuid>1', '<uuid>f').replace('<memory', '<größe/><memory'));
-  await t.rejects(driver.find('vm:odd'), { code: 'HF_ARGUMENT' });
-  await t.rejects(driver.find('vm:db'), {
+  await t.rejects(driver.vms.find('vm:odd'), { code: 'HF_ARGUMENT' });
+  await t.rejects(driver.vms.find('vm:db'), {
     code: 'HF_NOT_FOUND',
     message: /on the node that has it, or .*'virsh define'/,
   });
@@ -335,7 +336,7 @@ t.test('a start that has timed out may still be queued', async (t) => {
 
 t.test('a VM that has left this node without Holdfast is reported as vanished, and not started', async (t) => {
   const { libvirt, driver, newDriver } = await start(t, 5_000, { notesDirectory: t.testdir() });
-  const assigned = { ...vm, isAssigned: true };
+  const assigned: ResourceDefinition = { ...vm, place: 'assigned' };
   const ends = [
     ['migrated', true],
     ['unknown', true],
@@ -360,13 +361,13 @@ t.test('a VM that has left this node without Holdfast is reported as vanished, a
   t.match(await driver.run('start', assigned), { outcome: 'running' });
   libvirt.domains.clear();
   const upgraded = (await start(t)).driver;
-  t.match(await upgraded.run('monitor', { ...vm, isHere: true }), { hasVanished: true }, 'older agents left no note');
+  t.match(await upgraded.run('monitor', { ...vm, place: 'here' }), { hasVanished: true }, 'older agents left no note');
 });
 
 t.test('a VM that the operator is migrating still runs here', async (t) => {
   const { libvirt, driver } = await start(t);
   Object.assign(libvirt.define(definition), { state: domainStates.running, isLeaving: true });
-  t.match(await driver.run('monitor', { ...vm, isHere: true }), { outcome: 'running' });
+  t.match(await driver.run('monitor', { ...vm, place: 'here' }), { outcome: 'running' });
 });
 
 t.test('bad definitions are refused', async (t) => {
@@ -475,9 +476,13 @@ t.test('saved memory is used only if the VM has certainly not run elsewhere sinc
   const domain = libvirt.define(definition);
   domain.isSaved = true;
   domain.state = domainStates.saved;
-  t.match(await driver.check(vm), [{ text: /saved memory state on this node/, prevents: false }], 'while it is added');
-  t.same(await driver.check({ ...vm, isElsewhere: false }), []);
-  t.match(await driver.run('start', { ...vm, isHere: true }), { outcome: 'running' });
+  t.match(
+    await driver.check({ ...vm, place: 'being-added' }),
+    [{ text: /saved memory state on this node/, prevents: false }],
+    'while it is added',
+  );
+  t.same(await driver.check({ ...vm, place: 'nowhere' }), []);
+  t.match(await driver.run('start', { ...vm, place: 'here' }), { outcome: 'running' });
   t.ok(libvirt.calls.includes('Restore 100'), 'an operator has saved it where it runs');
   libvirt.calls.length = 0;
 
@@ -513,7 +518,7 @@ t.test('a killed VM counts as stopped only if its disks answer', async (t) => {
   disk.isSilent = true;
   t.match(await newDriver().run('monitor', machine), { outcome: 'stopped' }, 'it was killed long ago');
   domain.state = domainStates.crashed;
-  t.match(await newDriver().run('monitor', { ...machine, isHere: true }), { outcome: 'killed' }, 'QEMU was killed');
+  t.match(await newDriver().run('monitor', { ...machine, place: 'here' }), { outcome: 'killed' }, 'QEMU was killed');
   disk.isSilent = false;
   t.match(await driver.run('stop', machine), { outcome: 'stopped' });
   disk.isSilent = true;
@@ -523,7 +528,11 @@ t.test('a killed VM counts as stopped only if its disks answer', async (t) => {
 
 t.test('a disk without a file counts as silent only if the VM had to be killed', async (t) => {
   const disk = `<devices><disk type='network' device='disk'><source protocol='rbd' name='pool/a'/></disk></devices>`;
-  const machine = { ...vm, isHere: true, definition: definition.replace('</domain>', `${disk}</domain>`) };
+  const machine: ResourceDefinition = {
+    ...vm,
+    place: 'here',
+    definition: definition.replace('</domain>', `${disk}</domain>`),
+  };
   const { libvirt, driver } = await start(t, 5_000);
   const domain = libvirt.define(machine.definition);
   domain.state = domainStates.crashed;
@@ -555,8 +564,12 @@ t.test('the UEFI variables of a VM are on the node that starts it', async (t) =>
   const uefi = definition.replace('</domain>', "<os firmware='efi'/></domain>");
   one.libvirt.define(uefi);
   writeFileSync(one.file, `first${'\xff'.repeat(100_000)}`);
-  let { definition: stored } = await one.driver.find('vm:100');
-  const machine = (isHere = false): ResourceDefinition => ({ ...vm, definition: stored, isHere });
+  let { definition: stored } = await one.driver.vms.find('vm:100');
+  const machine = (isHere = false): ResourceDefinition => ({
+    ...vm,
+    definition: stored,
+    place: isHere ? 'here' : 'nowhere',
+  });
   const take = (result: { readonly definition?: string }) => {
     stored = result.definition ?? stored;
   };
@@ -616,7 +629,7 @@ t.test('a VM whose disks pass errors to the guest is fixed where it runs', async
   domain.state = domainStates.running;
   const before = stored(uefi('<driver/>'));
   await driver.run('monitor', before);
-  const flaw = driver.flawOf(before);
+  const flaw = driver.vms.flawOf(before);
   if (flaw === null) return t.fail();
   t.match(flaw.text, /^if its storage fails, its disk vda would pass the errors to the guest/);
   domain.definition = `${uefi('<driver/>', 8)}\n`;
@@ -625,7 +638,7 @@ t.test('a VM whose disks pass errors to the guest is fixed where it runs', async
   t.equal(domain.definition, `${uefi(waiting, 8)}\n`);
   t.same(libvirt.calls, ['Define 100'], 'it runs on');
   for (const each of [driver, newDriver()]) t.equal((await each.run('monitor', after)).definition, undefined);
-  t.equal(driver.flawOf(after), null);
+  t.equal(driver.vms.flawOf(after), null);
   libvirt.definitionRefusal = 'any words';
   await t.rejects(flaw.fix(), { code: 'HF_ARGUMENT', message: /rejects .*any words/ });
 });
@@ -634,9 +647,9 @@ t.test('a stopped VM is fixed in its newest definition', async (t) => {
   const { libvirt, driver, newDriver } = await start(t);
   const machine = { ...vm, definition: withDisk('<driver/>', 8) };
   const newest = withDisk(waiting, 8);
-  t.equal(await driver.flawOf(machine)?.fix(), newest, 'libvirt here does not know it');
+  t.equal(await driver.vms.flawOf(machine)?.fix(), newest, 'libvirt here does not know it');
   const domain = libvirt.define(withDisk('<driver/>', 2));
-  t.equal(await driver.flawOf(machine)?.fix(), newest, 'it has run here long ago');
+  t.equal(await driver.vms.flawOf(machine)?.fix(), newest, 'it has run here long ago');
   for (const each of [newDriver(), driver]) {
     domain.definition = withDisk('<driver/>', 2);
     t.match(await each.run('start', { ...vm, definition: newest }), { outcome: 'running', definition: undefined });
@@ -646,7 +659,7 @@ t.test('a stopped VM is fixed in its newest definition', async (t) => {
   await driver.run('start', machine);
   await driver.run('stop', machine);
   domain.definition = withDisk('<driver/>', 16);
-  t.equal(await driver.flawOf(machine)?.fix(), withDisk(waiting, 16), 'an operator has changed it here since');
+  t.equal(await driver.vms.flawOf(machine)?.fix(), withDisk(waiting, 16), 'an operator has changed it here since');
   t.equal(domain.definition, withDisk(waiting, 16));
 });
 
@@ -680,7 +693,7 @@ t.test('libvirt events are passed on for managed VMs', async (t) => {
   await driver.run('monitor', vm);
   const { uuid } = libvirt.define(definition);
   await driver.check(vm);
-  driver.definitions.onChange((sid) => syncs.push(sid));
+  driver.vms.definitions.onChange((sid) => syncs.push(sid));
   const emit = async (uuid: string, event: number): Promise<void> => {
     const path = `/org/libvirt/QEMU/domain/_${uuid.replaceAll('-', '_')}`;
     service.emit('/org/libvirt/QEMU', 'org.libvirt.Connect', 'DomainEvent', ['oii', path, event, 0]);
@@ -699,7 +712,7 @@ t.test('libvirt events are passed on for managed VMs', async (t) => {
 t.test('a duplicate is not resumed, and its definition is not stored', async (t) => {
   const { libvirt, driver } = await start(t);
   libvirt.define(definition.replace('<vcpu>4', '<vcpu>1')).state = domainStates.diskFull;
-  const result = await driver.run('monitor', { ...vm, isElsewhere: true });
+  const result = await driver.run('monitor', { ...vm, place: 'elsewhere' });
   t.equal(result.outcome, 'running');
   t.equal(result.definition, undefined);
   t.same(libvirt.calls, []);
@@ -710,7 +723,7 @@ t.test('a VM that does not execute is resumed or counts as down, unless a user o
   const domain = libvirt.define(definition);
   const monitor = async (state: keyof typeof domainStates, isHere = true) => {
     domain.state = domainStates[state];
-    const { outcome } = await driver.run('monitor', { ...vm, isHere });
+    const { outcome } = await driver.run('monitor', { ...vm, place: isHere ? 'here' : 'nowhere' });
     return [outcome, ...libvirt.calls.splice(0)];
   };
   t.same(await monitor('pausedByUser'), ['running']);
@@ -733,11 +746,11 @@ t.test('a failed ping of the guest agent counts only if the guest is to blame', 
   const { libvirt, driver } = await start(t, 5_000, { runVirsh: async () => end });
   const channel = "<devices><channel type='unix'><target name='org.qemu.guest_agent.0'/></channel></devices>";
   const withAgent = { ...vm, definition: definition.replace('</domain>', `${channel}</domain>`) };
-  t.match(driver.guestAgent.obstacleOf(vm), /no channel/);
-  t.equal(driver.guestAgent.obstacleOf(withAgent), null);
+  t.match(driver.vms.guestAgent.obstacleOf(vm), /no channel/);
+  t.equal(driver.vms.guestAgent.obstacleOf(withAgent), null);
   const domain = libvirt.define(withAgent.definition);
   domain.state = domainStates.running;
-  const ping = () => driver.guestAgent.ping(withAgent, 5_000);
+  const ping = () => driver.vms.guestAgent.ping(withAgent, 5_000);
   t.equal(await ping(), null);
   end = { kind: 'exit', status: 1, ...output };
   t.equal(await ping(), 'Guest agent is not responding');

@@ -65,14 +65,14 @@ t.test('an agent may be named without its provider if only one has it', async (t
   t.teardown(() => own.remove());
   own.agent('Web', 'exit 0');
   const named = new OcfDriver({ ocfRoot: own.root });
-  t.equal(await named.agentNamed('Web'), 'ocf:test:Web');
-  await t.rejects(named.agentNamed('Wbe'), {
+  t.equal(await named.agents.named('Web'), 'ocf:test:Web');
+  await t.rejects(named.agents.named('Wbe'), {
     code: 'HF_AGENT',
     message: /called Wbe is .*: did you mean ocf:test:Web\?/,
   });
   mkdirSync(own.path('resource.d/other'));
   writeFileSync(own.path('resource.d/other/Web'), '');
-  await t.rejects(named.agentNamed('Web'), {
+  await t.rejects(named.agents.named('Web'), {
     code: 'HF_ARGUMENT',
     message: 'the agent Web may mean ocf:other:Web or ocf:test:Web: use the full name',
   });
@@ -82,17 +82,17 @@ t.test('the metadata of the installed agents is read, within a time limit', asyn
   fake.agent('described', 'exit 0');
   fake.script('endless', '#!/bin/sh\nsleep 60\n');
   fake.script('not-a-program', 'a note', 0o644);
-  const installed = await driver.agents();
+  const installed = await driver.agents.list();
   t.ok(installed.includes('ocf:test:described'));
   t.notOk(installed.includes('ocf:test:not-a-program'));
-  const { parameters } = await driver.describeAgent('ocf:test:described');
+  const { parameters } = await driver.agents.describe('ocf:test:described');
   t.same(parameters[1], {
     ...{ name: 'port', summary: 'the port & no <other>', required: false, type: 'integer', default: '80' },
   });
   const startMs = performance.now();
-  await t.rejects(driver.describeAgent('ocf:test:endless'), { code: 'HF_AGENT', message: /timed out after 1 s/ });
+  await t.rejects(driver.agents.describe('ocf:test:endless'), { code: 'HF_AGENT', message: /timed out after 1 s/ });
   t.ok(performance.now() - startMs < 20_000);
-  await t.rejects(driver.describeAgent('ocf:../../bin:sh'), { code: 'HF_ARGUMENT' });
+  await t.rejects(driver.agents.describe('ocf:../../bin:sh'), { code: 'HF_ARGUMENT' });
 });
 
 t.test('an agent that bails out in the middle of a start may leave something running', async (t) => {

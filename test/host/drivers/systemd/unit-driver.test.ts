@@ -380,7 +380,7 @@ t.test('a check finds units that are missing or masked, and fixes those that sta
   await atBoot?.fix?.();
   t.same(await units.check(resource('unit:c.service')), []);
   fake.add('a.service', { active: 'active', sub: 'running' });
-  t.match(await units.check({ ...resource('unit:a.service'), isElsewhere: true }), [{ text: /so it runs twice/ }]);
+  t.match(await units.check({ ...resource('unit:a.service'), place: 'elsewhere' }), [{ text: /so it runs twice/ }]);
   fake.add(webUnit);
   t.match(await containers.check(web), [{ text: /^there is no container web/, prevents: true }]);
 });
@@ -540,12 +540,12 @@ t.test('a unit overlaps with its aliases, its wrapper and its parts', async (t) 
   fake.add('app.service');
   const properties = { Names: ['as', ['db.service']], PartOf: ['as', ['pg.service', 'app.service']] } as const;
   fake.add('pg@15.service', { properties });
-  t.same(await units.overlapsOf(resource('unit:db', { unit: 'pg@15.service' })), [
+  t.same(await units.workloads.overlapsOf(resource('unit:db', { unit: 'pg@15.service' })), [
     'pg@15.service',
     'db.service',
     'pg.service',
   ]);
-  t.ok((await units.overlapsOf(resource('unit:pg.service'))).includes('pg@15.service'));
+  t.ok((await units.workloads.overlapsOf(resource('unit:pg.service'))).includes('pg@15.service'));
 });
 
 const wrapper = resource('unit:pg.service');

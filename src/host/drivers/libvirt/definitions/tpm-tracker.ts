@@ -14,6 +14,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { deflateSync, inflateSync } from 'node:zlib';
 import type { TpmState } from '../../../../core/state/tpm.js';
 import type { Finding, ResourceDefinition, TpmKeeper, TpmStore } from '../../../../ports/resource-driver.js';
+import { isAssigned } from '../../../../ports/resource-driver.js';
 import { readDomain } from '../domain.js';
 import type { Archive } from './archive.js';
 import type { Vm } from './definition.js';
@@ -136,7 +137,7 @@ export class TpmTracker implements TpmKeeper {
   async whileRunning(vm: Vm): Promise<void> {
     const claimUid = claimUidOf(vm);
     // An ignored VM may run on two nodes, which would take turns without end.
-    const mustWait = !vm.resource.isAssigned && this.#isThrottled(this.#follow(vm));
+    const mustWait = !isAssigned(vm.resource) && this.#isThrottled(this.#follow(vm));
     if (claimUid !== null && !isSource(vm) && !mustWait) await briefly(this.#save(vm, true, claimUid));
   }
 
@@ -151,9 +152,14 @@ export class TpmTracker implements TpmKeeper {
       return;
     }
     await this.#inTurn(given, given.domain.tpmId, async (vm, id, followed) => {
-      const { custody, isAssigned } = vm.resource;
+      const { custody } = vm.resource;
       // It may have been started since the caller saw it off.
-      if (isAssigned || (given.resource.custody?.index ?? 0) <= followed.startIndex || followed.seen?.isShared) return;
+      if (
+        isAssigned(vm.resource) ||
+        (given.resource.custody?.index ?? 0) <= followed.startIndex ||
+        followed.seen?.isShared
+      )
+        return;
       if (custody?.role !== 'owner' || storedOf(vm, id) === null) return;
       const file = await this.#read(vm, id, false);
       if (!file.isShared && replacementOf(file, vm, id) !== null) await this.#place(vm, id);
@@ -346,8 +352,8 @@ function isExpired({ stamp, atMs }: Reading, nowMs: number): boolean {
 }
 
 /** An assignment to an earlier boot of this node says nothing about what runs now. */
-function claimUidOf({ resource: { custody, isAssigned } }: Vm): number | null {
-  return isAssigned || custody?.role === 'unowned' ? (custody?.tpmClaimUid ?? null) : null;
+function claimUidOf({ resource: { custody, place } }: Vm): number | null {
+  return isAssigned({ place }) || custody?.role === 'unowned' ? (custody?.tpmClaimUid ?? null) : null;
 }
 
 /** True if the cluster has a state of this TPM, and knows of no newer one. */

@@ -57,12 +57,12 @@ export class UefiTracker {
    * Gives a stopped VM the variables that it had when it last ran, and returns them. They come from the cluster, or
    * from this node if the VM last ran here or they were changed after it was stopped here.
    */
-  async place({ resource: { sid, isHere }, domain, cluster }: Vm): Promise<string | null> {
+  async place({ resource: { sid, place }, domain, cluster }: Vm): Promise<string | null> {
     if (domain.variablesFile === null || cluster.variables === null) return cluster.variables;
     const local = await this.#files.read(domain.variablesFile);
     const left = this.#left.get(sid);
     this.#left.delete(sid);
-    const isNewer = local !== null && (isHere || (left !== undefined && left !== local));
+    const isNewer = local !== null && (place === 'here' || (left !== undefined && left !== local));
     if (isNewer || local === cluster.variables) return local;
     await this.#files.write(domain.variablesFile, cluster.variables);
     return cluster.variables;

@@ -1,0 +1,63 @@
+/** What the agent asks about the definitions of VMs: when one is added, replaced, exported or probed. */
+
+import { HoldfastError } from '../../../core/errors.js';
+import type { DefinedVms, FoundResource, ResourceDefinition } from '../../../ports/resource-driver.js';
+import { nameOf } from '../outcomes.js';
+import { withoutDaemon } from './checks/check.js';
+import { joinDefinition, splitDefinition } from './definitions/definition.js';
+import { definitionFormat } from './definitions/file-format.js';
+import { validateReplacement } from './definitions/replacement.js';
+import { findSightings } from './definitions/sightings.js';
+import { policyFlawOf, withPolicy } from './disks/error-policy.js';
+import { readDomain } from './domain.js';
+import { isMissing, noLibvirt } from './errors.js';
+import { hasGuestAgentChannel, noChannel, pingGuestAgent } from './guest-agent.js';
+import type { VmHost } from './vm-host.js';
+
+export function definedVms(host: VmHost): DefinedVms & Pick<VmHost, 'definitions'> {
+  const { definitions, libvirt } = host;
+  return {
+    definitions,
+    format: definitionFormat,
+    guestAgent: {
+      obstacleOf: ({ definition }) => (hasGuestAgentChannel(definition) ? null : noChannel),
+      ping: (resource, timeoutMs) => pingGuest(host, resource, timeoutMs),
+    },
+    find: (sid) => find(host, sid),
+    sightingsOf: async (vms) => (withoutDaemon(host) === null ? findSightings(libvirt, vms) : []),
+    validateReplacement: (before, after) => validateReplacement(host.runVirsh, before, after),
+    flawOf: (resource) => {
+      const text = policyFlawOf(resource.definition);
+      return text === null ? null : { text, fix: () => definitions.redefine(resource, withPolicy) };
+    },
+  };
+}
+
+async function find(host: VmHost, sid: string): Promise<FoundResource> {
+  const name = nameOf(sid);
+  // Its number in 'virsh list' changes with each start, and in Proxmox VE the same number may mean another VM.
+  const lookup = host.libvirt.coldStart().findByName(name);
+  const path = await lookup.catch((error) => {
+    throw isMissing(error) ? new HoldfastError('HF_DBUS', noLibvirt) : error;
+  });
+  if (path === null) {
+    const remedy = "run this command on the node that has it, or define it here first with 'virsh define'";
+    throw new HoldfastError('HF_NOT_FOUND', `libvirt on this node has no VM named ${name}: ${remedy}`);
+  }
+  const definition = await host.libvirt.definitionOf(path);
+  const { cpus, memoryMiB, variablesFile } = readDomain(definition);
+  const { xml } = splitDefinition(definition);
+  const variables = await host.uefi.readIfPossible(variablesFile);
+  return { definition: joinDefinition({ xml, variables }), cpus, memoryMiB };
+}
+
+/** libvirt reports every failure alike, so one counts only while libvirt answers and the VM executes with its channel. */
+async function pingGuest(host: VmHost, resource: ResourceDefinition, timeoutMs: number): Promise<string | null> {
+  const { uuid } = host.definitions.parse(resource).domain;
+  const failure = await pingGuestAgent(host.runVirsh, uuid, timeoutMs);
+  if (failure === null) return null;
+  const path = await host.libvirt.findByUuid(uuid);
+  if (path === null || (await host.libvirt.statusOf(path)).state !== 'running') throw new Error(failure);
+  if (!hasGuestAgentChannel(await host.libvirt.liveXmlOf(path))) throw new Error(noChannel);
+  return failure;
+}

@@ -1,0 +1,72 @@
+import { setTimeout as sleep } from 'node:timers/promises';
+import type {
+  DriverOutcome,
+  OperationResult,
+  ResourceDefinition,
+  ResourceOperation,
+} from '../../../../ports/resource-driver.js';
+import { carryOut, unclear } from '../../outcomes.js';
+import { readDomain } from '../domain.js';
+import { failure, isMissing } from '../errors.js';
+import { isSilence } from '../libvirt.js';
+import type { VmHost } from '../vm-host.js';
+import { monitor } from './monitor.js';
+import { afterEnd, hasProcess, stateOf } from './observation.js';
+import { start } from './start.js';
+import { stop, stopCleanly } from './stop.js';
+
+/** A stop, or a start without a timeout, waits this long for an unresponsive libvirt. */
+const silentMs = 120_000;
+
+export async function operate(
+  host: VmHost,
+  operation: ResourceOperation,
+  resource: ResourceDefinition,
+  timeoutMs?: number,
+): Promise<OperationResult> {
+  const killFromMs = performance.now() + (operation === 'stop' ? (timeoutMs ?? host.times.stopMs) : 0);
+  const endMs = operation === 'stop' || timeoutMs === undefined ? null : performance.now() + timeoutMs;
+  // Only queries get the deadline of a monitor. A command that is abandoned early could take effect during the next
+  // operation.
+  const asked = operation === 'monitor' && endMs !== null ? host.libvirt.until(endMs) : host.libvirt;
+  let hasAnswered = false;
+  const work = async (): Promise<DriverOutcome> => {
+    const vm = host.definitions.parse(resource);
+    const path = await host.definitions.find(vm.domain, asked);
+    hasAnswered = true;
+    if (operation === 'start') return start(host, vm, path, endMs);
+    if (path === null) return afterEnd(host, vm, null, 'libvirt on this node does not know it', false);
+    if (operation === 'monitor') return monitor(host, vm, path, asked);
+    if (resource.isStoppedForStorage && !(await host.disks.hasFailedDisk(vm.domain))) {
+      const { result } = await stateOf(host, path);
+      if (result.outcome === 'running') return result;
+    }
+    // A forced stop has no time for anything else.
+    if (timeoutMs === 0) return stop(host, vm, path, killFromMs);
+    const result = await stopCleanly(host, vm, path, killFromMs);
+    if (result.outcome === 'stopped') await host.disks.release(resource, vm.domain);
+    return result;
+  };
+  // Starts and stops begin by checking the VM's state, so they can be retried. A monitor is repeated anyway.
+  const patiently = async (): Promise<DriverOutcome> => {
+    for (;;) {
+      try {
+        return await work();
+      } catch (error) {
+        // libvirt often hangs together with the storage, and then only a reset of this node helps.
+        const patienceMs = resource.isStoppedForStorage ? 0 : silentMs;
+        if (!isSilence(error) || performance.now() >= (endMs ?? killFromMs + patienceMs)) throw error;
+        await sleep(host.times.pollMs);
+      }
+    }
+  };
+  const unlessItRuns = async (error: unknown): Promise<DriverOutcome> => {
+    if (!isMissing(error) || hasAnswered || !(await hasProcess(host, readDomain(resource.definition)))) throw error;
+    return unclear('its process is running here, but cannot be managed without libvirt-dbus: install that package');
+  };
+  const attempt = () => (operation === 'monitor' ? work : patiently)().catch(unlessItRuns);
+  // Once libvirt has answered, a start may have begun, even if libvirt-dbus has disappeared since.
+  const classifyError = (error: unknown): DriverOutcome =>
+    hasAnswered && isMissing(error) ? unclear(error.message) : failure(error);
+  return carryOut(operation, resource.sid, attempt, classifyError);
+}

@@ -1,0 +1,112 @@
+import { setTimeout as sleep } from 'node:timers/promises';
+import { assert } from '../../../../core/errors.js';
+import { list } from '../../../../core/text.js';
+import type { DriverOutcome } from '../../../../ports/resource-driver.js';
+import { unable } from '../../outcomes.js';
+import type { Vm } from '../definitions/definition.js';
+import { withoutMedia } from '../definitions/media.js';
+import { changeOf } from '../definitions/ownership.js';
+import { readDomain } from '../domain.js';
+import { classifyStatus, vanished } from '../domain-states.js';
+import { isRefusal, offBy, pausedBy } from '../libvirt.js';
+import type { VmHost } from '../vm-host.js';
+import { powerOff } from './stop.js';
+
+/** @param endMs its deadline; null if it has none */
+export async function start(
+  host: VmHost,
+  given: Vm,
+  known: string | null,
+  endMs: number | null,
+): Promise<DriverOutcome> {
+  const status = known === null ? null : await host.libvirt.statusOf(known);
+  if (await host.runs.follow(given.resource, status)) return vanished(status);
+  if (status !== null && status.state !== 'off') await host.queuedStarts.remove(given.domain.uuid);
+  if (known !== null) {
+    const before = await afterStart(host, known, endMs);
+    // If the state is unclear, the VM may be migrating in right now.
+    if (before.outcome === 'running' || before.outcome === 'unclear') return before;
+    const end = before.outcome === 'failed' ? await powerOff(host, given, known) : before;
+    if (end.outcome !== 'stopped') return end;
+  }
+  const { vm, xml, path } = await host.definitions.track(given, 'start');
+  assert(path !== null, `${given.resource.sid} was not defined for its start`);
+  const domain = xml === vm.cluster.xml ? vm.domain : readDomain(xml);
+  // A re-created VM does not inherit UEFI variables.
+  const cluster = domain.uuid === vm.domain.uuid ? vm.cluster : { xml, variables: null };
+  const target = { resource: given.resource, domain, cluster };
+  const plan = await host.disks.acquire(target.resource, target.domain);
+  if ('refusal' in plan) return unable(plan.refusal);
+  if ('waitMs' in plan) return { outcome: 'unclear', ...plan };
+  const { emptyDrives } = plan;
+  if (emptyDrives.length > 0) {
+    host.warn(`${given.resource.sid} starts without the medium in ${list(emptyDrives)}, which does not answer`);
+  }
+  try {
+    await host.definitions.tpm.beforeStart(vm, domain.tpmId);
+  } catch (error) {
+    await host.disks.release(target.resource, domain);
+    return unable((error as Error).message);
+  }
+  const variables = await host.uefi.place(target);
+  host.uefi.forgetRun(target.resource.sid);
+  await host.lastWrites.forget(target.domain.uuid);
+  host.onPrepared(target.resource.sid);
+  const liveXml = emptyDrives.length > 0 ? withoutMedia(xml, emptyDrives) : null;
+  await host.queuedStarts.add(domain.uuid);
+  const refusal = await launch(host, target, path, liveXml, endMs).catch(async (error: unknown) => {
+    // The call may have timed out, which does not remove it from libvirt's queue.
+    await host.queuedStarts.add(domain.uuid);
+    throw error;
+  });
+  await host.queuedStarts.remove(domain.uuid);
+  if (refusal !== null) return refusal;
+  await host.runs.set(target.resource.sid, true);
+  return { ...(await afterStart(host, path, endMs)), ...changeOf(vm.cluster, { xml, variables }) };
+}
+
+/**
+ * Returns the state of a VM once libvirt has started it. A start can be in progress because its reply was lost, or
+ * because an earlier agent requested it. The result must not suggest that nothing has begun.
+ */
+async function afterStart(host: VmHost, path: string, endMs: number | null): Promise<DriverOutcome> {
+  for (const giveUpMs = endMs ?? performance.now() + host.times.startMs; ; await sleep(host.times.pollMs)) {
+    const status = await host.libvirt.statusOf(path);
+    const classified = classifyStatus(status);
+    if (status.state !== 'paused' || status.reason !== pausedBy.start) return classified;
+    if (performance.now() >= giveUpMs) return { outcome: 'error', detail: classified.detail };
+  }
+}
+
+/**
+ * Starts a stopped VM. Returns the reason for a failure, or null.
+ *
+ * Saved memory matches the disks only if the VM has not run elsewhere since. That is certain only if it is being
+ * restarted on its node.
+ * @param liveXml replaces its definition for this run
+ */
+async function launch(
+  host: VmHost,
+  { resource, domain }: Vm,
+  path: string,
+  liveXml: string | null,
+  endMs: number | null,
+): Promise<DriverOutcome | null> {
+  for (let isRepeated = false; ; isRepeated = true) {
+    const leftMs = endMs === null ? undefined : endMs - performance.now();
+    try {
+      await (liveXml === null
+        ? host.libvirt.start(path, resource.place === 'here', leftMs)
+        : host.libvirt.startWith(liveXml, leftMs));
+      return null;
+    } catch (error) {
+      if (!isRefusal(error)) throw error;
+      const { state, reason } = await host.libvirt.statusOf(path);
+      if (state !== 'off') return null;
+      // libvirtd may have died during the call. A second refusal comes from a daemon that answers.
+      if (!isRepeated && reason !== offBy.failure) continue;
+      const why = await host.preflight.hindranceOf(domain).catch(() => null);
+      return why === null ? { outcome: 'error', detail: error.message } : unable(`${why} (${error.reason})`);
+    }
+  }
+}

@@ -1,0 +1,64 @@
+/** Shuts a VM down, and powers it off if that takes too long. */
+
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { DriverOutcome } from '../../../../ports/resource-driver.js';
+import { forcedOff, stopped } from '../../outcomes.js';
+import { splitDefinition, type Vm } from '../definitions/definition.js';
+import { changeOf } from '../definitions/ownership.js';
+import { orderlyEnds, stallOf } from '../domain-states.js';
+import { unlessRefused } from '../errors.js';
+import { offBy } from '../libvirt.js';
+import type { VmHost } from '../vm-host.js';
+import { afterEnd, makePersistent, trackIfPossible, unpause } from './observation.js';
+
+/** A VM that was powered off disappears within this time, unless its process hangs in the kernel. */
+const destroyedMs = 30_000;
+
+/** Another node may start it as soon as the result is known, so the result carries the last edits. */
+export async function stopCleanly(host: VmHost, given: Vm, path: string, killFromMs: number): Promise<DriverOutcome> {
+  if (given.resource.place === 'elsewhere') return stop(host, given, path, killFromMs);
+  await makePersistent(host, given, path);
+  const hasUsedTpm = given.domain.tpmId !== null && (await host.libvirt.statusOf(path)).state === 'running';
+  const result = await stop(host, given, path, killFromMs);
+  if (result.outcome !== 'stopped' || result.hasVanished) return result;
+  const { vm, xml } = await trackIfPossible(host, given, 'leave');
+  await host.definitions.tpm.flush(vm, hasUsedTpm);
+  const { variables } = result.definition === undefined ? vm.cluster : splitDefinition(result.definition);
+  const end = result.wasForced ? forcedOff(result.detail) : stopped(result.detail);
+  return { ...end, ...changeOf(vm.cluster, { xml, variables }) };
+}
+
+export async function stop(host: VmHost, vm: Vm, path: string, killFromMs: number): Promise<DriverOutcome> {
+  let pressedMs = Number.NEGATIVE_INFINITY;
+  for (;;) {
+    const status = await host.libvirt.statusOf(path);
+    const { state, reason } = status;
+    if (state === 'off') {
+      return afterEnd(host, vm, status, 'it is off', reason !== offBy.unknown && !orderlyEnds.has(reason));
+    }
+    await host.queuedStarts.remove(vm.domain.uuid);
+    host.uefi.noteRunning(vm.resource.sid);
+    const nowMs = performance.now();
+    if (nowMs >= killFromMs || state === 'crashed' || stallOf(status)?.isHung) return powerOff(host, vm, path);
+    if (nowMs - pressedMs >= host.times.pressAgainMs) {
+      pressedMs = nowMs;
+      await unpause(host, path, status);
+      await host.libvirt.pressPowerButton(path).catch(unlessRefused);
+    }
+    await sleep(Math.min(host.times.pollMs, killFromMs - nowMs));
+  }
+}
+
+export async function powerOff(host: VmHost, vm: Vm, path: string): Promise<DriverOutcome> {
+  await host.lastWrites.expect(vm.domain.uuid);
+  for (const giveUpMs = performance.now() + destroyedMs; performance.now() < giveUpMs; ) {
+    await host.libvirt.destroy(path).catch(unlessRefused);
+    const status = await host.libvirt.statusOf(path);
+    if (status.state === 'off') {
+      const end = await afterEnd(host, vm, status, 'it did not shut down in time, so it was powered off', true);
+      return end.outcome === 'stopped' ? { ...end, wasForced: true } : end;
+    }
+    await sleep(host.times.pollMs);
+  }
+  return { outcome: 'error', detail: 'it was powered off, but its process has not exited' };
+}
