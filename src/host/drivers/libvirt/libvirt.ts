@@ -77,6 +77,8 @@ const parentsFirst = 1_024;
 const forceBoot = 8;
 /** VIR_DOMAIN_STATS_STATE, which does not query QEMU. */
 const stateOnly = 1;
+/** VIR_CONNECT_BASELINE_CPU_EXPAND_FEATURES. */
+const expandFeatures = 1;
 const acpiPowerButton = 1;
 /** VIR_DOMAIN_JOB_OPERATION_MIGRATION_OUT. */
 const migrationOut = 5;
@@ -173,6 +175,12 @@ export class Libvirt {
   /** True if the host CPU has all the features of this one. */
   async supportsCpu(xml: string): Promise<boolean> {
     return Number((await this.#ask(this.#connectMethod('CompareCPU', 'su', xml, 0)))[0]) > 0;
+  }
+
+  async countCpuFeatures(arch: string, model: string): Promise<number> {
+    const cpu = `<cpu><arch>${arch}</arch><model>${model}</model></cpu>`;
+    const [xml] = await this.#ask(this.#connectMethod('BaselineCPU', 'asu', [cpu], expandFeatures));
+    return String(xml).split('<feature ').length - 1;
   }
 
   /** Also true for an unknown usage type. */

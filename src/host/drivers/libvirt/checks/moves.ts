@@ -7,6 +7,7 @@ import { type CommandRunner, runChild } from '../../../os/process.js';
 import { lastLineOf } from '../../../storage/inspections.js';
 import type { Libvirt } from '../libvirt.js';
 import { VmDriver } from '../vm-driver.js';
+import { type HostCpu, hostCpuIn, mixedCpus } from './common-cpu.js';
 
 /** A node that is down does not answer at all, and ssh would wait for two minutes. */
 const connectMs = 30_000;
@@ -38,7 +39,7 @@ export async function findMoveProblems(
   const remarksOn = async (sid: string): Promise<MoveProblem[]> =>
     (await driver.remarksOn(sid)).map((remark) => ['note', prefixed(`${sid}: `, remark)]);
   const found = await Promise.all([
-    problemsWithNodes(nodes, migrateUri, run),
+    problemsWithNodes(nodes, migrateUri, libvirt, run),
     // If the local libvirt does not answer, the agent's own checks report it.
     ...sids.map((sid) => remarksOn(sid).catch(() => [])),
   ]);
@@ -48,6 +49,7 @@ export async function findMoveProblems(
 async function problemsWithNodes(
   nodes: readonly string[],
   migrateUri: string,
+  libvirt: Libvirt,
   run: CommandRunner,
 ): Promise<MoveProblem[]> {
   const [own, ...others] = await Promise.all([
@@ -61,13 +63,18 @@ async function problemsWithNodes(
     const remedy = 'give each its own host_uuid in /etc/libvirt/libvirtd.conf, and restart libvirtd';
     return names.length > 1 ? [problem(what, remedy)] : [];
   });
-  return [...others.flatMap(({ failure }) => failure ?? []), ...twins].map((each) => ['warning', each]);
+  const warnings = [...others.flatMap(({ failure }) => failure ?? []), ...twins];
+  const cpus = hosts.flatMap(({ cpu }) => cpu ?? []);
+  // A model is only recommended if every node was asked.
+  const mixed = cpus.length === hosts.length ? await mixedCpus(cpus, libvirt) : null;
+  return [...warnings.map((each) => ['warning', each] as const), ...(mixed === null ? [] : [['note', mixed] as const])];
 }
 
 interface Host {
   readonly node: string;
   /** libvirt takes it from the firmware, where clones and some boards have the same. */
   readonly uuid?: string | undefined;
+  readonly cpu?: HostCpu | null;
   readonly failure?: Problem;
 }
 
@@ -75,13 +82,16 @@ interface Host {
 async function askHost(node: string, uri: string, run: CommandRunner): Promise<Host> {
   const end = await run('check:moves', {
     file: 'virsh',
-    args: ['--connect', uri, 'capabilities'],
+    // The exit status is that of the last command, so a node without QEMU still counts as reachable.
+    args: ['--connect', uri, 'domcapabilities; capabilities'],
     environment: { PATH: process.env.PATH ?? '', LC_ALL: 'C' },
     timeoutMs: connectMs,
     killGraceMs: 1_000,
     keepBytes: 4 * 1024 * 1024,
   });
-  if (end.kind === 'exit' && end.status === 0) return { node, uuid: /<host>\s*<uuid>([^<]+)/.exec(end.stdout)?.[1] };
+  if (end.kind === 'exit' && end.status === 0) {
+    return { node, uuid: /<host>\s*<uuid>([^<]+)/.exec(end.stdout)?.[1], cpu: hostCpuIn(end.stdout) };
+  }
   const why = end.kind === 'timeout' ? 'no answer' : lastLineOf(end) || end.kind;
   const remedy = `run 'virsh --connect ${uri} hostname' as root, and fix what it reports`;
   const what = `VMs cannot be live-migrated to ${node}, because its libvirt is unreachable (${why})`;
