@@ -54,7 +54,7 @@ import { HealthWatch } from './health/watch.js';
 import type { Decision } from './history.js';
 import type { HostChecks } from './host-checks.js';
 import type { Inquiries } from './inquiries.js';
-import { NodeReporter } from './node-report.js';
+import { NodeReporter, type ReportPorts } from './node-report.js';
 import { PendingRequests } from './pending-requests.js';
 import { RecordSaver } from './record-saver.js';
 import { StartRulings } from './start-guard.js';
@@ -89,6 +89,8 @@ export interface AgentPorts extends ArchivePorts {
   readonly hostChecks?: Pick<HostChecks, 'advance'>;
   readonly inquiries?: Pick<Inquiries, 'advance'>;
   readonly corosyncConf?: () => ConfSummary | null;
+  /** If absent, this node does not use the option `migration-network`. */
+  readonly addressIn?: NonNullable<ReportPorts['addressIn']>;
   /** If absent, nothing prevents other programs from starting a resource here. */
   readonly startGuard?: StartGuard;
   /** If absent, an agent knows nothing of its predecessor's grants. */

@@ -28,6 +28,8 @@ export interface ReportPorts {
   readonly hostChecks?: Pick<HostChecks, 'advance'>;
   readonly inquiries?: Pick<Inquiries, 'advance'>;
   readonly corosyncConf?: () => ConfSummary | null;
+  /** Returns an address of this node in the network, other than the floating ones; null if it has none. */
+  readonly addressIn?: (network: string, floating: readonly string[]) => string | null;
   readonly log: { warn(detail: object, text: string): void };
 }
 
@@ -65,6 +67,8 @@ export class NodeReporter {
   #measurement: Measurement | null = null;
   #failures = 0;
   #recountedMs = Number.NEGATIVE_INFINITY;
+  /** The option `migration-network` at the last report. A migration waits for a report on a new one. */
+  #network = '';
 
   constructor(node: LocalNode, ports: ReportPorts, checks: Checks, supplies: HealthWatch, drbd?: DrbdRecorder) {
     this.#drbd = drbd;
@@ -80,7 +84,7 @@ export class NodeReporter {
     const { cluster } = this.#node;
     const host = (cluster && this.#ports.hostChecks?.advance(cluster)) ?? undefined;
     const inquiry = (cluster && this.#ports.inquiries?.advance(cluster)) ?? undefined;
-    const due = this.#due() ?? this.#recounted();
+    const due = this.#due() ?? this.#recounted() ?? this.#afterNetworkChange();
     const base = due ?? cluster?.heartbeats.report;
     if (!base) return null;
     const migrationBlockers = this.#checks.migrationBlockers();
@@ -117,6 +121,7 @@ export class NodeReporter {
     const conf = this.#ports.corosyncConf?.();
     return {
       ...(conf && { conf }),
+      ...this.#migration(cluster),
       storage: storageReport(pulseDisk?.condition ?? null, cluster.disk.hearing, sharedStorage?.() ?? []),
       ...measurement,
       obstacles: this.#checks.obstacles(({ nodeId, running }) => running && nodeId === cluster.selfId, log.committed),
@@ -125,6 +130,23 @@ export class NodeReporter {
       ...(proxmox && { proxmox }),
       ...this.#health.report(nowMs),
     };
+  }
+
+  #migration({ lrm }: ClusterPart): Pick<NodeReport, 'migration'> {
+    const { addressIn } = this.#ports;
+    const network = this.#node.log.committed.options.migrationNetwork;
+    this.#network = network;
+    if (network === '' || addressIn === undefined) return {};
+    // The address of a resource may be on another node by the time that a migration uses it.
+    const floating = [...lrm.mine.values()].flatMap(({ parameters }) => parameters.ip ?? parameters.ipv6addr ?? []);
+    return { migration: { network, address: addressIn(network, floating) } };
+  }
+
+  #afterNetworkChange(): NodeReport | null {
+    const { cluster, log } = this.#node;
+    if (!cluster?.heartbeats.report || log.committed.options.migrationNetwork === this.#network) return null;
+    const { migration: _former, ...rest } = cluster.heartbeats.report;
+    return { ...rest, ...this.#migration(cluster) };
   }
 
   /** Corosync passes its token around several times after a multicast. It does so once if all report in the same second. */

@@ -3,7 +3,7 @@
 import { dirname, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Logger } from 'pino';
-import type { ClusterState } from '../core/state/cluster-state.js';
+import type { LocalNode } from '../core/node/local-node.js';
 import { migrateUriOf } from '../core/state/settings.js';
 import type { Config } from '../host/config.js';
 import { HostDrbd } from '../host/drbd/drbd.js';
@@ -11,6 +11,7 @@ import { Bus } from '../host/drivers/dbus/bus.js';
 import { DrbdDriver } from '../host/drivers/drbd-driver.js';
 import { withProbes } from '../host/drivers/health-probes.js';
 import { Libvirt } from '../host/drivers/libvirt/libvirt.js';
+import type { MigrationFacts } from '../host/drivers/libvirt/operations/migration-route.js';
 import { VmDriver } from '../host/drivers/libvirt/vm-driver.js';
 import { OcfDriver } from '../host/drivers/ocf/driver.js';
 import { ContainerDriver } from '../host/drivers/systemd/container-driver.js';
@@ -53,18 +54,20 @@ export function connectHost({ socket }: Config): HostServices {
  */
 export function createDrivers(
   { ocfRoot, migrateUri, stateDir }: Config,
-  committed: () => ClusterState,
+  node: () => LocalNode,
   { bus, systemd, operationsDirectory, services, run, drbd }: HostServices,
   guard: HostStartGuard,
   proxmox: { readonly drivers: readonly ResourceDriver[] } | null,
   log: Logger,
 ): ReadonlyMap<string, ResourceDriver> {
+  const committed = () => node().log.committed;
   const warn = (text: string) => log.warn({}, text);
   const units = { notesDirectory: operationsDirectory, resources: () => Object.values(committed().services) };
   const guestDrivers = proxmox?.drivers ?? [
     new ContainerDriver(systemd, bus, units),
     new VmDriver(new Libvirt(bus, { hasMigrated: (uuid) => guard.hasMigrated(uuid) }), {
       migrateUri: () => migrateUriOf(migrateUri, committed().options),
+      migrationFacts: () => migrationFactsOf(node()),
       run,
       notesDirectory: operationsDirectory,
       stateDirectory: join(stateDir, 'definitions'),
@@ -87,4 +90,13 @@ export function createDrivers(
       proxmox === null ? driver : Object.assign(driver, { defaults: proxmoxDefaultsOf(driver.type) }),
   );
   return new Map(drivers.map((driver) => [driver.type, withProbes(driver, run, undefined, warn)]));
+}
+
+function migrationFactsOf({ log, cluster }: LocalNode): MigrationFacts {
+  const { nodes, options } = log.committed;
+  const reportOf = (name: string) => {
+    const nodeId = Object.values(nodes).find((each) => each.name === name)?.nodeId ?? 0;
+    return nodeId === cluster?.selfId ? cluster.heartbeats.report : cluster?.peers.get(nodeId)?.load;
+  };
+  return { options, node: nodes[cluster?.selfId ?? 0]?.name ?? 'this node', reportOf };
 }

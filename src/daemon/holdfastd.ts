@@ -14,7 +14,7 @@ import { LocalControl } from '../control/local-control.js';
 import { HoldfastError } from '../core/errors.js';
 import { blankRecord, openLog } from '../core/log/log.js';
 import type { LastView } from '../core/log/replica.js';
-import type { AsideMemory, NodeOptions } from '../core/node/local-node.js';
+import type { AsideMemory, LocalNode, NodeOptions } from '../core/node/local-node.js';
 import { resetsToRemember } from '../core/node/shutdown/earlier-resets.js';
 import { prefixed, textsOf } from '../core/problem.js';
 import type { DurableRecord } from '../core/protocol/durable-record.js';
@@ -49,6 +49,7 @@ import {
 import { loadNative, type Native } from '../host/os/native.js';
 import { powerOffHost } from '../host/os/power-off.js';
 import { runProcess } from '../host/os/process.js';
+import { addressIn } from '../host/os/routes.js';
 import { reportToSystemd } from '../host/os/systemd-notify.js';
 import { UserNames } from '../host/os/user-names.js';
 import { HostStartGuard } from '../host/start-guard.js';
@@ -151,7 +152,7 @@ async function main(argv: readonly string[]): Promise<void> {
   const isObserving = proxmox?.isManaging === false;
   const watchdog = await findWatchdog(config, native, clock, log, notesOfThisBoot, isObserving);
   const committed = (): ClusterState => agent.node.log.committed;
-  const drivers = createDrivers(config, committed, host, startGuard, proxmox, log);
+  const drivers = createDrivers(config, (): LocalNode => agent.node, host, startGuard, proxmox, log);
   const fenceDevices = new HostFenceDevices();
   const foundStorage = followSharedStorage();
 
@@ -218,6 +219,7 @@ async function main(argv: readonly string[]): Promise<void> {
       hostChecks,
       inquiries,
       corosyncConf: watchConf(),
+      ...(proxmox === null && { addressIn }),
       startGuard,
       powerOff: powerOffHost,
       restart,

@@ -35,6 +35,8 @@ export const optionHelp: Readonly<Partial<Record<OptionName, string>>> = {
   fenceBoundS: "Seconds within which a lost node resets itself; 'holdfast timing' recommends a value",
   mutedWarnings: 'The warnings that are muted, as `holdfast mute` writes them',
   migrateUri: 'The libvirt URI for live migration; empty for ssh',
+  migrationNetwork: 'The network for live migration, such as 10.1.0.0/24; empty for that of the host names',
+  migrationMiBPerS: 'MiB/s for each live migration; 0 is unlimited',
 };
 
 /** Returns a value as operators type it on the command line, but a boolean in words. */

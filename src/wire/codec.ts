@@ -282,6 +282,7 @@ const nodeReport = z.object({
   host: z.exactOptional(hostReport),
   inquiry: z.exactOptional(inquiry),
   conf: z.exactOptional(z.object({ version: z.number(), digest: shortText })),
+  migration: z.exactOptional(z.object({ network: shortText, address: z.union([z.ipv4(), z.ipv6()]).nullable() })),
 });
 
 const protocol = z.exactOptional(count);

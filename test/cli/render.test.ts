@@ -475,6 +475,8 @@ t.test('groups, rules and options', async (t) => {
     'max-booting=0',
     'heartbeat-disk=',
     'migrate-uri=',
+    'migration-network=',
+    'migration-bandwidth=0',
     'muted-warnings=',
   ]);
 });

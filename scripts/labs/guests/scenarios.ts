@@ -19,6 +19,7 @@ import { guestAgent } from './guest-agent.js';
 import { hungRestart } from './hung-restart.js';
 import type { GuestLab } from './lab.js';
 import { many } from './many.js';
+import { migrationNetwork } from './migration-network.js';
 import { noReset } from './no-reset.js';
 import { operations, shutdown } from './operations.js';
 import { randomAdmin } from './random-admin/scenario.js';
@@ -54,6 +55,7 @@ export const scenarios: readonly Scenario[] = [
   { name: 'vm', run: vm },
   { name: 'uefi', run: uefi },
   { name: 'operations', run: operations },
+  { name: 'migration-network', run: migrationNetwork },
   { name: 'shutdown', run: shutdown },
   ...Object.entries(faults).map(([name, what]) => ({
     name,

@@ -9,7 +9,7 @@ import { isHolder, isInView } from '../../core/node/members.js';
 import { textsOf } from '../../core/problem.js';
 import { type NodeRecord, provedDead } from '../../core/state/cluster-state.js';
 import { nodeName } from '../../core/state/electorate.js';
-import type { ClusterOptions } from '../../core/state/settings.js';
+import { type ClusterOptions, clusterOptions } from '../../core/state/settings.js';
 import { list, plural } from '../../core/text.js';
 import { boundRisks } from '../../status/fence-bound.js';
 import type { RowContext } from '../changes/planned-change.js';
@@ -85,7 +85,21 @@ function optionWarnings({ agent: { node }, state }: RowContext, changes: Partial
   const options = { ...state.options, ...changes };
   const affectsBound = (changes.fenceBoundS ?? changes.fenceSilenceS ?? changes.heartbeatDisk) !== undefined;
   const ofBound = affectsBound && node.cluster !== null ? textsOf(boundRisks(node, node.cluster, options)) : [];
-  return [...ofBound, ...balancingWarnings(options, changes)];
+  return [...ofBound, ...balancingWarnings(options, changes), ...proxmoxWarnings(node, changes)];
+}
+
+/** Proxmox VE carries out the migrations of its guests, with its own settings. */
+function proxmoxWarnings({ cluster }: LocalNode, changes: Partial<ClusterOptions>): string[] {
+  if (cluster?.heartbeats.report?.proxmox === undefined) return [];
+  const settings = [
+    ['migrationNetwork', 'migration: network=CIDR'],
+    ['migrationMiBPerS', 'bwlimit: migration=KIB_PER_S'],
+  ] as const;
+  return settings
+    .filter(([name]) => changes[name])
+    .map(
+      ([name, own]) => `${clusterOptions[name].pveName} has no effect on Proxmox VE: set '${own}' in datacenter.cfg`,
+    );
 }
 
 function balancingWarnings(options: ClusterOptions, changes: Partial<ClusterOptions>): string[] {

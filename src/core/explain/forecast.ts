@@ -10,6 +10,7 @@ import { decideAll } from '../manager/manager.js';
 import { longestDelayMs } from '../manager/planner/back-off.js';
 import { ResourceIndex } from '../manager/resource-index.js';
 import { movesTriedBeforeStop } from '../manager/services/moves.js';
+import { missingAddress } from '../migration-network.js';
 import type { NodeSelection } from '../placement/placement.js';
 import { problem } from '../problem.js';
 import type { Heartbeat, LrmMode, LrmResult } from '../protocol/messages.js';
@@ -193,7 +194,9 @@ export class Forecast {
 
   #whyMigrationFails({ sid, nodeId, targetId }: ServiceRecord): string | undefined {
     const refusal = this.#present.loads.get(nodeId ?? 0)?.migrationRefusals?.find((each) => each.sid === sid);
-    return refusal === undefined ? this.#obstacleOn(targetId, sid) : problem(refusal.reason, refusal.remedy).text;
+    if (refusal !== undefined) return problem(refusal.reason, refusal.remedy).text;
+    const ends = [nodeId, targetId].map((id) => [this.nameOf(id) ?? '', this.#present.loads.get(id ?? 0)] as const);
+    return missingAddress(this.state.options.migrationNetwork, ends)?.text ?? this.#obstacleOn(targetId, sid);
   }
 
   #obstacleOn(nodeId: number | null, sid: string): string | undefined {

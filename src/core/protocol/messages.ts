@@ -7,6 +7,7 @@
 import type { ErrorCode } from '../errors.js';
 import type { DiskHearing } from '../links/heartbeat-disk.js';
 import type { MigrationBlocker } from '../migration-blocker.js';
+import type { MigrationAddress } from '../migration-network.js';
 import type { Problem } from '../problem.js';
 import type { Activity } from '../state/activity.js';
 import type { ClusterState, Command } from '../state/cluster-state.js';
@@ -297,6 +298,8 @@ export interface NodeReport {
   readonly inquiry?: Inquiry;
   /** Absent if its corosync.conf cannot be read, and before protocol 4. */
   readonly conf?: ConfSummary;
+  /** Absent unless the option `migration-network` is set, and on Proxmox VE hosts. */
+  readonly migration?: MigrationAddress;
 }
 
 export interface ConfSummary {

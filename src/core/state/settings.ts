@@ -39,11 +39,18 @@ type Kind =
 
 /** The form of a text that is not empty. `rule` follows "must be". */
 interface Syntax {
-  readonly pattern: RegExp;
+  readonly pattern: Pick<RegExp, 'test'>;
   readonly rule: string;
 }
 
-export const migrateUriSyntax: Syntax = {
+/** True for an IPv4 or IPv6 network in CIDR notation. As in Proxmox VE, the address may be that of a host in it. */
+function isNetwork(text: string): boolean {
+  const [, v4, v6, bits] = /^(?:((?:\d+\.){3}\d+)|([\da-fA-F:]+))\/([1-9]\d{0,2})$/.exec(text) ?? [];
+  if (v6 !== undefined) return Number(bits) <= 128 && URL.canParse(`http://[${v6}]`);
+  return Number(bits) <= 32 && (v4 ?? '').split('.').every((part) => /^(0|[1-9]\d*)$/.test(part) && Number(part) < 256);
+}
+
+export const migrateUriSyntax = {
   pattern: /^[a-z]+(\+[a-z]+)?:\/\/[\x21-\x7e]*\{node\}[\x21-\x7e]*$/,
   rule: 'a libvirt URI that contains {node}, such as "qemu+ssh://{node}/system"',
 };
@@ -416,6 +423,16 @@ export const clusterOptions = {
     pveName: 'migrate-uri',
     since: 3,
   },
+  /** The network that carries the memory of migrating VMs (migration-network.ts); empty for that of the host names. */
+  migrationNetwork: {
+    type: 'text',
+    default: '',
+    syntax: { pattern: { test: isNetwork }, rule: 'a network such as 10.1.0.0/24 or fd00:1::/64' },
+    pveName: 'migration-network',
+    since: 5,
+  },
+  /** For each live migration; 0 for no limit. */
+  migrationMiBPerS: { type: 'integer', min: 0, max: 1_000_000, default: 0, pveName: 'migration-bandwidth', since: 5 },
   /** `holdfast mute` writes it, and only status/warnings/mutes.ts reads it. */
   mutedWarnings: {
     type: 'text',

@@ -3,17 +3,14 @@
  * disk. It sends nothing either: connecting a UDP socket to a server is enough to learn the route from the kernel.
  */
 
-import { createSocket } from 'node:dgram';
-import { once } from 'node:events';
-import { readdir, readlink } from 'node:fs/promises';
-import { isIPv6 } from 'node:net';
-import { networkInterfaces } from 'node:os';
+import { readlink } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import type { Problem } from '../../core/problem.js';
 import { problem } from '../../core/problem.js';
 import { readAttribute } from '../os/files.js';
 import { type Mount, mountOf, readMounts } from '../os/mounts.js';
 import { runProcess } from '../os/process.js';
+import { interfaceWith, localAddressTowards, nicsOf } from '../os/routes.js';
 import { type BlockDevice, hasExclusiveLock, readBlockDevices, refusedType } from './shared-storage.js';
 
 /**
@@ -129,35 +126,6 @@ async function routeProblem(path: string, servers: readonly string[], links: rea
   if (first === undefined || !routes.every(({ isLink }) => isLink)) return [];
   const text = `${path} does not help if all links fail, because the route to its server ${first.server} uses a corosync link (${first.name})`;
   return [problem(text, 'connect the storage through a separate network')];
-}
-
-/** Returns null if there is no route. */
-async function localAddressTowards(server: string): Promise<string | null> {
-  const socket = createSocket(isIPv6(server) ? 'udp6' : 'udp4');
-  try {
-    // Any port will do, because nothing is sent.
-    socket.connect(9, server);
-    await once(socket, 'connect');
-    return socket.address().address;
-  } catch {
-    return null;
-  } finally {
-    socket.close();
-  }
-}
-
-/** Returns the name of the local interface that has the address; null if none has it. */
-function interfaceWith(address: string | null): string | null {
-  const found = Object.entries(networkInterfaces()).find(([, has]) => has?.some((each) => each.address === address));
-  return found?.[0] ?? null;
-}
-
-/** Returns the NICs below an interface, which may be a VLAN, a bridge or a bond. */
-async function nicsOf(name: string | null): Promise<string[]> {
-  if (name === null) return [];
-  const entries = await readdir(join('/sys/class/net', name)).catch(() => []);
-  const lower = entries.filter((entry) => entry.startsWith('lower_')).map((entry) => entry.slice('lower_'.length));
-  return lower.length === 0 ? [name] : (await Promise.all(lower.map(nicsOf))).flat();
 }
 
 // ---- multipath ----

@@ -151,7 +151,7 @@ function isObject(value: unknown): value is Readonly<Record<string, unknown>> {
 export const aboutFenceDevices =
   "fence devices are not imported: add them with 'holdfast fence add'; until then, a failed node is reset by its own watchdog";
 
-const moves = "VMs migrate according to the option 'migrate-uri', without a bandwidth limit";
+const moves = "VMs migrate according to the options 'migrate-uri', 'migration-network' and 'migration-bandwidth'";
 
 /** What it means for the user that Holdfast does not have a setting. */
 const meanings: ReadonlyMap<string, string> = new Map([

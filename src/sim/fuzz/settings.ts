@@ -37,6 +37,8 @@ const optionValues: Values & Partial<Record<keyof typeof clusterOptions, readonl
   heartbeatDisk: [''],
   mutedWarnings: ['', 'quorum-at-risk'],
   migrateUri: ['', 'qemu+ssh://{node}/system'],
+  migrationNetwork: ['', '192.0.2.0/24'],
+  migrationMiBPerS: [0, 100],
 };
 
 export function someSettings(random: Random, sids: readonly string[]): object {

@@ -11,6 +11,7 @@ import { UefiTracker } from './definitions/uefi-tracker.js';
 import { UefiVariables } from './definitions/uefi-variables.js';
 import { VmDisks } from './disks/vm-disks.js';
 import type { Libvirt } from './libvirt.js';
+import type { MigrationFacts } from './operations/migration-route.js';
 import type { FindControlGroup } from './qemu-process.js';
 import { QueuedStarts } from './queued-starts.js';
 import { RunNotes } from './run-notes.js';
@@ -18,6 +19,8 @@ import { RunNotes } from './run-notes.js';
 export interface VmDriverOptions {
   /** Returns the libvirt URI of a migration target. `{node}` stands for the node's name. */
   readonly migrateUri: () => string;
+  /** Default: libvirt chooses the network, and there is no bandwidth limit. */
+  readonly migrationFacts?: () => MigrationFacts;
   /** Default: none can be found. */
   readonly findControlGroup?: FindControlGroup;
   /** Runs the programs that inspect disks and UEFI variables. */
@@ -78,6 +81,7 @@ export function createVmHost(libvirt: Libvirt, options: VmDriverOptions, onState
   return {
     libvirt,
     migrateUri,
+    migrationFacts: options.migrationFacts,
     root,
     runVirsh,
     warn,

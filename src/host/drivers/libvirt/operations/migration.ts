@@ -8,6 +8,7 @@ import { readDomain } from '../domain.js';
 import { vanished } from '../domain-states.js';
 import { type MoveProgress, offBy } from '../libvirt.js';
 import type { VmHost } from '../vm-host.js';
+import { routeTo } from './migration-route.js';
 import { makePersistent, stateOf } from './observation.js';
 
 /** The core cancels a migration after its timeout. virsh is killed this much later, in case libvirt does not react. */
@@ -32,13 +33,15 @@ export async function migrate(
   const hanging = await host.disks.hangingDisk(domain);
   const { result: before } = await stateOf(host, path);
   if (hanging !== null) return { ...before, detail: `a live migration would freeze it, because ${hanging}` };
+  const route = await routeTo(targetNode, host.migrationFacts, host.times.pollMs);
+  if ('refusal' in route) return { ...before, detail: route.refusal };
   await makePersistent(host, host.definitions.parse(resource), path);
   if (watch?.cancelled.aborted) return { ...before, detail: 'the migration was cancelled before it began' };
   const uri = host.migrateUri().replace('{node}', targetNode);
   // While a migration call over D-Bus is in progress, libvirt-dbus delays nearly all other calls.
   const virsh = host.runVirsh({
     file: 'virsh',
-    args: ['migrate', '--live', '--p2p', '--persistent', uuid, uri, ...autoConverge],
+    args: ['migrate', '--live', '--p2p', '--persistent', uuid, uri, ...autoConverge, ...route.args],
     environment: { PATH: process.env.PATH ?? '', LC_ALL: 'C' },
     timeoutMs: (resource.timeoutMigrateS ?? settingDefaults.timeoutMigrateS) * 1_000 + migrationGraceMs,
     killGraceMs: 5_000,
