@@ -26,7 +26,8 @@ export class Arrivals {
   readonly #warmed = new Set<string>();
   /** They stay here while they are restarted, until they are ready. */
   readonly #failed = new Set<string>();
-  #busyWallMs = 0;
+  /** When something was last in progress, or else the time of the first status. */
+  #busyWallMs: number | null = null;
 
   /**
    * @param moving the resources that are moving now, or are about to
@@ -45,7 +46,7 @@ export class Arrivals {
       (each) => this.#affected.has(each.sid) && this.#wereUp.has(each.sid) && !isReady(each),
     );
     const hopeful = unready.filter(({ sid }) => !this.#failed.has(sid));
-    if (unready.length === 0 || hopeful.some(isBusy)) this.#busyWallMs = report.wallMs;
+    if (this.#busyWallMs === null || unready.length === 0 || hopeful.some(isBusy)) this.#busyWallMs = report.wallMs;
     // After a failure, the others may be waiting for the resource that has failed.
     const isPatient = hopeful.length === unready.length && report.wallMs - this.#busyWallMs < patienceMs;
     const pending = isPatient ? hopeful : hopeful.filter(isBusy);

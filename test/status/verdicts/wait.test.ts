@@ -32,6 +32,15 @@ t.test('a wait follows a node that is renamed meanwhile', async (t) => {
   t.equal(resultOf(left, 'berlin', { node1: 'berlin' }), 'pending', 'it has not left');
 });
 
+t.test('a repeated maintenance wait gives a start that has not begun its full time', async (t) => {
+  const arrivals = new Arrivals();
+  const waiting = report({ state: 'request_start', running: false });
+  const after = (ms: number) => arrivals.judge({ ...waiting, wallMs: Date.UTC(2030, 0) + ms }, [], [web.sid]);
+  t.same(after(0), { pending: [web.sid], failed: [] });
+  t.same(after(29_000), { pending: [web.sid], failed: [] });
+  t.same(after(30_000), { pending: [], failed: [web.sid] });
+});
+
 t.test('maintenance answers only for resources that it has affected', async (t) => {
   const app = { sid: 'ocf:app', requires: [web.sid] };
   const [down, waiting] = [
