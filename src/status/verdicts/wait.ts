@@ -53,7 +53,7 @@ export class Wait {
   readonly #expectation: Expectation;
   /** The latest reason that the log gives for each resource since the change. One for an error takes precedence. */
   readonly #setbacks = new Map<string, Setback>();
-  /** The resources that were seen warming up. */
+  /** The resources that were seen warming up, and have not been ready since. */
   readonly #warmed = new Set<string>();
   /** By every name that a node has had during the wait. */
   readonly #nodeIds = new Map<string, number>();
@@ -74,6 +74,7 @@ export class Wait {
     return [...goals].map(([sid, goal]) => {
       const service = services.get(sid);
       if (service?.isWarmingUp) this.#warmed.add(sid);
+      else if (service !== undefined && isReady(service)) this.#warmed.delete(sid);
       const seen = { status, service, setback: this.#setbacks.get(sid), wasWarmingUp: this.#warmed.has(sid) };
       const [result, words] = judge('node' in goal ? { ...goal, node: this.#nameNow(goal.node, status) } : goal, seen);
       return { sid, result, state: service?.state ?? null, node: service?.node ?? null, text: `${sid} ${words}` };

@@ -32,6 +32,16 @@ t.test('a wait follows a node that is renamed meanwhile', async (t) => {
   t.equal(resultOf(left, 'berlin', { node1: 'berlin' }), 'pending', 'it has not left');
 });
 
+t.test('a crash fails a wait only if the resource has not been ready yet', async (t) => {
+  const resultAfter = (...seen: readonly Partial<ServiceStatus>[]) => {
+    const wait = new Wait({ goals: new Map([[web.sid, { kind: 'requested' }]]), index: 1 });
+    return seen.map((each) => wait.judge([], report(each))[0]?.result).at(-1);
+  };
+  const crashed = { running: false, hasFailed: true } as const;
+  t.equal(resultAfter({ isWarmingUp: true }, crashed), 'failed');
+  t.equal(resultAfter({ isWarmingUp: true }, {}, crashed), 'pending');
+});
+
 t.test('a repeated maintenance wait gives a start that has not begun its full time', async (t) => {
   const arrivals = new Arrivals();
   const waiting = report({ state: 'request_start', running: false });
