@@ -129,7 +129,7 @@ t.test('the loss of quorum is reported even for a node that runs nothing', async
   await world.runFor(30_000);
   t.same(
     renderLoss(finished(lossReport(managerInput(node, cluster, world.nowMs), 2)), (_, text) => text),
-    ['if node2 failed now, the cluster would have no quorum, and all resources would stop'],
+    ['if node2 failed now, the other nodes lose quorum and all resources stop'],
   );
 });
 

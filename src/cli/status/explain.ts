@@ -3,6 +3,7 @@
 import { stackNamed } from '../../control/changes/stacks.js';
 import { HoldfastError } from '../../core/errors.js';
 import type { CandidateNode, Explanation } from '../../core/explain/explanation.js';
+import { consequenceOf } from '../../core/log/usable-votes.js';
 import type { LossReport } from '../../status/report.js';
 import type { CommonOptions } from '../kit/agent-client.js';
 import { ask, printAnswer, show } from '../kit/answers.js';
@@ -66,10 +67,11 @@ export function renderLoss(report: LossReport, paint: Paint): readonly string[] 
   if (isOutOfReach && resources.length === 0)
     return [`${printable(node)} is already unreachable, and has nothing left to fail over`];
   const ifItFailed = `if ${printable(node)} failed now`;
-  if (report.othersKeepLeases)
-    return [paint('bad', `${ifItFailed}, the cluster could not commit, so nothing would fail over`)];
-  if (endsQuorum)
-    return [paint('bad', `${ifItFailed}, the cluster would have no quorum, and all resources would stop`)];
+  if (endsQuorum) {
+    const consequence =
+      verdict?.text ?? consequenceOf({ keepsLeases: report.othersKeepLeases === true }, 'the other nodes');
+    return [paint('bad', `${ifItFailed}, ${printable(consequence)}`)];
+  }
   if (resources.length === 0 && !verdict?.onlyReplicas.length)
     return [`${ifItFailed}, nothing would need to fail over`];
   const lines = resources.map(({ sid, node: target, lacksMemory, isDelayed, reason }) => {

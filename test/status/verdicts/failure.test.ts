@@ -14,7 +14,7 @@ function answers(of: Partial<NodeStatus>, more: Partial<StatusReport> = {}) {
   const report = { ...status, services, nodes: [1, 2, 3].map((id) => node(id, of)), ...more };
   const verdict = ifNodeFails(report, node(1, of));
   const resources = [{ sid: 'vm:1', node: 'node2', lacksMemory: false, reason: 'it has room' }];
-  const loss = { node: 'node1', resources, verdict };
+  const loss = { node: 'node1', resources, verdict, ...(of.quorumLeft === 'none' && { endsQuorum: true as const }) };
   const doctor = survival({ ...healthy, status: report }, []).find(({ check }) => check === 'node-failure');
   const page = nodeDetails(node(1, of), report).find(({ title }) => title === 'If it fails now');
   return { verdict, doctor, texts: [doctor?.text, page?.lines[0]?.text, renderLoss(loss, plain).at(-1)] };
@@ -38,6 +38,16 @@ for (const [of, afterMs, text] of cases) {
     for (const each of texts) t.match(each, text);
   });
 }
+
+t.test('all agree on what the loss of the quorum does', async (t) => {
+  const all: readonly (readonly [Partial<NodeStatus>, Partial<StatusReport>, RegExp])[] = [
+    [{}, {}, /lose quorum and all resources stop$/],
+    [{ othersKeepLeases: true }, {}, /cannot commit, so nothing fails over$/],
+    [{}, { disarm: { mode: 'freeze', phase: 'disarmed' } }, /cluster is disarmed, so nothing fails over$/],
+  ];
+  for (const [of, more, text] of all)
+    for (const each of answers({ quorumLeft: 'none', ...of }, more).texts) t.match(each, text);
+});
 
 t.test('the verdict says that max-booting delays the VMs', async (t) => {
   const { verdict } = answers(byWatchdog(61_000), { options: { ...status.options, maxBooting: 2 } });
