@@ -102,7 +102,7 @@ function checkNode(
 }
 
 function checkLost(report: StatusReport, node: NodeStatus, remaining: readonly string[]): Verdict {
-  const { name, unprotected, takeoverInMs } = node;
+  const { name, unprotected, takeoverInMs, failover } = node;
   if (remaining.length === 0) return checkQuorum(report, node, `${name} is unreachable, and no resource is left on it`);
   const risk = `${name} is unreachable, and may still run ${list(remaining)}`;
   if (unprotected) {
@@ -114,8 +114,10 @@ function checkLost(report: StatusReport, node: NodeStatus, remaining: readonly s
       `${name} is isolated, and still runs ${list(remaining)}, which cannot be moved until its network is back`,
     );
   }
+  // A fence device usually ends the wait much sooner.
+  const bound = failover?.fenceDeviceMs == null ? 'earliest' : 'latest';
   const when =
-    takeoverInMs === null || node.heardOnDiskOnly ? '' : ` in ${Math.ceil(takeoverInMs / 1_000)} s at the earliest`;
+    takeoverInMs === null || node.heardOnDiskOnly ? '' : ` in ${Math.ceil(takeoverInMs / 1_000)} s at the ${bound}`;
   return waits(`${risk} until the failover${when}`);
 }
 

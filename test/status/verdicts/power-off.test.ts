@@ -95,6 +95,8 @@ t.test('the answer for a lost node depends on what it may still run', async (t) 
   const lost = { state: 'unknown', empty: true, mode: null, takeoverInMs: 9_500 } as const;
   const there = [service('ocf:db', 'node2')];
   t.match(ask(lost, there), { maySwitchOff: null, answer: /may still run ocf:db until .* in 10 s at the earliest$/ });
+  const failover = { watchdogMs: 61_000, fenceDeviceMs: 8_000 };
+  t.match(ask({ ...lost, failover }, there), { answer: /in 10 s at the latest$/ }, 'as the status says');
   const alive = ask({ ...lost, heardOnDiskOnly: true }, there);
   t.match(alive, { maySwitchOff: null, answer: /may still run ocf:db until the failover$/ });
   const remedy = /: bring it back, or power it off and run 'holdfast confirm-off node2 --yes'$/;
