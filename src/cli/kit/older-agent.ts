@@ -11,6 +11,7 @@ import { HoldfastError } from '../../core/errors.js';
 import type { Preview } from '../../core/explain/preview.js';
 import type { Problem } from '../../core/problem.js';
 import { problem } from '../../core/problem.js';
+import { withMarkedRemedy } from '../../status/remedies.js';
 import type { NodeStatus, ServiceStatus, StatusReport, Warning } from '../../status/report.js';
 
 /** @param announced the value of the version header */
@@ -89,12 +90,6 @@ const restartWarning: Warning = {
   ...olderAgentProblem('may report less'),
 };
 
-/** The texts of released agents no longer change, and their remedy follows the last colon. */
-function withRemedy(warning: Warning): Warning {
-  const at = warning.text.lastIndexOf(': ');
-  return at < 0 ? warning : { remedy: warning.text.slice(at + 2), ...warning };
-}
-
 function withDetailFields(service: ServiceStatus): ServiceStatus {
   const [, waitsFor] = /^waiting: (.*)/s.exec(service.detail ?? '') ?? [];
   return {
@@ -106,13 +101,15 @@ function withDetailFields(service: ServiceStatus): ServiceStatus {
 }
 
 function completeStatus(report: StatusReport): StatusReport {
+  // The texts of released agents no longer change, and their remedy follows the last colon.
+  const warnings = report.warnings.map((warning) => ({ ...uncoded, ...withMarkedRemedy(warning.text), ...warning }));
   return {
     ...statusDefaults,
     ...report,
     store: { ...storeDefaults, ...report.store },
     nodes: report.nodes.map((node) => ({ ...nodeDefaults, ...node })),
     services: report.services.map(withDetailFields),
-    warnings: [...report.warnings.map((warning) => ({ ...uncoded, ...withRemedy(warning) })), restartWarning],
+    warnings: [...warnings, restartWarning],
   };
 }
 
