@@ -3,9 +3,10 @@
 import type { Command } from 'commander';
 import { HoldfastError } from '../../core/errors.js';
 import type { StatusReport, VersionStatus } from '../../status/report.js';
-import { AgentClient, type CommonOptions } from '../kit/agent-client.js';
+import type { CommonOptions } from '../kit/agent-client.js';
+import { ask } from '../kit/answers.js';
 import { changing, common, type Finish, run } from '../kit/command-line.js';
-import { type ExitCode, exitCodes, print, printable, printJson, warn, withProgress } from '../kit/output.js';
+import { type ExitCode, exitCodes, print, printable, printJson } from '../kit/output.js';
 
 export function addUpgradeCommands(program: Command, finish: Finish): void {
   const upgrade = program.command('upgrade').description('show or finish a rolling upgrade of Holdfast');
@@ -23,7 +24,7 @@ export function addUpgradeCommands(program: Command, finish: Finish): void {
 
 /** @returns the exit code 1 if a node is excluded */
 async function showUpgrade({ socket, json }: CommonOptions): Promise<ExitCode> {
-  const status = await withProgress('holdfastd', new AgentClient(socket, warn).get('/v1/status'));
+  const status = await ask(socket, '/v1/status');
   const { versions } = status;
   if (versions === undefined) {
     const text = `the running agent (${status.version}) is older than this command: run 'systemctl restart holdfast'`;

@@ -1,15 +1,15 @@
 /** `holdfast fence`: shows the fence devices, and checks them. */
 
 import { AgentClient, type CommonOptions } from '../kit/agent-client.js';
-import { printLines } from '../kit/answers.js';
-import { type ExitCode, exitCodes, paintFor, print, printJson, warn, withProgress } from '../kit/output.js';
+import { ask, printLines } from '../kit/answers.js';
+import { type ExitCode, exitCodes, paintFor, print, printJson, withProgress } from '../kit/output.js';
 import { isUsable, renderDevice } from './render.js';
 
 const noDevices = "there are no fence devices: 'holdfast fence scan' finds this node's BMC";
 
 /** @returns the exit code 1 if a device is unusable */
 export async function listFenceDevices({ socket, json }: CommonOptions): Promise<ExitCode> {
-  const { devices } = await withProgress('holdfastd', new AgentClient(socket, warn).get('/v1/fence-devices'));
+  const { devices } = await ask(socket, '/v1/fence-devices');
   if (json) await printJson({ devices });
   else if (devices.length === 0) await print(noDevices);
   else await print(devices.flatMap((device) => renderDevice(device, paintFor())).join('\n'));

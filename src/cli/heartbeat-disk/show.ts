@@ -6,7 +6,8 @@ import { storageProblems } from '../../host/heartbeat-disk/storage-problems.js';
 import { measureWrite } from '../../host/heartbeat-disk/write-time.js';
 import type { DiskCandidate, DiskReport, NodeHeartbeatDisk } from '../../status/report.js';
 import { corosyncFacts, linkAddresses } from '../doctor/corosync-facts.js';
-import { AgentClient, type CommonOptions } from '../kit/agent-client.js';
+import type { CommonOptions } from '../kit/agent-client.js';
+import { ask } from '../kit/answers.js';
 import { section, shellWord } from '../kit/format.js';
 import {
   type ExitCode,
@@ -16,7 +17,6 @@ import {
   print,
   printable,
   printJson,
-  warn,
   withProgress,
 } from '../kit/output.js';
 import { heartbeatDiskLine } from '../status/render.js';
@@ -34,7 +34,7 @@ export interface ExaminedDisks extends DiskReport {
 }
 
 export async function listDisks({ socket, json }: CommonOptions): Promise<ExitCode> {
-  const report = await withProgress('holdfastd', new AgentClient(socket, warn).get('/v1/disks'));
+  const report = await ask(socket, '/v1/disks');
   const disks = { ...report, candidates: await withProgress('the storage', examine(report.candidates)) };
   if (json) await printJson(disks);
   else await print(renderDisks(disks, paintFor()).join('\n'));

@@ -4,12 +4,12 @@
  */
 
 import type { ChangeAnswer } from '../../api/answers.js';
-import type { ListPreview } from '../../control/changes/cluster-changes.js';
 import { stackNamed } from '../../control/changes/stacks.js';
 import { type ErrorCode, HoldfastError } from '../../core/errors.js';
 import { plural } from '../../core/text.js';
 import type { Goal } from '../../status/verdicts/wait.js';
 import { AgentClient, type Change } from './agent-client.js';
+import { ask } from './answers.js';
 import { alsoAwaited, type ChangeOptions, change, made, outcomesOf } from './changes.js';
 import { conclude } from './outcomes.js';
 import {
@@ -66,7 +66,7 @@ async function sidsOf(
   { names, state, isMove, isOrdered }: Several,
   { socket }: ChangeOptions,
 ): Promise<readonly string[]> {
-  const { services } = await withProgress('holdfastd', new AgentClient(socket, warn).get('/v1/status'));
+  const { services } = await ask(socket, '/v1/status');
   const known = services.map(({ sid }) => sid);
   const stacks = names.filter((name) => stackNamed(name) !== null);
   const others = names.filter((name) => !stacks.includes(name));
@@ -144,19 +144,14 @@ async function showPreview(changes: readonly Named[], options: SeveralOptions): 
   const client = new AgentClient(socket);
   const preview = await withProgress('the preview', client.act('/v1/preview', { changes: requests }, timeoutMs));
   const [first] = preview.refusals;
-  if (first !== undefined && preview.refusals.length === changes.length && preview.refusals.every(isLike(first))) {
-    throw new HoldfastError(first.code, first.message);
-  }
+  const alike = preview.refusals.filter(({ message }) => message === first?.message);
+  if (first !== undefined && alike.length === changes.length) throw new HoldfastError(first.code, first.message);
   const sids = changes.map(({ sid }) => sid);
   if (json && dryRun) await printJson({ sids, ...preview });
   else if (json)
     output.stderr.write(`${renderListPreview(sids, preview, paintFor(output.stderr), dryRun).join('\n')}\n`);
   else await print(renderListPreview(sids, preview, paintFor(), dryRun).join('\n'));
   return new Map(preview.refusals.map(({ at, code, message }) => [sids[at] ?? '', { code, message }]));
-}
-
-function isLike(first: Failure): (refusal: ListPreview['refusals'][number]) => boolean {
-  return ({ message }) => message === first.message;
 }
 
 /** After these errors, the next change would fail too, or it would no longer be clear which changes were made. */

@@ -6,17 +6,8 @@ import { localTime } from '../../host/os/local-time.js';
 import type { Incident } from '../../incidents/story.js';
 import type { StatusReport } from '../../status/report.js';
 import { AgentClient, type CommonOptions } from '../kit/agent-client.js';
-import {
-  type ExitCode,
-  exitCodes,
-  type Paint,
-  paintFor,
-  print,
-  printable,
-  printJson,
-  warn,
-  withProgress,
-} from '../kit/output.js';
+import { ask, printAnswer } from '../kit/answers.js';
+import { type ExitCode, exitCodes, type Paint, paintFor, printable } from '../kit/output.js';
 
 export interface IncidentsOptions extends CommonOptions {
   readonly sinceMs: number;
@@ -28,7 +19,7 @@ const answerMs = 30_000;
 
 export async function incidents({ socket, json, sinceMs, ids }: IncidentsOptions): Promise<ExitCode> {
   const query = `since=${ids.length > 0 ? 0 : Math.max(0, Math.floor(sinceMs))}`;
-  const answer = await withProgress('holdfastd', new AgentClient(socket, warn).get('/v1/incidents', { query }));
+  const answer = await ask(socket, '/v1/incidents', { query });
   const chosen = answer.incidents.filter(({ id }) => ids.length === 0 || ids.includes(id));
   const missing = ids.find((id) => !chosen.some((each) => each.id === id));
   if (missing !== undefined) {
@@ -38,20 +29,21 @@ export async function incidents({ socket, json, sinceMs, ids }: IncidentsOptions
     );
   }
   const paint = paintFor();
-  if (json) await printJson({ incidents: chosen });
-  else if (ids.length > 0) await print(chosen.flatMap((each) => renderIncident(each, paint)).join('\n'));
-  else await print(renderIncidents(chosen, sinceMs, paint).join('\n'));
+  await printAnswer({ incidents: chosen }, json, () =>
+    ids.length > 0 ? chosen.flatMap((each) => renderIncident(each, paint)) : renderIncidents(chosen, sinceMs, paint),
+  );
   return exitCodes.done;
 }
 
 export async function acknowledge({ socket, json }: CommonOptions, ids: readonly string[]): Promise<ExitCode> {
   const body = ids.length === 0 ? {} : { ids };
   const answer = await new AgentClient(socket).act('/v1/incidents/acknowledge', body, answerMs);
-  const { acknowledged } = answer;
-  if (json) await printJson(answer);
-  else if (acknowledged === 0) await print('there was nothing to acknowledge');
-  else await print(`acknowledged ${counted(acknowledged, 'incident')}`);
+  await printAnswer(answer, json, () => renderAcknowledged(answer.acknowledged, 'incident'));
   return exitCodes.done;
+}
+
+export function renderAcknowledged(count: number, what: string): string[] {
+  return [count === 0 ? 'there was nothing to acknowledge' : `acknowledged ${counted(count, what)}`];
 }
 
 const mostUnseen = 3;

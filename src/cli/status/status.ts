@@ -4,8 +4,9 @@ import { HoldfastError } from '../../core/errors.js';
 import { compareSids, compareText, nearestName } from '../../core/names.js';
 import { type ServiceState, serviceStates } from '../../core/state/service-states.js';
 import type { ServiceStatus, StatusReport } from '../../status/report.js';
-import { AgentClient, type CommonOptions } from '../kit/agent-client.js';
-import { type ExitCode, exitCodes, output, paintFor, print, printJson, warn, withProgress } from '../kit/output.js';
+import type { CommonOptions } from '../kit/agent-client.js';
+import { ask, printAnswer } from '../kit/answers.js';
+import { type ExitCode, exitCodes, output, paintFor } from '../kit/output.js';
 import { sidsNamed, withStacks } from '../kit/service-names.js';
 import { renderManagerStatus } from '../proxmox/ha-manager.js';
 import { renderServices, renderStatus } from './render.js';
@@ -29,7 +30,7 @@ export interface StatusOptions extends CommonOptions {
 
 export async function status(filter: ServiceFilter, options: StatusOptions): Promise<ExitCode> {
   const { socket, json, verbose } = options;
-  const all = await withProgress('holdfastd', new AgentClient(socket, warn).get('/v1/status'));
+  const all = await ask(socket, '/v1/status');
   const report = { ...all, services: chosen(all, filter) };
   const isPart = filter.names.length > 0 || filter.nodes !== undefined || filter.states !== undefined;
   const paint = paintFor();
@@ -45,8 +46,7 @@ export async function status(filter: ServiceFilter, options: StatusOptions): Pro
       listsAll: options.all === true || filter.sort !== undefined,
     });
   };
-  if (json) await printJson(report);
-  else await print(render().join('\n'));
+  await printAnswer(report, json, render);
   const isExposed = report.disarm === null && report.nodes.some(({ unprotected }) => unprotected);
   return isExposed ? exitCodes.failed : exitCodes.done;
 }

@@ -4,7 +4,6 @@ import { readFileSync } from 'node:fs';
 import { readdir } from 'node:fs/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { HoldfastError } from '../../core/errors.js';
-import { counted } from '../../core/text.js';
 import { loadConfig, loadConfigOrDefaults, type UsableConfig } from '../../host/config.js';
 import { readNumberAttribute } from '../../host/os/files.js';
 import { localTime } from '../../host/os/local-time.js';
@@ -14,17 +13,9 @@ import type { WatchdogWord } from '../../resets/evidence.js';
 import { examineLastReset, ResetFiles } from '../../resets/history.js';
 import { isIntended, type ResetReport, type ResetsReport } from '../../resets/report.js';
 import { AgentClient } from '../kit/agent-client.js';
-import {
-  type ExitCode,
-  exitCodes,
-  type Paint,
-  paintFor,
-  print,
-  printable,
-  printJson,
-  warn,
-  withProgress,
-} from '../kit/output.js';
+import { printAnswer } from '../kit/answers.js';
+import { type ExitCode, exitCodes, type Paint, paintFor, printable, warn, withProgress } from '../kit/output.js';
+import { renderAcknowledged } from './incidents.js';
 
 export interface WhyOptions {
   readonly json: boolean;
@@ -47,11 +38,11 @@ export async function why({ json, all, ...where }: WhyOptions): Promise<ExitCode
   const { problem } = report;
   if (problem !== null) warn(problem);
   const resets = all ? report.resets : report.resets.slice(0, 1);
-  const paint = paintFor(process.stdout);
-  if (json) await printJson({ ...report, resets });
-  else if (resets.length === 0) await print(problem === null ? noReset : notKnown);
-  else if (all) await print(resets.map((reset) => renderLine(reset, paint)).join('\n'));
-  else await print(resets.flatMap((reset) => renderReset(reset, paint)).join('\n'));
+  const paint = paintFor();
+  await printAnswer({ ...report, resets }, json, () => {
+    if (resets.length === 0) return [problem === null ? noReset : notKnown];
+    return resets.flatMap((reset) => (all ? renderLine(reset, paint) : renderReset(reset, paint)));
+  });
   return problem !== null && (all || resets.length === 0) ? exitCodes.failed : exitCodes.done;
 }
 
@@ -61,10 +52,7 @@ export async function acknowledge({ json, ...where }: WhyOptions): Promise<ExitC
   const ids = (await client.get('/v1/resets')).resets.flatMap(({ incidentId }) => incidentId ?? []);
   const answer = await client.act('/v1/resets/acknowledge', {}, acknowledgeMs);
   if (ids.length > 0) await client.act('/v1/incidents/acknowledge', { ids }, acknowledgeMs);
-  const { acknowledged } = answer;
-  if (json) await printJson(answer);
-  else if (acknowledged === 0) await print('there was nothing to acknowledge');
-  else await print(`acknowledged ${counted(acknowledged, 'reset')}`);
+  await printAnswer(answer, json, () => renderAcknowledged(answer.acknowledged, 'reset'));
   return exitCodes.done;
 }
 
@@ -130,7 +118,7 @@ async function watchdogsInSysfs(): Promise<readonly WatchdogWord[]> {
   );
 }
 
-export function renderReset(reset: ResetReport, paint: Paint): readonly string[] {
+function renderReset(reset: ResetReport, paint: Paint): readonly string[] {
   const { evidence, lastLines, lastSeenMs, bootedMs } = reset;
   const seen = lastSeenMs === null ? '' : `last seen alive at ${localTime(lastSeenMs)}, `;
   return [
@@ -143,7 +131,7 @@ export function renderReset(reset: ResetReport, paint: Paint): readonly string[]
   ];
 }
 
-export function renderLine(reset: ResetReport, paint: Paint): string {
+function renderLine(reset: ResetReport, paint: Paint): string {
   return `${localTime(reset.lastSeenMs ?? reset.bootedMs)}  ${headline(reset, paint)}`;
 }
 
