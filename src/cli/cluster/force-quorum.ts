@@ -10,7 +10,7 @@ import { isProxmoxHost } from '../../proxmox/host.js';
 import { AgentClient } from '../kit/agent-client.js';
 import { type ChangeOptions, change } from '../kit/changes.js';
 import { type ExitCode, exitCodes, print, printable, printJson, warn, withProgress } from '../kit/output.js';
-import { canAsk, isConfirmed } from '../kit/question.js';
+import { canAsk, requireYes } from '../kit/question.js';
 
 export async function forceQuorum(
   options: ChangeOptions,
@@ -64,6 +64,5 @@ async function confirm(off: readonly string[]): Promise<void> {
       ? 'there is no newer copy of the store to restore'
       : `${list(off)} ${plural(off.length, 'is', 'are')} powered off`;
   if (!canAsk()) throw new HoldfastError('HF_ARGUMENT', `nothing was changed: check that ${claim}, then add --yes`);
-  if (!(await isConfirmed(printable(`Have you checked that ${claim}?`))))
-    throw new HoldfastError('HF_ARGUMENT', 'not confirmed: nothing was done');
+  await requireYes(printable(`Have you checked that ${claim}?`));
 }

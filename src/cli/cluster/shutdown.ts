@@ -10,7 +10,7 @@ import { type ChangeOptions, change, interruptibly } from '../kit/changes.js';
 import { type ExitCode, exitCodes, paintFor, printJson, warn, withProgress } from '../kit/output.js';
 import { polled } from '../kit/polling.js';
 import { renderPreview } from '../kit/preview.js';
-import { canAsk, isConfirmed } from '../kit/question.js';
+import { canAsk, requireYes } from '../kit/question.js';
 import { commit, type WaitOptions } from '../kit/waiting.js';
 
 export interface ClusterOptions extends WaitOptions {
@@ -78,8 +78,7 @@ async function confirm(wanted: Change, settings: ShutdownSettings, options: Chan
   const { moves, warnings } = await previewOf(wanted, options);
   for (const warning of warnings) warn(warning);
   const stops = counted(moves.filter(({ how }) => how === 'stop').length, 'resource');
-  if (!(await isConfirmed(`This stops ${stops}; ${afterwards(settings)}. Shut down the cluster?`)))
-    throw new HoldfastError('HF_ARGUMENT', 'not confirmed: nothing was done');
+  await requireYes(`This stops ${stops}; ${afterwards(settings)}. Shut down the cluster?`);
 }
 
 async function request(wanted: Change, what: string, options: ChangeOptions, showsWarnings: boolean): Promise<void> {

@@ -23,7 +23,7 @@ import {
   withProgress,
 } from '../kit/output.js';
 import { previewLines } from '../kit/preview.js';
-import { canAsk, isConfirmed } from '../kit/question.js';
+import { canAsk, requireYes } from '../kit/question.js';
 import { readSecretsFile } from './secrets-file.js';
 import { TomlFile } from './toml-file.js';
 import { refuseTruncated } from './truncation.js';
@@ -148,8 +148,7 @@ async function confirm({ differences }: Pick<Applied, 'differences'>): Promise<v
       'HF_ARGUMENT',
       'nothing was changed, because there is no terminal to confirm on: add --yes to apply this',
     );
-  if (!(await isConfirmed(`Apply ${counted(differences.length, 'change')}?`)))
-    throw new HoldfastError('HF_ARGUMENT', 'not confirmed: nothing was changed');
+  await requireYes(`Apply ${counted(differences.length, 'change')}?`);
 }
 
 // ---- the output ----

@@ -4,7 +4,7 @@ import { HoldfastError } from '../../core/errors.js';
 import { AgentClient, resourcePath } from '../kit/agent-client.js';
 import { type ChangeOptions, change } from '../kit/changes.js';
 import { type ExitCode, printable, warn, withProgress } from '../kit/output.js';
-import { canAsk, isConfirmed } from '../kit/question.js';
+import { canAsk, requireYes } from '../kit/question.js';
 
 export async function acceptReplica(
   sid: string,
@@ -18,8 +18,7 @@ export async function acceptReplica(
     const { warnings } = await withProgress('the preview', client.preview(path, body, options.timeoutMs));
     for (const warning of warnings) warn(warning);
     if (!canAsk()) throw new HoldfastError('HF_ARGUMENT', 'nothing was changed, because data may be lost: add --yes');
-    if (!(await isConfirmed(printable(`Use the replica on ${node}?`))))
-      throw new HoldfastError('HF_ARGUMENT', 'not confirmed: nothing was done');
+    await requireYes(printable(`Use the replica on ${node}?`));
   }
   return change({ path, body, done: (name) => `the replica of ${name} on ${node} is now the current one` }, options);
 }

@@ -8,7 +8,7 @@ import { AgentClient, type CommonOptions, segment } from '../kit/agent-client.js
 import { interruptibly } from '../kit/changes.js';
 import { type ExitCode, exitCodes, print, printable, printJson, warn } from '../kit/output.js';
 import { polled } from '../kit/polling.js';
-import { canAsk, isConfirmed } from '../kit/question.js';
+import { canAsk, requireYes } from '../kit/question.js';
 import { whenDispensable, whileEmpty } from '../nodes/evacuation.js';
 
 export interface ValidateFenceOptions extends CommonOptions {
@@ -69,8 +69,7 @@ function isValidated({ state }: FenceDeviceStatus): boolean {
 
 async function confirm(names: string, how: string, more = ''): Promise<void> {
   if (!canAsk()) throw new HoldfastError('HF_ARGUMENT', `the validation powers ${names} off: add --yes to confirm`);
-  if (!(await isConfirmed(`${names} will be POWER-CYCLED${how}, without a shutdown.${more} Continue?`)))
-    throw new HoldfastError('HF_ARGUMENT', 'not confirmed: nothing was done');
+  await requireYes(`${names} will be POWER-CYCLED${how}, without a shutdown.${more} Continue?`);
 }
 
 class Validation {

@@ -24,8 +24,11 @@ export function canAsk(): boolean {
   return terminal.input.isTTY === true;
 }
 
-/** Asks for a confirmation, which only "y" or "yes" gives. The prompt does not get mixed up with the result. */
-export async function isConfirmed(question: string): Promise<boolean> {
+/**
+ * Asks for a confirmation, which only "y" or "yes" gives. The prompt does not get mixed up with the result.
+ * @throws HF_ARGUMENT after any other answer
+ */
+export async function requireYes(question: string): Promise<void> {
   output.stderr.write(`${question} [y/N] `);
   const lines = createInterface({ input: terminal.input });
   const answer = await Promise.race([
@@ -33,7 +36,7 @@ export async function isConfirmed(question: string): Promise<boolean> {
     once(lines, 'close').then(() => ''),
   ]);
   lines.close();
-  return /^y(es)?$/i.test(answer.trim());
+  if (!/^y(es)?$/i.test(answer.trim())) throw new HoldfastError('HF_ARGUMENT', 'not confirmed: nothing was changed');
 }
 
 /** Reads a line without echoing it. */

@@ -25,7 +25,7 @@ import {
   withProgress,
 } from './output.js';
 import { renderListPreview } from './preview.js';
-import { canAsk, isConfirmed } from './question.js';
+import { canAsk, requireYes } from './question.js';
 import { isPattern, sidsNamed, withStacks } from './service-names.js';
 
 export interface SeveralOptions extends ChangeOptions {
@@ -110,18 +110,16 @@ export async function changeAll(
   options: SeveralOptions,
 ): Promise<ExitCode> {
   const { json, dryRun, yes } = options;
-  const these = changes.length === 1 ? 'this resource' : `these ${changes.length} resources`;
+  const these = ({ length }: readonly Named[]): string =>
+    length === 1 ? 'this resource' : `these ${length} resources`;
   if (!dryRun && !yes && !canAsk()) {
-    const text = `nothing was changed, because there is no terminal to confirm on: add --yes to ${verb.toLowerCase()} ${these}`;
+    const text = `nothing was changed, because there is no terminal to confirm on: add --yes to ${verb.toLowerCase()} ${these(changes)}`;
     throw new HoldfastError('HF_ARGUMENT', text);
   }
   const refused = dryRun || !(yes || isKnown) ? await showPreview(changes, options) : new Map<string, Failure>();
   const open = changes.filter(({ sid }) => !refused.has(sid));
   if (dryRun) return open.length === changes.length ? exitCodes.done : codeFor([...refused.values()], 0);
-  const count = open.length === 1 ? 'this resource' : `these ${open.length} resources`;
-  if (!yes && open.length > 0 && !(await isConfirmed(`${verb} ${count}?`))) {
-    throw new HoldfastError('HF_ARGUMENT', 'not confirmed: nothing was changed');
-  }
+  if (!yes && open.length > 0) await requireYes(`${verb} ${these(open)}?`);
   const others = new Map<string, Goal>();
   for (const each of open)
     for (const [sid, goal] of await alsoAwaited(each.change, options).catch(() => [])) others.set(sid, goal);

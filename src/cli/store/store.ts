@@ -11,7 +11,7 @@ import { localTime } from '../../host/os/local-time.js';
 import { listStored, type StoredConfiguration, setAsideStopped, storedState } from '../../host/store/offline.js';
 import { AgentClient } from '../kit/agent-client.js';
 import { type ExitCode, exitCodes, print, printable, printJson, withProgress } from '../kit/output.js';
-import { canAsk, isConfirmed } from '../kit/question.js';
+import { canAsk, requireYes } from '../kit/question.js';
 
 interface StoreOptions {
   readonly json: boolean;
@@ -85,8 +85,7 @@ async function confirm(isOffline: boolean): Promise<void> {
     ? 'none of the resources in its log runs on this host'
     : 'the other nodes have the configuration to keep';
   if (!canAsk()) throw new HoldfastError('HF_ARGUMENT', `nothing was changed: check that ${claim}, then add --yes`);
-  if (!(await isConfirmed(`This archives and empties the store. Have you checked that ${claim}?`)))
-    throw new HoldfastError('HF_ARGUMENT', 'not confirmed: nothing was done');
+  await requireYes(`This archives and empties the store. Have you checked that ${claim}?`);
 }
 
 /** An agent that hangs does not answer either, so only a closed socket counts. */

@@ -10,7 +10,7 @@ import { AgentClient } from '../kit/agent-client.js';
 import { printLines } from '../kit/answers.js';
 import { type ExitCode, exitCodes } from '../kit/output.js';
 import { polled } from '../kit/polling.js';
-import { canAsk, isConfirmed } from '../kit/question.js';
+import { canAsk, requireYes } from '../kit/question.js';
 import { whenDispensable, whileEmpty } from '../nodes/evacuation.js';
 
 export interface ValidateAllOptions {
@@ -88,12 +88,9 @@ function refuseUnsafe(report: StatusReport, name: string): void {
 
 async function confirm(names: readonly string[]): Promise<void> {
   if (!canAsk()) throw new HoldfastError('HF_ARGUMENT', `the validation resets ${list(names)}: add --yes to confirm`);
-  if (
-    !(await isConfirmed(
-      `${list(names)} will be RESET, one at a time, after its evacuation and without a shutdown. Continue?`,
-    ))
-  )
-    throw new HoldfastError('HF_ARGUMENT', 'not confirmed: nothing was done');
+  await requireYes(
+    `${list(names)} will be RESET, one at a time, after its evacuation and without a shutdown. Continue?`,
+  );
 }
 
 async function validateOther(name: string, client: AgentClient, options: ValidateAllOptions): Promise<void> {
