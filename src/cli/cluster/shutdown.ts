@@ -6,7 +6,7 @@ import { counted, list, plural } from '../../core/text.js';
 import type { ShutdownStatus } from '../../status/cluster-shutdown.js';
 import { AgentClient, type Change } from '../kit/agent-client.js';
 import { printAnswer, printLines } from '../kit/answers.js';
-import { type ChangeOptions, change, interruptibly } from '../kit/changes.js';
+import { type ChangeOptions, change } from '../kit/changes.js';
 import { type ExitCode, exitCodes, paintFor, printJson, warn, withProgress } from '../kit/output.js';
 import { polled } from '../kit/polling.js';
 import { renderPreview } from '../kit/preview.js';
@@ -82,9 +82,7 @@ async function confirm(wanted: Change, settings: ShutdownSettings, options: Chan
 }
 
 async function request(wanted: Change, what: string, options: ChangeOptions, showsWarnings: boolean): Promise<void> {
-  const message = 'interrupted: the request may or may not have been committed; you can safely repeat the command';
-  const answer = commit(new AgentClient(options.socket), wanted, options.timeoutMs);
-  const { warnings } = await interruptibly('the commit', message, answer);
+  const { warnings } = await commit(wanted, options);
   if (showsWarnings) for (const warning of warnings) warn(warning);
   if (!options.json) await printLines([`${what}: Ctrl-C ends only the wait`]);
 }

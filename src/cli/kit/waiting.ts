@@ -3,8 +3,8 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { ChangeAnswer } from '../../api/answers.js';
 import { type ErrorCode, HoldfastError } from '../../core/errors.js';
-import type { AgentClient, Change } from './agent-client.js';
-import type { ChangeOptions } from './changes.js';
+import { AgentClient, type Change } from './agent-client.js';
+import { type ChangeOptions, interruptibly } from './changes.js';
 
 export interface WaitOptions extends ChangeOptions {
   readonly waitMs: number;
@@ -14,11 +14,23 @@ export interface WaitOptions extends ChangeOptions {
 
 const transient: readonly ErrorCode[] = ['HF_NO_QUORUM', 'HF_OUTCOME_UNKNOWN'];
 
+/** Makes a change that is harmless to repeat. */
+export function commit(wanted: Change, { socket, timeoutMs }: ChangeOptions): Promise<ChangeAnswer> {
+  const message = 'interrupted: the request may or may not have been committed; you can safely repeat the command';
+  return interruptibly('the commit', message, retried(new AgentClient(socket), wanted, timeoutMs));
+}
+
+/** Catches the refusal of a change that has been made already, so that a repeated command only waits. */
+export function unlessMade(error: unknown): null {
+  if (error instanceof HoldfastError && error.code === 'HF_EXISTS') return null;
+  throw error;
+}
+
 /**
  * Retries a change that was refused for lack of a leader, or whose leader was lost. After the loss of a node, there soon is
- * one again. The change must be harmless to repeat.
+ * one again.
  */
-export async function commit(client: AgentClient, { path, body }: Change, timeoutMs: number): Promise<ChangeAnswer> {
+async function retried(client: AgentClient, { path, body }: Change, timeoutMs: number): Promise<ChangeAnswer> {
   for (const startMs = performance.now(); ; await sleep(500)) {
     const leftMs = timeoutMs - (performance.now() - startMs);
     try {

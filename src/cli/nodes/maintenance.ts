@@ -1,6 +1,5 @@
 /** `holdfast maintenance enable NODE --wait`: evacuates a node, and reports whether it is safe to power off. */
 
-import { HoldfastError } from '../../core/errors.js';
 import { type BlockedResource, sentenceOn } from '../../core/explain/blocked.js';
 import { list, plural } from '../../core/text.js';
 import type { ServiceStatus, StatusReport } from '../../status/report.js';
@@ -8,14 +7,18 @@ import { isReady } from '../../status/running.js';
 import { Arrivals, type Readiness, unreadyText } from '../../status/verdicts/arrivals.js';
 import { type PowerOffAnswer, servicesOn } from '../../status/verdicts/power-off.js';
 import { AgentClient, type Change } from '../kit/agent-client.js';
-import { interruptibly } from '../kit/changes.js';
 import { type ExitCode, exitCodes, print, printable, printJson, warn } from '../kit/output.js';
-import { commit, type WaitOptions } from '../kit/waiting.js';
+import { commit, unlessMade, type WaitOptions } from '../kit/waiting.js';
 import { followVerdict } from './evacuation.js';
 
 export async function emptyAndWait(given: string, wanted: Change, options: WaitOptions): Promise<ExitCode> {
   const { json } = options;
-  const { name, warnings } = await begin(given, wanted, options);
+  const begun = await commit(wanted, options).catch(unlessMade);
+  const { node: name = given, warnings = [] } = begun ?? {};
+  if (begun !== null && !json) {
+    await print(printable(`${name} is entering maintenance mode: Ctrl-C ends only the wait`));
+    for (const warning of warnings) warn(warning);
+  }
   const progress = new Progress(name, warnings, json ? async () => true : (line) => print(printable(line)));
   const arrivals = new Arrivals();
   let readiness: Readiness = { pending: [], failed: [] };
@@ -23,7 +26,7 @@ export async function emptyAndWait(given: string, wanted: Change, options: WaitO
     const moved = report.services.flatMap((each) => (each.origin === name && !isReady(each) ? each.sid : []));
     readiness = arrivals.judge(report, answer.remaining, moved);
     const isEarly = answer.maySwitchOff === true && readiness.pending.length > 0;
-    if (isEarly) await progress.note(report, { ...answer, maySwitchOff: null, answer: emptyBut(name, readiness) });
+    if (isEarly) await progress.note(report, { ...answer, answer: emptyBut(name, readiness) });
     else if (answer.maySwitchOff === null) await progress.note(report, answer);
     return !isEarly;
   };
@@ -42,29 +45,6 @@ export async function emptyAndWait(given: string, wanted: Change, options: WaitO
 
 function emptyBut(name: string, readiness: Readiness): string {
   return `${name} is no longer needed, but ${unreadyText(readiness)}`;
-}
-
-interface Begun {
-  readonly name: string;
-  /** They have already been printed. */
-  readonly warnings: readonly string[];
-}
-
-/** Enables maintenance mode unless it is already on, since the command can be repeated at any time. */
-async function begin(given: string, wanted: Change, { socket, timeoutMs, json }: WaitOptions): Promise<Begun> {
-  const message = 'interrupted: maintenance mode may or may not have been enabled; check before you retry';
-  try {
-    const answer = await interruptibly('the commit', message, commit(new AgentClient(socket), wanted, timeoutMs));
-    const name = answer.node ?? given;
-    if (!json) {
-      await print(printable(`${name} is entering maintenance mode: Ctrl-C ends only the wait`));
-      for (const warning of answer.warnings) warn(warning);
-    }
-    return { name, warnings: answer.warnings };
-  } catch (error) {
-    if (error instanceof HoldfastError && error.code === 'HF_EXISTS') return { name: given, warnings: [] };
-    throw error;
-  }
 }
 
 function unfinished(last: PowerOffAnswer, isInterrupted: boolean): PowerOffAnswer {
@@ -107,7 +87,7 @@ class Progress {
     this.#print = print;
   }
 
-  async note(report: StatusReport, { remaining, staying, answer, maySwitchOff }: PowerOffAnswer): Promise<void> {
+  async note(report: StatusReport, { remaining, staying, answer }: PowerOffAnswer): Promise<void> {
     const nowMs = performance.now();
     const left = this.#there.filter((sid) => !remaining.includes(sid));
     this.#there = remaining;
@@ -120,7 +100,7 @@ class Progress {
         ...staying.slice(0, maxNamed).map((each) => stay(each, this.#name)),
       ]),
     ];
-    const lasts = maySwitchOff === null && nowMs - this.#answer.sinceMs >= lastingMs;
+    const lasts = nowMs - this.#answer.sinceMs >= lastingMs;
     if (lines.length === 0 && lasts) lines.push(...this.#fresh([{ key: 'answer', line: answer }]));
     for (const line of lines) await this.#print(line);
     if (lines.length > 0) this.#printedMs = nowMs;

@@ -1,16 +1,14 @@
 /** `holdfast maintenance disable NODE --wait`: returns when the node is back and its resources are running on it again. */
 
-import { HoldfastError } from '../../core/errors.js';
 import { list, plural } from '../../core/text.js';
 import type { ServiceStatus, StatusReport } from '../../status/report.js';
 import { isStarting } from '../../status/running.js';
 import { Arrivals, patienceMs, unreadyText } from '../../status/verdicts/arrivals.js';
 import { AgentClient, type Change } from '../kit/agent-client.js';
 import { printLines } from '../kit/answers.js';
-import { interruptibly } from '../kit/changes.js';
 import { type ExitCode, exitCodes, printJson, warn } from '../kit/output.js';
 import { polled } from '../kit/polling.js';
-import { commit, type WaitOptions } from '../kit/waiting.js';
+import { commit, unlessMade, type WaitOptions } from '../kit/waiting.js';
 
 /** The command prints this with --json. */
 export interface ReturnAnswer {
@@ -26,8 +24,9 @@ export interface ReturnAnswer {
 
 export async function returnAndWait(given: string, wanted: Change, options: WaitOptions): Promise<ExitCode> {
   const client = new AgentClient(options.socket);
-  const name = await begin(client, given, wanted, options);
-  const watch = new ReturnWatch(name);
+  const { node = given, warnings = [] } = (await commit(wanted, options).catch(unlessMade)) ?? {};
+  for (const warning of warnings) warn(warning);
+  const watch = new ReturnWatch(node);
   let printed = '';
   const { last, isInterrupted } = await polled(
     options,
@@ -45,19 +44,6 @@ export async function returnAndWait(given: string, wanted: Change, options: Wait
   if (!last.isBack) return isInterrupted ? exitCodes.interrupted : exitCodes.failed;
   if (last.unready !== undefined) return exitCodes.failed;
   return last.remaining.length === 0 ? exitCodes.done : exitCodes.warned;
-}
-
-/** Ends maintenance mode unless it is already off, since the command can be repeated at any time. */
-async function begin(client: AgentClient, given: string, wanted: Change, options: WaitOptions): Promise<string> {
-  const message = 'interrupted: maintenance mode may or may not have been disabled; check before you retry';
-  try {
-    const { node, warnings } = await interruptibly('the commit', message, commit(client, wanted, options.timeoutMs));
-    for (const warning of warnings) warn(warning);
-    return node ?? given;
-  } catch (error) {
-    if (error instanceof HoldfastError && error.code === 'HF_EXISTS') return given;
-    throw error;
-  }
 }
 
 /** Judges one status after another. */
