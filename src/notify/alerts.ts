@@ -12,12 +12,12 @@ import { sortedUnique } from '../core/names.js';
 import type { LocalNode } from '../core/node/local-node.js';
 import { isInView } from '../core/node/members.js';
 import { isShutDown } from '../core/state/cluster-shutdown.js';
-import type { NodeRecord, ServiceRecord } from '../core/state/cluster-state.js';
+import type { NodeRecord } from '../core/state/cluster-state.js';
 import { needsFencing } from '../core/state/service-states.js';
 import { list, plural } from '../core/text.js';
 import { oneLine } from '../resets/report.js';
 import type { AgentEvent, NodeStatus, StatusReport } from '../status/report.js';
-import { isKept } from '../status/running.js';
+import { isKept, isRunning } from '../status/running.js';
 
 export interface Alert {
   readonly event: string;
@@ -188,19 +188,10 @@ function resourceError(known: Knowledge, first: string): Alert {
   };
 }
 
-function serviceOf({ node }: Knowledge, sid: string): ServiceRecord | undefined {
-  return node.log.committed.services[sid];
-}
-
-function isRunning(known: Knowledge, sid: string): boolean {
-  const service = serviceOf(known, sid);
-  return service?.state === 'migrate' || (service?.state === 'started' && service.running);
-}
-
 /** True if the resource runs, or is no longer supposed to. */
-function isFine(known: Knowledge, sid: string): boolean {
-  const service = serviceOf(known, sid);
-  return service === undefined || !isWanted(service) || isRunning(known, sid);
+function isFine({ node }: Knowledge, sid: string): boolean {
+  const service = node.log.committed.services[sid];
+  return service === undefined || !isWanted(service) || isRunning(service);
 }
 
 /** Returns one line for each resource that does not run, with the reason. */
@@ -215,8 +206,9 @@ function reasons({ status }: Knowledge, sids: readonly string[]): string {
   return [...lines, ...(rest > 0 ? [`and ${rest} more: see 'holdfast status'`] : [])].join('\n');
 }
 
-function recovered(known: Knowledge, sids: readonly string[]): Account {
-  const running = sids.filter((sid) => isRunning(known, sid));
+function recovered({ node }: Knowledge, sids: readonly string[]): Account {
+  const { services } = node.log.committed;
+  const running = sids.filter((sid) => services[sid] !== undefined && isRunning(services[sid]));
   const title =
     running.length > 0
       ? `${list(running)} ${plural(running.length, 'is', 'are')} running again`

@@ -3,7 +3,7 @@
 import type { DuplicateUpdate } from '../core/lrm/duplicates.js';
 import { list } from '../core/text.js';
 import type { AgentEvent } from '../status/report.js';
-import type { Account, Alert } from './alerts.js';
+import { type Account, type Alert, maxLines } from './alerts.js';
 
 /** The alert waits this long for the stop, so that one message and the incident can report the outcome. */
 const verdictMs = 2_000;
@@ -11,7 +11,6 @@ const verdictMs = 2_000;
  * A copy that is not a proven duplicate may be a VM that was migrated with virsh, which is adopted within this time.
  */
 const adoptionMs = 10_000;
-const maxLines = 10;
 
 interface Copy {
   readonly owner: string;

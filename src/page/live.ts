@@ -7,7 +7,7 @@ import { isProof } from '../core/fencing/proofs.js';
 import type { Group } from '../core/state/cluster-state.js';
 import { meaningOf } from '../status/protection.js';
 import type { AgentEvent, IsolationStatus, NodeStatus, ServiceStatus, StatusReport } from '../status/report.js';
-import { isKept } from '../status/running.js';
+import { isKept, isUp } from '../status/running.js';
 import { maySwitchOff } from '../status/verdicts/power-off.js';
 import { markOf, shot } from './text/fence-devices.js';
 import { label } from './text/labels.js';
@@ -136,7 +136,7 @@ function nodeView(node: NodeStatus, status: StatusReport): NodeView {
     cutOff: isolationOf(node, status),
     maintenance,
     staying: node.staying,
-    isExposed: isHere(node) && isExposed(node),
+    isExposed: isUp(node) && isExposed(node),
     isUnprotected: node.unprotected,
     hasLeft: false,
     details: nodeDetails(node, status),
@@ -182,7 +182,7 @@ function phaseOf(node: NodeStatus, status: StatusReport): Phase {
 /** Without quorum, or until the quorum device has decided, nothing is committed, so the log still has the node online. */
 function isSilent(node: NodeStatus, { cluster, local }: StatusReport): boolean {
   const isLate = node.lastHeardAgoMs === null || node.lastHeardAgoMs > lateMs;
-  return isHere(node) && (!cluster.quorate || node.lrm === 'unknown') && node.name !== local.name && isLate;
+  return isUp(node) && (!cluster.quorate || node.lrm === 'unknown') && node.name !== local.name && isLate;
 }
 
 function powerPhaseOf(node: NodeStatus, { fenceDevices }: StatusReport): PowerPhase | null {
@@ -205,10 +205,6 @@ const states: Readonly<Record<NodeStatus['state'], string>> = {
   gone: 'Removed',
 };
 
-function isHere({ state }: NodeStatus): boolean {
-  return state === 'online' || state === 'maintenance';
-}
-
 function isExposed({ unprotected, protection }: NodeStatus): boolean {
   return unprotected || meaningOf(protection).kind === 'unprotected';
 }
@@ -225,10 +221,10 @@ function stateOf(node: NodeStatus, status: StatusReport): string {
   if (node.isWitness) words.push('witness');
   if (node.power !== null) words.push(`being powered ${node.power}`);
   if (staying.length > 0) words.push('cannot be evacuated');
-  else if (maintenance && isHere(node) && !otherGuests && maySwitchOff(status, name).maySwitchOff)
+  else if (maintenance && isUp(node) && !otherGuests && maySwitchOff(status, name).maySwitchOff)
     words.push('safe to power off');
-  if (isHere(node) && name === status.leader) words.push('leader');
-  if (isHere(node) && isExposed(node)) words.push('UNPROTECTED');
+  if (isUp(node) && name === status.leader) words.push('leader');
+  if (isUp(node) && isExposed(node)) words.push('UNPROTECTED');
   return words.join(', ');
 }
 

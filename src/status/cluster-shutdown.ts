@@ -12,6 +12,7 @@ import type { ClusterShutdown, ShutdownSettings } from '../core/state/cluster-sh
 import { provedDead, type ServiceRecord } from '../core/state/cluster-state.js';
 import { mayRun } from '../core/state/service-states.js';
 import { counted, list } from '../core/text.js';
+import { isRunning } from './running.js';
 
 export interface ShutdownStatus {
   readonly phase: ClusterShutdown['phase'] | 'running';
@@ -52,8 +53,7 @@ function factsOf(round: Round, { progress }: ClusterPart): Facts {
   const { state, members } = round.input;
   const { shutdown } = state;
   const wanted = resourcesOf(round.input).filter(isWanted);
-  const isUp = ({ state, running }: ServiceRecord): boolean => state === 'migrate' || (state === 'started' && running);
-  const awaited = wanted.filter((service) => !isUp(service) && awaitsItsNode(service, round));
+  const awaited = wanted.filter((service) => !isRunning(service) && awaitsItsNode(service, round));
   return {
     phase: shutdown?.phase ?? 'running',
     settings: shutdown === undefined ? null : settingsOf(shutdown),
@@ -61,7 +61,7 @@ function factsOf(round: Round, { progress }: ClusterPart): Facts {
       .filter((service) => mayRun(service.state) && !provedDead(state, service.nodeId, service.bootId))
       .map((service) => ({ sid: service.sid, node: round.nameOf(service.nodeId), problem: whyStuck(service, round) })),
     forcedOff: wanted.flatMap(({ sid, wasForced }) => (wasForced ? sid : [])),
-    missing: wanted.filter((service) => !isUp(service)).map(({ sid }) => sid),
+    missing: wanted.filter((service) => !isRunning(service)).map(({ sid }) => sid),
     awaitedNodes: [...new Set(awaited.map(({ nodeId }) => round.nameOf(nodeId)))].sort(),
     armedNodes: [...members].flatMap(([nodeId, { lrm }]) => (lrm.active ? round.nameOf(nodeId) : [])),
     isCutOff: progress.stalledMs >= abandonedMs,

@@ -14,7 +14,7 @@ export interface Running {
 }
 
 export function runningOf(report: Known): Running {
-  const all = isShutDownOnPurpose(report) ? [] : report.services.filter(shouldRun);
+  const all = wantedIn(report);
   const wanted = all.filter((service) => !isUnmonitored(service, report));
   const missing = wanted.filter((service) => !runs(service, report));
   return { wanted: wanted.length, missing, unmonitored: all.length - wanted.length };
@@ -26,23 +26,27 @@ export function isShutDownOnPurpose({ shutdown }: Pick<Known, 'shutdown'>): bool
 }
 
 /** On a node that is known to run nothing, a frozen resource is known not to run. */
-export function isUnmonitored({ state, node }: ServiceStatus, { disarm, nodes }: Known): boolean {
+function isUnmonitored({ state, node }: ServiceStatus, { disarm, nodes }: Known): boolean {
   if (disarm == null || state !== (disarm.mode === 'freeze' ? 'freeze' : 'ignored')) return false;
   const host = nodes.find(({ name }) => name === node)?.state;
   return state === 'ignored' || (host !== 'fenced' && host !== 'released');
 }
 
-/** False for a resource that is being removed. */
-function shouldRun({ requested, isRemoving }: ServiceStatus): boolean {
-  return requested === 'started' && !isRemoving;
+/** Returns the resources that should run. One that is being removed should not. */
+export function wantedIn(report: Known): ServiceStatus[] {
+  if (isShutDownOnPurpose(report)) return [];
+  return report.services.filter(({ requested, isRemoving }) => requested === 'started' && !isRemoving);
 }
 
-/** A resource keeps running during a live migration. */
+/** True if the resource runs according to the log. It keeps running during a live migration. */
+export function isRunning({ state, running }: Pick<ServiceStatus, 'state' | 'running'>): boolean {
+  return state === 'migrate' || (state === 'started' && running);
+}
+
 function runs(service: ServiceStatus, report: Known): boolean {
-  const { state, running } = service;
   const at = report.nodes.find(({ name }) => name === service.node);
   const isKnown = !isOutdated(service, report) || (at !== undefined && isKept(at, report));
-  return ((state === 'started' && running) || state === 'migrate') && isKnown && service.isUnknown !== true;
+  return isRunning(service) && isKnown && service.isUnknown !== true;
 }
 
 /** True if it has been started, and its dependants need not wait for it any more. */
@@ -53,6 +57,16 @@ export function isReady({ state, running, isWarmingUp }: ServiceStatus): boolean
 /** True if it is being started or is warming up, and has not failed. */
 export function isStarting(service: ServiceStatus): boolean {
   return service.state === 'started' && !isReady(service) && !service.hasFailed;
+}
+
+/** True if the log shows the node as online, in maintenance or not. */
+export function isUp({ state }: NodeStatus): boolean {
+  return state === 'online' || state === 'maintenance';
+}
+
+/** The log shows a node as online for some seconds after it has gone down, so only a later heartbeat proves that it is up. */
+export function isHeardSince({ lastHeardAgoMs }: NodeStatus, { wallMs }: StatusReport, sinceWallMs: number): boolean {
+  return lastHeardAgoMs !== null && wallMs - lastHeardAgoMs > sinceWallMs;
 }
 
 /** True if a node is isolated but known to be alive, and keeps running its resources until its network is back. */

@@ -5,6 +5,7 @@ import { lastingS } from '../../core/manager/health/faults.js';
 import { patience } from '../../core/node/heartbeat-disk/isolation.js';
 import { durationText, list, plural } from '../../core/text.js';
 import type { FailureVerdict, NodeStatus, StatusReport } from '../../status/report.js';
+import { isUp } from '../../status/running.js';
 import {
   clusterFate,
   ifNodeFails,
@@ -49,7 +50,7 @@ function verdictOf(judge: Judge, facts: Facts, findings: readonly Finding[]): Ve
   return text === undefined ? judge(status, facts, findings) : [outcome === 'unknown' ? outcome : 'no', text];
 }
 
-const isPresent = ({ state, mode }: NodeStatus): boolean => mode !== null && ['online', 'maintenance'].includes(state);
+const isPresent = (node: NodeStatus): boolean => node.mode !== null && isUp(node);
 
 type Failure = NodeStatus & FailureVerdict;
 const named = (nodes: readonly NodeStatus[]): string => list(nodes.map(({ name }) => name));

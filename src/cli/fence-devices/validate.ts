@@ -4,6 +4,7 @@ import { HoldfastError } from '../../core/errors.js';
 import { ownValidationSince } from '../../core/state/needed-version.js';
 import { list } from '../../core/text.js';
 import type { FenceDeviceStatus, NodeStatus, StatusReport } from '../../status/report.js';
+import { isUp } from '../../status/running.js';
 import { AgentClient, type CommonOptions, segment } from '../kit/agent-client.js';
 import { interruptibly } from '../kit/changes.js';
 import { type ExitCode, exitCodes, print, printable, printJson, warn } from '../kit/output.js';
@@ -184,13 +185,9 @@ class Validation {
   }
 }
 
-function isPresent({ state }: NodeStatus): boolean {
-  return state === 'online' || state === 'maintenance';
-}
-
 /** Refuses now what the cluster would refuse only after the evacuation. @throws HF_CONFLICT */
 function refuseUnready({ nodes }: StatusReport, name: string): void {
-  const missing = nodes.find((node) => node.state !== 'gone' && !isPresent(node));
+  const missing = nodes.find((node) => node.state !== 'gone' && !isUp(node));
   if (missing !== undefined) {
     throw new HoldfastError('HF_CONFLICT', `${missing.name} is unreachable: bring it back before you validate ${name}`);
   }

@@ -2,7 +2,7 @@
 
 import { list, plural } from '../../core/text.js';
 import type { ServiceStatus, StatusReport } from '../../status/report.js';
-import { isStarting } from '../../status/running.js';
+import { isHeardSince, isStarting } from '../../status/running.js';
 import { Arrivals, patienceMs, unreadyText } from '../../status/verdicts/arrivals.js';
 import { AgentClient, type Change } from '../kit/agent-client.js';
 import { printLines } from '../kit/answers.js';
@@ -82,13 +82,13 @@ export class ReturnWatch {
     return verdict(true, `${name} is back, but ${have} not returned: 'holdfast explain ${remaining[0]}' says why`);
   }
 
-  #whyAbsent({ nodes, cluster, leader, wallMs }: StatusReport, askedWallMs: number): string | null {
+  #whyAbsent(report: StatusReport, askedWallMs: number): string | null {
+    const { nodes, cluster, leader } = report;
     const node = nodes.find(({ name }) => name === this.#name);
     if (!cluster.quorate || leader === null) return 'this node has no quorum';
     if (node?.maintenance) return `${this.#name} is in maintenance again`;
-    // The log shows a node as online for some seconds after it has gone down.
-    const isHeard = node?.lastHeardAgoMs != null && wallMs - node.lastHeardAgoMs > askedWallMs;
-    return node?.state === 'online' && node.mode === 'active' && isHeard ? null : `${this.#name} is not back yet`;
+    const isBack = node?.state === 'online' && node.mode === 'active' && isHeardSince(node, report, askedWallMs);
+    return isBack ? null : `${this.#name} is not back yet`;
   }
 }
 

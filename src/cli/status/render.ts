@@ -10,7 +10,7 @@ import type {
   StoreState,
   Warning,
 } from '../../status/report.js';
-import { isOutdated, isUnderWay, runningOf } from '../../status/running.js';
+import { isOutdated, isUnderWay, isUp, runningOf } from '../../status/running.js';
 import { renderOptions } from '../cluster/options.js';
 import { drbdLines } from '../drbd/render.js';
 import { fenceLine, hasFenceDevice } from '../fence-devices/render.js';
@@ -199,7 +199,7 @@ const modes: Readonly<Record<NonNullable<NodeStatus['mode']>, string>> = {
 };
 
 function lrmLine(node: NodeStatus, report: StatusReport, paint: Paint, verbose: boolean): string {
-  const up = node.state === 'online' || node.state === 'maintenance';
+  const up = isUp(node);
   const state = paint(nodeTones[node.state], node.state);
   const { isObserving, isComplete } = meaningOf(node.protection);
   const facts = node.isWitness

@@ -6,7 +6,7 @@
 import { stripVTControlCharacters } from 'node:util';
 import { counted, list, plural } from '../../core/text.js';
 import type { ServiceStatus, StatusReport, Warning } from '../../status/report.js';
-import { isReady, isUnderWay, runningOf } from '../../status/running.js';
+import { isReady, isUnderWay, isUp, runningOf } from '../../status/running.js';
 import { type Paint, printable } from '../kit/output.js';
 import { renderUnseen } from './incidents.js';
 import { detailLines, missingLines, mutedLine, shownWarnings, warningLine } from './render.js';
@@ -125,7 +125,7 @@ function verdictLine(report: StatusReport, paint: Paint): string {
   const count = (level: Warning['level']): number => warnings.filter((each) => each.level === level).length;
   const some = (number: number, one: string, many?: string): string[] =>
     number > 0 ? [counted(number, one, many)] : [];
-  const absent = nodes.flatMap(({ name, state }) => (['online', 'maintenance', 'gone'].includes(state) ? [] : name));
+  const absent = nodes.flatMap((node) => (isUp(node) || node.state === 'gone' ? [] : node.name));
   const open = [
     ...(absent.length === 0 ? [] : [`${printable(list(absent))} ${plural(absent.length, 'is', 'are')} not online`]),
     ...some(count('problem'), 'problem'),

@@ -4,6 +4,7 @@ import { HoldfastError } from '../../core/errors.js';
 import { list } from '../../core/text.js';
 import { meaningOf } from '../../status/protection.js';
 import type { NodeStatus, StatusReport } from '../../status/report.js';
+import { isHeardSince } from '../../status/running.js';
 import { whyNeeded } from '../../status/verdicts/power-off.js';
 import { bySsh, type OnNode } from '../cluster/ssh.js';
 import { AgentClient } from '../kit/agent-client.js';
@@ -107,10 +108,9 @@ async function validateOther(name: string, client: AgentClient, options: Validat
       `${name} was not reset, because its validation exited with ${status}: ${remedy}`,
     );
   const endedWallMs = Date.now();
-  const isBack = ({ nodes, wallMs }: StatusReport): boolean =>
-    nodes.some(
-      (node) =>
-        node.name === name && node.protection !== null && wallMs - (node.lastHeardAgoMs ?? wallMs) > endedWallMs,
+  const isBack = (report: StatusReport): boolean =>
+    report.nodes.some(
+      (node) => node.name === name && node.protection !== null && isHeardSince(node, report, endedWallMs),
     );
   const read = () => client.get('/v1/status');
   const { last } = await polled({ ...options, waitMs: returnMs }, read, async (report) => isBack(report));

@@ -5,7 +5,7 @@
 
 import { list, plural } from '../../core/text.js';
 import type { ServiceStatus, StatusReport } from '../report.js';
-import { isReady, isShutDownOnPurpose, isStarting } from '../running.js';
+import { isReady, isStarting, wantedIn } from '../running.js';
 
 /**
  * The manager begins a move or a start within a second, or retries a failed one within 20 s. What has not begun in this
@@ -34,8 +34,7 @@ export class Arrivals {
    * @param moved those that have moved already, perhaps before this wait began
    */
   judge(report: StatusReport, moving: readonly string[], moved: readonly string[] = []): Readiness {
-    const all = isShutDownOnPurpose(report) ? [] : report.services;
-    const wanted = all.filter(({ requested, isRemoving }) => requested === 'started' && !isRemoving);
+    const wanted = wantedIn(report);
     for (const sid of [...moving, ...moved]) this.#affected.add(sid);
     for (const sid of moved) this.#wereUp.add(sid);
     // The loop also visits what it adds to the set.

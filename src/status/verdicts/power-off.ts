@@ -6,7 +6,7 @@ import { mayRun, serviceStates } from '../../core/state/service-states.js';
 import { list, plural } from '../../core/text.js';
 import type { DrbdStatus } from '../drbd.js';
 import type { NodeStatus, ServiceStatus, StatusReport } from '../report.js';
-import { isKept } from '../running.js';
+import { isHeardSince, isKept, isUp } from '../running.js';
 
 /** `holdfast maintenance enable --wait` prints this with --json. */
 export interface PowerOffAnswer {
@@ -49,12 +49,8 @@ function isInformed({ cluster, leader }: StatusReport): boolean {
   return cluster.connected && cluster.quorate && leader !== null;
 }
 
-const isUp = ({ state }: NodeStatus): boolean => state === 'online' || state === 'maintenance';
-
-function unheardIn({ nodes, wallMs }: StatusReport, askedWallMs: number): string[] {
-  const isHeard = ({ lastHeardAgoMs }: NodeStatus): boolean =>
-    lastHeardAgoMs !== null && wallMs - lastHeardAgoMs > askedWallMs;
-  return nodes.flatMap((node) => (isUp(node) && !isHeard(node) ? node.name : []));
+function unheardIn(report: StatusReport, askedWallMs: number): string[] {
+  return report.nodes.flatMap((node) => (isUp(node) && !isHeardSince(node, report, askedWallMs) ? node.name : []));
 }
 
 const statesThere: ReadonlySet<string> = new Set(serviceStates.filter(mayRun));
