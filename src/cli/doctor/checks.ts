@@ -111,16 +111,22 @@ function hasOtherNodes({ nodes }: StatusReport): boolean {
   return nodes.filter(({ state }) => state !== 'gone').length > 1;
 }
 
-const notes = (found: readonly Line[1][]): Line[] => found.map((each) => ['note', each]);
+function asLines(level: Line[0], found: Line[1] | readonly Line[1][] | null): Line[] {
+  return [found ?? []].flat().map((each) => [level, each]);
+}
 
 export const checks: Readonly<Record<string, readonly Check[]>> = {
   Daemons: [
     {
       name: 'agent',
       good: ({ status }) => `holdfastd ${status?.version} is running`,
-      find: ({ agentProblems }) => agentProblems.map((found) => ['problem', found]),
+      find: ({ agentProblems }) => asLines('problem', agentProblems),
     },
-    { name: 'corosync', good: () => 'corosync is running', find: checkCorosync },
+    {
+      name: 'corosync',
+      good: () => 'corosync is running',
+      find: (facts) => asLines('problem', corosyncProblem(facts)),
+    },
     {
       name: 'boot',
       good: () => 'systemd starts the agent at boot',
@@ -151,7 +157,7 @@ export const checks: Readonly<Record<string, readonly Check[]>> = {
       name: 'times',
       good: () => 'a failover takes no longer than configured',
       unknown: withoutCorosync,
-      find: (facts) => notes(runsResources(facts) ? shorterBound(facts) : []),
+      find: (facts) => asLines('note', runsResources(facts) ? shorterBound(facts) : []),
     },
     { name: 'resets', good: () => 'all unexpected resets are acknowledged', unknown: withoutAgent },
   ],
@@ -180,8 +186,8 @@ export const checks: Readonly<Record<string, readonly Check[]>> = {
         const names = (status?.pulseDisk?.nodes ?? []).flatMap(({ node, state }) => (state === 'ok' ? [] : [node]));
         return names.length === 0 ? null : `no node confirms that it hears ${list(names)} through the disk`;
       },
-      find: (facts) => notes(missingDisk(facts)),
-      findHere: ({ diskProblems }) => diskProblems.map((found) => ['warning', found]),
+      find: (facts) => asLines('note', missingDisk(facts)),
+      findHere: ({ diskProblems }) => asLines('warning', diskProblems),
     },
     {
       name: 'fence-devices',
@@ -233,7 +239,7 @@ export const checks: Readonly<Record<string, readonly Check[]>> = {
       name: 'start-guard',
       isNeeded: (facts) => runsResources(facts) && facts.startGuardProblems !== null,
       good: () => 'the VMs and containers of other nodes cannot be started',
-      find: ({ startGuardProblems }) => (startGuardProblems ?? []).map((found) => ['warning', found]),
+      find: ({ startGuardProblems }) => asLines('warning', startGuardProblems),
     },
     {
       name: 'nfs-locks',
@@ -256,13 +262,13 @@ export const checks: Readonly<Record<string, readonly Check[]>> = {
       good: () => 'the cluster state can be stored, and is kept across a reset',
       remedy: 'free up space in stateDir, or repair its disk',
       unknown: withoutAgent,
-      find: ({ volatileWarning }) => (volatileWarning === null ? [] : [['warning', volatileWarning]]),
+      find: ({ volatileWarning }) => asLines('warning', volatileWarning),
     },
     {
       name: 'notifications',
       good: () => "none has failed; 'holdfast notify test' tests them",
       unknown: withoutAgent,
-      find: (facts) => notes(missingChannel(facts)),
+      find: (facts) => asLines('note', missingChannel(facts)),
       remedy: "fix the channel, then run 'holdfast notify test'",
     },
     {
@@ -274,7 +280,7 @@ export const checks: Readonly<Record<string, readonly Check[]>> = {
     {
       name: 'permissions',
       good: () => "only root can change the configuration and the store, or read corosync's key",
-      find: ({ files }) => files.flatMap(checkFile),
+      find: ({ files }) => files.flatMap((file) => asLines('problem', fileProblem(file))),
     },
     {
       name: 'clock',
@@ -333,26 +339,14 @@ function verdict({ name, good, unknown, isClusterWide }: Check, facts: Facts): F
 
 // ---- corosync ----
 
-function checkCorosync({ status, neighbours, corosyncConf, confProblem }: Facts): Line[] {
-  if (confProblem !== null) return [['problem', confProblem]];
-  if (corosyncConf !== null && isDebianDefault(corosyncConf)) {
-    return [
-      [
-        'problem',
-        problem('this host is not in a cluster', "run 'holdfast cluster create', or 'holdfast cluster join'"),
-      ],
-    ];
-  }
-  if (status !== null || neighbours !== null) return [];
-  if (corosyncConf === null) {
-    return [
-      [
-        'problem',
-        problem('corosync has no configuration', 'create a cluster, or copy corosync.conf from another node'),
-      ],
-    ];
-  }
-  return [['problem', problem('corosync does not answer', "run 'systemctl start corosync', or check its journal")]];
+function corosyncProblem({ status, neighbours, corosyncConf, confProblem }: Facts): Problem | null {
+  if (confProblem !== null) return confProblem;
+  if (corosyncConf !== null && isDebianDefault(corosyncConf))
+    return problem('this host is not in a cluster', "run 'holdfast cluster create', or 'holdfast cluster join'");
+  if (status !== null || neighbours !== null) return null;
+  return corosyncConf === null
+    ? problem('corosync has no configuration', 'create a cluster, or copy corosync.conf from another node')
+    : problem('corosync does not answer', "run 'systemctl start corosync', or check its journal");
 }
 
 export function linksOf({ corosyncConf }: CorosyncFacts): number {
@@ -399,7 +393,7 @@ function checkFenceDevices(facts: Facts): Line[] {
   const shared = fenceDevices.filter(({ parameters: { ip = '' } }) => {
     return ip !== null && networkOf(ip) !== '' && addresses.some((address) => networkOf(address) === networkOf(ip));
   });
-  const lines = notes(missingFenceDevices(facts));
+  const lines = asLines('note', missingFenceDevices(facts));
   if (shared.length > 0) {
     const text = `corosync and the ${plural(shared.length, 'fence device')} ${list(shared.map(({ id }) => id))} seem to share a network, so both may fail together`;
     lines.push(['note', problem(text, 'connect the devices to a different switch if you can')]);
@@ -476,7 +470,7 @@ function checkNodes({ status, hosts }: Facts): Line[] {
       ...(storeOk === false ? [problem(`${name} cannot write to its disk`, 'free up space there, or repair it')] : []),
     ];
   });
-  return faults.map((fault) => ['warning', fault]);
+  return asLines('warning', faults);
 }
 
 function notChecked(host: CheckedHost): Problem {
@@ -509,18 +503,9 @@ function checkServices({ status }: Facts): Line[] {
     return [isUnderWay(service, status) ? 'warning' : 'problem', problem(text, `run 'holdfast explain ${sid}'`)];
   });
   const more = missing.length - maxServices;
-  return more > 0
-    ? [
-        ...lines,
-        [
-          'problem',
-          problem(
-            `${counted(more, 'more resource')} should be running, but ${plural(more, 'is', 'are')} not`,
-            "see 'holdfast status'",
-          ),
-        ],
-      ]
-    : lines;
+  if (more <= 0) return lines;
+  const rest = `${counted(more, 'more resource')} should be running, but ${plural(more, 'is', 'are')} not`;
+  return [...lines, ['problem', problem(rest, "see 'holdfast status'")]];
 }
 
 function checkVersions({ status }: Facts): Line[] {
@@ -540,15 +525,10 @@ function checkVersions({ status }: Facts): Line[] {
 const writableByOthers = 0o022;
 const openToOthers = 0o077;
 
-function checkFile({ path, userId, mode, isSecret }: FileFacts): Line[] {
+function fileProblem({ path, userId, mode, isSecret }: FileFacts): Problem | null {
   const excess = mode & (isSecret ? openToOthers : writableByOthers);
-  if (userId !== 0) return [['problem', problem(`${path} is not owned by root`, `run 'chown root ${path}'`)]];
-  if (excess === 0) return [];
+  if (userId !== 0) return problem(`${path} is not owned by root`, `run 'chown root ${path}'`);
+  if (excess === 0) return null;
   const verb = (excess & writableByOthers) === 0 ? 'read' : 'change';
-  return [
-    [
-      'problem',
-      problem(`users other than root can ${verb} ${path}`, `run 'chmod ${isSecret ? 'go=' : 'go-w'} ${path}'`),
-    ],
-  ];
+  return problem(`users other than root can ${verb} ${path}`, `run 'chmod ${isSecret ? 'go=' : 'go-w'} ${path}'`);
 }

@@ -60,8 +60,9 @@ async function collect({ socket, config: configFile, isLocal }: DoctorOptions): 
   const agent = await statusFrom(client);
   // The other nodes check their hosts while this one checks its own.
   const hosts = isLocal || agent.status === null ? [] : otherHosts(client, agent.status);
-  const disks = agent.status?.pulseDisk === null ? await answerOf(client.get('/v1/disks')) : null;
-  const notifications = agent.status && (await answerOf(client.get('/v1/notifications')));
+  // An older agent may lack these routes.
+  const disks = agent.status?.pulseDisk === null ? await client.get('/v1/disks').catch(() => null) : null;
+  const notifications = agent.status && (await client.get('/v1/notifications').catch(() => null));
   const watchdogs = await readWatchdogs(config);
   const { confPath, keyPath, ...corosync } = await corosyncFacts();
   const files = [
@@ -103,14 +104,6 @@ async function otherHosts(client: AgentClient, { nodes, local }: StatusReport): 
     const failure = `this node's agent could not ask it (${error.message})`;
     return nodes.flatMap(({ name }) => (name === local.name ? [] : { node: name, state: 'failed', failure }));
   }
-}
-
-/** Returns null if the agent is too old for the request. */
-function answerOf<Answer>(request: Promise<Answer>): Promise<Answer | null> {
-  return request.catch((error: unknown) => {
-    if (error instanceof HoldfastError) return null;
-    throw error;
-  });
 }
 
 async function moveProblems(status: StatusReport | null, migrateUri: string): Promise<Facts['moveProblems']> {

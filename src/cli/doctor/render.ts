@@ -33,13 +33,8 @@ export function renderFindings(findings: readonly (Finding | Outlook)[], paint: 
     ['What the cluster would survive', outlooks],
   ];
   const lines = sections.flatMap(([heading, names]) => {
-    const found = findings.filter(({ check }) => names.includes(check));
-    return found.length === 0
-      ? []
-      : section(
-          heading,
-          found.flatMap((finding) => renderFinding(finding, paint)),
-        );
+    const found = findings.filter(({ check }) => names.includes(check)).flatMap((each) => renderFinding(each, paint));
+    return found.length === 0 ? [] : section(heading, found);
   });
   const next = findings.filter(({ check }) => check === 'next');
   return [
