@@ -12,16 +12,12 @@ import type { Heartbeat } from '../core/protocol/messages.js';
 import { tryOut } from '../core/state/apply/apply.js';
 import type { Command } from '../core/state/cluster-state.js';
 import { nodeName } from '../core/state/electorate.js';
+import type { BlockedByNode, ReportInput } from './input.js';
 import type { Found } from './warnings/found.js';
 
-/** The resources by node id. */
-export type BlockedByNode = ReadonlyMap<number, readonly BlockedResource[]>;
-
 /** Checks the resources only if a node is being evacuated. @param round if there is one already */
-export function blockedIn(
-  { node, nowMs }: { readonly node: LocalNode; readonly nowMs: number },
-  round?: Round,
-): BlockedByNode {
+export function blockedIn({ node, nowMs, blocked }: ReportInput, round?: Round): BlockedByNode {
+  if (blocked !== undefined) return blocked;
   const { cluster } = node;
   if (cluster === null) return new Map();
   const input = round?.input ?? managerInput(node, cluster, nowMs);

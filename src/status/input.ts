@@ -1,5 +1,6 @@
 /** Everything that the status is built from. An expensive field may be a getter, so only read those that you need. */
 
+import type { BlockedResource } from '../core/explain/blocked.js';
 import { protectionOf } from '../core/node/heartbeats.js';
 import type { LocalNode } from '../core/node/local-node.js';
 import type { Problem } from '../core/problem.js';
@@ -8,6 +9,9 @@ import type { KeeperStats, Protection, SecondaryWatchdog, WatchdogInfo } from '.
 import type { EventCounts } from './event-counts.js';
 import type { Losses } from './losses.js';
 import type { ProxmoxStatus } from './proxmox.js';
+
+/** The resources that cannot leave their node, by node id. */
+export type BlockedByNode = ReadonlyMap<number, readonly BlockedResource[]>;
 
 export interface ReportInput {
   readonly node: LocalNode;
@@ -45,6 +49,8 @@ export interface ReportInput {
   readonly channelProblems?: readonly Problem[];
   /** The unacknowledged resets of this node. */
   readonly resets?: readonly (Problem & { readonly incidentId?: string })[];
+  /** Absent unless the status has already checked them. */
+  readonly blocked?: BlockedByNode;
   /** The exception that has kept a part of this status from being built. */
   readonly gap?: Problem | undefined;
 }

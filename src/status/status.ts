@@ -29,7 +29,7 @@ import { levelInStack } from '../core/state/dependencies.js';
 import { nodeName, quorumVotes, type Votes, votesOf } from '../core/state/electorate.js';
 import { mayRun, needsFencing, serviceStates } from '../core/state/service-states.js';
 import type { Protection } from '../ports/watchdog.js';
-import { type BlockedByNode, blockedIn } from './blocked.js';
+import { blockedIn } from './blocked.js';
 import { drbdStatus } from './drbd.js';
 import { zeros } from './event-counts.js';
 import { currentBoundRisks, shorterBound, shortestBound, whyBoundLags } from './fence-bound.js';
@@ -37,7 +37,7 @@ import { fenceDeviceStatus, fenceTimes } from './fence-devices.js';
 import { lockTimes, lostSupplies, pauseOf } from './health.js';
 import { heartbeatDiskTimes } from './heartbeat-disk/report.js';
 import { heartbeatDiskStatus } from './heartbeat-disk/verdict.js';
-import { presentProtection, type ReportInput } from './input.js';
+import { type BlockedByNode, presentProtection, type ReportInput } from './input.js';
 import { isolationOf } from './isolation.js';
 import { lossStatus } from './losses.js';
 import { failoverTimes, reportedDetails } from './node-details.js';
@@ -80,7 +80,7 @@ export function statusReport(input: ReportInput): StatusReport {
     .map((service) => serviceStatus(cluster, service, details));
   const nodes = cluster?.electorate.nodes ?? [];
   return {
-    ...statusSummary(input, gaps),
+    ...statusSummary({ ...input, blocked: staying }, gaps),
     nodes: cluster === null ? [] : nodes.map(({ nodeId }) => nodeStatus(input, cluster, nodeId, staying)),
     badLinks: cluster === null ? [] : badLinkStatus(cluster, nowMs),
     services,
