@@ -5,7 +5,7 @@ import type { ManagerInput } from '../../core/manager/input.js';
 import type { Command } from '../../core/state/cluster-state.js';
 import type { SimNode } from '../../sim/world/node.js';
 import type { World } from '../../sim/world/world.js';
-import { poweredOff, poweredOn, shot, silent } from '../text/fence-devices.js';
+import { shot } from '../text/fence-devices.js';
 import { label } from '../text/labels.js';
 import type { Mark, Phase, PowerPhase } from '../view.js';
 
@@ -25,18 +25,18 @@ export class PowerFencing {
 
   onPowerOffSent({ nodeId, bootId }: SimNode): void {
     this.#ended.set(nodeId, bootId);
-    this.#mark(nodeId, poweredOff);
+    this.#mark(nodeId, label('poweringOff'));
   }
 
   onCommitted(command: Command, world: World): void {
     if (command.type === 'node-fenced' && (command.proof === 'device' || command.proof === 'found-off'))
       this.#fenced.set(command.nodeId, command.bootId);
     const isOff = command.type === 'node-power' && command.phase === 'off';
-    if (isOff && world.bmcs.isSilent(world.node(command.nodeId).name)) this.#mark(command.nodeId, silent);
+    if (isOff && world.bmcs.isSilent(world.node(command.nodeId).name)) this.#mark(command.nodeId, label('deviceSilent'));
   }
 
   look({ nodeId, name, up }: SimNode, world: World): void {
-    if (up && this.#off.get(nodeId)) this.#mark(nodeId, poweredOn);
+    if (up && this.#off.get(nodeId)) this.#mark(nodeId, label('poweringOn'));
     if (up) this.#off.delete(nodeId);
     else this.#off.set(nodeId, world.state.nodes[nodeId]?.power !== undefined && !world.bmcs.isSilent(name));
   }

@@ -5,9 +5,6 @@ import { label } from './labels.js';
 
 /** The cause on the timeline when a fence device has proved that a lost node is off. */
 export const shot = label('fencedByDevice');
-export const poweredOff = label('poweringOff');
-export const poweredOn = label('poweringOn');
-export const silent = label('deviceSilent');
 
 /** True for a lost node that its device powers off before its lease expires. */
 export function isBeingPowerFenced({ switching }: NodeView): boolean {
@@ -16,6 +13,6 @@ export function isBeingPowerFenced({ switching }: NodeView): boolean {
 
 /** Returns the mark for a step of a power cycle in the log; null if the step ends the cycle. */
 export function markOf(phase: unknown): string | null {
-  if (phase === 'off') return poweredOff;
-  return phase === 'on' || phase === 'undo' ? poweredOn : null;
+  if (phase === 'off') return label('poweringOff');
+  return phase === 'on' || phase === 'undo' ? label('poweringOn') : null;
 }

@@ -1,6 +1,6 @@
 /** Describes in one sentence what is happening in the cluster, and what comes next. */
 
-import { capitalized, counted, list, plural } from '../../core/text.js';
+import { capitalized, counted, durationText, list, plural } from '../../core/text.js';
 import type { StatusReport } from '../../status/report.js';
 import {
   isMissing,
@@ -119,12 +119,8 @@ function aboutShutdown(phase: NonNullable<Facts['shutdown']>, services: readonly
 }
 
 function aboutSilence({ ageMs, why }: Silence): Story {
-  const minutes = Math.round(ageMs / 60_000);
-  const age = minutes < 2 ? seconds(ageMs) : minutes < 120 ? `${minutes} min` : `${Math.round(minutes / 60)} h`;
-  return plainStory(
-    `No answer for ${age}: the state of the cluster is unknown`,
-    `Below is the last known state. ${why}`,
-  );
+  const headline = `No answer for ${durationText(ageMs)}: the state of the cluster is unknown`;
+  return plainStory(headline, `Below is the last known state. ${why}`);
 }
 
 /** Describes a node that cannot be evacuated. */
