@@ -94,6 +94,15 @@ for (const release of ['380e5c8', '69f8d10b']) {
   });
 }
 
+t.test("a colon in a quoted error does not begin the remedy of an older agent's warning", async (t) => {
+  const remedyOf = (text: string) => {
+    const warnings = [{ code: 'unknown', subjects: [], about: 'store', level: 'problem', text } as const];
+    return readCompletions['/v1/status']?.({ ...healthyReport, warnings }).warnings[0]?.remedy;
+  };
+  t.equal(remedyOf('the log cannot be stored (write: EIO): check the disk'), 'check the disk');
+  t.equal(remedyOf('the log cannot be stored (write: EIO)'), undefined);
+});
+
 t.test('what an older agent lacks ends in one line that says to restart it', async (t) => {
   const { run } = await agentOf(t, '380e5c8');
   for (const line of [...newRoutes, 'retry vm:1', 'ui']) {
