@@ -18,7 +18,9 @@ import { volatileWarning } from '../../host/os/machine.js';
 import { deviceKey } from '../../host/watchdog/devices.js';
 import type { CheckedHost, StatusReport } from '../../status/report.js';
 import { AgentClient } from '../kit/agent-client.js';
-import { type ExitCode, exitCodes, paintFor, print, printJson, withProgress } from '../kit/output.js';
+import { printAnswer } from '../kit/answers.js';
+import { asResult } from '../kit/failures.js';
+import { type ExitCode, exitCodes, paintFor, withProgress } from '../kit/output.js';
 import { readWatchdogs } from '../watchdog/list.js';
 import type { Facts, FileFacts, Finding } from './checks.js';
 import { diagnoseCluster } from './cluster.js';
@@ -42,8 +44,7 @@ export async function doctor(options: DoctorOptions): Promise<ExitCode> {
     throw new HoldfastError('HF_FORBIDDEN', 'only root can run all checks: run this as root');
   }
   const findings = diagnoseCluster(await withProgress('the checks', collect(options)));
-  if (options.json) await printJson(findings);
-  else await print(renderFindings(findings, paintFor()).join('\n'));
+  await printAnswer(findings, options.json, () => renderFindings(findings, paintFor()));
   return exitCodeFor(findings);
 }
 
@@ -57,12 +58,13 @@ export function exitCodeFor(findings: readonly Finding[]): ExitCode {
 async function collect({ socket, config: configFile, isLocal }: DoctorOptions): Promise<Facts> {
   const { config, problem } = loadConfigOrDefaults(configFile);
   const client = new AgentClient(socket ?? config.socket);
-  const agent = await statusFrom(client);
+  const answer = await client.get('/v1/status').catch(asResult);
+  const [status, agentProblem] = answer instanceof HoldfastError ? [null, answer.problem] : [answer, null];
   // The other nodes check their hosts while this one checks its own.
-  const hosts = isLocal || agent.status === null ? [] : otherHosts(client, agent.status);
+  const hosts = isLocal || status === null ? [] : otherHosts(client, status);
   // An older agent may lack these routes.
-  const disks = agent.status?.pulseDisk === null ? await client.get('/v1/disks').catch(() => null) : null;
-  const notifications = agent.status && (await client.get('/v1/notifications').catch(() => null));
+  const disks = status?.pulseDisk === null ? await client.get('/v1/disks').catch(() => null) : null;
+  const notifications = status && (await client.get('/v1/notifications').catch(() => null));
   const watchdogs = await readWatchdogs(config);
   const { confPath, keyPath, ...corosync } = await corosyncFacts();
   const files = [
@@ -74,13 +76,13 @@ async function collect({ socket, config: configFile, isLocal }: DoctorOptions): 
   ];
   const clock = await outputOf('timedatectl', 'show', '--property=NTPSynchronized', '--value');
   return {
-    status: agent.status,
-    name: agent.status?.local.name ?? hostname(),
+    status,
+    name: status?.local.name ?? hostname(),
     config,
     hasClusterChannel: (notifications?.channels.length ?? 0) > 0,
     diskCandidates: disks?.candidates ?? [],
     isWitness: (await findSelf(corosync.corosyncConf?.nodes ?? []).catch(() => undefined))?.isWitness === true,
-    agentProblems: [problem, agent.problem].filter((each) => each !== null),
+    agentProblems: [problem, agentProblem].filter((each) => each !== null),
     unitState: await outputOf('systemctl', 'show', '--property=UnitFileState', '--value', 'holdfast.service'),
     watchdogs,
     rivals: await rivalsFor(watchdogs.choice?.device ?? null, corosync.corosyncConf?.watchdogDevice ?? 'off'),
@@ -89,21 +91,18 @@ async function collect({ socket, config: configFile, isLocal }: DoctorOptions): 
     files: (await Promise.all(files)).filter((file) => file !== null),
     isClockSynchronized: clock === null ? null : clock === 'yes',
     sleepModes: await allowedSleepModes(),
-    moveProblems: await moveProblems(agent.status, migrateUriOf(config.migrateUri, agent.status?.options ?? {})),
-    diskProblems: await diskProblems(agent.status, corosync),
-    startGuardProblems: await guardProblems(agent.status),
+    moveProblems: await moveProblems(status, migrateUriOf(config.migrateUri, status?.options ?? {})),
+    diskProblems: await diskProblems(status, corosync),
+    startGuardProblems: await guardProblems(status),
     hosts: await hosts,
   };
 }
 
 async function otherHosts(client: AgentClient, { nodes, local }: StatusReport): Promise<readonly CheckedHost[]> {
-  try {
-    return (await client.get('/v1/host-checks', undefined, answerMs + 5_000)).hosts;
-  } catch (error) {
-    if (!(error instanceof HoldfastError)) throw error;
-    const failure = `this node's agent could not ask it (${error.message})`;
-    return nodes.flatMap(({ name }) => (name === local.name ? [] : { node: name, state: 'failed', failure }));
-  }
+  const answer = await client.get('/v1/host-checks', undefined, answerMs + 5_000).catch(asResult);
+  if (!(answer instanceof HoldfastError)) return answer.hosts;
+  const failure = `this node's agent could not ask it (${answer.message})`;
+  return nodes.flatMap(({ name }) => (name === local.name ? [] : { node: name, state: 'failed', failure }));
 }
 
 async function moveProblems(status: StatusReport | null, migrateUri: string): Promise<Facts['moveProblems']> {
@@ -130,17 +129,6 @@ async function guardProblems(status: StatusReport | null): Promise<Facts['startG
 async function diskProblems(status: StatusReport | null, corosync: CorosyncFacts): Promise<readonly Problem[]> {
   const own = status?.pulseDisk?.nodes.find(({ node }) => node === status.local.name);
   return own?.path == null ? [] : storageProblems(own.path, linkAddresses(corosync));
-}
-
-async function statusFrom(
-  client: AgentClient,
-): Promise<{ readonly status: StatusReport | null; readonly problem: Problem | null }> {
-  try {
-    return { status: await client.get('/v1/status'), problem: null };
-  } catch (error) {
-    if (!(error instanceof HoldfastError)) throw error;
-    return { status: null, problem: error.problem };
-  }
 }
 
 /** Returns null if the file does not exist. */

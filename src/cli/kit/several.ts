@@ -11,6 +11,7 @@ import type { Goal } from '../../status/verdicts/wait.js';
 import { AgentClient, type Change } from './agent-client.js';
 import { ask } from './answers.js';
 import { alsoAwaited, type ChangeOptions, change, made, outcomesOf } from './changes.js';
+import { asResult } from './failures.js';
 import { conclude } from './outcomes.js';
 import {
   type ExitCode,
@@ -186,14 +187,12 @@ async function makeAll(changes: readonly Named[], atOnce: number, options: Sever
 }
 
 async function resultOf({ sid, change }: Named, options: SeveralOptions, showsProgress: boolean): Promise<Result> {
-  try {
-    const answer = await made(change, options, showsProgress);
-    return answer.unchanged && change.unchanged ? { sid, answer, unchanged: change.unchanged(sid) } : { sid, answer };
-  } catch (error) {
-    if (!(error instanceof HoldfastError)) throw error;
-    const { code, message } = error;
+  const answer = await made(change, options, showsProgress).catch(asResult);
+  if (answer instanceof HoldfastError) {
+    const { code, message } = answer;
     return code === 'HF_EXISTS' ? { sid, unchanged: message } : { sid, error: { code, message } };
   }
+  return answer.unchanged && change.unchanged ? { sid, answer, unchanged: change.unchanged(sid) } : { sid, answer };
 }
 
 async function printResult(result: Result, { done }: Change): Promise<void> {

@@ -21,35 +21,27 @@ import { unloadedDrivers } from '../../host/watchdog/unloaded-drivers.js';
 import { damagedRun, type Step, ValidationFiles } from '../../host/watchdog/validation-record.js';
 import { isUnderWay } from '../../host/watchdog/validation-verdict.js';
 import type { CommonOptions } from '../kit/agent-client.js';
-import { type ExitCode, exitCodes, paintFor, print, printJson } from '../kit/output.js';
+import { printAnswer } from '../kit/answers.js';
+import { asResult } from '../kit/failures.js';
+import { type ExitCode, exitCodes, paintFor } from '../kit/output.js';
 import { type AgentChoice, renderWatchdogs, type WatchdogList } from './render.js';
 
 /** @param configFile the agent's configuration file, if the user named one */
 export async function listWatchdogs(configFile: string | undefined, { json }: CommonOptions): Promise<ExitCode> {
   const list = await readWatchdogs(loadConfig(configFile));
-  if (json) await printJson(list);
-  else await print(renderWatchdogs(list, paintFor()).join('\n'));
+  await printAnswer(list, json, () => renderWatchdogs(list, paintFor()));
   return exitCodes.done;
 }
 
 export async function readWatchdogs({ stateDir, watchdog }: Config): Promise<WatchdogList> {
   const { watchdogs, board, notes: found } = await knownWatchdogs(stateDir);
-  const isRead = await canReadRecords(stateDir);
+  // Only root may read the records. `knownWatchdogs` notes the reason if they cannot be read.
+  const results = await new ValidationFiles(stateDir).results().catch(asResult);
+  const isRead = !(results instanceof HoldfastError);
   const runs = isRead ? [...(await unfinishedRun(stateDir)), ...(await leftArmed(watchdogs, stateDir))] : [];
   const notes = [...found, ...(await misplacedFile(stateDir)), ...runs];
   const choice = isRead ? await choiceOf(watchdog, watchdogs) : null;
   return { watchdogs, choice, ...board, notes, unloadedDrivers: await unloadedDrivers(watchdogs) };
-}
-
-/** Only root may read the records. `knownWatchdogs` notes the reason if they cannot be read. */
-async function canReadRecords(stateDir: string): Promise<boolean> {
-  try {
-    await new ValidationFiles(stateDir).results();
-    return true;
-  } catch (error) {
-    if (error instanceof HoldfastError) return false;
-    throw error;
-  }
 }
 
 /** Reports a file where the records need a directory. */
@@ -65,13 +57,9 @@ async function misplacedFile(stateDir: string): Promise<readonly string[]> {
 /** Reports a validation that has no verdict yet. */
 async function unfinishedRun(stateDir: string): Promise<readonly string[]> {
   const files = new ValidationFiles(stateDir);
-  try {
-    const steps = await files.run();
-    return steps === null ? [] : [await describeRun(steps, files.runPath)];
-  } catch (error) {
-    if (error instanceof HoldfastError) return [error.message];
-    throw error;
-  }
+  const steps = await files.run().catch(asResult);
+  if (steps instanceof HoldfastError) return [steps.message];
+  return steps === null ? [] : [await describeRun(steps, files.runPath)];
 }
 
 async function describeRun([begin]: readonly Step[], path: string): Promise<string> {
@@ -95,9 +83,7 @@ export async function choiceOf(
     return { device: null, reason, protection: 'UNPROTECTED (emulated)', problem: null, holder: null };
   }
   const none = { protection: 'UNPROTECTED (no watchdog)', holder: null } as const;
-  const choice = await chooseWatchdog(configured.device, watchdogs, configured, root).catch((error: unknown) =>
-    error instanceof HoldfastError ? error : Promise.reject(error),
-  );
+  const choice = await chooseWatchdog(configured.device, watchdogs, configured, root).catch(asResult);
   const loads = watchdogs.some(({ kind }) => kind === 'software') ? '' : '; the agent tries softdog when it starts';
   if (choice instanceof HoldfastError)
     return { device: null, reason: choice.message + loads, problem: choice.message, ...none };
@@ -106,8 +92,8 @@ export async function choiceOf(
   const isNamed = known === null || known === (await watchdogAt(watchdogs, configured.device, root));
   const reason =
     (isNamed ? 'named in the configuration' : reasonFor(known, watchdogs)) + (problem === null ? '' : loads);
-  const missing = await whyMissing(device, root);
-  if (missing !== null) return { device, reason, problem: missing, ...none };
+  const found = await readKernelWatchdog(device, root).catch(asResult);
+  if (found instanceof HoldfastError) return { device, reason, problem: found.message, ...none };
   const held = known && heldByAnother(known);
   return {
     device,
@@ -129,17 +115,6 @@ function reasonFor(chosen: KnownWatchdog, all: readonly KnownWatchdog[]): string
     .map(({ device }) => device);
   const validated = chosen.validation?.verdict === 'resets' ? 'validated' : 'not validated yet';
   return ['hardware', validated, ...(others.length === 0 ? [] : [`preferred to ${others.join(', ')}`])].join('; ');
-}
-
-/** Returns why there is no such watchdog, or null if there is one. */
-async function whyMissing(device: string, root: string): Promise<string | null> {
-  try {
-    await readKernelWatchdog(device, root);
-    return null;
-  } catch (error) {
-    if (error instanceof HoldfastError) return error.message;
-    throw error;
-  }
 }
 
 // ---- watchdogs that an interrupted validation has left armed ----
