@@ -56,7 +56,7 @@ const userSchema = z.object({ user: name, node: name });
  * Later versions may add fields and kinds. They are kept and passed on, so that all nodes have the same. That does not
  * hold for new fields of the nested objects.
  */
-export const recordSchema = z.looseObject({
+const recordSchema = z.looseObject({
   /** The log index of its first command, or the id of a notification about something that is not in the log. */
   id: z.string().min(1).max(320),
   /**

@@ -328,7 +328,6 @@ export class AgentClient {
 
   /** Turns a failure to read an answer into the error for the user. */
   #refusal(error: unknown, lost: (cause: string) => HoldfastError): HoldfastError {
-    if (error instanceof HoldfastError) return error;
     if (error instanceof SyntaxError) return lost(stranger);
     return lost(`the answer was cut short (${error instanceof Error ? systemCode(error) : String(error)})`);
   }

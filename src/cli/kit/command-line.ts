@@ -143,7 +143,7 @@ export function parseInteger(name: string, text: string, lowest: number, highest
 }
 
 /** Accepts every spelling of a boolean that Proxmox VE accepts. */
-export function parseFlag(name: string, text: string): boolean {
+function parseFlag(name: string, text: string): boolean {
   const value = parseBoolean(text);
   if (value === null) throw new HoldfastError('HF_ARGUMENT', `${name} must be 0 or 1, not "${text}"`);
   return value;

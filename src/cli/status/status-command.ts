@@ -6,6 +6,8 @@ import { common, type Finish, flag, isHaManager } from '../kit/command-line.js';
 
 const verboseHelp = 'also show the load of the nodes and the cluster options';
 
+const collectLists = (text: string, earlier: readonly string[] = []): string[] => [...earlier, ...splitList(text)];
+
 /** Only `holdfast` can filter the resources. */
 export function addStatusCommand(program: Command, finish: Finish): void {
   const isPve = isHaManager(program);
@@ -16,16 +18,8 @@ export function addStatusCommand(program: Command, finish: Finish): void {
   if (!isPve) {
     command
       .option('--all', 'list every resource, even if that does not fit on the terminal')
-      .addOption(
-        new Option('--node <node>', 'only resources on this node; may be repeated').argParser(
-          (text, earlier: readonly string[] = []) => [...earlier, ...splitList(text)],
-        ),
-      )
-      .addOption(
-        new Option('--state <state>', 'only resources in this state, such as error; may be repeated').argParser(
-          (text, earlier: readonly string[] = []) => [...earlier, ...splitList(text)],
-        ),
-      )
+      .option('--node <node>', 'only resources on this node; may be repeated', collectLists)
+      .option('--state <state>', 'only resources in this state, such as error; may be repeated', collectLists)
       .addOption(new Option('--sort <order>', 'the sort order of the resources').choices(['name', 'node', 'state']));
   }
   command.action(async (...given: readonly unknown[]) => {

@@ -12,14 +12,14 @@ import { renderManagerStatus } from '../proxmox/ha-manager.js';
 import { renderServices, renderStatus } from './render.js';
 import { renderOnTerminal } from './terminal.js';
 
-export const orders = ['name', 'node', 'state'] as const;
+type SortOrder = 'name' | 'node' | 'state';
 
 export interface ServiceFilter {
   /** Names and patterns. Empty for all resources. */
   readonly names: readonly string[];
   readonly nodes?: readonly string[];
   readonly states?: readonly string[];
-  readonly sort?: (typeof orders)[number];
+  readonly sort?: SortOrder;
 }
 
 export interface StatusOptions extends CommonOptions {
@@ -80,7 +80,7 @@ function unknown(
 }
 
 /** Resources without a node come last. */
-function compared(a: ServiceStatus, b: ServiceStatus, by: (typeof orders)[number]): number {
+function compared(a: ServiceStatus, b: ServiceStatus, by: SortOrder): number {
   const byName = compareSids(a.sid, b.sid);
   if (by === 'state')
     return serviceStates.indexOf(a.state as ServiceState) - serviceStates.indexOf(b.state as ServiceState) || byName;
