@@ -32,7 +32,8 @@ export class PowerFencing {
     if (command.type === 'node-fenced' && (command.proof === 'device' || command.proof === 'found-off'))
       this.#fenced.set(command.nodeId, command.bootId);
     const isOff = command.type === 'node-power' && command.phase === 'off';
-    if (isOff && world.bmcs.isSilent(world.node(command.nodeId).name)) this.#mark(command.nodeId, label('deviceSilent'));
+    if (isOff && world.bmcs.isSilent(world.node(command.nodeId).name))
+      this.#mark(command.nodeId, label('deviceSilent'));
   }
 
   look({ nodeId, name, up }: SimNode, world: World): void {
