@@ -59,7 +59,7 @@ const refused = 'org.libvirt.Error';
 /** QEMU has to open its disks, which may be on network storage. */
 const startMs = 120_000;
 /** libvirt takes 40 s to find out that a VM's process cannot be killed. */
-const destroyMs = 60_000;
+const destroyMs = { usual: 60_000, urgent: 45_000 } as const;
 /** The first query after its start makes libvirtd probe each QEMU binary. */
 const capabilitiesMs = 60_000;
 /** Flags: the definition that takes effect at the next start, including its passwords. */
@@ -320,8 +320,8 @@ export class Libvirt {
   }
 
   /** Kills the VM at once, as if its power had failed. */
-  async destroy(path: string): Promise<void> {
-    await this.#call(domainMethod(path, 'Destroy', 'u', 0), destroyMs);
+  async destroy(path: string, isUrgent = false): Promise<void> {
+    await this.#call(domainMethod(path, 'Destroy', 'u', 0), isUrgent ? destroyMs.urgent : destroyMs.usual);
   }
 
   async abortJob(path: string): Promise<void> {

@@ -52,6 +52,8 @@ export interface VmTimes {
   readonly queuedMs: number;
   /** A guest that has not shut down by then is powered off, unless the stop has its own timeout. */
   readonly stopMs: number;
+  /** The kill of a VM that has lost its storage has failed if libvirt does not answer for this long. */
+  readonly killMs: number;
   /** The power button is pressed again after this time, because a guest that is still booting ignores it. */
   readonly pressAgainMs: number;
   readonly pollMs: number;
@@ -63,6 +65,7 @@ const defaultTimes: VmTimes = {
   startMs: 60_000,
   queuedMs: 60_000,
   stopMs: 60_000,
+  killMs: 40_000,
   pressAgainMs: 10_000,
   pollMs: 500,
   graceMs: 10_000,

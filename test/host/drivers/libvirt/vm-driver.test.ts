@@ -451,6 +451,21 @@ t.test('a VM whose disk hangs is neither started nor migrated, and is killed onl
   t.match(await driver.migrate(machine, 'node2'), { outcome: 'stopped' }, 'a disk that gives an error does not hang');
 });
 
+t.test('a kill for lost storage fails if libvirt stays silent, so that the node can be reset', async (t) => {
+  const { machine, disk, run } = vmOnDisk(t);
+  const { libvirt, driver } = await start(t, 200, { run, times: { pollMs: 5, killMs: 1_500 } });
+  const domain = libvirt.define(machine.definition);
+  domain.state = domainStates.running;
+  const kill = () => driver.run('stop', { ...machine, isStoppedForStorage: true }, 0);
+  libvirt.lostAnswers = 1;
+  t.match(await kill(), { outcome: 'killed' }, 'a restart of libvirtd is no reason');
+  domain.state = domainStates.running;
+  libvirt.isHung = true;
+  t.match(await kill(), { outcome: 'error', detail: /libvirt has not killed it/ });
+  disk.isSilent = false;
+  t.match(await kill(), { outcome: 'unclear' }, 'nor is a silent libvirt alone');
+});
+
 t.test('a VM that is paused on an I/O error is resumed when it has arrived', async (t) => {
   const { libvirt, driver } = await start(t);
   const domain = libvirt.define(definition);

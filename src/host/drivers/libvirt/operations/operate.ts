@@ -30,6 +30,12 @@ export async function operate(
   // operation.
   const asked = operation === 'monitor' && endMs !== null ? host.libvirt.until(endMs) : host.libvirt;
   let hasAnswered = false;
+  const isKill = operation === 'stop' && resource.isStoppedForStorage === true;
+  let isFaultConfirmed = false;
+  const hasFailedDisk = async (): Promise<boolean> => {
+    isFaultConfirmed = await host.disks.hasFailedDisk(readDomain(resource.definition));
+    return isFaultConfirmed;
+  };
   const work = async (): Promise<DriverOutcome> => {
     const vm = host.definitions.parse(resource);
     const path = await host.definitions.find(vm.domain, asked);
@@ -37,7 +43,7 @@ export async function operate(
     if (operation === 'start') return start(host, vm, path, endMs);
     if (path === null) return afterEnd(host, vm, null, 'libvirt on this node does not know it', false);
     if (operation === 'monitor') return monitor(host, vm, path, asked);
-    if (resource.isStoppedForStorage && !(await host.disks.hasFailedDisk(vm.domain))) {
+    if (isKill && !(await hasFailedDisk())) {
       const { result } = await stateOf(host, path);
       if (result.outcome === 'running') return result;
     }
@@ -53,9 +59,12 @@ export async function operate(
       try {
         return await work();
       } catch (error) {
-        // libvirt often hangs together with the storage, and then only a reset of this node helps.
-        const patienceMs = resource.isStoppedForStorage ? 0 : silentMs;
-        if (!isSilence(error) || performance.now() >= (endMs ?? killFromMs + patienceMs)) throw error;
+        if (!isSilence(error)) throw error;
+        if (performance.now() >= (endMs ?? killFromMs + (isKill ? host.times.killMs : silentMs))) {
+          // libvirt often hangs together with the storage, and then only a reset of this node helps.
+          if (!isKill || !(isFaultConfirmed || (await hasFailedDisk()))) throw error;
+          return { outcome: 'error', detail: `libvirt has not killed it (${(error as Error).message})` };
+        }
         await sleep(host.times.pollMs);
       }
     }

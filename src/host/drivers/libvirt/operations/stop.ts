@@ -52,7 +52,7 @@ export async function stop(host: VmHost, vm: Vm, path: string, killFromMs: numbe
 export async function powerOff(host: VmHost, vm: Vm, path: string): Promise<DriverOutcome> {
   await host.lastWrites.expect(vm.domain.uuid);
   for (const giveUpMs = performance.now() + destroyedMs; performance.now() < giveUpMs; ) {
-    await host.libvirt.destroy(path).catch(unlessRefused);
+    await host.libvirt.destroy(path, vm.resource.isStoppedForStorage).catch(unlessRefused);
     const status = await host.libvirt.statusOf(path);
     if (status.state === 'off') {
       const end = await afterEnd(host, vm, status, 'it did not shut down in time, so it was powered off', true);
