@@ -7,11 +7,13 @@
 import { sometimes } from '../../marks.js';
 import { situationOf } from '../../placement/query.js';
 import { whyStuck } from '../../placement/reasons.js';
-import type { EvacuationKind, ServiceRecord } from '../../state/cluster-state.js';
+import { type EvacuationKind, isToBeKilled, type ServiceRecord } from '../../state/cluster-state.js';
 import { isHalted, type ManagerInput, movesLive, presentLoads, wasEvacuated } from '../input.js';
+import { firstDelayMs } from '../planner/back-off.js';
 import { type Intent, queryOf } from '../planner/intents.js';
 import type { Round } from '../round.js';
 import { isSteady } from '../services/moves.js';
+import type { Presence } from '../unstoppable.js';
 import { faultsToReport, type HealthFault, healthFaults, lastingS } from './faults.js';
 
 /** The protocol version that introduced the memo `rescue`. */
@@ -29,6 +31,8 @@ const reportSpreadMs = 3_000;
 const killContrastMs = 120_000;
 /** The first failed migration may be the fault of its target, so a second one is tried before a paused VM is killed. */
 const migrationsBeforeKill = 2;
+/** Its failed migrations say nothing about a kill, so their growing back-off does not delay it. */
+const killDelayMs = firstDelayMs;
 /**
  * If the fault has followed a resource to its new node, more moves would not help. It also does not fail back before
  * this time.
@@ -117,8 +121,10 @@ function departuresWith(first: ServiceRecord, lacks: readonly Lack[], round: Rou
   for (const resource of setBeside(first, round)) {
     const own = lacks.filter(({ nodeId, users }) => nodeId === resource.nodeId && users.has(resource.sid));
     const way = wayOut(resource, own, round);
-    if ('stays' in way || !isSteady(resource, round) || round.decided.has(resource.sid)) return null;
-    departures.set(resource, isStranded(resource, own, round) ? 'kill' : way.rescue);
+    if ('stays' in way || round.decided.has(resource.sid)) return null;
+    const isKill = isStranded(resource, own, round);
+    if (!isSteady(resource, round, isKill ? killDelayMs : undefined)) return null;
+    departures.set(resource, isKill ? 'kill' : way.rescue);
   }
   return departures;
 }
@@ -132,6 +138,19 @@ function isStranded(resource: ServiceRecord, own: readonly Lack[], { input }: Ro
   if (input.state.options.uselessNodes !== 'all' || resource.failedMoves < migrationsBeforeKill) return false;
   const failing = own.filter(({ kind }) => kind === 'storage');
   return failing.length > 0 && failing.every(({ surelyBetter }) => surelyBetter.length > 0);
+}
+
+/**
+ * Says what is left to save of a VM that `on-degraded=restart` may kill, because its storage has been lost for long
+ * enough; null for any other resource.
+ */
+export function prospectOf(resource: ServiceRecord, { state, loads }: Presence): 'none' | 'migration' | null {
+  if (state.options.uselessNodes !== 'all') return null;
+  const lost = (loads.get(resource.nodeId ?? 0)?.supplies?.storage ?? []).filter(
+    ({ silentS, sids }) => silentS * 1_000 >= killContrastMs && sids.includes(resource.sid),
+  );
+  if (lost.length === 0) return null;
+  return isToBeKilled(resource) || lost.some(({ error }) => error === null) ? 'none' : 'migration';
 }
 
 /** Returns the resource, and the other members of its set that are started on its node. */
@@ -184,6 +203,7 @@ function leave(first: ServiceRecord, group: Departures, lacks: readonly Lack[], 
     },
     reason: (_, targetId) => `${loss(here, round)}, which ${round.nameOf(targetId)} still has`,
     relocates: (member) => group.get(member) === 'kill',
+    longestDelayMs: isKill ? killDelayMs : undefined,
     memoOf: (member) => ({ rescue: group.get(member) ?? 'move' }),
   };
 }

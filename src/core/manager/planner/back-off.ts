@@ -5,7 +5,7 @@ import type { ServiceRecord } from '../../state/cluster-state.js';
 import type { ManagerInput } from '../input.js';
 
 /** Delay before the manager retries a failed move. It doubles whenever a target fails again. */
-const firstDelayMs = 10_000;
+export const firstDelayMs = 10_000;
 export const longestDelayMs = 900_000;
 /** Enough for every node of the largest cluster to fail twice. */
 const maxFailedTargets = 128;
@@ -43,8 +43,8 @@ export function failedRounds({ sid, failedMoves }: ServiceRecord, input: Manager
  * Returns the maximum time until a move is retried; 0 if none has failed. Only the leader knows when the delay began
  * (`whileStarted`). This records nothing, because operators may ask at any time.
  */
-export function backOffLeftMs(resource: ServiceRecord, input: ManagerInput): number {
+export function backOffLeftMs(resource: ServiceRecord, input: ManagerInput, longestMs = longestDelayMs): number {
   if (resource.failedMoves === 0) return 0;
   const waitedMs = input.leader.inOffice.peekMs(resource.sid, resource.uid, input.nowMs) ?? 0;
-  return Math.max(0, Math.min(longestDelayMs, firstDelayMs * 2 ** (failedRounds(resource, input) - 1)) - waitedMs);
+  return Math.max(0, Math.min(longestMs, firstDelayMs * 2 ** (failedRounds(resource, input) - 1)) - waitedMs);
 }

@@ -52,6 +52,8 @@ export interface Intent extends Partial<Omit<PlacementQuery, 'sid' | 'kind'>> {
   readonly reasonOfOthers?: string;
   /** True if the member has to be stopped, although it could migrate live. */
   readonly relocates?: (member: ServiceRecord, targetId: number) => boolean;
+  /** Shortens the delay after the members' failed moves. Absent: the usual limit. */
+  readonly longestDelayMs?: number | undefined;
   readonly memoOf?: (member: ServiceRecord) => Partial<ServiceMemo>;
   /** Returns what happens if no node can take it, for the reason given. Absent: it waits. */
   readonly otherwise?: (reason: string) => Step;

@@ -146,7 +146,7 @@ function planMove(intent: Intent, round: Round): Step {
   const { resource } = intent;
   assert(resource.state === 'started', `${resource.sid} is moved in ${resource.state}`);
   const cause: Cause = causes[intent.cause];
-  if (mustWait(cause, round.membersOf(resource), round)) return null;
+  if (mustWait(intent, round.membersOf(resource), round)) return null;
   const { nodeId: targetId, reason } = selectFor(intent, round);
   if (targetId === null) return intent.otherwise?.(reason) ?? null;
   // The other members have their own intents to come here.
@@ -174,7 +174,8 @@ function planMove(intent: Intent, round: Round): Step {
   return null;
 }
 
-function mustWait({ backsOff, scouts, urgency }: Cause, members: readonly ServiceRecord[], round: Round): boolean {
+function mustWait(intent: Intent, members: readonly ServiceRecord[], round: Round): boolean {
+  const { backsOff, scouts, urgency }: Cause = causes[intent.cause];
   if (!backsOff || members.some((member) => isOutOfTime(member, round))) return false;
   return members.some((member) => {
     const isMoving = member.state !== 'relocate' && round.placement.resource(member.sid)?.targetNodeId != null;
@@ -182,7 +183,7 @@ function mustWait({ backsOff, scouts, urgency }: Cause, members: readonly Servic
     if (member.state !== 'started') return false;
     // One that is still starting would be left behind.
     if (!member.running && urgency !== 'must-leave' && urgency !== 'joining') return true;
-    return backOffLeftMs(member, round.input) > 0;
+    return backOffLeftMs(member, round.input, intent.longestDelayMs) > 0;
   });
 }
 

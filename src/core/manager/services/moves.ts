@@ -214,8 +214,11 @@ function findRoomIn(round: Round): Room {
 }
 
 /** True if the resource runs as requested on a node in normal operation, and no move of it is pending or backing off. */
-export function isSteady(resource: ServiceRecord | undefined, round: Round): boolean {
+export function isSteady(resource: ServiceRecord | undefined, round: Round, longestDelayMs?: number): boolean {
   if (resource?.state !== 'started' || !resource.running || resource.order !== null || !isWanted(resource))
     return false;
-  return round.steadyBoots.get(resource.nodeId ?? 0) === resource.bootId && backOffLeftMs(resource, round.input) === 0;
+  return (
+    round.steadyBoots.get(resource.nodeId ?? 0) === resource.bootId &&
+    backOffLeftMs(resource, round.input, longestDelayMs) === 0
+  );
 }
