@@ -25,6 +25,7 @@ import { readWatchdogs } from '../watchdog/list.js';
 import type { Facts, FileFacts, Finding } from './checks.js';
 import { diagnoseCluster } from './cluster.js';
 import { type CorosyncFacts, corosyncFacts, linkAddresses, outputOf } from './corosync-facts.js';
+import { sharedLinkNotes } from './migration-link.js';
 import { renderFindings } from './render.js';
 import { allowedSleepModes } from './sleep-modes.js';
 import { startGuardProblems } from './start-guard.js';
@@ -91,7 +92,7 @@ async function collect({ socket, config: configFile, isLocal }: DoctorOptions): 
     files: (await Promise.all(files)).filter((file) => file !== null),
     isClockSynchronized: clock === null ? null : clock === 'yes',
     sleepModes: await allowedSleepModes(),
-    moveProblems: await moveProblems(status, migrateUriOf(config.migrateUri, status?.options ?? {})),
+    moveProblems: await moveProblems(status, migrateUriOf(config.migrateUri, status?.options ?? {}), corosync),
     diskProblems: await diskProblems(status, corosync),
     startGuardProblems: await guardProblems(status),
     hosts: await hosts,
@@ -105,7 +106,11 @@ async function otherHosts(client: AgentClient, { nodes, local }: StatusReport): 
   return nodes.flatMap(({ name }) => (name === local.name ? [] : { node: name, state: 'failed', failure }));
 }
 
-async function moveProblems(status: StatusReport | null, migrateUri: string): Promise<Facts['moveProblems']> {
+async function moveProblems(
+  status: StatusReport | null,
+  migrateUri: string,
+  corosync: CorosyncFacts,
+): Promise<Facts['moveProblems']> {
   if (status?.proxmox !== undefined) return [];
   const self = status?.local.name;
   const nodes = (status?.nodes ?? []).filter(
@@ -114,7 +119,8 @@ async function moveProblems(status: StatusReport | null, migrateUri: string): Pr
   const here = (status?.services ?? []).filter(({ sid, node }) => sid.startsWith('vm:') && node === self);
   const settings = { migrateUri, nodes: nodes.map(({ name }) => name), sids: here.map(({ sid }) => sid) };
   const bus = new Bus();
-  return findMoveProblems(settings, new Libvirt(bus)).finally(() => bus.close());
+  const found = await findMoveProblems(settings, new Libvirt(bus)).finally(() => bus.close());
+  return [...found, ...(await sharedLinkNotes(settings, status?.options ?? {}, corosync))];
 }
 
 async function guardProblems(status: StatusReport | null): Promise<Facts['startGuardProblems']> {
