@@ -131,8 +131,8 @@ function switchFailure(
 
 /** Failing storage is detected within 20 s, and the fault then has to last. */
 const evacuationMs = (20 + lastingS) * 1_000;
-/** Measured, see holdfast-figures(7). Most of it is waiting for the storage, and then for writes in flight. */
-const restartMs = 360_000;
+/** See holdfast-figures(7). Most of it is waiting for the storage, and then for writes in flight or a reset. */
+const restartMs = 300_000;
 
 function storageFailure({ nodes, services, options }: StatusReport): Verdict {
   if (!services.some(({ sid }) => sid.startsWith('vm:'))) {

@@ -168,7 +168,7 @@ const outlooks: readonly (readonly [string, Partial<Facts>, string, number | nul
   ['storage', {}, 'unknown', null, /there are none/],
   ['storage', withVms('tell'), 'no', null, /on-degraded=warn/],
   ['storage', withVms('move'), 'partly', 50_000, /waits for the storage/],
-  ['storage', withVms('all'), 'yes', 360_000, /restarted elsewhere/],
+  ['storage', withVms('all'), 'yes', 300_000, /restarted elsewhere/],
   ['storage', withVms('all', 'failed'), 'no', null, /fewer than two nodes .* \/vms/],
 ];
 
