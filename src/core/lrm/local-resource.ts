@@ -25,6 +25,8 @@ export interface LocalResource {
   queuedSinceMs: number | null;
   /** The progress of the current migration, for display; null if it is unknown. */
   progress: string | null;
+  /** The current migration has not begun, because a user's job such as a backup is running. */
+  awaitsJob: boolean;
   /** The message of the last operation, and when it ended. */
   detail: string;
   checkedMs: number;
@@ -60,6 +62,7 @@ export function newLocalResource(record: ServiceRecord): LocalResource {
     freshness: 'current',
     queuedSinceMs: null,
     progress: null,
+    awaitsJob: false,
     detail: '',
     checkedMs: 0,
     nextMonitorMs: 0,

@@ -78,6 +78,7 @@ export function onOutcome(lrm: Lrm, reported: OperationOutcome, nowMs: number, e
   wake(lrm, local.sid);
   local.operationId = null;
   local.progress = null;
+  local.awaitsJob = false;
   local.isProbeOverdue = outcome.outcome === 'running' && outcome.isProbeOverdue === true;
   local.checkedMs = nowMs;
   local.nextMonitorMs =
@@ -194,11 +195,12 @@ export function onChanged(lrm: Lrm, sid: string, nowMs: number): void {
   noteChange(lrm, false);
 }
 
-export function onProgress(lrm: Lrm, operationId: number, detail: string): void {
+export function onProgress(lrm: Lrm, operationId: number, detail: string, isWaiting = false): void {
   const running = lrm.operations.get(operationId);
   const local = running && lrm.resources.get(running.sid);
   if (local === undefined) return;
   local.progress = detail.slice(0, detailLimit);
+  local.awaitsJob = isWaiting;
   noteChange(lrm);
 }
 

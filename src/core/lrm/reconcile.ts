@@ -111,6 +111,8 @@ export function reconcile(lrm: Lrm, permission: Permission, nowMs: number, effec
 
 function mustCancel(lrm: Lrm, local: LocalResource, resource: ServiceRecord, { isHandingOver }: Permission): boolean {
   if (isCalledBack(resource) || local.moveDeadline === 'passed') return true;
+  // A job may take hours, and a stop must not wait for it.
+  if (local.awaitsJob && (resource.requested !== 'started' || resource.removing)) return true;
   return failedRequirement(lrm, resource) !== null || isHandingOver(resource.targetId);
 }
 
@@ -132,6 +134,9 @@ function followClocks(lrm: Lrm, sid: string, permission: Permission, nowMs: numb
   // Otherwise each attempt has the whole timeout.
   const isOneDeadline = resource.onMigrateFailure === 'wait' ? permission.isLeaving : permission.isDraining;
   if (!isOneDeadline && operationOf(lrm, local) !== 'migrate') local.moveDeadline = null;
+  // Waiting for a job is no failed attempt. A node that is about to go down cannot wait for ever.
+  else if (local.awaitsJob && !permission.isLeaving && before !== 'passed')
+    local.moveDeadline = nowMs + resource.timeoutMigrateS * 1_000;
   else if (before !== 'passed' && nowMs >= before) local.moveDeadline = 'passed';
   if ((before === 'passed') !== (local.moveDeadline === 'passed')) {
     wake(lrm, sid);

@@ -285,7 +285,7 @@ export type NodeEvent =
   /** An operation on a resource has finished. */
   | { readonly type: 'outcome'; readonly outcome: OperationOutcome }
   /** A migration is in progress; `detail` says how far it has got. */
-  | { readonly type: 'progress'; readonly operationId: number; readonly detail: string }
+  | { readonly type: 'progress'; readonly operationId: number; readonly detail: string; readonly isWaiting?: boolean }
   /** The driver has reported that a resource may have changed. */
   | { readonly type: 'changed'; readonly sid: string }
   | { readonly type: 'watchdog'; readonly event: WatchdogEvent }

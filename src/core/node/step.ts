@@ -298,7 +298,7 @@ function onEvent(turn: Turn, event: NodeEvent): void {
       withLrm(turn, () => onChanged(cluster.lrm, event.sid, nowMs));
       break;
     case 'progress':
-      withLrm(turn, () => onProgress(cluster.lrm, event.operationId, event.detail));
+      withLrm(turn, () => onProgress(cluster.lrm, event.operationId, event.detail, event.isWaiting));
       break;
     case 'watchdog':
       onWatchdog(cluster.watchdog, event.event, nowMs, effects);
