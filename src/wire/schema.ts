@@ -390,6 +390,7 @@ const serviceRecord = z.strictObject({
   isInterrupted: z.exactOptional(z.literal(true)),
   isRestarting: z.exactOptional(z.literal(true)),
   isProbing: z.exactOptional(z.literal(true)),
+  mayBeResized: z.exactOptional(z.literal(true)),
   hasRun: z.exactOptional(z.literal(true)),
   replaces: z.exactOptional(z.array(count).max(limits.services)),
   removal: z.exactOptional(

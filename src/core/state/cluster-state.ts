@@ -204,6 +204,11 @@ export interface ServiceRecord extends ResourceSettings, ServiceMemo {
   readonly lastRun?: { readonly nodeId: number; readonly uid: number };
   /** Log index at which an operator last replaced its definition. Older edits are stale too. Absent if never. */
   readonly definedIndex?: number;
+  /**
+   * Its definition may have been edited before cluster version 5, when its size did not follow. Absent after the next change of
+   * its size, which its owner proposes.
+   */
+  readonly mayBeResized?: true;
   /** A secret. Absent until a node is known to have it. */
   readonly tpm?: StoredTpm;
   /**

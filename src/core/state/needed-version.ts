@@ -110,6 +110,11 @@ export function tracksReplacements({ clusterVersion = 0 }: ClusterState): boolea
   return clusterVersion >= 5;
 }
 
+/** True if the definition of a VM may hold its snapshots, checkpoints and seed, and a `ServiceRecord` `mayBeResized`. */
+export function carriesVmState({ clusterVersion = 0 }: ClusterState): boolean {
+  return clusterVersion >= 5;
+}
+
 /** The version that introduced `isProbing` in a `ServiceRecord`. */
 export const reprobesSince = commandsSince['service-probe'];
 

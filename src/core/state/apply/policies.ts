@@ -10,7 +10,7 @@ import {
   limits,
   refuse,
 } from '../cluster-state.js';
-import { managesWorkloads, tracksReplacements } from '../needed-version.js';
+import { carriesVmState, managesWorkloads, storesRevisions, tracksReplacements } from '../needed-version.js';
 import type { ClusterOptions } from '../settings.js';
 import { refuseTooLarge, sizeOfGroup, sizeOfRule } from '../settings-size.js';
 import { seemsToHaveRun } from '../workloads.js';
@@ -121,7 +121,13 @@ export function optionsInEffect(state: ClusterState): ClusterOptions {
 export function raiseVersion(state: ClusterState, version: number, clusterId?: string): ApplyResult {
   state.options = optionsInEffect(state);
   const wasTracked = tracksReplacements(state);
+  const [hadRevisions, hadVmState] = [storesRevisions(state), carriesVmState(state)];
   state.clusterVersion = Math.max(state.clusterVersion ?? 0, version);
+  // Where the log shows that no edit was made, a size that differs from the definition is the operator's.
+  if (!hadVmState && carriesVmState(state))
+    for (const service of Object.values(state.services))
+      if (service.definition !== '' && (service.revision !== undefined || !hadRevisions))
+        state.services[service.sid] = { mayBeResized: true, ...service };
   if (!wasTracked && tracksReplacements(state))
     for (const service of Object.values(state.services).filter(seemsToHaveRun))
       state.services[service.sid] = { hasRun: true, ...service };

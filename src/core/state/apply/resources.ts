@@ -52,6 +52,7 @@ type Flag =
   | 'removal'
   | 'isProbing'
   | 'hasRun'
+  | 'mayBeResized'
   | 'replaces'
   | 'drbd';
 
@@ -193,6 +194,7 @@ export function changedResource(
   const overridden: Flag[] = changes.requested === undefined ? [] : ['isRestarting'];
   if (changes.requested !== undefined || changesIdentity) overridden.push('isInterrupted');
   if (changesIdentity) overridden.push('hasRun');
+  if (changes.cpus !== undefined || changes.memoryMiB !== undefined) overridden.push('mayBeResized');
   return {
     ...without(service, overridden),
     ...changes,
