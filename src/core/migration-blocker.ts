@@ -6,3 +6,9 @@ export interface MigrationBlocker {
   /** Absent if it ends by itself. */
   readonly remedy?: string;
 }
+
+/** Why the live migration of a resource is expected to fail. It can still be relocated. */
+export interface MigrationRefusal extends MigrationBlocker {
+  /** The nodes for which it has really failed. Absent if it is a prediction, which holds for all. */
+  readonly targets?: readonly string[];
+}

@@ -221,15 +221,14 @@ const hugePagePool = z.object({
   canGrow: z.boolean(),
 });
 
-const migrationBlockers = z
-  .array(
-    z.object({
-      sid,
-      reason: z.string().max(limits.obstacleText),
-      remedy: z.exactOptional(z.string().max(limits.obstacleText)),
-    }),
-  )
-  .max(limits.obstacles);
+const migrationBlocker = z.object({
+  sid,
+  reason: z.string().max(limits.obstacleText),
+  remedy: z.exactOptional(z.string().max(limits.obstacleText)),
+});
+const migrationRefusal = migrationBlocker.extend({
+  targets: z.exactOptional(z.array(z.string().max(limits.text)).max(limits.members)),
+});
 
 const nodeReport = z.object({
   sinceIndex: count,
@@ -251,11 +250,12 @@ const nodeReport = z.object({
         text: z.string().max(limits.obstacleText),
         remedyAt: z.exactOptional(z.int().min(0).max(limits.obstacleText)),
         prevents: z.boolean(),
+        concerns: z.exactOptional(z.enum(['migration', 'start'])),
       }),
     )
     .max(limits.obstacles),
-  migrationBlockers: z.exactOptional(migrationBlockers),
-  migrationRefusals: z.exactOptional(migrationBlockers),
+  migrationBlockers: z.exactOptional(z.array(migrationBlocker).max(limits.obstacles)),
+  migrationRefusals: z.exactOptional(z.array(migrationRefusal).max(limits.obstacles)),
   drbd: z.exactOptional(
     z
       .array(

@@ -7,6 +7,7 @@ import { compileRules } from '../../core/placement/compiled-rules.js';
 import type { ColocationSet } from '../../core/placement/rules.js';
 import { nameOfChoice } from '../../core/placement/rules.js';
 import { problem } from '../../core/problem.js';
+import type { Obstacle } from '../../core/protocol/messages.js';
 import { isRestartPending } from '../../core/state/apply/resources.js';
 import type { ClusterState, NodeRecord, Order, ServiceRecord } from '../../core/state/cluster-state.js';
 import { lostRequirement } from '../../core/state/dependencies.js';
@@ -85,17 +86,21 @@ export function planMove(context: ChangeContext, sid: string, node: string, kind
     throw new HoldfastError('HF_CONFLICT', `${service.sid} is being restarted: wait until it is running`);
   refuseUnmovable(service);
   const command = { type: 'resource-move', sid: service.sid, kind, nodeId: target.nodeId } as const;
-  if ((service.order?.nodeId ?? service.targetId ?? service.nodeId) === target.nodeId)
+  const { order } = service;
+  // A request of the other kind replaces one that has not begun.
+  const isRepeated = order === null || order.kind === kind;
+  if (isRepeated && (order?.nodeId ?? service.targetId ?? service.nodeId) === target.nodeId)
     return { ...planned(service.sid, command), unchanged: true };
   refuseTarget(context, service, target);
   const set = compileRules(ruleInput(context.state, context.nodeNames)).sets.get(service.sid);
   refuseRestart(context, service, kind, set);
+  for (const each of set?.sids ?? [service.sid]) refuseAbort(context, each, kind);
   const others = (set?.sids ?? []).filter((other) => other !== service.sid && !isOn(context, other, target));
   return {
     command,
     subject: service.sid,
     warnings: [
-      ...context.obstaclesOf(target.nodeId, service.sid).map(({ text }) => `on ${target.name}, ${text}`),
+      ...obstacleWarnings(context, service, target, kind),
       ...failureWarnings(context, set?.sids ?? [service.sid], target),
       ...liveWarnings(context, service, kind),
       ...(kind === 'migrate' && mayRun(service.state) ? [] : tpmWarnings(context, service, target.nodeId)),
@@ -143,6 +148,32 @@ function refuseRestart(context: ChangeContext, service: ServiceRecord, kind: Ord
   if (lost === null || (kind === 'migrate' && !hasBase && migratesLive(context, service))) return;
   const remedy = `have Holdfast manage that again, or stop ${service.sid}`;
   throw new HoldfastError('HF_CONFLICT', problem(`${service.sid} cannot be moved, because ${lost}`, remedy));
+}
+
+/** A live migration waits for a user's job, but a stop would abort it. Proxmox VE locks such a guest itself. */
+function refuseAbort(context: ChangeContext, sid: string, kind: Order['kind']): void {
+  const service = context.state.services[sid];
+  if (!service?.running || service.definition === '' || (kind === 'migrate' && migratesLive(context, service))) return;
+  const report = context.agent?.node.cluster?.peers.get(service.nodeId ?? 0)?.load;
+  const blocker = report?.migrationBlockers?.find((each) => each.sid === sid);
+  if (blocker === undefined) return;
+  const cause = `${sid} cannot be stopped for a move, because ${blocker.reason}`;
+  throw new HoldfastError('HF_CONFLICT', problem(cause, 'wait until that has ended, or abort it with virsh'));
+}
+
+/** A preview names for itself what concerns only the move. */
+function obstacleWarnings(
+  context: ChangeContext,
+  { sid }: ServiceRecord,
+  target: NodeRecord,
+  kind: Order['kind'],
+): string[] {
+  const isMet = ({ concerns }: Obstacle): boolean =>
+    concerns === undefined || (context.isReal && (concerns === 'start' || kind === 'migrate'));
+  return context
+    .obstaclesOf(target.nodeId, sid)
+    .filter(isMet)
+    .map(({ text }) => `on ${target.name}, ${text}`);
 }
 
 /** The operator may have fixed the cause, so the move is tried. */

@@ -83,13 +83,22 @@ function whyNoOtherNode(resource: ServiceRecord, { placement }: Round): Cause | 
   return whyStuck(situationOf(placement, queryOf({ cause: 'drain', resource })));
 }
 
+/** A blocker that ends by itself, such as a backup, may still take hours. */
+function awaitedBlocker(resource: ServiceRecord, round: Round): Cause | null {
+  for (const { sid } of [resource, ...round.membersOf(resource)]) {
+    const blocker = round.placement.node(resource.nodeId)?.migrationBlockers?.get(sid);
+    if (blocker !== undefined) return { reason: sid === resource.sid ? blocker.reason : `${sid}: ${blocker.reason}` };
+  }
+  return null;
+}
+
 function whyNotMoved(resource: ServiceRecord, round: Round): Cause | null {
   const lost = round.lostRequirement(resource);
   // It is about to be stopped.
   if (!isWanted(resource) || (lost !== null && !lacksOnlyIgnored(round.state, resource))) return null;
   if (lost !== null && (round.basesOf(resource).length > 0 || !movesLive(resource, round.hostOf(resource))))
     return { reason: lost, remedy: `have Holdfast manage that again, or stop ${resource.sid}` };
-  const cause = whyNoOtherNode(resource, round);
+  const cause = whyNoOtherNode(resource, round) ?? awaitedBlocker(resource, round);
   const isBackingOff = (member: ServiceRecord): boolean =>
     member.state === 'started' && backOffLeftMs(member, round.input) > 0;
   const failed = [resource, ...round.membersOf(resource)].find(isBackingOff) ?? resource;

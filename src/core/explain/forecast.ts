@@ -10,10 +10,11 @@ import { decideAll } from '../manager/manager.js';
 import { longestDelayMs } from '../manager/planner/back-off.js';
 import { ResourceIndex } from '../manager/resource-index.js';
 import { movesTriedBeforeStop } from '../manager/services/moves.js';
+import type { MigrationRefusal } from '../migration-blocker.js';
 import { missingAddress } from '../migration-network.js';
 import type { NodeSelection } from '../placement/placement.js';
 import { problem } from '../problem.js';
-import type { Heartbeat, LrmMode, LrmResult } from '../protocol/messages.js';
+import type { Heartbeat, LrmMode, LrmResult, Obstacle } from '../protocol/messages.js';
 import { apply } from '../state/apply/apply.js';
 import {
   type ApplyResult,
@@ -193,14 +194,23 @@ export class Forecast {
   }
 
   #whyMigrationFails({ sid, nodeId, targetId }: ServiceRecord): string | undefined {
-    const refusal = this.#present.loads.get(nodeId ?? 0)?.migrationRefusals?.find((each) => each.sid === sid);
+    const isForTarget = ({ targets }: MigrationRefusal): boolean =>
+      targets?.includes(this.nameOf(targetId) ?? '') ?? true;
+    const refusals = this.#present.loads.get(nodeId ?? 0)?.migrationRefusals;
+    const refusal = refusals?.find((each) => each.sid === sid && isForTarget(each));
     if (refusal !== undefined) return problem(refusal.reason, refusal.remedy).text;
+    const found = this.#reportedOn(targetId, sid).find(({ concerns }) => concerns === 'migration');
+    if (found !== undefined) return `${this.nameOf(targetId)} reports that ${found.text}`;
     const ends = [nodeId, targetId].map((id) => [this.nameOf(id) ?? '', this.#present.loads.get(id ?? 0)] as const);
     return missingAddress(this.state.options.migrationNetwork, ends)?.text ?? this.#obstacleOn(targetId, sid);
   }
 
   #obstacleOn(nodeId: number | null, sid: string): string | undefined {
-    return this.#present.loads.get(nodeId ?? 0)?.obstacles.find((each) => each.prevents && each.sid === sid)?.text;
+    return this.#reportedOn(nodeId, sid).find(({ prevents }) => prevents)?.text;
+  }
+
+  #reportedOn(nodeId: number | null, sid: string): Obstacle[] {
+    return this.#present.loads.get(nodeId ?? 0)?.obstacles.filter((each) => each.sid === sid) ?? [];
   }
 
   #note(before: ServiceRecord, { sid, state, nodeId, targetId, reason }: Command & { type: 'service-state' }): void {

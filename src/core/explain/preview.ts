@@ -88,6 +88,8 @@ export function* previewSteps(
     staying: newlyBlocked(anyway, final),
     warnings: [
       ...migrationWarnings(forecast, baseline),
+      ...arrivalWarnings(present, moves),
+      ...jobWarnings(present, moves),
       ...warningsOf(anyway.input, final.input),
       ...newlyMisplaced(anyway, final),
       ...unsettled,
@@ -136,6 +138,26 @@ function migrationWarnings({ failedMigrations, moves }: Forecast, baseline: Fore
     if (last?.how === 'migrate') return [];
     const fate = last?.how === 'relocate' ? `is restarted on ${last.to} after several attempts` : 'stays where it is';
     return `${sid} ${fate}, because ${cause}`;
+  });
+}
+
+/** Names the media and disks that resources would lack on their new nodes. */
+function arrivalWarnings({ loads, state }: ManagerInput, moves: readonly PreviewedMove[]): string[] {
+  return [...loads].flatMap(([nodeId, { obstacles }]) => {
+    const name = state.nodes[nodeId]?.name;
+    const arrives = (sid: string): boolean => moves.some((move) => move.sid === sid && move.to === name);
+    return obstacles.flatMap(({ sid, text, concerns }) =>
+      concerns === 'start' && arrives(sid) ? `${sid} on ${name}: ${text}` : [],
+    );
+  });
+}
+
+/** Only a requested move begins in spite of a blocker. The driver then waits for one that ends by itself. */
+function jobWarnings({ loads }: ManagerInput, moves: readonly PreviewedMove[]): string[] {
+  const blockers = [...loads.values()].flatMap(({ migrationBlockers = [] }) => migrationBlockers);
+  return blockers.flatMap(({ sid, reason, remedy }) => {
+    const migrates = moves.some((move) => move.sid === sid && move.how === 'migrate');
+    return remedy === undefined && migrates ? `${sid} cannot leave yet, because ${reason}` : [];
   });
 }
 

@@ -32,6 +32,10 @@ export interface PlacementNode {
   readonly otherGuests: number;
   /** What its preflight checks have found, by sid. */
   readonly obstacles: ReadonlyMap<string, string>;
+  /** By resource, why its live migration to this node would fail. */
+  readonly migrationObstacles?: ReadonlyMap<string, string> | undefined;
+  /** By resource, why its live migration from this node would fail. */
+  readonly migrationRefusals?: ReadonlyMap<string, Omit<MigrationBlocker, 'sid'>> | undefined;
   /** What keeps resources on it, by sid. */
   readonly migrationBlockers?: ReadonlyMap<string, Omit<MigrationBlocker, 'sid'>> | undefined;
   /** Returns its DRBD replica of a resource: null if it has none, and undefined if the resource needs none. */

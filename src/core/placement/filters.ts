@@ -64,6 +64,7 @@ export const filters = {
   'new-storage-fault': { ...unproven, isBrief: true, refusesRequest: true, test: fault('storage', 'new') },
   'new-network-fault': { ...unproven, test: fault('network', 'new') },
   unchecked: { ...unproven, isBrief: true, test: unchecked },
+  'migration-obstacle': { scope: 'newcomer', forbidsUpTo: 'optional', test: migrationObstacle },
   'failed-migration': { scope: 'newcomer', forbidsUpTo: null, test: failedMigration },
   'past-fault': { scope: 'newcomer', forbidsUpTo: 'optional', test: pastFault },
   unstable: { scope: 'newcomer', forbidsUpTo: 'optional', test: unstable },
@@ -144,6 +145,23 @@ function migrationBlocker(situation: Situation, node: PlacementNode, member: Pla
   const reason =
     member === situation.asker ? blocker.reason : `${member.sid} cannot leave ${host.name} (${blocker.reason})`;
   return because(reason, blocker.remedy);
+}
+
+/** The prediction may be wrong, so a resource that has to leave still tries such a node last. */
+function migrationObstacle(situation: Situation, node: PlacementNode, member: PlacedResource): Reason | null {
+  const { context, query } = situation;
+  const { sid, running, nodeId } = member;
+  // A resource on DRBD is relocated anyway.
+  if (query.kind === 'start' || query.isOffline || !running || node.replicaOf?.(sid) !== undefined) return null;
+  const whose = member === situation.asker ? '' : ` for ${sid}`;
+  const obstacle = node.migrationObstacles?.get(sid);
+  if (obstacle !== undefined)
+    return because(`${node.name} reports${whose} that ${obstacle}`, `fix that on ${node.name}`);
+  // It holds for all nodes alike, so it does not help to choose one.
+  const refusal = query.urgency === 'optional' ? context.node(nodeId)?.migrationRefusals?.get(sid) : undefined;
+  return refusal === undefined
+    ? null
+    : because(whose === '' ? refusal.reason : `${sid} stays (${refusal.reason})`, refusal.remedy);
 }
 
 function replica(situation: Situation, { name, replicaOf }: PlacementNode, member: PlacedResource): Reason | null {

@@ -6,7 +6,7 @@
 
 import type { ErrorCode } from '../errors.js';
 import type { DiskHearing } from '../links/heartbeat-disk.js';
-import type { MigrationBlocker } from '../migration-blocker.js';
+import type { MigrationBlocker, MigrationRefusal } from '../migration-blocker.js';
 import type { MigrationAddress } from '../migration-network.js';
 import type { Problem } from '../problem.js';
 import type { Activity } from '../state/activity.js';
@@ -273,10 +273,10 @@ export interface NodeReport {
   /** Absent if there are none. */
   readonly migrationBlockers?: readonly MigrationBlocker[];
   /**
-   * This node's resources whose live migration is expected to fail. The manager tries it all the same, so only forecasts
-   * use this. Absent if there are none, and before protocol 5.
+   * This node's resources whose live migration is expected to fail. That rules out optional moves. The manager tries any
+   * other all the same. Absent if there are none, and before protocol 5.
    */
-  readonly migrationRefusals?: readonly MigrationBlocker[];
+  readonly migrationRefusals?: readonly MigrationRefusal[];
   /** Absent if the node has no replica that Holdfast promotes. */
   readonly drbd?: readonly DrbdReport[];
   /** For the agents only (src/incidents/book.ts). Older ones do not send it. */
@@ -489,6 +489,11 @@ export interface Obstacle {
   readonly remedyAt?: number;
   /** The resource cannot start there. If false, it can, but something is still wrong. */
   readonly prevents: boolean;
+  /**
+   * It can start there, and nothing is wrong until it moves. `migration`: a live migration to that node would fail.
+   * `start`: it would run there without a medium or a disk. Absent otherwise, and before protocol 5.
+   */
+  readonly concerns?: 'migration' | 'start';
 }
 
 export interface Versioned {

@@ -7,6 +7,7 @@ import { confirmRemoval } from '../../core/manager/planner/start-gate.js';
 import type { ClusterPart, LocalNode } from '../../core/node/local-node.js';
 import { memberIds, reportOf } from '../../core/node/members.js';
 import { prefixed, problem } from '../../core/problem.js';
+import type { Obstacle } from '../../core/protocol/messages.js';
 import { nodeName } from '../../core/state/electorate.js';
 import { counted } from '../../core/text.js';
 import type { ReportInput } from '../input.js';
@@ -49,15 +50,25 @@ export function overdueWarnings(cluster: ClusterPart): Found[] {
 /** Returns the findings of all nodes that do not prevent a start, such as a resource that runs twice or starts at boot. */
 export function findingsOfChecks({ peers, electorate }: ClusterPart): Found[] {
   return [...peers.values()].flatMap(({ nodeId, load }) =>
-    (load?.obstacles ?? []).flatMap(({ sid, text, prevents, remedyAt }) => {
-      if (prevents) return [];
-      const found = remedyAt ? { text, remedy: text.slice(remedyAt) } : withMarkedRemedy(text);
-      return { ...prefixed(`${sid} on ${nodeName(electorate, nodeId)}: `, found), subjects: [sid] };
-    }),
+    (load?.obstacles ?? [])
+      .filter(({ prevents, concerns }) => !prevents && concerns === undefined)
+      .map((each) => foundOn(nodeName(electorate, nodeId), each)),
   );
 }
 
-export function refusalWarnings({ peers }: ClusterPart): Found[] {
-  const refusals = [...peers.values()].flatMap(({ load }) => load?.migrationRefusals ?? []);
-  return refusals.map(({ sid, reason, remedy }) => ({ ...problem(`${sid}: ${reason}`, remedy), subjects: [sid] }));
+export function refusalWarnings({ peers, electorate }: ClusterPart): Found[] {
+  return [...peers.values()].flatMap(({ nodeId, load }) => {
+    const { migrationRefusals = [], obstacles = [] } = load ?? {};
+    const own = migrationRefusals.map(({ sid, reason, remedy }) => ({
+      ...problem(`${sid}: ${reason}`, remedy),
+      subjects: [sid],
+    }));
+    const incoming = obstacles.filter(({ concerns }) => concerns === 'migration');
+    return [...own, ...incoming.map((each) => foundOn(nodeName(electorate, nodeId), each))];
+  });
+}
+
+function foundOn(node: string, { sid, text, remedyAt }: Obstacle): Found {
+  const found = remedyAt ? { text, remedy: text.slice(remedyAt) } : withMarkedRemedy(text);
+  return { ...prefixed(`${sid} on ${node}: `, found), subjects: [sid] };
 }

@@ -51,6 +51,13 @@ export function placementNodes(
       otherGuests: report?.otherGuests ?? 0,
       obstacles: new Map(report?.obstacles.flatMap(({ sid, text, prevents }) => (prevents ? [[sid, text]] : []))),
       migrationBlockers: blockers && new Map(blockers.map((each) => [each.sid, each])),
+      migrationObstacles: new Map(
+        report?.obstacles.flatMap(({ sid, text, concerns }) => (concerns === 'migration' ? [[sid, text]] : [])),
+      ),
+      // The leader has its own record of the migrations that have really failed.
+      migrationRefusals: new Map(
+        report?.migrationRefusals?.flatMap((each) => (each.targets ? [] : [[each.sid, each]])),
+      ),
       replicaOf: (sid) => replicaOn(nodeId, sid, input),
       faults: (isStale ? staleFaults(nodeId) : faults.get(nodeId)) ?? [],
       isUnchecked: (sid) => isChecking && mayNeedCheck(sid),
