@@ -693,7 +693,7 @@ export class Agent {
     this.#moves.set(operationId, move);
     return {
       cancelled: move.signal,
-      onProgress: (detail) => this.dispatch({ type: 'progress', operationId, detail }),
+      onProgress: (detail, isWaiting = false) => this.dispatch({ type: 'progress', operationId, detail, isWaiting }),
     };
   }
 }

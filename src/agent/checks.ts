@@ -4,7 +4,7 @@
  */
 
 import { HoldfastError } from '../core/errors.js';
-import type { MigrationBlocker } from '../core/migration-blocker.js';
+import type { MigrationBlocker, MigrationRefusal } from '../core/migration-blocker.js';
 import { typeOf } from '../core/names.js';
 import { withoutRemedy } from '../core/problem.js';
 import type { Obstacle } from '../core/protocol/messages.js';
@@ -38,6 +38,7 @@ export class Checks {
   #roundMs = Number.NEGATIVE_INFINITY;
   #lastMs = Number.NEGATIVE_INFINITY;
   #isChecking = false;
+  #hasNews = false;
   #obstacleDueMs = 0;
   #restEndMs = Number.NEGATIVE_INFINITY;
   /** Number of resources when the last round began. */
@@ -50,8 +51,8 @@ export class Checks {
   #blockers: { readonly lists: readonly unknown[]; readonly all?: readonly MigrationBlocker[] | undefined } = {
     lists: [],
   };
-  readonly #refusals = new Map<string, MigrationBlocker>();
-  #ownRefusals: readonly MigrationBlocker[] = [];
+  readonly #refusals = new Map<string, MigrationRefusal>();
+  #ownRefusals: readonly MigrationRefusal[] = [];
   readonly #request: (command: Command) => Promise<unknown>;
   readonly #drbd: AgentDrbd | undefined;
 
@@ -109,16 +110,16 @@ export class Checks {
   }
 
   /**
-   * Returns a resource whose disks may have changed since its last check. A failover could happen before the next
+   * Returns a resource whose disks, definition or node have changed since its last check. A failover could happen before the next
    * round.
    */
   #nextChanged({ services }: ClusterState): string | undefined {
     for (const [sid, before] of this.#checked) {
       const now = services[sid];
       if (now === undefined || now === before) continue;
-      const hasStartedHere = now.nodeId === this.#selfId && now.running && (!before.running || before.uid !== now.uid);
+      const hasStarted = now.running && now.state === 'started' && (!before.running || before.uid !== now.uid);
       const isRedefined = now.definition !== before.definition || now.unsharedDisks !== before.unsharedDisks;
-      if (hasStartedHere || isRedefined || now.diskLocations !== before.diskLocations) return sid;
+      if (hasStarted || isRedefined || now.diskLocations !== before.diskLocations) return sid;
     }
     return undefined;
   }
@@ -175,6 +176,8 @@ export class Checks {
     const own = [...ofDrbd, ...ofDriver];
     const located = isRecorder || resource.diskLocations !== undefined ? await this.locateDisks(resource) : null;
     const found = located === null ? own : [...own, ...sharingFindings(resource, located, this.#selfId)];
+    const textsOf = (all: readonly Finding[] = []): string => all.map(({ text }) => text).join();
+    this.#hasNews ||= textsOf(found) !== textsOf(this.#found.get(resource.sid));
     this.#found.delete(resource.sid);
     this.#found.set(resource.sid, found);
     this.#noteRefusal(resource.sid, found);
@@ -189,7 +192,7 @@ export class Checks {
   }
 
   /** Returns those of the resources that should run on this node, in the same way as the blockers. */
-  migrationRefusals({ services }: ClusterState): readonly MigrationBlocker[] | undefined {
+  migrationRefusals({ services }: ClusterState): readonly MigrationRefusal[] | undefined {
     for (const sid of this.#refusals.keys()) if (!this.#found.has(sid)) this.#refusals.delete(sid);
     const own = [...this.#refusals.values()]
       .filter(({ sid }) => services[sid]?.nodeId === this.#selfId && services[sid].requested === 'started')
@@ -208,8 +211,14 @@ export class Checks {
     return this.#blockers.all;
   }
 
+  /** True if the findings have changed since `obstacles` was last called. */
+  get hasNews(): boolean {
+    return this.#hasNews;
+  }
+
   /** Returns the latest findings. A resource that runs here can run here, regardless of the check. */
   obstacles(runsHere: (service: ServiceRecord) => boolean, { services }: ClusterState): Obstacle[] {
+    this.#hasNews = false;
     const obstacles: Obstacle[] = [];
     const common = new Map([...this.#drivers].map(([type, driver]) => [type, driver.guests?.commonObstacle() ?? null]));
     for (const [sid, own] of this.#found) {
@@ -219,15 +228,16 @@ export class Checks {
       const findings: readonly Finding[] =
         shared === null ? own : [...own, { ...shared, prevents: true, isFinal: true }];
       for (const finding of findings) {
-        const { text, remedy, prevents, isFinal } = finding;
+        const { text, remedy, prevents, isFinal, concerns } = finding;
         if (finding.preventsMigration || (prevents && !isFinal && dependsOnOthers(service))) continue;
         // It may have arrived since the check.
-        if (runsHere(service) && (prevents || finding === runsTwice)) continue;
+        if (runsHere(service) && (prevents || concerns !== undefined || finding === runsTwice)) continue;
         const isMarked = remedy !== undefined && text.length <= limits.obstacleText;
         obstacles.push({
           sid,
           text: text.slice(0, limits.obstacleText),
           prevents,
+          ...(concerns && { concerns }),
           ...(isMarked && { remedyAt: text.length - remedy.length }),
         });
       }
@@ -240,8 +250,8 @@ function cut(text: string): string {
   return text.slice(0, limits.obstacleText);
 }
 
-function shortened({ sid, reason, remedy }: MigrationBlocker): MigrationBlocker {
-  return { sid, reason: cut(reason), ...(remedy && { remedy: cut(remedy) }) };
+function shortened({ sid, reason, remedy, targets }: MigrationRefusal): MigrationRefusal {
+  return { sid, reason: cut(reason), ...(remedy && { remedy: cut(remedy) }), ...(targets && { targets }) };
 }
 
 function driverOf(drivers: ReadonlyMap<string, ResourceDriver>, sid: string): ResourceDriver | undefined {

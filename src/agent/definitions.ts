@@ -8,9 +8,9 @@ import { hasCaughtUp } from '../core/log/replica.js';
 import { typeOf } from '../core/names.js';
 import type { LocalNode } from '../core/node/local-node.js';
 import { type Command, isCalledBack, isToBeKilled, limits, type ServiceRecord } from '../core/state/cluster-state.js';
-import { storesRevisions, storesTpm, tracksOwnership } from '../core/state/needed-version.js';
+import { carriesVmState, storesRevisions, storesTpm, tracksOwnership } from '../core/state/needed-version.js';
 import { mayRun } from '../core/state/service-states.js';
-import { hasRoomForTpm } from '../core/state/settings-size.js';
+import { hasRoomForTpm, roomForDefinition } from '../core/state/settings-size.js';
 import { type TpmState, tpmClaimUidOf, tpmSourceOf } from '../core/state/tpm.js';
 import type { Clock } from '../ports/clock.js';
 import type {
@@ -76,6 +76,19 @@ function custodyOf({ cluster, log }: LocalNode, service: ServiceRecord): Custody
   };
 }
 
+type Size = Pick<ServiceRecord, 'cpus' | 'memoryMiB'>;
+
+/**
+ * A VM's size follows its definition. One that differs from the definition was set by an operator, and stays.
+ * @param isAfterOther an earlier change is not committed yet, and may have another size
+ */
+export function sizeChangeOf(record: ServiceRecord, before: Size, after: Size, isAfterOther: boolean): Partial<Size> {
+  const follows = (name: keyof Size): boolean =>
+    record.mayBeResized === true ||
+    ([before[name], 0].includes(record[name]) && (isAfterOther || record[name] !== after[name]));
+  return { ...(follows('cpus') && { cpus: after.cpus }), ...(follows('memoryMiB') && { memoryMiB: after.memoryMiB }) };
+}
+
 export class Definitions {
   readonly #options: DefinitionsOptions;
   readonly #keepers = new Map<string, DefinitionKeeper>();
@@ -101,6 +114,15 @@ export class Definitions {
         hasRoom: (sid, data) => hasRoomForTpm(this.#options.node.log.committed, sid, data),
         put: (sid, state, claimUid) => this.#storeTpm(sid, state, claimUid),
       });
+      keeper.connect({
+        carriesState: () => carriesVmState(this.#options.node.log.committed),
+        roomFor: (sid) => roomForDefinition(this.#options.node.log.committed, sid),
+        put: async (sid, change) => {
+          const service = this.#options.node.log.committed.services[sid];
+          if (service === undefined) throw new Error('it is no longer managed');
+          await this.#put(service, change);
+        },
+      });
       keeper.onChange((sid) => {
         const followed = this.#followed.get(sid);
         if (followed !== undefined) followed.dueMs = 0;
@@ -111,7 +133,10 @@ export class Definitions {
 
   stop(): void {
     this.#isStopped = true;
-    for (const keeper of this.#keepers.values()) keeper.tpm?.connect(null);
+    for (const keeper of this.#keepers.values()) {
+      keeper.tpm?.connect(null);
+      keeper.connect(null);
+    }
   }
 
   /** Returns the resource as drivers receive it, with what the log says about this node. */
@@ -146,33 +171,36 @@ export class Definitions {
    * Proposes a change that was found while the committed record was `service`. If that fails, the next sync finds it
    * again.
    */
-  store(service: ServiceRecord, { definition, summary }: DefinitionChange): void {
-    const { node, request, warn } = this.#options;
+  store(service: ServiceRecord, change: DefinitionChange): void {
+    const { sid } = service;
+    if (change.definition === this.#proposed.get(sid)) return;
+    this.#put(service, change).catch(({ message }: Error) => {
+      this.#options.warn(sid, `the changed definition of ${sid} is not stored yet: ${message}`);
+      this.#syncWithin(this.#followed.get(sid), retryMs);
+    });
+  }
+
+  async #put(service: ServiceRecord, { definition, summary }: DefinitionChange): Promise<void> {
+    const { node, request, drivers } = this.#options;
     const { sid } = service;
     const { committed } = node.log;
-    if (definition === (this.#proposed.get(sid) ?? committed.services[sid]?.definition)) return;
-    const fail = (why: string): void => {
-      warn(sid, `the changed definition of ${sid} is not stored yet: ${why}`);
-      this.#syncWithin(this.#followed.get(sid), retryMs);
-    };
-    if (definition.length > limits.definition) {
-      fail(`it is longer than ${limits.definition} characters, so a failover would start the old one: shorten it`);
-      return;
-    }
+    const known = committed.services[sid] ?? service;
+    if (definition === known.definition && !this.#proposed.has(sid) && !known.mayBeResized) return;
+    if (definition.length > limits.definition)
+      throw new Error(
+        `it is longer than ${limits.definition} characters, so a failover would start the old one: shorten it`,
+      );
     const expectUid = service.nodeId === node.cluster?.selfId ? null : service.uid;
     const edit = tracksOwnership(committed) ? { edit: { summary, expectUid } } : {};
+    const format = drivers.get(typeOf(sid))?.vms?.format;
+    const size =
+      format &&
+      sizeChangeOf(known, format.sizeOf(known.definition), format.sizeOf(definition), this.#proposed.has(sid));
+    const changes = { definition, ...size, ...this.#revisionAfter(service, definition) };
     this.#proposed.set(sid, definition);
-    request({
-      type: 'resource-set',
-      sid,
-      changes: { definition, ...this.#revisionAfter(service, definition) },
-      unset: [],
-      ...edit,
-    })
-      .catch((error: Error) => fail(error.message))
-      .finally(() => {
-        if (this.#proposed.get(sid) === definition) this.#proposed.delete(sid);
-      });
+    await request({ type: 'resource-set', sid, changes, unset: [], ...edit }).finally(() => {
+      if (this.#proposed.get(sid) === definition) this.#proposed.delete(sid);
+    });
   }
 
   #revisionAfter({ sid, definition: before }: ServiceRecord, definition: string): { readonly revision?: string } {
@@ -215,7 +243,10 @@ export class Definitions {
       followed.failures = 0;
       if (againMs !== undefined) this.#syncWithin(followed, againMs);
       // A change that was found under an older record is found again under the new one.
-      if (change !== undefined && node.log.committed.services[service.sid] === service) this.store(service, change);
+      const isToResize = service.mayBeResized && service.nodeId === node.cluster?.selfId;
+      const wanted =
+        change ?? (isToResize ? { definition: service.definition, summary: 'its size was read again' } : null);
+      if (wanted !== null && node.log.committed.services[service.sid] === service) this.store(service, wanted);
       if (changesFindings) void check(resource).catch(() => undefined);
     } catch (error) {
       // A single failure is often a race with virsh. A node without libvirt fails every time, which `check` reports.

@@ -84,7 +84,7 @@ export class NodeReporter {
     const { cluster } = this.#node;
     const host = (cluster && this.#ports.hostChecks?.advance(cluster)) ?? undefined;
     const inquiry = (cluster && this.#ports.inquiries?.advance(cluster)) ?? undefined;
-    const due = this.#due() ?? this.#recounted() ?? this.#afterNetworkChange();
+    const due = this.#due() ?? this.#recounted() ?? this.#afterNetworkChange() ?? this.#rechecked();
     const base = due ?? cluster?.heartbeats.report;
     if (!base) return null;
     const migrationBlockers = this.#checks.migrationBlockers();
@@ -111,7 +111,7 @@ export class NodeReporter {
 
   #due(): NodeReport | null {
     const { loads, clock, incidents, pulseDisk, sharedStorage } = this.#ports;
-    const { cluster, log } = this.#node;
+    const { cluster } = this.#node;
     const nowMs = clock.bootMs();
     if (loads === null || cluster === null || !this.#isDue(nowMs)) return null;
     const measurement = this.#measure(loads, cluster, nowMs);
@@ -124,7 +124,7 @@ export class NodeReporter {
       ...this.#migration(cluster),
       storage: storageReport(pulseDisk?.condition ?? null, cluster.disk.hearing, sharedStorage?.() ?? []),
       ...measurement,
-      obstacles: this.#checks.obstacles(({ nodeId, running }) => running && nodeId === cluster.selfId, log.committed),
+      obstacles: this.#obstacles(cluster),
       ...(fenceProblems.length > 0 && { fenceProblems }),
       ...(incidents !== undefined && { incidents: incidents.news() }),
       ...(proxmox && { proxmox }),
@@ -147,6 +147,17 @@ export class NodeReporter {
     if (!cluster?.heartbeats.report || log.committed.options.migrationNetwork === this.#network) return null;
     const { migration: _former, ...rest } = cluster.heartbeats.report;
     return { ...rest, ...this.#migration(cluster) };
+  }
+
+  #obstacles({ selfId }: ClusterPart): NodeReport['obstacles'] {
+    return this.#checks.obstacles(({ nodeId, running }) => running && nodeId === selfId, this.#node.log.committed);
+  }
+
+  /** Returns the last report with the findings of the checks if those have changed, because a move may be asked for next. */
+  #rechecked(): NodeReport | null {
+    const { cluster } = this.#node;
+    const last = cluster?.heartbeats.report;
+    return cluster && last && this.#checks.hasNews ? { ...last, obstacles: this.#obstacles(cluster) } : null;
   }
 
   /** Corosync passes its token around several times after a multicast. It does so once if all report in the same second. */

@@ -104,6 +104,16 @@ export interface DefinitionChange {
   readonly summary: string;
 }
 
+/** The cluster's store of definitions. */
+export interface DefinitionStore {
+  /** False until an upgrade is finished. Older agents know no state in a definition but the UEFI variables. */
+  carriesState(): boolean;
+  /** Returns the length to which state may make the definition grow. */
+  roomFor(sid: string): number;
+  /** Resolves when the change is committed. */
+  put(sid: string, change: DefinitionChange): Promise<void>;
+}
+
 export interface DefinitionSync {
   readonly change?: DefinitionChange;
   /** The sync has to be repeated after this time. */
@@ -115,6 +125,8 @@ export interface DefinitionSync {
 /** Keeps each definition on its owner, and on no other node. */
 export interface DefinitionKeeper {
   readonly tpm?: TpmKeeper;
+  /** Null ends the connection. */
+  connect(store: DefinitionStore | null): void;
   /**
    * Brings this node in line with the cluster, or returns the edit that the cluster lacks. Rejects if that cannot be
    * determined now.
@@ -142,6 +154,7 @@ export interface DefinitionFormat {
   /** Returns a short digest of `after`, which reveals no secret; null unless an operator has made the difference. */
   revisionAfter(before: string, after: string): string | null;
   outlineOf(definition: string): Omit<VmOutline, 'sid'>;
+  sizeOf(definition: string): Omit<FoundResource, 'definition'>;
   /** @param hide returns the text that stands for a secret */
   write(definition: string, hide: (name: string, secret: string) => string): WrittenDefinition;
   /**
@@ -177,7 +190,7 @@ export interface AgentDescription {
 }
 
 /** An obstacle to running a resource on this node. */
-export interface Finding extends Problem, Pick<Obstacle, 'prevents'> {
+export interface Finding extends Problem, Pick<Obstacle, 'prevents' | 'concerns'> {
   /** Fixes it. Absent if an operator has to. */
   readonly fix?: () => Promise<void>;
   /** No resource that it depends on can remove the cause. */
@@ -186,6 +199,8 @@ export interface Finding extends Problem, Pick<Obstacle, 'prevents'> {
   readonly isAdvisory?: true;
   /** It can run here, but its live migration from here would be refused. */
   readonly preventsMigration?: true;
+  /** With `preventsMigration`: it has failed for these nodes, and is not known to fail for others. */
+  readonly targets?: readonly string[];
 }
 
 /** A setting in a resource's definition that may cause harm one day. The resource can still run. */
@@ -214,8 +229,11 @@ export interface GuestAgent {
 export interface MoveWatch {
   /** Cancels the migration, even one that has not begun. The resource then stays, unless it has already left. */
   readonly cancelled: AbortSignal;
-  /** Called periodically with a short description of the migration's progress. */
-  readonly onProgress: (detail: string) => void;
+  /**
+   * Called with a short description whenever the migration has made progress.
+   * @param isWaiting it has not begun, because a user's job is running. Its timeout does not run until the next call
+   */
+  readonly onProgress: (detail: string, isWaiting?: boolean) => void;
 }
 
 export type ResourceOperation = 'start' | 'stop' | 'monitor';

@@ -16,6 +16,7 @@ import {
   mismatchesOf,
   type RecordedLocation,
   remedyForUnshared,
+  wordsForDisk,
   wordsForMismatch,
 } from '../../core/state/disk-locations.js';
 import type { Finding } from '../../ports/resource-driver.js';
@@ -52,13 +53,13 @@ export function sharingRemarks(owner: DiskOwner, located: LocatedDisks): string[
       ? 'so it cannot fail over'
       : 'so another node would start it from any file of that name';
   return present(located).flatMap((location) => {
-    const { path, kind, storage } = location;
+    const { kind, storage } = location;
     if (isPrivate(location, owner)) {
-      return `its disk ${path} is not shared (it is on ${storage}), ${effect}: ${remedyForUnshared(owner.sid)}`;
+      return `${wordsForDisk(location)} is not shared (it is on ${storage}), ${effect}: ${remedyForUnshared(owner.sid)}`;
     }
     if (kind !== 'unknown' || dependsOnOthers(owner)) return [];
     const remedy = `if it is shared or replicated, run 'holdfast set ${owner.sid} --unshared-disks replicated'`;
-    return `it is unknown whether its disk ${path} is shared (it is on ${storage}): ${remedy}`;
+    return `it is unknown whether ${wordsForDisk(location)} is shared (it is on ${storage}): ${remedy}`;
   });
 }
 

@@ -19,7 +19,7 @@ export const storageKinds = ['root', 'local', 'bound', 'network', 'device', 'unk
  * under the same name.
  */
 export interface DiskLocation {
-  /** As the definition names it: a path, or `POOL/VOLUME`. */
+  /** As the definition names it: a path, or `POOL/VOLUME`. A directory that the VM shares ends with a slash. */
   readonly path: string;
   readonly kind: (typeof storageKinds)[number];
   /** For display, to follow "it is on": `nas:/vms`. */
@@ -68,7 +68,7 @@ export function isPrivate({ kind }: DiskLocation, owner: DiskOwner): boolean {
 export type VolumePolicy = 'release' | 'keep' | 'local';
 
 export function volumePolicyOf(owner: DiskOwner): VolumePolicy {
-  const { diskLocations = [] } = owner;
+  const diskLocations = (owner.diskLocations ?? []).filter((location) => !isDirectory(location));
   if (diskLocations.length === 0 || dependsOnOthers(owner)) return 'keep';
   if (diskLocations.every((location) => isPrivate(location, owner))) return 'local';
   return diskLocations.some(({ kind }) => kind === 'local') ? 'keep' : 'release';
@@ -131,12 +131,20 @@ export function mismatchesOf(owner: DiskOwner, located: LocatedDisks, nodeId: nu
   });
 }
 
+function isDirectory({ path }: DiskLocation): boolean {
+  return path.endsWith('/');
+}
+
+export function wordsForDisk(location: DiskLocation): string {
+  return `its ${isDirectory(location) ? 'directory' : 'disk'} ${location.path}`;
+}
+
 /** Says what differs, as a clause about the VM. */
 export function wordsForMismatch({ recorded, found, sameness }: DiskMismatch): string {
-  const { path, node, storage } = recorded;
+  const { node, storage } = recorded;
   const where = `${node} has it on ${storage}${found === null ? '' : `, and here it is on ${found.storage}`}`;
-  if (sameness === 'unknown') return `it is unknown whether its disk ${path} is shared (${where})`;
-  return `its disk ${path} is not shared (${where})`;
+  if (sameness === 'unknown') return `it is unknown whether ${wordsForDisk(recorded)} is shared (${where})`;
+  return `${wordsForDisk(recorded)} is not shared (${where})`;
 }
 
 export function remedyForUnshared(sid: string): string {

@@ -20,7 +20,16 @@ export function refuseGrowth(before: ClusterState, after: ClusterState): ApplyRe
 /** TPM state grows unasked, so it leaves a quarter free: after a refused edit, a failover would start an old definition. */
 export function hasRoomForTpm(state: ClusterState, sid: string, { length }: string): boolean {
   const growth = length - (state.services[sid]?.tpm?.data.length ?? 0);
-  return growth <= 0 || (length <= limits.tpmState && sizeOfSettings(state) + growth <= 0.75 * limits.settingsSize);
+  return growth <= 0 || (length <= limits.tpmState && growth <= roomForState(state));
+}
+
+/** The same for the state of a VM that its definition holds. Returns the length that the definition may reach. */
+export function roomForDefinition(state: ClusterState, sid: string): number {
+  return (state.services[sid]?.definition.length ?? 0) + roomForState(state);
+}
+
+function roomForState(state: ClusterState): number {
+  return 0.75 * limits.settingsSize - sizeOfSettings(state);
 }
 
 const tooLarge = refuse(

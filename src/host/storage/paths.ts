@@ -27,9 +27,11 @@ const fileTypes = new Map<number, InspectedPath['type']>([
 
 /**
  * Prints two records: the real path, and its mode and device number with the inode and the birth time of its directory.
+ * A name that ends with a slash is a directory, which stands for itself.
  * Both are empty if it cannot be found. The mount table comes last, because the agent sees only that of its sandbox.
  */
-const script = `if real=$(realpath -e -- "$1") && own=$(stat -c '%f %t %T' -- "$real") && above=$(stat -c '%i %.9W' -- "\${real%/*}/")
+const script = `case $1 in */) itself=/.;; esac
+if real=$(realpath -e -- "$1")$itself && own=$(stat -c '%f %t %T' -- "$real") && above=$(stat -c '%i %.9W' -- "\${real%/*}/")
 then printf '%s\\0%s\\0' "$real" "$own $above"
 else printf '\\0\\0'
 fi

@@ -206,7 +206,7 @@ t.test('a VM with a local disk is not started from a copy while its node is down
   const find = async () => ({ definition: unindented(domainXml()), cpus: 1, memoryMiB: 64 });
   const cluster = await ServedCluster.start(
     t,
-    checkingDrivers.map((driver) => ({ ...driver, find })),
+    checkingDrivers.map((driver) => (driver.vms ? { ...driver, vms: { ...driver.vms, find } } : driver)),
   );
   const { world } = cluster;
   Object.assign(world.node('node1').agent?.checks ?? {}, { locateDisks: async () => located });

@@ -4,12 +4,10 @@ import { HoldfastError } from '../../../core/errors.js';
 import type { DefinedVms, FoundResource, ResourceDefinition } from '../../../ports/resource-driver.js';
 import { nameOf } from '../outcomes.js';
 import { withoutDaemon } from './checks/check.js';
-import { joinDefinition, splitDefinition } from './definitions/definition.js';
 import { definitionFormat } from './definitions/file-format.js';
 import { validateReplacement } from './definitions/replacement.js';
 import { findSightings } from './definitions/sightings.js';
 import { policyFlawOf, withPolicy } from './disks/error-policy.js';
-import { readDomain } from './domain.js';
 import { isMissing, noLibvirt } from './errors.js';
 import { hasGuestAgentChannel, noChannel, pingGuestAgent } from './guest-agent.js';
 import type { VmHost } from './vm-host.js';
@@ -25,7 +23,7 @@ export function definedVms(host: VmHost): DefinedVms & Pick<VmHost, 'definitions
     },
     find: (sid) => find(host, sid),
     sightingsOf: async (vms) => (withoutDaemon(host) === null ? findSightings(libvirt, vms) : []),
-    validateReplacement: (before, after) => validateReplacement(host.runVirsh, before, after),
+    validateReplacement: (before, after) => validateReplacement(host.virsh, before, after),
     flawOf: (resource) => {
       const text = policyFlawOf(resource.definition);
       return text === null ? null : { text, fix: () => definitions.redefine(resource, withPolicy) };
@@ -44,11 +42,8 @@ async function find(host: VmHost, sid: string): Promise<FoundResource> {
     const remedy = "run this command on the node that has it, or define it here first with 'virsh define'";
     throw new HoldfastError('HF_NOT_FOUND', `libvirt on this node has no VM named ${name}: ${remedy}`);
   }
-  const definition = await host.libvirt.definitionOf(path);
-  const { cpus, memoryMiB, variablesFile } = readDomain(definition);
-  const { xml } = splitDefinition(definition);
-  const variables = await host.uefi.readIfPossible(variablesFile);
-  return { definition: joinDefinition({ xml, variables }), cpus, memoryMiB };
+  const definition = await host.definitions.forAddition(sid, path);
+  return { definition, ...definitionFormat.sizeOf(definition) };
 }
 
 /** libvirt reports every failure alike, so one counts only while libvirt answers and the VM executes with its channel. */

@@ -2,8 +2,8 @@
  * Reports changes to the VMs on this node.
  *
  * libvirt has events for starts, stops and `virsh define`, but none for `attach-disk --config`, `setmaxmem`, a snapshot
- * or the autostart flag. All of these rewrite a file in its configuration directory, so that is watched too. Both
- * sources may miss something, which the periodic sync then finds.
+ * or the autostart flag. All of these rewrite a file in its configuration directory, so that is watched too. So are
+ * the status files of running VMs, which change with a backup or a `--live` change. All sources may miss something, which the periodic sync then finds.
  */
 
 import { type FSWatcher, watch } from 'node:fs';
@@ -13,13 +13,13 @@ import type { Libvirt } from './libvirt.js';
 export interface DomainListener {
   /** A VM was defined or undefined, or has changed its state. */
   readonly onEvent: (path: string, isStateChange: boolean) => void;
-  /** The definition or the autostart flag of the VM with this name has changed. */
-  readonly onFile: (name: string) => void;
+  /** The definition or the autostart flag of the VM with this name has changed, or else its status file. */
+  readonly onFile: (name: string, isStatus: boolean) => void;
   /** Events may have been lost. */
   readonly onRenewed: () => void;
 }
 
-const directories = ['etc/libvirt/qemu', 'etc/libvirt/qemu/autostart'];
+const directories = ['etc/libvirt/qemu', 'etc/libvirt/qemu/autostart', 'run/libvirt/qemu'];
 
 export class DomainEvents {
   readonly #libvirt: Libvirt;
@@ -54,7 +54,7 @@ export class DomainEvents {
     };
     try {
       const watcher = watch(join(this.#root, directory), { persistent: false }, (_, file) => {
-        if (file?.endsWith('.xml')) this.#listener.onFile(basename(file, '.xml'));
+        if (file?.endsWith('.xml')) this.#listener.onFile(basename(file, '.xml'), directory.startsWith('run/'));
         // The directory itself was removed.
         else if (file === basename(directory)) end();
         else if (file === 'autostart') {

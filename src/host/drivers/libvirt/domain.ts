@@ -1,5 +1,6 @@
 /** Parses the definition of a VM, which libvirt calls a domain (formatdomain.html). */
 
+import { isIP } from 'node:net';
 import { dirname } from 'node:path';
 import { HoldfastError } from '../../../core/errors.js';
 import { limits } from '../../../core/state/cluster-state.js';
@@ -14,6 +15,15 @@ export interface Domain {
   readonly disks: readonly Disk[];
   /** Everything that QEMU opens as a disk or a medium, excluding backing files. */
   readonly images: readonly Image[];
+  /** The host directories that it writes to, each with a slash at its end. */
+  readonly directories: readonly string[];
+  readonly hasVirtiofs: boolean;
+  /** Only such a disk can have checkpoints. */
+  readonly hasQcow2: boolean;
+  /** The IP addresses of its host on which its consoles and character devices listen. */
+  readonly listenAddresses: readonly string[];
+  /** The file with its firmware; empty for the default. */
+  readonly loader: string;
   /** The backing files that the definition lists. */
   readonly backingFiles: readonly Disk[];
   /** The libvirt secrets that it uses, for instance for Ceph or for an encrypted disk. */
@@ -135,6 +145,11 @@ export function readDomain(definition: string): Domain {
     memoryMiB: Number.isFinite(bytes) ? Math.ceil(bytes / 1024 ** 2) : 0,
     disks: devices.filter(isWritableDisk).map(readDisk),
     images: devices.filter(({ name }) => name === 'disk').map((disk) => readImage(disk, devices)),
+    directories: devices.flatMap(writtenDirectoryOf),
+    hasVirtiofs: devices.some((device) => attributeOf(childOf(device, 'driver'), 'type') === 'virtiofs'),
+    hasQcow2: devices.some((device) => attributeOf(childOf(device, 'driver'), 'type') === 'qcow2'),
+    listenAddresses: [...new Set(devices.flatMap(listenAddressesOf))].filter((address) => isIP(address) !== 0),
+    loader: textOf(childOf(root, 'os'), 'loader'),
     backingFiles: devices.flatMap(backingChainOf).map(readDisk),
     secrets: devices.flatMap(secretsOf),
     filters: devices.map((device) => attributeOf(childOf(device, 'filterref'), 'filter')).filter((name) => name !== ''),
@@ -224,6 +239,11 @@ function backingChainOf(layer: XmlElement): XmlElement[] {
   return below === undefined || childOf(below, 'source') === undefined ? [] : [below, ...backingChainOf(below)];
 }
 
+function writtenDirectoryOf(device: XmlElement): string[] {
+  const directory = device.name === 'filesystem' ? attributeOf(childOf(device, 'source'), 'dir') : '';
+  return directory === '' || childOf(device, 'readonly') !== undefined ? [] : [directory.replace(/\/*$/, '/')];
+}
+
 // ---- what prevents a live migration (qemuMigrationSrcIsAllowed of libvirt) ----
 
 function whyImmovable(device: XmlElement): string | null {
@@ -237,10 +257,6 @@ function whyImmovable(device: XmlElement): string | null {
       return type === 'hostdev' && !isUnplugged ? 'it uses a host NIC' : null;
     case 'shmem':
       return attributeOf(device, 'role') === 'master' ? null : 'it shares memory with its host';
-    case 'filesystem':
-      return attributeOf(childOf(device, 'driver'), 'type') === 'virtiofs'
-        ? 'it shares a directory through virtiofs, which only recent versions of libvirt and virtiofsd can migrate'
-        : null;
     case 'disk':
       return childOf(device, 'transient') === undefined ? null : 'it has a transient disk';
     default:
@@ -266,6 +282,12 @@ function secretsOf(element: XmlElement): Secret[] {
   if (uuid !== '') return [{ uuid }];
   const usage = element.name === 'secret' ? attributeOf(element, 'usage') : '';
   return usage === '' ? element.children.flatMap(secretsOf) : [{ type: attributeOf(element, 'type'), usage }];
+}
+
+function listenAddressesOf({ name, attributes, children }: XmlElement): string[] {
+  if (name === 'graphics')
+    return [attributes.get('listen') ?? '', ...children.map((child) => attributeOf(child, 'address'))];
+  return children.flatMap((child) => (attributeOf(child, 'mode') === 'bind' ? attributeOf(child, 'host') : []));
 }
 
 function romOf(device: XmlElement): Need[] {
@@ -313,7 +335,7 @@ function needsOf(device: XmlElement, vmName: string, devices: readonly XmlElemen
       return needsOfInterface(attributeOf(device, 'type'), from);
     case 'filesystem':
       if (from('dir') === '') return [];
-      return need(`its shared directory ${from('dir')} is missing: mount or create it`, from('dir'));
+      return need(`its shared directory ${from('dir')} is missing: mount it`, from('dir'));
     case 'tpm':
       return device.children.flatMap((backend) => {
         const path = attributeOf(childOf(backend, 'device'), 'path');
@@ -392,13 +414,20 @@ function tpmIdOf(devices: readonly XmlElement[], uuid: string): string | null {
 
 // ---- firmware and hardware ----
 
+export function isSmallOvmf(loader: string): boolean {
+  return /\/OVMF_CODE(\.\w+)?\.fd$/.test(loader);
+}
+
+const orLargeOvmf =
+  ", or where that has only 4 MB firmware, as in Debian 13, change the VM to OVMF_CODE_4M.fd, see 'Firmware' in holdfast-vm(7)";
+
 function readFirmware(root: XmlElement, vmName: string): { variablesFile: string | null; needs: Need[] } {
   const os = childOf(root, 'os');
   const needs = ['loader', 'kernel', 'initrd'].flatMap((name): Need[] => {
     const file = textOf(os, name);
     // Such a name without a directory belongs to a hypervisor other than QEMU.
     if (!file.startsWith('/')) return [];
-    const remedy = name === 'loader' ? 'install the package ovmf' : 'copy it';
+    const remedy = name === 'loader' ? `install the package ovmf${isSmallOvmf(file) ? orLargeOvmf : ''}` : 'copy it';
     return [{ files: [file], problem: `its ${name} ${file} is missing: ${remedy}` }];
   });
   const loader = childOf(os, 'loader');

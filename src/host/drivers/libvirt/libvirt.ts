@@ -45,6 +45,12 @@ export interface MoveProgress {
   readonly leftBytes: number;
 }
 
+export interface SnapshotRecord {
+  readonly xml: string;
+  /** It is the parent of the next snapshot. */
+  readonly isCurrent: boolean;
+}
+
 export interface LibvirtOptions {
   /** True if the start guard saw the VM with this UUID stop during a migration. Default: never. */
   readonly hasMigrated?: (uuid: string) => boolean;
@@ -73,6 +79,13 @@ const undefineFlags = 1 | 2 | 8 | 16;
 const keepTpm = 64;
 /** VIR_DOMAIN_SNAPSHOT_LIST_TOPOLOGICAL. */
 const parentsFirst = 1_024;
+/** VIR_DOMAIN_SNAPSHOT_CREATE_: REDEFINE and CURRENT. */
+const redefine = 1;
+const current = 2;
+/** VIR_DOMAIN_SNAPSHOT_DELETE_METADATA_ONLY. */
+const metadataOnly = 2;
+/** VIR_DOMAIN_AFFECT_LIVE. */
+const affectLive = 1;
 /** VIR_DOMAIN_START_FORCE_BOOT. */
 const forceBoot = 8;
 /** VIR_DOMAIN_STATS_STATE, which does not query QEMU. */
@@ -250,18 +263,44 @@ export class Libvirt {
   }
 
   async countSnapshots(path: string): Promise<number> {
-    return ((await this.#ask(domainMethod(path, 'ListDomainSnapshots', 'u', 0)))[0] as unknown[]).length;
+    return (await this.#snapshotPaths(path)).length;
   }
 
-  /** Returns the XML of each snapshot, parents first. */
-  async snapshotsOf(path: string): Promise<string[]> {
-    const [paths] = await this.#ask(domainMethod(path, 'ListDomainSnapshots', 'u', parentsFirst));
-    const all: string[] = [];
-    for (const each of paths as string[]) {
-      const method = { ...domainMethod(each, 'GetXMLDesc', 'u', secure), interface: `${service}.DomainSnapshot` };
-      all.push(String((await this.#ask(method))[0]));
+  /** Returns the record of each snapshot, parents first. */
+  async snapshotsOf(path: string): Promise<SnapshotRecord[]> {
+    const all: SnapshotRecord[] = [];
+    for (const each of await this.#snapshotPaths(path)) {
+      const [xml] = await this.#ask(snapshotMethod(each, 'GetXMLDesc', secure));
+      const [isCurrent] = await this.#ask(snapshotMethod(each, 'IsCurrent', 0));
+      all.push({ xml: String(xml), isCurrent: isCurrent === true });
     }
     return all;
+  }
+
+  /** Changes no disk. May be refused, see `isRefusal`. */
+  async redefineSnapshot(path: string, { xml, isCurrent }: SnapshotRecord): Promise<void> {
+    await this.#call(domainMethod(path, 'SnapshotCreateXML', 'su', xml, redefine | (isCurrent ? current : 0)));
+  }
+
+  /** Removes the records of all snapshots, and leaves their data in the disks. */
+  async forgetSnapshots(path: string): Promise<void> {
+    for (const each of (await this.#snapshotPaths(path)).reverse())
+      await this.#call(snapshotMethod(each, 'Delete', metadataOnly));
+  }
+
+  async #snapshotPaths(path: string): Promise<string[]> {
+    return (await this.#ask(domainMethod(path, 'ListDomainSnapshots', 'u', parentsFirst)))[0] as string[];
+  }
+
+  /** Changes a device of the running VM, and not its definition. May be refused. */
+  async updateLiveDevice(path: string, xml: string): Promise<void> {
+    await this.#call(domainMethod(path, 'UpdateDevice', 'su', xml, affectLive));
+  }
+
+  /** Returns libvirt's version as 1 000 000 × major + 1 000 × minor + micro. */
+  async version(): Promise<number> {
+    const method = this.#connectMethod('Get', 'ss', `${service}.Connect`, 'LibVersion');
+    return Number((await this.#ask({ ...method, interface: 'org.freedesktop.DBus.Properties' }))[0]);
   }
 
   async startsAtBoot(path: string): Promise<boolean> {
@@ -324,8 +363,9 @@ export class Libvirt {
     await this.#call(domainMethod(path, 'Destroy', 'u', 0), isUrgent ? destroyMs.urgent : destroyMs.usual);
   }
 
-  async abortJob(path: string): Promise<void> {
-    await this.#call(domainMethod(path, 'AbortJob'));
+  /** libvirt would abort whichever job is running, such as a backup. */
+  async abortMigration(path: string): Promise<void> {
+    if (await this.isLeaving(path)) await this.#call(domainMethod(path, 'AbortJob'));
   }
 
   /** A VM whose lookup fails is unknown only if it is missing from the list too. */
@@ -369,6 +409,10 @@ function uuidIn(path: string): string {
 
 function domainMethod(path: string, member: string, signature = '', ...body: readonly unknown[]): Method {
   return { destination: service, path, interface: `${service}.Domain`, member, signature, body };
+}
+
+function snapshotMethod(path: string, member: string, flags: number): Method {
+  return { ...domainMethod(path, member, 'u', flags), interface: `${service}.DomainSnapshot` };
 }
 
 function property(path: string, name: string, member: 'Get' | 'Set', signature: string, ...value: unknown[]): Method {

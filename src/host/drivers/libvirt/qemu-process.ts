@@ -54,18 +54,26 @@ export async function vmUsage(
   };
 }
 
+/** libvirt rewrites it when a job begins or ends, and when a device changes. */
+export function statusFileOf({ name }: Domain, root: string): string {
+  return join(root, qemuStateDirectory, `${name}.xml`);
+}
+
+export function readStatusFile(domain: Domain, root: string): Promise<string | null> {
+  return readFile(statusFileOf(domain, root), 'utf8').catch(() => null);
+}
+
 /**
  * True if QEMU is copying, merging or backing up a disk of the VM. Reads only libvirt's status file, because QEMU may
  * hang.
  */
-export async function hasBlockJob({ name }: Domain, root = '/'): Promise<boolean> {
-  const notes = await readFile(join(root, qemuStateDirectory, `${name}.xml`), 'utf8').catch(() => '');
-  return /<blockjobs active='yes'/.test(notes);
+export async function hasBlockJob(domain: Domain, root = '/'): Promise<boolean> {
+  return /<blockjobs active='yes'/.test((await readStatusFile(domain, root)) ?? '');
 }
 
 /** False if libvirt's status file shows that the running VM does not use this file or volume. */
-export async function mayUse({ name }: Domain, file: string, root = '/'): Promise<boolean> {
-  const notes = await readFile(join(root, qemuStateDirectory, `${name}.xml`), 'utf8').catch(() => null);
+export async function mayUse(domain: Domain, file: string, root = '/'): Promise<boolean> {
+  const notes = await readStatusFile(domain, root);
   // The status file holds the live definition, and escapes some characters of a name as entities.
   return notes === null || /[&<>'"]/.test(file) || notes.includes(`'${file}'`);
 }

@@ -7,7 +7,6 @@
  */
 
 import { HoldfastError } from '../../../core/errors.js';
-import type { MigrationBlocker } from '../../../core/migration-blocker.js';
 import { type Problem, textsOf } from '../../../core/problem.js';
 import type { LocatedDisks } from '../../../core/state/disk-locations.js';
 import type {
@@ -20,9 +19,11 @@ import type {
   ResourceOperation,
   UsageReader,
 } from '../../../ports/resource-driver.js';
+import { isAssigned } from '../../../ports/resource-driver.js';
 import { carryOut, nameOf } from '../outcomes.js';
 import { runningVms } from '../running-guests.js';
 import { checkVm } from './checks/check.js';
+import { localMedia } from './checks/media.js';
 import { definedVms } from './defined-vms.js';
 import { drbdDevicesIn } from './disks/drbd-devices.js';
 import { readDomain } from './domain.js';
@@ -36,7 +37,6 @@ import type { VmHost } from './vm-host.js';
 import { createVmHost, type VmDriverOptions } from './vm-host.js';
 
 const monitorIntervalMs = 10_000;
-const noBlockers: readonly MigrationBlocker[] = [];
 
 export class VmDriver implements ResourceDriver {
   readonly type = 'vm';
@@ -45,7 +45,8 @@ export class VmDriver implements ResourceDriver {
     healthNeedsOf: ({ definition }) => healthNeedsOf(definition, this.#host.requirements, this.#host.root),
     versionOfNeeds: ({ definition }) => definition,
     commonObstacle: () => null,
-    migrationBlockers: () => noBlockers,
+    migrationBlockers: () =>
+      this.#host.jobs.list((sid) => isAssigned(this.#host.definitions.recordOf(sid)?.resource ?? {})),
   };
   readonly #host: VmHost;
   /** By definition, so that counting the guests parses each only once. */
@@ -74,12 +75,17 @@ export class VmDriver implements ResourceDriver {
   }
 
   async remarks(resource: ResourceDefinition): Promise<readonly string[]> {
-    return textsOf(await this.#host.preflight.remarks(resource));
+    return textsOf(await this.#remarks(resource));
   }
 
   /** Returns the remarks on a VM that is defined here, with their remedies. */
   async remarksOn(sid: string): Promise<readonly Problem[]> {
-    return this.#host.preflight.remarks(await this.vms.find(sid));
+    return this.#remarks(await this.vms.find(sid));
+  }
+
+  async #remarks(resource: Pick<ResourceDefinition, 'definition'>): Promise<readonly Problem[]> {
+    const media = await localMedia(this.#host, readDomain(resource.definition));
+    return [...(await this.#host.preflight.remarks(resource)), ...media];
   }
 
   async locateDisks(resource: ResourceDefinition): Promise<LocatedDisks> {

@@ -3,18 +3,20 @@
 import { type CommandRunner, runProcess } from '../../os/process.js';
 import { Storage } from '../../storage/storage.js';
 import { LastWrites } from '../last-writes.js';
+import { Answers } from './checks/answers.js';
 import { Preflight } from './checks/preflight.js';
 import { Requirements } from './checks/requirements.js';
 import { Ownership } from './definitions/ownership.js';
-import { TpmFiles } from './definitions/tpm-files.js';
-import { UefiTracker } from './definitions/uefi-tracker.js';
-import { UefiVariables } from './definitions/uefi-variables.js';
 import { VmDisks } from './disks/vm-disks.js';
+import { JobBlockers } from './jobs.js';
 import type { Libvirt } from './libvirt.js';
 import type { MigrationFacts } from './operations/migration-route.js';
 import type { FindControlGroup } from './qemu-process.js';
 import { QueuedStarts } from './queued-starts.js';
 import { RunNotes } from './run-notes.js';
+import { HostFiles } from './state/host-files.js';
+import { TpmFiles } from './state/tpm-files.js';
+import { Virsh } from './virsh.js';
 
 export interface VmDriverOptions {
   /** Returns the libvirt URI of a migration target. `{node}` stands for the node's name. */
@@ -23,7 +25,7 @@ export interface VmDriverOptions {
   readonly migrationFacts?: () => MigrationFacts;
   /** Default: none can be found. */
   readonly findControlGroup?: FindControlGroup;
-  /** Runs the programs that inspect disks and UEFI variables. */
+  /** Runs the programs that inspect disks, and read and write the files of VMs. */
   readonly run?: CommandRunner;
   /** For what this node remembers of definitions, and those that it has removed. Default: only this agent remembers. */
   readonly stateDirectory?: string;
@@ -81,6 +83,7 @@ export function createVmHost(libvirt: Libvirt, options: VmDriverOptions, onState
   const requirements = new Requirements(run, root);
   const disks = new VmDisks(new Storage(run, root), requirements, root, nowMs);
   const runs = new RunNotes(notesDirectory);
+  const [files, virsh] = [new HostFiles(run, root), new Virsh(runVirsh)];
   return {
     libvirt,
     migrateUri,
@@ -93,15 +96,22 @@ export function createVmHost(libvirt: Libvirt, options: VmDriverOptions, onState
     requirements,
     disks,
     runs,
+    files,
+    virsh,
     findControlGroup: options.findControlGroup ?? (async () => null),
     preflight: new Preflight(libvirt, requirements, disks, root),
     lastWrites: new LastWrites(notesDirectory),
-    uefi: new UefiTracker(new UefiVariables(run, root)),
+    /** The VMs that this agent has seen running since their last start or departure. */
+    seenRunning: new Set<string>(),
+    jobs: new JobBlockers(),
+    answers: new Answers(root, nowMs),
     queuedStarts: new QueuedStarts(notesDirectory, times.queuedMs, nowMs),
     definitions: new Ownership(libvirt, runs, {
       directory: options.stateDirectory ?? null,
       root,
       tpmFiles: new TpmFiles(run, root),
+      files,
+      virsh,
       graceMs: times.graceMs,
       nowMs,
       warn,

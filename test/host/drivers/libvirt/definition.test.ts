@@ -9,23 +9,27 @@ t.test('UEFI variables travel in the definition, and leave no trace in what libv
   const others = '<metadata><a:os xmlns:a="urn:a"><a:id>b</a:id></a:os></metadata>';
   for (const inner of ['', others, '<devices/>', `<memory>1</memory>${others}<devices/>`]) {
     const xml = domain(inner);
-    const joined = joinDefinition({ xml, variables: 'QUJD' });
+    const joined = joinDefinition({ xml, state: { variables: 'QUJD' } });
     t.match(joined, /<metadata><holdfast:variables xmlns:holdfast='urn:holdfast:uefi'>QUJD</);
     t.equal(joined.match(/<metadata>/g)?.length, 1, 'libvirt reads only the first element of this name');
-    t.same(splitDefinition(joined), { xml, variables: 'QUJD' });
+    t.same(splitDefinition(joined), { xml, state: { variables: 'QUJD' } });
     // As libvirt returns what it was given.
     const printed = joined.replaceAll("'", '"').replaceAll('><', '>\n  <');
-    t.same(splitDefinition(printed).variables, 'QUJD');
+    t.same(splitDefinition(printed).state.variables, 'QUJD');
   }
   const xml = domain('<title>a</title>');
   for (const [size, isKept] of [
     [40_000, true],
     [41_000, false],
   ] as const) {
-    t.equal(joinDefinition({ xml, variables: 'A'.repeat(size) }) !== xml, isKept, `${size} characters`);
+    t.equal(joinDefinition({ xml, state: { variables: 'A'.repeat(size) } }) !== xml, isKept, `${size} characters`);
   }
   const large = domain(`<title>${'a'.repeat(40_000)}</title>`);
-  t.equal(joinDefinition({ xml: large, variables: 'A'.repeat(30_000) }), large, 'together they are too long');
+  t.equal(
+    joinDefinition({ xml: large, state: { variables: 'A'.repeat(30_000) } }),
+    large,
+    'together they are too long',
+  );
 });
 
 t.test('only the indentation is left out', async (t) => {

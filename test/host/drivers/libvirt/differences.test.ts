@@ -6,7 +6,7 @@ const disk = (target: string, file: string) => `<disk><source file='${file}'/><t
 const xml = (memory: number, devices: string) =>
   `<domain><name>a</name><uuid>11111111-2222-3333-4444-555555555555</uuid><memory unit='MiB'>${memory}</memory><devices>${devices}</devices></domain>`;
 const change = (before: string, after: string, variables: string | null = null) =>
-  describeChange({ xml: before, variables: null }, { xml: after, variables });
+  describeChange({ xml: before, state: {} }, { xml: after, state: variables === null ? {} : { variables } });
 
 t.test('a change is described by what it does', async (t) => {
   t.equal(

@@ -145,7 +145,6 @@ t.test('a VM is reported as unmigratable only if libvirt would refuse the migrat
     ],
     [domain("<shmem role='master'/>"), domain('<shmem/>'), /shares memory/],
     [domain("<disk type='file'/>"), domain("<disk type='file'><transient/></disk>"), /transient/],
-    [domain(''), domain("<filesystem><driver type='virtiofs'/></filesystem>"), /virtiofs/],
     [domain('', `${invtsc}<clock><timer name='tsc' frequency='2000000000'/></clock>`), domain('', invtsc), /invtsc/],
     [domain('', invtsc.replace('require', 'disable')), domain('', invtsc), /invtsc/],
   ] as const;

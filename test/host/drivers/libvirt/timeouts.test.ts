@@ -128,10 +128,15 @@ t.test('a migration can be cancelled before its job exists', async (t) => {
       resolve();
     };
   });
-  virsh.end = Promise.race([aborted, sleep(5_000, undefined, { ref: false })]);
+  virsh.end = aborted.then(() => sleep(20));
   const migration = driver.migrate(vm, 'node2', { cancelled: cancel.signal, onProgress });
   while (virsh.requests.length === 0) await sleep(5);
   cancel.abort();
+  await sleep(50);
+  t.equal(refusals, 3, 'another job may be running');
+  domain.isLeaving = true;
+  await aborted;
+  domain.isLeaving = false;
   t.match(await migration, { outcome: 'running' });
   t.ok(refusals < 0, 'the abort is repeated until libvirt accepts it');
 });

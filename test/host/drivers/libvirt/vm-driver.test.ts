@@ -287,7 +287,8 @@ t.test('a check finds what a VM lacks on this node, and what would start it at b
     { text: /^it needs 9216000000 MiB of memory/, prevents: true },
   ]);
   // Whether libvirt would migrate it depends on the file system of the test directory.
-  t.equal(findings.filter(({ preventsMigration }) => !preventsMigration).length, 3);
+  t.match(findings.at(-1), { text: /c\.iso in its drive .*is missing/, prevents: false, concerns: 'start' });
+  t.equal(findings.filter(({ preventsMigration }) => !preventsMigration).length, 4);
 
   const domain = libvirt.define(definition);
   domain.state = domainStates.running;
@@ -393,6 +394,9 @@ t.test('a running VM is live-migrated to another node', async (t) => {
   t.match(await driver.migrate(vm, 'node2'), { outcome: 'running', detail: /qemu\+ssh:\/\/node2\/system/ });
   virsh('kill -9 $$');
   t.match(await driver.migrate(vm, 'node2'), { outcome: 'running' });
+  t.same(libvirt.calls, [], 'no migration has begun');
+  domain.isLeaving = true;
+  await driver.migrate(vm, 'node2');
   t.same(libvirt.calls, ['AbortJob 100'], 'the end of virsh does not end the migration');
   virsh(`until [ -e ${join(directory, 'ended')} ]; do sleep 0.01; done; exit 1`);
   domain.isLeaving = true;
@@ -412,9 +416,12 @@ t.test('a running VM is live-migrated to another node', async (t) => {
   domain.isLeaving = true;
   t.match(await driver.run('monitor', { ...vm, isCalledBack: true }), { outcome: 'unclear' });
   t.notOk(domain.isLeaving, 'a move that an earlier agent has begun can be cancelled, too');
-  virsh('exit 0');
+  virsh(`touch ${join(directory, 'begun')}; while [ -e ${join(directory, 'begun')} ]; do sleep 0.01; done`);
+  const migration = driver.migrate(vm, 'node2');
+  while (!existsSync(join(directory, 'begun'))) await sleep(5);
   domain.state = domainStates.migrated;
-  t.match(await driver.migrate(vm, 'node2'), {
+  rmSync(join(directory, 'begun'));
+  t.match(await migration, {
     outcome: 'stopped',
     hasVanished: undefined,
     detail: /now running on node2/,
@@ -594,7 +601,7 @@ t.test('the UEFI variables of a VM are on the node that starts it', async (t) =>
   t.match(readFileSync(two.file, 'utf8'), /^first/, 'the first start elsewhere');
   t.notMatch(two.libvirt.domains.get('100')?.definition, /holdfast/, 'libvirt needs no copy of them');
   writeFileSync(two.file, 'changed by the guest');
-  take(await two.driver.run('monitor', machine(true)));
+  take((await two.driver.vms.definitions.sync(machine(true))).change ?? {});
   const second = two.libvirt.domains.get('100');
   if (second !== undefined) second.state = [5, 0];
   take(await one.driver.run('start', machine()));
@@ -619,7 +626,7 @@ t.test('adding a VM reports what it would lose', async (t) => {
   const devices = `<os firmware='efi'/><devices><tpm><backend type='emulator'/></tpm><hostdev type='pci'/></devices>`;
   libvirt.define(definition).snapshots = 1;
   const equipped = { ...vm, definition: definition.replace('</domain>', `${devices}</domain>`) };
-  t.match(await driver.remarks(equipped), [/block jobs/, /UEFI/]);
+  t.match(await driver.remarks(equipped), [/a move waits until a block job/]);
   const refusalOf = async (resource: ResourceDefinition) =>
     (await driver.check(resource)).find(({ preventsMigration }) => preventsMigration);
   t.match(await refusalOf(vm), { text: /snapshots/, isAdvisory: true });
@@ -638,7 +645,7 @@ t.test('a VM whose disks pass errors to the guest is fixed where it runs', async
     withDisk(driver, cpus).replace('<devices>', "<os firmware='efi'/><devices>");
   const stored = (xml: string): ResourceDefinition => ({
     ...vm,
-    definition: joinDefinition({ xml, variables: 'QUJD' }),
+    definition: joinDefinition({ xml, state: { variables: 'QUJD' } }),
   });
   const domain = libvirt.define(uefi('<driver/>'));
   domain.state = domainStates.running;

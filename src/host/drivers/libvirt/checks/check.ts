@@ -4,13 +4,16 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { problem } from '../../../../core/problem.js';
 import type { Finding, ResourceDefinition } from '../../../../ports/resource-driver.js';
-import { readDomain } from '../domain.js';
+import { parseVm, type Vm } from '../definitions/definition.js';
 import { isMissing } from '../errors.js';
 import type { VmHost } from '../vm-host.js';
+import { missingMedia } from './media.js';
+import { migrationFindings } from './migratability.js';
 
 export async function checkVm(host: VmHost, resource: ResourceDefinition): Promise<readonly Finding[]> {
-  const { sid, definition, place } = resource;
-  const domain = readDomain(definition);
+  const { sid, place } = resource;
+  const vm = parseVm(resource);
+  const { domain } = vm;
   let path: string | null;
   try {
     path = await host.libvirt.findByUuid(domain.uuid);
@@ -19,10 +22,19 @@ export async function checkVm(host: VmHost, resource: ResourceDefinition): Promi
     if (text === null) throw error;
     return [{ text, prevents: true }];
   }
-  const missing: Finding[] = await host.preflight.findings(domain, resource);
-  missing.push(...(await host.definitions.findings(sid, domain, path)));
+  const state = path === null ? 'off' : (await host.libvirt.statusOf(path)).state;
+  const missing = [
+    ...(await host.preflight.findings(domain, resource)),
+    ...(await host.definitions.findings(sid, domain, path)),
+  ];
+  // The findings so far name their remedies, and libvirt would only repeat them.
+  if (path === null && !missing.some(({ prevents }) => prevents)) missing.push(...(await rejection(host, vm)));
+  missing.push(
+    ...(await migrationFindings(host, vm, path, state === 'off')),
+    ...(await host.answers.findings(vm)),
+    ...(await missingMedia(host, vm)),
+  );
   if (path === null) return missing;
-  const { state } = await host.libvirt.statusOf(path);
   if (place === 'being-added' && state === 'off' && (await host.libvirt.hasSavedState(path))) {
     const remedy = `run 'virsh start ${domain.name}' if it has not run elsewhere since, and otherwise 'virsh managedsave-remove ${domain.name}'`;
     missing.push({
@@ -35,6 +47,22 @@ export async function checkVm(host: VmHost, resource: ResourceDefinition): Promi
   const atBoot = problem(why, `run 'virsh autostart --disable ${domain.name}'`);
   const known = path;
   return [...missing, { ...atBoot, prevents: false, fix: () => host.libvirt.keepOffAtBoot(known) }];
+}
+
+/**
+ * Lets libvirt validate the definition. Only defining it is conclusive, and the translation into QEMU's command line, which
+ * stores nothing, fails for all that libvirt rejects and for a few others. So the first is tried only if the second fails.
+ */
+async function rejection({ answers, virsh, definitions }: VmHost, vm: Vm): Promise<Finding[]> {
+  const { xml } = vm.cluster;
+  const reason = await answers.to(xml, async () =>
+    (await virsh.whyUntranslatable(xml)) === null ? null : definitions.whyRejected(vm),
+  );
+  const remedy = "install what it lacks, or change the VM with 'virsh edit'";
+  if (reason === null) return [];
+  return [
+    { ...problem(`libvirt on this node rejects its definition (${reason})`, remedy), prevents: true, isFinal: true },
+  ];
 }
 
 /** Returns why libvirt cannot answer here, or null if it may answer later. */

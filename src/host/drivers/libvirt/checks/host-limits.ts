@@ -1,5 +1,7 @@
-/** Checks whether this node has the CPUs, NUMA nodes and huge pages that a VM is tuned for. */
+/** Checks whether this node has the CPUs, NUMA nodes and huge pages that a VM is tuned for, and its addresses. */
 
+import { BlockList, isIPv4 } from 'node:net';
+import { networkInterfaces } from 'node:os';
 import { join } from 'node:path';
 import { readAttribute } from '../../../os/files.js';
 import { mayReserveAtStart, readHugePages } from '../../../os/memory.js';
@@ -22,6 +24,23 @@ export async function missingForTuning(domain: Domain, root: string): Promise<st
     node === null ? null : `its memory is bound to NUMA node ${node}, which this node does not have: ${remedy}`,
     missingHugePages(domain, root),
   ].filter((problem) => problem !== null);
+}
+
+/** Returns the cause and the remedy for each address on which QEMU could not listen here. */
+export async function missingAddresses({ name, listenAddresses }: Domain, root: string): Promise<string[]> {
+  if (listenAddresses.length === 0) return [];
+  const familyOf = (address: string) => (isIPv4(address) ? 'ipv4' : 'ipv6');
+  const own = new BlockList();
+  own.addSubnet('127.0.0.0', 8);
+  const assigned = Object.values(networkInterfaces()).flatMap((all = []) => all.map(({ address }) => address));
+  for (const address of ['0.0.0.0', '::', ...assigned]) own.addAddress(address, familyOf(address));
+  const missing: string[] = [];
+  for (const address of listenAddresses.filter((each) => !own.check(each, familyOf(each)))) {
+    if ((await readAttribute(join(root, 'proc/sys/net', familyOf(address)), 'ip_nonlocal_bind')) === '1') continue;
+    const remedy = `change that to 127.0.0.1 or 0.0.0.0 with 'virsh edit ${name}'`;
+    missing.push(`it listens on ${address}, which is no address of this node: ${remedy}`);
+  }
+  return missing;
 }
 
 async function firstMissing(sets: readonly string[], folder: string, attribute: string): Promise<number | null> {

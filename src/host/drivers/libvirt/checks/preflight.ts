@@ -2,12 +2,11 @@
 
 import { type Problem, problem } from '../../../../core/problem.js';
 import type { Finding, ResourceDefinition } from '../../../../ports/resource-driver.js';
-import { splitDefinition } from '../definitions/definition.js';
 import type { VmDisks } from '../disks/vm-disks.js';
 import { type Domain, readDomain } from '../domain.js';
 import { unmonitoredDevices } from '../health.js';
+import { userJobOf } from '../jobs.js';
 import type { Libvirt } from '../libvirt.js';
-import { hasBlockJob } from '../qemu-process.js';
 import { findSecret } from '../secrets.js';
 import { Capabilities } from './capabilities.js';
 import type { Requirements } from './requirements.js';
@@ -15,7 +14,7 @@ import type { Requirements } from './requirements.js';
 export class Preflight {
   readonly #libvirt: Libvirt;
   readonly #requirements: Requirements;
-  readonly #capabilities: Capabilities;
+  readonly capabilities: Capabilities;
   readonly #disks: VmDisks;
   readonly #root: string;
 
@@ -23,14 +22,14 @@ export class Preflight {
   constructor(libvirt: Libvirt, requirements: Requirements, disks: VmDisks, root: string) {
     this.#libvirt = libvirt;
     this.#requirements = requirements;
-    this.#capabilities = new Capabilities(libvirt);
+    this.capabilities = new Capabilities(libvirt);
     this.#disks = disks;
     this.#root = root;
   }
 
   /** Returns the cause and the remedy for each requirement of a VM that this node does not meet. */
   async findings(domain: Domain, resource?: ResourceDefinition): Promise<Finding[]> {
-    const unknown = await this.#capabilities.problemWith(domain.hardware).catch(() => null);
+    const unknown = await this.capabilities.problemWith(domain.hardware).catch(() => null);
     const objects = await this.#missingObjects(domain);
     const { findings, onDemand, unsafe } = await this.#disks.check(domain, resource);
     const missing = [
@@ -38,18 +37,8 @@ export class Preflight {
       ...objects,
       ...(unknown === null ? [] : [unknown]),
     ];
-    const refusal = resource === undefined ? null : ((await this.#whyNotMigratable(domain)) ?? unsafe);
-    const advice = refusal && ({ ...refusal, prevents: false, isAdvisory: true, preventsMigration: true } as const);
+    const advice = unsafe && ({ ...unsafe, prevents: false, isAdvisory: true, preventsMigration: true } as const);
     return [...missing.map((text) => ({ text, prevents: true })), ...findings, ...(advice ? [advice] : [])];
-  }
-
-  async #whyNotMigratable({ uuid, immovable }: Domain): Promise<Problem | null> {
-    const cannot = 'it cannot be live-migrated, because';
-    if (immovable !== null) return problem(`${cannot} ${immovable}`, "use 'holdfast relocate', which restarts it");
-    const path = await this.#libvirt.findByUuid(uuid);
-    // Advice must not fail the check, for instance if the VM has been undefined meanwhile.
-    if (path === null || (await this.#libvirt.countSnapshots(path).catch(() => 0)) === 0) return null;
-    return problem(`${cannot} it has snapshots`, 'delete them before maintenance on its node');
   }
 
   /**
@@ -58,22 +47,14 @@ export class Preflight {
    */
   async remarks({ definition }: Pick<ResourceDefinition, 'definition'>): Promise<readonly Problem[]> {
     const domain = readDomain(definition);
-    const lacksVariables = domain.variablesFile !== null && splitDefinition(definition).variables === null;
-    const remarks = [
-      (await hasBlockJob(domain, this.#root)) &&
-        problem(
-          'it cannot be live-migrated until its block jobs have finished',
-          "see 'virsh domblklist' and 'virsh blockjob'",
-        ),
+    const job = await userJobOf(domain, this.#root);
+    return [
+      ...(job === null
+        ? []
+        : [problem(`a move waits until ${job} of it has ended`, "see 'virsh domjobinfo' and 'virsh blockjob'")]),
       ...(await this.#disks.remarks(domain)),
-      lacksVariables &&
-        problem(
-          'its UEFI variables cannot be stored in the cluster, so it starts elsewhere without its boot entries',
-          'put their file on shared storage, with <nvram> in its definition',
-        ),
       ...(await unmonitoredDevices(definition, this.#requirements, this.#root)),
     ];
-    return remarks.filter((remark) => remark !== false);
   }
 
   /** Returns the secrets and network filters that libvirt lacks here. Rejects if it does not answer. */

@@ -9,7 +9,7 @@ import { parseXml } from '../../../os/xml.js';
 import { Inspections, isPlainPath } from '../../../storage/inspections.js';
 import { backingFilesOf } from '../disks/backing-files.js';
 import { activePools, childOf, type Disk, type Domain } from '../domain.js';
-import { missingForTuning } from './host-limits.js';
+import { missingAddresses, missingForTuning } from './host-limits.js';
 
 /** libvirt knows only the logical volumes that were active when it last read their pool. */
 const poolRemedy = "name it with <source dev> instead of its pool, or activate it and run 'virsh pool-refresh'";
@@ -44,7 +44,7 @@ export class Requirements {
       ({ files }) => !files.some((file) => onDemand.includes(file)),
     );
     const stored = wanted.flatMap(({ files }) => files).filter((file) => !isInMemory(file));
-    const missing = new Set(await this.#missingFiles(stored));
+    const missing = new Set(await this.missingFiles(stored));
     const isThere = (file: string) => (isInMemory(file) ? existsSync(join(this.#root, file)) : !missing.has(file));
     const usb = usbDevices.length === 0 ? [] : await this.#usbDevices();
     return [
@@ -54,6 +54,7 @@ export class Requirements {
         .map((device) => `the USB device ${device} is missing: plug it in, or keep the VM off this node with a rule`),
       ...(memoryMiB > nodeMiB ? [`it needs ${memoryMiB} MiB of memory, and the node has ${nodeMiB}`] : []),
       ...(await missingForTuning(domain, this.#root)),
+      ...(await missingAddresses(domain, this.#root)),
     ];
   }
 
@@ -81,7 +82,7 @@ export class Requirements {
     }
   }
 
-  async #missingFiles(paths: readonly string[]): Promise<string[]> {
+  async missingFiles(paths: readonly string[]): Promise<string[]> {
     const plain = [...new Set(paths)].filter(isPlainPath);
     if (plain.length === 0) return [];
     const end = await this.#inspections.run('check:disks', ['stat', '--dereference', '--format=%n', '--'], plain);

@@ -18,6 +18,8 @@ const sentences: Readonly<Record<SavedItem['kind'], (path: string) => string>> =
     `a definition on this node differed from the cluster's and was discarded: repeat the change with 'virsh edit' on the VM's owner if you need it, then delete ${path}`,
   snapshots: (path) =>
     `its snapshot metadata did not move with it, although the data is still on its disks: copy the files in ${path} to the VM's owner, run 'virsh snapshot-create --redefine' there for each in order, with --current for the current one, then delete that directory`,
+  checkpoints: (path) =>
+    `its backup checkpoints did not move with it, so its next backup may fail: copy the files in ${path} to the VM's owner, run 'virsh checkpoint-create --redefine' there for each in order, then delete that directory`,
 };
 
 export class Archive {
@@ -41,15 +43,15 @@ export class Archive {
     await this.#report(sid, 'edit', await this.#write(`${stamped(sid)}.xml`, xml));
   }
 
-  /** @param snapshots their XML, parents first */
-  async keepSnapshots(sid: string, snapshots: readonly string[]): Promise<void> {
-    if (this.#directory === null || snapshots.length === 0) return;
-    const name = `${stamped(sid)}.snapshots`;
+  /** @param records their XML, parents first */
+  async keepMetadata(sid: string, kind: 'snapshots' | 'checkpoints', records: readonly string[]): Promise<void> {
+    if (this.#directory === null || records.length === 0) return;
+    const name = `${stamped(sid)}.${kind}`;
     await makeDirectory(this.#directory);
     await makeDirectory(join(this.#directory, name));
-    for (const [at, xml] of snapshots.entries())
+    for (const [at, xml] of records.entries())
       await this.#write(join(name, `${String(at + 1).padStart(3, '0')}.xml`), xml);
-    await this.#report(sid, 'snapshots', join(this.#directory, name));
+    await this.#report(sid, kind, join(this.#directory, name));
   }
 
   /** Keeps a TPM state unless it has that one already. Every move leaves one, so they are not reported. */

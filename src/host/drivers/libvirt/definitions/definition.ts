@@ -1,16 +1,25 @@
 import { limits } from '../../../../core/state/cluster-state.js';
-import type { ResourceDefinition } from '../../../../ports/resource-driver.js';
+import type { Custody, ResourceDefinition } from '../../../../ports/resource-driver.js';
 import { parseXml, type XmlElement } from '../../../os/xml.js';
-import { childOf, type Domain, devicesOf, forgottenMedium } from '../domain.js';
+import { childOf, type Domain, devicesOf, forgottenMedium, isSmallOvmf, readDomain } from '../domain.js';
 
-/**
- * A VM's definition as the cluster stores it: libvirt's XML, plus an extra element with the UEFI variables, which
- * libvirt keeps in a separate file. libvirt preserves elements that it does not know.
- */
+/** The kinds of state that a definition holds (state/table.ts), with what operators call them. */
+export const stateNames = {
+  variables: 'UEFI variables',
+  seed: 'cloud-init seed',
+  running: 'running configuration',
+  snapshots: 'snapshots',
+  checkpoints: 'backup checkpoints',
+} as const;
+export type StateKind = keyof typeof stateNames;
+export const stateKinds = Object.keys(stateNames) as StateKind[];
+/** See state/encoding.ts. A kind is absent if the VM has nothing of it. */
+export type StoredState = { readonly [Kind in StateKind]?: string };
+
+/** A VM's definition as the cluster stores it: libvirt's XML, plus an element for each kind of state. */
 export interface ClusterDefinition {
   readonly xml: string;
-  /** Null if the VM has none, or too many. */
-  readonly variables: string | null;
+  readonly state: StoredState;
 }
 
 /** A managed VM, as of one state of the log. */
@@ -20,13 +29,15 @@ export interface Vm {
   readonly cluster: ClusterDefinition;
 }
 
-/** libvirt distinguishes third-party elements by their namespace URI. */
-const namespace = 'urn:holdfast:uefi';
-const element = 'holdfast:variables';
+/** libvirt keeps one third-party element for each namespace URI. */
+function namespaceOf(kind: StateKind): string {
+  return `urn:holdfast:${kind === 'variables' ? 'uefi' : kind}`;
+}
+
 /**
  * Characters. A new VM needs 200, or 8 000 with Secure Boot. The total size of a cluster's definitions is limited too.
  */
-const mostVariables = 40_960;
+export const mostVariables = 40_960;
 
 /** A span of text and its replacement. */
 interface Edit {
@@ -46,10 +57,12 @@ export function splitDefinition(definition: string): ClusterDefinition {
   const root = parseXml(text);
   const edits: Edit[] = [];
   const metadata = childOf(root, 'metadata');
-  const own = childOf(metadata, element);
-  if (metadata !== undefined && own !== undefined) {
-    edits.push({ ...(metadata.children.length === 1 ? metadata : own).place, by: '' });
-  }
+  const own = stateKinds.flatMap((kind) => {
+    const element = childOf(metadata, `holdfast:${kind}`);
+    return element === undefined ? [] : { kind, ...element };
+  });
+  const isAllOwn = metadata !== undefined && own.length > 0 && own.length === metadata.children.length;
+  for (const { place } of isAllOwn ? [metadata] : own) edits.push({ ...place, by: '' });
   const devices = devicesOf(root);
   for (const device of devices) {
     const source = forgottenMedium(device, devices);
@@ -57,7 +70,8 @@ export function splitDefinition(definition: string): ClusterDefinition {
     const end = source.place.tagTo - (text[source.place.tagTo - 2] === '/' ? 2 : 1);
     edits.push({ from: end, to: end, by: " startupPolicy='optional'" });
   }
-  return { xml: edited(text, edits), variables: own?.text.trim() || null };
+  const state = own.flatMap(({ kind, text }) => (text.trim() === '' ? [] : [[kind, text.trim()] as const]));
+  return { xml: edited(text, edits), state: Object.fromEntries(state) };
 }
 
 export function unindented(xml: string): string {
@@ -77,16 +91,39 @@ export function indented(xml: string): string {
   return linesOf(parseXml(xml)).join('\n');
 }
 
-/** Assembles a definition. Omits the variables if they do not fit. */
-export function joinDefinition({ xml, variables }: ClusterDefinition): string {
-  if (variables === null || variables.length > mostVariables) return xml;
-  const own = `<${element} xmlns:holdfast='${namespace}'>${variables}</${element}>`;
+/** Assembles a definition. Omits the UEFI variables if they do not fit; state/vm-state.ts leaves room for the rest. */
+export function joinDefinition({ xml, state }: ClusterDefinition): string {
+  const own = stateKinds
+    .filter((kind) => state[kind] !== undefined)
+    .map((kind) => `<holdfast:${kind} xmlns:holdfast='${namespaceOf(kind)}'>${state[kind]}</holdfast:${kind}>`)
+    .join('');
+  if (own === '') return xml;
   const root = parseXml(xml);
   const metadata = childOf(root, 'metadata');
   const isOpen = metadata !== undefined && metadata.place.tagTo < metadata.place.to;
   const at = isOpen ? metadata.place.tagTo : root.place.tagTo;
   const joined = edited(xml, [{ from: at, to: at, by: isOpen ? own : `<metadata>${own}</metadata>` }]);
-  return joined.length <= limits.definition ? joined : xml;
+  const { variables, ...others } = state;
+  const fits = variables === undefined || (variables.length <= mostVariables && joined.length <= limits.definition);
+  return fits ? joined : joinDefinition({ xml, state: others });
+}
+
+export function parseVm(resource: ResourceDefinition): Vm {
+  return { resource, domain: readDomain(resource.definition), cluster: splitDefinition(resource.definition) };
+}
+
+/** Returns the VM after an edit of its XML. */
+export function withXml(vm: Vm, xml: string): Vm {
+  if (xml === vm.cluster.xml) return vm;
+  const domain = readDomain(xml);
+  // A re-created VM inherits nothing, and firmware of another size cannot read the old variables.
+  const { variables: _, ...others } = vm.cluster.state;
+  const kept = isSmallOvmf(vm.domain.loader) && /_4M/.test(domain.loader) ? others : vm.cluster.state;
+  return { ...vm, domain, cluster: { xml, state: domain.uuid === vm.domain.uuid ? kept : {} } };
+}
+
+export function custodyOf({ custody }: ResourceDefinition): Custody {
+  return custody ?? { role: 'owner', index: 0, ranElsewhereIndex: 0, lateEdit: 'discard' };
 }
 
 export function edited(text: string, edits: readonly Edit[]): string {

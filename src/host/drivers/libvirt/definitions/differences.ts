@@ -3,7 +3,7 @@
 import type { VmOutline } from '../../../../core/protocol/messages.js';
 import { parseXml, plainText, type XmlElement } from '../../../os/xml.js';
 import { childOf, devicesOf, isWritableDisk, readDomain } from '../domain.js';
-import { type ClusterDefinition, edited } from './definition.js';
+import { type ClusterDefinition, edited, stateKinds, stateNames } from './definition.js';
 
 const maxClauses = 8;
 /** Characters. */
@@ -28,7 +28,8 @@ export function describeChange(before: ClusterDefinition, after: ClusterDefiniti
       old.value === now.value ? `${name} changed` : `${name} from ${old.value ?? 'none'} to ${now.value ?? 'none'}`,
     ];
   });
-  if (before.variables !== after.variables) clauses.push('UEFI variables changed');
+  for (const kind of stateKinds)
+    if (before.state[kind] !== after.state[kind]) clauses.push(`${stateNames[kind]} changed`);
   const rest = clauses.length > maxClauses ? [`${clauses.length - maxClauses} more`] : [];
   return [...clauses.slice(0, maxClauses), ...rest].join(', ').slice(0, maxSummary) || 'reordered';
 }
@@ -45,7 +46,7 @@ function partsOf(xml: string): Map<string, Part> {
   return parts;
 }
 
-function labelOf(element: XmlElement): string {
+export function labelOf(element: XmlElement): string {
   const id = element.name === 'disk' ? targetOf(element) : childOf(element, 'mac')?.attributes.get('address');
   return id === undefined ? element.name : `${element.name} ${id}`;
 }
@@ -70,7 +71,7 @@ function targetOf(disk: XmlElement): string | undefined {
   return childOf(disk, 'target')?.attributes.get('dev');
 }
 
-function sourceOf(device: XmlElement): string | null {
+export function sourceOf(device: XmlElement): string | null {
   const attributes = childOf(device, 'source')?.attributes;
   const named = ['file', 'dev', 'pool', 'volume', 'name', 'network', 'bridge'].flatMap(
     (name) => attributes?.get(name) ?? [],

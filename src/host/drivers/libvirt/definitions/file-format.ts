@@ -19,9 +19,14 @@ export const definitionFormat: DefinitionFormat = {
 
   outlineOf,
 
+  sizeOf(definition) {
+    const { cpus, memoryMiB } = readDomain(definition);
+    return { cpus, memoryMiB };
+  },
+
   write(definition, hide) {
-    const { xml, variables } = splitDefinition(definition);
-    return { text: `${withoutSecrets(indented(xml), hide)}\n`, variables };
+    const { xml, state } = splitDefinition(definition);
+    return { text: `${withoutSecrets(indented(xml), hide)}\n`, variables: state.variables ?? null };
   },
 
   read({ text, variables }, current) {
@@ -30,7 +35,7 @@ export const definitionFormat: DefinitionFormat = {
     if (current === null) {
       if (variables !== null && !/^[\w+/=]+$/.test(variables))
         throw new HoldfastError('HF_ARGUMENT', 'its uefi-variables are damaged: restore them, or remove the key');
-      return { definition: joinDefinition({ xml, variables }), cpus, memoryMiB };
+      return { definition: joinDefinition({ xml, state: variables === null ? {} : { variables } }), cpus, memoryMiB };
     }
     // The guest changes its UEFI variables, so those in a file are only for a new cluster.
     const before = splitDefinition(current);

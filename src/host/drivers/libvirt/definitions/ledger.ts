@@ -25,9 +25,19 @@ export interface Baseline {
   readonly index: number;
 }
 
+/** Where one kind of this node's state of a VM comes from, see state/stored-part.ts. States are identified by their digests. */
+export interface Lineage {
+  /** The state that this node and the cluster had when they last agreed. */
+  readonly agreed: string;
+  /** The states of the cluster from which this node's was derived, and those that it has proposed. */
+  readonly ancestors: readonly string[];
+  /** The log index at which this node got the first of them. */
+  readonly index: number;
+}
+
 /** An item that was removed from libvirt, and must be reported to the operator. */
 export interface SavedItem {
-  readonly kind: 'edit' | 'snapshots';
+  readonly kind: 'edit' | 'snapshots' | 'checkpoints';
   readonly path: string;
 }
 
@@ -35,6 +45,8 @@ export interface LedgerEntry {
   /** Null: this node had no copy. */
   readonly baseline: Baseline | null;
   readonly saved: readonly SavedItem[];
+  /** By kind. */
+  readonly state?: Record<string, Lineage>;
 }
 
 const baseline = z.object({
@@ -44,14 +56,16 @@ const baseline = z.object({
   ancestors: z.array(z.string()),
   index: z.int(),
 });
-const saved = z.array(z.object({ kind: z.enum(['edit', 'snapshots']), path: z.string() }));
-const ledgerSchema = z.object({ vms: z.record(z.string(), z.object({ baseline: baseline.nullable(), saved })) });
+const saved = z.array(z.object({ kind: z.enum(['edit', 'snapshots', 'checkpoints']), path: z.string() }));
+const lineage = z.object({ agreed: z.string(), ancestors: z.array(z.string()), index: z.int() });
+const entry = z.object({ baseline: baseline.nullable(), saved, state: z.exactOptional(z.record(z.string(), lineage)) });
+const ledgerSchema = z.object({ vms: z.record(z.string(), entry) });
 
 /** A slow or full disk must not delay a start for longer than this. */
 const writeMs = 2_000;
 
-export function digestOf(xml: string): string {
-  return createHash('sha256').update(xml).digest('base64url').slice(0, 22);
+export function digestOf(content: string | Buffer): string {
+  return createHash('sha256').update(content).digest('base64url').slice(0, 22);
 }
 
 /** If the file is lost or cannot be written, the cluster's definition wins and a differing copy is reported. */
@@ -81,6 +95,12 @@ export class Ledger {
     if (JSON.stringify(entry) === JSON.stringify(before)) return;
     entries.set(sid, entry);
     await this.#save(entries);
+  }
+
+  async setLineage(sid: string, kind: string, lineage: Lineage | undefined): Promise<void> {
+    const { [kind]: before, ...others } = (await this.get(sid))?.state ?? {};
+    if (JSON.stringify(before) === JSON.stringify(lineage)) return;
+    await this.update(sid, { state: lineage === undefined ? others : { ...others, [kind]: lineage } });
   }
 
   async retain(sids: ReadonlySet<string>): Promise<void> {

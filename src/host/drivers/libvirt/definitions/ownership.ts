@@ -20,6 +20,7 @@ import { HoldfastError } from '../../../../core/errors.js';
 import type {
   Custody,
   DefinitionKeeper,
+  DefinitionStore,
   DefinitionSync,
   Finding,
   ResourceDefinition,
@@ -30,19 +31,28 @@ import { DomainEvents } from '../domain-events.js';
 import { isPathOf, isRefusal, type Libvirt, pausedBy } from '../libvirt.js';
 import { hasBlockJob } from '../qemu-process.js';
 import type { RunNotes } from '../run-notes.js';
+import type { HostFiles } from '../state/host-files.js';
+import type { Copy as StateCopy } from '../state/kind.js';
+import type { TpmFiles } from '../state/tpm-files.js';
+import { TpmTracker } from '../state/tpm-tracker.js';
+import { VmState } from '../state/vm-state.js';
+import type { Virsh } from '../virsh.js';
 import { Archive } from './archive.js';
 import {
   type ClusterDefinition,
+  custodyOf,
   indented,
   joinDefinition,
+  parseVm,
+  type StoredState,
   splitDefinition,
+  stateKinds,
   unindented,
   type Vm,
+  withXml,
 } from './definition.js';
 import { describeChange, withLiveDisks } from './differences.js';
-import { digestOf, Ledger } from './ledger.js';
-import type { TpmFiles } from './tpm-files.js';
-import { TpmTracker } from './tpm-tracker.js';
+import { digestOf, Ledger, type LedgerEntry } from './ledger.js';
 import { type Comparison, nextBaseline, type Verdict, verdictOn } from './verdict.js';
 
 export interface OwnershipOptions {
@@ -50,6 +60,8 @@ export interface OwnershipOptions {
   readonly directory: string | null;
   readonly root: string;
   readonly tpmFiles: TpmFiles;
+  readonly files: HostFiles;
+  readonly virsh: Virsh;
   /** How long a running VM may stay transient, and a stale edit wait for the new owner to store the same. */
   readonly graceMs: number;
   readonly nowMs: () => number;
@@ -66,6 +78,8 @@ export interface Tracked extends Omit<DefinitionSync, 'change'> {
   readonly xml: string;
   /** Null if libvirt does not know the VM here. */
   readonly path: string | null;
+  /** What was changed here before another node became the owner, and may still be stored. */
+  readonly lateState?: StoredState;
 }
 
 /**
@@ -84,12 +98,25 @@ interface Copy extends Comparison {
 /** The polling interval for edits, if libvirt's files cannot be watched. */
 const pollMs = 5_000;
 const syncAttempts = 3;
+/** An addition is committed within this time. */
+const additionMs = 120_000;
 
 /** The copy has changed since it was classified, so the sync must start over. */
 class ConcurrentEdit extends Error {}
 
+class Rejection extends HoldfastError {
+  readonly reason: string;
+
+  constructor(reason: string) {
+    super('HF_ARGUMENT', `libvirt on this node rejects its definition (${reason})`);
+    // Further lines quote the XML, which may have a password.
+    this.reason = reason.split('\n')[0] ?? '';
+  }
+}
+
 export class Ownership implements DefinitionKeeper {
   readonly tpm: TpmTracker;
+  readonly state: VmState;
   readonly #libvirt: Libvirt;
   readonly #runs: RunNotes;
   readonly #options: OwnershipOptions;
@@ -106,6 +133,8 @@ export class Ownership implements DefinitionKeeper {
   readonly #duringArrival = new Map<string, Copy>();
   /** Stopped VMs of this node that the operator has undefined. */
   readonly #undefined = new Set<string>();
+  /** The ledger entries of VMs that are being added from this node. Only an addition that is committed gets one. */
+  readonly #added = new Map<string, { readonly entry: Partial<LedgerEntry>; readonly atMs: number }>();
   #listener: (sid: string) => void = () => undefined;
 
   constructor(libvirt: Libvirt, runs: RunNotes, options: OwnershipOptions) {
@@ -115,6 +144,8 @@ export class Ownership implements DefinitionKeeper {
     this.#ledger = new Ledger(options.directory, options.warn);
     this.#archive = new Archive(options.directory, this.#ledger, options.warn);
     this.tpm = new TpmTracker({ ...options, files: options.tpmFiles, archive: this.#archive, vms: this.#vms });
+    const host = { libvirt, virsh: options.virsh, files: options.files, archive: this.#archive };
+    this.state = new VmState({ ...options, host, ledger: this.#ledger }, this.tpm);
     const each = (matches: (domain: Domain, sid: string) => boolean, isStateChange: boolean): void => {
       for (const [sid, { domain }] of this.#vms) {
         if (!matches(domain, sid)) continue;
@@ -124,7 +155,7 @@ export class Ownership implements DefinitionKeeper {
     };
     this.#events = new DomainEvents(libvirt, options.root, {
       onEvent: (path, isStateChange) => each(({ uuid }) => isPathOf(path, uuid), isStateChange),
-      onFile: (file) => each(({ name }, sid) => name === file || nameOf(sid) === file, false),
+      onFile: (file, isStatus) => each(({ name }, sid) => name === file || nameOf(sid) === file, isStatus),
       onRenewed: () => each(() => true, false),
     });
   }
@@ -133,12 +164,16 @@ export class Ownership implements DefinitionKeeper {
     this.#listener = listener;
   }
 
+  connect(store: DefinitionStore | null): void {
+    this.state.connect(store);
+  }
+
   retain(sids: ReadonlySet<string>): void {
     // Its owner may be down, or no longer define it.
     for (const [sid, vm] of this.#vms) {
       if (sids.has(sid)) continue;
       this.#archive.keepCopy(sid, indented(vm.cluster.xml)).catch(() => undefined);
-      void this.tpm.release(vm);
+      this.state.release(vm);
     }
     for (const known of [
       this.#vms,
@@ -154,19 +189,21 @@ export class Ownership implements DefinitionKeeper {
   }
 
   async sync(resource: ResourceDefinition): Promise<DefinitionSync> {
-    const { vm, xml, path, ...sync } = await this.track(this.parse(resource), 'follow');
+    const { vm, xml, path, lateState, ...sync } = await this.track(this.parse(resource), 'follow');
     const { role } = custodyOf(vm.resource);
     const hasCleared = path !== null && role !== 'unowned' && (await this.#clearAutostart(vm, path));
-    // A failure must not hold back an edit. The next start tries again, and reports it.
-    if (vm.domain.tpmId !== null) await this.#followTpm(vm, path).catch(() => undefined);
-    // The UEFI variables belong to the previous VM of this name.
-    const variables = xml === vm.cluster.xml || readDomain(xml).uuid === vm.domain.uuid ? vm.cluster.variables : null;
-    const change = changeOf(vm.cluster, { xml, variables });
+    const found = JSON.stringify(this.state.findings(resource.sid));
+    const edited = withXml(vm, xml);
+    // A re-created VM gets its state once the cluster knows it.
+    const isSame = edited.domain.uuid === vm.domain.uuid;
+    const followed = isSame ? await this.state.follow(await this.#copyOf(edited, path), 'sync') : {};
+    const change = changeOf(vm.cluster, { xml, state: lateState ?? followed });
+    const hasNews = hasCleared || found !== JSON.stringify(this.state.findings(resource.sid));
     const isPolled = (role === 'owner' || (role === 'unowned' && path !== null)) && !this.#events.seesEdits;
     return {
       ...(isPolled && { againMs: pollMs }),
       ...sync,
-      ...((hasCleared || (path !== null && vm.domain.name !== nameOf(resource.sid))) && { changesFindings: true }),
+      ...((hasNews || (path !== null && vm.domain.name !== nameOf(resource.sid))) && { changesFindings: true }),
       ...(change !== null && { change }),
     };
   }
@@ -179,10 +216,7 @@ export class Ownership implements DefinitionKeeper {
   parse(resource: ResourceDefinition): Vm {
     const { sid, definition } = resource;
     const known = this.#vms.get(sid);
-    const vm =
-      known?.resource.definition === definition
-        ? { ...known, resource }
-        : { resource, domain: readDomain(definition), cluster: splitDefinition(definition) };
+    const vm = known?.resource.definition === definition ? { ...known, resource } : parseVm(resource);
     if (known === undefined || custodyOf(known.resource).index <= custodyOf(resource).index) this.#vms.set(sid, vm);
     return vm;
   }
@@ -192,6 +226,57 @@ export class Ownership implements DefinitionKeeper {
     const path = await libvirt.findByUuid(uuid);
     this.#events.listen();
     return path;
+  }
+
+  /** Returns the newest record of a managed VM. */
+  recordOf(sid: string): Vm | undefined {
+    return this.#vms.get(sid);
+  }
+
+  /** Returns the definition of a VM that is being added. Any edit from now on counts as one of the managed VM. */
+  async forAddition(sid: string, path: string): Promise<string> {
+    const raw = await this.#libvirt.definitionOf(path);
+    readDomain(raw);
+    const { xml } = splitDefinition(raw);
+    const vm = parseVm({ sid, agent: '', parameters: {}, definition: xml });
+    const { state, lineages } = await this.state.find(await this.#copyOf(vm, path));
+    this.#noteAddition(sid, raw, xml, lineages);
+    return joinDefinition({ xml, state });
+  }
+
+  #noteAddition(sid: string, raw: string, xml: string, state = this.#added.get(sid)?.entry.state ?? {}): void {
+    const nowMs = this.#options.nowMs();
+    for (const [other, { atMs }] of this.#added) if (nowMs - atMs >= additionMs) this.#added.delete(other);
+    const baseline = { local: digestOf(raw), cluster: digestOf(xml), isStored: true, ancestors: [], index: 0 };
+    this.#added.set(sid, { entry: { baseline, state }, atMs: nowMs });
+  }
+
+  async #adoptAddition({ resource: { sid }, cluster }: Vm): Promise<void> {
+    const added = this.#added.get(sid);
+    if (added === undefined) return;
+    this.#added.delete(sid);
+    const isRecent = this.#options.nowMs() - added.atMs < additionMs;
+    const isThisOne = isRecent && added.entry.baseline?.cluster === digestOf(cluster.xml);
+    if (isThisOne && (await this.#ledger.get(sid)) === undefined) await this.#ledger.update(sid, added.entry);
+  }
+
+  /**
+   * Returns why libvirt refuses to define a VM that another node owns; null if it does not. The copy is removed again at
+   * once, or by the next sync. Rejects if that cannot be tried now.
+   */
+  whyRejected(given: Vm): Promise<string | null> {
+    return this.#inTurn(this.#vms.get(given.resource.sid) ?? given, async (vm) => {
+      if (custodyOf(vm.resource).role !== 'other' || vm.cluster.xml !== given.cluster.xml)
+        throw new Error('this node may be about to get the VM');
+      if ((await this.find(vm.domain)) !== null) return null;
+      const path = await this.#defineXml(vm.domain, vm.cluster.xml).catch((error: unknown) =>
+        error instanceof Rejection ? error : Promise.reject(error),
+      );
+      if (path instanceof Rejection) return path.reason;
+      if ((await this.#libvirt.statusOf(path)).state === 'off')
+        await this.#libvirt.undefine(path, hasTpm(vm.cluster.xml));
+      return null;
+    });
   }
 
   /** Returns the resource that manages the VM with this UUID, if there is one. */
@@ -217,9 +302,7 @@ export class Ownership implements DefinitionKeeper {
 
   /** Changes the definition that takes effect at the next start. Returns the new one for the cluster. */
   redefine(resource: ResourceDefinition, change: (xml: string) => string): Promise<string> {
-    const cluster = splitDefinition(resource.definition);
-    const given = { resource, domain: readDomain(resource.definition), cluster };
-    return this.#inTurn(given, async (vm) => {
+    return this.#inTurn(parseVm(resource), async (vm) => {
       const path = await this.find(vm.domain);
       const copy = path === null ? null : await this.#read(vm, path);
       const verdict = copy && (await this.#classify(vm, copy, custodyOf(vm.resource)));
@@ -228,13 +311,14 @@ export class Ownership implements DefinitionKeeper {
       }
       // The next sync treats this like any other edit.
       const changed = await this.#read(vm, await this.#defineXml(vm.domain, change(copy.raw)));
+      if (this.#added.has(resource.sid)) this.#noteAddition(resource.sid, changed.raw, changed.xml);
       return joinDefinition({ ...vm.cluster, xml: changed.xml });
     });
   }
 
   /** Returns the findings about the copies on this node, for the operator. @param path the VM's path in libvirt */
   async findings(sid: string, { name }: Domain, path: string | null): Promise<Finding[]> {
-    const found = [...(await this.#archive.findings(sid)), ...this.tpm.findings(sid)];
+    const found = [...(await this.#archive.findings(sid)), ...this.state.findings(sid)];
     if (path !== null) {
       if (name === nameOf(sid) || (await this.#libvirt.findByName(nameOf(sid))) === null) return found;
       const remedy = `to manage the other one instead, run 'holdfast remove ${sid}' and add it again`;
@@ -268,9 +352,11 @@ export class Ownership implements DefinitionKeeper {
   async #track(vm: Vm, custody: Custody, purpose: Purpose): Promise<Tracked> {
     const { sid } = vm.resource;
     const path = await this.find(vm.domain);
+    await this.#adoptAddition(vm);
     const untouched = { vm, xml: vm.cluster.xml, path };
     await this.#watchArrival(vm, custody, path);
     if (custody.role === 'unsettled') return untouched;
+    if (path === null) await this.state.forgetCopy(vm);
     const wasUndefined = this.#undefined.delete(sid);
     const tracked =
       custody.role === 'other'
@@ -404,8 +490,7 @@ export class Ownership implements DefinitionKeeper {
     const holder = await this.#libvirt.findByName(name);
     if (holder !== null && !isPathOf(holder, uuid)) throw new HoldfastError('HF_CONFLICT', namesakeOf(name));
     return this.#libvirt.define(xml).catch((error: unknown) => {
-      const text = 'libvirt on this node rejects its definition';
-      throw isRefusal(error) ? new HoldfastError('HF_ARGUMENT', `${text} (${error.reason})`) : error;
+      throw isRefusal(error) ? new Rejection(error.reason) : error;
     });
   }
 
@@ -438,17 +523,25 @@ export class Ownership implements DefinitionKeeper {
       if (againMs > 0) return { againMs };
     }
     const isEdit = verdict === 'foreign' ? isKnown : verdict === 'edited' || verdict === 'stale';
+    const mayStore = verdict === 'current' && custody.lateEdit === 'store';
+    const lateState = await this.state.beforeUndefine(await this.#copyOf(vm, path), mayStore);
+    if (lateState !== null) return { lateState, againMs: pollMs };
     if (isEdit) await this.#archive.keepEdit(sid, copy.raw);
-    await this.#remove(vm, copy);
+    await this.#undefine(vm, copy);
     return { path: null, changesFindings: true };
   }
 
-  async #remove({ resource: { sid } }: Vm, copy: Copy): Promise<void> {
-    const { path, raw } = copy;
+  async #remove(vm: Vm, copy: Copy): Promise<void> {
+    await this.state.beforeUndefine(await this.#copyOf(vm, copy.path), false);
+    await this.#undefine(vm, copy);
+  }
+
+  async #undefine(vm: Vm, copy: Copy): Promise<void> {
+    const [{ sid }, { path, raw }] = [vm.resource, copy];
     await this.#archive.keepCopy(sid, raw);
-    await this.#archive.keepSnapshots(sid, await this.#libvirt.snapshotsOf(path));
     await this.#expectUnchanged(copy);
-    await this.#libvirt.undefine(path, /<tpm[\s>]/.test(raw));
+    await this.state.forgetCopy(vm);
+    await this.#libvirt.undefine(path, hasTpm(raw));
     await this.#ledger.update(sid, { baseline: null });
   }
 
@@ -497,10 +590,9 @@ export class Ownership implements DefinitionKeeper {
     return verdict === 'outdated' && (await this.#libvirt.statusOf(path)).state !== 'off' ? null : { copy, verdict };
   }
 
-  async #followTpm(vm: Vm, path: string | null): Promise<void> {
+  async #copyOf(vm: Vm, path: string | null): Promise<StateCopy> {
     const state = path === null ? 'off' : (await this.#libvirt.statusOf(path)).state;
-    if (state === 'off') await this.tpm.whileOff(vm, path !== null);
-    if (state === 'running') await this.tpm.whileRunning(vm);
+    return { vm, path, isOff: state === 'off', hasExecuted: state === 'running' };
   }
 
   async #clearAutostart({ resource: { sid } }: Vm, path: string): Promise<boolean> {
@@ -519,8 +611,8 @@ export class Ownership implements DefinitionKeeper {
   }
 }
 
-function custodyOf({ custody }: ResourceDefinition): Custody {
-  return custody ?? { role: 'owner', index: 0, ranElsewhereIndex: 0, lateEdit: 'discard' };
+function hasTpm(xml: string): boolean {
+  return /<tpm[\s>]/.test(xml);
 }
 
 function namesakeOf(name: string): string {
@@ -532,9 +624,11 @@ export function changeOf(
   before: ClusterDefinition,
   wanted: ClusterDefinition,
 ): NonNullable<DefinitionSync['change']> | null {
-  if (wanted.xml === before.xml && wanted.variables === before.variables) return null;
+  const isSame = ({ xml, state }: ClusterDefinition): boolean =>
+    xml === before.xml && stateKinds.every((kind) => state[kind] === before.state[kind]);
+  if (isSame(wanted)) return null;
   const definition = joinDefinition(wanted);
   const after = splitDefinition(definition);
-  if (after.xml === before.xml && after.variables === before.variables) return null;
+  if (isSame(after)) return null;
   return { definition, summary: describeChange(before, after) };
 }

@@ -73,7 +73,39 @@ export class VmDisks {
   async locate(resource: ResourceDefinition, domain: Domain): Promise<LocatedDisks> {
     const opened = this.#checked.get(resource) ?? (await this.#open(domain, (used) => isCompared(used, resource)));
     this.#checked.delete(resource);
-    return locate(resource, domain, opened);
+    return this.#locate(resource, domain, opened);
+  }
+
+  /** True if the file is on a disk of this node alone. */
+  async isLocal(file: string): Promise<boolean> {
+    const found = await (await this.#storage.volumeOf(file)).identify().catch(() => null);
+    return found?.kind === 'root' || found?.kind === 'local';
+  }
+
+  /** Shared directories are compared like disks, but nothing else is done with them. */
+  async #locate(resource: ResourceDefinition, domain: Domain, opened: readonly Opened[]): Promise<LocatedDisks> {
+    const fit = (text: string) => text.slice(0, limits.text);
+    const entryOf = async (path: string, volume: Volume | undefined) => {
+      const found = volume && isPlainPath(volume.label) && path.length <= limits.text ? await volume.identify() : null;
+      return [path, found && { path, ...found, storage: fit(found.storage), id: fit(found.id) }] as const;
+    };
+    const compared = usedBy(domain)
+      .filter((used) => isCompared(used, resource))
+      .map(pathOf);
+    return new Map(
+      await Promise.all([
+        ...compared.map((path) => entryOf(path, opened.find((each) => pathOf(each) === path)?.volume)),
+        ...domain.directories.map(async (path) => entryOf(path, await this.#storage.volumeOf(path))),
+      ]),
+    );
+  }
+
+  async #unsharedDisk(resource: ResourceDefinition, domain: Domain, opened: readonly Opened[]): Promise<string | null> {
+    if (resource.unsharedDisks !== 'refuse' || !resource.diskLocations?.length) return null;
+    return this.#locate(resource, domain, opened).then(
+      (located) => unsharedDiskRefusal(resource, located, resource.nodeId ?? null),
+      ({ message }: Error) => `cannot check whether this node has its disks (${message}): check the storage`,
+    );
   }
 
   /**
@@ -90,7 +122,7 @@ export class VmDisks {
     if (wait !== null) return wait;
     // libvirt would hang on them, and stop answering for the other VMs.
     const needed = hanging.find(({ drive, isOptional }) => drive === null || !isOptional);
-    const refusal = needed ? wordsForHanging(needed, domain) : await unsharedDisk(resource, domain, opened);
+    const refusal = needed ? wordsForHanging(needed, domain) : await this.#unsharedDisk(resource, domain, opened);
     if (refusal !== null) return { refusal };
     for (const { volume, isExclusive } of opened.filter((each) => !hanging.includes(each))) {
       const failure = await volume.acquire?.(isExclusive);
@@ -191,29 +223,6 @@ async function hangs({ volume }: Opened): Promise<boolean> {
  */
 function isCompared(used: Used, { diskLocations = [] }: ResourceDefinition): boolean {
   return used.file !== null && (used.isWritten || diskLocations.some(({ path }) => path === pathOf(used)));
-}
-
-async function locate(resource: ResourceDefinition, domain: Domain, opened: readonly Opened[]): Promise<LocatedDisks> {
-  const fit = (text: string) => text.slice(0, limits.text);
-  const entryOf = async (path: string) => {
-    const volume = opened.find((each) => pathOf(each) === path)?.volume;
-    const found = volume && isPlainPath(volume.label) && path.length <= limits.text ? await volume.identify() : null;
-    return [path, found && { path, ...found, storage: fit(found.storage), id: fit(found.id) }] as const;
-  };
-  const compared = usedBy(domain).filter((used) => isCompared(used, resource));
-  return new Map(await Promise.all(compared.map(pathOf).map(entryOf)));
-}
-
-async function unsharedDisk(
-  resource: ResourceDefinition,
-  domain: Domain,
-  opened: readonly Opened[],
-): Promise<string | null> {
-  if (resource.unsharedDisks !== 'refuse' || !resource.diskLocations?.length) return null;
-  return locate(resource, domain, opened).then(
-    (located) => unsharedDiskRefusal(resource, located, resource.nodeId ?? null),
-    ({ message }: Error) => `cannot check whether this node has its disks (${message}): check the storage`,
-  );
 }
 
 /** A pool may have a different directory on each node, or be inactive, so a volume is identified by its name. */

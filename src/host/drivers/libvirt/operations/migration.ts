@@ -4,12 +4,15 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { settingDefaults } from '../../../../core/state/settings.js';
 import type { DriverOutcome, MoveWatch, ResourceDefinition } from '../../../../ports/resource-driver.js';
 import { stopped } from '../../outcomes.js';
-import { readDomain } from '../domain.js';
+import { type Vm, withXml } from '../definitions/definition.js';
+import { optionalDrives } from '../definitions/media.js';
+import { changeOf } from '../definitions/ownership.js';
 import { vanished } from '../domain-states.js';
+import { unlessRefused } from '../errors.js';
 import { type MoveProgress, offBy } from '../libvirt.js';
 import type { VmHost } from '../vm-host.js';
 import { routeTo } from './migration-route.js';
-import { makePersistent, stateOf } from './observation.js';
+import { awaitedJob, makePersistent, stateOf, trackIfPossible } from './observation.js';
 
 /** The core cancels a migration after its timeout. virsh is killed this much later, in case libvirt does not react. */
 const migrationGraceMs = 60_000;
@@ -19,24 +22,110 @@ const migrationGraceMs = 60_000;
  */
 const autoConverge = ['--auto-converge', '--auto-converge-initial', '30', '--auto-converge-increment', '20'];
 
+/** A job is rare, and each look at it probes the VM's disks. */
+const jobPolls = 4;
+
 export async function migrate(
   host: VmHost,
   resource: ResourceDefinition,
   targetNode: string,
   watch?: MoveWatch,
 ): Promise<DriverOutcome> {
-  const domain = readDomain(resource.definition);
-  const { uuid } = domain;
-  const path = await host.libvirt.findByUuid(uuid);
+  const vm = host.definitions.parse(resource);
+  for (;;) {
+    if (watch !== undefined) await awaitJob(host, vm, watch);
+    const result = await attempt(host, vm, targetNode, watch);
+    // A job may have begun in the last moment, and libvirt has then refused.
+    const isPostponed = result.outcome === 'running' && watch?.cancelled.aborted === false;
+    if (!isPostponed || (await awaitedJob(host, vm.domain)) === null) return result;
+    host.answers.forget(resource.sid);
+  }
+}
+
+/** Resolves when the VM has no job, or the migration is cancelled. */
+async function awaitJob(host: VmHost, { resource, domain }: Vm, { cancelled, onProgress }: MoveWatch): Promise<void> {
+  let last: string | null = null;
+  while (!cancelled.aborted) {
+    const job = await awaitedJob(host, domain);
+    host.jobs.note(resource.sid, job);
+    if (job !== last)
+      onProgress(job === null ? 'its job has ended' : `waiting until ${job} of it has ended`, job !== null);
+    if (job === null) return;
+    last = job;
+    await sleep(jobPolls * host.times.pollMs);
+  }
+}
+
+async function attempt(host: VmHost, vm: Vm, targetNode: string, watch?: MoveWatch): Promise<DriverOutcome> {
+  const path = await host.libvirt.findByUuid(vm.domain.uuid);
   if (path === null) return vanished(null);
   // Its last writes would never complete, and the VM would be frozen until they do.
-  const hanging = await host.disks.hangingDisk(domain);
-  const { result: before } = await stateOf(host, path);
+  const hanging = await host.disks.hangingDisk(vm.domain);
+  const { status, result: before } = await stateOf(host, vm.domain, path);
   if (hanging !== null) return { ...before, detail: `a live migration would freeze it, because ${hanging}` };
+  await makePersistent(host, vm, path);
+  if (watch?.cancelled.aborted) return { ...before, detail: 'the migration was cancelled before it began' };
+  // It may have been shut down during a job.
+  if (status.state === 'off') return status.reason === offBy.migration ? vanished(status) : before;
+  await makeMediaOptional(host, path);
+  return withStateHandedOver(host, vm, path, () => transfer(host, vm, path, before, targetNode, watch));
+}
+
+/**
+ * A VM that Holdfast has not started still demands its leftover media. It migrates without those that the target lacks, as
+ * it would start without them.
+ */
+async function makeMediaOptional({ libvirt }: VmHost, path: string): Promise<void> {
+  const live = await libvirt.liveXmlOf(path);
+  for (const drive of optionalDrives(live)) await libvirt.updateLiveDevice(path, drive).catch(unlessRefused);
+}
+
+/**
+ * Stores the VM's newest state first, so that the target finds it. libvirt migrates no VM with snapshots, so their records
+ * are removed meanwhile, but only once the cluster has them.
+ */
+async function withStateHandedOver(
+  host: VmHost,
+  given: Vm,
+  path: string,
+  work: () => Promise<DriverOutcome>,
+): Promise<DriverOutcome> {
+  const {
+    libvirt,
+    definitions: { state },
+  } = host;
+  if (!state.carriesAll) return work();
+  const { vm, xml } = await trackIfPossible(host, given, 'leave');
+  const copy = { vm: withXml(vm, xml), path, isOff: false, hasExecuted: true };
+  const cluster = { xml, state: await state.follow(copy, 'leave') };
+  const change = changeOf(vm.cluster, cluster);
+  const isStored =
+    change === null ||
+    (await state.commit(vm.resource.sid, change).then(
+      () => true,
+      () => false,
+    ));
+  if (!isStored || !state.hasAllSnapshots(vm) || cluster.state.snapshots === undefined) return work();
+  await state.forgetSnapshots(vm);
+  await libvirt.forgetSnapshots(path);
+  const result = await work();
+  // Otherwise the next sync restores them.
+  if (result.outcome === 'running') await state.follow({ ...copy, vm: { ...copy.vm, cluster } }, 'arrival');
+  return result;
+}
+
+async function transfer(
+  host: VmHost,
+  vm: Vm,
+  path: string,
+  before: DriverOutcome,
+  targetNode: string,
+  watch?: MoveWatch,
+): Promise<DriverOutcome> {
+  const { resource, domain } = vm;
+  const { uuid } = domain;
   const route = await routeTo(targetNode, host.migrationFacts, host.times.pollMs);
   if ('refusal' in route) return { ...before, detail: route.refusal };
-  await makePersistent(host, host.definitions.parse(resource), path);
-  if (watch?.cancelled.aborted) return { ...before, detail: 'the migration was cancelled before it began' };
   const uri = host.migrateUri().replace('{node}', targetNode);
   // While a migration call over D-Bus is in progress, libvirt-dbus delays nearly all other calls.
   const virsh = host.runVirsh({
@@ -50,11 +139,12 @@ export async function migrate(
   if (watch !== undefined) await follow(host, path, watch, virsh);
   const end = await virsh;
   // Killing virsh does not abort the migration.
-  if (end.kind !== 'exit') await host.libvirt.abortJob(path).catch(() => undefined);
+  if (end.kind !== 'exit') await host.libvirt.abortMigration(path).catch(() => undefined);
   // A transient VM leaves nothing behind.
-  const after = (await host.libvirt.findByUuid(uuid)) === null ? null : await stateOf(host, path);
+  const after = (await host.libvirt.findByUuid(uuid)) === null ? null : await stateOf(host, domain, path);
   if (after === null || (after.status.state === 'off' && after.status.reason === offBy.migration)) {
-    host.uefi.forgetRun(resource.sid);
+    host.seenRunning.delete(resource.sid);
+    host.answers.forget(resource.sid);
     const pause = before.paused === 'storage' ? ({ paused: 'storage' } as const) : {};
     // Another migration may have come first.
     if (end.kind !== 'exit' || end.status !== 0) return { ...vanished(after?.status ?? null), ...pause };
@@ -64,6 +154,8 @@ export async function migrate(
   }
   const { result } = after;
   const why = end.kind === 'exit' ? end.stderr.trim() : `virsh ended with ${end.kind}`;
+  if (end.kind === 'exit' && why !== '' && !watch?.cancelled.aborted)
+    await host.answers.noteRefusedMigration(vm, targetNode, why.split('\n').at(-1)?.replace('error: ', '') ?? '');
   return { ...result, detail: why || result.detail };
 }
 
@@ -82,7 +174,7 @@ async function follow(
   while (!isOver) {
     await Promise.race([end, sleep(host.times.pollMs)]);
     // libvirt refuses this until it has begun the migration, so it is repeated.
-    if (cancelled.aborted) await host.libvirt.abortJob(path).catch(() => undefined);
+    if (cancelled.aborted) await host.libvirt.abortMigration(path).catch(() => undefined);
     const progress = await host.libvirt.progressOf(path).catch(() => null);
     const detail = progress === null || isOver ? last : wordsFor(progress);
     if (detail !== last) onProgress(detail);

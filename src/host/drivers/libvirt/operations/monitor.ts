@@ -4,6 +4,7 @@ import type { DriverOutcome } from '../../../../ports/resource-driver.js';
 import { isAssigned } from '../../../../ports/resource-driver.js';
 import { running, unclear } from '../../outcomes.js';
 import type { Vm } from '../definitions/definition.js';
+import { withXml } from '../definitions/definition.js';
 import { changeOf } from '../definitions/ownership.js';
 import { isMoving, orderlyEnds, stallOf } from '../domain-states.js';
 import { unlessRefused } from '../errors.js';
@@ -14,10 +15,10 @@ import { afterEnd, stateOf, trackIfPossible, unpause } from './observation.js';
 export async function monitor(host: VmHost, given: Vm, path: string, asked: Libvirt): Promise<DriverOutcome> {
   const { sid, place, isCalledBack, isToResume } = given.resource;
   // This check comes first: memory that was saved before the VM last ran is older than its disks.
-  const isStale = !host.uefi.hasSeenRunning(sid) && (await asked.hasSavedState(path));
-  const { status, result } = await stateOf(host, path, asked);
+  const isStale = !host.seenRunning.has(sid) && (await asked.hasSavedState(path));
+  const { status, result } = await stateOf(host, given.domain, path, asked);
   // An earlier agent began the migration.
-  if (result === isMoving && isCalledBack) await host.libvirt.abortJob(path).catch(unlessRefused);
+  if (result === isMoving && isCalledBack) await host.libvirt.abortMigration(path).catch(unlessRefused);
   if (result.outcome === 'stopped') {
     return afterEnd(host, given, status, result.detail, place === 'here' && !orderlyEnds.has(status.reason));
   }
@@ -39,10 +40,11 @@ export async function monitor(host: VmHost, given: Vm, path: string, asked: Libv
     }
   }
   const { vm, xml } = await trackIfPossible(host, given, 'follow');
-  return {
-    ...(isArrival ? running : result),
-    ...changeOf(vm.cluster, { xml, variables: await host.uefi.whileRunning(vm) }),
-  };
+  host.seenRunning.add(sid);
+  // Its snapshots and checkpoints are here before anyone is told that it has arrived.
+  if (place !== 'here' && given.resource.custody?.role === 'unsettled' && status.state === 'running')
+    await host.definitions.state.follow({ vm, path, isOff: false, hasExecuted: true }, 'arrival');
+  return { ...(isArrival ? running : result), ...changeOf(vm.cluster, withXml(vm, xml).cluster) };
 }
 
 /** Tries to make a stalled VM execute again. Returns null if it has not stalled. */

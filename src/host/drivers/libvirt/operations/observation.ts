@@ -5,6 +5,7 @@ import { changeOf, type Purpose } from '../definitions/ownership.js';
 import type { Domain } from '../domain.js';
 import { classifyStatus, isMoving, vanished } from '../domain-states.js';
 import { unlessRefused } from '../errors.js';
+import { userJobOf } from '../jobs.js';
 import type { DomainStatus } from '../libvirt.js';
 import { vmUsage } from '../qemu-process.js';
 import type { VmHost } from '../vm-host.js';
@@ -16,6 +17,7 @@ import type { VmHost } from '../vm-host.js';
  */
 export async function stateOf(
   host: VmHost,
+  domain: Domain,
   path: string,
   libvirt = host.libvirt,
 ): Promise<{ readonly status: DomainStatus; readonly result: DriverOutcome }> {
@@ -26,8 +28,9 @@ export async function stateOf(
   });
   // The status is read second, so that it reflects a migration that completes between the two queries.
   const status = await libvirt.statusOf(path);
-  // libvirt refuses the first query if the VM is off, or migrating in.
-  if (unanswered !== null && status.state !== 'off' && classifyStatus(status) !== isMoving) throw unanswered;
+  // libvirt refuses the first query if the VM is off or migrating in, and while a backup begins.
+  const isExplained = unanswered === null || status.state === 'off' || classifyStatus(status) === isMoving;
+  if (!isExplained && (await userJobOf(domain, host.root)) === null) throw unanswered;
   return { status, result: isLeaving && status.state !== 'off' ? isMoving : classifyStatus(status) };
 }
 
@@ -82,8 +85,16 @@ async function classifyEnd(host: VmHost, vm: Vm, detail: string, wasKilled: bool
     const classified = await host.lastWrites.check(domain.uuid, () => host.disks.silentDisks(domain, doubt), detail);
     if (classified.outcome !== 'stopped') return classified;
   }
-  const variables = await host.uefi.afterEnd(vm);
-  return { ...stopped(detail), ...changeOf(cluster, { ...cluster, variables }) };
+  // Only a VM that has run here has newer state than the cluster.
+  if (!host.seenRunning.delete(vm.resource.sid) || vm.resource.place === 'elsewhere') return stopped(detail);
+  const state = await host.definitions.state.follow({ vm, path: null, isOff: true, hasExecuted: false }, 'end');
+  return { ...stopped(detail), ...changeOf(cluster, { ...cluster, state }) };
+}
+
+/** Returns the job that a move has to wait for; null if there is none. A job on failed storage would never end. */
+export async function awaitedJob({ disks, root }: VmHost, domain: Domain): Promise<string | null> {
+  const job = await userJobOf(domain, root);
+  return job === null || (await disks.hasFailedDisk(domain)) ? null : job;
 }
 
 export async function hasProcess(host: VmHost, domain: Domain): Promise<boolean> {

@@ -5,13 +5,14 @@ import type {
   ResourceDefinition,
   ResourceOperation,
 } from '../../../../ports/resource-driver.js';
+import { isAssigned } from '../../../../ports/resource-driver.js';
 import { carryOut, unclear } from '../../outcomes.js';
 import { readDomain } from '../domain.js';
 import { failure, isMissing } from '../errors.js';
 import { isSilence } from '../libvirt.js';
 import type { VmHost } from '../vm-host.js';
 import { monitor } from './monitor.js';
-import { afterEnd, hasProcess, stateOf } from './observation.js';
+import { afterEnd, awaitedJob, hasProcess, stateOf } from './observation.js';
 import { start } from './start.js';
 import { stop, stopCleanly } from './stop.js';
 
@@ -44,7 +45,7 @@ export async function operate(
     if (path === null) return afterEnd(host, vm, null, 'libvirt on this node does not know it', false);
     if (operation === 'monitor') return monitor(host, vm, path, asked);
     if (isKill && !(await hasFailedDisk())) {
-      const { result } = await stateOf(host, path);
+      const { result } = await stateOf(host, vm.domain, path);
       if (result.outcome === 'running') return result;
     }
     // A forced stop has no time for anything else.
@@ -77,5 +78,8 @@ export async function operate(
   // Once libvirt has answered, a start may have begun, even if libvirt-dbus has disappeared since.
   const classifyError = (error: unknown): DriverOutcome =>
     hasAnswered && isMissing(error) ? unclear(error.message) : failure(error);
-  return carryOut(operation, resource.sid, attempt, classifyError);
+  const result = await carryOut(operation, resource.sid, attempt, classifyError);
+  const vm = result.outcome === 'running' && isAssigned(resource) ? host.definitions.recordOf(resource.sid) : undefined;
+  host.jobs.note(resource.sid, vm === undefined ? null : await awaitedJob(host, vm.domain).catch(() => null));
+  return result;
 }

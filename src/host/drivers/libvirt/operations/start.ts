@@ -3,7 +3,9 @@ import { assert } from '../../../../core/errors.js';
 import { list } from '../../../../core/text.js';
 import type { DriverOutcome } from '../../../../ports/resource-driver.js';
 import { unable } from '../../outcomes.js';
+import { droppedMedia } from '../checks/media.js';
 import type { Vm } from '../definitions/definition.js';
+import { withXml } from '../definitions/definition.js';
 import { withoutMedia } from '../definitions/media.js';
 import { changeOf } from '../definitions/ownership.js';
 import { readDomain } from '../domain.js';
@@ -31,10 +33,8 @@ export async function start(
   }
   const { vm, xml, path } = await host.definitions.track(given, 'start');
   assert(path !== null, `${given.resource.sid} was not defined for its start`);
-  const domain = xml === vm.cluster.xml ? vm.domain : readDomain(xml);
-  // A re-created VM does not inherit UEFI variables.
-  const cluster = domain.uuid === vm.domain.uuid ? vm.cluster : { xml, variables: null };
-  const target = { resource: given.resource, domain, cluster };
+  const target = { ...withXml(vm, xml), resource: given.resource };
+  const { domain } = target;
   const plan = await host.disks.acquire(target.resource, target.domain);
   if ('refusal' in plan) return unable(plan.refusal);
   if ('waitMs' in plan) return { outcome: 'unclear', ...plan };
@@ -42,14 +42,13 @@ export async function start(
   if (emptyDrives.length > 0) {
     host.warn(`${given.resource.sid} starts without the medium in ${list(emptyDrives)}, which does not answer`);
   }
-  try {
-    await host.definitions.tpm.beforeStart(vm, domain.tpmId);
-  } catch (error) {
+  const copy = { vm: withXml(vm, xml), path, isOff: true, hasExecuted: false };
+  const state = await host.definitions.state.follow(copy, 'start').catch((error: Error) => error);
+  if (state instanceof Error) {
     await host.disks.release(target.resource, domain);
-    return unable((error as Error).message);
+    return unable(state.message);
   }
-  const variables = await host.uefi.place(target);
-  host.uefi.forgetRun(target.resource.sid);
+  host.seenRunning.delete(target.resource.sid);
   await host.lastWrites.forget(target.domain.uuid);
   host.onPrepared(target.resource.sid);
   const liveXml = emptyDrives.length > 0 ? withoutMedia(xml, emptyDrives) : null;
@@ -62,7 +61,17 @@ export async function start(
   await host.queuedStarts.remove(domain.uuid);
   if (refusal !== null) return refusal;
   await host.runs.set(target.resource.sid, true);
-  return { ...(await afterStart(host, path, endMs)), ...changeOf(vm.cluster, { xml, variables }) };
+  host.answers.forget(target.resource.sid);
+  const result = await afterStart(host, path, endMs);
+  await reportDroppedMedia(host, liveXml === null ? target : withXml(target, liveXml), path).catch(() => undefined);
+  return { ...result, ...changeOf(vm.cluster, { xml, state }) };
+}
+
+/** libvirt drops an optional medium without a word. */
+async function reportDroppedMedia({ libvirt, warn }: VmHost, { resource, domain }: Vm, path: string): Promise<void> {
+  if (!domain.images.some(({ isOptional }) => isOptional)) return;
+  const dropped = droppedMedia(domain, readDomain(await libvirt.liveXmlOf(path)));
+  if (dropped.length > 0) warn(`${resource.sid} has started without ${list(dropped)}, which this node lacks`);
 }
 
 /**
@@ -87,11 +96,12 @@ async function afterStart(host: VmHost, path: string, endMs: number | null): Pro
  */
 async function launch(
   host: VmHost,
-  { resource, domain }: Vm,
+  vm: Vm,
   path: string,
   liveXml: string | null,
   endMs: number | null,
 ): Promise<DriverOutcome | null> {
+  const { resource, domain } = vm;
   for (let isRepeated = false; ; isRepeated = true) {
     const leftMs = endMs === null ? undefined : endMs - performance.now();
     try {
@@ -106,7 +116,9 @@ async function launch(
       // libvirtd may have died during the call. A second refusal comes from a daemon that answers.
       if (!isRepeated && reason !== offBy.failure) continue;
       const why = await host.preflight.hindranceOf(domain).catch(() => null);
-      return why === null ? { outcome: 'error', detail: error.message } : unable(`${why} (${error.reason})`);
+      if (why !== null) return unable(`${why} (${error.reason})`);
+      await host.answers.noteRefusedStart(vm, error.reason.split('\n').at(-1) ?? '');
+      return { outcome: 'error', detail: error.message };
     }
   }
 }

@@ -3,7 +3,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { DriverOutcome } from '../../../../ports/resource-driver.js';
 import { forcedOff, stopped } from '../../outcomes.js';
-import { splitDefinition, type Vm } from '../definitions/definition.js';
+import { type Vm, withXml } from '../definitions/definition.js';
 import { changeOf } from '../definitions/ownership.js';
 import { orderlyEnds, stallOf } from '../domain-states.js';
 import { unlessRefused } from '../errors.js';
@@ -18,14 +18,14 @@ const destroyedMs = 30_000;
 export async function stopCleanly(host: VmHost, given: Vm, path: string, killFromMs: number): Promise<DriverOutcome> {
   if (given.resource.place === 'elsewhere') return stop(host, given, path, killFromMs);
   await makePersistent(host, given, path);
-  const hasUsedTpm = given.domain.tpmId !== null && (await host.libvirt.statusOf(path)).state === 'running';
+  const hasExecuted = (await host.libvirt.statusOf(path)).state === 'running';
   const result = await stop(host, given, path, killFromMs);
   if (result.outcome !== 'stopped' || result.hasVanished) return result;
   const { vm, xml } = await trackIfPossible(host, given, 'leave');
-  await host.definitions.tpm.flush(vm, hasUsedTpm);
-  const { variables } = result.definition === undefined ? vm.cluster : splitDefinition(result.definition);
+  const edited = withXml(vm, xml);
+  const state = await host.definitions.state.follow({ vm: edited, path, isOff: true, hasExecuted }, 'leave');
   const end = result.wasForced ? forcedOff(result.detail) : stopped(result.detail);
-  return { ...end, ...changeOf(vm.cluster, { xml, variables }) };
+  return { ...end, ...changeOf(vm.cluster, { xml, state }) };
 }
 
 export async function stop(host: VmHost, vm: Vm, path: string, killFromMs: number): Promise<DriverOutcome> {
@@ -37,7 +37,7 @@ export async function stop(host: VmHost, vm: Vm, path: string, killFromMs: numbe
       return afterEnd(host, vm, status, 'it is off', reason !== offBy.unknown && !orderlyEnds.has(reason));
     }
     await host.queuedStarts.remove(vm.domain.uuid);
-    host.uefi.noteRunning(vm.resource.sid);
+    host.seenRunning.add(vm.resource.sid);
     const nowMs = performance.now();
     if (nowMs >= killFromMs || state === 'crashed' || stallOf(status)?.isHung) return powerOff(host, vm, path);
     if (nowMs - pressedMs >= host.times.pressAgainMs) {

@@ -15,9 +15,11 @@ import { deflateSync, inflateSync } from 'node:zlib';
 import type { TpmState } from '../../../../core/state/tpm.js';
 import type { Finding, ResourceDefinition, TpmKeeper, TpmStore } from '../../../../ports/resource-driver.js';
 import { isAssigned } from '../../../../ports/resource-driver.js';
+import type { Archive } from '../definitions/archive.js';
+import type { Vm } from '../definitions/definition.js';
 import { readDomain } from '../domain.js';
-import type { Archive } from './archive.js';
-import type { Vm } from './definition.js';
+import type { Follower, Moment } from './follower.js';
+import type { Copy } from './kind.js';
 import { isIntact, type TpmFile, type TpmFiles } from './tpm-files.js';
 
 export interface TpmOptions {
@@ -66,10 +68,11 @@ const rereadMs = { stamped: 600_000, unstamped: 60_000 } as const;
 const flushMs = 3_000;
 /** Fewer are usual while the cluster elects a leader. */
 const reportedFailures = 5;
-const noRoom = 'the state is too large for the room left in the cluster: put /var/lib/libvirt/swtpm on shared storage';
+const noRoom =
+  'the state is too large for the room left in the cluster: put /var/lib/libvirt/swtpm on shared storage, which rules out live migration before swtpm 0.8';
 const remedy = "if the guest asks for a recovery key, see 'TPM state' in holdfast-vm(7)";
 
-export class TpmTracker implements TpmKeeper {
+export class TpmTracker implements Follower, TpmKeeper {
   readonly #options: TpmOptions;
   readonly #followed = new Map<string, Followed>();
   readonly #polling = new Set<Followed>();
@@ -102,11 +105,24 @@ export class TpmTracker implements TpmKeeper {
     return id !== null && !isCurrent(resource, id) && !this.#followed.get(resource.sid)?.seen?.isShared;
   }
 
+  isShared(sid: string): boolean {
+    return this.#followed.get(sid)?.seen?.isShared === true;
+  }
+
+  async follow({ vm, path, isOff, hasExecuted }: Copy, moment: Moment): Promise<undefined> {
+    if (moment === 'start') await this.#beforeStart(vm, vm.domain.tpmId);
+    if (moment === 'leave' && isOff) await this.#flush(vm, hasExecuted);
+    if (moment !== 'sync' || vm.domain.tpmId === null) return;
+    // A failure must not hold back an edit. The next start tries again, and reports it.
+    if (isOff) await this.#whileOff(vm, path !== null).catch(() => undefined);
+    else if (hasExecuted) await this.#whileRunning(vm);
+  }
+
   /** Stores or archives what has changed. It does not ask libvirt, which may hang while its guests run. Never rejects. */
   async poll(): Promise<void> {
     const vms = [...this.#options.vms.values()].filter(({ domain }) => domain.tpmId !== null);
     const ranked = await Promise.all(
-      vms.map(async (vm) => ({ vm, followed: this.#follow(vm), urgency: await this.#urgencyOf(vm) })),
+      vms.map(async (vm) => ({ vm, followed: this.#followedOf(vm), urgency: await this.#urgencyOf(vm) })),
     );
     const due = ranked
       .filter(({ followed, urgency }) => urgency > 0 && !this.#polling.has(followed))
@@ -125,19 +141,19 @@ export class TpmTracker implements TpmKeeper {
    * Stores the last change of a VM that has stopped, before another node can start it. Never rejects.
    * @param hasRun it was running here until this stop
    */
-  async flush(vm: Vm, hasRun: boolean): Promise<void> {
+  async #flush(vm: Vm, hasRun: boolean): Promise<void> {
     if (vm.domain.tpmId === null || !(isSource(vm) || hasRun)) return;
-    const followed = this.#follow(vm);
+    const followed = this.#followedOf(vm);
     const isInTime = await briefly(this.#save(vm, true, hasRun ? claimUidOf(vm) : null));
     if ((isInTime && followed.failures === 0) || followed.seen?.isShared) return;
     this.#options.warn(`${vm.resource.sid} has stopped, but its last TPM state may be on this node only: ${remedy}`);
   }
 
   /** Makes this node the source of a VM that runs here. The log does so only once its probe succeeds. Never rejects. */
-  async whileRunning(vm: Vm): Promise<void> {
+  async #whileRunning(vm: Vm): Promise<void> {
     const claimUid = claimUidOf(vm);
     // An ignored VM may run on two nodes, which would take turns without end.
-    const mustWait = !isAssigned(vm.resource) && this.#isThrottled(this.#follow(vm));
+    const mustWait = !isAssigned(vm.resource) && this.#isThrottled(this.#followedOf(vm));
     if (claimUid !== null && !isSource(vm) && !mustWait) await briefly(this.#save(vm, true, claimUid));
   }
 
@@ -145,10 +161,10 @@ export class TpmTracker implements TpmKeeper {
    * Follows a VM that is off here. Its owner gets the state at once, so that `holdfast remove` leaves a whole VM.
    * @param isDefined libvirt on this node has its definition
    */
-  async whileOff(given: Vm, isDefined: boolean): Promise<void> {
+  async #whileOff(given: Vm, isDefined: boolean): Promise<void> {
     if (given.resource.custody?.role !== 'owner' || !isDefined) {
       // Left to the next poll, because the syncs of all other VMs wait for this one.
-      this.#follow(given).isToArchive = !isSource(given);
+      this.#followedOf(given).isToArchive = !isSource(given);
       return;
     }
     await this.#inTurn(given, given.domain.tpmId, async (vm, id, followed) => {
@@ -167,7 +183,7 @@ export class TpmTracker implements TpmKeeper {
   }
 
   /** Rejects if the VM cannot get its state. @param tpmId that of the definition that starts, which may be newer */
-  async beforeStart(given: Vm, tpmId: string | null): Promise<void> {
+  async #beforeStart(given: Vm, tpmId: string | null): Promise<void> {
     await this.#inTurn(given, tpmId, async (vm, id, followed) => {
       const { sid, custody } = vm.resource;
       followed.startIndex = custody?.index ?? 0;
@@ -204,7 +220,7 @@ export class TpmTracker implements TpmKeeper {
 
   /** 2: a change waits to be stored. 1: routine work is due. 0: nothing is. */
   async #urgencyOf(vm: Vm): Promise<number> {
-    const followed = this.#follow(vm);
+    const followed = this.#followedOf(vm);
     const { seen, checked, archived, isToArchive } = followed;
     const isWanted = isSource(vm)
       ? this.#store?.isAvailable() && !this.#isThrottled(followed)
@@ -252,7 +268,7 @@ export class TpmTracker implements TpmKeeper {
 
   #fail(vm: Vm, cause: string, count: number): void {
     const { sid } = vm.resource;
-    const followed = this.#follow(vm);
+    const followed = this.#followedOf(vm);
     const isReported = followed.failures >= reportedFailures;
     followed.failures += count;
     followed.cause = cause;
@@ -301,7 +317,7 @@ export class TpmTracker implements TpmKeeper {
   /** Each reading starts a systemd service, so the last one is reused while the file seems unchanged. */
   async #read(vm: Vm, id: string, isForced: boolean): Promise<TpmFile> {
     const { files, nowMs } = this.#options;
-    const followed = this.#follow(vm);
+    const followed = this.#followedOf(vm);
     const seen = followed.seen?.id === id ? followed.seen : null;
     const stamp = seen?.isShared === false ? await files.stampOf(id) : null;
     const atMs = nowMs();
@@ -318,13 +334,13 @@ export class TpmTracker implements TpmKeeper {
     work: (vm: Vm, id: string, followed: Followed) => Promise<void>,
   ): Promise<void> {
     if (id === null) return;
-    const followed = this.#follow(given);
+    const followed = this.#followedOf(given);
     const done = followed.queue.then(() => work(this.#options.vms.get(given.resource.sid) ?? given, id, followed));
     followed.queue = done.catch(() => undefined);
     await done;
   }
 
-  #follow({ resource: { sid } }: Vm): Followed {
+  #followedOf({ resource: { sid } }: Vm): Followed {
     const followed = this.#followed.get(sid) ?? {
       queue: Promise.resolve(),
       polledMs: -1,

@@ -18,7 +18,7 @@ export interface TpmFile {
 const swtpmDirectory = '/var/lib/libvirt/swtpm';
 const writeMs = 10_000;
 /** As `stat --file-system` names them. GlusterFS and MooseFS use FUSE. */
-const sharedTypes = /^(nfs|cifs|smb|ceph|gfs|ocfs2|gpfs|lustre|fhgfs|acfs|fuse)/;
+export const sharedTypes = /^(nfs|cifs|smb|ceph|gfs|ocfs2|gpfs|lustre|fhgfs|acfs|fuse)/;
 
 /**
  * swtpm does not flush its directory, so a power loss could leave this node with an older state than it has sent to the

@@ -1,0 +1,70 @@
+/**
+ * Reads and writes the small files that follow a VM. That needs root, outside the agent's sandbox. They are mostly empty,
+ * and gzip is installed on every host.
+ */
+
+import { join } from 'node:path';
+import { promisify } from 'node:util';
+import { gunzip, gzip } from 'node:zlib';
+import { type CommandRunner, runChild } from '../../../os/process.js';
+import { Inspections, lastLineOf } from '../../../storage/inspections.js';
+import { maxStateBytes } from './encoding.js';
+import { sharedTypes } from './tpm-files.js';
+
+const limitMs = 10_000;
+
+/**
+ * The new file belongs to the owner of its directory, whose links root must not follow. It replaces the old one atomically.
+ * A missing directory may be a file system that is not mounted, so it is not created.
+ */
+const put = `umask 077; new="$0.new"; rm -f "$new"
+base64 --decode | gzip --decompress | dd of="$new" conv=excl,fsync status=none &&
+chown --no-dereference --reference="$(dirname "$0")" "$new" && mv --no-target-directory "$new" "$0"`;
+const get = '[ ! -e "$1" ] || head --bytes="$0" "$1" | gzip --fast | base64 --wrap=0';
+
+export class HostFiles {
+  readonly #run: CommandRunner;
+  readonly #inspections: Inspections;
+  readonly #root: string;
+
+  /** @param root prefix of all files, for tests */
+  constructor(run: CommandRunner = runChild, root = '/') {
+    this.#run = run;
+    this.#inspections = new Inspections(run);
+    this.#root = root;
+  }
+
+  /** Returns null if there is no file. Of one that is too large to store, it reads one byte too many. */
+  async read(file: string, bytes = maxStateBytes + 1): Promise<Buffer | null> {
+    const end = await this.#inspect(['bash', '-o', 'pipefail', '-c', get, String(bytes)], file);
+    // Only data that does not compress fills the output.
+    if (end.truncated) return Buffer.concat([(await this.read(file, 1024 ** 2)) ?? Buffer.alloc(0)], bytes);
+    return end.stdout === '' ? null : promisify(gunzip)(Buffer.from(end.stdout, 'base64'), { maxOutputLength: bytes });
+  }
+
+  /** True if all nodes see this very file. */
+  async isShared(file: string): Promise<boolean> {
+    return sharedTypes.test((await this.#inspect(['stat', '--file-system', '--format=%T'], file)).stdout);
+  }
+
+  /** Rejects if the file cannot be written, and then leaves it unchanged. */
+  async write(file: string, bytes: Buffer): Promise<void> {
+    const end = await this.#run('vm-files', {
+      file: 'bash',
+      args: ['-o', 'pipefail', '-c', put, join(this.#root, file)],
+      environment: { PATH: process.env.PATH ?? '', LC_ALL: 'C' },
+      input: (await promisify(gzip)(bytes)).toString('base64'),
+      timeoutMs: limitMs,
+      killGraceMs: 1_000,
+      keepBytes: 4_096,
+    });
+    if (end.kind !== 'exit' || end.status !== 0)
+      throw new Error(`${file} cannot be written: ${lastLineOf(end) || end.kind}`);
+  }
+
+  async #inspect(program: readonly string[], file: string) {
+    const end = await this.#inspections.run('vm-files', program, [join(this.#root, file)], limitMs);
+    if (end.status !== 0) throw new Error(`${file} cannot be read: ${lastLineOf(end)}`);
+    return end;
+  }
+}

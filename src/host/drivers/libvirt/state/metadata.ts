@@ -1,0 +1,106 @@
+/**
+ * libvirt's records of a VM's snapshots and backup checkpoints. Their data is in the disks, but the records are on one
+ * node. Without them a snapshot cannot be reverted, and the bitmap of a checkpoint is in the way of the next backup.
+ */
+
+import { z } from 'zod';
+import { parseXml } from '../../../os/xml.js';
+import { unindented } from '../definitions/definition.js';
+import { childOf } from '../domain.js';
+import type { Kind, Subject } from './kind.js';
+
+/** Parents come first. */
+const recordsSchema = z.array(z.object({ xml: z.string(), isCurrent: z.boolean() }));
+export type Records = z.infer<typeof recordsSchema>;
+
+interface Catalogue extends Pick<Kind, 'rereadMs' | 'ifTooLarge'> {
+  readonly item: 'snapshots' | 'checkpoints';
+  list(subject: Subject, path: string): Promise<Records>;
+  /** Changes no disk. */
+  redefine(subject: Subject, path: string, records: Records): Promise<void>;
+  /** Removes all records, and changes no disk. */
+  clear(subject: Subject, path: string): Promise<void>;
+}
+
+export const snapshots = kindOf({
+  item: 'snapshots',
+  rereadMs: 50_000,
+  ifTooLarge: 'it cannot be live-migrated, and its newest snapshots stay behind in a move: delete some',
+  list: ({ libvirt }, path) => libvirt.snapshotsOf(path),
+  async redefine({ libvirt }, path, records) {
+    for (const record of records) await libvirt.redefineSnapshot(path, record);
+  },
+  clear: ({ libvirt }, path) => libvirt.forgetSnapshots(path),
+});
+
+/** libvirt-dbus has no calls for these. */
+export const checkpoints = kindOf({
+  item: 'checkpoints',
+  // Backups create them, and each backup changes the status file.
+  rereadMs: 600_000,
+  ifTooLarge: 'its next backup may fail after a move: delete old ones, for instance with a full backup',
+  async list({ virsh, vm: { domain } }) {
+    const all = domain.hasQcow2 ? await virsh.checkpointsOf(domain.uuid) : [];
+    return all.map((xml) => ({ xml, isCurrent: false }));
+  },
+  redefine: ({ virsh, vm }, _, records) =>
+    virsh.redefineCheckpoints(
+      vm.domain.uuid,
+      records.map(({ xml }) => xml),
+    ),
+  clear: ({ virsh, vm }) => virsh.forgetCheckpoints(vm.domain.uuid),
+});
+
+function kindOf({ item, list, redefine, clear, ...traits }: Catalogue): Kind {
+  const keep: Kind['keep'] = ({ archive, vm }, local) =>
+    archive.keepMetadata(
+      vm.resource.sid,
+      item,
+      recordsIn(local).map(({ xml }) => xml),
+    );
+  return {
+    ...traits,
+    home: 'libvirt',
+    changesWithStatus: true,
+    keep,
+    async read(subject) {
+      const records = subject.path === null ? [] : ordered(await list(subject, subject.path));
+      return records.length === 0 ? null : Buffer.from(JSON.stringify(records));
+    },
+    async place(subject, local, origin) {
+      const { path, stored } = subject;
+      if (path === null) return null;
+      // What was created right after the VM had arrived is kept beside the cluster's.
+      const own = origin === 'foreign' ? recordsIn(local) : [];
+      if (local !== null && origin === 'stale') await keep(subject, local);
+      if (local !== null && origin !== 'foreign') await clear(subject, path);
+      const names = new Set(own.map(({ xml }) => namesIn(xml).name));
+      const hasCurrent = own.some(({ isCurrent }) => isCurrent);
+      const missing = recordsIn(stored).filter(({ xml }) => !names.has(namesIn(xml).name));
+      if (missing.length > 0)
+        await redefine(subject, path, hasCurrent ? missing.map(({ xml }) => ({ xml, isCurrent: false })) : missing);
+      return null;
+    },
+  };
+}
+
+function recordsIn(state: Buffer | null): Records {
+  return state === null ? [] : recordsSchema.parse(JSON.parse(state.toString()));
+}
+
+function namesIn(xml: string): { readonly name: string; readonly parent: string | undefined } {
+  const root = parseXml(xml);
+  return { name: childOf(root, 'name')?.text ?? '', parent: childOf(childOf(root, 'parent'), 'name')?.text };
+}
+
+/** libvirt lists siblings in any order, which must not look like a change. */
+function ordered(records: Records): Records {
+  const depths = new Map<string | undefined, number>();
+  const ranked = records.map(({ xml, isCurrent }) => {
+    const { name, parent } = namesIn(xml);
+    const depth = (depths.get(parent) ?? 0) + 1;
+    depths.set(name, depth);
+    return { name, depth, record: { xml: unindented(xml), isCurrent } };
+  });
+  return ranked.sort((a, b) => a.depth - b.depth || (a.name < b.name ? -1 : 1)).map(({ record }) => record);
+}
