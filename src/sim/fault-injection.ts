@@ -230,7 +230,7 @@ export class FaultInjection {
         break;
       case 'migration-blocker': {
         const [host = node] = world.where(fault.sid);
-        world.after(fault.whileMs, world.resources.block(fault.sid, host.nodeId, fault.isLasting));
+        world.after(fault.whileMs, world.resources.block(fault.sid, host.nodeId, fault.isLasting, fault.isJob));
         break;
       }
       case 'resource-sticks':

@@ -173,6 +173,8 @@ export type Fault =
       readonly node: number;
       readonly sid: string;
       readonly isLasting: boolean;
+      /** A requested migration waits for it, and does not fail. */
+      readonly isJob?: true;
       readonly whileMs: number;
     }
   /** A user confirms that a node is off. Happens only if that is true. */

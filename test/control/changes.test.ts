@@ -263,6 +263,7 @@ t.test('a move to where the resource is, or is going, changes nothing', async (t
   t.match([move('node1'), move('node2')], [{ unchanged: true }, { unchanged: undefined }]);
   cluster.apply(move('node2').command);
   t.match(move('node2'), { unchanged: true });
+  t.notOk(planMove(cluster.context, 'vm:100', 'node2', 'relocate').unchanged, 'the other kind replaces the request');
   t.throws(() => move('node1'), { code: 'HF_CONFLICT', message: /is about to leave node1/ });
   cluster.apply(serviceState(cluster.state, 'vm:100', 'migrate', 1, 2));
   t.match(move('node2'), { unchanged: true });

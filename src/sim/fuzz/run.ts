@@ -111,7 +111,7 @@ class FuzzRun {
       network: plan.network,
       hasPulseDisk: plan.hasPulseDisk ?? false,
       hasChecks:
-        Object.values(plan.trials?.traits ?? {}).some(({ refusesMigration }) => refusesMigration) ||
+        Object.values(plan.trials?.traits ?? {}).some((each) => each.refusesMigration || each.unmigratableToId) ||
         plan.faults.some(({ fault }) => fault.kind === 'disk-location' || (fault.kind === 'unfit' && fault.isReported)),
       drbd: plan.drbd,
       monitorsHealth: plan.hasSupplies ?? false,

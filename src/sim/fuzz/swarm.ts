@@ -20,7 +20,7 @@ import { drawOutage, outages, outagesFor, rareOutages } from './outages.js';
 import { bootstrapMs, type FuzzPlan, newPlan, startedMs } from './plan.js';
 import { withReplicaFaults } from './replica-faults.js';
 import { withTrials } from './trials/draw.js';
-import { withMigrationBlockers, withUnfitNodes } from './unfit-nodes.js';
+import { withBackups, withMigrationBlockers, withUnfitNodes } from './unfit-nodes.js';
 import { withUnmanagedGuests } from './unmanaged-guests.js';
 import { type Workload, withWorkloads } from './workloads.js';
 
@@ -75,7 +75,9 @@ export function swarmPlan(seed: number, mix: FuzzMix = {}): FuzzPlan {
   if (hasDefaultBound && !drawn.hasOlderAgents && random.chance(0.25)) plan = withBoundChanges(plan, random);
   if (outage?.isAlone !== true) plan = withDrbd(withReplicaFaults(plan), mix.hasDrbd);
   if (outage?.isAlone !== true)
-    plan = withUnmanagedGuests(withMigrationBlockers(withUnfitNodes(withAdministration(withEpisodes(plan)))));
+    plan = withUnmanagedGuests(
+      withBackups(withMigrationBlockers(withUnfitNodes(withAdministration(withEpisodes(plan))))),
+    );
   return withTrials(afterBoot(withConstants(withWatcher(withWorkloads(plan, mix.workload)))));
 }
 

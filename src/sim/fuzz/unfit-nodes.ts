@@ -8,6 +8,7 @@ import { bootstrapMs, withFaults } from './plan.js';
 /** Keeps these draws independent of all others. */
 const unfitSalt = 103 * 2 ** 32;
 const blockerSalt = 131 * 2 ** 32;
+const backupSalt = 211 * 2 ** 32;
 
 export function withUnfitNodes(plan: FuzzPlan): FuzzPlan {
   const random = new Random(plan.seed + unfitSalt);
@@ -31,4 +32,19 @@ export function withMigrationBlockers(plan: FuzzPlan): FuzzPlan {
     return { atMs, fault: { kind: 'migration-blocker', node, sid, isLasting: random.chance(0.5), whileMs } };
   });
   return withFaults(plan, added);
+}
+
+/** A VM is being backed up, and an operator asks for its migration meanwhile. */
+export function withBackups(plan: FuzzPlan): FuzzPlan {
+  const random = new Random(plan.seed + backupSalt);
+  const sid = random.pick(plan.sids.filter((each) => each.startsWith('vm:')));
+  if (sid === undefined || !random.chance(0.1)) return plan;
+  const anyNode = (): number => random.pick(plan.nodes)?.nodeId ?? 1;
+  const atMs = random.int(bootstrapMs, plan.faultsEndMs);
+  const whileMs = random.int(0, plan.faultsEndMs - atMs);
+  const command = { type: 'resource-move', sid, kind: 'migrate', nodeId: anyNode() } as const;
+  return withFaults(plan, [
+    { atMs, fault: { kind: 'migration-blocker', node: anyNode(), sid, isLasting: false, isJob: true, whileMs } },
+    { atMs: atMs + random.int(0, Math.min(whileMs, 5_000)), fault: { kind: 'ask', node: anyNode(), command } },
+  ]);
 }

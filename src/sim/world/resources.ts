@@ -52,6 +52,8 @@ export interface Unfitness {
 export interface Traits {
   /** The check of each node says so. */
   readonly refusesMigration?: true;
+  /** It can start on this node, but not migrate to it, and that node's check says so. */
+  readonly unmigratableToId?: number;
   /** Its health probe succeeds this long after a start. */
   readonly readyMs?: number;
 }
@@ -59,6 +61,7 @@ export interface Traits {
 /** A health probe that has had its time fails three times before the resource counts as failed. */
 const probeFailuresMs = 30_000;
 const refusal = 'simulated: it cannot be live-migrated';
+const jobPollMs = 2_000;
 const noBlockers: readonly MigrationBlocker[] = [];
 const missingDevice = 'simulated: its device is missing';
 
@@ -73,6 +76,8 @@ export class SimResources {
   readonly unfit: Unfitness[] = [];
   /** By node id. Each list is replaced when it changes. */
   readonly #blockers = new Map<number, readonly MigrationBlocker[]>();
+  /** The migration blockers that a driver waits for, as for a backup. It refuses a migration for any other. */
+  readonly jobs = new WeakSet<MigrationBlocker>();
   /** Those that have met an unfit node. Their back-off outlasts its repair. */
   readonly refused = new Set<string>();
   /** Those of type `fa` whose last start has failed. The log does not show a start that its node still retries. */
@@ -152,9 +157,10 @@ export class SimResources {
   }
 
   /** Keeps a resource on that node. Returns the function that ends this. */
-  block(sid: string, nodeId: number, isLasting: boolean): () => void {
+  block(sid: string, nodeId: number, isLasting: boolean, isJob = false): () => void {
     const blocker = { sid, reason: 'simulated: it is in use', ...(isLasting && { remedy: 'free it' }) };
     if (this.blockingId(sid) !== undefined) return () => undefined;
+    if (isJob) this.jobs.add(blocker);
     this.#blockers.set(nodeId, [...this.blockersOn(nodeId), blocker]);
     return () =>
       void this.#blockers.set(
@@ -171,7 +177,9 @@ export class SimResources {
 
   fault(call: OperationCall): ResourceFault | null {
     const { sid, operation, nodeId, targetId, runs } = call;
-    if (operation === 'migrate' && this.traits.get(sid)?.refusesMigration) return { kind: 'fail', detail: refusal };
+    const { refusesMigration, unmigratableToId } = this.traits.get(sid) ?? {};
+    if (operation === 'migrate' && (refusesMigration || unmigratableToId === targetId))
+      return { kind: 'fail', detail: refusal };
     const isBlocked = operation === 'migrate' && this.blockingId(sid) === nodeId;
     if (isBlocked || this.isUnfit(sid, operation === 'start' && !runs ? nodeId : targetId)) {
       this.refused.add(sid);
@@ -300,6 +308,8 @@ class SimDriver implements ResourceDriver {
       world.settle();
       const isUnfit = resources.unfit.some((each) => each.isReported && each.sid === sid && each.nodeId === nodeId);
       if (isUnfit) return [{ text: missingDevice, prevents: true, isFinal: true }];
+      if (resources.traits.get(sid)?.unmigratableToId === nodeId)
+        return [{ text: refusal, prevents: false, concerns: 'migration' }];
       const advice = { text: refusal, prevents: false, isAdvisory: true, preventsMigration: true } as const;
       return resources.traits.get(sid)?.refusesMigration ? [advice] : [];
     };
@@ -349,6 +359,23 @@ class SimDriver implements ResourceDriver {
   }
 
   /** An operation is a separate process: it keeps running when the agent dies, and ends with the node. */
+  /** Begins a migration when the resource has no job any more, or the migration is cancelled. */
+  protected afterJob(sid: string, watch: MoveWatch, begin: () => Promise<OperationResult>): Promise<OperationResult> {
+    const { resources, nodeId, timeline, deliver, isRunning } = this.#world;
+    const hasJob = (): boolean =>
+      isRunning(sid) && resources.blockersOn(nodeId).some((each) => each.sid === sid && resources.jobs.has(each));
+    if (!hasJob()) return begin();
+    resources.refused.add(sid);
+    watch.onProgress('simulated: it waits for its job', true);
+    return new Promise((resolve) => {
+      const poll = (): void => {
+        if (hasJob() && !watch.cancelled.aborted) timeline.after(jobPollMs, poll);
+        else deliver(() => resolve(begin()));
+      };
+      timeline.after(jobPollMs, poll);
+    });
+  }
+
   protected operate(
     operation: SimOperation,
     sid: string,
@@ -518,8 +545,11 @@ class SimDriver implements ResourceDriver {
 
 class MovingDriver extends SimDriver {
   migrate({ sid }: ResourceDefinition, targetNode: string, watch?: MoveWatch): Promise<OperationResult> {
-    watch?.onProgress('simulated: it moves');
-    return this.operate('migrate', sid, targetNode, undefined, watch?.cancelled);
+    const begin = (): Promise<OperationResult> => {
+      watch?.onProgress('simulated: it moves');
+      return this.operate('migrate', sid, targetNode, undefined, watch?.cancelled);
+    };
+    return watch === undefined ? begin() : this.afterJob(sid, watch, begin);
   }
 }
 

@@ -44,6 +44,51 @@ t.test('a VM that its host refuses to migrate is announced as restarted', async 
   t.match(requested, { moves: { length: 0 }, warnings: [/^vm:1 stays where it is, because it has a snapshot/] });
 });
 
+t.test('a node that cannot take the running VM is the last resort', async (t) => {
+  const obstacles = [{ sid: 'vm:1', text: 'its CPU is too old', prevents: false, concerns: 'migration' } as const];
+  const three = new ManagerWorld(3);
+  start(three, 'vm:1', 1);
+  fill(three, 1, 1);
+  report(three, 2, { obstacles });
+  t.same(movesOf(previewOf(three, drain)), ['migrate vm:1 node3']);
+  const two = cluster('vm:1');
+  report(two, 2, { obstacles });
+  t.match(previewOf(two, drain), { interrupted: ['vm:1'], warnings: [/node2 reports that its CPU is too old/] });
+});
+
+t.test('a migration that has failed is expected to fail again for that target only', async (t) => {
+  const world = cluster('vm:1');
+  const movesAfter = (targets: readonly string[]): string[] => {
+    report(world, 1, { migrationRefusals: [{ sid: 'vm:1', reason: 'it has failed', targets }] });
+    return movesOf(previewOf(world, drain));
+  };
+  t.same([movesAfter(['node2']), movesAfter(['node3'])], [['relocate vm:1 node2 later'], ['migrate vm:1 node2']]);
+});
+
+t.test('no failback is begun that is predicted to fail', async (t) => {
+  const world = cluster('vm:1');
+  const nodes = [{ name: 'node2', priority: 1 }];
+  const prefer: Command[] = [
+    { type: 'group-set', group: { name: 'g', nodes, restricted: false, nofailback: false, comment: '' } },
+    { type: 'resource-set', sid: 'vm:1', changes: { group: 'g' }, unset: [] },
+  ];
+  t.same(movesOf(previewOf(world, ...prefer)), ['migrate vm:1 node2']);
+  report(world, 1, { migrationRefusals: [{ sid: 'vm:1', reason: 'it uses a host device' }] });
+  const { moves, warnings } = previewOf(world, ...prefer);
+  t.same([moves, warnings], [[], []]);
+});
+
+t.test('a preview names the medium that a VM would lose, and the backup that it waits for', async (t) => {
+  const world = cluster('vm:1', 'vm:2');
+  report(world, 1, { migrationBlockers: [{ sid: 'vm:2', reason: 'a backup of it is running' }] });
+  report(world, 2, { obstacles: [{ sid: 'vm:1', text: 'a.iso is missing', prevents: false, concerns: 'start' }] });
+  const { warnings, staying } = previewOf(world, drain);
+  t.same(warnings, ['vm:1 on node2: a.iso is missing']);
+  t.same(staying, [{ sid: 'vm:2', node: 'node1', reason: 'a backup of it is running' }]);
+  const requested = previewOf(world, { type: 'resource-move', sid: 'vm:2', kind: 'migrate', nodeId: 2 });
+  t.same(requested.warnings, ['vm:2 cannot leave yet, because a backup of it is running']);
+});
+
 t.test('what would happen anyway is not listed', async (t) => {
   const world = cluster('vm:1');
   world.answer = (resource) => (resource.sid === 'vm:1' ? obliging(resource) : null);

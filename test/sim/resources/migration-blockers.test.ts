@@ -1,6 +1,7 @@
 /** What a node's driver says cannot leave stays there, and keeps running. */
 
 import t from 'tap';
+import { LocalControl, type Reports } from '../../../src/control/local-control.js';
 import type { ResourceSettings } from '../../../src/core/state/settings.js';
 import { add } from '../../fixtures/core/add-resource.js';
 import { within } from '../../fixtures/sim/cluster-shutdown.js';
@@ -33,6 +34,65 @@ t.test('the wait for a lock is no attempt, and the VM migrates live once it is f
   await world.runFor(12_000);
   t.strictSame([operations, world.violations], [['migrate'], []]);
   t.not(hostsOf(world, 'vm:1'), '3');
+});
+
+/** A migration of vm:1 to node1 has been requested during its backup. */
+async function duringJob() {
+  const { world, operations } = await onNode3('vm:1');
+  const end = world.resources.block('vm:1', 3, false, true);
+  await request(world, { type: 'resource-move', sid: 'vm:1', kind: 'migrate', nodeId: 1 });
+  await world.runFor(5_000);
+  return { world, operations, end, record: () => world.state.services['vm:1'] };
+}
+
+t.test('a migration that waits for a backup does not time out, even in maintenance', async (t) => {
+  const { world, operations, end, record } = await duringJob();
+  await request(world, maintenance);
+  await world.runFor(300_000);
+  t.match([operations.length, record()], [0, { state: 'migrate', failedMoves: 0 }]);
+  t.match(statusOf(world.node(1)).services, [{ detail: 'simulated: it waits for its job' }]);
+  world.setBehaviour('vm:1', { migrateMs: [25_000, 25_000] });
+  end();
+  await world.runFor(40_000);
+  t.strictSame([operations, hostsOf(world, 'vm:1'), world.violations], [['migrate'], '1', []]);
+});
+
+t.test('neither a stop nor a shutdown waits for a backup for ever', async (t) => {
+  const stopped = await duringJob();
+  await request(stopped.world, { type: 'resource-stop', sid: 'vm:1', timeoutS: null });
+  t.ok(await within(stopped.world, 25, () => stopped.record()?.state === 'stopped'));
+  const { world } = await duringJob();
+  await request(world, { type: 'options-set', changes: { shutdownPolicy: 'migrate' } });
+  void world.node(3).agent?.prepareShutdown('poweroff');
+  t.ok(await within(world, 90, () => /^[12]$/.test(hostsOf(world, 'vm:1'))));
+});
+
+t.test('a relocation that would abort a backup is refused', async (t) => {
+  const { world } = await onNode3('vm:1', { definition: '<domain/>' });
+  const end = world.resources.block('vm:1', 3, false, true);
+  await world.runFor(2_000);
+  const { agent } = world.node(1);
+  if (agent === null) return t.fail();
+  const { changes } = new LocalControl(agent, new Map(), {} as Reports);
+  const ask = async (path: '/v1/resources/{sid}/migrate' | '/v1/resources/{sid}/relocate') => {
+    const answer = changes.mutate({ path, name: 'vm:1', body: { node: 'node1' } }).catch((error: Error) => error);
+    await world.runFor(1_000);
+    return answer;
+  };
+  t.match(await ask('/v1/resources/{sid}/relocate'), { code: 'HF_CONFLICT', message: /cannot be stopped for a move/ });
+  end();
+  await world.runFor(2_000);
+  await ask('/v1/resources/{sid}/relocate');
+  t.ok(await within(world, 30, () => hostsOf(world, 'vm:1') === '1'));
+});
+
+t.test('a drain says which backup it waits for', async (t) => {
+  const { world } = await onNode3('vm:1');
+  world.resources.block('vm:1', 3, false, true);
+  await world.runFor(2_000);
+  await request(world, maintenance);
+  await world.runFor(5_000);
+  t.strictSame(statusOf(world.node(1)).nodes[2]?.staying, [{ sid: 'vm:1', reason: 'simulated: it is in use' }]);
 });
 
 t.test('with a lasting blocker it runs on its node in maintenance, and fails over when that dies', async (t) => {

@@ -42,13 +42,16 @@ interface Cluster {
 
 /** Keeps these draws independent of all others. */
 const salt = 149 * 2 ** 32;
+const hardwareSalt = 223 * 2 ** 32;
 const defaultMemoryMiB = 128 * 1_024;
 
 export function withTrials<Plan extends Cluster>(plan: Plan): Plan & { readonly trials?: Trials } {
   const random = new Random(plan.seed + salt);
   if (!random.chance(0.5)) return plan;
   const sids = Array.from({ length: random.int(2, 7) }, (_, at) => `${random.chance(0.75) ? 'vm' : 'ct'}:${700 + at}`);
+  const hardware = new Random(plan.seed + hardwareSalt);
   const traitsOf = (sid: string): Traits => ({
+    ...(sid.startsWith('vm:') && hardware.chance(0.1) && { unmigratableToId: hardware.pick(plan.nodes)?.nodeId ?? 1 }),
     ...(sid.startsWith('vm:') && random.chance(0.1) && { refusesMigration: true }),
     ...(random.chance(0.3) && { readyMs: random.int(5_000, 40_000) }),
   });
