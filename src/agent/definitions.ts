@@ -78,11 +78,16 @@ function custodyOf({ cluster, log }: LocalNode, service: ServiceRecord): Custody
 
 type Size = Pick<ServiceRecord, 'cpus' | 'memoryMiB'>;
 
+/** Its size is from an older version, or was reset with `--unset`. */
+function isToResize({ mayBeResized, cpus, memoryMiB }: ServiceRecord): boolean {
+  return mayBeResized === true || cpus === 0 || memoryMiB === 0;
+}
+
 /**
  * A VM's size follows its definition. One that differs from the definition was set by an operator, and stays.
  * @param isAfterOther an earlier change is not committed yet, and may have another size
  */
-export function sizeChangeOf(record: ServiceRecord, before: Size, after: Size, isAfterOther: boolean): Partial<Size> {
+function sizeChangeOf(record: ServiceRecord, before: Size, after: Size, isAfterOther: boolean): Partial<Size> {
   const follows = (name: keyof Size): boolean =>
     record.mayBeResized === true ||
     ([before[name], 0].includes(record[name]) && (isAfterOther || record[name] !== after[name]));
@@ -185,7 +190,7 @@ export class Definitions {
     const { sid } = service;
     const { committed } = node.log;
     const known = committed.services[sid] ?? service;
-    if (definition === known.definition && !this.#proposed.has(sid) && !known.mayBeResized) return;
+    const isStored = definition === known.definition && !this.#proposed.has(sid);
     if (definition.length > limits.definition)
       throw new Error(
         `it is longer than ${limits.definition} characters, so a failover would start the old one: shorten it`,
@@ -196,6 +201,7 @@ export class Definitions {
     const size =
       format &&
       sizeChangeOf(known, format.sizeOf(known.definition), format.sizeOf(definition), this.#proposed.has(sid));
+    if (isStored && Object.keys(size ?? {}).length === 0) return;
     const changes = { definition, ...size, ...this.#revisionAfter(service, definition) };
     this.#proposed.set(sid, definition);
     await request({ type: 'resource-set', sid, changes, unset: [], ...edit }).finally(() => {
@@ -243,9 +249,8 @@ export class Definitions {
       followed.failures = 0;
       if (againMs !== undefined) this.#syncWithin(followed, againMs);
       // A change that was found under an older record is found again under the new one.
-      const isToResize = service.mayBeResized && service.nodeId === node.cluster?.selfId;
-      const wanted =
-        change ?? (isToResize ? { definition: service.definition, summary: 'its size was read again' } : null);
+      const isDue = isToResize(service) && service.nodeId === node.cluster?.selfId;
+      const wanted = change ?? (isDue ? { definition: service.definition, summary: 'its size was read again' } : null);
       if (wanted !== null && node.log.committed.services[service.sid] === service) this.store(service, wanted);
       if (changesFindings) void check(resource).catch(() => undefined);
     } catch (error) {

@@ -6,7 +6,7 @@ import { StoredPart, type StoredPartOptions } from './stored-part.js';
 import type { TpmTracker } from './tpm-tracker.js';
 import { variables } from './variables.js';
 
-/** If a definition has no room for all, the earlier rows get it. A VM's size follows from its XML, see `sizeChangeOf`. */
+/** If a definition has no room for all, the earlier rows get it. A VM's size follows from its XML, see agent/definitions.ts. */
 export function stateTable(options: StoredPartOptions, tpm: TpmTracker) {
   return {
     variables: new StoredPart('variables', variables, options),
