@@ -6,7 +6,7 @@ import { splitDefinition } from '../../../../src/host/drivers/libvirt/definition
 import { Libvirt } from '../../../../src/host/drivers/libvirt/libvirt.js';
 import { VmDriver } from '../../../../src/host/drivers/libvirt/vm-driver.js';
 import type { Custody, ResourceDefinition } from '../../../../src/ports/resource-driver.js';
-import { domainStates, FakeLibvirt } from '../../../fixtures/drivers/fake-libvirt.js';
+import { domainStates, FakeLibvirt, takeSnapshot } from '../../../fixtures/drivers/fake-libvirt.js';
 import { busTo } from '../../../fixtures/drivers/libvirt-bus.js';
 
 const uuid = '11111111-2222-3333-4444-555555555555';
@@ -128,7 +128,8 @@ t.test('a node forgets a VM that has left it, and keeps what cannot be re-create
   node.definition = xmlOf({ more: "<tpm><backend type='passthrough'/></tpm>" });
   await node.sync();
   const foreign = node.libvirt.define(xmlOf({ name: 'unmanaged', id: otherUuid }));
-  Object.assign(node.libvirt.domains.get('web') ?? {}, { snapshots: 2, isSaved: true });
+  const domain = Object.assign(node.libvirt.define(node.definition), { isSaved: true });
+  for (const name of ['one', 'two']) takeSnapshot(domain, name);
   node.log({ role: 'unsettled' });
   await node.sync();
   t.equal(node.libvirt.domains.size, 2, 'not by a log that may be outdated');

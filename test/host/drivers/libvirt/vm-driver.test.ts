@@ -11,7 +11,7 @@ import { VmDriver } from '../../../../src/host/drivers/libvirt/vm-driver.js';
 import type { VmDriverOptions } from '../../../../src/host/drivers/libvirt/vm-host.js';
 import { type CommandRunner, runProcess } from '../../../../src/host/os/process.js';
 import type { ResourceDefinition } from '../../../../src/ports/resource-driver.js';
-import { domainEvents, domainStates, FakeLibvirt } from '../../../fixtures/drivers/fake-libvirt.js';
+import { domainEvents, domainStates, FakeLibvirt, takeSnapshot } from '../../../fixtures/drivers/fake-libvirt.js';
 import { PrivateBus } from '../../../fixtures/drivers/private-bus.js';
 import { putIntoPath } from '../../../fixtures/host/fake-programs.js';
 import { holdLocks } from '../../../fixtures/host/storage-host.js';
@@ -624,7 +624,7 @@ t.test('adding a VM reports what it would lose', async (t) => {
   t.same(await driver.remarks(vm), []);
   writeFileSync(join(t.testdirName, 'run/libvirt/qemu/100.xml'), notes);
   const devices = `<os firmware='efi'/><devices><tpm><backend type='emulator'/></tpm><hostdev type='pci'/></devices>`;
-  libvirt.define(definition).snapshots = 1;
+  takeSnapshot(libvirt.define(definition), 'one');
   const equipped = { ...vm, definition: definition.replace('</domain>', `${devices}</domain>`) };
   t.match(await driver.remarks(equipped), [/a move waits until a block job/]);
   const refusalOf = async (resource: ResourceDefinition) =>
@@ -693,7 +693,7 @@ t.test('obstacles to migration are known before maintenance', async (t) => {
       (each) => each.preventsMigration,
     );
   t.same(await refusals(), []);
-  domain.snapshots = 2;
+  takeSnapshot(domain, 'one');
   t.match(await refusals(), [{ text: /^it cannot be live-migrated, because it has snapshots: /, prevents: false }]);
   putIntoPath(t)('virsh', 'case "$2" in *node3*) echo "error: Host key verification failed." >&2; exit 1;; esac');
   const settings = { migrateUri: 'qemu+ssh://{node}/system', nodes: ['node2', 'node3'], sids: ['vm:100', 'vm:gone'] };

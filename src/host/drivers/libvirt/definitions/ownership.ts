@@ -109,8 +109,7 @@ class Rejection extends HoldfastError {
 
   constructor(reason: string) {
     super('HF_ARGUMENT', `libvirt on this node rejects its definition (${reason})`);
-    // Further lines quote the XML, which may have a password.
-    this.reason = reason.split('\n')[0] ?? '';
+    this.reason = reason;
   }
 }
 

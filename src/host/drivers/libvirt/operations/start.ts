@@ -117,7 +117,7 @@ async function launch(
       if (!isRepeated && reason !== offBy.failure) continue;
       const why = await host.preflight.hindranceOf(domain).catch(() => null);
       if (why !== null) return unable(`${why} (${error.reason})`);
-      await host.answers.noteRefusedStart(vm, error.reason.split('\n').at(-1) ?? '');
+      await host.answers.noteRefusedStart(vm, error.reason);
       return { outcome: 'error', detail: error.message };
     }
   }

@@ -31,6 +31,8 @@ interface Pass {
   readonly basis: string;
   readonly dueMs: number;
   readonly change?: string | null | undefined;
+  /** The digest of the state in `change`. */
+  readonly proposed?: string;
   readonly finding?: Finding | null;
   readonly hasFailed?: true;
 }
@@ -54,6 +56,7 @@ export class StoredPart implements Follower {
   }
 
   async follow(copy: Copy, moment: Moment, roomLeft: () => number): Promise<string | null | undefined> {
+    await this.#noteCommit(copy.vm);
     if (!this.#isConcerned(copy, moment)) return undefined;
     const { sid } = copy.vm.resource;
     const [basis, nowMs, last] = [await this.#basisOf(copy), this.#options.nowMs(), this.#passes.get(sid)];
@@ -169,7 +172,15 @@ export class StoredPart implements Follower {
     }
     const agreed = (await this.#lineageOf(vm))?.agreed ?? digestOrNone(stored);
     await this.#note(vm, agreed, [digestOrNone(stored), digestOrNone(local)]);
-    return { change };
+    return { change, proposed: digestOrNone(local) };
+  }
+
+  /** This node may not read its state again before the VM has left, and must not take a stored change for a lost one. */
+  async #noteCommit(vm: Vm): Promise<void> {
+    const { change, proposed } = this.#passes.get(vm.resource.sid) ?? {};
+    const isCommitted = proposed !== undefined && change === (vm.cluster.state[this.#name] ?? null);
+    const lineage = isCommitted && (await this.#lineageOf(vm));
+    if (lineage) await this.#options.ledger.setLineage(vm.resource.sid, this.#name, { ...lineage, agreed: proposed });
   }
 
   async #note(vm: Vm, agreed: string, digests: readonly string[], isRenewed = false): Promise<void> {

@@ -1,0 +1,193 @@
+import { randomBytes } from 'node:crypto';
+import { existsSync, readFileSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
+import t from 'tap';
+import { joinDefinition, parseVm, withXml } from '../../../../src/host/drivers/libvirt/definitions/definition.js';
+import { definitionFormat } from '../../../../src/host/drivers/libvirt/definitions/file-format.js';
+import { deleteSnapshot, domainStates, takeSnapshot } from '../../../fixtures/drivers/fake-libvirt.js';
+import { drive, runningVm, sid, VmCluster, type VmNode, vmXml } from '../../../fixtures/drivers/vm-nodes.js';
+
+const checkpoint = (name: string) => `<domaincheckpoint><name>${name}</name></domaincheckpoint>`;
+const textsOn = async (node: VmNode) => (await node.check()).map(({ text }) => text);
+
+const moves = {
+  migration: (cluster: VmCluster, to: VmNode) => cluster.migrateTo(to),
+  relocation: (cluster: VmCluster, to: VmNode) => cluster.stop().then(() => cluster.startOn(to)),
+  async failover(cluster: VmCluster, to: VmNode) {
+    const { owner } = cluster;
+    await cluster.sync(owner, owner);
+    owner.libvirt.end(owner.domain, domainStates.unknown);
+    owner.restart();
+    await cluster.startOn(to);
+  },
+};
+
+for (const [name, move] of Object.entries(moves))
+  t.test(`snapshots and checkpoints follow a ${name}, there and back`, async (t) => {
+    const { cluster, a, b } = await runningVm(t, vmXml(), ({ owner }) => takeSnapshot(owner.domain, 'one'));
+    takeSnapshot(a.domain, 'two');
+    a.domain.currentSnapshot = 'one';
+    a.checkpoints.push(checkpoint('full'));
+    await move(cluster, b);
+    t.same([b.snapshots, b.domain.currentSnapshot, b.checkpoints], [['one', 'two'], 'one', [checkpoint('full')]]);
+    t.notMatch(b.domain.definition, /holdfast/);
+    deleteSnapshot(b.domain, 'one');
+    b.checkpoints.splice(0, 1, checkpoint('next'));
+    // The first node has had no sync, and still has its old records.
+    await move(cluster, a);
+    await cluster.sync();
+    t.same([a.snapshots, a.checkpoints], [['two'], [checkpoint('next')]]);
+    t.same([b.libvirt.domains.size, await textsOn(a), await textsOn(b)], [0, [], []]);
+  });
+
+t.test('snapshots are removed for a migration only if the cluster has them, and return if it fails', async (t) => {
+  const { cluster, a, b } = await runningVm(t);
+  takeSnapshot(a.domain, 'one');
+  const { snapshots } = a.domain;
+  cluster.isStalled = true;
+  t.match([await cluster.migrateTo(b), a.snapshots], [{ outcome: 'running' }, ['one']], 'without quorum');
+  [cluster.isStalled, cluster.room] = [false, 0];
+  t.match([await cluster.migrateTo(b), a.snapshots], [{ outcome: 'running' }, ['one']], 'without room');
+  t.match(await textsOn(a), [/no room for its snapshots/, /cannot be live-migrated, because it has snapshots/]);
+  cluster.room = Number.POSITIVE_INFINITY;
+  a.refusals.set('migrate', 'no route');
+  t.match([await cluster.migrateTo(b), a.snapshots], [{ outcome: 'running' }, ['one']]);
+
+  const clear = a.refusals.get.bind(a.refusals);
+  a.refusals.get = (command) => {
+    if (command === 'migrate') throw new Error(`the agent is killed with ${snapshots.size} snapshots`);
+    return clear(command);
+  };
+  t.match((await cluster.migrateTo(b)).detail, /with 0 snapshots/);
+  a.restart();
+  await cluster.sync();
+  t.same(a.snapshots, ['one'], 'the next agent restores them');
+});
+
+t.test('a change that is not stored in time is stored late or archived, and never lost', async (t) => {
+  const { cluster, a, b } = await runningVm(t);
+  await cluster.stop();
+  takeSnapshot(a.domain, 'late');
+  cluster.owner = b;
+  await cluster.sync(b, a, b, a);
+  t.same([b.snapshots, a.libvirt.domains.size], [['late'], 0], 'the VM has not run since');
+  takeSnapshot(b.domain, 'lost');
+  await cluster.startOn(a);
+  await cluster.sync();
+  t.same(a.snapshots, ['late']);
+  const [directory = ''] = /\S+\.snapshots/.exec((await textsOn(b)).join()) ?? [];
+  t.match(readFileSync(join(directory, '002.xml'), 'utf8'), /<name>lost</);
+});
+
+t.test('a node without the records never deletes those of the cluster', async (t) => {
+  const { cluster, a, b } = await runningVm(t, vmXml(), ({ owner }) => takeSnapshot(owner.domain, 'one'));
+  await cluster.stop();
+  a.libvirt.undefine(a.domain);
+  await cluster.sync();
+  await cluster.startOn(a);
+  t.same(a.snapshots, ['one'], 'after it was undefined');
+  await cluster.stop();
+  b.libvirt.refusesSnapshots = true;
+  t.match(await cluster.startOn(b), { outcome: 'running' }, 'metadata holds up no start');
+  await cluster.sync();
+  t.match(await textsOn(b), [/its snapshots cannot be restored on this node/]);
+  takeSnapshot(b.domain, 'new');
+  b.libvirt.refusesSnapshots = false;
+  await cluster.sync();
+  t.same([b.snapshots, b.domain.currentSnapshot, await textsOn(b)], [['new', 'one'], 'new', []]);
+});
+
+t.test('until an upgrade is finished, a definition holds nothing that older agents do not know', async (t) => {
+  const { cluster, a } = await runningVm(t, vmXml(), (cluster) => {
+    cluster.carriesState = false;
+    takeSnapshot(cluster.owner.domain, 'one');
+  });
+  t.same(cluster.state, {});
+  t.match(await a.check(), [{ text: /snapshots: finish the upgrade/, preventsMigration: true }]);
+  cluster.carriesState = true;
+  await cluster.sync();
+  t.same([Object.keys(cluster.state), await a.check()], [['snapshots'], []]);
+});
+
+t.test('an edit right after an addition counts', async (t) => {
+  const cluster = new VmCluster(t);
+  const [a] = cluster.nodes;
+  takeSnapshot(a.libvirt.define(vmXml()), 'one');
+  await cluster.add();
+  const edited = vmXml().replace('1024', '4096');
+  deleteSnapshot(a.libvirt.define(edited), 'one');
+  await a.sync();
+  t.same([cluster.definition, a.snapshots, await textsOn(a)], [edited, [], []]);
+});
+
+t.test('UEFI variables do not follow a change to firmware that cannot read them', async (t) => {
+  const xmlWith = (loader: string) => vmXml('', `<os><loader type='pflash'>/usr/share/OVMF/${loader}</loader></os>`);
+  const definition = joinDefinition({ xml: xmlWith('OVMF_CODE.fd'), state: { variables: 'QUJD' } });
+  const vm = parseVm({ sid, agent: '', parameters: {}, definition });
+  t.match(vm.domain.needs, [{ problem: /OVMF_CODE_4M\.fd/ }]);
+  t.same(withXml(vm, xmlWith('OVMF_CODE.secboot.fd')).cluster.state, { variables: 'QUJD' });
+  t.same(withXml(vm, xmlWith('OVMF_CODE_4M.fd')).cluster.state, {});
+});
+
+// ---- seeds ----
+
+const file = '/srv/seed.img';
+const formats = { iso: ['cidata', 32_808], vfat: ['CIDATA', 43], 'config drive': ['config-2', 32_808] } as const;
+
+function image([label, at]: readonly [string, number], data: string | Buffer): Buffer {
+  const head = Buffer.alloc(40_000);
+  head.write(label.padEnd(at === 43 ? 11 : 32), at);
+  return Buffer.concat([head, Buffer.from(data)]);
+}
+
+function seedOn({ root }: VmNode): string | null {
+  return existsSync(join(root, file)) ? readFileSync(join(root, file), 'latin1').slice(40_000) : null;
+}
+
+for (const [name, format] of Object.entries(formats))
+  t.test(`a seed is on every node, and follows its changes (${name})`, async (t) => {
+    const { cluster, a, b } = await runningVm(t, vmXml(drive(file)), ({ owner }) =>
+      owner.write(file, image(format, 'secret')),
+    );
+    t.same([seedOn(b), await textsOn(b)], ['secret', []]);
+    a.write(file, image(format, 'changed'));
+    await cluster.sync();
+    t.equal(seedOn(b), 'changed');
+    for (const { root } of [a, b]) rmSync(join(root, file));
+    await cluster.sync(a);
+    await moves.relocation(cluster, b);
+    t.same([seedOn(a), seedOn(b)], ['changed', 'changed'], 'a missing file is restored');
+    t.notMatch(JSON.stringify(definitionFormat.write(cluster.definition, () => '')), /holdfast:/);
+  });
+
+t.test('a seed never replaces the file of another VM, and a VM does not start without it', async (t) => {
+  const { cluster, a, b } = await runningVm(t, vmXml(drive(file)), ({ nodes }) => {
+    nodes[0].write(file, image(formats.iso, 'own'));
+    nodes[1].write(file, image(formats.iso, 'other'));
+  });
+  t.match(await b.check(), [{ text: /differs from its cloud-init seed/, prevents: false }]);
+  await moves.relocation(cluster, b);
+  await cluster.sync();
+  t.same([seedOn(a), seedOn(b)], ['own', 'other']);
+  rmSync(join(a.root, 'srv'), { recursive: true });
+  await cluster.sync();
+  t.match(await a.check(), [{ text: /seed cannot be restored on this node/, prevents: true }]);
+  t.match(await moves.relocation(cluster, a), { outcome: 'unable', detail: /seed/ });
+});
+
+t.test('what is no seed, or too large, stays on its node and is named', async (t) => {
+  const { cluster, a, b } = await runningVm(t, vmXml(drive(file)), ({ owner }) =>
+    owner.write(file, image(['Debian 13', 32_808], '')),
+  );
+  t.equal(seedOn(b), null);
+  t.match(await b.check(), [{ text: /medium \/srv\/seed.img in its drive sda is missing/, concerns: 'start' }]);
+  a.write(file, image(formats.iso, randomBytes(100_000)));
+  await cluster.sync();
+  t.same([seedOn(b), cluster.state], [null, {}]);
+  t.match(await textsOn(a), [/no room for its cloud-init seed/]);
+  a.libvirt.onCreate = (domain) => {
+    domain.live = vmXml();
+  };
+  await moves.relocation(cluster, a);
+  t.match(a.warnings, [`${sid} has started without the medium ${file}`]);
+});
