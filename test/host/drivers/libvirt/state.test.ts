@@ -79,6 +79,16 @@ t.test('a change that is not stored in time is stored late or archived, and neve
   t.match(readFileSync(join(directory, '002.xml'), 'utf8'), /<name>lost</);
 });
 
+t.test('a node that returns brings back no snapshot that the VM no longer has', async (t) => {
+  const { cluster, a, b } = await runningVm(t);
+  takeSnapshot(a.domain, 'deleted');
+  await moves.failover(cluster, b);
+  deleteSnapshot(b.domain, 'deleted');
+  await moves.relocation(cluster, a);
+  await cluster.sync();
+  t.same([a.snapshots, cluster.state, await textsOn(a)], [[], {}, []]);
+});
+
 t.test('a node without the records never deletes those of the cluster', async (t) => {
   const { cluster, a, b } = await runningVm(t, vmXml(), ({ owner }) => takeSnapshot(owner.domain, 'one'));
   await cluster.stop();

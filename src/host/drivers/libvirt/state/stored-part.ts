@@ -39,6 +39,8 @@ interface Pass {
 
 /** A change can follow another before the first is committed, but not so many. */
 const ancestorsKept = 8;
+/** The digest of no state. */
+const none = 'none';
 const retryMs = 30_000;
 /** A guest writes its boot entries during its first seconds. */
 const afterStartMs = 10_000;
@@ -57,7 +59,7 @@ export class StoredPart implements Follower {
 
   async follow(copy: Copy, moment: Moment, roomLeft: () => number): Promise<string | null | undefined> {
     await this.#noteCommit(copy.vm);
-    if (!this.#isConcerned(copy, moment)) return undefined;
+    if (!(await this.#isConcerned(copy, moment))) return undefined;
     const { sid } = copy.vm.resource;
     const [basis, nowMs, last] = [await this.#basisOf(copy), this.#options.nowMs(), this.#passes.get(sid)];
     if (moment === 'sync' && last?.basis === basis && nowMs < last.dueMs) return last.change;
@@ -118,9 +120,13 @@ export class StoredPart implements Follower {
     await this.#options.ledger.setLineage(sid, this.#name, undefined);
   }
 
-  #isConcerned({ vm, path }: Copy, moment: Moment): boolean {
+  async #isConcerned({ vm, path }: Copy, moment: Moment): Promise<boolean> {
     const { home } = this.#kind;
-    if (moment === 'start') return home !== 'none' && vm.cluster.state[this.#name] !== undefined;
+    if (moment === 'start') {
+      // Once it has run here, the log no longer shows that this node's records are outdated.
+      const hadRecords = home === 'libvirt' && ((await this.#lineageOf(vm))?.agreed ?? none) !== none;
+      return hadRecords || (home !== 'none' && vm.cluster.state[this.#name] !== undefined);
+    }
     if (moment === 'end') return home === 'file-of-run';
     if (moment === 'arrival') return home === 'libvirt';
     // Its server may hang, and no guest changes it.
@@ -215,7 +221,7 @@ function isDerived({ vm, stored }: Subject, lineage: Lineage | undefined): boole
 }
 
 function digestOrNone(bytes: Buffer | null): string {
-  return bytes === null ? 'none' : digestOf(bytes);
+  return bytes === null ? none : digestOf(bytes);
 }
 
 /** Returns the state as it is stored; undefined if that would be longer than `room`. */
