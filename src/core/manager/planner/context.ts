@@ -16,6 +16,7 @@ import {
   spreadsStarts,
   wasEvacuated,
 } from '../input.js';
+import { limitsMemory } from '../memory/limit.js';
 import { isAtRest } from '../resource-index.js';
 import { backOffLeftMs, failedTargetsOf } from './back-off.js';
 import { placementNodes } from './nodes.js';
@@ -35,13 +36,22 @@ export function placementOf(
     const resource = state.services[sid];
     return resource !== undefined && isPlaced(state, resource, lost) ? placed(resource, input) : undefined;
   };
-  return new PlacementContext({
+  const placement = new PlacementContext({
     rules,
     nodes: placementNodes(input, pending, mayReset),
     resources: { get, keys: () => index.order },
     counted: { tallies: talliesOf(input), others: pending.map(({ sid }) => sid) },
     scheduling: state.options.scheduler,
   });
+  for (const { sid, state: now } of limitsMemory(state) ? pending : [])
+    if (now === 'request_start' && neverFits(sid, placement)) placement.expectNowhere(sid);
+  return placement;
+}
+
+/** True if the resource's set is larger than the node where it is expected. It would keep others off that node for ever. */
+function neverFits(sid: string, placement: PlacementContext): boolean {
+  const nodeBytes = placement.node(placement.resource(sid)?.expectedNodeId ?? null)?.load?.memoryBytes;
+  return Boolean(nodeBytes) && placement.memoryOfSetBytes(sid) > (nodeBytes ?? 0);
 }
 
 /** Counts again the resources at rest whose record has changed, or whose node has sent a new report. */
