@@ -556,4 +556,16 @@ export const regressions: Readonly<Record<string, Regression>> = {
     code: 'return turns.get(sid) === running.atMs;',
     replacement: 'return false;',
   },
+  'oversized-set-blocks-failback': {
+    title: 'a set that fits on no node keeps no other resource from failing back',
+    file: 'src/core/manager/planner/context.ts',
+    code: "if (now === 'request_start' && neverFits(sid, placement))",
+    replacement: 'if (false)',
+  },
+  'new-vm-sent-to-lost-storage': {
+    title: 'a VM that was just added is not sent to a node that has long lost its storage',
+    file: 'src/agent/health/watch.ts',
+    code: 'this.#hasFailingDisk = failing.length > 0;',
+    replacement: 'this.#hasFailingDisk = false;',
+  },
 };

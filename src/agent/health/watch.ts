@@ -98,6 +98,7 @@ export class HealthWatch {
   #advancedMs = Number.NEGATIVE_INFINITY;
   /** The `#outline` of the last report; null before the first one. */
   #reported: string | null = null;
+  #hasFailingDisk = false;
   #comparedMs = Number.NEGATIVE_INFINITY;
 
   constructor(ports: HealthPorts) {
@@ -116,7 +117,12 @@ export class HealthWatch {
   ): void {
     const { storageWatch, guestNetworks } = this.#ports;
     this.#services = services;
-    if ((storageWatch ?? guestNetworks) === undefined || nowMs - this.#lastMs < gapMs) return;
+    if ((storageWatch ?? guestNetworks) === undefined) return;
+    if (nowMs - this.#lastMs < gapMs) {
+      // A new VM may be sent here at once, unless the others know that it needs what this node has lost.
+      if (this.#hasFailingDisk && !this.#isReading) this.#read(services, nowMs);
+      return;
+    }
     this.#lastMs = nowMs;
     for (const bySid of [this.#known, this.#awaitedMs, this.#gone]) {
       for (const sid of bySid.keys()) if (services[sid] === undefined) bySid.delete(sid);
@@ -244,7 +250,9 @@ export class HealthWatch {
       const state = this.#networks.stateOf(condition, nowMs);
       return state && [condition.bridge, state.downS === 0, state.deafS === 0];
     });
-    return JSON.stringify([failing, bridges, [...this.#paused]]);
+    this.#hasFailingDisk = failing.length > 0;
+    const users = this.#hasFailingDisk ? this.#usersBy('disks') : undefined;
+    return JSON.stringify([failing.map((disk) => [disk, users?.get(disk)]), bridges, [...this.#paused]]);
   }
 
   /** True until every storage and bridge has been probed once. */
