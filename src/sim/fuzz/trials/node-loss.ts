@@ -100,7 +100,9 @@ export async function tryPowerOff(stage: Stage, trial: Trial): Promise<void> {
     if (world.nowMs >= untilMs || ask().maySwitchOff === false || !(await run.pass(1_000))) return;
   // A resource that is still on its way is stopped for that, and not for the power-off.
   const isAtRest = (sid: string): boolean => world.state.services[sid]?.state === 'started';
-  const ran = [...stage.watch().keys()].filter((sid) => victim.running.has(sid) || isAtRest(sid));
+  // What was started by hand and never added is unknown to every agent.
+  const managed = [...stage.watch().keys()].filter((sid) => sid in world.state.services);
+  const ran = managed.filter((sid) => victim.running.has(sid) || isAtRest(sid));
   const wasServing = world.drbd?.isServing() === true;
   const [resets, startMs] = [world.resets.length, world.nowMs];
   run.inject({ kind: 'power-off', nodes: [victim.nodeId] });
