@@ -12,6 +12,7 @@ import { DrbdDriver } from '../host/drivers/drbd-driver.js';
 import { withProbes } from '../host/drivers/health-probes.js';
 import { Libvirt } from '../host/drivers/libvirt/libvirt.js';
 import type { MigrationFacts } from '../host/drivers/libvirt/operations/migration-route.js';
+import { UnchangedVms } from '../host/drivers/libvirt/unchanged-vms.js';
 import { VmDriver } from '../host/drivers/libvirt/vm-driver.js';
 import { OcfDriver } from '../host/drivers/ocf/driver.js';
 import { ContainerDriver } from '../host/drivers/systemd/container-driver.js';
@@ -63,11 +64,13 @@ export function createDrivers(
   const committed = () => node().log.committed;
   const warn = (text: string) => log.warn({}, text);
   const units = { notesDirectory: operationsDirectory, resources: () => Object.values(committed().services) };
+  const unchangedVms = new UnchangedVms(bus);
   const guestDrivers = proxmox?.drivers ?? [
     new ContainerDriver(systemd, bus, units),
-    new VmDriver(new Libvirt(bus, { hasMigrated: (uuid) => guard.hasMigrated(uuid) }), {
+    new VmDriver(new Libvirt(unchangedVms, { hasMigrated: (uuid) => guard.hasMigrated(uuid) }), {
       migrateUri: () => migrateUriOf(migrateUri, committed().options),
       migrationFacts: () => migrationFactsOf(node()),
+      unchangedVms,
       run,
       notesDirectory: operationsDirectory,
       stateDirectory: join(stateDir, 'definitions'),

@@ -29,6 +29,10 @@ export class JobBlockers {
     this.#all = [...this.#all.filter((each) => each.sid !== sid), ...(reason === undefined ? [] : [{ sid, reason }])];
   }
 
+  has(sid: string): boolean {
+    return this.#all.some((each) => each.sid === sid);
+  }
+
   /** The list is the same object until it changes. @param isHere a VM that is ignored is no longer monitored */
   list(isHere: (sid: string) => boolean): readonly MigrationBlocker[] {
     for (const { sid } of this.#all) if (!isHere(sid)) this.note(sid, null);

@@ -93,6 +93,8 @@ const stateOnly = 1;
 /** VIR_CONNECT_BASELINE_CPU_EXPAND_FEATURES. */
 const expandFeatures = 1;
 const acpiPowerButton = 1;
+/** VIR_DOMAIN_JOB_NONE. */
+const noJob = 0;
 /** VIR_DOMAIN_JOB_OPERATION_MIGRATION_OUT. */
 const migrationOut = 5;
 /** VIR_DOMAIN_EVENT_DEFINED and VIR_DOMAIN_EVENT_UNDEFINED. The others are state changes. */
@@ -224,7 +226,7 @@ export class Libvirt {
     const [numbers] = await this.#ask(domainMethod(path, 'GetState', 'u', 0));
     const [state = 0, reason = 0] = numbers as number[];
     // A start that the guard refuses overwrites the reason, and a migrated VM would seem to have crashed.
-    const isRefused = states[state] === 'off' && reason === offBy.failure && this.#hasMigrated(uuidIn(path));
+    const isRefused = states[state] === 'off' && reason === offBy.failure && this.#hasMigrated(pathUuid(path) ?? '');
     return { state: states[state] ?? 'unknown', reason: isRefused ? offBy.migration : reason };
   }
 
@@ -236,6 +238,14 @@ export class Libvirt {
   /** Returns true during any job on the whole VM, such as a dump or a snapshot. */
   async hasJob(path: string): Promise<boolean> {
     return (await this.#jobOf(path)).operation !== undefined;
+  }
+
+  /** False also if libvirt refuses the query, as it does for a VM that is off. */
+  async isActiveWithoutJob(path: string): Promise<boolean> {
+    const [job] = await this.#call(domainMethod(path, 'GetJobStats', 'u', 0)).catch((error: unknown) =>
+      isRefusal(error) ? [] : Promise.reject(error),
+    );
+    return (job as readonly unknown[] | undefined)?.[0] === noJob;
   }
 
   /** Returns the progress of an outgoing migration, or null if libvirt does not know it yet. */
@@ -403,8 +413,9 @@ export function isPathOf(path: string, uuid: string): boolean {
   return path.endsWith(`/_${uuid.replaceAll('-', '_')}`);
 }
 
-function uuidIn(path: string): string {
-  return path.slice(path.lastIndexOf('/_') + 2).replaceAll('_', '-');
+/** Returns null unless the path is that of a VM. */
+export function pathUuid(path: string): string | null {
+  return /\/domain\/_(\w+)$/.exec(path)?.[1]?.replaceAll('_', '-') ?? null;
 }
 
 function domainMethod(path: string, member: string, signature = '', ...body: readonly unknown[]): Method {

@@ -11,11 +11,13 @@ import { VmDisks } from './disks/vm-disks.js';
 import { JobBlockers } from './jobs.js';
 import type { Libvirt } from './libvirt.js';
 import type { MigrationFacts } from './operations/migration-route.js';
+import { RoutineMonitors } from './operations/routine-monitors.js';
 import type { FindControlGroup } from './qemu-process.js';
 import { QueuedStarts } from './queued-starts.js';
 import { RunNotes } from './run-notes.js';
 import { HostFiles } from './state/host-files.js';
 import { TpmFiles } from './state/tpm-files.js';
+import type { UnchangedVms } from './unchanged-vms.js';
 import { Virsh } from './virsh.js';
 
 export interface VmDriverOptions {
@@ -23,6 +25,8 @@ export interface VmDriverOptions {
   readonly migrateUri: () => string;
   /** Default: libvirt chooses the network, and there is no bandwidth limit. */
   readonly migrationFacts?: () => MigrationFacts;
+  /** The bus of the driver's `Libvirt`. Default: every monitor is a full one. */
+  readonly unchangedVms?: UnchangedVms;
   /** Default: none can be found. */
   readonly findControlGroup?: FindControlGroup;
   /** Runs the programs that inspect disks, and read and write the files of VMs. */
@@ -88,6 +92,7 @@ export function createVmHost(libvirt: Libvirt, options: VmDriverOptions, onState
     libvirt,
     migrateUri,
     migrationFacts: options.migrationFacts,
+    routine: new RoutineMonitors(options.unchangedVms),
     root,
     runVirsh,
     warn,

@@ -37,13 +37,19 @@ export async function operate(
     isFaultConfirmed = await host.disks.hasFailedDisk(readDomain(resource.definition));
     return isFaultConfirmed;
   };
+  let isRoutine = false;
   const work = async (): Promise<DriverOutcome> => {
     const vm = host.definitions.parse(resource);
+    const routine = operation === 'monitor' ? await host.routine.begin(vm, asked) : null;
+    if (routine?.result) {
+      isRoutine = true;
+      return routine.result;
+    }
     const path = await host.definitions.find(vm.domain, asked);
     hasAnswered = true;
     if (operation === 'start') return start(host, vm, path, endMs);
     if (path === null) return afterEnd(host, vm, null, 'libvirt on this node does not know it', false);
-    if (operation === 'monitor') return monitor(host, vm, path, asked);
+    if (routine !== null) return routine.end(path, await monitor(host, vm, path, asked));
     if (isKill && !(await hasFailedDisk())) {
       const { result } = await stateOf(host, vm.domain, path);
       if (result.outcome === 'running') return result;
@@ -79,6 +85,8 @@ export async function operate(
   const classifyError = (error: unknown): DriverOutcome =>
     hasAnswered && isMissing(error) ? unclear(error.message) : failure(error);
   const result = await carryOut(operation, resource.sid, attempt, classifyError);
+  // A job that begins changes the status file.
+  if (isRoutine && !host.jobs.has(resource.sid)) return result;
   const vm = result.outcome === 'running' && isAssigned(resource) ? host.definitions.recordOf(resource.sid) : undefined;
   host.jobs.note(resource.sid, vm === undefined ? null : await awaitedJob(host, vm.domain).catch(() => null));
   return result;
