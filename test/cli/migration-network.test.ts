@@ -21,9 +21,12 @@ t.test('the status and a dry run name a node without an address', async (t) => {
   const lacks = /node3 has no address in the migration network 192.0.2.0\/24/;
   t.match(await cluster.holdfast('options', 'migration-network=eth1'), { exitCode: 2, stderr: /a network such as/ });
   t.notMatch(await said('options', option), /no effect/);
-  await world.runFor(2_000);
-  const reported = world.node(1).agent?.node.cluster?.peers.get(2)?.load?.migration;
-  t.equal(reported?.address, '192.0.2.2', 'it does not wait for the periodic report');
+  for (const network of ['192.0.2.0/25', '192.0.2.0/24']) {
+    const changes = { migrationNetwork: network };
+    await Promise.all([world.request('node1', { type: 'options-set', changes }), world.runFor(2_000)]);
+    const reported = world.node(1).agent?.node.cluster?.peers.get(2)?.load?.migration;
+    t.same(reported, { network, address: '192.0.2.2' }, 'it does not wait for the periodic report');
+  }
   t.notMatch(await said('status'), lacks, 'nothing could migrate');
   void world.node(1).agent?.request(vm(1));
   await world.runFor(15_000);

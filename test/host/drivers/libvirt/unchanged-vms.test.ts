@@ -51,7 +51,8 @@ async function start(t: Test) {
   };
   for (let i = 0; i < 2; i++) await monitor();
   t.same(await callsOf(monitor), ['GetJobStats'], 'a routine monitor is one call');
-  return { root, rewrite, libvirt, domain, driver, vm, monitor, callsOf, signals, clock };
+  const readXml = () => new Libvirt(unchangedVms).definitionOf(path);
+  return { root, readXml, rewrite, libvirt, domain, driver, vm, monitor, callsOf, signals, clock };
 }
 
 type Node = Awaited<ReturnType<typeof start>>;
@@ -67,6 +68,10 @@ t.test('a sync and a check read no definition again', async (t) => {
 const traces: Readonly<Record<string, (node: Node) => unknown>> = {
   'its status file': ({ rewrite }) => rewrite(statusFile),
   'an event': ({ signals }) => signals.map((send) => send(domainEvents.resumed)),
+  'an event before another read': async ({ signals, readXml }) => {
+    for (const send of signals) send(domainEvents.resumed);
+    await readXml();
+  },
   'the next sync': ({ driver, vm }) => driver.vms.definitions.sync(vm),
   'old age': ({ clock }) => Object.assign(clock, { nowMs: 600_000 }),
 };
