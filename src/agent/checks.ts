@@ -26,6 +26,11 @@ import { nextRecord, sharingFindings } from './health/shared-disks.js';
 const gapMs = 1_000;
 /** All resources are checked again after this time, or later if there are many. */
 const roundMs = 60_000;
+/**
+ * The check of a VM starts a service or more, which at one a second takes several per cent of a core on every node. So if
+ * there are many resources, the round rests this long after a VM, but no more than `maxMs` in all.
+ */
+const pace = { gapMs: 5_000, maxMs: 300_000 } as const;
 /** A check starts several programs, and an obstacle may last for years. */
 const obstacleGapMs = 5_000;
 /** After a slow check the round rests, in proportion, so that it does not keep an overloaded node busy. */
@@ -133,7 +138,13 @@ export class Checks {
 
   /** A resource that has no result yet does not wait for the end of a rest. */
   #nextInRound(nowMs: number): string | undefined {
-    return nowMs < this.#restEndMs && this.#found.has(this.#waiting.at(-1) ?? '') ? undefined : this.#waiting.pop();
+    if (nowMs < this.#restEndMs && this.#found.has(this.#waiting.at(-1) ?? '')) return undefined;
+    const [sid, count] = [this.#waiting.pop(), this.#found.size];
+    const isPaced = sid !== undefined && typeOf(sid) === 'vm' && count * pace.gapMs > roundMs;
+    const paceMs = isPaced ? Math.min(pace.gapMs, pace.maxMs / count) : 0;
+    // A tick may come a little early, and the next one a second later.
+    this.#restEndMs = Math.max(this.#restEndMs, nowMs + paceMs - gapMs / 2);
+    return sid;
   }
 
   #record(service: ServiceRecord, located: LocatedDisks, { nodes }: ClusterState, nodeId: number): void {

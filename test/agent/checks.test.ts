@@ -35,6 +35,30 @@ t.test('fast checks are repeated every minute', async (t) => {
   t.same((await beginnings(500)).slice(0, 7), [0, 1, 2, 60, 61, 62, 120]);
 });
 
+t.test('many VMs are first checked at once, and then in rounds of at most five minutes', async (t) => {
+  for (const [type, count, roundS] of [
+    ['vm', 12, 60],
+    ['vm', 50, 250],
+    ['vm', 100, 300],
+    ['ocf', 50, 60],
+  ] as const) {
+    const state = emptyState();
+    for (let i = 1; i <= count; i++) apply(state, add(`${type}:${i}`), i);
+    const begun: number[] = [];
+    let nowS = 0;
+    const check = async () => {
+      begun.push(nowS);
+      return [];
+    };
+    const checks = new Checks(new Map([[type, Object.assign(world().driver, { check })]]));
+    for (; begun.length <= 2 * count; nowS++) {
+      checks.advance(state, 1, nowS * 1_000);
+      await turn();
+    }
+    t.same([begun[count - 1], (begun[2 * count] ?? 0) - (begun[count] ?? 0)], [count - 1, roundS]);
+  }
+});
+
 t.test('slow checks take a tenth of the time, once each resource has a result', async (t) => {
   const begun = await beginnings(10_000);
   t.same(begun.slice(0, 3), [0, 10, 20]);
