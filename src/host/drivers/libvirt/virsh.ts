@@ -40,9 +40,9 @@ export class Virsh {
     if (names.length < records.length) throw new Error('libvirt has refused some of them');
   }
 
-  /** Leaves their bitmaps in the disks. */
-  async forgetCheckpoints(uuid: string): Promise<void> {
-    const names = (await this.#checkpointNames(uuid)).reverse();
+  /** Leaves their bitmaps in the disks. @param only default: all */
+  async forgetCheckpoints(uuid: string, only?: readonly string[]): Promise<void> {
+    const names = only ?? (await this.#checkpointNames(uuid)).reverse();
     await this.#each(names, (name) => `checkpoint-delete ${uuid} --metadata --checkpointname ${name}`);
   }
 

@@ -6,6 +6,7 @@ import { joinDefinition, parseVm, withXml } from '../../../../src/host/drivers/l
 import { definitionFormat } from '../../../../src/host/drivers/libvirt/definitions/file-format.js';
 import { deleteSnapshot, domainStates, takeSnapshot } from '../../../fixtures/drivers/fake-libvirt.js';
 import { drive, runningVm, sid, VmCluster, type VmNode, vmXml } from '../../../fixtures/drivers/vm-nodes.js';
+import { putIntoPath } from '../../../fixtures/host/fake-programs.js';
 
 const checkpoint = (name: string) => `<domaincheckpoint><name>${name}</name></domaincheckpoint>`;
 const textsOn = async (node: VmNode) => (await node.check()).map(({ text }) => text);
@@ -77,6 +78,28 @@ t.test('a change that is not stored in time is stored late or archived, and neve
   t.same(a.snapshots, ['late']);
   const [directory = ''] = /\S+\.snapshots/.exec((await textsOn(b)).join()) ?? [];
   t.match(readFileSync(join(directory, '002.xml'), 'utf8'), /<name>lost</);
+});
+
+t.test('a start drops the checkpoints whose bitmaps a crash has lost, and no others', async (t) => {
+  const disk =
+    "<disk type='file' device='disk'><driver type='qcow2'/><source file='/b.img'/><target dev='vdb'/></disk>";
+  const { cluster, a, b } = await runningVm(t, vmXml(disk));
+  const on = (dev: string, name: string) =>
+    checkpoint(name).replace('</d', `<disks><disk name='${dev}' checkpoint='bitmap' bitmap='${name}'/></disks></d`);
+  const kept = [on('vdb', 'in-base'), on('vdb', 'in-use'), on('vda', 'unknown')];
+  a.checkpoints.push(...kept, on('vdb', 'lost'));
+  // As QEMU 7.2 prints it, without the other fields.
+  const image = (name: string) => ({ 'format-specific': { data: { bitmaps: [{ flags: ['in-use', 'auto'], name }] } } });
+  const put = putIntoPath(t);
+  put('qemu-img', 'exit 1');
+  await moves.failover(cluster, b);
+  t.equal(b.checkpoints.length, 4, 'in doubt');
+  put('qemu-img', `echo '${JSON.stringify([image('in-use'), image('in-base'), {}])}'`);
+  await moves.failover(cluster, a);
+  t.same(a.checkpoints, kept);
+  await cluster.sync();
+  await cluster.migrateTo(b);
+  t.same(b.checkpoints, kept);
 });
 
 t.test('a node that returns brings back no snapshot that the VM no longer has', async (t) => {

@@ -47,6 +47,12 @@ export class HostFiles {
     return sharedTypes.test((await this.#inspect(['stat', '--file-system', '--format=%T'], file)).stdout);
   }
 
+  /** Returns what qemu-img says of an image and its backing files, as JSON. It takes no lock. */
+  async describeQcow2(file: string): Promise<string> {
+    const info = ['qemu-img', 'info', '--force-share', '--backing-chain', '--output=json', '-f', 'qcow2'];
+    return (await this.#inspect(info, file)).stdout;
+  }
+
   /** Rejects if the file cannot be written, and then leaves it unchanged. */
   async write(file: string, bytes: Buffer): Promise<void> {
     const end = await this.#run('vm-files', {

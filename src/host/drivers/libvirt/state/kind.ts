@@ -58,6 +58,8 @@ export interface Kind {
   isMissing?(subject: Subject): boolean;
   /** Gives this node the cluster's state. Returns why that was not done; rejects if it has failed. */
   place(subject: Subject, local: Buffer | null, origin: Origin): Promise<Finding | null>;
+  /** Before a start, removes what a crash has made worthless. Returns true if there was some. */
+  prune?(subject: Subject): Promise<boolean>;
   /** Saves a state that is about to be discarded, and reports that. Only if its home is `libvirt`. */
   keep?(subject: Subject, local: Buffer): Promise<void>;
 }

@@ -7,13 +7,14 @@ import { z } from 'zod';
 import { parseXml } from '../../../os/xml.js';
 import { unindented } from '../definitions/definition.js';
 import { childOf } from '../domain.js';
+import { lostCheckpoints } from './bitmaps.js';
 import type { Kind, Subject } from './kind.js';
 
 /** Parents come first. */
 const recordsSchema = z.array(z.object({ xml: z.string(), isCurrent: z.boolean() }));
 export type Records = z.infer<typeof recordsSchema>;
 
-interface Catalogue extends Pick<Kind, 'rereadMs' | 'ifTooLarge'> {
+interface Catalogue extends Pick<Kind, 'rereadMs' | 'ifTooLarge' | 'prune'> {
   readonly item: 'snapshots' | 'checkpoints';
   list(subject: Subject, path: string): Promise<Records>;
   /** Changes no disk. */
@@ -49,6 +50,11 @@ export const checkpoints = kindOf({
       records.map(({ xml }) => xml),
     ),
   clear: ({ virsh, vm }) => virsh.forgetCheckpoints(vm.domain.uuid),
+  async prune({ virsh, files, vm: { domain, cluster } }) {
+    const lost = await lostCheckpoints(await virsh.checkpointsOf(domain.uuid), cluster.xml, files);
+    await virsh.forgetCheckpoints(domain.uuid, lost);
+    return lost.length > 0;
+  },
 });
 
 function kindOf({ item, list, redefine, clear, ...traits }: Catalogue): Kind {

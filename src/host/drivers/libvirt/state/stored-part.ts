@@ -64,7 +64,10 @@ export class StoredPart implements Follower {
     const [basis, nowMs, last] = [await this.#basisOf(copy), this.#options.nowMs(), this.#passes.get(sid)];
     if (moment === 'sync' && last?.basis === basis && nowMs < last.dueMs) return last.change;
     try {
-      const result = await this.#compare(await this.#subjectOf(copy), moment, roomLeft);
+      const subject = await this.#subjectOf(copy);
+      let result = await this.#compare(subject, moment, roomLeft);
+      if (moment === 'start' && (await this.#kind.prune?.(subject)))
+        result = await this.#compare(subject, moment, roomLeft);
       if (moment === 'start' && result.finding?.prevents) throw new Error(result.finding.text);
       const isEarly = this.#kind.home === 'file-of-run' && last?.basis !== basis && !copy.isOff;
       const waitMs = isEarly ? afterStartMs : result.finding ? retryMs : this.#kind.rereadMs;
