@@ -58,6 +58,17 @@ t.test('devices that only the running VM has are checked on the other nodes, and
   t.same([await a.check(), await b.check(), cluster.state], [[], [], {}]);
 });
 
+t.test('a medium that only the running VM has is named, even where its file is present', async (t) => {
+  const { cluster, a, b } = await runningVm(t);
+  const medium = drive(process.execPath);
+  a.domain.live = vmXml(medium);
+  await cluster.sync();
+  t.match(await b.check(), [{ text: /is inserted in the running VM only/, prevents: false, concerns: 'start' }]);
+  a.libvirt.define(vmXml(medium));
+  await cluster.sync();
+  t.same(await b.check(), []);
+});
+
 t.test('a leftover medium does not keep a running VM from migrating', async (t) => {
   const { cluster, a, b } = await runningVm(t);
   a.domain.live = vmXml(drive('/no/c.iso'));

@@ -24,7 +24,7 @@ function remedyFor({ name }: Domain, { drive }: Image): string {
   return `put it on shared storage${eject}`;
 }
 
-/** Returns what this node lacks. A medium whose server hangs is left to the start, which reports it. */
+/** Returns what a start on this node would drop. A medium whose server hangs is left to the start, which reports it. */
 export async function missingMedia({ requirements }: VmHost, vm: Vm): Promise<Finding[]> {
   const { cluster, resource } = vm;
   const { devices } = runningIn(resource.place === 'elsewhere' ? await decodeState(cluster.state.running) : null);
@@ -32,14 +32,17 @@ export async function missingMedia({ requirements }: VmHost, vm: Vm): Promise<Fi
   const seed = storedSeed(await decodeState(cluster.state.seed), domain)?.file;
   const media = optionalOf(domain).filter(({ file }) => file !== seed);
   const missing: readonly string[] = await requirements.missingFiles(media.map(({ file }) => file)).catch(() => []);
-  return media
-    .filter(({ file }) => missing.includes(file))
-    .map((image) => ({
-      ...problem(`${wordsFor(image)} is missing, so it runs here without it`, remedyFor(domain, image)),
-      prevents: false,
-      isAdvisory: true,
-      concerns: 'start',
-    }));
+  const defined = vm.domain.images.map(({ file }) => file);
+  return media.flatMap((image): Finding[] => {
+    const advice = { prevents: false, isAdvisory: true, concerns: 'start' } as const;
+    if (missing.includes(image.file)) {
+      const cause = `${wordsFor(image)} is missing, so it runs here without it`;
+      return [{ ...problem(cause, remedyFor(domain, image)), ...advice }];
+    }
+    if (image.drive === null || defined.includes(image.file)) return [];
+    const cause = `${wordsFor(image)} is inserted in the running VM only, so its next start drops it`;
+    return [{ ...problem(cause, "insert it with 'virsh change-media --config' too, or eject it"), ...advice }];
+  });
 }
 
 /** Returns the media that only this node has, as far as it can tell alone. */
