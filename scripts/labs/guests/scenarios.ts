@@ -9,6 +9,7 @@ import type { Debian } from '../images.js';
 import { expectNoDoubleRuns } from '../runner/double-runs.js';
 import type { Step } from '../steps.js';
 import { administration, administrationPackages } from './administration.js';
+import { backupPackages, backups } from './backups.js';
 import { cephClientPackages } from './ceph/ceph.js';
 import { cephChecks } from './ceph/checks.js';
 import { cephFaults } from './ceph/scenario.js';
@@ -79,6 +80,7 @@ export const scenarios: readonly Scenario[] = [
   { name: 'containers', debian: 13, packages: containerPackages, run: containers },
   { name: 'tpm', isQuick: true, packages: ['swtpm', 'swtpm-tools'], run: tpm },
   { name: 'start-guard', isQuick: true, run: startGuard },
+  { name: 'backups', isQuick: true, packages: backupPackages, run: backups },
   { name: 'random-admin', isQuick: true, run: randomAdmin },
 ];
 
