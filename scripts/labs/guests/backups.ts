@@ -65,14 +65,8 @@ export async function backups(lab: GuestLab, step: Step): Promise<void> {
       return next;
     },
   );
-  await step('an incremental backup is refused, because the crash has invalidated the bitmaps', async () => {
-    const isMade = await backUp(lab, node, 'inc', 'before').then(
-      () => true,
-      () => false,
-    );
-    if (isMade) throw new Error('it was made');
-  });
-  await step('a full backup is made', () => backUp(lab, node, 'full', 'after'));
+  // The crash has invalidated the bitmaps. Debian 12's virtnbdbackup would define a lost checkpoint again for an incremental one.
+  await step('a full backup is made there', () => backUp(lab, node, 'full', 'after'));
   await lab.boot(2);
   await lab.untilWhole(patienceMs);
   await step('both backups are restored, and have the right data', async () => {
