@@ -3,6 +3,7 @@
 import { dirname, join } from 'node:path';
 import type { Random } from '../../../../src/sim/world/time.js';
 import { type Vm, watch } from './checker.js';
+import { announce, type Move } from './forecast.js';
 import { type Facts, factsOf, type Hosts } from './hosts.js';
 
 export interface Step {
@@ -13,12 +14,17 @@ export interface Step {
   readonly vm: Vm;
   /** A node that did not own the VM before this step. */
   readonly other: number;
-  /** A fault strikes in the same step, so the owner of the VM is unknown. */
-  readonly isDisturbed: boolean;
+  /** A step has a command, a fault, or both at once. */
+  readonly order: 'command' | 'fault' | 'command first' | 'fault first';
+}
+
+/** A fault strikes in the same step, so the owner of the VM is unknown. */
+function isDisturbed({ order }: Step): boolean {
+  return order !== 'command';
 }
 
 /** Returns false if libvirt has refused it. */
-type Command = (step: Step, node: number) => Promise<boolean>;
+export type Command = (step: Step, node: number) => Promise<boolean>;
 
 export interface CommandRow {
   readonly name: string;
@@ -28,6 +34,8 @@ export interface CommandRow {
   readonly isAlone?: true;
   /** It goes to a VM that is stopped, if there is one. */
   readonly needsStopped?: true;
+  /** It goes to a VM that has a snapshot, if there is one. */
+  readonly needsSnapshot?: true;
 }
 
 export const commands: readonly CommandRow[] = [
@@ -62,13 +70,14 @@ function ending(verb: string): Command {
   return async (step, node) => {
     const isDone = await plain(verb)(step, node);
     // A guest that is still booting ignores the power button.
-    if (isDone && verb === 'destroy' && !step.isDisturbed) step.vm.liveKiB = null;
+    if (isDone && verb === 'destroy' && !isDisturbed(step)) step.vm.liveKiB = null;
     return isDone;
   };
 }
 
-function noteEdit({ vm, isDisturbed }: Step, node: number, isDone: boolean, changes: Partial<Facts>): boolean {
-  if (isDone) vm.edit = { facts: { ...vm.accepted, ...changes }, node, fate: isDisturbed ? 'either' : 'stored' };
+export function noteEdit(step: Step, node: number, isDone: boolean, changes: Partial<Facts>): boolean {
+  const { vm } = step;
+  if (isDone) vm.edit = { facts: { ...vm.accepted, ...changes }, node, fate: isDisturbed(step) ? 'either' : 'stored' };
   return isDone;
 }
 
@@ -102,14 +111,28 @@ async function externalSnapshot(step: Step, node: number): Promise<boolean> {
   const vda = join(dirname(vm.disks[0]), `overlay${number}.qcow2`);
   // libvirt goes by the live disks of a VM that runs.
   const xml = await hosts.virsh(node, 'dumpxml', vm.accepted.uuid);
-  const skipped = xml !== null && factsOf(xml).vdb !== null ? ['--diskspec', 'vdb,snapshot=no'] : [];
+  const others = ['vdb', 'vdc'].filter((target) => xml?.includes(`<target dev='${target}'`));
+  const skipped = others.flatMap((target) => ['--diskspec', `${target},snapshot=no`]);
   const options = ['--disk-only', '--atomic', '--no-metadata', '--diskspec', `vda,file=${vda}`, ...skipped];
   const said = await hosts.virsh(node, 'snapshot-create-as', vm.accepted.uuid, `backup${number}`, ...options);
   return noteEdit(step, node, said !== null, { vda });
 }
 
-async function internalSnapshot({ hosts, vm, number }: Step, node: number): Promise<boolean> {
-  return (await hosts.virsh(node, 'snapshot-create-as', vm.accepted.uuid, `state${number}`)) !== null;
+export async function internalSnapshot(step: Step, node: number): Promise<boolean> {
+  const name = `state${step.number}`;
+  const isDone = (await step.hosts.virsh(node, 'snapshot-create-as', step.vm.accepted.uuid, name)) !== null;
+  // After a fault has begun, the node may have only a leftover copy.
+  if (isDone || step.order === 'fault first') noteSnapshot(step, name, step.order === 'fault first' ? null : true);
+  return isDone;
+}
+
+export function noteSnapshot({ hosts, vm }: Step, name: string, exists: boolean | null): void {
+  vm.snapshots = [...vm.snapshots.filter((each) => each.name !== name), { name, exists, changedMs: hosts.nowMs() }];
+}
+
+/** These records may be there or not from now on. */
+function doubtSnapshots(vm: Vm, sinceMs: number): void {
+  vm.snapshots = vm.snapshots.map((each) => (each.changedMs >= sinceMs ? { ...each, exists: null } : each));
 }
 
 async function blockcommit(step: Step, node: number): Promise<boolean> {
@@ -125,10 +148,13 @@ async function migrate({ hosts, random, vm, other }: Step, node: number): Promis
   );
 }
 
-async function undefine({ hosts, vm }: Step, node: number): Promise<boolean> {
-  const isDone =
-    (await hosts.virsh(node, 'undefine', vm.accepted.uuid, '--snapshots-metadata', '--managed-save')) !== null;
+async function undefine({ hosts, vm, number }: Step, node: number): Promise<boolean> {
+  const options = ['--snapshots-metadata', '--checkpoints-metadata', '--managed-save'];
+  const isDone = (await hosts.virsh(node, 'undefine', vm.accepted.uuid, ...options)) !== null;
   vm.isUndefined ||= isDone;
+  // The administrator has discarded the records, and knows that the bitmaps of the checkpoints are left.
+  if (isDone) doubtSnapshots(vm, 0);
+  if (isDone) vm.backupSeries = number;
   return isDone;
 }
 
@@ -150,12 +176,12 @@ async function recreate(step: Step, node: number): Promise<boolean> {
 
 /** Defines an old copy on a node that does not own the VM, and tries to start it there. */
 async function defineElsewhere(step: Step): Promise<boolean> {
-  const { hosts, random, vm, other, isDisturbed } = step;
+  const { hosts, random, vm, other } = step;
   const versions = vm.history.filter((xml) => xml.includes(vm.accepted.uuid));
   // If that node is the owner by now, this is an edit, which must not bring back old disks.
-  const xml = withMemory((isDisturbed ? versions.at(-1) : random.pick(versions)) ?? '', step);
+  const xml = withMemory((isDisturbed(step) ? versions.at(-1) : random.pick(versions)) ?? '', step);
   if (!(await hosts.define(other, xml))) return false;
-  vm.edit = { facts: factsOf(xml), node: other, fate: isDisturbed ? 'any' : 'reported' };
+  vm.edit = { facts: factsOf(xml), node: other, fate: isDisturbed(step) ? 'any' : 'reported' };
   await hosts.virsh(other, random.chance(0.3) ? 'autostart' : 'start', vm.accepted.uuid);
   return true;
 }
@@ -171,11 +197,15 @@ export interface FaultRow {
   readonly begin: Fault;
 }
 
-export const faults: readonly FaultRow[] = [
-  { name: 'holdfast stop or start', weight: 7, begin: stopOrStart },
+export const moves: readonly FaultRow[] = [
   { name: 'holdfast migrate', weight: 5, begin: move('migrate') },
   { name: 'holdfast relocate', weight: 3, begin: move('relocate') },
   { name: 'maintenance', weight: 2, begin: maintenance },
+];
+
+export const faults: readonly FaultRow[] = [
+  { name: 'holdfast stop or start', weight: 7, begin: stopOrStart },
+  ...moves,
   { name: 'agent restart', weight: 6, begin: restartAgent },
   { name: 'reboot', weight: 1, begin: reboot },
   { name: 'power loss', weight: 2, begin: powerLoss },
@@ -183,6 +213,8 @@ export const faults: readonly FaultRow[] = [
 
 /** Time for a maintenance or a failover, before the node comes back all the same. */
 const awayMs = 40_000;
+/** holdfast-vm(7) promises that the cluster has the record of a snapshot after this time. */
+const snapshotStoredMs = 60_000;
 
 /** VMs run most of the time. */
 async function stopOrStart({ hosts, random, vm: chosen, vms }: Step, node: number): ReturnType<Fault> {
@@ -193,18 +225,29 @@ async function stopOrStart({ hosts, random, vm: chosen, vms }: Step, node: numbe
   return null;
 }
 
+/** No forecast can know of a command that races with the move, so only an undisturbed move is compared with one. */
+async function request({ hosts, order }: Step, move: Move) {
+  const compare = hosts.real && order === 'fault' ? await announce(hosts, hosts.real, move) : null;
+  const isAccepted = await hosts.change(move.node, move.path, move.body);
+  return { isAccepted, compare: async () => compare?.(isAccepted) };
+}
+
 function move(kind: 'migrate' | 'relocate'): Fault {
-  return async ({ hosts, vm, other }, node) => {
-    await hosts.change(node, `/v1/resources/${vm.sid}/${kind}`, { node: `node${other}` });
-    return null;
+  return async (step, node) => {
+    const [path, body] = [`/v1/resources/${step.vm.sid}/${kind}`, { node: `node${step.other}` }];
+    return (await request(step, { node, path, body, vms: [step.vm], isLive: kind === 'migrate' })).compare;
   };
 }
 
-async function maintenance({ hosts, vms }: Step, node: number): ReturnType<Fault> {
+async function maintenance(step: Step, node: number): ReturnType<Fault> {
+  const { hosts, vms } = step;
   const path = `/v1/nodes/node${node}/maintenance`;
-  if (!(await hosts.change(node, path, { enabled: true }))) return null;
+  const own = vms.filter(({ owner }) => owner === node);
+  const { isAccepted, compare } = await request(step, { node, path, body: { enabled: true }, vms: own, isLive: true });
+  if (!isAccepted) return compare;
   return async () => {
-    // A VM with snapshots cannot migrate, and a maintenance tries that for twenty minutes.
+    await compare();
+    // A maintenance repeats a migration that fails for twenty minutes.
     await watch(hosts, vms, awayMs / 4, async () => hosts.view(node).processes.length === 0);
     await watch(hosts, vms, awayMs, () => hosts.change(node, path, { enabled: false }));
   };
@@ -222,6 +265,7 @@ async function reboot({ hosts }: Step, node: number): ReturnType<Fault> {
 
 async function powerLoss({ hosts, random, vms }: Step, node: number): ReturnType<Fault> {
   await hosts.powerOff(node);
+  for (const vm of vms) if (vm.owner === node) doubtSnapshots(vm, hosts.nowMs() - snapshotStoredMs);
   const wanted = vms.filter(({ isWanted }) => isWanted).length;
   const haveFailedOver = async () => hosts.nodes.flatMap((each) => hosts.view(each).running).length >= wanted;
   return async () => {

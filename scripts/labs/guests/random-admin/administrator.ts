@@ -4,7 +4,8 @@ import { Random } from '../../../../src/sim/world/time.js';
 import { messageOf } from '../../command.js';
 import { commands, faults, type Step } from './actions.js';
 import { settle, type Vm } from './checker.js';
-import { diskXml, factsOf, type Hosts } from './hosts.js';
+import { diskXml, factsOf, type Hosts, mediumDrive } from './hosts.js';
+import { realCommands } from './real-actions.js';
 
 /** Both Debian 12 and 13 have these. libvirt 11 adds devices to the second that libvirt 9 refuses. */
 const machineTypes = ['pc-i440fx-7.2', 'pc-q35-7.2', 'pc-q35-7.2'];
@@ -50,9 +51,11 @@ async function takeStep(
   note: (name: string, text: string, isDone?: boolean) => void,
 ): Promise<void> {
   const { hosts, random, vms } = given;
-  const [command, fault] = [chosen(random, commands, weightOf), chosen(random, faults, weightOf)];
+  const known = [...commands, ...(hosts.real ? realCommands(hosts.real) : [])];
+  const [command, fault] = [chosen(random, known, weightOf), chosen(random, faults, weightOf)];
   const stopped = command.needsStopped && vms.find(({ isWanted }) => !isWanted);
-  const vm = stopped ?? chosen(random, vms, () => 1);
+  const withSnapshot = command.needsSnapshot && vms.findLast(({ snapshots }) => snapshots.some(({ exists }) => exists));
+  const vm = stopped ?? withSnapshot ?? chosen(random, vms, () => 1);
   const other = chosen(random, hosts.nodes, (node) => (node === vm.owner ? 0 : 1));
   const orders = [
     'command',
@@ -65,7 +68,7 @@ async function takeStep(
     'fault first',
   ] as const;
   const order = command.isAlone ? 'command' : chosen(random, orders, () => 1);
-  const step = { ...given, vm, other, isDisturbed: order !== 'command' };
+  const step = { ...given, vm, other, order } as const;
   const [commandNode, faultNode] = [random.chance(0.9) ? vm.owner : other, random.chance(0.7) ? vm.owner : other];
   const runCommand = async (): Promise<void> =>
     note(
@@ -92,9 +95,13 @@ async function addVm(hosts: Hosts, number: number, machineType: string): Promise
   // A disk can be attached only to a free port.
   const models = machineType.includes('q35') ? ['pcie-root', ...Array.from({ length: 4 }, () => 'pcie-root-port')] : [];
   const ports = models.map((model) => `<controller type='pci' model='${model}'/>`).join('');
+  const bus = machineType.includes('q35') ? 'sata' : 'ide';
+  const drive = `<disk type='file' device='cdrom'><driver name='qemu' type='raw'/><target dev='${mediumDrive}' bus='${bus}'/></disk>`;
+  // The QEMU of Debian 13 gives it features that Debian 12 lacks.
+  const cpu = hosts.real && number === machineTypes.length ? "<cpu mode='host-model'/>" : '';
   const xml = `<domain type='qemu'><name>${name}</name><uuid>${uuid}</uuid><memory>32768</memory>
-    <os><type arch='x86_64' machine='${machineType}'>hvm</type></os><features><acpi/></features>
-    <devices>${ports}<memballoon model='none'/>${diskXml(disks[0], 'vda')}</devices></domain>`;
+    <os><type arch='x86_64' machine='${machineType}'>hvm</type></os><features><acpi/></features>${cpu}
+    <devices>${ports}<memballoon model='none'/>${diskXml(disks[0], 'vda')}${hosts.real ? drive : ''}</devices></domain>`;
   // The first VM is defined everywhere, as under other cluster managers.
   const owner = hosts.nodes[(number - 1) % hosts.nodes.length] ?? 1;
   for (const node of number === 1 ? hosts.nodes : [owner]) await hosts.define(node, xml);
@@ -111,6 +118,8 @@ async function addVm(hosts: Hosts, number: number, machineType: string): Promise
     owner,
     isUndefined: false,
     liveKiB: null,
+    snapshots: [],
+    backupSeries: 0,
   };
 }
 

@@ -3,7 +3,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { ServiceStatus, StatusReport } from '../../../../src/status/report.js';
 import { numberOf } from '../../agents.js';
-import { type Facts, factsOf, type Hosts, type HostView } from './hosts.js';
+import { type Facts, factsOf, type Hosts, type HostView, type Size } from './hosts.js';
 
 /** What the administrator knows of a VM. */
 export interface Vm {
@@ -30,6 +30,10 @@ export interface Vm {
   isUndefined: boolean;
   /** The memory with which it ran before this step. Null: it has to boot, so with the accepted definition. */
   liveKiB: number | null;
+  /** Every internal snapshot that it has had. `exists` is null if its record may have been lost. */
+  snapshots: readonly { readonly name: string; readonly exists: boolean | null; readonly changedMs: number }[];
+  /** Part of the name of its checkpoints. */
+  backupSeries: number;
 }
 
 const pollMs = 200;
@@ -72,8 +76,8 @@ export async function settle(hosts: Hosts, vms: readonly Vm[]): Promise<void> {
     }
     const updates: (readonly [Vm, Partial<Vm>, string])[] = [];
     for (const vm of vms) {
-      const stored = await hosts.definition(1, vm.sid);
-      const found = stored === null ? 'its definition is not known' : judge(hosts, vm, factsOf(stored), reports);
+      const [stored, size] = [await hosts.definition(1, vm.sid), await hosts.size(1, vm.sid)];
+      const found = stored === null ? 'its definition is not known' : judge(hosts, vm, factsOf(stored), size, reports);
       problem = `${vm.sid}: ${found}`;
       if (stored === null || typeof found === 'string') return false;
       updates.push([vm, found, stored]);
@@ -100,7 +104,13 @@ async function startDelayed(hosts: Hosts, vms: readonly Vm[], reports: readonly 
 }
 
 /** Returns what does not hold, or else what is new. */
-function judge(hosts: Hosts, vm: Vm, stored: Facts, reports: readonly StatusReport[]): string | Partial<Vm> {
+function judge(
+  hosts: Hosts,
+  vm: Vm,
+  stored: Facts,
+  size: Size | null,
+  reports: readonly StatusReport[],
+): string | Partial<Vm> {
   const services = reports.map(({ services }) => services.find(({ sid }) => sid === vm.sid));
   const owner = numberOf(services[0]?.node ?? 'node0');
   const isAsWanted = (service: ServiceStatus | undefined): boolean =>
@@ -116,6 +126,8 @@ function judge(hosts: Hosts, vm: Vm, stored: Facts, reports: readonly StatusRepo
   if (processes !== (vm.isWanted ? `${owner}` : '')) return `QEMU is on [${processes}], and status names node${owner}`;
   const lost = problemWithEdit(hosts, vm, stored);
   if (lost !== null) return lost;
+  if (size?.cpus !== stored.cpus || size.memoryMiB !== stored.memoryKiB / 1_024)
+    return `it counts as ${JSON.stringify(size)}, and its definition is ${JSON.stringify(stored)}`;
   const defined = where((view) => own(vm, view.defined));
   const isUndefined = vm.isUndefined && !vm.isWanted && defined === '';
   if (defined !== `${owner}` && !isUndefined) return `it is defined on [${defined}], and its owner is node${owner}`;
@@ -124,6 +136,8 @@ function judge(hosts: Hosts, vm: Vm, stored: Facts, reports: readonly StatusRepo
   if (!isDeepStrictEqual(local, stored))
     return `its owner has ${JSON.stringify(local)}, the cluster ${JSON.stringify(stored)}`;
   if (view.autostart.includes(stored.name)) return 'it has the autostart flag';
+  const wrong = vm.snapshots.find(({ name, exists }) => exists === !view.snapshots.includes(`${stored.name}/${name}`));
+  if (wrong !== undefined) return `its owner ${wrong.exists ? 'lacks the' : 'has the deleted'} snapshot ${wrong.name}`;
   const [live] = own(vm, view.running);
   // It may have booted just before the edit of this step.
   const isAccepted =

@@ -1,5 +1,7 @@
 /** What the random administrator needs of a cluster, real or simulated. Nodes are numbered from 1. */
 
+import type { CheckReport } from '../../../../src/control/resource-check.js';
+import type { Preview } from '../../../../src/core/explain/preview.js';
 import { childOf, devicesOf } from '../../../../src/host/drivers/libvirt/domain.js';
 import { parseXml } from '../../../../src/host/os/xml.js';
 import type { StatusReport } from '../../../../src/status/report.js';
@@ -14,10 +16,26 @@ export interface HostView {
   readonly running: readonly string[];
   /** The UUID of each QEMU process, paused or not. */
   readonly processes: readonly string[];
+  /** libvirt's records of snapshots, as `DOMAIN/SNAPSHOT`. */
+  readonly snapshots: readonly string[];
+}
+
+/** What only hosts with a real libvirt offer. */
+export interface RealHosts {
+  /** Writes a file that all nodes see, and returns its path. */
+  share(name: string, content: string): string;
+  /** Returns the path of an empty medium or qcow2 disk, on shared storage or the node's own; null if the node is off. */
+  createImage(node: number, name: string, isShared: boolean): Promise<string | null>;
+  check(node: number, sid: string): Promise<CheckReport>;
+  /** Returns null if the change is refused. */
+  preview(node: number, path: string, body: object): Promise<Preview | null>;
+  /** Counts a kind of forecast that was compared with libvirt. */
+  count(kind: string): void;
 }
 
 export interface Hosts {
   readonly nodes: readonly number[];
+  readonly real?: RealHosts;
   nowMs(): number;
   sleep(ms: number): Promise<void>;
   /** A node that is off has nothing. */
@@ -34,6 +52,8 @@ export interface Hosts {
   status(node: number): Promise<StatusReport | null>;
   /** What `holdfast config --definition` prints. */
   definition(node: number, sid: string): Promise<string | null>;
+  /** The size with which the cluster counts a resource. */
+  size(node: number, sid: string): Promise<Size | null>;
   /** These three return as soon as the fault has begun. */
   restartAgent(node: number, isKilled: boolean): Promise<void>;
   reboot(node: number): Promise<void>;
@@ -42,13 +62,22 @@ export interface Hosts {
   boot(node: number): Promise<void>;
 }
 
+export interface Size {
+  readonly cpus: number;
+  readonly memoryMiB: number;
+}
+
+export const mediumDrive = 'hda';
+
 /** The parts of a definition that the administrator changes. */
 export interface Facts {
   readonly uuid: string;
   readonly name: string;
   readonly memoryKiB: number;
+  readonly cpus: number;
   readonly vda: string | null;
   readonly vdb: string | null;
+  readonly medium: string | null;
 }
 
 export function factsOf(xml: string): Facts {
@@ -62,9 +91,21 @@ export function factsOf(xml: string): Facts {
     uuid: text('uuid'),
     name: text('name'),
     memoryKiB: Number(text('memory')),
+    cpus: Number(text('vcpu')) || 1,
     vda: fileOf('vda'),
     vdb: fileOf('vdb'),
+    medium: fileOf(mediumDrive),
   };
+}
+
+/** Returns the files of a VM's disks and media. */
+export function filesOf(xml: string): string[] {
+  const disks = devicesOf(parseXml(xml)).filter(({ name }) => name === 'disk');
+  return disks.flatMap((disk) => childOf(disk, 'source')?.attributes.get('file') ?? []);
+}
+
+export function writableOf(xml: string): string[] {
+  return filesOf(xml).filter((file) => file !== factsOf(xml).medium);
 }
 
 export function diskXml(file: string, target: string): string {

@@ -1,24 +1,19 @@
 /** The scenario `random-admin`: the random administrator on real libvirt. */
 
-import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { StoredDefinition } from '../../../../src/control/control.js';
-import { withCache } from '../../images.js';
+import type { CheckReport } from '../../../../src/control/resource-check.js';
+import type { Preview } from '../../../../src/core/explain/preview.js';
 import { print, type Step } from '../../steps.js';
+import { createBootDisk } from '../boot-sector.js';
 import type { GuestLab } from '../lab.js';
-import { administer } from './administrator.js';
-import type { Hosts, HostView } from './hosts.js';
+import { images, mountImages } from '../shared-images.js';
+import { administer, type Tally } from './administrator.js';
+import type { Hosts, HostView, RealHosts, Size } from './hosts.js';
 
-const images = '/lab/images';
-
-/**
- * A guest that boots at once and costs no CPU: it enables the ACPI power button, halts until that is pressed, and powers off.
- * SeaBIOS puts the ACPI registers at port 0x600.
- */
-const bootSector = Buffer.alloc(512);
-Buffer.from('ba0206b80001ef fbf4 ba0006edf6c40174f5 ba0406b80020ef ebec'.replaceAll(' ', ''), 'hex').copy(bootSector);
-bootSector.writeUInt16LE(0xaa55, 510);
+const snapshots = '/var/lib/libvirt/qemu/snapshot';
 
 export async function randomAdmin(
   lab: GuestLab,
@@ -26,33 +21,17 @@ export async function randomAdmin(
   options: { readonly seed: number; readonly steps: number },
 ) {
   await step('the nodes mount shared storage', () => mountImages(lab));
+  const hosts = new LabHosts(lab);
   const tally = await step(`${options.steps} steps of a random administrator with seed ${options.seed}`, () =>
-    administer(new LabHosts(lab), options.seed, options.steps, print),
+    administer(hosts, options.seed, options.steps, print),
   );
-  print([...tally].map(([name, count]) => `${name} ${count}`).join(', '));
+  print([...tally, ...hosts.forecasts].map(([name, count]) => `${name} ${count}`).join(', '));
 }
 
-/**
- * libvirt migrates only from file systems that it knows as shared, hence the type. Each node has a mount of its own, so QEMU's
- * locks do not reach the others and cannot prevent a second start.
- */
-async function mountImages(lab: GuestLab): Promise<void> {
-  await withCache(print, ['bindfs'], async () => undefined);
-  mkdirSync(lab.shared('images'), { recursive: true });
-  await lab.powerOff(...lab.machines);
-  // The hub ends all that is in the lab's control group.
-  const cgroup = `/sys/fs/cgroup/${basename(lab.dir)}/images`;
-  const options =
-    '--perms=a+rwX --chown-ignore --chgrp-ignore --xattr-none -o subtype=glusterfs,attr_timeout=0,entry_timeout=0';
-  const mount = `mkdir -p $0 $2; echo $$ >$0/cgroup.procs; exec bindfs ${options} $1 $2`;
-  for (const node of lab.machines)
-    await lab.inHub('sh', '-ec', mount, cgroup, lab.shared('images'), lab.path(node, 'lab/images'));
-  await lab.boot(...lab.machines);
-  await lab.untilWhole(180_000);
-}
-
-class LabHosts implements Hosts {
+class LabHosts implements Hosts, RealHosts {
   readonly nodes: readonly number[];
+  readonly real = this;
+  readonly forecasts: Tally = new Map();
   readonly #lab: GuestLab;
   readonly #reboots = new Map<number, Promise<void>>();
 
@@ -79,6 +58,9 @@ class LabHosts implements Hosts {
         .filter((xml) => xml.includes("<domstatus state='running'"))
         .flatMap((xml) => /<domain type=.*<\/domain>/s.exec(xml)?.[0] ?? []),
       processes: processes.flatMap((line) => /\0-uuid\0([^\0]+)/.exec(line)?.[1] ?? []),
+      snapshots: this.#list(node, snapshots).flatMap((domain) =>
+        this.#list(node, join(snapshots, domain)).map((name) => join(domain, basename(name, '.xml'))),
+      ),
     };
   }
 
@@ -87,10 +69,42 @@ class LabHosts implements Hosts {
   }
 
   async createDisk(name: string): Promise<string> {
-    writeFileSync(this.#lab.shared('guest.raw'), Buffer.concat([bootSector], 2 ** 20));
     const file = `${images}/${name}.qcow2`;
-    await this.#lab.run(1, 'qemu-img', 'convert', '-f', 'raw', '-O', 'qcow2', '/shared/guest.raw', file);
+    await createBootDisk(this.#lab, 1, file);
     return file;
+  }
+
+  async createImage(node: number, name: string, isShared: boolean): Promise<string | null> {
+    const file = join(isShared ? images : '/var/lib/libvirt/images', name);
+    const format = name.endsWith('.qcow2') ? 'qcow2' : 'raw';
+    return (await this.#run(node, 'qemu-img', 'create', '-f', format, file, '1M')) === null ? null : file;
+  }
+
+  share(name: string, content: string): string {
+    writeFileSync(this.#lab.shared(name), content);
+    return `/shared/${name}`;
+  }
+
+  async check(node: number, sid: string): Promise<CheckReport> {
+    const { code, body } = await this.#lab.ask(node, 'POST', '/v1/check', { sid }, 90_000);
+    if (code !== 200) throw new Error(`the check of ${sid} has failed: ${JSON.stringify(body)}`);
+    return body as CheckReport;
+  }
+
+  async preview(node: number, path: string, change: object): Promise<Preview | null> {
+    const { code, body } = await this.#lab.ask(node, 'POST', `${path}?dry-run=1`, change);
+    return code === 200 ? (body as Preview) : null;
+  }
+
+  count(kind: string): void {
+    print(`        ${kind}`);
+    this.forecasts.set(kind, (this.forecasts.get(kind) ?? 0) + 1);
+  }
+
+  async size(node: number, sid: string): Promise<Size | null> {
+    const { code, body } = await this.#lab.ask(node, 'GET', `/v1/resources/${sid}`);
+    const { cpus, memoryMiB } = body as Size;
+    return code === 200 ? { cpus, memoryMiB } : null;
   }
 
   virsh(node: number, ...args: readonly string[]): Promise<string | null> {
@@ -98,8 +112,7 @@ class LabHosts implements Hosts {
   }
 
   async define(node: number, xml: string): Promise<boolean> {
-    writeFileSync(this.#lab.shared('edited.xml'), xml);
-    return (await this.virsh(node, 'define', '/shared/edited.xml')) !== null;
+    return (await this.virsh(node, 'define', this.share('edited.xml', xml))) !== null;
   }
 
   async change(node: number, path: string, body: object): Promise<boolean> {
