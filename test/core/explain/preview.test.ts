@@ -69,7 +69,7 @@ t.test('no failback is begun that is predicted to fail', async (t) => {
   const world = cluster('vm:1');
   const nodes = [{ name: 'node2', priority: 1 }];
   const prefer: Command[] = [
-    { type: 'group-set', group: { name: 'g', nodes, restricted: false, nofailback: false, comment: '' } },
+    { type: 'group-set', mode: 'add', group: { name: 'g', nodes, restricted: false, nofailback: false, comment: '' } },
     { type: 'resource-set', sid: 'vm:1', changes: { group: 'g' }, unset: [] },
   ];
   t.same(movesOf(previewOf(world, ...prefer)), ['migrate vm:1 node2']);

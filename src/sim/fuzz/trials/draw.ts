@@ -36,7 +36,11 @@ export interface Trials {
 
 interface Cluster {
   readonly seed: number;
-  readonly nodes: readonly { readonly name: string; readonly load?: { readonly memoryBytes: number } }[];
+  readonly nodes: readonly {
+    readonly nodeId: number;
+    readonly name: string;
+    readonly load?: { readonly memoryBytes: number };
+  }[];
   readonly drbd?: { readonly nodeIds: readonly number[] };
 }
 
