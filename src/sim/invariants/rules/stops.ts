@@ -137,13 +137,15 @@ export class StopChecker {
     const isLeaving = host?.agent?.stopRequest != null && host.agent.stopRequest !== 'restart';
     // What was killed counts as running until its last writes have arrived.
     const isKilled = host?.writesUntilMs.has(sid) === true;
+    // A paused node still has its copy, which serves nobody.
+    const isDead = world.where(sid).every((node) => node.isPaused && node !== host);
     return (
       hasFailed ||
       world.resources.neverGetsReady(sid) ||
       host?.hasFailedToStop(sid) === true ||
       isLeaving ||
       isKilled ||
-      (!isStarting && world.where(sid).length === 0)
+      (!isStarting && isDead)
     );
   }
 
