@@ -69,7 +69,8 @@ function custodyOf({ cluster, log }: LocalNode, service: ServiceRecord): Custody
   return {
     role: isUnsettled ? 'unsettled' : isUnowned ? 'unowned' : nodeId === selfId ? 'owner' : 'other',
     index: log.record.commitIndex,
-    ranElsewhereIndex: Math.max(definedIndex, lastRun === undefined || lastRun.nodeId === selfId ? 0 : lastRun.uid),
+    ranElsewhereIndex: lastRun === undefined || lastRun.nodeId === selfId ? 0 : lastRun.uid,
+    definedIndex,
     lateEdit: !tracksOwnership(log.committed) ? 'discard' : isHeld ? 'wait' : 'store',
     isTpmSource: tpmSourceOf(service) === selfId,
     tpmClaimUid: selfId === undefined || isUnsettled ? null : tpmClaimUidOf(service, selfId),

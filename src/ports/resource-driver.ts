@@ -63,11 +63,10 @@ export interface Custody {
   readonly role: 'owner' | 'other' | 'unowned' | 'unsettled';
   /** The log index up to which this node knows the cluster. */
   readonly index: number;
-  /**
-   * An edit that was made here before this log index is stale, because another node has begun a run without it, or an
-   * operator has replaced the definition. 0 if neither has happened.
-   */
+  /** A change that was made here before this log index is stale, because another node has begun a run without it. Or 0. */
   readonly ranElsewhereIndex: number;
+  /** So is an edit of the XML before this one, because an operator has replaced the definition. */
+  readonly definedIndex?: number;
   /** What happens to an edit that this node made as the owner, and could not store in time. */
   readonly lateEdit: 'store' | 'wait' | 'discard';
   /** This node has the newest TPM state, see `tpmSourceOf`. */

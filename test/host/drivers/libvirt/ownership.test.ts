@@ -149,6 +149,7 @@ t.test('an edit that a lost owner could not store counts only if the VM has not 
   const cases = [
     ['nothing has happened', {}, xmlOf(), true],
     ['it has run elsewhere', { ranElsewhereIndex: 5 }, xmlOf(), false],
+    ['an operator has replaced the definition', { definedIndex: 5 }, xmlOf(), false],
     ['it was edited elsewhere', {}, xmlOf({ cpus: 2 }), false],
     ['the cluster is too old to tell', { lateEdit: 'discard' }, xmlOf(), false],
   ] as const;

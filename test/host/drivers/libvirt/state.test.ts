@@ -130,6 +130,38 @@ t.test('a node without the records never deletes those of the cluster', async (t
   t.same([b.snapshots, b.domain.currentSnapshot, await textsOn(b)], [['new', 'one'], 'new', []]);
 });
 
+t.test('a new snapshot stays while the older ones cannot be restored', async (t) => {
+  const { cluster, a, b } = await runningVm(t, vmXml(), ({ owner }) => takeSnapshot(owner.domain, 'one'));
+  await moves.failover(cluster, b);
+  takeSnapshot(b.domain, 'two');
+  await cluster.sync(b, b);
+  a.libvirt.refusesSnapshots = true;
+  await moves.relocation(cluster, a);
+  takeSnapshot(a.domain, 'new');
+  await cluster.sync();
+  t.same(a.snapshots, ['new']);
+});
+
+t.test('a snapshot stays if its commit is slow after many others, or if a file is applied meanwhile', async (t) => {
+  const { cluster, a } = await runningVm(t);
+  for (let count = 0; count < 7; count++) {
+    takeSnapshot(a.domain, `old${count}`);
+    await cluster.sync(a, a);
+    deleteSnapshot(a.domain, `old${count}`);
+    await cluster.sync(a, a);
+  }
+  takeSnapshot(a.domain, 'slow');
+  cluster.isStalled = true;
+  await cluster.sync(a, a);
+  cluster.isStalled = false;
+  await cluster.sync();
+  t.same(a.snapshots, ['slow']);
+  takeSnapshot(a.domain, 'applied');
+  cluster.definedIndex = ++cluster.index;
+  await cluster.sync();
+  t.same([a.snapshots, await textsOn(a)], [['applied', 'slow'], []]);
+});
+
 t.test('until an upgrade is finished, a definition holds nothing that older agents do not know', async (t) => {
   const { cluster, a } = await runningVm(t, vmXml(), (cluster) => {
     cluster.carriesState = false;
@@ -193,7 +225,7 @@ for (const [name, format] of Object.entries(formats))
     t.notMatch(JSON.stringify(definitionFormat.write(cluster.definition, () => '')), /holdfast:/);
   });
 
-t.test('a seed never replaces the file of another VM, and a VM does not start without it', async (t) => {
+t.test('a seed never replaces the file of another VM, and holds up no start', async (t) => {
   const { cluster, a, b } = await runningVm(t, vmXml(drive(file)), ({ nodes }) => {
     nodes[0].write(file, image(formats.iso, 'own'));
     nodes[1].write(file, image(formats.iso, 'other'));
@@ -204,9 +236,22 @@ t.test('a seed never replaces the file of another VM, and a VM does not start wi
   t.same([seedOn(a), seedOn(b)], ['own', 'other']);
   rmSync(join(a.root, 'srv'), { recursive: true });
   await cluster.sync();
-  t.match(await a.check(), [{ text: /seed cannot be restored on this node/, prevents: true }]);
-  t.match(await moves.relocation(cluster, a), { outcome: 'unable', detail: /seed/ });
+  t.match(await a.check(), [{ text: /seed cannot be restored on this node/, prevents: false }]);
+  t.match(await moves.relocation(cluster, a), { outcome: 'running' });
+  t.match(await textsOn(a), [/seed cannot be restored on this node/]);
 });
+
+for (const [name, move] of Object.entries(moves))
+  t.test(`a file that has replaced the seed on another node is not stored after a ${name}`, async (t) => {
+    const { cluster, a, b } = await runningVm(t, vmXml(drive(file)), ({ owner }) =>
+      owner.write(file, image(formats.iso, 'own')),
+    );
+    b.write(file, image(formats.iso, 'other'));
+    await move(cluster, b);
+    await cluster.sync();
+    t.same([seedOn(a), seedOn(b)], ['own', 'other']);
+    t.match(await textsOn(b), [/differs from its cloud-init seed/]);
+  });
 
 t.test('what is no seed, or too large, stays on its node and is named', async (t) => {
   const { cluster, a, b } = await runningVm(t, vmXml(drive(file)), ({ owner }) =>

@@ -35,10 +35,14 @@ export function verdictOn(
   if (storable === cluster || (baseline?.local === local && baseline.cluster === cluster)) return 'current';
   if (baseline === null) return 'foreign';
   const isBasedOnCluster = baseline.cluster === cluster || baseline.ancestors.includes(cluster);
-  const isValid = isBasedOnCluster && custody.ranElsewhereIndex <= baseline.index;
+  const isValid = isBasedOnCluster && !isOverruled(baseline, custody);
   if (baseline.local !== local || !baseline.isStored) return isValid ? 'edited' : 'stale';
   // Only the owner changes the definition, so one of its own delayed requests must have reverted it.
   return isValid && custody.role === 'owner' ? 'edited' : 'outdated';
+}
+
+function isOverruled({ index }: Baseline, { ranElsewhereIndex, definedIndex = 0 }: Custody): boolean {
+  return Math.max(ranElsewhereIndex, definedIndex) > index;
 }
 
 /** Returns the baseline of a copy that is `current` or `edited`. */
@@ -46,9 +50,10 @@ export function nextBaseline(
   { local, storable, cluster }: Comparison,
   before: Baseline | null,
   verdict: 'current' | 'edited',
-  { index, ranElsewhereIndex }: Custody,
+  custody: Custody,
 ): Baseline {
-  const kept = before !== null && ranElsewhereIndex <= before.index ? before : { ancestors: [], cluster, index };
+  const { index } = custody;
+  const kept = before !== null && !isOverruled(before, custody) ? before : { ancestors: [], cluster, index };
   const own = verdict === 'current' ? cluster : storable;
   const ancestors = [...new Set([...kept.ancestors, kept.cluster])].filter((each) => each !== own);
   return {

@@ -68,14 +68,13 @@ export class StoredPart implements Follower {
       let result = await this.#compare(subject, moment, roomLeft);
       if (moment === 'start' && (await this.#kind.prune?.(subject)))
         result = await this.#compare(subject, moment, roomLeft);
-      if (moment === 'start' && result.finding?.prevents) throw new Error(result.finding.text);
       const isEarly = this.#kind.home === 'file-of-run' && last?.basis !== basis && !copy.isOff;
       const waitMs = isEarly ? afterStartMs : result.finding ? retryMs : this.#kind.rereadMs;
       this.#passes.set(sid, { basis, dueMs: nowMs + waitMs, ...result });
       return result.change;
     } catch (error) {
-      // Only a file is needed for a start. Metadata must not hold up a failover.
-      if (moment === 'start' && this.#kind.home !== 'libvirt') throw error;
+      // Only what QEMU needs may hold up a failover.
+      if (moment === 'start' && this.#kind.home === 'file-of-run') throw error;
       this.#passes.set(sid, { basis, dueMs: nowMs + retryMs, finding: last?.finding ?? null, hasFailed: true });
       return undefined;
     }
@@ -160,9 +159,11 @@ export class StoredPart implements Follower {
       return this.#accept(subject, local, roomLeft);
     if (role === 'unowned' || (home === 'file-of-run' && moment !== 'start')) return {};
     const origin: Origin = lineage === undefined ? 'foreign' : lineage.agreed === digest ? 'outdated' : 'stale';
+    // If this fails halfway, what is here afterwards must not count as a change, nor be cleared again.
+    if (home === 'libvirt') await this.#options.ledger.setLineage(vm.resource.sid, this.#name, undefined);
     const finding = await this.#kind.place(subject, local, origin).catch(({ message }: Error): Finding => {
       const text = `its ${stateNames[this.#name]} cannot be restored on this node (${message})`;
-      return { text, prevents: home !== 'libvirt' };
+      return { text, prevents: false };
     });
     if (finding !== null) return home === 'file-of-run' ? Promise.reject(new Error(finding.text)) : { finding };
     const placed = await this.#kind.read(subject);
@@ -193,10 +194,12 @@ export class StoredPart implements Follower {
   }
 
   async #note(vm: Vm, agreed: string, digests: readonly string[], isRenewed = false): Promise<void> {
-    const { index, ranElsewhereIndex } = custodyOf(vm.resource);
+    const { index, ranElsewhereIndex, role } = custodyOf(vm.resource);
     const before = await this.#lineageOf(vm);
     const kept = before && !isRenewed && ranElsewhereIndex <= before.index ? before : { ancestors: [], index };
-    const ancestors = [...new Set([...kept.ancestors, ...digests])].slice(-ancestorsKept);
+    const all = [...new Set([...kept.ancestors.filter((each) => !digests.includes(each)), ...digests])];
+    // A file that changes while the VM belongs to another node may be that of another VM.
+    const ancestors = role === 'other' ? [] : all.slice(-ancestorsKept);
     await this.#options.ledger.setLineage(vm.resource.sid, this.#name, { agreed, ancestors, index: kept.index });
   }
 
