@@ -192,6 +192,8 @@ t.test('UEFI variables do not follow a change to firmware that cannot read them'
   t.match(vm.domain.needs, [{ problem: /OVMF_CODE_4M\.fd/ }]);
   t.same(withXml(vm, xmlWith('OVMF_CODE.secboot.fd')).cluster.state, { variables: 'QUJD' });
   t.same(withXml(vm, xmlWith('OVMF_CODE_4M.fd')).cluster.state, {});
+  const applied = definitionFormat.read({ text: xmlWith('OVMF_CODE_4M.fd'), variables: null }, definition);
+  t.equal(applied.definition, xmlWith('OVMF_CODE_4M.fd'), 'in a file');
 });
 
 // ---- seeds ----

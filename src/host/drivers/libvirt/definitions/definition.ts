@@ -113,7 +113,7 @@ export function parseVm(resource: ResourceDefinition): Vm {
 }
 
 /** Returns the VM after an edit of its XML. */
-export function withXml(vm: Vm, xml: string): Vm {
+export function withXml<Own extends Pick<Vm, 'domain' | 'cluster'>>(vm: Own, xml: string): Own {
   if (xml === vm.cluster.xml) return vm;
   const domain = readDomain(xml);
   // A re-created VM inherits nothing, and firmware of another size cannot read the old variables.

@@ -5,7 +5,7 @@ import { containsSecret } from '../../../../core/secrets.js';
 import type { DefinitionFormat } from '../../../../ports/resource-driver.js';
 import { XmlError } from '../../../os/xml.js';
 import { readDomain } from '../domain.js';
-import { indented, joinDefinition, splitDefinition } from './definition.js';
+import { indented, joinDefinition, splitDefinition, withXml } from './definition.js';
 import { describeChange, isCompletion, outlineOf, replacedDisk } from './differences.js';
 import { digestOf } from './ledger.js';
 
@@ -41,7 +41,7 @@ export const definitionFormat: DefinitionFormat = {
     const before = splitDefinition(current);
     if (before.xml === xml) return { definition: current, cpus, memoryMiB };
     refuseOtherData(readDomain(current).uuid === uuid ? replacedDisk(before.xml, xml) : 'UUID');
-    const after = { ...before, xml };
+    const after = withXml({ domain: readDomain(current), cluster: before }, xml).cluster;
     return { definition: joinDefinition(after), cpus, memoryMiB, summary: describeChange(before, after) };
   },
 };
