@@ -273,13 +273,13 @@ export class Libvirt {
   }
 
   async countSnapshots(path: string): Promise<number> {
-    return (await this.#snapshotPaths(path)).length;
+    return (await this.snapshotPaths(path)).length;
   }
 
   /** Returns the record of each snapshot, parents first. */
   async snapshotsOf(path: string): Promise<SnapshotRecord[]> {
     const all: SnapshotRecord[] = [];
-    for (const each of await this.#snapshotPaths(path)) {
+    for (const each of await this.snapshotPaths(path)) {
       const [xml] = await this.#ask(snapshotMethod(each, 'GetXMLDesc', secure));
       const [isCurrent] = await this.#ask(snapshotMethod(each, 'IsCurrent', 0));
       all.push({ xml: String(xml), isCurrent: isCurrent === true });
@@ -292,13 +292,13 @@ export class Libvirt {
     await this.#call(domainMethod(path, 'SnapshotCreateXML', 'su', xml, redefine | (isCurrent ? current : 0)));
   }
 
-  /** Removes the records of all snapshots, and leaves their data in the disks. */
-  async forgetSnapshots(path: string): Promise<void> {
-    for (const each of (await this.#snapshotPaths(path)).reverse())
-      await this.#call(snapshotMethod(each, 'Delete', metadataOnly));
+  /** Removes the records of these snapshots, and leaves their data in the disks. @param paths parents first */
+  async forgetSnapshots(paths: readonly string[]): Promise<void> {
+    for (const each of [...paths].reverse()) await this.#call(snapshotMethod(each, 'Delete', metadataOnly));
   }
 
-  async #snapshotPaths(path: string): Promise<string[]> {
+  /** Parents come first. */
+  async snapshotPaths(path: string): Promise<string[]> {
     return (await this.#ask(domainMethod(path, 'ListDomainSnapshots', 'u', parentsFirst)))[0] as string[];
   }
 

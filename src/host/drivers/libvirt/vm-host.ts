@@ -98,6 +98,7 @@ export function createVmHost(libvirt: Libvirt, options: VmDriverOptions, onState
     warn,
     onPrepared,
     times,
+    nowMs,
     requirements,
     disks,
     runs,

@@ -65,6 +65,44 @@ t.test('snapshots are removed for a migration only if the cluster has them, and 
   t.same(a.snapshots, ['one'], 'the next agent restores them');
 });
 
+t.test('a migration loses nothing that is created while it is under way', async (t) => {
+  const { cluster, a, b } = await runningVm(t);
+  takeSnapshot(a.domain, 'one');
+  a.checkpoints.push(checkpoint('full'));
+  const all = [checkpoint('full'), checkpoint('next')];
+  a.refusals.get = (command) => (command === 'migrate' ? String(a.checkpoints.push(checkpoint('next'))) : undefined);
+  t.match(await cluster.migrateTo(b), { outcome: 'running' });
+  t.same([a.snapshots, a.checkpoints], [['one'], all], 'if it fails');
+
+  a.refusals.get = () => undefined;
+  takeSnapshot(a.domain, 'two');
+  cluster.isMigrating = true;
+  await a.restart().run('monitor', a.resource('assigned'));
+  t.same([a.snapshots, a.checkpoints], [['one', 'two'], all], 'if the agent restarts');
+
+  const commit = cluster.commit.bind(cluster);
+  cluster.commit = (change) => {
+    commit(change);
+    cluster.commit = commit;
+    takeSnapshot(a.domain, 'last');
+  };
+  await cluster.migrateTo(b);
+  t.same([b.snapshots, b.checkpoints], [['last', 'one', 'two'], all], 'during the commit');
+});
+
+t.test('what changes while a migration waits for a job is stored meanwhile', async (t) => {
+  const { cluster, a, b } = await runningVm(t);
+  const cancel = new AbortController();
+  a.setJob('backup');
+  const onProgress = (): void => {
+    takeSnapshot(a.domain, 'one');
+    cluster.nowMs += 60_000;
+    cancel.abort();
+  };
+  await cluster.migrateTo(b, { cancelled: cancel.signal, onProgress });
+  t.same(Object.keys(cluster.state), ['snapshots']);
+});
+
 t.test('a change that is not stored in time is stored late or archived, and never lost', async (t) => {
   const { cluster, a, b } = await runningVm(t);
   await cluster.stop();

@@ -10,6 +10,7 @@ import { changeOf } from '../definitions/ownership.js';
 import { vanished } from '../domain-states.js';
 import { unlessRefused } from '../errors.js';
 import { type MoveProgress, offBy } from '../libvirt.js';
+import type { Copy } from '../state/kind.js';
 import type { VmHost } from '../vm-host.js';
 import { routeTo } from './migration-route.js';
 import { awaitedJob, makePersistent, stateOf, trackIfPossible } from './observation.js';
@@ -24,6 +25,8 @@ const autoConverge = ['--auto-converge', '--auto-converge-initial', '30', '--aut
 
 /** A job is rare, and each look at it probes the VM's disks. */
 const jobPolls = 4;
+/** A job may take hours, and the node may fail meanwhile. */
+const storeMs = 60_000;
 
 export async function migrate(
   host: VmHost,
@@ -43,8 +46,10 @@ export async function migrate(
 }
 
 /** Resolves when the VM has no job, or the migration is cancelled. */
-async function awaitJob(host: VmHost, { resource, domain }: Vm, { cancelled, onProgress }: MoveWatch): Promise<void> {
+async function awaitJob(host: VmHost, vm: Vm, { cancelled, onProgress }: MoveWatch): Promise<void> {
+  const { resource, domain } = vm;
   let last: string | null = null;
+  let storedMs = host.nowMs();
   while (!cancelled.aborted) {
     const job = await awaitedJob(host, domain);
     host.jobs.note(resource.sid, job);
@@ -53,6 +58,10 @@ async function awaitJob(host: VmHost, { resource, domain }: Vm, { cancelled, onP
     if (job === null) return;
     last = job;
     await sleep(jobPolls * host.times.pollMs);
+    if (host.nowMs() - storedMs < storeMs || !host.definitions.state.carriesAll) continue;
+    storedMs = host.nowMs();
+    const path = await host.libvirt.findByUuid(domain.uuid);
+    if (path !== null) await storeNewest(host, vm, path);
   }
 }
 
@@ -90,28 +99,37 @@ async function withStateHandedOver(
   path: string,
   work: () => Promise<DriverOutcome>,
 ): Promise<DriverOutcome> {
-  const {
-    libvirt,
-    definitions: { state },
-  } = host;
+  const { libvirt } = host;
+  const { state } = host.definitions;
   if (!state.carriesAll) return work();
+  const listed = await libvirt.snapshotPaths(path);
+  const copy = await storeNewest(host, given, path);
+  if (copy === null) return work();
+  // A snapshot was taken meanwhile, which the cluster may lack.
+  if ((await libvirt.snapshotPaths(path)).some((each) => !listed.includes(each)))
+    return withStateHandedOver(host, copy.vm, path, work);
+  if (!state.hasAllSnapshots(given) || copy.vm.cluster.state.snapshots === undefined) return work();
+  await state.forgetSnapshots(given);
+  await libvirt.forgetSnapshots(listed);
+  const result = await work();
+  // Otherwise the next sync restores them.
+  if (result.outcome === 'running') await state.restoreSnapshots(copy);
+  return result;
+}
+
+/** No sync stores anything during a migration. Returns the running VM as the cluster has it now; null if that has failed. */
+async function storeNewest(host: VmHost, given: Vm, path: string): Promise<Copy | null> {
+  const { state } = host.definitions;
   const { vm, xml } = await trackIfPossible(host, given, 'leave');
   const copy = { vm: withXml(vm, xml), path, isOff: false, hasExecuted: true };
   const cluster = { xml, state: await state.follow(copy, 'leave') };
   const change = changeOf(vm.cluster, cluster);
-  const isStored =
-    change === null ||
-    (await state.commit(vm.resource.sid, change).then(
-      () => true,
-      () => false,
-    ));
-  if (!isStored || !state.hasAllSnapshots(vm) || cluster.state.snapshots === undefined) return work();
-  await state.forgetSnapshots(vm);
-  await libvirt.forgetSnapshots(path);
-  const result = await work();
-  // Otherwise the next sync restores them.
-  if (result.outcome === 'running') await state.follow({ ...copy, vm: { ...copy.vm, cluster } }, 'arrival');
-  return result;
+  try {
+    if (change !== null) await state.commit(vm.resource.sid, change);
+  } catch {
+    return null;
+  }
+  return { ...copy, vm: { ...copy.vm, cluster } };
 }
 
 async function transfer(

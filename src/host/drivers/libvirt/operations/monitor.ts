@@ -42,7 +42,7 @@ export async function monitor(host: VmHost, given: Vm, path: string, asked: Libv
   const { vm, xml } = await trackIfPossible(host, given, 'follow');
   host.seenRunning.add(sid);
   // Its snapshots and checkpoints are here before anyone is told that it has arrived.
-  if (place !== 'here' && given.resource.custody?.role === 'unsettled' && status.state === 'running')
+  if (place === 'nowhere' && given.resource.custody?.role === 'unsettled' && status.state === 'running')
     await host.definitions.state.follow({ vm, path, isOff: false, hasExecuted: true }, 'arrival');
   return { ...(isArrival ? running : result), ...changeOf(vm.cluster, withXml(vm, xml).cluster) };
 }

@@ -31,7 +31,7 @@ export const snapshots = kindOf({
   async redefine({ libvirt }, path, records) {
     for (const record of records) await libvirt.redefineSnapshot(path, record);
   },
-  clear: ({ libvirt }, path) => libvirt.forgetSnapshots(path),
+  clear: async ({ libvirt }, path) => libvirt.forgetSnapshots(await libvirt.snapshotPaths(path)),
 });
 
 /** libvirt-dbus has no calls for these. */

@@ -89,6 +89,12 @@ export class VmState {
     await this.#gather(vm, { snapshots }, (row) => row.forget(vm).then(() => undefined));
   }
 
+  /** A migration has failed, and the VM is still here. */
+  async restoreSnapshots(copy: Copy): Promise<void> {
+    const { snapshots } = this.#rows;
+    await this.#gather(copy.vm, { snapshots }, (row, roomLeft) => row.follow(copy, 'arrival', roomLeft));
+  }
+
   findings(sid: string): Finding[] {
     return Object.values<Follower>(this.#rows).flatMap((row) => row.findings(sid));
   }
