@@ -51,8 +51,11 @@ export function admit(
   let nextMs = Number.POSITIVE_INFINITY;
   if (due.length === 0) return { admitted, overdue, nextMs };
   const busy = new Map<string, Kind[]>();
-  for (const { sid, operation } of operations.values())
-    workersOf(busy, sid).push(kindOf(operation, resources.get(sid)));
+  for (const { sid, operation } of operations.values()) {
+    const local = resources.get(sid);
+    // A backup may take hours, and must not keep the other VMs on a node that is being drained.
+    if (!local?.awaitsJob) workersOf(busy, sid).push(kindOf(operation, local));
+  }
   for (const { local } of due) local.queuedSinceMs ??= nowMs;
   const overdueAtMs = ({ local }: DueOperation): number => (local.queuedSinceMs ?? nowMs) + overdueMs;
   const rank = ({ operation, local }: DueOperation): number => ranks[kindOf(operation, local)];

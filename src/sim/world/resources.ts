@@ -358,7 +358,6 @@ class SimDriver implements ResourceDriver {
     return this.operate(operation, sid, null, operation === 'stop' ? timeoutMs : undefined);
   }
 
-  /** An operation is a separate process: it keeps running when the agent dies, and ends with the node. */
   /** Begins a migration when the resource has no job any more, or the migration is cancelled. */
   protected afterJob(sid: string, watch: MoveWatch, begin: () => Promise<OperationResult>): Promise<OperationResult> {
     const { resources, nodeId, timeline, deliver, isRunning } = this.#world;
@@ -376,6 +375,7 @@ class SimDriver implements ResourceDriver {
     });
   }
 
+  /** An operation is a separate process: it keeps running when the agent dies, and ends with the node. */
   protected operate(
     operation: SimOperation,
     sid: string,

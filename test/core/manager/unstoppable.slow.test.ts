@@ -169,6 +169,14 @@ t.test('a resource that cannot leave the node delays its reset only until its mi
   t.same(world.violations, []);
 });
 
+t.test('a migration that waits for a backup does not put off the reset', async (t) => {
+  const { world, host } = await unstoppable({}, 80, 3);
+  world.resources.block('vm:2', 3, false, true);
+  await ask(world, { type: 'resource-move', sid: 'vm:2', kind: 'migrate', nodeId: 1 });
+  t.ok(await world.runUntil(() => world.resets.length > 0, world.nowMs + limitMs));
+  t.match(world.resets, [{ nodeId: host.nodeId }]);
+});
+
 t.test('a resource that has failed to start is not retried on a node that waits for its reset', async (t) => {
   const { world, host } = await unstoppable({}, 80, 3);
   world.setBehaviour('vm:2', { fault: ({ operation }) => (operation === 'monitor' ? null : { kind: 'hang' }) });

@@ -57,6 +57,15 @@ t.test('a migration that waits for a backup does not time out, even in maintenan
   t.strictSame([operations, hostsOf(world, 'vm:1'), world.violations], [['migrate'], '1', []]);
 });
 
+t.test('a migration that waits for a backup holds no worker', async (t) => {
+  const { world } = await duringJob();
+  await request(world, { ...add('vm:2'), nodeId: 3 });
+  await request(world, { type: 'options-set', changes: { maxWorkers: 1 } });
+  await world.runFor(15_000);
+  await request(world, maintenance);
+  t.ok(await within(world, 20, () => /^[12]$/.test(hostsOf(world, 'vm:2'))));
+});
+
 t.test('neither a stop nor a shutdown waits for a backup for ever', async (t) => {
   const stopped = await duringJob();
   await request(stopped.world, { type: 'resource-stop', sid: 'vm:1', timeoutS: null });

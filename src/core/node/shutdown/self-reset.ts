@@ -96,7 +96,7 @@ function noteMoves({ lrm, unstoppable }: ClusterPart, input: Presence, nowMs: nu
     firstMoves.set(sid, { uid: first.uid, progress: local.progress });
     // libvirt hangs with the storage, and then this migration would hold up every VM here until its timeout.
     const mayBeKilled = input.state.options.uselessNodes === 'all' && lacksStorage(input.loads, { sid, nodeId });
-    const isStalled = mayBeKilled && first.progress === local.progress;
+    const isStalled = local.awaitsJob || (mayBeKilled && first.progress === local.progress);
     const operation = operationOf(lrm, local);
     const isUnderWay =
       operation === 'stop' || (operation === 'migrate' && local.moveDeadline !== 'passed' && !isStalled);
