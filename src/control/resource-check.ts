@@ -4,6 +4,7 @@ import { sharingRemarks } from '../agent/health/shared-disks.js';
 import { HoldfastError } from '../core/errors.js';
 import { isUsable } from '../core/fencing/watchdog-control.js';
 import { compareText } from '../core/names.js';
+import { isExpectedToFail } from '../core/obstacles.js';
 import { nameOfChoice } from '../core/placement/rules.js';
 import { textsOf } from '../core/problem.js';
 import type { ClusterState, ServiceRecord } from '../core/state/cluster-state.js';
@@ -94,7 +95,7 @@ export async function checkResource(
   return { sid, warnings, nodes: [own, ...reports].sort((a, b) => compareText(a.node, b.node)) };
 }
 
-type Objection = Pick<Finding, 'text' | 'prevents'>;
+type Objection = Pick<Finding, 'text' | 'prevents' | 'concerns'>;
 
 /** Returns the restricted group or strict rule that keeps the resource off the node. */
 function ruleRefusals(agent: ControlledAgent, sid: string, nodeId: number): Objection[] {
@@ -164,5 +165,5 @@ function managed(state: ClusterState, sid: string): ServiceRecord | undefined {
 }
 
 function verdictOn(findings: readonly Objection[]) {
-  return { canRun: !findings.some(({ prevents }) => prevents), findings: findings.map(({ text }) => text) };
+  return { canRun: !findings.some(isExpectedToFail), findings: findings.map(({ text }) => text) };
 }

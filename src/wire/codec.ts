@@ -250,7 +250,7 @@ const nodeReport = z.object({
         text: z.string().max(limits.obstacleText),
         remedyAt: z.exactOptional(z.int().min(0).max(limits.obstacleText)),
         prevents: z.boolean(),
-        concerns: z.exactOptional(z.enum(['migration', 'start'])),
+        concerns: z.exactOptional(z.enum(['migration', 'start', 'refusal'])),
       }),
     )
     .max(limits.obstacles),

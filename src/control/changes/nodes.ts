@@ -169,7 +169,7 @@ function obstacleWarnings(
   kind: Order['kind'],
 ): string[] {
   const isMet = ({ concerns }: Obstacle): boolean =>
-    concerns === undefined || (context.isReal && (concerns === 'start' || kind === 'migrate'));
+    concerns === undefined || (context.isReal && (concerns !== 'migration' || kind === 'migrate'));
   return context
     .obstaclesOf(target.nodeId, sid)
     .filter(isMet)

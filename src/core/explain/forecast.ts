@@ -12,6 +12,7 @@ import { ResourceIndex } from '../manager/resource-index.js';
 import { movesTriedBeforeStop } from '../manager/services/moves.js';
 import type { MigrationRefusal } from '../migration-blocker.js';
 import { missingAddress } from '../migration-network.js';
+import { isExpectedToFail } from '../obstacles.js';
 import type { NodeSelection } from '../placement/placement.js';
 import { problem } from '../problem.js';
 import type { Heartbeat, LrmMode, LrmResult, Obstacle } from '../protocol/messages.js';
@@ -206,7 +207,7 @@ export class Forecast {
   }
 
   #obstacleOn(nodeId: number | null, sid: string): string | undefined {
-    return this.#reportedOn(nodeId, sid).find(({ prevents }) => prevents)?.text;
+    return this.#reportedOn(nodeId, sid).find(isExpectedToFail)?.text;
   }
 
   #reportedOn(nodeId: number | null, sid: string): Obstacle[] {

@@ -32,6 +32,8 @@ export interface PlacementNode {
   readonly otherGuests: number;
   /** What its preflight checks have found, by sid. */
   readonly obstacles: ReadonlyMap<string, string>;
+  /** By resource, what it reports about a start that has failed there. */
+  readonly refusedStarts?: ReadonlyMap<string, string> | undefined;
   /** By resource, why its live migration to this node would fail. */
   readonly migrationObstacles?: ReadonlyMap<string, string> | undefined;
   /** By resource, why its live migration from this node would fail. */

@@ -237,8 +237,10 @@ function freeMemory(situation: Situation, node: PlacementNode): Reason | null {
 
 // ---- earlier attempts ----
 
-function failedStart(_: Situation, { nodeId, name }: PlacementNode, member: PlacedResource): Reason | null {
-  return member.failedNodeIds.includes(nodeId) ? because(`${member.sid} has failed to start on ${name}`) : null;
+function failedStart(_: Situation, node: PlacementNode, { sid, failedNodeIds }: PlacedResource): Reason | null {
+  if (failedNodeIds.includes(node.nodeId)) return because(`${sid} has failed to start on ${node.name}`);
+  const refusal = node.refusedStarts?.get(sid);
+  return because(refusal !== undefined && `${node.name} reports for ${sid} that ${refusal}`);
 }
 
 /** An optional move has no better choice than to try again. A set that is half there gets a second attempt too. */

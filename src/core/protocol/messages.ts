@@ -490,10 +490,11 @@ export interface Obstacle {
   /** The resource cannot start there. If false, it can, but something is still wrong. */
   readonly prevents: boolean;
   /**
-   * It can start there, and nothing is wrong until it moves. `migration`: a live migration to that node would fail.
-   * `start`: it would run there without a medium or a disk. Absent otherwise, and before protocol 5.
+   * It may start there, and nothing is wrong until it moves. `migration`: a live migration to that node would fail.
+   * `start`: it would run there without a medium or a disk. `refusal`: its last start there has failed for no cause that a
+   * check finds, which may have passed unseen. Absent otherwise, and before protocol 5.
    */
-  readonly concerns?: 'migration' | 'start';
+  readonly concerns?: 'migration' | 'start' | 'refusal';
 }
 
 export interface Versioned {

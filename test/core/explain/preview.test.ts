@@ -56,6 +56,18 @@ t.test('a node that cannot take the running VM is the last resort', async (t) =>
   t.match(previewOf(two, drain), { interrupted: ['vm:1'], warnings: [/node2 reports that its CPU is too old/] });
 });
 
+t.test('so is one that has refused to start it', async (t) => {
+  const obstacles = [{ sid: 'ct:1', text: 'its last start has failed', prevents: false, concerns: 'refusal' } as const];
+  const three = new ManagerWorld(3);
+  start(three, 'ct:1', 1);
+  fill(three, 1, 1);
+  report(three, 2, { obstacles });
+  t.same(movesOf(previewOf(three, drain)), ['relocate ct:1 node3']);
+  const two = cluster('ct:1');
+  report(two, 2, { obstacles });
+  t.same(previewOf(two, drain).interrupted, ['ct:1']);
+});
+
 t.test('a migration that has failed is expected to fail again for that target only', async (t) => {
   const world = cluster('vm:1');
   const movesAfter = (targets: readonly string[]): string[] => {

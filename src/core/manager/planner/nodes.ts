@@ -1,7 +1,7 @@
 /** Describes the cluster's nodes to placement: what the log and their reports say about each. */
 
 import type { NodeFault, PlacementNode, Replica, Unavailability } from '../../placement/context.js';
-import type { NodeReport } from '../../protocol/messages.js';
+import type { NodeReport, Obstacle } from '../../protocol/messages.js';
 import type { NodeRecord, ServiceRecord } from '../../state/cluster-state.js';
 import { currentIdsOf, replicaStateOf } from '../../state/drbd.js';
 import { votesOf } from '../../state/electorate.js';
@@ -41,6 +41,8 @@ export function placementNodes(
     const blockers = input.members.get(nodeId)?.lrm.leaving === false ? report?.migrationBlockers : undefined;
     const isStale = report?.staleSupplies !== undefined;
     const isChecking = report === undefined || isStale || report.supplies?.isLooking === true;
+    const concerning = (what: Obstacle['concerns']) =>
+      new Map(report?.obstacles.flatMap(({ sid, text, concerns }) => (concerns === what ? [[sid, text]] : [])));
     return {
       nodeId,
       name,
@@ -51,9 +53,8 @@ export function placementNodes(
       otherGuests: report?.otherGuests ?? 0,
       obstacles: new Map(report?.obstacles.flatMap(({ sid, text, prevents }) => (prevents ? [[sid, text]] : []))),
       migrationBlockers: blockers && new Map(blockers.map((each) => [each.sid, each])),
-      migrationObstacles: new Map(
-        report?.obstacles.flatMap(({ sid, text, concerns }) => (concerns === 'migration' ? [[sid, text]] : [])),
-      ),
+      refusedStarts: concerning('refusal'),
+      migrationObstacles: concerning('migration'),
       // The leader has its own record of the migrations that have really failed.
       migrationRefusals: new Map(
         report?.migrationRefusals?.flatMap((each) => (each.targets ? [] : [[each.sid, each]])),

@@ -122,11 +122,10 @@ t.test('a refused start is remembered until something changes, and never keeps t
     await cluster.stop();
     b.libvirt.hook = () => false;
     t.match(await cluster.startOn(b), { outcome: 'error' });
-    t.same(await b.check(), [], 'it is the last resort');
     await cluster.startOn(a);
     await cluster.sync();
     const found = await b.check();
-    t.match(found, [{ text: /its last start here has failed \(Hook script/, prevents: true }]);
+    t.match(found, [{ text: /its last start here has failed \(Hook script/, prevents: false, concerns: 'refusal' }]);
     return found[0];
   };
   const changes = [

@@ -63,18 +63,15 @@ export class Answers {
     this.#migrations.delete(sid);
   }
 
-  /**
-   * A refused start counts only while another node runs the VM. Once it is down, this node is its last resort, so that a
-   * cause which has passed unseen cannot keep it down.
-   */
+  /** After a refused start this node is the VM's last resort, so that a cause which has passed unseen cannot keep it down. */
   async findings({ resource: { sid, place }, cluster }: Vm): Promise<Finding[]> {
     const [start, migration] = [this.#starts.get(sid), this.#migrations.get(sid)];
     const remedy = (node: string): string => `fix the cause, then run 'holdfast check --fix ${sid}' on ${node}`;
     const fix = async () => this.forget(sid);
-    if (place === 'elsewhere' && start !== undefined && start.basis === (await this.#basisOf(cluster.xml)))
-      return [
-        { ...problem(`its last start here has failed (${start.reason})`, remedy('that node')), prevents: true, fix },
-      ];
+    if (start !== undefined && start.basis === (await this.#basisOf(cluster.xml))) {
+      const found = problem(`its last start here has failed (${start.reason})`, remedy('that node'));
+      return [{ ...found, prevents: false, isAdvisory: true, concerns: 'refusal', fix }];
+    }
     if (place !== 'here' || migration === undefined || this.#nowMs() - migration.atMs >= migrationKeptMs) return [];
     if (migration.basis !== (await this.#basisOf(cluster.xml + cluster.state.running))) return [];
     const { nodes, reason } = migration;
