@@ -48,7 +48,7 @@ function logSummary({ log }: LocalNode, cluster: ClusterPart, presentIds: readon
     (cluster.peers.get(nodeId)?.heartbeat?.commitIndex ?? 0) > record.commitIndex;
   return {
     resources: configuredResources(withAllEntries(log)).length,
-    writtenMs: record.entries.at(-1)?.wallMs ?? (changedMsOf(record) || null),
+    writtenMs: record.entries.at(-1)?.wallMs ?? (changedMsOf(log) || null),
     newerOn: namesOf(cluster, presentIds.filter(isAhead)),
   };
 }

@@ -198,7 +198,7 @@ export function forcedLog(replica: Replica, force: Force, leadership: Leadership
   const entries = commands.map((command, i) => {
     return { index: index + 1 + i, epoch, command, origin: i === 0 ? force.origin : null, wallMs };
   });
-  return { snapshot: snapshotOf(replica.log.record, index, state), afterIndex: index, entries, commitIndex: index };
+  return { snapshot: snapshotOf(replica.log, index, state), afterIndex: index, entries, commitIndex: index };
 }
 
 /**
@@ -208,7 +208,7 @@ export function forcedLog(replica: Replica, force: Force, leadership: Leadership
  */
 function nextForcedIndex({ log, lastForced, overruled, selfId }: Replica, { wallMs, configured }: ViewContext): number {
   // No change that this log contains may seem to be later than the force, see `hasChangedSince`.
-  const changedMs = Math.min(changedMsOf(log.record), plausibleWallMs.to);
+  const changedMs = Math.min(changedMsOf(log), plausibleWallMs.to);
   const known = Math.max(lastIndex(log.record), lastForced.index, overruled?.throughIndex ?? 0, changedMs);
   if (wallMs > Math.max(known + 1, plausibleWallMs.from) && wallMs < plausibleWallMs.to) return Math.floor(wallMs);
   return known + leap * (1 + configured.nodes.filter(({ nodeId }) => nodeId < selfId).length);

@@ -40,8 +40,8 @@ export function lineageOf(replica: Replica): Lineage {
 }
 
 /** True if a user has changed this log after quorum was forced elsewhere. A forced index is a time, unless a clock was wrong. */
-export function hasChangedSince({ committed, record }: Log, forcedIndex: number): boolean {
-  return storesLineage(committed) && forcedIndex > plausibleWallMs.from && changedMsOf(record) > forcedIndex;
+export function hasChangedSince(log: Log, forcedIndex: number): boolean {
+  return storesLineage(log.committed) && forcedIndex > plausibleWallMs.from && changedMsOf(log) > forcedIndex;
 }
 
 export function isOverruled({ overruled, log }: Replica): boolean {

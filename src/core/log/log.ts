@@ -42,6 +42,8 @@ export interface Log {
   halt: { readonly error: unknown; isRetryDue: boolean } | null;
   /** By node id, the last `node-released` entry that this agent has applied. Their order has to outlast a compaction. */
   readonly releasedAt: Map<number, number>;
+  /** The committed entries whose command was refused, and so has changed nothing. */
+  readonly refused: WeakSet<Entry>;
   readonly options: LogOptions;
 }
 
@@ -89,6 +91,7 @@ export function openLog(stored: DurableRecord, options: LogOptions = {}): Log {
     version: versionOfRecord(record),
     halt: null,
     releasedAt: new Map(),
+    refused: new WeakSet(),
     options,
   };
   commitTo(log, record.commitIndex, () => undefined);
@@ -288,11 +291,11 @@ function applyEntry({ options }: Log, state: ClusterState, { command, index }: E
 }
 
 /** Returns the latest time, by the leaders' wall clocks, at which a user has changed something; 0 if that is not known. */
-export function changedMsOf({ snapshot, entries }: DurableRecord, throughIndex = Number.POSITIVE_INFINITY): number {
-  let changedMs = snapshot.changedMs ?? 0;
-  for (const { index, origin, command, wallMs } of entries)
-    if (origin !== null && index <= throughIndex && isChange(command))
-      changedMs = Math.max(changedMs, Math.floor(wallMs));
+export function changedMsOf({ record, refused }: Log, throughIndex = Number.POSITIVE_INFINITY): number {
+  let changedMs = record.snapshot.changedMs ?? 0;
+  for (const entry of record.entries)
+    if (entry.origin !== null && entry.index <= throughIndex && isChange(entry.command) && !refused.has(entry))
+      changedMs = Math.max(changedMs, Math.floor(entry.wallMs));
   return changedMs;
 }
 
@@ -312,8 +315,8 @@ function isChange(command: Command): boolean {
 }
 
 /** Returns the snapshot that stands for this log up to `index`. */
-export function snapshotOf(record: DurableRecord, index: number, state: ClusterState): Snapshot {
-  const changedMs = storesLineage(state) ? changedMsOf(record, index) : 0;
+export function snapshotOf(log: Log, index: number, state: ClusterState): Snapshot {
+  const changedMs = storesLineage(state) ? changedMsOf(log, index) : 0;
   return { index, state, ...(changedMs > 0 && { changedMs }) };
 }
 
@@ -357,6 +360,7 @@ export function commitTo(log: Log, index: number, onApplied: OnApplied): void {
     const result = applyOrHalt(log, entry);
     if (result === null) break;
     amend(log, { commitIndex: next });
+    if (!result.ok) log.refused.add(entry);
     if (entry.command.type === 'node-released') log.releasedAt.set(entry.command.nodeId, next);
     onApplied(entry, result);
     isLarge ||= entry.command.type === 'batch' && entry.command.parts.length > partsKept;
@@ -384,7 +388,7 @@ function compact(log: Log, isLarge: boolean): void {
   if (!isLarge && (record.entries.length <= entriesKept || committedEntries <= entriesKept / 2)) return;
   sometimes('log-compacted');
   amend(log, {
-    snapshot: snapshotOf(record, record.commitIndex, copyState(log.committed)),
+    snapshot: snapshotOf(log, record.commitIndex, copyState(log.committed)),
     entries: record.entries.slice(committedEntries),
   });
   log.version = versionOfRecord(log.record);

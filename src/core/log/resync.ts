@@ -91,7 +91,7 @@ export function considerResync(replica: Replica, context: ViewContext, effects: 
   const isAsked = members.some(({ heartbeat }) => heartbeat?.resyncFrom === selfId);
   if (!isAsked || resync.source !== null || nowMs < resync.sendAtMs) return;
   resync.sendAtMs = nowMs + retryMs;
-  const snapshot = snapshotOf(log.record, log.record.commitIndex, copyState(log.committed));
+  const snapshot = snapshotOf(log, log.record.commitIndex, copyState(log.committed));
   effects.push({ type: 'send', message: { type: 'state-transfer', epoch: view.epoch, snapshot } });
 }
 

@@ -243,6 +243,18 @@ for (const [side, nodeIds, copies] of [
     t.strictSame([world.violations, world.resets], [[], []]);
   });
 
+t.test('a command that the majority has refused is no fork', async (t) => {
+  const world = await clusterAtHome(1, 3, short);
+  await powerOutage(world, 3);
+  await force(world, 3);
+  await powerOutage(world, 1, 2);
+  const refusal = world.request('node1', { type: 'group-remove', name: 'typo' }).catch((error: unknown) => error);
+  await world.runFor(30_000);
+  t.match(await refusal, { code: 'HF_NOT_FOUND' });
+  await powerOutage(world, 1, 2, 3);
+  t.strictSame([world.where('vm:1').length, namesSetAside(world, 1), world.violations], [1, false, []]);
+});
+
 t.test('a forced quorum that finishes an upgrade does not turn the memory limit on', async (t) => {
   const { world } = await clusterWithService({ seed: 1, nodes: 3, nodeOptions: { protocol: 2 } });
   world.node(1).protocol = protocolVersion;
