@@ -145,7 +145,7 @@ export class Settling {
       if (verdict.isExcused({ 'operator-starts-corosync': (aside?.returns ?? 0) >= patientReturns })) corosync.start();
     }
     for (const node of this.#world.nodes) {
-      if (verdict.isExcused({ 'operator-sets-log-aside': node.hasOtherLog }))
+      if (verdict.isExcused({ 'operator-sets-log-aside': node.hasOtherLog || node.hasLosingFork }))
         node.agent?.dispatch({ type: 'set-aside' });
     }
     for (const host of this.#world.replaced) {

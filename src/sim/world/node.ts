@@ -1,5 +1,6 @@
 /** One simulated node: power, clock, watchdog, disk, corosync, the production agent, and what truly runs on it. */
 
+import { lineageOf } from '../../core/log/lineage.js';
 import { isIsolated } from '../../core/node/heartbeat-disk/isolation.js';
 import { type AsideMemory, isLrmBroken } from '../../core/node/local-node.js';
 import type { DurableRecord } from '../../core/protocol/durable-record.js';
@@ -162,6 +163,13 @@ export class SimNode implements Machine {
   get hasOtherLog(): boolean {
     const forcedIndex = this.stored?.snapshot.state.forcedIndex ?? 0;
     return this.disk.swapped === 'foreign' || forcedIndex > (this.#world.invariants.oracle.forcedIndex ?? 0);
+  }
+
+  /** Users have changed its log, but the cluster has continued with one that was forced before. */
+  get hasLosingFork(): boolean {
+    const replica = this.agent?.node.cluster?.replica;
+    const { contests = false, forcedIndex = 0 } = replica === undefined ? {} : lineageOf(replica);
+    return contests && forcedIndex < (this.#world.invariants.oracle.forcedIndex ?? 0);
   }
 
   /** An exception is planted here, or has broken the LRM of the running agent. */
