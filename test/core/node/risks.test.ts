@@ -217,7 +217,7 @@ t.test('every command knows that a full disk leaves no failover', async (t) => {
   t.same(risks(world), [
     "if node1 or node2 fails now, the others cannot commit, so nothing fails over: node3 cannot store the log: see 'holdfast status' there",
   ]);
-  t.match((await served.holdfast('explain', '--without', 'node2')).stdout, 'the cluster could not commit');
+  t.match((await served.holdfast('explain', '--without', 'node2')).stdout, 'the other nodes cannot commit');
   t.match((await served.holdfast('maintenance', 'enable', 'node1')).stderr, 'the other nodes cannot commit');
   await t.rejects(
     refuseIfInUse(served.path('socket'), served.directory, 'now'),
