@@ -60,6 +60,29 @@ export function misplacedResources(round: Round): Map<string, string> {
   return misplaced;
 }
 
+/** Returns the VMs that are not on a preferred node because their migration is expected to fail, each with the cause. */
+export function withheldFailbacks(round: Round): Map<string, string> {
+  const { placement } = round;
+  const withheld = new Map<string, string>();
+  const sids = placement.nodes.flatMap(({ migrationRefusals, migrationObstacles }) => [
+    ...(migrationRefusals?.keys() ?? []),
+    ...(migrationObstacles?.keys() ?? []),
+  ]);
+  for (const { sid, state, nodeId } of round.recordsOf([...new Set(sids)])) {
+    const [host, set] = [placement.node(nodeId), placement.setOf(sid)];
+    const [best = []] = placement.classes(set.choice);
+    if (state !== 'started' || host?.unavailable !== null || !set.failback || best.includes(host)) continue;
+    const refusal = host.migrationRefusals?.get(sid);
+    const reports = best.flatMap(({ name, migrationObstacles }) => {
+      const obstacle = migrationObstacles?.get(sid);
+      return obstacle === undefined ? [] : `${name} reports that ${obstacle}`;
+    });
+    const cause = refusal === undefined ? reports[0] : problem(refusal.reason, refusal.remedy).text;
+    if (cause !== undefined) withheld.set(sid, cause);
+  }
+  return withheld;
+}
+
 /** Returns why the resource cannot leave its node now; null if it can, or if the node is not being drained. */
 export function whyBlocked(resource: ServiceRecord, round: Round): Cause | null {
   return nodesToEmpty(round.input).includes(resource.nodeId ?? 0) ? causeOf(resource, round) : null;

@@ -8,7 +8,7 @@ import { addedNotes } from '../placement/compiled-rules.js';
 import type { Reason } from '../placement/filters.js';
 import { type ClusterState, type Command, copyState, partsOf } from '../state/cluster-state.js';
 import { seeksNode } from '../state/service-states.js';
-import { type BlockedResource, blockedResources, misplacedResources } from './blocked.js';
+import { type BlockedResource, blockedResources, misplacedResources, withheldFailbacks } from './blocked.js';
 import { whyWaiting } from './explanation.js';
 import { causedMoves, Forecast, interruptedBy, type PreviewedMove } from './forecast.js';
 
@@ -88,6 +88,7 @@ export function* previewSteps(
     staying: newlyBlocked(anyway, final),
     warnings: [
       ...migrationWarnings(forecast, baseline),
+      ...newlyWithheld(anyway, final),
       ...arrivalWarnings(present, moves),
       ...jobWarnings(present, moves),
       ...warningsOf(anyway.input, final.input),
@@ -139,6 +140,13 @@ function migrationWarnings({ failedMigrations, moves }: Forecast, baseline: Fore
     const fate = last?.how === 'relocate' ? `is restarted on ${last.to} after several attempts` : 'stays where it is';
     return `${sid} ${fate}, because ${cause}`;
   });
+}
+
+function newlyWithheld(before: Round, after: Round): string[] {
+  const known = withheldFailbacks(before);
+  return [...withheldFailbacks(after)].flatMap(([sid, cause]) =>
+    known.has(sid) ? [] : `${sid} stays where it is, because ${cause}`,
+  );
 }
 
 /** Names the media and disks that resources would lack on their new nodes. */

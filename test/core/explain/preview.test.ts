@@ -87,7 +87,11 @@ t.test('no failback is begun that is predicted to fail', async (t) => {
   t.same(movesOf(previewOf(world, ...prefer)), ['migrate vm:1 node2']);
   report(world, 1, { migrationRefusals: [{ sid: 'vm:1', reason: 'it uses a host device' }] });
   const { moves, warnings } = previewOf(world, ...prefer);
-  t.same([moves, warnings], [[], []]);
+  t.same([moves, warnings], [[], ['vm:1 stays where it is, because it uses a host device']]);
+  report(world, 1, { migrationRefusals: [] });
+  report(world, 2, { obstacles: [{ sid: 'vm:1', text: 'its CPU is old', prevents: false, concerns: 'migration' }] });
+  t.same(previewOf(world, ...prefer).warnings, ['vm:1 stays where it is, because node2 reports that its CPU is old']);
+  t.same(previewOf(world, stop('vm:1')).warnings, []);
 });
 
 t.test('a preview names the medium that a VM would lose, and the backup that it waits for', async (t) => {
