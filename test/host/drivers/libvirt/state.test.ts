@@ -168,6 +168,16 @@ t.test('a node without the records never deletes those of the cluster', async (t
   t.same([b.snapshots, b.domain.currentSnapshot, await textsOn(b)], [['new', 'one'], 'new', []]);
 });
 
+t.test('the records of a transient VM are written again when it is defined', async (t) => {
+  const { cluster, a } = await runningVm(t, vmXml(), ({ owner }) => takeSnapshot(owner.domain, 'one'));
+  a.checkpoints.push(checkpoint('full'));
+  a.libvirt.undefine(a.domain);
+  await cluster.sync(a);
+  await cluster.sync(a);
+  t.same([a.domain.isPersistent, [...a.libvirt.unwritten], a.commands.includes('checkpoint-create')], [true, [], true]);
+  t.same([a.snapshots, a.checkpoints], [['one'], [checkpoint('full')]]);
+});
+
 t.test('a new snapshot stays while the older ones cannot be restored', async (t) => {
   const { cluster, a, b } = await runningVm(t, vmXml(), ({ owner }) => takeSnapshot(owner.domain, 'one'));
   await moves.failover(cluster, b);

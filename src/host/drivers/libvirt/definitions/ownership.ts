@@ -446,7 +446,9 @@ export class Ownership implements DefinitionKeeper {
     }
     // libvirt refuses to rename a running domain, as would be needed after `virsh migrate --dname`.
     const renamed = xml.replace(/<name>.*?<\/name>/, () => /<name>.*?<\/name>/.exec(live.xml)?.[0] ?? '');
-    await this.#define(vm, renamed, custody, null);
+    await this.state.afterDefinition(vm, await this.#define(vm, renamed, custody, null)).catch(({ message }: Error) => {
+      this.#options.warn(`${resource.sid} may lose its snapshots and checkpoints when libvirt restarts (${message})`);
+    });
     if (hadCopy) {
       const remedy = `to delete it, run 'holdfast remove ${resource.sid}' first`;
       this.#options.warn(`${resource.sid} was undefined while running, and has been defined again: ${remedy}`);

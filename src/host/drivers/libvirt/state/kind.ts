@@ -60,6 +60,8 @@ export interface Kind {
   place(subject: Subject, local: Buffer | null, origin: Origin): Promise<Finding | null>;
   /** Before a start, removes what a crash has made worthless. Returns true if there was some. */
   prune?(subject: Subject): Promise<boolean>;
+  /** Makes libvirt write what it has in memory to its files again. Only if its home is `libvirt`. */
+  rewrite?(subject: Subject, path: string): Promise<void>;
   /** Saves a state that is about to be discarded, and reports that. Only if its home is `libvirt`. */
   keep?(subject: Subject, local: Buffer): Promise<void>;
 }

@@ -73,6 +73,10 @@ function kindOf({ item, list, redefine, clear, ...traits }: Catalogue): Kind {
       const records = subject.path === null ? [] : ordered(await list(subject, subject.path));
       return records.length === 0 ? null : Buffer.from(JSON.stringify(records));
     },
+    async rewrite(subject, path) {
+      const records = await list(subject, path);
+      if (records.length > 0) await redefine(subject, path, records);
+    },
     async place(subject, local, origin) {
       const { path, stored } = subject;
       if (path === null) return null;

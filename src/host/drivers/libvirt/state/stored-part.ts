@@ -116,6 +116,10 @@ export class StoredPart implements Follower {
     return change;
   }
 
+  async rewrite(copy: Copy, path: string): Promise<void> {
+    await this.#kind.rewrite?.(await this.#subjectOf(copy), path);
+  }
+
   /** This node's state is gone, or is about to go. Its absence is then no change that the cluster should store. */
   async forget({ resource: { sid } }: Vm): Promise<void> {
     this.#passes.delete(sid);

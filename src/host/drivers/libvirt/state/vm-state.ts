@@ -78,6 +78,13 @@ export class VmState {
     await this.#gather(vm, { snapshots, checkpoints }, (row) => row.forget(vm).then(() => undefined));
   }
 
+  /** A transient VM has been defined. libvirt then deletes the files of its records, and keeps them only in memory. */
+  async afterDefinition(vm: Vm, path: string): Promise<void> {
+    const { snapshots, checkpoints } = this.#rows;
+    const copy = { vm, path, isOff: false, hasExecuted: true };
+    await this.#gather(vm, { snapshots, checkpoints }, (row) => row.rewrite(copy, path).then(() => undefined));
+  }
+
   /** True if the cluster has all snapshots that the last pass has found. */
   hasAllSnapshots({ resource }: Vm): boolean {
     return this.carriesAll && this.#rows.snapshots.isComplete(resource.sid);
