@@ -42,6 +42,9 @@ type DriverTraits = Pick<ResourceDriver, 'defaults'> & {
 
 export type Drivers = ReadonlyMap<string, DriverTraits>;
 
+/** Released agents export the options up to this version from any cluster. */
+const alwaysExportedVersion = 4;
+
 export interface Exported {
   readonly configuration: ConfigurationDocument;
   /** The values of its references. */
@@ -64,16 +67,16 @@ export function* exportSteps(state: ClusterState, drivers: Drivers): Generator<u
     if (!service.removing) resources[sid] = resourceTable(state, service, drivers, collector.hideFor(sid));
     yield;
   }
+  const { clusterVersion = 0 } = state;
   const configuration = {
     format: documentFormat,
-    options: optionsTable(optionsInEffect(state)),
+    options: optionsTable(optionsInEffect(state), Math.max(clusterVersion, alwaysExportedVersion)),
     notify,
     'fence-devices': devices,
     groups: tablesOf(state.groups, groupTable),
     rules: tablesOf(state.rules, ruleTable),
     resources,
   } as const;
-  const { clusterVersion = 0 } = state;
   return { configuration, secrets: collector.secrets, ...(storesRevisions(state) && { clusterVersion }) };
 }
 
@@ -85,9 +88,13 @@ function tablesOf<Item>(items: Readonly<Record<string, Item>>, tableOf: (item: I
   return Object.fromEntries(sorted(items).map(([name, item]) => [name, tableOf(item)]));
 }
 
-/** Has all options, so that the file means the same if a later release has other defaults. */
-export function optionsTable(options: ClusterOptions): Table {
-  const entries = Object.entries<ClusterOption>(clusterOptions).map(([name, row]): [string, Value] => {
+/**
+ * Has all options, so that the file means the same if a later release has other defaults.
+ * @param version newer options are left out, so that the nodes which are not upgraded yet accept the file
+ */
+export function optionsTable(options: ClusterOptions, version = Number.POSITIVE_INFINITY): Table {
+  const rows = Object.entries<ClusterOption>(clusterOptions).filter(([, { since = 1 }]) => since <= version);
+  const entries = rows.map(([name, row]): [string, Value] => {
     const value: Value = Reflect.get(options, name);
     if (typeof value === 'string') return [row.pveName, literal(row.spellings?.[value] ?? value)];
     return [row.pveName, typeof value === 'number' ? value / (row.unit ?? 1) : value];
