@@ -56,6 +56,16 @@ t.test('a node that cannot take the running VM is the last resort', async (t) =>
   t.match(previewOf(two, drain), { interrupted: ['vm:1'], warnings: [/node2 reports that its CPU is too old/] });
 });
 
+t.test('so is one without an address in the migration network', async (t) => {
+  const [world, network] = [new ManagerWorld(3), '10.1.0.0/24'];
+  start(world, 'vm:1', 1);
+  fill(world, 1, 1);
+  report(world, 2, { migration: { network, address: null } });
+  t.same(movesOf(previewOf(world, drain)), ['migrate vm:1 node2'], 'until the option is set');
+  const choose: Command = { type: 'options-set', changes: { migrationNetwork: network } };
+  t.same(movesOf(previewOf(world, choose, drain)), ['migrate vm:1 node3']);
+});
+
 t.test('so is one that has refused to start it', async (t) => {
   const obstacles = [{ sid: 'ct:1', text: 'its last start has failed', prevents: false, concerns: 'refusal' } as const];
   const three = new ManagerWorld(3);

@@ -1,5 +1,7 @@
 /** Describes the cluster's nodes to placement: what the log and their reports say about each. */
 
+import { migrationAddressIn } from '../../migration-network.js';
+import { typeOf } from '../../names.js';
 import type { NodeFault, PlacementNode, Replica, Unavailability } from '../../placement/context.js';
 import type { NodeReport, Obstacle } from '../../protocol/messages.js';
 import type { NodeRecord, ServiceRecord } from '../../state/cluster-state.js';
@@ -54,7 +56,7 @@ export function placementNodes(
       obstacles: new Map(report?.obstacles.flatMap(({ sid, text, prevents }) => (prevents ? [[sid, text]] : []))),
       migrationBlockers: blockers && new Map(blockers.map((each) => [each.sid, each])),
       refusedStarts: concerning('refusal'),
-      migrationObstacles: concerning('migration'),
+      migrationObstacles: new Map([...concerning('migration'), ...withoutRoute(input, report)]),
       // The leader has its own record of the migrations that have really failed.
       migrationRefusals: new Map(
         report?.migrationRefusals?.flatMap((each) => (each.targets ? [] : [[each.sid, each]])),
@@ -66,6 +68,14 @@ export function placementNodes(
       unstoppableSid: mayReset ? null : stuckSid,
     };
   });
+}
+
+/** No VM can migrate to a node that has no address in the migration network. */
+function withoutRoute({ state }: ManagerInput, report: NodeReport | undefined): [sid: string, obstacle: string][] {
+  const { migrationNetwork } = state.options;
+  if (migrationAddressIn(report, migrationNetwork) !== null) return [];
+  const vms = Object.keys(state.services).filter((sid) => typeOf(sid) === 'vm');
+  return vms.map((sid) => [sid, `it has no address in the migration network ${migrationNetwork}`]);
 }
 
 function replicaOn(nodeId: number, sid: string, { state, loads }: ManagerInput): Replica | null | undefined {
