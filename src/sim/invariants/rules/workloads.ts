@@ -86,6 +86,9 @@ export class WorkloadChecker {
     this.#noteOvercommit();
     for (const { sid, state } of Object.values(this.#world.state.services))
       this.#stopping.note(sid, state === 'request_stop');
+    // The forced log may lack a removal, which the operator is told.
+    if (command.type === 'quorum-forced')
+      for (const sid of this.#removed.keys()) if (!this.#world.state.services[sid]?.removing) this.#removed.delete(sid);
     const parts = partsOf(command);
     const added = parts.flatMap((part) => (part.type === 'resource-add' ? part.sid : []));
     for (const part of parts) {
