@@ -33,6 +33,8 @@ const requests: Readonly<Record<(typeof changes)[number], (sid: string, node: st
 const bystanderMs = 86_400_000;
 /** A drain retries a refused migration for 21 minutes, and some more for each further node. */
 const limitMs = { usual: 400_000, delayed: 2_400_000 } as const;
+/** holdfast-workloads(7): a start waits this long for a resource in `after` that finds no node. */
+const orderWaitMs = 300_000;
 /** A monitor sees the first good probe, and a heartbeat reports it. */
 const lagMs = 15_000;
 
@@ -66,7 +68,9 @@ export async function tryChange(stage: Stage, trial: Trial & { readonly kind: ke
   const expected = expectedPlaces(before, preview);
   const isDoomed = [...goals.keys()].some((each) => world.resources.neverGetsReady(each));
   const isDue = (): boolean => difference(expected, stage.places()) === null && (!isDoomed || waiter?.end !== null);
-  await stage.settle(isDelayed && !isDoomed ? limitMs.delayed : limitMs.usual, isDue, () => waiter?.poll());
+  const isOrdered = world.state.services[sid]?.after.some((each) => world.where(each).length === 0) === true;
+  const usualMs = limitMs.usual + (isDoomed && isOrdered ? orderWaitMs : 0);
+  await stage.settle(isDelayed && !isDoomed ? limitMs.delayed : usualMs, isDue, () => waiter?.poll());
   if (!stage.isOpen) return;
   const what = `${trial.kind} ${sid} (${target.name})`;
   // No preview knows that a probe will fail.
