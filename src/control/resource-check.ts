@@ -2,9 +2,9 @@
 
 import { sharingRemarks } from '../agent/health/shared-disks.js';
 import { HoldfastError } from '../core/errors.js';
+import { isExpectedToFail } from '../core/explain/obstacles.js';
 import { isUsable } from '../core/fencing/watchdog-control.js';
 import { compareText } from '../core/names.js';
-import { isExpectedToFail } from '../core/obstacles.js';
 import { nameOfChoice } from '../core/placement/rules.js';
 import { textsOf } from '../core/problem.js';
 import type { ClusterState, ServiceRecord } from '../core/state/cluster-state.js';

@@ -12,7 +12,6 @@ import { ResourceIndex } from '../manager/resource-index.js';
 import { movesTriedBeforeStop } from '../manager/services/moves.js';
 import type { MigrationRefusal } from '../migration-blocker.js';
 import { missingAddress } from '../migration-network.js';
-import { isExpectedToFail } from '../obstacles.js';
 import type { NodeSelection } from '../placement/placement.js';
 import { problem } from '../problem.js';
 import type { Heartbeat, LrmMode, LrmResult, Obstacle } from '../protocol/messages.js';
@@ -28,6 +27,7 @@ import { mayRun, seeksNode } from '../state/service-states.js';
 import { isStoppable } from '../state/stop-order.js';
 import { nodesToEmpty } from './blocked.js';
 import { laterLoads } from './later-loads.js';
+import { isExpectedToFail } from './obstacles.js';
 
 export interface PreviewedMove {
   readonly sid: string;
