@@ -72,7 +72,13 @@ export class SimResources {
   readonly #cache = new Map<string, ResourceBehaviour>();
   readonly #failures = new Map<string, { start: number; move: number }>();
   /** The operations that have begun and not answered. `isAlive`: their agent is still waiting. */
-  readonly pending = new Set<{ readonly nodeId: number; readonly sid: string; readonly isAlive: () => boolean }>();
+  readonly pending = new Set<{
+    readonly nodeId: number;
+    readonly sid: string;
+    readonly isAlive: () => boolean;
+    readonly operation: SimOperation;
+    readonly beginsMs: number;
+  }>();
   readonly unfit: Unfitness[] = [];
   /** By node id. Each list is replaced when it changes. */
   readonly #blockers = new Map<number, readonly MigrationBlocker[]>();
@@ -396,7 +402,7 @@ class SimDriver implements ResourceDriver {
     const neededMs = limitMs === 0 ? Number.POSITIVE_INFINITY : random.within(behaviour[`${operation}Ms`]);
     const endsMs = beginsMs + Math.min(limitMs, neededMs);
     if (operation !== 'monitor') busyUntilMs.set(sid, endsMs);
-    const pending = { nodeId: this.#world.nodeId, sid, isAlive };
+    const pending = { nodeId: this.#world.nodeId, sid, isAlive, operation, beginsMs };
     resources.pending.add(pending);
     return new Promise((resolve) => {
       const answer: Answer = (result) => {

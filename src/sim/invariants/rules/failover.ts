@@ -391,6 +391,11 @@ export class FailoverChecker {
     if (state === 'recovery' && !hasVanished && this.#recovering.hasHeld(sid, probeWaitMs)) return false;
     if (state === 'recovery' && [...world.resources.pending].some((each) => each.sid === sid && each.isAlive()))
       return true;
+    // Its node cannot start it before the probe has ended for which the manager no longer waited.
+    const probe = [...world.resources.pending].find(
+      (each) => each.sid === sid && each.nodeId === nodeId && each.operation === 'monitor' && each.isAlive(),
+    );
+    if (state === 'started' && probe && this.#recovering.heldWithin(sid, world.nowMs - probe.beginsMs)) return true;
     if (state === 'request_start' || state === 'recovery') return world.nodes.some((node) => isFull(node.nodeId));
     if (state === 'started' && !this.#starting.hasHeld(sid, dependantWaitMs) && this.#hasStoppingDependant(sid))
       return true;
