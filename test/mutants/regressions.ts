@@ -568,4 +568,10 @@ export const regressions: Readonly<Record<string, Regression>> = {
     code: 'this.#hasFailingDisk = failing.length > 0;',
     replacement: 'this.#hasFailingDisk = false;',
   },
+  'failovers-overtake': {
+    title: 'failovers are placed as forecast, in whichever order their probes end',
+    file: 'src/core/manager/planner/planner.ts',
+    code: "intent.cause === 'failover' && awaitsOnlyProbes(resource, round)",
+    replacement: 'false',
+  },
 };

@@ -19,7 +19,7 @@ import { arrivalOn, evacuationOf, transition } from '../transitions.js';
 import { backOffLeftMs } from './back-off.js';
 import { type Cause, causes, type Intent, isIntent, queryOf, type Step } from './intents.js';
 import { reserveMemory } from './reservations.js';
-import { whyStartWaits } from './start-gate.js';
+import { awaitsOnlyProbes, whyStartWaits } from './start-gate.js';
 
 const byUrgency: readonly Urgency[] = ['down', 'requested', 'must-leave', 'should-leave', 'joining', 'optional'];
 
@@ -86,7 +86,10 @@ function isPostponed({ ignoresDisarm, ignoresUnheard, limit }: Cause, { input, m
 function planStart(intent: Intent, round: Round): Step {
   const { resource } = intent;
   const waits = whyStartWaits(resource, round);
-  if (waits !== null) return intent.otherwise?.(waits) ?? null;
+  if (waits !== null) {
+    if (intent.cause === 'failover' && awaitsOnlyProbes(resource, round)) keepPlace(intent, round);
+    return intent.otherwise?.(waits) ?? null;
+  }
   const selection = selectStart(intent, round);
   const { nodeId, reason, lacksMemory } = selection;
   round.starts.set(resource.sid, selection);
@@ -105,6 +108,12 @@ function planStart(intent: Intent, round: Round): Step {
   if (!isSpread) return assignment(resource, round, nodeId, intent.reason?.(reason, nodeId) ?? reason);
   round.placement.assign(resource.sid, nodeId);
   return transition(resource, 'request_start_balance', reason, { nodeId });
+}
+
+/** Probes end in any order. The failovers that overtake this one leave it the node that the forecast has named. */
+function keepPlace(intent: Intent, round: Round): void {
+  const { nodeId } = selectStart(intent, round);
+  if (nodeId !== null) round.placement.assign(intent.resource.sid, nodeId);
 }
 
 /** A resource that requires members of its set has no choice of node. Call this only when they are running. */

@@ -24,6 +24,10 @@ export function whyStartWaits(resource: ServiceRecord, round: Round): string | n
   return null;
 }
 
+export function awaitsOnlyProbes(resource: ServiceRecord, round: Round): boolean {
+  return checks.every((check) => (check(resource, round) !== null) === (check === whyUnprobed));
+}
+
 /** A relocated resource usually ran on its node until a moment ago. If not, it is probed while it is being stopped. */
 function whyUnprobed(resource: ServiceRecord, round: Round): string | null {
   const names = resource.state === 'relocate' ? [] : awaitedProbes(resource, round).map((id) => round.nameOf(id));
