@@ -574,4 +574,10 @@ export const regressions: Readonly<Record<string, Regression>> = {
     code: "intent.cause === 'failover' && awaitsOnlyProbes(resource, round)",
     replacement: 'false',
   },
+  'retry-when-replica-is-current': {
+    title: 'a resource in error is retried as soon as its replica is current again',
+    file: 'src/core/manager/services/failures.ts',
+    code: '(stopFailed || !isCauseGone(resource, round))',
+    replacement: 'true',
+  },
 };

@@ -136,7 +136,19 @@ function isDueAgain(resource: ServiceRecord, failedMs: number, round: Round): bo
   const startPauseMs = Math.min(longestPauseMs, Math.max(shortestPauseMs, grownMs));
   const isPausing =
     round.ageInViewMs(resource) < (stopFailed ? stopPauseMs : startPauseMs) && failedMs < longestPauseMs;
-  if (isPausing || state.disarm !== null) return false;
+  if ((isPausing && (stopFailed || !isCauseGone(resource, round))) || state.disarm !== null) return false;
   if (stopFailed || !isWanted(resource)) return true;
   return nodeForStart(round.placement, sid) !== null;
+}
+
+/** True if its node has reported a reason for the failed start, such as a stale replica, and no longer does. */
+function isCauseGone({ sid, uid, nodeId }: ServiceRecord, { placement, input: { leader, nowMs } }: Round): boolean {
+  const node = placement.node(nodeId);
+  if (node === null || node.isUnchecked(sid)) return false;
+  const hasFault = node.faults.some(({ phase, sids }) => phase !== 'past' && sids.has(sid));
+  const isStale = (node.replicaOf?.(sid)?.state ?? 'current') !== 'current';
+  const subject = `cause for ${sid}`;
+  if (!hasFault && !isStale && !node.obstacles.has(sid)) return leader.lasting.peekMs(subject, uid, nowMs) !== null;
+  leader.lasting.ageMs(subject, uid, nowMs);
+  return false;
 }
