@@ -580,4 +580,10 @@ export const regressions: Readonly<Record<string, Regression>> = {
     code: '(stopFailed || !isCauseGone(resource, round))',
     replacement: 'true',
   },
+  'preview-awaits-health-check': {
+    title: 'a preview expects the first health check of a node to end',
+    file: 'src/core/explain/later-loads.ts',
+    code: 'report.supplies?.isLooking !== true',
+    replacement: 'report.supplies?.isLooking !== false',
+  },
 };

@@ -1,4 +1,4 @@
-/** The memory that the nodes will report once the resources that a forecast stops have released theirs. */
+/** What the nodes will report after a while: their first health checks have ended, and stopped resources have released their memory. */
 
 import { isMeasured, type ManagerInput, resourcesOf } from '../manager/input.js';
 import type { NodeReport } from '../protocol/messages.js';
@@ -8,6 +8,11 @@ import { bytesPerMiB } from '../state/load.js';
 /** manager/memory/limit.ts already discounts the guests that a report lists, as long as they are resources. */
 export function laterLoads(present: ManagerInput, later: ClusterState): Map<number, NodeReport> {
   const loads = new Map(present.loads);
+  for (const [nodeId, report] of present.loads) {
+    if (report.supplies?.isLooking !== true) continue;
+    const { isLooking: _, ...supplies } = report.supplies;
+    loads.set(nodeId, { ...report, supplies });
+  }
   for (const resource of resourcesOf(present)) {
     const { sid, uid, nodeId, memoryMiB } = resource;
     const [report, after] = [loads.get(nodeId ?? 0), later.services[sid]];
