@@ -586,4 +586,10 @@ export const regressions: Readonly<Record<string, Regression>> = {
     code: 'report.supplies?.isLooking !== true',
     replacement: 'report.supplies?.isLooking !== false',
   },
+  'stray-beside-stuck-removal': {
+    title: 'an unwanted copy is stopped although a similar resource is stuck in its removal elsewhere',
+    file: 'src/core/manager/services/services.ts',
+    code: 'replaced !== undefined && !isLeftOver',
+    replacement: 'replaced !== undefined',
+  },
 };

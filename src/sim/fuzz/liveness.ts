@@ -26,6 +26,7 @@ import {
   fitsInMemory,
   freeNodes,
   matesOf,
+  predecessorsOf,
   runsOnIgnored,
   shouldRun,
   waitsForOperator,
@@ -298,8 +299,16 @@ function ofService(world: World, rules: RulesInForce, service: ServiceRecord): P
   );
   if (isBlocked && !isWanted) return unless(false, `waits for a dependant (${state})`, { 'fails-for-good': true });
   if (service.removing) return unless(false, `is still being removed (${state})`);
-  if (state === 'stopped')
-    return [...unless(places.length === 0, 'is stopped, but runs'), ...unless(!isWanted, 'is stopped, but should run')];
+  if (state === 'stopped') {
+    // A copy that may be the workload of a removal is neither adopted, nor stopped on the node of that removal.
+    const holdsUp = (removed: ServiceRecord): boolean =>
+      failsForGood(removed.sid) && places.some((id) => isWanted || id === removed.nodeId);
+    const pleas = { 'fails-for-good': predecessorsOf(world.state, service).some(holdsUp) };
+    return [
+      ...unless(places.length === 0, 'is stopped, but runs', pleas),
+      ...unless(!isWanted, 'is stopped, but should run', pleas),
+    ];
+  }
   if (state === 'request_start' || state === 'recovery') {
     if (service.requested !== 'started')
       return unless(false, `waits to be started, though ${service.requested} is requested`);

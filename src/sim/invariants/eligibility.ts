@@ -40,14 +40,18 @@ export function freeNodes(state: ClusterState, rules: RulesInForce, service: Ser
     const runs = migratesElsewhere || (other?.state === 'started' && other.running);
     return other !== undefined && !runs && shouldRun(state, other);
   });
+  return waits || predecessorsOf(state, service).length > 0
+    ? []
+    : Object.values(state.nodes).filter(({ nodeId }) => couldTake(state, rules, service.sid, nodeId));
+}
+
+/** Returns the removed resources that may be the same workload as one that has yet to run. */
+export function predecessorsOf(state: ClusterState, service: ServiceRecord): ServiceRecord[] {
   const { uid, addedIndex, replaces = [], agent } = service;
   const mayBeReplaced = ({ removal, agent: its }: ServiceRecord): boolean =>
     its === agent || (removal === undefined ? uid === addedIndex : [addedIndex, ...replaces].includes(removal.index));
   const hasRun = tracksReplacements(state) ? service.hasRun : service.isInterrupted || service.state === 'recovery';
-  const isReplacing = !hasRun && Object.values(state.services).some((each) => each.removing && mayBeReplaced(each));
-  return waits || isReplacing
-    ? []
-    : Object.values(state.nodes).filter(({ nodeId }) => couldTake(state, rules, service.sid, nodeId));
+  return hasRun ? [] : Object.values(state.services).filter((each) => each.removing && mayBeReplaced(each));
 }
 
 /** True if the rules allow the resource on that node, together with all its colocated resources. */

@@ -259,7 +259,9 @@ function whileStopped(resource: ServiceRecord, round: Round): Command | null {
   // The probe may have found the resource that it replaces, which is stopped under its own name.
   const seenOn = remainsOn ?? strayOn;
   const replaced = seenOn === undefined ? undefined : round.removals.predecessorOf(resource, seenOn);
-  if (replaced !== undefined)
+  // Neither name should run, and a removal that is stuck on another node will not stop this copy.
+  const isLeftOver = hindrance !== null && replaced?.stopFailed === true && replaced.nodeId !== seenOn;
+  if (replaced !== undefined && !isLeftOver)
     return strayOn === undefined || replaced.nodeId === strayOn ? null : noteFound(resource, strayOn, round);
   if (remainsOn !== undefined) {
     const reason = `parts of it were found on ${round.nameOf(remainsOn)}, which has to stop them first`;
