@@ -88,11 +88,11 @@ export function* previewSteps(
     staying: newlyBlocked(anyway, final),
     warnings: [
       ...migrationWarnings(forecast, baseline),
-      ...newlyWithheld(anyway, final),
+      ...newly(withheldFailbacks, anyway, final).map(([sid, cause]) => `${sid} stays where it is, because ${cause}`),
       ...arrivalWarnings(present, moves),
       ...jobWarnings(present, moves),
       ...warningsOf(anyway.input, final.input),
-      ...newlyMisplaced(anyway, final),
+      ...newly(misplacedResources, anyway, final).map(([sid, why]) => `${sid}: ${why}`),
       ...unsettled,
     ],
   };
@@ -142,13 +142,6 @@ function migrationWarnings({ failedMigrations, moves }: Forecast, baseline: Fore
   });
 }
 
-function newlyWithheld(before: Round, after: Round): string[] {
-  const known = withheldFailbacks(before);
-  return [...withheldFailbacks(after)].flatMap(([sid, cause]) =>
-    known.has(sid) ? [] : `${sid} stays where it is, because ${cause}`,
-  );
-}
-
 /** Names the media and disks that resources would lack on their new nodes. */
 function arrivalWarnings({ loads, state }: ManagerInput, moves: readonly PreviewedMove[]): string[] {
   return [...loads].flatMap(([nodeId, { obstacles }]) => {
@@ -178,9 +171,10 @@ function newlyBlocked(before: Round, after: Round): Preview['staying'] {
   );
 }
 
-function newlyMisplaced(before: Round, after: Round): string[] {
-  const known = misplacedResources(before);
-  return [...misplacedResources(after)].flatMap(([sid, why]) => (known.has(sid) ? [] : `${sid}: ${why}`));
+/** Returns the entries that `find` has only after the change. */
+function newly(find: (round: Round) => ReadonlyMap<string, string>, before: Round, after: Round): [string, string][] {
+  const known = find(before);
+  return [...find(after)].filter(([sid]) => !known.has(sid));
 }
 
 function warningsOf({ rules: was, unheard }: ManagerInput, { rules: is }: ManagerInput): string[] {
