@@ -303,6 +303,8 @@ class SimDriver implements ResourceDriver {
     migrationBlockers: () => (this.type === 'vm' ? this.#world.resources.blockersOn(this.#world.nodeId) : noBlockers),
   };
   readonly #world: DriverSurroundings;
+  /** Like the VM driver, it remembers a failed start that its check has not predicted. */
+  readonly #refusedStarts = new Set<string>();
 
   constructor(type: string, world: DriverSurroundings) {
     this.type = type;
@@ -314,6 +316,9 @@ class SimDriver implements ResourceDriver {
       world.settle();
       const isUnfit = resources.unfit.some((each) => each.isReported && each.sid === sid && each.nodeId === nodeId);
       if (isUnfit) return [{ text: missingDevice, prevents: true, isFinal: true }];
+      // Whoever repairs the node also runs `check --fix`.
+      if (this.#refusedStarts.has(sid) && resources.isUnfit(sid, nodeId))
+        return [{ text: missingDevice, prevents: false, isAdvisory: true, concerns: 'refusal' }];
       if (resources.traits.get(sid)?.unmigratableToId === nodeId)
         return [{ text: refusal, prevents: false, concerns: 'migration' }];
       const advice = { text: refusal, prevents: false, isAdvisory: true, preventsMigration: true } as const;
@@ -333,7 +338,9 @@ class SimDriver implements ResourceDriver {
   }
 
   run(operation: ResourceOperation, resource: ResourceDefinition, timeoutMs?: number): Promise<OperationResult> {
-    const { resources, timeline } = this.#world;
+    const { resources, timeline, nodeId } = this.#world;
+    if (operation === 'start' && this.type === 'vm' && resources.isUnfit(resource.sid, nodeId))
+      this.#refusedStarts.add(resource.sid);
     const result = this.#run(operation, resource, timeoutMs);
     const hasProbe =
       operation !== 'stop' && (resources.traits.has(resource.sid) || resources.neverGetsReady(resource.sid));
