@@ -41,6 +41,30 @@ for (const [name, move] of Object.entries(moves))
     t.same([b.libvirt.domains.size, await textsOn(a), await textsOn(b)], [0, [], []]);
   });
 
+/** The definitions in a snapshot of a running VM. */
+const definitionsWith = (devices: string) =>
+  ['domain', 'inactiveDomain'].map((name) => `<${name}><devices>${devices}</devices></${name}>`).join('');
+const builtInWatchdog = "<watchdog model='itco' action='reset'/>";
+
+for (const [name, move] of Object.entries(moves))
+  t.test(`a snapshot of a Q35 VM follows a ${name} to a libvirt that does not know its watchdog`, async (t) => {
+    const { cluster, a, b } = await runningVm(t);
+    const card = "<watchdog model='i6300esb' action='reset'/>";
+    takeSnapshot(a.domain, 'one', definitionsWith(card + builtInWatchdog));
+    await move(cluster, b);
+    t.same([b.snapshots, await textsOn(b)], [['one'], []]);
+    t.ok(b.domain.snapshots.get('one')?.includes(definitionsWith(card)));
+  });
+
+t.test('a snapshot keeps a built-in watchdog that the operator has configured', async (t) => {
+  const { cluster, a, b } = await runningVm(t);
+  b.libvirt.version = 11_003_000;
+  const content = definitionsWith(builtInWatchdog.replace('reset', 'none'));
+  takeSnapshot(a.domain, 'one', content);
+  await moves.relocation(cluster, b);
+  t.ok(b.domain.snapshots.get('one')?.includes(content));
+});
+
 t.test('snapshots are removed for a migration only if the cluster has them, and return if it fails', async (t) => {
   const { cluster, a, b } = await runningVm(t);
   takeSnapshot(a.domain, 'one');

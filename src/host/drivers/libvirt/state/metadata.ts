@@ -5,8 +5,8 @@
 
 import { z } from 'zod';
 import { parseXml } from '../../../os/xml.js';
-import { unindented } from '../definitions/definition.js';
-import { childOf } from '../domain.js';
+import { edited, unindented } from '../definitions/definition.js';
+import { childOf, devicesOf } from '../domain.js';
 import { lostCheckpoints } from './bitmaps.js';
 import type { Kind, Subject } from './kind.js';
 
@@ -27,7 +27,9 @@ export const snapshots = kindOf({
   item: 'snapshots',
   rereadMs: 50_000,
   ifTooLarge: 'it cannot be live-migrated, and its newest snapshots stay behind in a move: delete some',
-  list: ({ libvirt }, path) => libvirt.snapshotsOf(path),
+  async list({ libvirt }, path) {
+    return (await libvirt.snapshotsOf(path)).map(({ xml, isCurrent }) => ({ xml: migratable(xml), isCurrent }));
+  },
   async redefine({ libvirt }, path, records) {
     for (const record of records) await libvirt.redefineSnapshot(path, record);
   },
@@ -92,6 +94,20 @@ function kindOf({ item, list, redefine, clear, ...traits }: Catalogue): Kind {
       return null;
     },
   };
+}
+
+/**
+ * libvirt prints the definitions in a snapshot only in its own form. Since 9.1 it lists the watchdog that every Q35 machine has,
+ * for which older versions refuse the record. Newer ones add it again.
+ */
+function migratable(snapshot: string): string {
+  const builtIn = parseXml(snapshot)
+    .children.flatMap(devicesOf)
+    .filter(({ place }) => snapshot.slice(place.from, place.to) === "<watchdog model='itco' action='reset'/>");
+  return edited(
+    snapshot,
+    builtIn.map(({ place }) => ({ ...place, by: '' })),
+  );
 }
 
 function recordsIn(state: Buffer | null): Records {
