@@ -127,7 +127,8 @@ export async function internalSnapshot(step: Step, node: number): Promise<boolea
 }
 
 export function noteSnapshot({ hosts, vm }: Step, name: string, exists: boolean | null): void {
-  vm.snapshots = [...vm.snapshots.filter((each) => each.name !== name), { name, exists, changedMs: hosts.nowMs() }];
+  const others = vm.snapshots.filter((each) => each.name !== name);
+  vm.snapshots = [...others, { name, exists, changedMs: hosts.nowMs(), node: vm.owner }];
 }
 
 /** These records may be there or not from now on. */

@@ -54,7 +54,7 @@ async function takeStep(
   const known = [...commands, ...(hosts.real ? realCommands(hosts.real) : [])];
   const [command, fault] = [chosen(random, known, weightOf), chosen(random, faults, weightOf)];
   const stopped = command.needsStopped && vms.find(({ isWanted }) => !isWanted);
-  const withSnapshot = command.needsSnapshot && vms.findLast(({ snapshots }) => snapshots.some(({ exists }) => exists));
+  const withSnapshot = command.needsSnapshot && random.pick(vms.filter(hasSnapshot));
   const vm = stopped ?? withSnapshot ?? chosen(random, vms, () => 1);
   const other = chosen(random, hosts.nodes, (node) => (node === vm.owner ? 0 : 1));
   const orders = [
@@ -70,12 +70,14 @@ async function takeStep(
   const order = command.isAlone ? 'command' : chosen(random, orders, () => 1);
   const step = { ...given, vm, other, order } as const;
   const [commandNode, faultNode] = [random.chance(0.9) ? vm.owner : other, random.chance(0.7) ? vm.owner : other];
-  const runCommand = async (): Promise<void> =>
-    note(
-      command.name,
-      `of ${vm.sid} on node${commandNode} (other: node${other})`,
-      await command.run(step, commandNode),
-    );
+  const runCommand = async (): Promise<void> => {
+    const text = `of ${vm.sid} on node${commandNode} (other: node${other})`;
+    const isDone = await command.run(step, commandNode).catch((error: unknown) => {
+      note(command.name, text);
+      throw error;
+    });
+    note(command.name, text, isDone);
+  };
   if (order === 'command' || order === 'command first') await runCommand();
   if (order === 'command') return;
   note(fault.name, `on node${faultNode} (${vm.sid} on node${vm.owner}, other: node${other})`);
@@ -121,6 +123,10 @@ async function addVm(hosts: Hosts, number: number, machineType: string): Promise
     snapshots: [],
     backupSeries: 0,
   };
+}
+
+function hasSnapshot({ snapshots }: Vm): boolean {
+  return snapshots.some(({ exists }) => exists);
 }
 
 function weightOf({ weight }: { readonly weight: number }): number {

@@ -30,10 +30,19 @@ export interface Vm {
   isUndefined: boolean;
   /** The memory with which it ran before this step. Null: it has to boot, so with the accepted definition. */
   liveKiB: number | null;
-  /** Every internal snapshot that it has had. `exists` is null if its record may have been lost. */
-  snapshots: readonly { readonly name: string; readonly exists: boolean | null; readonly changedMs: number }[];
+  /** Every internal snapshot that it has had. */
+  snapshots: readonly Snapshot[];
   /** Part of the name of its checkpoints. */
   backupSeries: number;
+}
+
+export interface Snapshot {
+  readonly name: string;
+  /** Null if its record may have been lost. */
+  readonly exists: boolean | null;
+  /** When it was taken or deleted, and the VM's owner at that time. */
+  readonly changedMs: number;
+  readonly node: number;
 }
 
 const pollMs = 200;

@@ -9,6 +9,7 @@ import {
   noteSnapshot,
   type Step,
 } from './actions.js';
+import { type Snapshot, settle, type Vm } from './checker.js';
 import { factsOf, mediumDrive, type RealHosts, writableOf } from './hosts.js';
 
 /** Time in which a move that did not wait would have ended a backup. */
@@ -23,7 +24,7 @@ export function realCommands(real: RealHosts): CommandRow[] {
     { name: 'resize', weight: 4, run: resize },
     { name: 'internal snapshot', weight: 4, run: (step) => internalSnapshot(step, step.vm.owner), isAlone: true },
     { name: 'snapshot-delete', weight: 3, run: deleteSnapshot, isAlone: true, needsSnapshot: true },
-    { name: 'snapshot-revert', weight: 4, run: revert, isAlone: true, needsSnapshot: true },
+    { name: 'snapshot-revert', weight: 4, run: using(revert), isAlone: true, needsSnapshot: true },
     { name: 'backup', weight: 6, run: using(backup) },
     { name: 'move during a backup', weight: 5, run: using(moveDuringBackup), isAlone: true },
     { name: 'insert', weight: 7, run: using(insert) },
@@ -54,27 +55,59 @@ async function deleteSnapshot(step: Step): Promise<boolean> {
   return isDone;
 }
 
-/** A snapshot brings back its definition, so the administrator picks one that has the present disks. */
-async function revert(step: Step): Promise<boolean> {
-  const { hosts, random, vm } = step;
-  const { uuid, vda, vdb } = vm.accepted;
-  const virsh = (verb: string, ...args: readonly string[]) => hosts.virsh(vm.owner, verb, uuid, ...args);
-  const name = random.pick(vm.snapshots.filter(({ exists }) => exists))?.name;
-  const record = name === undefined || !vm.isWanted ? null : await virsh('snapshot-dumpxml', name);
-  const taken = /<domain type=.*<\/domain>/s.exec(record ?? '')?.[0];
-  if (name === undefined || taken === undefined || factsOf(taken).name !== vm.accepted.name) return false;
-  if (writableOf(taken).join() !== [vda, vdb ?? []].flat().join()) return false;
+/** If the VM has no suitable snapshot, the administrator takes one, and moves the VM before reverting to it. */
+async function revert(real: RealHosts, step: Step): Promise<boolean> {
+  const { hosts, random, vm, vms } = step;
+  if (!vm.isWanted) return false;
+  if ((await revertible(step)).length === 0 && (await internalSnapshot(step, vm.owner))) {
+    await announcedMove(step, vm.owner);
+    await settle(hosts, vms);
+  }
+  const snapshot = random.pick(await revertible(step));
+  if (snapshot === undefined) return false;
+  const virsh = (verb: string, ...args: readonly string[]) => hosts.virsh(vm.owner, verb, vm.accepted.uuid, ...args);
   // QEMU reverts no disk that has bitmaps.
   await deleteCheckpoints(step, vm.owner);
-  const isDone = (await virsh('snapshot-revert', name, '--force', '--running')) !== null;
+  await deleteOldBitmaps(step);
+  const isDone = (await virsh('snapshot-revert', snapshot.name, '--force', '--running')) !== null;
   if ((await virsh('domstate'))?.trim() === 'paused') await virsh('resume');
   const [defined, live] = [await virsh('dumpxml', '--inactive'), await virsh('dumpxml')];
   if (defined !== null) noteEdit(step, vm.owner, true, factsOf(defined));
   if (live !== null) vm.liveKiB = factsOf(live).memoryKiB;
+  if (isDone && snapshot.node !== vm.owner) real.count('revert on another node');
   return isDone;
 }
 
+/** A snapshot brings back its definition, so only those will do that have the VM's present name and disks. */
+async function revertible({ hosts, vm }: Step): Promise<Snapshot[]> {
+  const outline = (xml: string | null): string | null => {
+    const domain = /<domain type=.*<\/domain>/s.exec(xml ?? '')?.[0];
+    return domain === undefined ? null : [factsOf(domain).name, ...writableOf(domain)].join();
+  };
+  const present = outline(await hosts.virsh(vm.owner, 'dumpxml', vm.accepted.uuid));
+  const found: Snapshot[] = [];
+  for (const snapshot of present === null ? [] : vm.snapshots.filter(({ exists }) => exists))
+    if (outline(await hosts.virsh(vm.owner, 'snapshot-dumpxml', vm.accepted.uuid, snapshot.name)) === present)
+      found.push(snapshot);
+  return found;
+}
+
+/** Removes the bitmaps that `undefine` has left. One of the present series stays, because Holdfast would have lost its record. */
+async function deleteOldBitmaps({ hosts, vm }: Step): Promise<void> {
+  const monitor = (execute: string, args: object) =>
+    hosts.virsh(vm.owner, 'qemu-monitor-command', vm.accepted.uuid, JSON.stringify({ execute, arguments: args }));
+  const answer = await monitor('query-named-block-nodes', { flat: true });
+  type BlockNode = { 'node-name': string; 'dirty-bitmaps'?: { name: string }[] };
+  for (const node of (JSON.parse(answer ?? '{}') as { return?: BlockNode[] }).return ?? [])
+    for (const { name } of node['dirty-bitmaps'] ?? [])
+      if (name !== checkpointOf(vm)) await monitor('block-dirty-bitmap-remove', { node: node['node-name'], name });
+}
+
 // ---- backups ----
+
+function checkpointOf({ backupSeries }: Vm): string {
+  return `full${backupSeries}`;
+}
 
 async function deleteCheckpoints({ hosts, vm }: Step, node: number): Promise<void> {
   const names = (await hosts.virsh(node, 'checkpoint-list', vm.accepted.uuid, '--name')) ?? '';
@@ -94,7 +127,7 @@ async function beginBackup(real: RealHosts, step: Step, node: number): Promise<b
   const place = `/var/tmp/backup${number}`;
   const job = `<domainbackup mode='pull'><server transport='unix' socket='${place}.sock'/>
     <disks><disk name='vda' type='file'><scratch file='${place}.scratch'/></disk></disks></domainbackup>`;
-  const checkpoint = `<domaincheckpoint><name>full${vm.backupSeries}</name>
+  const checkpoint = `<domaincheckpoint><name>${checkpointOf(vm)}</name>
     <disks><disk name='vda' checkpoint='bitmap'/></disks></domaincheckpoint>`;
   const files = [real.share('backup.xml', job), real.share('checkpoint.xml', checkpoint)];
   const isBegun = (await hosts.virsh(node, 'backup-begin', uuid, ...files)) !== null;
