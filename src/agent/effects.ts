@@ -245,7 +245,7 @@ export class ShutdownPreparation {
   #answer(clean: boolean): Promise<void> {
     if (clean) return this.#released();
     const text =
-      'a resource could not be stopped, so the watchdog stays armed: shut this node down now, before it is reset';
+      'a resource could not be stopped, so an armed watchdog stays armed: shut this node down now, before it is reset';
     return Promise.reject(new HoldfastError('HF_AGENT', text));
   }
 }

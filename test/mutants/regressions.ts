@@ -592,4 +592,10 @@ export const regressions: Readonly<Record<string, Regression>> = {
     code: 'replaced !== undefined && !isLeftOver',
     replacement: 'replaced !== undefined',
   },
+  'shutdown-with-stray': {
+    title: 'a node that was declared fenced reboots, although a resource was started there by hand',
+    file: 'src/core/node/shutdown/shutdown.ts',
+    code: '!gone && hasOnlyStrays(node, cluster, shutdown, nowMs)',
+    replacement: 'false',
+  },
 };

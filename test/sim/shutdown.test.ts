@@ -77,3 +77,17 @@ t.test('an empty node goes down although the others can commit nothing', async (
   t.equal(last.up, false);
   t.same(world.violations, []);
 });
+
+t.test('a node without a watchdog shuts down, although a resource was started there by hand', async (t) => {
+  const nodes = [1, 2, 3].map((nodeId) => ({ nodeId, name: `node${nodeId}`, hasNoWatchdog: nodeId === 3 }));
+  const world = newWorld({ seed: 1, nodes: 3, options: { nodes } });
+  await world.run(10_000);
+  await Promise.all([world.request('node1', add('ct:1', { requested: 'stopped' })), world.runFor(10_000)]);
+  const host = world.node(3);
+  host.setRunning('ct:1', true);
+  const isFound = (): boolean => world.state.services['ct:1']?.nodeId === host.nodeId;
+  t.ok(await world.runUntil(isFound, world.nowMs + 600_000));
+  host.shutDown('poweroff');
+  t.ok(await world.runUntil(() => !host.up, world.nowMs + 60_000));
+  t.same(world.violations, []);
+});

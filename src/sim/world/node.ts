@@ -406,7 +406,7 @@ export class SimNode implements Machine {
   /**
    * Shuts the node down cleanly: the agent prepares the shutdown according to the shutdown policy, then the power goes
    * off. After `reboot` the node is back after `offMs`. If a resource cannot be stopped, the agent exits and the
-   * watchdog resets the node.
+   * watchdog resets the node, if it is armed.
    */
   shutDown(kind: 'reboot' | 'poweroff', offMs = 5_000): void {
     const process = this.#process;
@@ -421,7 +421,8 @@ export class SimNode implements Machine {
     else
       process.state.deliver(() => {
         const prepared = process.agent.prepareShutdown(kind);
-        prepared.then(() => process.agent.stop()).then(off, () => this.#process === process && this.endAgent());
+        const fail = (): unknown => this.#process === process && (this.isWatchdogArmed ? this.endAgent() : off());
+        prepared.then(() => process.agent.stop()).then(off, fail);
       });
   }
 

@@ -15,7 +15,7 @@
 import { isCounting, releaseWatchdog } from '../../fencing/watchdog-control.js';
 import type { LocalResource } from '../../lrm/local-resource.js';
 import { cannotStop } from '../../lrm/local-resource.js';
-import { allStopped, needsProtection } from '../../lrm/report.js';
+import { allStopped, needsProtection, strays } from '../../lrm/report.js';
 import { sometimes } from '../../marks.js';
 import { type Effect, notice } from '../../protocol/effects.js';
 import type { LrmMode } from '../../protocol/messages.js';
@@ -40,6 +40,8 @@ import { isAlone, longestStayMs, whyShutdownWaits } from './staying.js';
 const unheardMs = 30_000;
 /** Time for the other nodes to take what was stopped here, if something else cannot be stopped. */
 const handOverMs = 10_000;
+/** Time for the manager to adopt what was started here by hand, which is then stopped or moved like any resource. */
+const adoptionMs = 30_000;
 
 export function onShutdown({ node, cluster, nowMs, effects }: Turn, kind: ShutdownKind): void {
   if (node.shutdown !== null && node.shutdown.kind !== 'restart') return;
@@ -176,6 +178,17 @@ function isStuck(node: LocalNode, cluster: ClusterPart, shutdown: Shutdown, nowM
   return isTaken || !handsOver || nowMs - shutdown.stuckSinceMs >= handOverMs;
 }
 
+/**
+ * True if only strays keep this node up, and the manager has not adopted them. It cannot on a node without an armed watchdog,
+ * so they are left to the host's own shutdown.
+ */
+function hasOnlyStrays(node: LocalNode, cluster: ClusterPart, shutdown: Shutdown, nowMs: number): boolean {
+  const { lrm, isolation } = cluster;
+  const { length } = nowMs - shutdown.sinceMs < adoptionMs ? [] : strays(lrm);
+  if (length === 0 || !hasProbed(node, cluster) || !allStopped(lrm, isolation.areMovesOver, length)) return false;
+  return whyShutdownWaits(node, cluster, nowMs) === null;
+}
+
 /** Continues the node's shutdown. It is called after every event. */
 export function prepareShutdown({ node, cluster, nowMs, effects }: Turn): void {
   const { shutdown } = node;
@@ -195,9 +208,13 @@ export function prepareShutdown({ node, cluster, nowMs, effects }: Turn): void {
     stopped && (alone || isUnheard || (isKnown && !stays)) && whyShutdownWaits(node, cluster, nowMs) === null;
   // A restarted agent that has handed over will never know more, see heartbeat-disk/isolation.ts.
   const isUnsure = alone && cluster.isolation.phase === 'withdrawn' && !cluster.acting.hasKnownAll;
-  if (!gone && !isUnsure && !isStuck(node, cluster, shutdown, nowMs)) return;
+  const isLeft = !gone && hasOnlyStrays(node, cluster, shutdown, nowMs);
+  if (!gone && !isUnsure && !isLeft && !isStuck(node, cluster, shutdown, nowMs)) return;
   shutdown.prepared = true;
-  const doubt = isUnsure ? 'this agent may not know of all resources' : 'a resource cannot be stopped';
+  const left = isLeft
+    ? 'a resource that was started outside Holdfast is still running'
+    : 'a resource cannot be stopped';
+  const doubt = isUnsure ? 'this agent may not know of all resources' : left;
   finish(cluster, gone ? null : doubt, effects);
 }
 
@@ -205,8 +222,10 @@ export function prepareShutdown({ node, cluster, nowMs, effects }: Turn): void {
 function finish({ watchdog }: ClusterPart, doubt: string | null, effects: Effect[]): void {
   const clean = doubt === null;
   if (!clean) {
-    const text = `${doubt}: the watchdog stays armed, and resets this node if it does not go down`;
-    notice(effects, 'watchdog', 'error', text);
+    const effect = isCounting(watchdog)
+      ? 'the watchdog stays armed, and resets this node if it does not go down'
+      : 'it ends with this node';
+    notice(effects, 'watchdog', 'error', `${doubt}: ${effect}`);
   } else {
     releaseWatchdog(watchdog, effects);
   }
