@@ -33,8 +33,9 @@ export async function operate(
   watch: MoveWatch | undefined,
   drbd?: AgentDrbd,
 ): Promise<OperationOutcome & Pick<OperationResult, 'definition' | 'summary' | 'paused'>> {
-  const { operationId, isToResume } = effect;
-  const service = resource.isToResume === isToResume ? resource : { ...resource, isToResume };
+  const { operationId, isToResume, sparesJob } = effect;
+  const isAsDescribed = resource.isToResume === isToResume && !sparesJob;
+  const service = isAsDescribed ? resource : { ...resource, isToResume, ...(sparesJob && { sparesJob }) };
   const type = typeOf(service.sid);
   const driver = drivers.get(type);
   if (driver === undefined) {

@@ -35,6 +35,11 @@ export interface ResourceDefinition extends Partial<CommonSettings> {
    * with the outcome `running`.
    */
   readonly isStoppedForStorage?: boolean;
+  /**
+   * It is being stopped only for a move. If it has a job such as a backup, the stop must leave it alone, with the outcome
+   * `running` and `hasJob`: the manager may have decided before it knew of the job.
+   */
+  readonly sparesJob?: true;
 }
 
 /**

@@ -9,8 +9,9 @@ export type Outcome =
   /**
    * It was seen running. `awaitsProbe`: it has a health probe, which has not succeeded yet and still has time to.
    * `isProbeOverdue`: that time is over, so its dependants no longer wait.
+   * `hasJob`: a stop for a move has not begun, because it would abort a user's job.
    */
-  | { readonly outcome: 'running'; readonly awaitsProbe?: true; readonly isProbeOverdue?: true }
+  | { readonly outcome: 'running'; readonly awaitsProbe?: true; readonly isProbeOverdue?: true; readonly hasJob?: true }
   /**
    * No part of it was found running here. `hasVanished`: it ran here and was not seen to stop, so it may have been
    * migrated to any node. It must not be restarted before the other nodes have probed it.

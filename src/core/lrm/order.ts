@@ -75,7 +75,7 @@ function blockerOf(
   return sid === undefined ? null : { sid, role: 'requirement' };
 }
 
-function causeOf(lrm: Lrm, local: LocalResource, resource: ServiceRecord, permission: Permission): StopCause {
+export function causeOf(lrm: Lrm, local: LocalResource, resource: ServiceRecord, permission: Permission): StopCause {
   if (!isRunning(local) || isDoomed(lrm, resource) || failedRequirement(lrm, resource) !== null) return 'recovery';
   if (rightsOf[permission.standing].stopsAll) return 'drain';
   if (resource.state === 'relocate') return 'move';

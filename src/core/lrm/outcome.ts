@@ -390,6 +390,12 @@ function afterStop(result: Result): void {
     tell(result, 'info', `${sid} was not killed, because a last probe did not confirm its storage fault`);
     return;
   }
+  if (outcome.outcome === 'running' && outcome.hasJob) {
+    observe(lrm, local, seenRunning(outcome));
+    if (isAsked) giveUp(request, 'busy', outcome.detail);
+    tell(result, 'info', `${sid} stays here, because ${outcome.detail}`);
+    return;
+  }
   // A resource that was only being moved may keep running here. A monitor finds out whether it still does.
   observe(lrm, local, isAsked && resource.state === 'relocate' ? 'undetermined' : 'left-over');
   backOff(result, 'failure', retryMs);

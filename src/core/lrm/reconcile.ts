@@ -21,7 +21,7 @@ import {
   type Permission,
   wake,
 } from './lrm.js';
-import { failedRequirement, isBlocked, noteReadiness } from './order.js';
+import { causeOf, failedRequirement, isBlocked, noteReadiness } from './order.js';
 import { admit, type DueOperation } from './queue.js';
 import { backOffAt, finish, giveUp, hasGivenUpStopping } from './request.js';
 import { rightsOf } from './standing.js';
@@ -99,7 +99,8 @@ export function reconcile(lrm: Lrm, permission: Permission, nowMs: number, effec
     const isRepeated = operation === 'start' && local.request.storageWait !== null;
     if (operation !== 'monitor' && !isRepeated) announce(lrm, local, resource, operation, permission, effects);
     const limitMs = operation === 'stop' ? stopLimitMs(permission, state, resource, nowMs) : null;
-    begin(lrm, local, resource, operation, effects, limitMs);
+    const sparesJob = operation === 'stop' && limitMs === null && isOnlyMoved(lrm, local, resource, permission);
+    begin(lrm, local, resource, operation, effects, limitMs, sparesJob);
   }
   lrm.overdue = overdue;
   lrm.nextRoutine = { standing, atMs: routineMs };
@@ -114,6 +115,13 @@ function mustCancel(lrm: Lrm, local: LocalResource, resource: ServiceRecord, { i
   // A job may take hours, and a stop must not wait for it.
   if (local.awaitsJob && (resource.requested !== 'started' || resource.removing)) return true;
   return failedRequirement(lrm, resource) !== null || isHandingOver(resource.targetId);
+}
+
+/** True if the resource could just as well keep running here for now. */
+function isOnlyMoved(lrm: Lrm, local: LocalResource, resource: ServiceRecord, permission: Permission): boolean {
+  const isWanted = resource.requested === 'started' && !resource.removing;
+  const isNodeStaying = !permission.isLeaving && lrm.state !== null && !isShutDown(lrm.state);
+  return isWanted && isNodeStaying && causeOf(lrm, local, resource, permission) === 'move';
 }
 
 function isForeign(lrm: Lrm, resource: ServiceRecord | undefined): boolean {
@@ -312,6 +320,7 @@ export function begin(
   operation: Operation,
   effects: Effect[],
   limitMs: number | null = null,
+  sparesJob = false,
 ): void {
   assert(
     operation === 'monitor' || operation === 'stop' || isMine(lrm, resource),
@@ -331,7 +340,8 @@ export function begin(
   const timeoutMs = operation === 'stop' && limitMs !== null ? Math.min(ownMs ?? limitMs, limitMs) : ownMs;
   const targetId = operation === 'migrate' ? resource.targetId : null;
   const isToResume = local.arrivesPaused || isDueToResume(lrm, resource);
-  effects.push({ type: 'operate', operationId, operation, service: resource, timeoutMs, targetId, isToResume });
+  const details = { timeoutMs, targetId, isToResume, ...(sparesJob && { sparesJob }) };
+  effects.push({ type: 'operate', operationId, operation, service: resource, ...details });
 }
 
 /** Null: the driver's default. A migration is cancelled by `reconcile` instead. */

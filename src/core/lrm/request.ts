@@ -11,19 +11,21 @@ import type { Outcome } from './evidence.js';
  * - `start-failed`: all attempts have failed. `unable`: they would always fail on this node.
  * - `stop-failed`: it, or a dependant, cannot be stopped.
  * - `spared`: it was due to be killed because its storage was hung, but the storage recovered first.
+ * - `busy`: it was due to be stopped for a move, but has a job such as a backup. It is still stopped if everything has to be.
  * - `unanswered`: for too long, no operation could begin, or its condition could not be determined.
  */
-export type Phase = 'pending' | 'done' | 'start-failed' | 'unable' | 'stop-failed' | 'spared' | 'unanswered';
+export type Phase = 'pending' | 'done' | 'start-failed' | 'unable' | 'stop-failed' | 'spared' | 'busy' | 'unanswered';
 type Failure = Exclude<Phase, 'pending' | 'done'>;
 
 /** The phases that may follow each one. Any other news changes nothing, so a request that was given up stays so. */
 const successors: Readonly<Record<Phase, readonly Phase[]>> = {
-  pending: ['done', 'start-failed', 'unable', 'stop-failed', 'spared', 'unanswered'],
+  pending: ['done', 'start-failed', 'unable', 'stop-failed', 'spared', 'busy', 'unanswered'],
   done: ['stop-failed', 'spared', 'unanswered'],
   'start-failed': ['stop-failed', 'unanswered'],
   unable: ['stop-failed', 'unanswered'],
   'stop-failed': [],
   spared: ['stop-failed'],
+  busy: ['stop-failed', 'unanswered'],
   unanswered: ['stop-failed'],
 };
 

@@ -44,6 +44,8 @@ export type Effect =
       readonly targetId: number | null;
       /** The resource has arrived by a migration while paused on an I/O error, and has to be resumed. */
       readonly isToResume: boolean;
+      /** This stop is only for a move, so it must not abort a user's job. */
+      readonly sparesJob?: true;
     }
   /** Cancel a migration. Its `outcome` is still expected. This may come more than once. */
   | { readonly type: 'cancel'; readonly operationId: number }

@@ -349,7 +349,7 @@ class SimDriver implements ResourceDriver {
 
   #run(
     operation: ResourceOperation,
-    { sid, isToResume, isStoppedForStorage, place }: ResourceDefinition,
+    { sid, isToResume, isStoppedForStorage, sparesJob, place }: ResourceDefinition,
     timeoutMs?: number,
   ): Promise<OperationResult> {
     const { supplies, nodeId, bootId, resources, isRunning } = this.#world;
@@ -367,21 +367,30 @@ class SimDriver implements ResourceDriver {
     const isSpared =
       isStoppedForStorage && isRunning(sid) && supplies.storage(nodeId, storageOf(sid)).state === 'works';
     if (operation === 'stop' && isSpared) return this.operate('monitor', sid, null);
+    if (sparesJob && this.#hasJob(sid)) {
+      resources.refused.add(sid);
+      return this.operate('monitor', sid, null).then((result) =>
+        result.outcome === 'running' ? { ...result, hasJob: true, detail: 'simulated: it has a job' } : result,
+      );
+    }
     // A stop is forced when its time is up.
     return this.operate(operation, sid, null, operation === 'stop' ? timeoutMs : undefined);
   }
 
+  #hasJob(sid: string): boolean {
+    const { resources, nodeId, isRunning } = this.#world;
+    return isRunning(sid) && resources.blockersOn(nodeId).some((each) => each.sid === sid && resources.jobs.has(each));
+  }
+
   /** Begins a migration when the resource has no job any more, or the migration is cancelled. */
   protected afterJob(sid: string, watch: MoveWatch, begin: () => Promise<OperationResult>): Promise<OperationResult> {
-    const { resources, nodeId, timeline, deliver, isRunning } = this.#world;
-    const hasJob = (): boolean =>
-      isRunning(sid) && resources.blockersOn(nodeId).some((each) => each.sid === sid && resources.jobs.has(each));
-    if (!hasJob()) return begin();
+    const { resources, timeline, deliver } = this.#world;
+    if (!this.#hasJob(sid)) return begin();
     resources.refused.add(sid);
     watch.onProgress('simulated: it waits for its job', true);
     return new Promise((resolve) => {
       const poll = (): void => {
-        if (hasJob() && !watch.cancelled.aborted) timeline.after(jobPollMs, poll);
+        if (this.#hasJob(sid) && !watch.cancelled.aborted) timeline.after(jobPollMs, poll);
         else deliver(() => resolve(begin()));
       };
       timeline.after(jobPollMs, poll);

@@ -580,3 +580,33 @@ t.test('a copy of a resource is no longer reported once the resource has left th
   handleDuplicates(lrm, permission, 60_000, effects);
   t.match(notices(effects), [/is assigned to node2/, /is no longer managed/]);
 });
+
+t.test('only a stop for a move spares a job, and an isolated node stops the resource all the same', async (t) => {
+  const relocating = (changes: Partial<Permission>, prepare: (state: ClusterState) => unknown = () => undefined) => {
+    const { lrm, state, tick, finish } = world(true);
+    tick(0);
+    finish('running', '', 100);
+    apply(state, nodeUp(2), 4);
+    apply(state, serviceState(state, 'ocf:a', 'relocate', 1, 2), 5);
+    prepare(state);
+    follow(lrm, state, 6);
+    const stops = (more: Partial<Permission>, nowMs: number): boolean[] => {
+      const effects: Effect[] = [];
+      reconcile(lrm, { ...permission, ...more }, nowMs, effects);
+      return effects.flatMap((each) =>
+        each.type === 'operate' && each.operation === 'stop' ? each.sparesJob === true : [],
+      );
+    };
+    return { lrm, stops, spares: stops(changes, 200) };
+  };
+  t.strictSame(relocating({ isLeaving: true }).spares, [false], 'the node is shutting down');
+  t.strictSame(relocating({ standing: 'isolated' }).spares, [false]);
+  const stop = (state: ClusterState) => apply(state, { type: 'resource-stop', sid: 'ocf:a', timeoutS: null }, 6);
+  t.strictSame(relocating({}, stop).spares, [false], 'a stop was requested meanwhile');
+
+  const { lrm, stops, spares } = relocating({ isDraining: true });
+  t.strictSame(spares, [true]);
+  const spared = { outcome: 'running', hasJob: true, detail: 'a backup', monitorIntervalMs: 10_000 } as const;
+  onOutcome(lrm, { operationId: lrm.nextOperationId - 1, ...spared }, 300, []);
+  t.strictSame([stops({}, 400), stops({ standing: 'isolated' }, 500)], [[], [false]]);
+});

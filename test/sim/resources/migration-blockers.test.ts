@@ -95,6 +95,28 @@ t.test('a relocation that would abort a backup is refused', async (t) => {
   t.ok(await within(world, 30, () => hostsOf(world, 'vm:1') === '1'));
 });
 
+for (const [name, kind, sid] of [
+  ['a relocation', 'relocate', 'vm:1'],
+  ['the restart of a guest that does not migrate live', 'migrate', 'ct:1'],
+] as const)
+  t.test(`${name} aborts no backup that began just before it`, async (t) => {
+    const { world, operations } = await onNode3(sid);
+    const move = { type: 'resource-move', sid, kind, nodeId: 1 } as const;
+    const end = world.resources.block(sid, 3, false, true);
+    await request(world, move);
+    await world.runFor(30_000);
+    t.strictSame([operations, hostsOf(world, sid)], [[], '3']);
+    t.match(world.state.services[sid], {
+      state: 'started',
+      order: null,
+      reason: /node1 failed: simulated: it has a job/,
+    });
+    end();
+    await request(world, move);
+    await world.runFor(30_000);
+    t.strictSame([operations, hostsOf(world, sid), world.violations], [['stop', 'start'], '1', []]);
+  });
+
 t.test('a drain says which backup it waits for', async (t) => {
   const { world } = await onNode3('vm:1');
   world.resources.block('vm:1', 3, false, true);

@@ -164,6 +164,21 @@ t.test('shared directories are located like disks', async (t) => {
 
 // ---- jobs ----
 
+for (const [job, isBlockJob] of [
+  ['backup', true],
+  ['none', true],
+  ['dump', false],
+] as const)
+  t.test(`a stop for a move aborts no job that has just begun (${job})`, async (t) => {
+    const { a } = await runningVm(t);
+    const stop = () => a.driver.run('stop', { ...a.resource('assigned'), sparesJob: true });
+    a.setJob(job, isBlockJob);
+    t.match(await stop(), { outcome: 'running', hasJob: true, detail: /of it is running$/ });
+    t.same([a.domain.state, a.driver.guests.migrationBlockers().length], [domainStates.running, 1]);
+    a.setJob('none');
+    t.match(await stop(), { outcome: 'stopped' });
+  });
+
 for (const [job, isBlockJob, words] of [
   ['backup', true, 'a backup'],
   ['none', true, 'a block job'],

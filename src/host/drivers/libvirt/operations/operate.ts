@@ -54,6 +54,11 @@ export async function operate(
       const { result } = await stateOf(host, vm.domain, path);
       if (result.outcome === 'running') return result;
     }
+    const job = resource.sparesJob ? await awaitedJob(host, vm.domain) : null;
+    if (job !== null) {
+      const { result } = await stateOf(host, vm.domain, path);
+      if (result.outcome === 'running') return { ...result, hasJob: true, detail: `${job} of it is running` };
+    }
     // A forced stop has no time for anything else.
     if (timeoutMs === 0) return stop(host, vm, path, killFromMs);
     const result = await stopCleanly(host, vm, path, killFromMs);
