@@ -598,4 +598,10 @@ export const regressions: Readonly<Record<string, Regression>> = {
     code: '!gone && hasOnlyStrays(node, cluster, shutdown, nowMs)',
     replacement: 'false',
   },
+  'failover-keeps-its-node': {
+    title: 'a failover that was overtaken starts on the node that was kept for it',
+    file: 'src/core/manager/planner/planner.ts',
+    code: 'kept?.uid !== uid ||',
+    replacement: 'kept?.uid !== -uid ||',
+  },
 };

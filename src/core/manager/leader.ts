@@ -3,6 +3,7 @@
  * on it may happen later after a change of leader, but never earlier.
  */
 
+import type { NodeSelection } from '../placement/placement.js';
 import type { HealthFault } from './health/faults.js';
 
 /** Measures for how long each subject, such as a resource or a node, has been in its present phase. */
@@ -47,6 +48,8 @@ export class LeaderState {
   readonly recentFaults = new Map<string, { readonly fault: HealthFault; endedMs: number | null }>();
   /** The targets of each resource's failed live migrations, the latest last, with its `uid` and its time. */
   readonly failedTargets = new Map<string, { nodeIds: readonly number[]; uid: number; atMs: number }>();
+  /** The nodes of the failovers that await their probes, with the `uid` of each. */
+  readonly keptPlaces = new Map<string, { readonly uid: number; readonly selection: NodeSelection }>();
   /** Where the next round continues, if there are more evacuations than one round can try. */
   triedEvacuations = 0;
   /** When the first wait of the last round ends that must not be late. */
@@ -58,6 +61,7 @@ export class LeaderState {
     this.epoch = epoch;
     this.baseIndex = baseIndex;
     this.inView = new Timers();
+    this.keptPlaces.clear();
   }
 
   changeLeader(leaderId: number): void {

@@ -33,6 +33,7 @@ export type Packing = (typeof packings)[number];
 export function plan(intents: readonly Intent[], round: Round, packing?: Packing): void {
   if (intents.length === 0) return;
   const { state, placement } = round;
+  if (packing !== undefined) round.input.leader.keptPlaces.clear();
   const resources = intents.map(({ resource }) => resource);
   const priorityOf = prioritiesOf(resources, state);
   const moves = intents.filter(({ cause }) => causes[cause].kind === 'move');
@@ -90,7 +91,8 @@ function planStart(intent: Intent, round: Round): Step {
     if (intent.cause === 'failover' && awaitsOnlyProbes(resource, round)) keepPlace(intent, round);
     return intent.otherwise?.(waits) ?? null;
   }
-  const selection = selectStart(intent, round);
+  const selection = keptPlace(intent, round) ?? selectStart(intent, round);
+  round.input.leader.keptPlaces.delete(resource.sid);
   const { nodeId, reason, lacksMemory } = selection;
   round.starts.set(resource.sid, selection);
   if (nodeId === null) {
@@ -112,8 +114,21 @@ function planStart(intent: Intent, round: Round): Step {
 
 /** Probes end in any order. The failovers that overtake this one leave it the node that the forecast has named. */
 function keepPlace(intent: Intent, round: Round): void {
-  const { nodeId } = selectStart(intent, round);
-  if (nodeId !== null) round.placement.assign(intent.resource.sid, nodeId);
+  const { sid, uid } = intent.resource;
+  const selection = keptPlace(intent, round) ?? selectStart(intent, round);
+  round.input.leader.keptPlaces.set(sid, { uid, selection });
+  if (selection.nodeId !== null) round.placement.assign(sid, selection.nodeId);
+}
+
+/** Returns the node that was kept for the resource, unless anything but its load speaks against it now. */
+function keptPlace(intent: Intent, round: Round): NodeSelection | null {
+  const { placement, input } = round;
+  const { sid, uid } = intent.resource;
+  const kept = input.leader.keptPlaces.get(sid);
+  if (kept?.uid !== uid || kept.selection.nodeId === null || placement.placesOf(placement.setOf(sid)).size > 0)
+    return null;
+  const { nodeId } = selectFor({ ...intent, targetId: kept.selection.nodeId, urgency: 'optional' }, round);
+  return nodeId === null ? null : kept.selection;
 }
 
 /** A resource that requires members of its set has no choice of node. Call this only when they are running. */
