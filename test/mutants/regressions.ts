@@ -604,4 +604,10 @@ export const regressions: Readonly<Record<string, Regression>> = {
     code: 'kept?.uid !== uid ||',
     replacement: 'kept?.uid !== -uid ||',
   },
+  'forecast-keeps-huge-pages': {
+    title: 'a forecast does not count the pool of huge pages as memory that becomes free',
+    file: 'src/core/explain/later-loads.ts',
+    code: 'Math.max(poolBytes, ',
+    replacement: 'Math.max(0 * poolBytes, ',
+  },
 };
