@@ -610,4 +610,10 @@ export const regressions: Readonly<Record<string, Regression>> = {
     code: 'Math.max(poolBytes, ',
     replacement: 'Math.max(0 * poolBytes, ',
   },
+  'loss-trial-awaits-fence': {
+    title: 'the loss of a node whose resources cannot start is followed until it is fenced',
+    file: 'src/sim/fuzz/trials/node-loss.ts',
+    code: '(fenceMs ?? 0) + slack.lateMs',
+    replacement: '(fenceMs ?? 0)',
+  },
 };

@@ -44,7 +44,7 @@ export async function tryLoss(stage: Stage, trial: Trial): Promise<void> {
   const [before, lostMs, boots] = [stage.watch(), world.nowMs, victim.boots];
   const alarm = (text: string): void => run.verdict.alarm('forecast-differs', `without ${victim.name}, ${text}`);
   run.inject({ kind: 'power-off', nodes: [victim.nodeId] });
-  const waitMs = outcome === 'no-quorum' ? longestBoundMs(stage) + aftermathMs : (fenceMs ?? 0);
+  const waitMs = outcome === 'no-quorum' ? longestBoundMs(stage) + aftermathMs : (fenceMs ?? 0) + slack.lateMs;
   const isDue = (): boolean => world.nowMs - lostMs > waitMs && differenceOf(stage, report) === null;
   const isDelayed = report.resources.some((each) => each.isDelayed);
   await stage.settle(waitMs + (isDelayed ? 900_000 : 200_000), isDue);
