@@ -156,7 +156,7 @@ const metrics: readonly Metric[] = [
 
   [
     'holdfast_lost_supplies',
-    'VM storage locations and networks that this node has been unable to use for half a minute.',
+    'Storage locations and networks that this node has lost.',
     ({ lostSupplies, local }) => lostSupplies.filter(({ node }) => node === local.name).length,
   ],
   [

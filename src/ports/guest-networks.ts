@@ -1,6 +1,6 @@
 /**
- * The VM networks. A node can have quorum while its VM bridge has lost its uplink, or while the switch forwards nothing
- * on it. So the nodes send each other beacons on these networks. No call here blocks.
+ * The networks of VMs and floating IP addresses. A node can have quorum while one of them has lost its uplink, or while the
+ * switch forwards nothing on it. So the nodes send each other beacons on the VM networks. No call here blocks.
  */
 
 import type { ClusterNetwork } from './cluster.js';
@@ -38,6 +38,8 @@ export interface BridgeCondition {
   readonly heardMs: ReadonlyMap<number, number>;
   /** Present if this node neither sends nor receives beacons here, so that silence means nothing. */
   readonly isCarrierOnly?: true;
+  /** For a subnet, the interface that leads to it. */
+  readonly device?: string;
 }
 
 export interface Uplink {
@@ -50,6 +52,11 @@ export interface Uplink {
 /** Returns the name of a network in `HealthNeeds`. No interface has a colon in its name. */
 export function networkName(device: string, vlan: number | null): string {
   return vlan === null ? device : `${device}:${vlan}`;
+}
+
+/** True if the name is that of a floating IP's subnet. No interface has a slash in its name. */
+export function isSubnet(name: string): boolean {
+  return name.includes('/');
 }
 
 export function parseNetworkName(name: string): { readonly device: string; readonly vlan: number | null } {

@@ -266,7 +266,7 @@ export interface HealthNeeds {
    * The files and block devices behind its disks, and its network disks under names that only `StorageWatch` parses.
    */
   readonly disks: readonly string[];
-  /** Bridges, their VLANs, and the NICs below macvtap devices. See `networkName`. */
+  /** Bridges, their VLANs, the NICs below macvtap devices, and subnets. See `networkName` and `isSubnet`. */
   readonly bridges: readonly string[];
 }
 
@@ -359,6 +359,8 @@ export interface ResourceDriver {
    * the type has no disks.
    */
   locateDisks?(definition: ResourceDefinition): Promise<LocatedDisks>;
+  /** Returns the subnet of a floating IP address, whose link is then monitored; null for any other resource. Called often. */
+  subnetOf?(definition: ResourceDefinition): string | null;
   /** Returns the DRBD devices that it opens, which the agent then promotes. Must not block, and is called often. */
   drbdDevicesOf?(definition: ResourceDefinition): readonly string[];
   /**

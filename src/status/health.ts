@@ -8,6 +8,7 @@ import {
   type HealthFault,
   healthFaults,
   lastingS,
+  oldFaults,
   readOnlyError,
   wordsForLack,
 } from '../core/manager/health/faults.js';
@@ -23,7 +24,7 @@ import type { Found } from './warnings/found.js';
 
 type Known = Pick<ClusterPart, 'electorate' | 'peers'>;
 
-/** Returns the faults that have lasted more than half a minute, by name. */
+/** Returns the faults that have lasted, by name. */
 export function lostSupplies(
   { services }: ClusterState,
   { electorate, peers }: Known,
@@ -32,7 +33,7 @@ export function lostSupplies(
   return faultsToReport(loadsOf(peers, nowMs)).map((fault) => {
     const { kind, name, nodeId, better, sids } = fault;
     return {
-      kind: kind === 'storage' ? 'storage' : 'bridge',
+      kind: kind === 'storage' || kind === 'subnet' ? kind : 'bridge',
       name,
       node: nodeName(electorate, nodeId),
       isElsewhere: better.length > 0,
@@ -67,6 +68,11 @@ function problemOf(fault: HealthFault, nameOf: (nodeId: number) => string): Prob
       );
     case 'uplink':
       return problem(`${network} on ${node} has no uplink${time}`, 'check its cable and switch port');
+    case 'subnet':
+      return problem(
+        `${fault.device} on ${node}, its link to ${name}, has no carrier${time}`,
+        'check its cable and switch port',
+      );
     case 'silence':
       if (better === '') return problem(`${node} receives no beacons on ${network}${time}`, 'check the switch');
       return problem(`${node} receives no beacons on ${network}${time}, while ${better} do`, 'check its switch port');
@@ -88,7 +94,7 @@ export const reportedAfterMs = lastingS * 1_000;
 /** Only the node's own report counts: its fault does not end when other nodes leave, or when corosync delivers nothing. */
 export function hasOwnFault(cluster: ClusterPart | null): boolean {
   const own = cluster?.peers.get(cluster.selfId);
-  return own?.load == null || healthFaults(new Map([[own.nodeId, own.load]])).some(({ isUnused }) => !isUnused);
+  return own?.load == null || oldFaults(new Map([[own.nodeId, own.load]])).some(({ isUnused }) => !isUnused);
 }
 
 /**
@@ -132,7 +138,7 @@ export function healthObstacles(
   nodeId: number,
   sid: string,
 ): Obstacle[] {
-  return healthFaults(loads, 0).flatMap((fault) => {
+  return healthFaults(loads).flatMap((fault) => {
     const isCertain = fault.kind !== 'silence' || fault.better.length > 0;
     if (!isCertain || fault.nodeId !== nodeId || !fault.sids.includes(sid)) return [];
     const { text, remedy } = wordsForLack(fault);

@@ -172,10 +172,10 @@ export interface WatchdogStatus {
   readonly detail: string | null;
 }
 
-/** VM storage or a VM network that a node has lost for more than half a minute. */
+/** Storage or a network that a node has lost. */
 export interface HealthFaultStatus extends Problem {
-  readonly kind: 'storage' | 'bridge';
-  /** A device, a mount point or a bridge. */
+  readonly kind: 'storage' | 'bridge' | 'subnet';
+  /** A device, a mount point, a bridge, or the subnet of floating IP addresses. */
   readonly name: string;
   readonly node: string;
   /** Some other node can use it. */

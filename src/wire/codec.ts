@@ -137,6 +137,7 @@ const healthReport = z.object({
     .array(
       z.object({
         bridge: shortText,
+        device: z.exactOptional(shortText),
         downS: count,
         deafS: count.nullable(),
         isCarrierOnly: flag,

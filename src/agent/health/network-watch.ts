@@ -73,7 +73,8 @@ export class NetworkWatch {
     if (!history?.hadUplink || this.hasJustBegun(condition, nowMs)) return null;
     const { downSinceMs, settlesMs } = history;
     const downS = downSinceMs === null || hasCarrier(condition) ? 0 : Math.max(1, wholeSeconds(nowMs - downSinceMs));
-    if (condition.isCarrierOnly) return { downS, deafS: 0, isCarrierOnly: true };
+    const { device, isCarrierOnly } = condition;
+    if (isCarrierOnly) return { downS, deafS: 0, isCarrierOnly, ...(device !== undefined && { device }) };
     const deafS = heardMs === null ? null : nowMs - heardMs < silentAfterMs ? 0 : wholeSeconds(nowMs - heardMs);
     return { downS, deafS, ...(deafS !== 0 && nowMs < settlesMs && { isSettling: true }) };
   }

@@ -1,11 +1,11 @@
 /**
- * Monitors what the cluster's VMs need from this node: the storage behind their disks, and the bridges of their
- * networks. A node can be quorate and still degraded. The load reports carry the results to the other nodes, and
+ * Monitors what the cluster's resources need from this node: the storage and the bridges of VMs, and the links of
+ * floating IP addresses. A node can be quorate and still degraded. The load reports carry the results to the other nodes, and
  * `status/health.ts` compares them.
  */
 
 import { loadsOf, type Peers } from '../../core/log/membership.js';
-import { lastingS } from '../../core/manager/health/faults.js';
+import { lastingS, subnetLastingS } from '../../core/manager/health/faults.js';
 import { compareText, typeOf } from '../../core/names.js';
 import type { CompiledRules } from '../../core/placement/rules.js';
 import { type Problem, problem } from '../../core/problem.js';
@@ -178,15 +178,20 @@ export class HealthWatch {
 
   async #read(services: ClusterState['services'], nowMs: number): Promise<void> {
     this.#isReading = true;
+    const driverOf = ({ sid }: ServiceRecord) => this.#ports.drivers.get(typeOf(sid));
+    const subnetOf = (service: ServiceRecord): string | null => driverOf(service)?.subnetOf?.(service) ?? null;
     const versionOf = (service: ServiceRecord): unknown =>
-      this.#ports.drivers.get(typeOf(service.sid))?.guests?.versionOfNeeds(service);
+      subnetOf(service) ?? driverOf(service)?.guests?.versionOfNeeds(service);
     const unread = Object.values(services).filter((service) => {
       const known = this.#known.get(service.sid);
       return known === undefined || known.version !== versionOf(service) || nowMs - known.readMs >= readAgainMs;
     });
     for (const service of unread.slice(0, readAtOnce)) {
-      const [driver, version] = [this.#ports.drivers.get(typeOf(service.sid)), versionOf(service)];
-      const supplies = (await driver?.guests?.healthNeedsOf(service).catch(() => nothing)) ?? nothing;
+      const [subnet, version] = [subnetOf(service), versionOf(service)];
+      const ofGuest = await driverOf(service)
+        ?.guests?.healthNeedsOf(service)
+        .catch(() => nothing);
+      const supplies = subnet === null ? (ofGuest ?? nothing) : { disks: [], bridges: [subnet] };
       this.#known.set(service.sid, { version, readMs: nowMs, supplies });
     }
     this.#isReading = false;
@@ -248,7 +253,8 @@ export class HealthWatch {
     );
     const bridges = (guestNetworks?.conditions() ?? []).map((condition) => {
       const state = this.#networks.stateOf(condition, nowMs);
-      return state && [condition.bridge, state.downS === 0, state.deafS === 0];
+      const isDue = state?.device !== undefined && state.downS >= subnetLastingS;
+      return state && [condition.bridge, state.downS === 0, state.deafS === 0, isDue];
     });
     this.#hasFailingDisk = failing.length > 0;
     const users = this.#hasFailingDisk ? this.#usersBy('disks') : undefined;

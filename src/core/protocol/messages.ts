@@ -427,8 +427,10 @@ export interface ServerLocks {
 }
 
 export interface BridgeHealth {
-  /** A bridge, `BRIDGE:VLAN`, or the NIC below a macvtap device. */
+  /** A bridge, `BRIDGE:VLAN`, the NIC below a macvtap device, or the subnet of floating IP addresses. */
   readonly bridge: string;
+  /** Present for a subnet: the node's interface on it. */
+  readonly device?: string;
   /** Seconds for which none of its uplinks has had a carrier; 0 if one has. */
   readonly downS: number;
   /** Seconds for which no other node was heard on it; 0 if one is; null if none ever was. */

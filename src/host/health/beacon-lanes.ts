@@ -12,6 +12,8 @@ import { isBridge, uplinksOf } from './bridges.js';
 export interface NetworkHost {
   /** The sysfs mount point. */
   readonly sys: string;
+  /** That of procfs. Default `/proc`. */
+  readonly proc?: string;
   hasIpAddress(device: string): boolean;
   /** Returns the output of `bridge -json -compressvlans vlan show`. Sysfs does not have the VLANs of a port. */
   showVlans(): Promise<string>;

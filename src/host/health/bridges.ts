@@ -22,6 +22,15 @@ export async function uplinksOf(device: string, sys = '/sys'): Promise<readonly 
   return uplinks;
 }
 
+/**
+ * Returns the links on which an address of this interface depends; null if it does not exist. Unlike a bridge port, it needs
+ * no NIC below it: in a container, a veth is the way out.
+ */
+export async function linksOf(device: string, sys = '/sys'): Promise<readonly Uplink[] | null> {
+  if ((await namesIn(join(sys, 'class/net', device))) === null) return null;
+  return ((await isBridge(device, sys)) ? uplinksOf : linkOf)(device, sys);
+}
+
 export async function isBridge(device: string, sys = '/sys'): Promise<boolean> {
   return (await namesIn(join(sys, 'class/net', device, 'brif'))) !== null;
 }

@@ -1,11 +1,12 @@
-/** Monitors the VM networks through /sys and holdfast-beacon. */
+/** Monitors the networks of VMs and floating IP addresses through /sys and holdfast-beacon. */
 
 import { createHash, createHmac } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
-import type { BeaconIdentity, BridgeCondition, GuestNetworks } from '../../ports/guest-networks.js';
+import { type BeaconIdentity, type BridgeCondition, type GuestNetworks, isSubnet } from '../../ports/guest-networks.js';
 import { secretOf } from '../corosync/secret.js';
 import { BeaconClient, type BeaconSender } from './beacon-client.js';
 import { type Network, type NetworkHost, readNetworks, thisHost } from './beacon-lanes.js';
+import { type SubnetLink, Subnets } from './subnets.js';
 
 /**
  * More than any cluster has. Without a secret, a guest can forge beacons from any node, and must not exhaust the memory
@@ -33,12 +34,16 @@ export class HostGuestNetworks implements GuestNetworks {
   #isPolling = false;
   /** By name; null if it does not exist. */
   #networks: ReadonlyMap<string, Network | null> = new Map();
+  readonly #subnets: Subnets;
+  #links: ReadonlyMap<string, SubnetLink | null> = new Map();
   #unsignedNodeIds: readonly number[] = [];
   /** By network and node id. */
   readonly #heard = new Map<string, Map<number, number>>();
 
   constructor(options: GuestNetworksOptions) {
     this.#options = options;
+    const { sys, proc = '/proc' } = options.host ?? thisHost;
+    this.#subnets = new Subnets(sys, proc);
   }
 
   configure({ localNodeId, clusterName, network }: BeaconIdentity): void {
@@ -70,13 +75,26 @@ export class HostGuestNetworks implements GuestNetworks {
 
   conditions(): BridgeCondition[] {
     const hasBeacons = this.#options.socket !== null && this.#problem === null;
-    return [...this.#networks].map(([bridge, network]) => ({
-      bridge,
-      exists: network !== null,
-      uplinks: network?.uplinks ?? [],
-      heardMs: new Map(this.#heard.get(bridge)),
-      ...((!hasBeacons || network?.lanes === null) && { isCarrierOnly: true }),
-    }));
+    const bridges = [...this.#networks].map(
+      ([bridge, network]): BridgeCondition => ({
+        bridge,
+        exists: network !== null,
+        uplinks: network?.uplinks ?? [],
+        heardMs: new Map(this.#heard.get(bridge)),
+        ...((!hasBeacons || network?.lanes === null) && { isCarrierOnly: true }),
+      }),
+    );
+    const subnets = [...this.#links].map(
+      ([bridge, link]): BridgeCondition => ({
+        bridge,
+        exists: link !== null,
+        uplinks: [],
+        ...link,
+        heardMs: new Map(),
+        isCarrierOnly: true,
+      }),
+    );
+    return [...bridges, ...subnets];
   }
 
   close(): void {
@@ -86,8 +104,10 @@ export class HostGuestNetworks implements GuestNetworks {
     this.#client = null;
   }
 
-  async #poll(bridges: readonly string[]): Promise<void> {
+  async #poll(names: readonly string[]): Promise<void> {
     this.#isPolling = true;
+    this.#links = await this.#subnets.read(names.filter(isSubnet));
+    const bridges = names.filter((name) => !isSubnet(name));
     this.#networks = await readNetworks(bridges, this.#options.host ?? thisHost);
     this.#isPolling = false;
     // If a network is needed again later, the time since its last beacon must not count as an outage.

@@ -3,7 +3,7 @@
  * how they affect an operation, and the agents get ports that see them as on a real node.
  */
 
-import type { GuestNetworks } from '../../ports/guest-networks.js';
+import type { BridgeCondition, GuestNetworks } from '../../ports/guest-networks.js';
 import type { StorageCondition, StorageWatch } from '../../ports/storage-watch.js';
 import type { OperationCall, ResourceFault } from './resource-faults.js';
 import type { Timeline, VirtualClock } from './time.js';
@@ -16,8 +16,12 @@ export type UplinkState = 'works' | 'unplugged' | 'mute';
 export const storages = ['/srv/a', '/srv/b'] as const;
 export type StorageName = (typeof storages)[number];
 const bridge = 'br0';
+/** The floating IP addresses use the same uplink as the VMs. */
+export const subnet = '192.0.2.0/24';
 /** The kernel may deliver the last writes of a killed VM for this long. */
 const lateWritesMs = 120_000;
+/** Agents poll their links at least this often. */
+const pollMs = 7_000;
 
 interface Since<State> {
   readonly state: State;
@@ -45,6 +49,8 @@ export class SimHealth {
   readonly #timeline: Timeline;
   readonly #storage = new Map<string, Since<StorageState>>();
   readonly #uplinks = new Map<number, Since<UplinkState>>();
+  readonly #carriers = new Map<number, Since<Exclude<UplinkState, 'mute'>>>();
+  readonly #flappingSinceMs = new Map<number, number>();
   readonly #linkUps = new Map<number, number>();
   /**
    * When each node last listened on its bridge while no other node was sending beacons. It cannot distinguish that from
@@ -67,6 +73,11 @@ export class SimHealth {
     const before = this.uplink(nodeId);
     if (before.state === state) return;
     this.#uplinks.set(nodeId, this.#next(before, state));
+    const carrier = state === 'mute' ? 'works' : state;
+    const had = this.carrier(nodeId);
+    if (carrier !== had.state) this.#carriers.set(nodeId, this.#next(had, carrier));
+    if (state === 'unplugged' && this.#timeline.nowMs - had.sinceMs > pollMs)
+      this.#flappingSinceMs.set(nodeId, this.#timeline.nowMs);
     if (before.state === 'unplugged') this.#linkUps.set(nodeId, (this.#linkUps.get(nodeId) ?? 0) + 1);
   }
 
@@ -83,9 +94,23 @@ export class SimHealth {
     return this.#uplinks.get(nodeId) ?? well;
   }
 
+  /** The uplink as far as its carrier shows it. */
+  carrier(nodeId: number): Since<Exclude<UplinkState, 'mute'>> {
+    return this.#carriers.get(nodeId) ?? well;
+  }
+
+  /** Returns how long the node has had no carrier, apart from moments that a poll may miss; 0 if it has one now. */
+  withoutCarrierMs(nodeId: number): number {
+    const sinceMs = this.#flappingSinceMs.get(nodeId);
+    return sinceMs === undefined || this.carrier(nodeId).state === 'works' ? 0 : this.#timeline.nowMs - sinceMs;
+  }
+
   /** Returns how long the node has had everything that the resource needs; 0 if it lacks something now. */
   healthyForMs(sid: string, nodeId: number): number {
-    const needs = needsStorageAndNetwork(sid) ? [this.storage(nodeId, storageOf(sid)), this.uplink(nodeId)] : [];
+    const needs: Since<string>[] = needsStorageAndNetwork(sid)
+      ? [this.storage(nodeId, storageOf(sid)), this.uplink(nodeId)]
+      : [];
+    if (isFloatingIp(sid)) needs.push(this.carrier(nodeId));
     const sinceMs = needs.map((each) => (each.state === 'works' ? each.sinceMs : this.#timeline.nowMs));
     return this.#timeline.nowMs - Math.max(...sinceMs);
   }
@@ -136,24 +161,24 @@ export class SimHealth {
       const endsMs = [nodeId, other].map((each) => this.uplink(each).badSinceMs ?? nowMs);
       return clock.bootMs() - (nowMs - Math.min(...endsMs));
     };
+    const uplinksNow = () => [
+      { name: 'eth1', hasCarrier: this.carrier(nodeId).state === 'works', linkUps: this.#linkUps.get(nodeId) ?? 0 },
+    ];
+    let subnets: BridgeCondition[] = [];
     return {
       configure: () => undefined,
-      watch: () => undefined,
+      // As on a real node, the carrier of a subnet is as old as the last poll.
+      watch: (names) => {
+        const link = { device: 'eth1', exists: true, uplinks: uplinksNow(), isCarrierOnly: true } as const;
+        subnets = names.includes(subnet) ? [{ bridge: subnet, ...link, heardMs: new Map() }] : [];
+      },
       conditions: () => {
-        const hasCarrier = this.uplink(nodeId).state !== 'unplugged';
         if (senders().every((other) => other === nodeId)) this.aloneMs.set(nodeId, this.#timeline.nowMs);
         for (const other of senders()) {
           const atMs = lastHeardMs(other);
           if (other !== nodeId && atMs > (heardMs.get(other) ?? beganMs)) heardMs.set(other, atMs);
         }
-        return [
-          {
-            bridge,
-            exists: true,
-            uplinks: [{ name: 'eth1', hasCarrier, linkUps: this.#linkUps.get(nodeId) ?? 0 }],
-            heardMs,
-          },
-        ];
+        return [{ bridge, exists: true, uplinks: uplinksNow(), heardMs }, ...subnets];
       },
       close: () => undefined,
     };
@@ -163,6 +188,10 @@ export class SimHealth {
 /** Only VMs have disks and a network that are monitored. */
 export function needsStorageAndNetwork(sid: string): boolean {
   return sid.startsWith('vm:');
+}
+
+export function isFloatingIp(sid: string): boolean {
+  return sid.startsWith('ocf:vip');
 }
 
 export function storageOf(sid: string): StorageName {

@@ -14,7 +14,7 @@ import type {
 import { type Guests, isAssigned, type Workloads } from '../../ports/resource-driver.js';
 import { SimDiskLocations } from './disk-locations.js';
 import { drbdDevice, type SimDrbd } from './drbd.js';
-import { healthNeedsOf, needsStorageAndNetwork, type SimHealth, storageOf } from './health.js';
+import { healthNeedsOf, isFloatingIp, needsStorageAndNetwork, type SimHealth, storageOf, subnet } from './health.js';
 import type { OperationCall, ResourceFault, SimOperation } from './resource-faults.js';
 import type { Random, Range, Scheduler } from './time.js';
 
@@ -302,6 +302,7 @@ class SimDriver implements ResourceDriver {
     // The list has all types, so one driver reports it.
     migrationBlockers: () => (this.type === 'vm' ? this.#world.resources.blockersOn(this.#world.nodeId) : noBlockers),
   };
+  readonly subnetOf = ({ sid }: ResourceDefinition): string | null => (isFloatingIp(sid) ? subnet : null);
   readonly #world: DriverSurroundings;
   /** Like the VM driver, it remembers a failed start that its check has not predicted. */
   readonly #refusedStarts = new Set<string>();

@@ -2,7 +2,7 @@ import t from 'tap';
 import { HealthWatch } from '../../../src/agent/health/watch.js';
 import { ruleInput } from '../../../src/control/changes/planned-change.js';
 import type { Peer, Peers } from '../../../src/core/log/membership.js';
-import { faultsToReport, healthFaults } from '../../../src/core/manager/health/faults.js';
+import { faultsToReport, oldFaults } from '../../../src/core/manager/health/faults.js';
 import { compileRules } from '../../../src/core/placement/compiled-rules.js';
 import type { Rule, ServiceRecord } from '../../../src/core/state/cluster-state.js';
 import type { BridgeCondition } from '../../../src/ports/guest-networks.js';
@@ -204,7 +204,7 @@ t.test('a short link loss raises no alarm while spanning tree blocks the port', 
       uplink.linkUps = linkUpsAfter(silentS);
       await advance(nowMs);
       const loads = [report(nowMs), hearing, hearing];
-      if (healthFaults(new Map(loads.entries())).length > 0) return silentS;
+      if (oldFaults(new Map(loads.entries())).length > 0) return silentS;
     }
     return null;
   };

@@ -1,5 +1,5 @@
 /**
- * Evacuates degraded nodes, which are up but have lost the storage or the network of their VMs (§8). This must never
+ * Evacuates degraded nodes, which are up but have lost storage or a network that their resources need (§8). This must never
  * make things worse, so each move needs a target that has what is missing, and only a few run at a time. The next ones
  * begin only if the fault persists.
  */
@@ -14,7 +14,7 @@ import { type Intent, queryOf } from '../planner/intents.js';
 import type { Round } from '../round.js';
 import { isSteady } from '../services/moves.js';
 import type { Presence } from '../unstoppable.js';
-import { faultsToReport, type HealthFault, healthFaults, lastingS } from './faults.js';
+import { faultsToReport, type HealthFault, healthFaults, isLasting } from './faults.js';
 
 /** The protocol version that introduced the memo `rescue`. */
 const evacuationSince = 2;
@@ -63,7 +63,7 @@ export function evacuationIntents(round: Round): Intent[] {
   const lacks = lacksIn(round);
   if (state.options.uselessNodes === 'tell' || usableVersion < evacuationSince) return [];
   // If no beacon was ever heard there, the bridge may be on a separate network.
-  const lasting = lacks.filter(({ better, lastsS }) => better.length > 0 && lastsS !== null && lastsS >= lastingS);
+  const lasting = lacks.filter((lack) => lack.better.length > 0 && isLasting(lack));
   const affected = lasting.flatMap(({ sids, nodeId }) =>
     round.recordsOf(sids).filter((each) => each.nodeId === nodeId),
   );
@@ -85,16 +85,21 @@ function expireEvacuations({ pending, input: { leader, nowMs }, decided, command
 
 function lacksIn({ input }: Round): Lack[] {
   const { leader, nowMs } = input;
-  const all = healthFaults(presentLoads(input), 0);
+  const all = healthFaults(presentLoads(input));
   const keyOf = ({ name, nodeId }: HealthFault, betterId: number): string => `${nodeId} ${betterId} ${name}`;
   const sinceMs = (key: string): number => leader.betterSinceMs.get(key) ?? nowMs;
   const keys = all.flatMap((fault) => fault.better.map((id) => keyOf(fault, id)));
   leader.betterSinceMs = new Map(keys.map((key) => [key, sinceMs(key)]));
   return [...all, ...justEnded(all, input)].map((fault) => {
     const betterFor = (ms: number): number[] => fault.better.filter((id) => nowMs - sinceMs(keyOf(fault, id)) >= ms);
-    const [better, surelyBetter] = [betterFor(contrastMs), betterFor(killContrastMs)];
+    const [better, surelyBetter] = [betterFor(contrastMsOf(fault)), betterFor(killContrastMs)];
     return { ...fault, better, surelyBetter, users: new Set(fault.sids) };
   });
+}
+
+/** A node that has had its carrier for as long as this one has been without is not recovering from a shared outage. */
+function contrastMsOf({ kind, lastsS }: HealthFault): number {
+  return kind === 'subnet' ? Math.min(contrastMs, (lastsS ?? 0) * 1_000 - reportSpreadMs) : contrastMs;
 }
 
 /**
@@ -118,9 +123,13 @@ function justEnded(current: readonly HealthFault[], { leader: { recentFaults }, 
  */
 function departuresWith(first: ServiceRecord, lacks: readonly Lack[], round: Round): Departures | null {
   const departures = new Map<ServiceRecord, EvacuationKind>();
-  for (const resource of setBeside(first, round)) {
-    const own = lacks.filter(({ nodeId, users }) => nodeId === resource.nodeId && users.has(resource.sid));
-    const way = wayOut(resource, own, round);
+  const members = setBeside(first, round);
+  const lacksOf = ({ sid }: ServiceRecord): Lack[] =>
+    lacks.filter(({ nodeId, users }) => nodeId === first.nodeId && users.has(sid));
+  const isCutOff = members.flatMap(lacksOf).some(cutsOffClients);
+  for (const resource of members) {
+    const own = lacksOf(resource);
+    const way = wayOut(resource, own, isCutOff, round);
     if ('stays' in way || round.decided.has(resource.sid)) return null;
     const isKill = isStranded(resource, own, round);
     if (!isSteady(resource, round, isKill ? killDelayMs : undefined)) return null;
@@ -160,15 +169,23 @@ function setBeside(resource: ServiceRecord, round: Round): ServiceRecord[] {
   return [resource, ...round.membersOf(resource).filter(isBeside)];
 }
 
-/** @param own the faults of its node that affect the resource */
-function wayOut(resource: ServiceRecord, own: readonly HealthFault[], round: Round): WayOut {
+function cutsOffClients(fault: HealthFault): boolean {
+  return fault.kind === 'subnet' && isLasting(fault);
+}
+
+/**
+ * @param own the faults of its node that affect the resource
+ * @param isCutOff a floating IP address of its set has no carrier. The set then serves nobody, so it may be interrupted, and
+ * as often as cables fail, which its moves do not cause.
+ */
+function wayOut(resource: ServiceRecord, own: readonly HealthFault[], isCutOff: boolean, round: Round): WayOut {
   const remedy = "move it with 'holdfast migrate'";
-  if (wasEvacuated(resource))
+  if (wasEvacuated(resource) && !isCutOff)
     return { stays: `stays there, because it was already evacuated within the last hour: ${remedy}` };
   const mayInterrupt = round.state.options.uselessNodes === 'all';
   const silent = own.filter(({ kind }) => kind === 'storage');
   if (silent.length === 0 || isHalted(round.input, resource)) {
-    if (mayInterrupt || movesLive(resource, round.hostOf(resource))) return { rescue: 'move' };
+    if (mayInterrupt || isCutOff || movesLive(resource, round.hostOf(resource))) return { rescue: 'move' };
     return { stays: 'stays there, because it cannot migrate live' };
   }
   // The guest may want to see the errors, for instance because it mirrors its disks.
@@ -229,8 +246,9 @@ export function whatItLacks(resource: ServiceRecord, round: Round): string | nul
   if (own.every(({ lastsS }) => lastsS === null))
     return `${what}, or is on a separate network, so ${sid} stays: move it with 'holdfast migrate'`;
   if (policy === 'tell') return `${what}, and ${sid} stays there, because the option on-degraded is 'warn'`;
-  for (const each of setBeside(resource, round)) {
-    const way = wayOut(each, faultsOf(each), round);
+  const members = setBeside(resource, round);
+  for (const each of members) {
+    const way = wayOut(each, faultsOf(each), members.flatMap(faultsOf).some(cutsOffClients), round);
     const subject = each === resource ? sid : `${sid} is kept together with ${each.sid}, which`;
     if ('stays' in way) return `${what}, and ${subject} ${way.stays}`;
   }

@@ -7,16 +7,26 @@ import type { BridgeHealth, NodeReport, StorageHealth } from '../../protocol/mes
 
 /** Seconds after which a fault counts. A switch reboot or a cable swap is over before that. */
 export const lastingS = 30;
+/**
+ * The same for the subnet of a floating IP address, which is unreachable meanwhile. Links are polled every five seconds, so
+ * the carrier has been missing three times in a row, and a loss on all nodes is known.
+ */
+export const subnetLastingS = 12;
 
 /** The error of storage that is still readable. */
 export const readOnlyError = 'EROFS';
 
-/** Something that a node cannot use. It counts only after `lastingS`. */
+/** Something that a node cannot use. It counts only once `isLasting`. */
 export interface HealthFault {
-  /** `uplink`: the bridge has lost its uplink. `silence`: it has one, but no other node is heard there. */
-  readonly kind: 'storage' | 'uplink' | 'silence';
+  /**
+   * `uplink`: the bridge has lost its uplink. `silence`: it has one, but no other node is heard there. `subnet`: the interface
+   * for floating IP addresses has lost its carrier.
+   */
+  readonly kind: 'storage' | 'uplink' | 'silence' | 'subnet';
   /** The `place` of the storage, or the `bridge`. */
   readonly name: string;
+  /** The node's interface on a subnet. */
+  readonly device?: string;
   readonly nodeId: number;
   /** Seconds so far; null if unknown. */
   readonly lastsS: number | null;
@@ -56,13 +66,22 @@ interface Seen<Health> {
   readonly health: Health;
 }
 
-/** Returns the faults that have lasted for this many seconds, by name and node. */
-export function healthFaults(loads: Loads, forS = lastingS): HealthFault[] {
-  const all = [
+/** Returns all faults, however new, by name and node. */
+export function healthFaults(loads: Loads): HealthFault[] {
+  return [
     ...byName(loads, ({ storage }) => storage).flatMap(([place, seen]) => storageFaults(place, seen)),
     ...byName(loads, ({ bridges }) => bridges).flatMap(([bridge, seen]) => bridgeFaults(bridge, seen)),
   ];
-  return all.filter(({ lastsS }) => lastsS === null || lastsS >= forS);
+}
+
+/** True if the fault is known to have lasted long enough to act on it. */
+export function isLasting({ kind, lastsS }: HealthFault): boolean {
+  return lastsS !== null && lastsS >= (kind === 'subnet' ? subnetLastingS : lastingS);
+}
+
+/** Returns the faults that are not known to be new. */
+export function oldFaults(loads: Loads): HealthFault[] {
+  return healthFaults(loads).filter((fault) => fault.lastsS === null || isLasting(fault));
 }
 
 /**
@@ -70,7 +89,7 @@ export function healthFaults(loads: Loads, forS = lastingS): HealthFault[] {
  * network may be fine.
  */
 export function faultsToReport(loads: Loads): HealthFault[] {
-  return healthFaults(loads).filter(({ kind, isShared, isUnused }) => !isUnused && (kind !== 'silence' || isShared));
+  return oldFaults(loads).filter(({ kind, isShared, isUnused }) => !isUnused && (kind !== 'silence' || isShared));
 }
 
 /**
@@ -135,9 +154,10 @@ function bridgeFaults(name: string, seen: readonly Seen<BridgeHealth>[]): Health
   const isIsolated = hearing.length > 1;
   const isAnySettling = linked.some(({ health }) => health.isSettling);
   return seen.flatMap(({ nodeId, health }): HealthFault[] => {
-    const { downS, deafS, sids, isSettling, isUnused = false } = health;
+    const { downS, deafS, device, sids, isSettling, isUnused = false } = health;
     const common = { name, nodeId, error: null, isUnused, sids };
-    if (downS > 0) return [{ ...common, kind: 'uplink', lastsS: downS, better, isShared: seen.length > 1 }];
+    const link = device === undefined ? ({ kind: 'uplink' } as const) : ({ kind: 'subnet', device } as const);
+    if (downS > 0) return [{ ...common, ...link, lastsS: downS, better, isShared: seen.length > 1 }];
     // If no node hears beacons, and this one never has, the bridges may belong to separate networks.
     if (deafS === 0 || (deafS === null && hearing.length === 0)) return [];
     const lastsS = (isIsolated ? isSettling : isAnySettling) ? Math.min(deafS ?? 0, lastingS - 1) : deafS;

@@ -7,7 +7,7 @@ import type { NodeReport, Obstacle } from '../../protocol/messages.js';
 import type { NodeRecord, ServiceRecord } from '../../state/cluster-state.js';
 import { currentIdsOf, replicaStateOf } from '../../state/drbd.js';
 import { votesOf } from '../../state/electorate.js';
-import { healthFaults, lastingS, recentHealthFaults, wordsForLack } from '../health/faults.js';
+import { healthFaults, isLasting, recentHealthFaults, wordsForLack } from '../health/faults.js';
 import { type ManagerInput, presentLoads } from '../input.js';
 import { poolsOf } from '../memory/huge-pages.js';
 import { memoryLimits } from '../memory/limit.js';
@@ -90,13 +90,13 @@ function replicaOn(nodeId: number, sid: string, { state, loads }: ManagerInput):
 function faultsByNode(loads: ReadonlyMap<number, NodeReport>): Map<number, NodeFault[]> {
   const all = new Map<number, NodeFault[]>();
   const note = (nodeId: number, fault: NodeFault): void => void all.set(nodeId, [...(all.get(nodeId) ?? []), fault]);
-  for (const fault of healthFaults(loads, 0)) {
-    const { nodeId, better, lastsS, isSingledOut } = fault;
+  for (const fault of healthFaults(loads)) {
+    const { nodeId, better, isSingledOut } = fault;
     const kind = fault.kind === 'storage' ? 'storage' : 'network';
     // A network that every node has lost must not prevent a start. A start on hung storage would block libvirt.
     const isOwn = kind === 'storage' || better.length > 0;
     if (!isOwn && !isSingledOut) continue;
-    const phase = isOwn && lastsS !== null && lastsS >= lastingS ? 'lasting' : 'new';
+    const phase = isOwn && isLasting(fault) ? 'lasting' : 'new';
     note(nodeId, { kind, phase, sids: new Set(fault.sids), ...wordsForLack(fault) });
   }
   for (const { kind, name, nodeId, sids } of recentHealthFaults(loads)) {

@@ -30,6 +30,7 @@ import { agentMessage } from '../../os/program-message.js';
 import { XmlError } from '../../os/xml.js';
 import { DBusError } from '../dbus/messages.js';
 import { type AgentName, checkDefinition, checkParameters, parseAgentName } from './definition.js';
+import { subnetOf } from './floating-ip.js';
 import { ChildOperations, maxTimeoutMs, type Operations } from './leftovers.js';
 import { type AgentMetaData, findAction, maxMetaDataBytes, parseMetaData } from './metadata.js';
 import { readSource, remarksOn } from './remarks.js';
@@ -75,6 +76,7 @@ export class OcfDriver implements ResourceDriver {
     of: ({ agent, parameters }) => JSON.stringify([agent, Object.entries(parameters).sort()]),
     overlapsOf: (definition) => this.#overlapsOf(definition),
   };
+  readonly subnetOf = subnetOf;
   readonly #directories: AgentDirectories;
   readonly #metaDataTimeoutMs: number;
   readonly #killGraceMs: number;
