@@ -2,7 +2,7 @@
 
 import type { TimedFault } from '../faults.js';
 import type { Random } from '../world/time.js';
-import { degradedNode, failedStop, sharedOutage, unfitTarget } from './episodes/degraded-nodes.js';
+import { degradedNode, failedStop, pulledCable, sharedOutage, unfitTarget } from './episodes/degraded-nodes.js';
 import { lostRequirement } from './episodes/dependants.js';
 import { abandonedMigration, startedUnnoticed } from './episodes/hidden-copies.js';
 import { drawEpisode, type Episode } from './episodes/scene.js';
@@ -26,6 +26,7 @@ export const workloadOutages = [
 export const rareWorkloadOutages = [
   { draw: drawn(failedStop), needs: {} },
   { draw: drawn(unfitTarget), needs: { hasSupplies: true } },
+  { draw: drawn(pulledCable), needs: { ...current, hasSupplies: true } },
 ] as const;
 
 function drawn(episode: Episode): (scene: { readonly plan: FuzzPlan; readonly random: Random }) => TimedFault[] {

@@ -29,6 +29,35 @@ export function degradedNode(scene: Scene): TimedFault[] {
 }
 
 /**
+ * A stack with a floating IP address loses its cable. That may be a flap, hit all nodes, or follow it to its next node.
+ */
+export function pulledCable(scene: Scene): TimedFault[] {
+  const { random, nodeIds, node } = scene;
+  const [server, address] = ['ct:388', 'ocf:vip389'];
+  const [first, second] = random.chance(0.5) ? [server, address] : [address, server];
+  const cables = (ids: readonly number[], atMs: number, works: boolean, spreadMs = 0): TimedFault[] =>
+    ids.flatMap((each) => at(atMs + random.int(0, spreadMs), ...supply(each, false, works)));
+  const others = nodeIds.filter((each) => each !== node);
+  const pulledMs = random.int(15_000, 25_000);
+  const afterwards = oneOf(
+    random,
+    [],
+    cables([node], pulledMs + random.int(500, 20_000), true),
+    [...cables(others, pulledMs, false, 3_000), ...cables(nodeIds, pulledMs + 40_000, true, 10_000)],
+    [
+      ...cables([node], pulledMs + 30_000, true),
+      ...cables(others.slice(0, random.int(1, 3)), pulledMs + 35_000, false),
+    ],
+  );
+  return [
+    ...at(0, add(scene, first, node, { stack: 'web' }), add(scene, second, node, { stack: 'web', requires: [first] })),
+    ...cables([node], pulledMs, false),
+    ...afterwards,
+    ...cables(nodeIds, pulledMs + 130_000, true),
+  ];
+}
+
+/**
  * An idle node has long been unable to run some VMs. Then they have to leave their node, or they prefer the idle one,
  * which forgets what it has found.
  */

@@ -5,7 +5,7 @@
 
 import type { Entry } from '../../../core/protocol/messages.js';
 import type { ServiceRecord } from '../../../core/state/cluster-state.js';
-import { needsStorageAndNetwork, storageOf, storages } from '../../world/health.js';
+import { isFloatingIp, needsStorageAndNetwork, storageOf, storages } from '../../world/health.js';
 import { areQuorate } from '../../world/network/corosync.js';
 import type { Reset } from '../../world/options.js';
 import type { World } from '../../world/world.js';
@@ -17,6 +17,8 @@ import { rulesInForce } from './placement.js';
 
 /** Holdfast waits for 30 s, and the nodes report every ten seconds. */
 const [soonestMs, noticedMs, freshMs] = [25_000, 60_000, 15_000];
+/** A floating IP leaves once three polls have found no carrier, which takes ten seconds. That may be two after a sample. */
+const soonestWithoutCarrierMs = 8_000;
 /**
  * Storage counts as hung after 20 s, and the next report may come 10 s later. A shorter outage may never be reported.
  */
@@ -60,9 +62,11 @@ export class EvacuationChecker {
   /** Call this every two seconds. */
   sample(): void {
     const needs = Object.keys(this.#world.state.services).flatMap(needsOf);
-    for (const name of [...storages, 'uplink']) this.#needed.note(name, needs.includes(name));
+    for (const name of [...storages, 'uplink', 'carrier']) this.#needed.note(name, needs.includes(name));
     for (const sid of Object.keys(this.#world.state.services)) this.#needed.note(sid, true);
     for (const { nodeId } of this.#world.nodes) {
+      if (this.#world.supplies.withoutCarrierMs(nodeId) >= soonestWithoutCarrierMs)
+        this.#lastedMs.set(`${nodeId} carrier`, this.#world.nowMs);
       for (const [name, forMs] of this.#outages(nodeId)) {
         if (forMs < soonestMs) continue;
         this.#lastedMs.set(`${nodeId} ${name}`, this.#world.nowMs);
@@ -93,7 +97,9 @@ export class EvacuationChecker {
     }
     this.#verdict.exercised.add('harmful-rescue');
     this.#checkHealth(move);
-    if (before.rescue !== undefined) this.#violate(`${what}, and had to leave another node within the last hour`);
+    const isCutOff = [sid, ...mates].some(isFloatingIp) && this.#age(this.#lastedMs, nodeId, 'carrier') < noticedMs;
+    if (before.rescue !== undefined && !isCutOff)
+      this.#violate(`${what}, and had to leave another node within the last hour`);
     const moving = Object.values(state.services).filter(
       (each) => each.rescue !== undefined && (each.state === 'migrate' || each.state === 'relocate'),
     );
@@ -107,15 +113,14 @@ export class EvacuationChecker {
     const isChosen = [sid, ...mates].some(
       (each) => (services[each]?.order?.nodeId ?? this.#chosenIds.get(each)) === targetId,
     );
-    const hasOwnNetwork = this.#world.supplies.uplink(nodeId).state === 'works';
     for (const name of this.#longLost(sid, targetId)) {
-      if (isChosen && name === 'uplink') continue;
+      if (isChosen && isNetwork(name)) continue;
       // What is down anyway loses nothing on a node that may not know yet.
       if (this.#world.where(sid).length === 0 && !this.#mustKnow(sid, targetId, name)) continue;
       this.#violate(`${what}, which has no ${name}`, {
         ...pleas,
         'storage-not-mounted': this.#isProvided(sid, targetId, name),
-        'no-network-anywhere': name === 'uplink' && !hasOwnNetwork,
+        'no-network-anywhere': isNetwork(name) && this.#outages(nodeId).has(name),
         'mute-switch': this.#seemsWell(targetId, name),
       });
     }
@@ -132,7 +137,7 @@ export class EvacuationChecker {
     const { requires = [], after = [] } = this.#world.state.services[sid] ?? {};
     const mayProvide = (other: string): boolean =>
       !needsStorageAndNetwork(other) && !this.#world.node(nodeId).running.has(other);
-    return name !== 'uplink' && [...requires, ...after].some(mayProvide);
+    return !isNetwork(name) && [...requires, ...after].some(mayProvide);
   }
 
   /** Returns what the resource needs and the node has lacked for so long that the others must know. */
@@ -164,7 +169,7 @@ export class EvacuationChecker {
     // A colocated resource may be the reason to move.
     if (isStale && lost.length === 0 && mates.length === 0)
       this.#violate(`${what}, where ${over[0]} has only just come back, too`, pleas);
-    const supplies = [sid, ...mates].flatMap((each) => [storageOf(each), 'uplink']);
+    const supplies = [sid, ...mates].flatMap((each) => [storageOf(each), 'uplink', ...needsOf(each)]);
     const hasFault = supplies.some((name) => this.#age(this.#lastedMs, nodeId, name) < noticedMs);
     if (!hasFault) this.#violate(`${what}, where nothing was wrong`, pleas);
     if (isLive && this.#hangsMs(nodeId, sid) >= noticedMs) {
@@ -192,6 +197,7 @@ export class EvacuationChecker {
     const all = [
       ...storages.map((name) => [name, supplies.storage(nodeId, name).badSinceMs] as const),
       ['uplink', supplies.uplink(nodeId).badSinceMs] as const,
+      ['carrier', supplies.carrier(nodeId).badSinceMs] as const,
     ];
     return new Map(all.flatMap(([name, sinceMs]) => (sinceMs === null ? [] : [[name, nowMs - sinceMs] as const])));
   }
@@ -221,5 +227,10 @@ export class EvacuationChecker {
 }
 
 function needsOf(sid: string): string[] {
+  if (isFloatingIp(sid)) return ['carrier'];
   return needsStorageAndNetwork(sid) ? [storageOf(sid), 'uplink'] : [];
+}
+
+function isNetwork(name: string): boolean {
+  return name === 'uplink' || name === 'carrier';
 }

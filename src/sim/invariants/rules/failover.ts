@@ -9,7 +9,7 @@ import type { ServiceRecord } from '../../../core/state/cluster-state.js';
 import { allRequirementsOf } from '../../../core/state/dependencies.js';
 import { partialReleaseSince } from '../../../core/state/needed-version.js';
 import type { Fault } from '../../faults.js';
-import { needsStorageAndNetwork, storageOf } from '../../world/health.js';
+import { isFloatingIp, needsStorageAndNetwork, storageOf } from '../../world/health.js';
 import type { SimNode } from '../../world/node.js';
 import type { World } from '../../world/world.js';
 import { type Conditions, type Group, nodesHitBy } from '../conditions.js';
@@ -35,6 +35,8 @@ const slowestMs = 40_000;
 const recoveredMs = 20_000;
 /** A fault counts after 30 s, another node must be better for 25 s, each is reported up to 10 s late, and the VM has to move. */
 const evacuationMs = 100_000;
+/** A missing carrier counts after 12 s, and is found up to 7 s late. Then the stack has to stop. */
+const cutOffMs = 45_000;
 /** A BMC may carry out a power-off a minute late, and the power-on run that waits for it may begin again with another leader. */
 const lateOffMs = 150_000;
 /** A node that is faulty, and still holds a lease, has this long to recover or to lose it. */
@@ -454,7 +456,9 @@ export class FailoverChecker {
   /** Only the faults that the default policy always acts on: a pulled cable, and a storage error that pauses the VM. */
   #isDegraded({ sid, nodeId, state, rescue, failedMoves, drbd }: ServiceRecord, group: Group): boolean {
     const { supplies } = this.#world;
-    if (!needsStorageAndNetwork(sid) || nodeId === null || !group.includes(nodeId)) return false;
+    if (nodeId === null || !group.includes(nodeId)) return false;
+    if (isFloatingIp(sid)) return state === 'started' && failedMoves === 0 && this.#isCutOff(sid, nodeId);
+    if (!needsStorageAndNetwork(sid)) return false;
     // A VM is evacuated at most once an hour.
     if (state !== 'started' || rescue !== undefined || failedMoves > 0) return false;
     // On DRBD it cannot migrate live, and only `on-degraded=restart` allows an interruption.
@@ -466,6 +470,15 @@ export class FailoverChecker {
     return storage === 'fails' || (storage === 'works' && supplies.uplink(nodeId).state === 'unplugged');
   }
 
+  /** True if the address has no carrier, and its whole stack is running beside it. */
+  #isCutOff(sid: string, nodeId: number): boolean {
+    const { state, supplies } = this.#world;
+    if (state.options.uselessNodes === 'tell' || supplies.carrier(nodeId).state === 'works') return false;
+    const isSteady = (each: string): boolean =>
+      this.#running.hasHeld(each) && state.services[each]?.nodeId === nodeId && state.services[each].failedMoves === 0;
+    return [sid, ...matesOf(sid, rulesInForce(state))].every(isSteady);
+  }
+
   #refuges({ sid, nodeId: hostId }: ServiceRecord, rules: RulesInForce, group: Group): number[] {
     const { state, supplies } = this.#world;
     const isFit = (nodeId: number): boolean =>
@@ -473,8 +486,12 @@ export class FailoverChecker {
       state.nodes[nodeId]?.maintenance === false &&
       !this.#mayGoOff(nodeId) &&
       supplies.healthyForMs(sid, nodeId) > 0;
-    if (matesOf(sid, rules).length > 0) return [];
-    return group.filter((nodeId) => isFit(nodeId) && couldTake(without(state, sid), rules, sid, nodeId));
+    const mates = matesOf(sid, rules);
+    if (mates.some((each) => !isFloatingIp(sid) || needsStorageAndNetwork(each))) return [];
+    const rest = [sid, ...mates].reduce(without, state);
+    return group.filter(
+      (nodeId) => isFit(nodeId) && [sid, ...mates].every((each) => couldTake(rest, rules, each, nodeId)),
+    );
   }
 
   #checkDegraded(service: ServiceRecord): void {
@@ -483,7 +500,10 @@ export class FailoverChecker {
     this.#verdict.exercised.add('no-evacuation');
     // VMs move a few at a time, and each migration takes up to 6 s.
     const viewMs = deviceMs(this.#world) > 0 ? newViewMs(this.#world) + deviceMs(this.#world) : 0;
-    const promisedMs = viewMs + evacuationMs + (Object.keys(state.services).length * 6_000) / state.options.maxWorkers;
+    const promisedMs =
+      viewMs +
+      (isFloatingIp(sid) ? cutOffMs : evacuationMs) +
+      (Object.keys(state.services).length * 6_000) / state.options.maxWorkers;
     if (!this.#degraded.hasHeld(sid, promisedMs)) return;
     const rules = rulesInForce(state, this.#world);
     const [group] = this.#inOneRing(promisedMs);

@@ -9,7 +9,6 @@ import { isShutDown } from '../../../core/state/cluster-shutdown.js';
 import type { ClusterState, NodeAffinityRule, ServiceRecord } from '../../../core/state/cluster-state.js';
 import { allRequirementsOf } from '../../../core/state/dependencies.js';
 import { mayRun, seeksNode } from '../../../core/state/service-states.js';
-import { needsStorageAndNetwork } from '../../world/health.js';
 import type { BegunOperation } from '../../world/options.js';
 import { migratesLive } from '../../world/resources.js';
 import type { World } from '../../world/world.js';
@@ -160,7 +159,7 @@ export class StopChecker {
       request: order !== null,
       drain: state.nodes[nodeId]?.maintenance === true || here.some(({ stopFailed }) => stopFailed),
       trouble: this.#isTroubled(member) && (member.state === 'started' || member.failedStarts > 0),
-      degraded: supplies.healthyForMs(sid, nodeId) === 0 && needsStorageAndNetwork(sid),
+      degraded: supplies.healthyForMs(sid, nodeId) === 0,
       rule: breachAt(state, rules, sid, nodeId) !== null || this.#isKeptFromSet(member, rules),
       apart: members.some((other) => mayRun(other.state) && (other.targetId ?? other.nodeId) !== nodeId),
       failback: maintenanceNodeId !== null || rules.nodeRules.some((rule) => prefersAnother(state, rule, member)),
