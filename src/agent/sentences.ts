@@ -73,6 +73,7 @@ export function describe(command: Command, name: Name): string {
     case 'service-order-dropped':
     case 'service-found':
     case 'service-probe':
+    case 'service-change-applied':
     case 'service-running':
     case 'service-rescue-expired':
     case 'service-disks-located':
@@ -135,6 +136,8 @@ function describeService(command: Extract<Command, { type: `service-${string}` }
       return `${command.sid} was found running on ${name(command.nodeId)}: it will be adopted there as soon as that node's watchdog is armed`;
     case 'service-probe':
       return `all nodes check that ${command.sid} is not running elsewhere`;
+    case 'service-change-applied':
+      return `${command.sid} has stopped on all nodes, so its new parameters now apply`;
     case 'service-running':
       return `${command.sid} is running`;
     case 'service-rescue-expired':

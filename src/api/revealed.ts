@@ -34,6 +34,8 @@ export function revealed(text: string, { parameters, probe }: Secrets): string {
 export function revealedStatus(report: StatusReport, control: AgentControl): StatusReport {
   const services = report.services.map((service) => {
     const { sid, detail } = service;
+    // The message is about the old values, which the configuration no longer has.
+    if (service.hasPendingChange) return service;
     return hidesAny(detail) ? { ...service, detail: revealed(detail, control.resource(sid)) } : service;
   });
   return { ...report, services };

@@ -13,6 +13,7 @@ import { channelNames } from '../core/secrets.js';
 import { optionsInEffect } from '../core/state/apply/policies.js';
 import type { ClusterState, Group, Rule, ServiceRecord } from '../core/state/cluster-state.js';
 import { configuredState } from '../core/state/cluster-state.js';
+import { asConfigured } from '../core/state/pending-change.js';
 import { type ClusterOptions, settingsOf } from '../core/state/settings.js';
 import { capitalized } from '../core/text.js';
 import type { IncidentBook } from '../incidents/book.js';
@@ -293,6 +294,6 @@ function reportOn(rule: Rule, { dropped, warnings }: CompiledRules): RuleReport 
 }
 
 function configOf(service: ServiceRecord): ResourceConfig {
-  const { sid, agent, parameters } = service;
+  const { sid, agent, parameters } = asConfigured(service);
   return { sid, agent, parameters, state: configuredState(service), ...settingsOf(service) };
 }

@@ -39,6 +39,7 @@ export const marks = {
 
   // Resources.
   'probes-repeated': 'a start or a removal has waited so long that it needs new probes',
+  'change-applied': 'a resource has stopped for a change of its parameters, and gets the new ones',
   'removal-awaits-probes': 'a removed resource is kept, because a node has not probed it',
   'resource-vanished': 'all nodes have to look for a resource that has left its node',
   'migration-adopted': 'a migration outside Holdfast is recorded',

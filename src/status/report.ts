@@ -128,6 +128,8 @@ export interface ServiceStatus {
   readonly requires?: readonly string[];
   /** A restart was requested, and it has not stopped yet. Absent if not. */
   readonly isRestarting?: true;
+  /** Its new agent or parameters apply only once it has stopped. Absent if not. */
+  readonly hasPendingChange?: true;
   /** It is being removed from the cluster. Absent if not. */
   readonly isRemoving?: true;
   /** Why it is not being started or stopped yet, as a clause. Absent if nothing holds it up. */

@@ -302,6 +302,7 @@ function serviceStatus(cluster: ClusterPart | null, service: ServiceRecord, deta
     state,
     requested: configuredState(service),
     ...(service.isRestarting && { isRestarting: true }),
+    ...(service.pendingChange && { hasPendingChange: true }),
     group: service.group,
     ...(service.stack !== '' && { stack: { name: service.stack, level: levelInStack(cluster?.lrm.state, service) } }),
     node: name(service.nodeId),

@@ -312,6 +312,7 @@ const examples: { readonly [T in Command['type']]: readonly Omit<Extract<Command
   'service-order-dropped': [{ sid: 'vm:100', expectUid: 1, reason: 'no' }],
   'service-found': [{ sid: 'vm:100', expectUid: 1, nodeId: 2 }],
   'service-running': [{ sid: 'vm:100', uid: 3 }],
+  'service-change-applied': [{ sid: 'ocf:ip', expectUid: 3 }],
   'service-probe': [{ sid: 'vm:100', expectUid: 3 }],
   'service-rescue-expired': [{ sid: 'vm:100', expectUid: 3 }],
   'service-tpm-changed': [

@@ -108,7 +108,7 @@ export function addResourceCommands(program: Command, finish: Finish): void {
       finish(await run(command, { path: '/v1/resources', body, goal: requested, done: (name) => `added ${name}` }));
     });
   const set = withDigest(
-    severally(program, 'set <sid> [name=value...]', 'change the settings or parameters of resources'),
+    waitable(severally(program, 'set <sid> [name=value...]', 'change the settings or parameters of resources')),
   );
   if (!isHaManager(program)) set.usage('[options] <sid...> [name=value...]');
   withUnset(withResourceOptions(set), 'a setting or parameter').action(
@@ -125,6 +125,7 @@ export function addResourceCommands(program: Command, finish: Finish): void {
       const changeOf = (each: string): Change => ({
         path: resourcePath(each),
         body,
+        goal: requested,
         done: (name) => `changed ${name}`,
       });
       finish(await runSeveral(command, { names, verb: 'Change', changeOf, isOrdered: given.stack !== undefined }));

@@ -7,6 +7,7 @@ import { beingRemoved, refuseAddition } from '../../core/state/apply/resources.j
 import { type Command, limits, type NodeRecord, type ServiceRecord } from '../../core/state/cluster-state.js';
 import { dependsOnOthers, isPrivate, type LocatedDisks } from '../../core/state/disk-locations.js';
 import { tracksOwnership } from '../../core/state/needed-version.js';
+import { asConfigured } from '../../core/state/pending-change.js';
 import { type RequestedState, type ResourceSettings, settingDefaults } from '../../core/state/settings.js';
 import { agentNamed, driverOf } from '../drivers.js';
 import { fixFindings, fixFlaw } from '../fixes.js';
@@ -134,7 +135,7 @@ export async function planSet(
   name: string,
   { unset, ...options }: ResourceSet,
 ): Promise<PlannedChange> {
-  const known = serviceNamed(context.state, name);
+  const known = asConfigured(serviceNamed(context.state, name));
   const { sid } = known;
   refuseChange(context, known, options.state);
   const agent = options.agent && (await agentNamed(driverOf(context, sid), options.agent));

@@ -15,6 +15,7 @@ import type {
   ServiceRecord,
 } from '../../core/state/cluster-state.js';
 import { configuredState } from '../../core/state/cluster-state.js';
+import { asConfigured } from '../../core/state/pending-change.js';
 import { isPrivate } from '../../core/state/disk-locations.js';
 import type { FenceDevice } from '../../core/state/fence-devices.js';
 import { storesRevisions } from '../../core/state/needed-version.js';
@@ -169,7 +170,7 @@ export function defaultsFor(driver: DriverTraits | undefined): CommonSettings {
 }
 
 export function resourceTable(state: ClusterState, service: ServiceRecord, drivers: Drivers, hide: Hide): Table {
-  const { sid, agent, parameters, definition, revision, secretParameters } = service;
+  const { sid, agent, parameters, definition, revision, secretParameters } = asConfigured(service);
   const requested = configuredState(service);
   const driver = drivers.get(typeOf(sid));
   // TPM state is not exported, so a new cluster has to take it from that node.

@@ -4,6 +4,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { HoldfastError } from '../../core/errors.js';
 import { type BatchPart, configuredState, type ServiceRecord } from '../../core/state/cluster-state.js';
 import { storesRevisions } from '../../core/state/needed-version.js';
+import { asConfigured } from '../../core/state/pending-change.js';
 import { type ResourceSettings, settingsOf } from '../../core/state/settings.js';
 import type { DefinitionFormat, FoundResource, ResourceDriver } from '../../ports/resource-driver.js';
 import type { ChangeContext } from '../changes/planned-change.js';
@@ -147,7 +148,7 @@ async function planChange(
   known: ServiceRecord,
   wanted: ResourceSettings,
 ): Promise<BatchPart | null> {
-  const { sid, agent, parameters, definition } = known;
+  const { sid, agent, parameters, definition } = asConfigured(known);
   const requested = configuredState(known);
   const present: ResourceSettings = { ...settingsOf(known), agent, parameters, definition, requested };
   const differing = Object.entries(wanted).filter(([name, value]) => !isSame(value, Reflect.get(present, name)));

@@ -2,6 +2,7 @@
 
 import type { ClusterState, SingleCommand } from '../../core/state/cluster-state.js';
 import { noChannels } from '../../core/state/cluster-state.js';
+import { asConfigured } from '../../core/state/pending-change.js';
 import { splitList } from '../../core/state/settings.js';
 import { list } from '../../core/text.js';
 
@@ -23,7 +24,9 @@ export function lostProtection(state: ClusterState, command: SingleCommand): str
     }
     case 'resource-set': {
       const { sid, changes } = command;
-      const { requested, probe = '', secretParameters = '', parameters = {} } = state.services[sid] ?? {};
+      const known = state.services[sid];
+      if (known === undefined) return null;
+      const { requested, probe, secretParameters, parameters } = asConfigured(known);
       const marked = splitList(changes.secretParameters ?? secretParameters);
       const exposed = splitList(secretParameters).filter(
         (name) => name in parameters && !marked.includes(name) && !command.unset.includes(name),

@@ -6,6 +6,7 @@ import { textsOf } from '../../core/problem.js';
 import type { NodePriority } from '../../core/state/cluster-state.js';
 import { dependsOnOthers } from '../../core/state/disk-locations.js';
 import { tracksReplacements } from '../../core/state/needed-version.js';
+import { asConfigured } from '../../core/state/pending-change.js';
 import { guestAgentProbe } from '../../core/state/settings.js';
 import { mayBeActive } from '../../core/state/workloads.js';
 import { list } from '../../core/text.js';
@@ -30,13 +31,19 @@ export async function reviewResources(scene: Scene): Promise<void> {
   await eachPart(scene, partsIn(scene, 'resource-set'), async ({ sid, changes }) => {
     const known = scene.state.services[sid];
     if (known === undefined) return [];
-    const resource = { ...known, ...changes };
+    const resource = { ...asConfigured(known), ...changes };
     if ((changes.probe ?? changes.definition) !== undefined) refuseUnreachableProbe(scene, resource);
     const isTimed = (changes.timeoutStartS ?? changes.timeoutStopS ?? changes.agent) !== undefined;
-    return isTimed ? remarksOn(scene, resource) : [];
+    return [...restartFor(scene, sid), ...(isTimed ? await remarksOn(scene, resource) : [])];
   });
   for (const { sid } of partsIn(scene, 'resource-remove'))
     scene.warn(...riskOfRemoval(scene, sid), ...leftBehind(scene, sid));
+}
+
+function restartFor({ state, after }: Scene, sid: string): string[] {
+  const known = state.services[sid];
+  const isRestarted = known?.running && !known.pendingChange && after().services[sid]?.pendingChange !== undefined;
+  return isRestarted && after().services[sid]?.isRestarting ? [`this restarts ${sid} with its new parameters`] : [];
 }
 
 /** If the driver does not answer, there are no remarks. `holdfast doctor` asks again. */

@@ -2,6 +2,7 @@
 
 import { HoldfastError } from '../../core/errors.js';
 import { typeOf } from '../../core/names.js';
+import { asConfigured } from '../../core/state/pending-change.js';
 import type { ResourceDefinition } from '../../ports/resource-driver.js';
 import { eachPart, partsIn, type Scene } from './scene.js';
 
@@ -12,7 +13,8 @@ export async function reviewWorkloads(scene: Scene): Promise<void> {
   );
   let owners: ReadonlyMap<string, readonly string[]> | undefined;
   await eachPart(scene, parts, async (part) => {
-    const resource = part.type === 'resource-add' ? part : scene.after().services[part.sid];
+    const changed = part.type === 'resource-set' ? scene.after().services[part.sid] : undefined;
+    const resource = part.type === 'resource-add' ? part : changed && asConfigured(changed);
     const driver = scene.drivers.get(typeOf(part.sid));
     const identity = part.type === 'resource-add' && parts.length > 1 ? identityOf(scene, part) : null;
     // If the driver cannot answer, its other checks say so.
@@ -50,7 +52,7 @@ function ownersOf(scene: Scene): Map<string, string[]> {
     ({ sid, removing }) => !removing && scene.state.services[sid] !== undefined,
   );
   const inOrder = [false, true].flatMap((isChanged) => present.filter(({ sid }) => changed.has(sid) === isChanged));
-  for (const resource of [...inOrder, ...added]) note(workloadOf(scene, resource), resource.sid);
+  for (const resource of [...inOrder.map(asConfigured), ...added]) note(workloadOf(scene, resource), resource.sid);
   for (const resource of added) note(identityOf(scene, resource), resource.sid);
   return owners;
 }

@@ -205,6 +205,7 @@ export function whyWaiting(resource: ServiceRecord, round: Round): string | null
   if (seeksNode(resource.state)) return whyNotStarted(resource, round);
   switch (resource.state) {
     case 'stopped':
+      if (resource.pendingChange !== undefined) return whyNotApplied(resource, round);
       if (resource.requested !== 'started') return null;
       if (isShutDown(round.state)) return shutDownReason;
       if (awaitsItsNode(resource, round)) return `the cluster is starting, and ${host} is not back yet`;
@@ -222,6 +223,11 @@ export function whyWaiting(resource: ServiceRecord, round: Round): string | null
     default:
       return null;
   }
+}
+
+function whyNotApplied(resource: ServiceRecord, round: Round): string {
+  if (round.state.disarm !== null) return "its new parameters apply only after 'holdfast arm'";
+  return whyUnknown(resource, round) ?? 'all nodes have to confirm that it no longer runs with its old parameters';
 }
 
 function whyNotGone(removed: ServiceRecord, round: Round): string | null {

@@ -3,6 +3,7 @@
 import { compareText } from '../names.js';
 import type { Entry } from '../protocol/messages.js';
 import type { ClusterState, Command, ServiceRecord } from '../state/cluster-state.js';
+import { isSameIdentity } from '../state/pending-change.js';
 import { hasBoundedProbeWait, needsProbes } from '../state/probes.js';
 import type { LocalResource } from './local-resource.js';
 import { newLocalResource } from './local-resource.js';
@@ -174,13 +175,7 @@ function isArriving(lrm: Lrm, resource: ServiceRecord): boolean {
  * void.
  */
 function sameResource(a: ServiceRecord, b: ServiceRecord): boolean {
-  if (a.addedIndex !== b.addedIndex || a.agent !== b.agent) return false;
-  if (a.parameters === b.parameters) return true;
-  const names = Object.keys(a.parameters);
-  return (
-    names.length === Object.keys(b.parameters).length &&
-    names.every((name) => a.parameters[name] === b.parameters[name])
-  );
+  return a.addedIndex === b.addedIndex && isSameIdentity(a, b);
 }
 
 function addResource(lrm: Lrm, resource: ServiceRecord): void {

@@ -140,7 +140,8 @@ export function isAtRest(resource: ServiceRecord): boolean {
   const { state, requested, running, order, removing, bootId, rescue } = resource;
   if (order !== null || removing) return false;
   if (state === 'started') return running && requested === 'started' && rescue === undefined;
-  if (state === 'stopped') return bootId === null && (requested === 'stopped' || requested === 'disabled');
+  if (state === 'stopped')
+    return bootId === null && !resource.pendingChange && (requested === 'stopped' || requested === 'disabled');
   return state === 'ignored' && requested === 'ignored';
 }
 

@@ -13,7 +13,7 @@ import { provedDead, unmanagedIsGone } from '../state/cluster-state.js';
 import { type Findings, lostRequirement } from '../state/dependencies.js';
 import { nodeName } from '../state/electorate.js';
 import { awaitedDependant, isStoppable } from '../state/stop-order.js';
-import { Removals } from '../state/workloads.js';
+import { isOutgoing, Removals } from '../state/workloads.js';
 import { type ManagerInput, pendingOf, resourcesOf } from './input.js';
 import { placementOf } from './planner/context.js';
 import { asksForReset, nodeToReset, type Unstoppable } from './unstoppable.js';
@@ -76,8 +76,8 @@ export class Round {
     this.placement = isStuck && this.toReset === null ? placementOf(input, this.pending, false) : withoutStuckNodes;
     for (const [nodeId, heartbeat] of [...input.members, ...input.newcomers]) this.#noteReport(nodeId, heartbeat);
     for (const resource of this.pending) {
-      const { sid, state, running, nodeId, removing } = resource;
-      if (removing) this.removals.add(resource);
+      const { sid, state, running, nodeId } = resource;
+      if (isOutgoing(resource)) this.removals.add(resource);
       if (state === 'migrate' || state === 'relocate') this.moving++;
       if (!running && input.members.has(nodeId ?? 0)) this.#noteStart(sid);
     }

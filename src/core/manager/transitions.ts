@@ -47,7 +47,8 @@ export function ignore(resource: ServiceRecord): Command {
 }
 
 /** The reason for an action that the manager takes only on the operator's request. */
-export function asRequested({ requested, removing, isRestarting }: ServiceRecord): string {
+export function asRequested({ requested, removing, isRestarting, pendingChange }: ServiceRecord): string {
   if (removing) return 'it is being removed';
+  if (pendingChange && (isRestarting || requested === 'started')) return 'its parameters were changed';
   return isRestarting ? 'a restart was requested' : `the requested state is ${requested}`;
 }

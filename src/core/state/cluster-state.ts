@@ -220,6 +220,8 @@ export interface ServiceRecord extends ResourceSettings, ServiceMemo {
   readonly isProbing?: true;
   /** It is requested to stop only for a restart, and to start again once it has. Absent if not. */
   readonly isRestarting?: true;
+  /** What it gets as soon as it has stopped (pending-change.ts). It may contain secrets. Absent if nothing. */
+  readonly pendingChange?: Pick<ResourceSettings, 'agent' | 'parameters'>;
   /** Absent unless it is being removed. In cluster version 4, also absent unless a node held it at that time. */
   readonly removal?: Removal;
   /** It has run with its present agent and parameters. Absent if not, and before cluster version 5. */
@@ -455,6 +457,8 @@ export type SingleCommand =
   | { readonly type: 'service-found'; readonly sid: string; readonly expectUid: number; readonly nodeId: number }
   /** Gives the resource a new `uid`, after which every node probes it. */
   | { readonly type: 'service-probe'; readonly sid: string; readonly expectUid: number }
+  /** No node runs the resource with its old agent and parameters, so its `pendingChange` replaces them. */
+  | { readonly type: 'service-change-applied'; readonly sid: string; readonly expectUid: number }
   | { readonly type: 'service-running'; readonly sid: string; readonly uid: number }
   /**
    * An hour has passed since the resource was evacuated from a degraded node. Older agents could not read that move

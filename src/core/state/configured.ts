@@ -1,7 +1,8 @@
 /** The part of a state that operators have set, as opposed to where resources run, and how two states differ in it. */
 
-import { type ClusterState, type Command, partsOf, type ServiceRecord } from './cluster-state.js';
+import { type ClusterState, type Command, configuredState, partsOf, type ServiceRecord } from './cluster-state.js';
 import { hashOf } from './digest.js';
+import { asConfigured } from './pending-change.js';
 import { type ClusterOption, clusterOptions, type ResourceSetting, resourceSettings } from './settings.js';
 
 /** What a replaced state has that its successor lacks, or has differently. */
@@ -20,7 +21,8 @@ const maxCharacters = 300;
 const settingRows = Object.entries<ResourceSetting>(resourceSettings);
 
 function configurationOf(resource: ServiceRecord): object {
-  const { agent, requested: state, parameters, definition } = resource;
+  const { agent, parameters, definition } = asConfigured(resource);
+  const state = configuredState(resource);
   const values: Record<string, unknown> = { agent, state, parameters, definition };
   for (const [name, { flag }] of settingRows) values[flag] = Reflect.get(resource, name);
   return values;

@@ -146,6 +146,7 @@ function obstacleTo(state: ClusterState, sid: string): string | null {
   if (service === undefined) return `it requires ${sid}, which does not exist`;
   if (service.removing) return `it requires ${sid}, which is being removed`;
   if (service.requested === 'ignored') return `it requires ${sid}, which is not managed`;
+  if (service.isRestarting) return `it requires ${sid}, which is being restarted`;
   if (service.requested !== 'started') return `it requires ${sid}, which is not requested to run`;
   return service.state === 'error' ? `it requires ${sid}, which is in the error state` : null;
 }

@@ -62,6 +62,7 @@ const commandsSince: Readonly<Record<Command['type'], number>> = {
   'resource-restart': 4,
   'service-drbd-changed': 4,
   'service-probe': 5,
+  'service-change-applied': 5,
 };
 
 export const forcedQuorumSince = commandsSince['quorum-forced'];
@@ -108,6 +109,11 @@ export function hasStartGate({ clusterVersion = 0 }: ClusterState): boolean {
 /** True if a `ServiceRecord` has `hasRun` and `replaces`, and every removal is recorded (workloads.ts). */
 export function tracksReplacements({ clusterVersion = 0 }: ClusterState): boolean {
   return clusterVersion >= 5;
+}
+
+/** True if a `ServiceRecord` may have a `pendingChange`. Before, such a change is refused. */
+export function defersChanges({ clusterVersion = 0 }: ClusterState): boolean {
+  return clusterVersion >= commandsSince['service-change-applied'];
 }
 
 /** True if the definition of a VM may hold its snapshots, checkpoints and seed, and a `ServiceRecord` `mayBeResized`. */

@@ -55,6 +55,7 @@ const proposers: Readonly<Record<Exclude<Command['type'], 'node-fenced' | 'node-
   // On Proxmox VE, the bridge knows where an ignored guest is. The command only keeps it from starting elsewhere.
   'service-found': 'both',
   'service-probe': 'leader',
+  'service-change-applied': 'leader',
   'service-running': 'leader',
   'service-rescue-expired': 'leader',
   'service-forget': 'leader',

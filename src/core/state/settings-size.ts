@@ -82,13 +82,14 @@ function sizeOfSettings(state: ClusterState): number {
 }
 
 type Sized = Pick<ResourceSettings, 'parameters' | 'definition' | 'probe' | 'comment' | 'requires' | 'after'> &
-  Pick<ServiceRecord, 'diskLocations' | 'tpm'>;
+  Pick<ServiceRecord, 'diskLocations' | 'tpm' | 'pendingChange'>;
 
 export function sizeOfResource(resource: Sized): number {
   const { parameters, definition, probe, comment, requires, after, diskLocations, tpm } = resource;
   return (
     (diskLocations === undefined ? 0 : JSON.stringify(diskLocations).length) +
     sizeOfParameters(parameters) +
+    sizeOfParameters(resource.pendingChange?.parameters ?? {}) +
     definition.length +
     (tpm?.data.length ?? 0) +
     probe.length +

@@ -4,7 +4,8 @@
  * Records that are configured side by side are different workloads: control/review/workloads.ts refuses twins. That leaves
  * a removed record and one that has yet to run. A probe of the second need not find the first, because many resource
  * agents tell their instances apart by name. So the two count as the same workload if they share a _trait_. A wrong
- * match only delays a first start until the removed resource has stopped.
+ * match only delays a first start until the removed resource has stopped. The old parameters of a resource with a pending
+ * change count as removed too, because another resource may be given them.
  */
 
 import { typeOf } from '../names.js';
@@ -27,7 +28,12 @@ export function seemsToHaveRun({ isInterrupted, state }: ServiceRecord): boolean
   return isInterrupted === true || mayRun(state) || state === 'recovery';
 }
 
-/** The resources that are being removed, by their traits. */
+/** True if the workload that the record now names is about to be given up. */
+export function isOutgoing({ removing, pendingChange, requested }: ServiceRecord): boolean {
+  return removing || (pendingChange !== undefined && requested !== 'ignored');
+}
+
+/** The outgoing resources, by their traits. */
 export class Removals {
   readonly #state: ClusterState;
   readonly #byTrait = new Map<string, ServiceRecord>();
@@ -49,14 +55,14 @@ export class Removals {
     if (this.#byTrait.size === 0 || !isNew(this.#state, resource)) return undefined;
     const matches = traitsOfNew(resource, foundOn).flatMap((trait) => this.#byTrait.get(trait) ?? []);
     // Removed resources must not wait for themselves, or for each other.
-    return matches.find(({ state }) => mayRun(state) || !resource.removing);
+    return matches.find(({ state }) => mayRun(state) || !isOutgoing(resource));
   }
 }
 
 function traitsOfRemoved(removed: ServiceRecord): string[] {
-  const { sid, removal, nodeId } = removed;
-  const type = typeOf(sid);
-  return [`entry ${removal?.index ?? 'unknown'}`, `node ${nodeId}`, `type ${type}`, ...traitsOfSettings(removed)];
+  const { sid, removing, removal, nodeId } = removed;
+  const entry = removing ? [`entry ${removal?.index ?? 'unknown'}`] : [];
+  return [...entry, `node ${nodeId}`, `type ${typeOf(sid)}`, ...traitsOfSettings(removed)];
 }
 
 function traitsOfNew(resource: ServiceRecord, foundOn: number | undefined): string[] {

@@ -299,6 +299,7 @@ function ofService(world: World, rules: RulesInForce, service: ServiceRecord): P
   );
   if (isBlocked && !isWanted) return unless(false, `waits for a dependant (${state})`, { 'fails-for-good': true });
   if (service.removing) return unless(false, `is still being removed (${state})`);
+  if (service.pendingChange !== undefined) return unless(false, `still has its old parameters (${state})`);
   if (state === 'stopped') {
     // A copy that may be the workload of a removal is neither adopted, nor stopped on the node of that removal.
     const holdsUp = (removed: ServiceRecord): boolean =>

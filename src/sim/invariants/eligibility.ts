@@ -45,13 +45,17 @@ export function freeNodes(state: ClusterState, rules: RulesInForce, service: Ser
     : Object.values(state.nodes).filter(({ nodeId }) => couldTake(state, rules, service.sid, nodeId));
 }
 
-/** Returns the removed resources that may be the same workload as one that has yet to run. */
+/** Returns the removed or changed resources that may be the same workload as one that has yet to run. */
 export function predecessorsOf(state: ClusterState, service: ServiceRecord): ServiceRecord[] {
   const { uid, addedIndex, replaces = [], agent } = service;
   const mayBeReplaced = ({ removal, agent: its }: ServiceRecord): boolean =>
     its === agent || (removal === undefined ? uid === addedIndex : [addedIndex, ...replaces].includes(removal.index));
   const hasRun = tracksReplacements(state) ? service.hasRun : service.isInterrupted || service.state === 'recovery';
-  return hasRun ? [] : Object.values(state.services).filter((each) => each.removing && mayBeReplaced(each));
+  const isInTheWay = (other: ServiceRecord): boolean =>
+    other.removing
+      ? mayBeReplaced(other)
+      : other.pendingChange !== undefined && other.requested !== 'ignored' && other.agent === agent;
+  return hasRun ? [] : Object.values(state.services).filter(isInTheWay);
 }
 
 /** True if the rules allow the resource on that node, together with all its colocated resources. */

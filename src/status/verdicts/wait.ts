@@ -125,6 +125,7 @@ function judge(goal: Goal, { status, service, setback, wasWarmingUp }: Seen): Ju
     status.leader !== null && !isOutdated(service, status) && !service.isUnknown && !service.isRestarting;
   if (goal.kind === 'removed' || !isSettled || service.order !== null) return progressOf(service);
   if (state === 'ignored' && requested === 'ignored') return ['done', 'is ignored'];
+  if (service.hasPendingChange) return progressOf(service);
   const isOff = state === 'stopped' && (goal.kind === 'stopped' || requested !== 'started' || goal.kind === 'kept');
   const runs = isReady(service) && requested === 'started' && goal.kind !== 'stopped';
   if (!isOff && !runs) return progressOf(service);

@@ -128,18 +128,21 @@ t.test('an error names its line, and nothing of the file is applied', async (t) 
   t.equal(JSON.stringify(world.state), before);
 });
 
-t.test('the parameters of a resource change only while it is stopped', async (t) => {
+t.test('new parameters restart a running resource, and count as applied meanwhile', async (t) => {
   const { cluster, world, apply } = await start(t, resource('a', 'parameters = { old = "1", password = "x" }'));
-  const changed = resource('a', `parameters.password = "${planted}"`);
-  t.match(await apply(changed, '--yes'), { exitCode: 3, stderr: /c\.toml:1: .*'holdfast disable ocf:a' first/ });
-  await cluster.holdfast('disable', 'ocf:a');
   await world.runFor(10_000);
+  world.setBehaviour('ocf:a', { stopMs: [60_000, 60_000] });
+  const changed = resource('a', `parameters.password = "${planted}"`);
   t.match(await apply(changed, '--yes'), {
     exitCode: 0,
-    stdout: /parameters\.password: the secret changes\n.*parameters\.old: "1" -> \(unset\)/s,
+    stdout: /password: the secret changes\n.*old: "1" -> \(unset\).*stop ocf:a .*start ocf:a .*interrupted: ocf:a/s,
   });
+  t.equal(world.state.services['ocf:a']?.parameters.old, '1');
+  t.match(await apply(changed), { stdout: 'nothing to change\n' });
+  t.notMatch((await cluster.holdfast('config', 'ocf:a')).stdout, /old/);
+  await world.runFor(80_000);
   t.strictSame(world.state.services['ocf:a']?.parameters, { password: planted });
-  t.equal(world.state.services['ocf:a']?.requested, 'started');
+  t.equal(world.state.services['ocf:a']?.running, true);
 });
 
 t.test("a VM's definition can change, but not its disks or its UEFI variables", async (t) => {

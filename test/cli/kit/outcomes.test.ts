@@ -42,6 +42,24 @@ t.test('each command returns when its goal is reached', async (t) => {
   t.strictSame([places('ocf:a'), world.state.services], ['', {}]);
 });
 
+t.test('new parameters are previewed as a restart, and awaited with the dependants', async (t) => {
+  const { world, holdfast, places } = await start(t);
+  world.setBehaviour('ocf:b', { startMs: [5_000, 5_000] });
+  await holdfast('add ocf:b --agent Dummy --requires ocf:a --wait');
+  t.match(await holdfast('set ocf:a state=/new --dry-run'), {
+    stdout: /stop ocf:b .*stop ocf:a node1 \(its parameters were changed\).*start ocf:a node1.*start ocf:b /s,
+  });
+  t.match(await holdfast('set ocf:a state=/new --wait'), {
+    exitCode: 0,
+    stdout: /ocf:b is running.*ocf:a is running on node1/s,
+    stderr: /this restarts ocf:a.*also restarts ocf:b/s,
+  });
+  t.match(world.state.services['ocf:a'], { parameters: { state: '/new' }, running: true });
+  t.not(places('ocf:b'), '');
+  world.setBehaviour('ocf:a', { fault: ({ operation }) => (operation === 'stop' ? { kind: 'fail' } : null) });
+  t.match(await holdfast('set ocf:a state=/newer --wait'), { exitCode: 1, stdout: /FAILED: ocf:a is in error/ });
+});
+
 t.test('a restart or a move waits for the dependants too', async (t) => {
   const { world, holdfast, places } = await start(t);
   world.setBehaviour('ocf:b', { startMs: [5_000, 5_000] });

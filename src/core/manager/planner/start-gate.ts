@@ -64,6 +64,7 @@ export function howToProve(name: string): string {
 export function whyNotReplaced(resource: ServiceRecord, round: Round): string | null {
   const removed = round.removals.predecessorOf(resource, round.strays.get(resource.sid));
   if (removed === undefined) return null;
+  if (!removed.removing) return `${removed.sid} may be the same workload until it has stopped for its new parameters`;
   const remedy = howToFinishRemoval(removed, round);
   return `it may replace ${removed.sid}, which was removed and has not stopped yet${remedy === null ? '' : `: ${remedy}`}`;
 }

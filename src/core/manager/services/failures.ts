@@ -80,7 +80,7 @@ export function afterFailedStart(resource: ServiceRecord, round: Round, { detail
 export function whileInError(resource: ServiceRecord, round: Round): Command | null {
   if (isToBeIgnored(resource)) return ignore(resource);
   const { nodeId, bootId, removing, stopFailed } = resource;
-  const isCleared = resource.requested === 'disabled' || removing;
+  const isCleared = resource.requested === 'disabled' || removing || resource.pendingChange !== undefined;
   const { retryErrors } = round.state.options;
   if ((isCleared || retryErrors) && provedDead(round.state, nodeId, bootId)) return afterReset(resource, round);
   const failedMs = failedForMs(resource, round);

@@ -23,6 +23,7 @@ import { afterFailedStart, whileInError } from './failures.js';
 import { freezeLimitOf } from './freeze-limit.js';
 import { dropRequest, nextMove, objectionToRequest, requestedMove, whyRequestIsVoid } from './moves.js';
 import { noResume, resumeAtArrival } from './pauses.js';
+import { applyIfStopped } from './pending-change.js';
 import { awaitedProbes, isKnownToBeStopped, probeAgeMs, probeWaitMs, reprobe } from './probes.js';
 import { forgetIfGone } from './removals.js';
 import { interruptedRequirement } from './requirements.js';
@@ -275,6 +276,7 @@ function whileStopped(resource: ServiceRecord, round: Round): Command | null {
     if (!round.isProtected(strayOn)) return noteFound(resource, strayOn, round);
     return transition(resource, 'request_stop', `${foundOn(strayOn, round)}, but ${hindrance}`, { nodeId: strayOn });
   }
+  if (resource.pendingChange !== undefined && !resource.removing) return applyIfStopped(resource, round);
   // Its node has found that it is not running there, so the loss of that node no longer blocks its next start.
   const isCleared = resource.bootId !== null && isKnownToBeStopped(resource, round) && managesWorkloads(round.state);
   return isCleared ? transition(resource, 'stopped', resource.reason) : rehome(resource, round);

@@ -45,6 +45,7 @@ import {
   stopResource,
 } from './resources.js';
 import {
+  applyChange,
   expireEvacuation,
   markRunning,
   moveService,
@@ -85,6 +86,7 @@ const configurationCommands: ReadonlySet<Command['type']> = new Set<Command['typ
   'resource-add',
   'resource-set',
   'resource-remove',
+  'service-change-applied',
   'service-forget',
   'group-set',
   'group-remove',
@@ -196,6 +198,8 @@ function dispatch(state: ClusterState, command: Command, index: number): ApplyRe
       return recordDisks(state, command);
     case 'service-probe':
       return requestProbes(state, command, index);
+    case 'service-change-applied':
+      return applyChange(state, command, index);
     case 'service-running':
       return markRunning(state, command.sid, command.uid);
     case 'service-forget':

@@ -124,7 +124,10 @@ function linkReplacements({ services }: ClusterState, parts: readonly BatchPart[
   const all = Object.values(services);
   const pending = new Set(all.flatMap(({ removal }) => removal?.index ?? []));
   const inherited = new Set([index, ...removed.flatMap(({ replaces = [] }) => replaces)]);
-  for (const service of all.filter(({ addedIndex }) => addedIndex === index)) {
+  const changed = new Set(parts.flatMap((part) => (part.type === 'resource-set' ? part.sid : [])));
+  const isRedefined = ({ sid, addedIndex, pendingChange }: ServiceRecord): boolean =>
+    addedIndex === index || (pendingChange !== undefined && changed.has(sid));
+  for (const service of all.filter(isRedefined)) {
     const replaces = [...new Set([...inherited, ...(service.replaces ?? [])])].filter((each) => pending.has(each));
     services[service.sid] = { ...service, replaces };
   }

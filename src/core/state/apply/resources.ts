@@ -4,7 +4,8 @@ import { isShutDown, startFirst } from '../cluster-shutdown.js';
 import type { ApplyResult, ClusterState, Command, Removal, ServiceRecord } from '../cluster-state.js';
 import { done, limits, refuse } from '../cluster-state.js';
 import { allRequirementsOf, cycleThrough, lostRequirement } from '../dependencies.js';
-import { hasStartGate, managesWorkloads, tracksReplacements } from '../needed-version.js';
+import { defersChanges, hasStartGate, managesWorkloads, tracksReplacements } from '../needed-version.js';
+import { asConfigured, type Identity, isSameIdentity, stoppedForChange } from '../pending-change.js';
 import { mayRun } from '../service-states.js';
 import { type ResourceSettings, settingDefaults } from '../settings.js';
 import { hasRoomForTpm, refuseTooLarge, sizeOfResource, totalsOf } from '../settings-size.js';
@@ -49,6 +50,7 @@ type Flag =
   | 'wasForced'
   | 'isInterrupted'
   | 'isRestarting'
+  | 'pendingChange'
   | 'removal'
   | 'isProbing'
   | 'hasRun'
@@ -139,9 +141,16 @@ function refuseReferences(state: ClusterState, sid: string, settings: Partial<Re
   return cycle === null ? null : waitsForItself(cycle);
 }
 
+/** An operator who has set a resource to `ignored` answers for its old run. That is the way out if it cannot be stopped. */
+function hasToStopFirst(state: ClusterState, { state: now, pendingChange, requested }: ServiceRecord): boolean {
+  return defersChanges(state) && (mayRun(now) || (pendingChange !== undefined && requested !== 'ignored'));
+}
+
 /** With another agent or other parameters, the workload that ran until now could be neither probed nor stopped. */
-function refuseNewIdentity(state: ClusterState, service: ServiceRecord): ApplyResult | null {
+function refuseNewIdentity(state: ClusterState, service: ServiceRecord, isDeferred: boolean): ApplyResult | null {
   const text = `the agent and the parameters of ${service.sid} cannot change`;
+  if (isDeferred && state.disarm === null) return null;
+  if (isDeferred) return refuse('HF_CONFLICT', `${text} while the cluster is disarmed: run 'holdfast arm' first`);
   if (mayRun(service.state))
     return refuse('HF_CONFLICT', `${text} in state ${service.state}: ${howToStop(state, service)}`);
   if (!tracksReplacements(state) || service.requested === 'ignored' || !mayBeActive(state, service)) return null;
@@ -183,30 +192,47 @@ export function changedResource(
   if (service === undefined) return noSuchResource(sid);
   if (service.uid !== (edit?.expectUid ?? service.uid))
     return refuse('HF_CONFLICT', `${sid} has changed in the meantime`);
-  const changesIdentity = changes.agent !== undefined || changes.parameters !== undefined || unset.length > 0;
-  const refusal = changesIdentity ? refuseNewIdentity(state, service) : null;
+  const { agent, parameters, ...settings } = changes;
+  const changesIdentity = agent !== undefined || parameters !== undefined || unset.length > 0;
+  const isDeferred = changesIdentity && hasToStopFirst(state, service);
+  const refusal = changesIdentity ? refuseNewIdentity(state, service, isDeferred) : null;
   if (refusal !== null) return refusal;
-  const merged = { ...service.parameters, ...changes.parameters };
-  const kept = Object.entries(merged).filter(([name]) => !unset.includes(name));
+  const configured = asConfigured(service);
+  const kept = Object.entries({ ...configured.parameters, ...parameters }).filter(([name]) => !unset.includes(name));
   if (kept.length > limits.parameters) {
     return refuse('HF_ARGUMENT', `${sid} may have at most ${limits.parameters} parameters: remove some with --unset`);
   }
-  const overridden: Flag[] = changes.requested === undefined ? [] : ['isRestarting'];
-  if (changes.requested !== undefined || changesIdentity) overridden.push('isInterrupted');
-  if (changesIdentity) overridden.push('hasRun');
+  const overridden: Flag[] = changes.requested === undefined ? [] : ['isRestarting', 'isInterrupted'];
   if (changes.cpus !== undefined || changes.memoryMiB !== undefined) overridden.push('mayBeResized');
-  return {
+  const changed = {
     ...without(service, overridden),
-    ...changes,
-    parameters: Object.fromEntries(kept),
+    ...settings,
     // An edit is not an operator's request, so it leaves a stop as it is.
     ...(edit === undefined && { stopFailed: false, stopTimeoutS: null }),
     // The operator requests another state, so earlier failures no longer count.
     failedStarts: changes.requested === undefined ? service.failedStarts : 0,
     failedNodeIds: changes.requested === undefined ? service.failedNodeIds : [],
-    // With another agent or other parameters it is a different resource, which may already be running somewhere.
-    addedIndex: changesIdentity ? index : service.addedIndex,
   };
+  if (!changesIdentity) return stoppedForChange(changed);
+  const identity = { agent: agent ?? configured.agent, parameters: Object.fromEntries(kept) };
+  return isDeferred ? withPendingChange(changed, identity) : withIdentity(changed, identity, index);
+}
+
+/** With another agent or other parameters it is a different resource, which may already be running somewhere. */
+export function withIdentity(service: ServiceRecord, identity: Identity, index: number): ServiceRecord {
+  return { ...without(service, ['isInterrupted', 'hasRun', 'pendingChange']), ...identity, addedIndex: index };
+}
+
+/** Setting the old values again cancels the change, and its restart. */
+function withPendingChange(service: ServiceRecord, pendingChange: Identity): ServiceRecord {
+  if (!isSameIdentity(service, pendingChange))
+    return stoppedForChange({ ...service, pendingChange, failedStarts: 0, failedNodeIds: [] });
+  return service.pendingChange === undefined ? service : restarted(without(service, ['pendingChange']));
+}
+
+/** Ends a restart, if there is one. */
+export function restarted(service: ServiceRecord): ServiceRecord {
+  return service.isRestarting ? { ...without(service, ['isRestarting']), requested: 'started' } : service;
 }
 
 export function removeResource(

@@ -21,10 +21,11 @@ import {
   tracksOwnership,
   tracksReplacements,
 } from '../needed-version.js';
+import { stoppedForChange } from '../pending-change.js';
 import { isTransition, mayRun, seeksNode } from '../service-states.js';
 import { hasRoomForTpm, refuseTooLarge, sizeOfResource } from '../settings-size.js';
 import { tpmClaimUidOf, tpmSourceOf } from '../tpm.js';
-import { noSuchResource, without } from './resources.js';
+import { noSuchResource, restarted, withIdentity, without } from './resources.js';
 
 type Move = Command & { type: 'service-state' };
 
@@ -49,7 +50,7 @@ export function moveService(state: ClusterState, command: Move, index: number): 
   }
   const { hasVanished, isToResume: wasToResume } = service;
   const { isToResume = wasToResume, ...memo } = command.memo;
-  state.services[command.sid] = {
+  state.services[command.sid] = stoppedForChange({
     ...without(service, ['rescue', 'hasVanished', 'isToResume', 'wasForced', 'isInterrupted', 'isProbing']),
     ...(leavesWhileDown(state, service, command) && { isProbing: true }),
     ...(isInterruption(state, service, command) && { isInterrupted: true }),
@@ -68,17 +69,13 @@ export function moveService(state: ClusterState, command: Move, index: number): 
     stopFailed: command.state === 'error' && (service.state === 'request_stop' || isToBeKilled(service)),
     // While it was ignored it may have been started anywhere, so the nodes have to check again.
     addedIndex: service.state === 'ignored' ? index : service.addedIndex,
-  };
+  });
   return done;
 }
 
 /** A failed stop ends it too, so that the resource is recovered like any other that should run. */
 function endsRestart({ isRestarting }: ServiceRecord, { state }: Move): boolean {
   return isRestarting === true && (state === 'error' || !mayRun(state));
-}
-
-function restarted(service: ServiceRecord): ServiceRecord {
-  return { ...without(service, ['isRestarting']), requested: 'started' };
 }
 
 function isInterruption(state: ClusterState, before: ServiceRecord, { state: next }: Move): boolean {
@@ -204,6 +201,21 @@ export function requestProbes(
   return done;
 }
 
+export function applyChange(
+  state: ClusterState,
+  { sid, expectUid }: Command & { type: 'service-change-applied' },
+  index: number,
+): ApplyResult {
+  const service = state.services[sid];
+  if (service === undefined) return noSuchResource(sid);
+  const { uid, pendingChange, removing } = service;
+  if (uid !== expectUid || pendingChange === undefined || removing || service.state !== 'stopped')
+    return refuse('HF_CONFLICT', `${sid} has changed in the meantime`);
+  const changed = withIdentity(without(restarted(service), ['isProbing']), pendingChange, index);
+  state.services[sid] = { ...changed, uid: index, bootId: null };
+  return done;
+}
+
 /** The resource is running, so earlier start failures no longer count. */
 export function markRunning(state: ClusterState, sid: string, uid: number): ApplyResult {
   const service = state.services[sid];
@@ -212,7 +224,7 @@ export function markRunning(state: ClusterState, sid: string, uid: number): Appl
     return refuse('HF_CONFLICT', `${sid} has changed in the meantime`);
   const { nodeId, definition, tpm } = service;
   const isTracked = definition !== '' && nodeId !== null && tracksOwnership(state);
-  const kept = without(service, ['isToResume', 'replaces']);
+  const kept = without(service, service.pendingChange ? ['isToResume'] : ['isToResume', 'replaces']);
   state.services[sid] = {
     // A field that is added after the copy would give each record its own hidden class.
     ...(tracksReplacements(state) && { hasRun: true }),

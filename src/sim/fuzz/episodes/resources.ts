@@ -149,6 +149,37 @@ export function slowRename(scene: Scene): TimedFault[] {
   ];
 }
 
+/** The parameters of a running resource are changed, and something else happens before it has stopped. */
+export function changedParameters(scene: Scene): TimedFault[] {
+  const { random, node, other } = scene;
+  const [sid, top] = ['ocf:384', 'ocf:385'];
+  const stack = oneOf(random, '', 'changed');
+  const resize = (size: string): Fault => set(scene, sid, { parameters: { size } });
+  const how = oneOf(random, 'slow', 'slow', 'fails', 'well');
+  const behave = { kind: 'resource-behaves', sid, how, rate: 1, seed: random.int(1, 1_000_000) } as const;
+  const atMs = 9_000 + random.int(0, 4_000);
+  const meanwhile = oneOf<readonly TimedFault[]>(
+    random,
+    mishap(scene, node, atMs),
+    mishap(scene, anyNode(scene), atMs),
+    at(atMs, resize(oneOf(random, '11', '13'))),
+    at(atMs, set(scene, sid, { requested: oneOf(random, 'started', 'stopped', 'ignored') })),
+    at(atMs, set(scene, top, { parameters: { size: '11' } })),
+    at(atMs, ask(scene, { type: 'resource-remove', sid, purge: true })),
+    [
+      ...at(atMs, ask(scene, { type: 'disarm', mode: oneOf(random, 'ignore', 'freeze') })),
+      ...at(atMs + 3_000, ask(scene, { type: 'arm' })),
+    ],
+  );
+  return [
+    ...at(0, add(scene, sid, node, { stack, parameters: { size: '11' } })),
+    ...at(0, add(scene, top, other, { stack, requires: [sid] })),
+    ...at(9_000, behave, resize('12')),
+    ...meanwhile,
+    ...at(20_000, { ...behave, how: 'well' }),
+  ];
+}
+
 /** A user does not wait for a node that reboots, and starts its frozen resource elsewhere. */
 export function startedWhileFrozen(scene: Scene): TimedFault[] {
   const { random, node, other } = scene;

@@ -6,7 +6,7 @@ import type { Entry } from '../../../core/protocol/messages.js';
 import type { Command, ServiceRecord } from '../../../core/state/cluster-state.js';
 import { partsOf } from '../../../core/state/cluster-state.js';
 import { allRequirementsOf } from '../../../core/state/dependencies.js';
-import { hasStartGate, tracksReplacements } from '../../../core/state/needed-version.js';
+import { defersChanges, hasStartGate, tracksReplacements } from '../../../core/state/needed-version.js';
 import type { SimNode } from '../../world/node.js';
 import type { BegunOperation, TruthChange } from '../../world/options.js';
 import { migratesLive } from '../../world/resources.js';
@@ -57,6 +57,8 @@ export class WorkloadChecker {
   readonly #placed = new Map<string, number>();
   /** The `addedIndex` that each had then. */
   readonly #addedIndexes = new Map<string, number>();
+  /** The record with which each was started, until an operator takes it over or the log forgets it. */
+  readonly #startedAs = new Map<string, ServiceRecord>();
   /** Its node has to monitor it, and is busy with operations. */
   readonly #competing: Spans<string>;
   /** The log asks for its stop. */
@@ -90,6 +92,8 @@ export class WorkloadChecker {
     if (command.type === 'quorum-forced')
       for (const sid of this.#removed.keys()) if (!this.#world.state.services[sid]?.removing) this.#removed.delete(sid);
     const parts = partsOf(command);
+    if (command.type === 'quorum-forced') this.#startedAs.clear();
+    for (const part of parts) if ('sid' in part) this.#checkParameters(part.sid, before[part.sid]);
     const added = parts.flatMap((part) => (part.type === 'resource-add' ? part.sid : []));
     for (const part of parts) {
       if (part.type === 'service-forget') this.#checkForgotten(part.sid);
@@ -130,6 +134,16 @@ export class WorkloadChecker {
     return !(isDelayed && this.#world.declarations.some((each) => each.bootId === bootId));
   }
 
+  /** With other parameters, no operation would find the run that has begun with the old ones. */
+  #checkParameters(sid: string, before: ServiceRecord | undefined): void {
+    const { state } = this.#world;
+    const [started, now] = [this.#startedAs.get(sid), state.services[sid]];
+    if (started === undefined) return;
+    if (now === undefined || before?.requested === 'ignored' || !defersChanges(state)) this.#startedAs.delete(sid);
+    else if (!isDeepStrictEqual(now.parameters, started.parameters) && this.#stillRuns(sid))
+      this.#verdict.alarm('order-broken', `${sid} gets new parameters, while it still runs`, this.#pleasOf(sid));
+  }
+
   #checkForgotten(sid: string): void {
     if (this.#removed.get(sid)?.isTracked && this.#stillRuns(sid) && this.#world.state.services[sid] === undefined)
       this.#verdict.alarm('order-broken', `${sid} is forgotten, while it still runs`);
@@ -164,6 +178,7 @@ export class WorkloadChecker {
     const isMigrated = service?.state === 'migrate' && service.targetId === nodeId;
     if (service === undefined || (operation !== 'start' && !isMigrated)) return;
     this.#placed.set(sid, nodeId);
+    this.#startedAs.set(sid, service);
     this.#addedIndexes.set(sid, service.addedIndex);
     this.#checkMemory(service, this.#world.node(nodeId));
   }
