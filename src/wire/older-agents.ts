@@ -38,6 +38,10 @@ export function entryForOlderAgents(entry: Entry): Entry {
 }
 
 function ofCommand(command: Command): Command {
+  return command.type === 'batch' ? { ...command, parts: command.parts.map(ofPart) } : ofPart(command);
+}
+
+function ofPart<Part extends Command>(command: Part): Part {
   return command.type === 'resource-add' ? withoutDefaults(command, newSettings) : command;
 }
 

@@ -29,6 +29,8 @@ t.test('a newer setting is sent only if it differs from its default', async (t) 
   t.notMatch(textOf(viewWith(add('vm:1'))), /onStopFailure|retryErrors/);
   t.equal(textOf(viewWith(add('vm:1', { onStopFailure: 'error' }))).match(/"onStopFailure":"error"/g)?.length, 2);
   t.notMatch(textOf({ type: 'request', requestId: 'a', command: add('vm:1') }), /onStopFailure/);
+  const batch = { type: 'batch', parts: [add('vm:1')] } as const;
+  t.notMatch(textOf({ type: 'request', requestId: 'a', command: batch }), /onMigrateFailure|checkLevel/);
 });
 
 t.test('a receiver that knows the setting gets its default', async (t) => {
