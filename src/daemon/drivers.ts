@@ -82,6 +82,7 @@ export function createDrivers(
   const drivers = [
     new OcfDriver({
       ocfRoot,
+      systemd,
       ...(services && { operations: new MonitorServices(services, operationsDirectory) }),
       onLeftover: warn,
     }),

@@ -15,10 +15,10 @@ import type {
   ServiceRecord,
 } from '../../core/state/cluster-state.js';
 import { configuredState } from '../../core/state/cluster-state.js';
-import { asConfigured } from '../../core/state/pending-change.js';
 import { isPrivate } from '../../core/state/disk-locations.js';
 import type { FenceDevice } from '../../core/state/fence-devices.js';
 import { storesRevisions } from '../../core/state/needed-version.js';
+import { asConfigured } from '../../core/state/pending-change.js';
 import {
   type ClusterOption,
   type ClusterOptions,

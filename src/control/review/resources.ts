@@ -21,9 +21,10 @@ export async function reviewResources(scene: Scene): Promise<void> {
   await eachPart(scene, partsIn(scene, 'resource-add'), async (part) => {
     const { diskLocations: _, ...resource } = part;
     refuseUnreachableProbe(scene, resource);
-    // The remarks on a resource agent are the same for all its resources.
-    const isNew = resource.agent === '' || !remarked.has(resource.agent);
-    remarked.add(resource.agent);
+    // The remarks on a resource agent are the same for all its resources with one check level.
+    const subject = `${resource.agent} ${resource.checkLevel}`;
+    const isNew = resource.agent === '' || !remarked.has(subject);
+    remarked.add(subject);
     const advice = await judgeFindings(scene, resource, prevented);
     return [...advice, ...(isNew ? await remarksOn(scene, resource) : [])];
   });
@@ -33,7 +34,8 @@ export async function reviewResources(scene: Scene): Promise<void> {
     if (known === undefined) return [];
     const resource = { ...asConfigured(known), ...changes };
     if ((changes.probe ?? changes.definition) !== undefined) refuseUnreachableProbe(scene, resource);
-    const isTimed = (changes.timeoutStartS ?? changes.timeoutStopS ?? changes.agent) !== undefined;
+    const isTimed =
+      (changes.timeoutStartS ?? changes.timeoutStopS ?? changes.checkLevel ?? changes.agent) !== undefined;
     return [...restartFor(scene, sid), ...(isTimed ? await remarksOn(scene, resource) : [])];
   });
   for (const { sid } of partsIn(scene, 'resource-remove'))

@@ -1,20 +1,25 @@
 /** A checksum of the replicated state. It detects accidents, not attacks, and does not depend on the order of keys. */
 
 import type { ClusterState } from './cluster-state.js';
-import { type ClusterOptions, clusterOptions } from './settings.js';
+import { clusterOptions, resourceSettings, type Setting } from './settings.js';
 
-/** Agents compare checksums from protocol version 4 on, and know no option that is newer than they are. */
-const laterOptions = Object.entries(clusterOptions).filter(([, row]) => 'since' in row && row.since > 4);
+/** Agents compare checksums from protocol version 4 on, and know no option or setting that is newer than they are. */
+const laterOptions = laterRows(clusterOptions);
+const laterSettings = laterRows(resourceSettings);
+
+function laterRows(table: Readonly<Record<string, Setting>>): [string, Setting][] {
+  return Object.entries(table).filter(([, { since }]) => since > 4);
+}
 
 /** Records never change, so each is hashed once. */
 const recordHashes = new WeakMap<object, number>();
 
 export function digestOf({ services, options, ...rest }: ClusterState): number {
-  let sum = hashOf({ ...rest, options: withoutUnused(options) });
+  let sum = hashOf({ ...rest, options: withoutUnused(options, laterOptions) });
   for (const service of Object.values(services)) {
     let hash = recordHashes.get(service);
     if (hash === undefined) {
-      hash = hashOf(service);
+      hash = hashOf(withoutUnused(service, laterSettings));
       recordHashes.set(service, hash);
     }
     sum = (sum + hash) | 0;
@@ -22,10 +27,10 @@ export function digestOf({ services, options, ...rest }: ClusterState): number {
   return sum >>> 0;
 }
 
-/** A later option can be set only when all agents know it. Until then, it must not change the checksum. */
-function withoutUnused(options: ClusterOptions): object {
-  const unused = laterOptions.filter(([name, row]) => Reflect.get(options, name) === row.default);
-  return { ...options, ...Object.fromEntries(unused.map(([name]) => [name, undefined])) };
+/** A later row can be set only when all agents know it. Until then, it must not change the checksum. */
+function withoutUnused(values: object, rows: readonly [string, Setting][]): object {
+  const unused = rows.filter(([name, row]) => Reflect.get(values, name) === row.default);
+  return { ...values, ...Object.fromEntries(unused.map(([name]) => [name, undefined])) };
 }
 
 /** Returns a signed 32-bit hash of plain data. Values that are equal after a JSON round trip have the same one. */

@@ -266,6 +266,14 @@ export const resourceSettings = {
     help: 'seconds between monitors, 0 for the default of its type or agent',
     since: 3,
   },
+  checkLevel: {
+    type: 'choice',
+    words: ['0', '10', '20'],
+    default: '0',
+    flag: 'check-level',
+    help: "how thorough an OCF agent's monitor is: 0, 10 or 20, at which Filesystem writes a file",
+    since: 5,
+  },
   startDelayS: {
     type: 'integer',
     min: 0,

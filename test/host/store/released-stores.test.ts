@@ -67,7 +67,10 @@ t.test(
     const state = await opened(t, '75c6278a');
     const released = JSON.parse(written);
     const options = { ...released.options, migrationNetwork: '', migrationMiBPerS: 0, mutedWarnings: '' };
-    t.strictSame(JSON.parse(JSON.stringify(state)), { ...released, options });
+    const services = Object.fromEntries(
+      Object.entries<object>(released.services).map(([sid, each]) => [sid, { ...each, checkLevel: '0' }]),
+    );
+    t.strictSame(JSON.parse(JSON.stringify(state)), { ...released, options, services });
     t.equal(digestOf(state), digestOf(released), 'so both releases agree on its checksum');
     t.has(state.services, { 'vm:1': { drbd: {} }, 'vm:2': { tpm: {} }, 'ocf:old': { removing: true } });
   },

@@ -17,6 +17,7 @@ import type {
   ResourceOperation,
   Workloads,
 } from '../../../ports/resource-driver.js';
+import { isAssigned } from '../../../ports/resource-driver.js';
 import {
   type GroupMember,
   lastingErrors,
@@ -29,11 +30,13 @@ import { KeptDescriptions, type ProgramFile } from '../../os/program-file.js';
 import { agentMessage } from '../../os/program-message.js';
 import { XmlError } from '../../os/xml.js';
 import { DBusError } from '../dbus/messages.js';
+import type { Systemd } from '../systemd/systemd.js';
+import { findBootUnit } from './boot-units.js';
 import { type AgentName, checkDefinition, checkParameters, parseAgentName } from './definition.js';
 import { subnetOf } from './floating-ip.js';
 import { ChildOperations, maxTimeoutMs, type Operations } from './leftovers.js';
 import { type AgentMetaData, findAction, maxMetaDataBytes, parseMetaData } from './metadata.js';
-import { readSource, remarksOn } from './remarks.js';
+import { readSource, remarksOn, remarksOnLevel } from './remarks.js';
 import {
   type AgentDirectories,
   baseEnvironment,
@@ -56,6 +59,8 @@ export interface OcfDriverOptions {
   readonly killGraceMs?: number;
   /** Default: child processes. */
   readonly operations?: Operations;
+  /** Without it, checks do not look for units that start the same daemon. */
+  readonly systemd?: Systemd;
   /** Receives a message about each child process of an earlier holdfastd that is still running. */
   readonly onLeftover?: (text: string) => void;
 }
@@ -81,6 +86,7 @@ export class OcfDriver implements ResourceDriver {
   readonly #metaDataTimeoutMs: number;
   readonly #killGraceMs: number;
   readonly #operations: Operations;
+  readonly #systemd: Systemd | undefined;
   readonly #metaData = new KeptDescriptions<AgentMetaData>();
   /** Resources that the last operation found running here. A monitor of any other resource is a probe. */
   readonly #running = new Set<string>();
@@ -92,6 +98,7 @@ export class OcfDriver implements ResourceDriver {
     };
     this.#metaDataTimeoutMs = options.metaDataTimeoutMs ?? 10_000;
     this.#killGraceMs = options.killGraceMs ?? 5000;
+    this.#systemd = options.systemd;
     const report = options.onLeftover ?? (() => undefined);
     this.#operations = options.operations ?? new ChildOperations(this.#directories.ocfRoot, this.#killGraceMs, report);
   }
@@ -124,7 +131,7 @@ export class OcfDriver implements ResourceDriver {
   async check(definition: ResourceDefinition): Promise<readonly Finding[]> {
     try {
       await findAgent(this.#directories.ocfRoot, checkDefinition(definition));
-      return [];
+      return this.#systemd === undefined ? [] : await findBootUnit(this.#systemd, definition);
     } catch (error) {
       if (!(error instanceof HoldfastError)) throw error;
       return [{ text: error.message, prevents: true }];
@@ -134,7 +141,11 @@ export class OcfDriver implements ResourceDriver {
   async remarks(definition: ResourceDefinition): Promise<readonly string[]> {
     const name = checkDefinition(definition);
     const { path } = await findAgent(this.#directories.ocfRoot, name);
-    return remarksOn(name.full, await this.metaData(name), await readSource(path));
+    const source = await readSource(path);
+    return [
+      ...remarksOn(name.full, await this.metaData(name), source),
+      ...remarksOnLevel(name.full, levelOf(definition), source),
+    ];
   }
 
   async run(
@@ -150,7 +161,7 @@ export class OcfDriver implements ResourceDriver {
   }
 
   async monitorIntervalMs(definition: ResourceDefinition): Promise<number> {
-    const action = await this.#action('monitor', checkDefinition(definition));
+    const action = await this.#action('monitor', checkDefinition(definition), levelOf(definition));
     return action?.intervalMs ?? defaultIntervalMs;
   }
 
@@ -198,9 +209,9 @@ export class OcfDriver implements ResourceDriver {
    * Returns the times that the agent recommends for an action; undefined if there are none or the meta-data is
    * unusable.
    */
-  #action(operation: ResourceOperation, name: AgentName, file?: ProgramFile) {
+  #action(operation: ResourceOperation, name: AgentName, depth: number, file?: ProgramFile) {
     return this.metaData(name, file)
-      .then((metaData) => findAction(metaData, operation))
+      .then((metaData) => findAction(metaData, operation, depth))
       .catch(() => undefined);
   }
 
@@ -213,11 +224,13 @@ export class OcfDriver implements ResourceDriver {
       return { outcome: 'unclear', detail };
     }
     const file = await findAgent(this.#directories.ocfRoot, name);
-    const action = await this.#action(operation, name, file);
+    const recurring = operation === 'monitor' && this.#running.has(definition.sid);
+    // A deep monitor may write, so it must not touch a copy that was found on another node, or that is not running.
+    const checkLevel = recurring && isAssigned(definition) ? levelOf(definition) : 0;
+    const action = await this.#action(operation, name, checkLevel, file);
     // A timeout of 0 requests a forced stop. OCF has no such action, and an agent that is killed at once stops nothing.
     const limitMs = givenMs || (definition[timeoutSettings[operation]] ?? 0) * 1_000 || undefined;
     const timeoutMs = Math.min(maxTimeoutMs, limitMs ?? action?.timeoutMs ?? defaultTimeoutMs);
-    const recurring = operation === 'monitor' && this.#running.has(definition.sid);
     // systemd-tmpfiles creates this directory, but not every host runs it. Without the directory, agents fail
     // obscurely.
     await mkdir(this.#directories.runtimeDirectory, { recursive: true, mode: 0o1755 }).catch(() => undefined);
@@ -230,6 +243,7 @@ export class OcfDriver implements ResourceDriver {
           instance: definition.sid.slice(this.type.length + 1),
           timeoutMs,
           intervalMs: recurring ? monitorIntervalOf(definition, action?.intervalMs ?? defaultIntervalMs) : 0,
+          checkLevel,
           parameters: definition.parameters,
         }),
         ...baseEnvironment(name, this.#directories),
@@ -249,6 +263,10 @@ export class OcfDriver implements ResourceDriver {
       ? classified
       : { outcome: 'failed', detail: classified.detail };
   }
+}
+
+function levelOf({ checkLevel = '0' }: ResourceDefinition): number {
+  return Number(checkLevel);
 }
 
 function classify(

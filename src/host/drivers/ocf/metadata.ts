@@ -65,12 +65,13 @@ function textOf(element: XmlElement, name: string): string {
 }
 
 /**
- * Returns the entry for an action that applies to a resource without roles. An agent may have several: depth 0 is
- * preferred to deeper ones, and any role or the role `Started` to other roles.
+ * Returns the entry for an action that applies to a resource without roles. An agent may have several: the given depth
+ * is preferred, then depth 0, and any role or the role `Started` to other roles.
  */
-export function findAction(metaData: AgentMetaData, name: string): AgentAction | undefined {
+export function findAction(metaData: AgentMetaData, name: string, depth = 0): AgentAction | undefined {
   const rank = (action: AgentAction) =>
-    (action.depth === 0 ? 0 : 2) + (action.role === undefined || action.role === 'Started' ? 0 : 1);
+    (action.depth === depth ? 0 : action.depth === 0 ? 2 : 4) +
+    (action.role === undefined || action.role === 'Started' ? 0 : 1);
   return metaData.actions.filter((action) => action.name === name).sort((a, b) => rank(a) - rank(b))[0];
 }
 

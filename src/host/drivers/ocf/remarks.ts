@@ -49,6 +49,14 @@ export function remarksOn(agent: string, metaData: AgentMetaData, source: string
   return remarks.filter((remark) => remark !== false);
 }
 
+/** Returns a sentence if the agent would make the same checks at this level as at level 0. */
+export function remarksOnLevel(agent: string, checkLevel: number, source: string): string[] {
+  // Debian 13's pgsql overwrites the level with 10, and reads it only to validate its parameters.
+  const isOverwritten = /^\[ "\$__OCF_ACTION" != "validate-all" \] && OCF_CHECK_LEVEL=/m.test(source);
+  if (checkLevel === 0 || (source.includes('OCF_CHECK_LEVEL') && !isOverwritten)) return [];
+  return [`${agent} does not seem to have check levels, so --check-level has no effect: use --probe instead`];
+}
+
 const asksForClone = /\bocf_is_ms\b|-n "\$OCF_RESKEY_CRM_meta_clone_max"/;
 /** An instruction, unlike "you may set it up as a clone". */
 const recommendsClone =

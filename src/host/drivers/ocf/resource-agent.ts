@@ -127,19 +127,21 @@ export interface OperationContext {
   readonly timeoutMs: number;
   /** Positive for a recurring monitor only. An agent treats a monitor with interval 0 as a probe (ocf_is_probe). */
   readonly intervalMs: number;
+  /** The depth of a monitor. */
+  readonly checkLevel: number;
   readonly parameters: Readonly<Record<string, string>>;
 }
 
 /** Returns the variables that describe one operation. */
 export function operationEnvironment(context: OperationContext): Record<string, string> {
-  const { operation, instance, timeoutMs, intervalMs, parameters } = context;
+  const { operation, instance, timeoutMs, intervalMs, checkLevel, parameters } = context;
   return {
     ...Object.fromEntries(Object.entries(parameters).map(([name, value]) => [`OCF_RESKEY_${name}`, value])),
     OCF_RESOURCE_INSTANCE: instance,
     OCF_RESKEY_CRM_meta_name: operation,
     OCF_RESKEY_CRM_meta_timeout: String(timeoutMs),
     OCF_RESKEY_CRM_meta_interval: String(intervalMs),
-    ...(operation === 'monitor' ? { OCF_CHECK_LEVEL: '0' } : {}),
+    ...(operation === 'monitor' ? { OCF_CHECK_LEVEL: String(checkLevel) } : {}),
   };
 }
 

@@ -394,6 +394,20 @@ function exhaustDescriptors(): () => void {
   };
 }
 
+t.test('only the monitors of a resource that runs here by right get its check level', async (t) => {
+  fake.agent('deep', 'echo "$1 $OCF_CHECK_LEVEL $OCF_RESKEY_CRM_meta_timeout" >>"$HERE/deep"');
+  const deep = { ...definition('deep'), sid: 'ocf:deep', checkLevel: '10', place: 'here' } as const;
+  for (const operation of ['monitor', 'monitor', 'stop', 'start'] as const) await driver.run(operation, deep);
+  await driver.run('monitor', { ...deep, checkLevel: '20' });
+  await driver.run('monitor', { ...deep, place: 'elsewhere' });
+  const seen = fake.read('deep').trim().replaceAll('\n', ', ');
+  t.equal(seen, 'monitor 0 9000, monitor 10 99000, stop  8000, start  7000, monitor 20 9000, monitor 0 9000');
+  t.equal(await driver.monitorIntervalMs(deep), 99_000);
+  t.same(await driver.remarks(deep), []);
+  fake.agent('shallow', 'exit 0');
+  t.match(await driver.remarks({ ...deep, agent: 'ocf:test:shallow' }), [/--check-level has no effect/]);
+});
+
 t.test('the agent sees the timeouts and the interval of its resource', async (t) => {
   const log = 'echo "$1 $OCF_RESKEY_CRM_meta_timeout $OCF_RESKEY_CRM_meta_interval" >>"$HERE/own-times"';
   fake.agent('own-times', `${log}; [ "$1$OCF_RESKEY_port" != start1 ] || exit 5`);
