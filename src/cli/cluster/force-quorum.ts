@@ -3,8 +3,8 @@
 import type { ForcedQuorumPlan } from '../../control/changes/forced-quorum.js';
 import { HoldfastError } from '../../core/errors.js';
 import { counted, durationText, list, plural } from '../../core/text.js';
+import { readRing } from '../../host/corosync/ring.js';
 import { runTool } from '../../host/corosync/service.js';
-import { readRing } from '../../host/corosync/setup.js';
 import { localTime } from '../../host/os/local-time.js';
 import { isProxmoxHost } from '../../proxmox/host.js';
 import { AgentClient } from '../kit/agent-client.js';

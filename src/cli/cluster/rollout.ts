@@ -6,10 +6,11 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { HoldfastError } from '../../core/errors.js';
 import { list } from '../../core/text.js';
-import { type ConfNode, withVersion } from '../../host/corosync/conf.js';
-import { linkSteps, linksIn, withLinks } from '../../host/corosync/edits.js';
+import { type ConfNode, portOf, withVersion } from '../../host/corosync/conf.js';
+import { linkSteps, linksIn, stepBetween } from '../../host/corosync/edits.js';
 import type { MemberState } from '../../host/corosync/member.js';
 import { decodeToken, type Installation } from '../../host/corosync/setup.js';
+import { parseSections } from '../../host/corosync/syntax.js';
 
 export type Files = Pick<Installation, 'conf' | 'key'>;
 
@@ -31,6 +32,14 @@ export interface Surveyed {
   readonly member: Member;
   readonly state: MemberState;
   readonly files: Files;
+}
+
+export interface Step {
+  readonly files: Files;
+  /** These links have to connect all nodes before the next step. */
+  readonly added: readonly number[];
+  /** Such as `adding link 1`. */
+  readonly what: string;
 }
 
 /** Rejects with the first failure, but only when all have ended. */
@@ -102,21 +111,29 @@ export class Rollout {
 
   /** Leads from the loaded files to these, with a higher `config_version`. */
   async convergeOn(target: Files, ended?: AbortSignal): Promise<void> {
+    for (const { files, added, what } of this.stepsTo(target)) await this.#step(files, added, what, ended);
+  }
+
+  /** Returns the steps that `convergeOn` would take now. */
+  stepsTo(target: Files): Step[] {
+    const start = this.#loaded;
     const addressesOf = ({ conf }: Files): string => JSON.stringify(conf.nodes.map(({ addresses }) => addresses));
-    const isRelinked = addressesOf(target) !== addressesOf(this.#loaded) || this.#hasOtherLinks(target);
-    const steps = isRelinked ? linkSteps(linksIn(this.#loaded.conf), linksIn(target.conf), this.#workingLinks()) : [];
-    for (const [at, { links, added }] of steps.entries()) {
+    const isRelinked = addressesOf(target) !== addressesOf(start) || this.#hasOtherLinks(target);
+    const steps = isRelinked ? linkSteps(linksIn(start.conf), linksIn(target.conf), this.#workingLinks()) : [];
+    if (steps.length === 0) {
+      const { conf, key } = target;
+      const isReached =
+        isSameFiles({ key, conf: withVersion(conf, this.version) }, start) || isSameFiles(target, start);
+      return isReached ? [] : [{ files: target, added: [], what: 'installing the files on all nodes' }];
+    }
+    return steps.map(({ links, added }, at) => {
       const isLast = at === steps.length - 1;
-      const files = isLast ? target : { ...this.#loaded, conf: withLinks(this.#loaded.conf, links) };
-      const gone = [...linksIn(this.#loaded.conf).keys()].filter((link) => !links.has(link));
+      const files = isLast ? target : { ...start, conf: stepBetween(start.conf, target.conf, links) };
+      const gone = [...(steps[at - 1]?.links ?? linksIn(start.conf)).keys()].filter((link) => !links.has(link));
       const what =
         added.length > 0 ? `adding link ${list(added.map(String))}` : `removing link ${list(gone.map(String))}`;
-      await this.#step(files, added, what, ended);
-    }
-    const { conf, key } = target;
-    const isReached =
-      isSameFiles({ key, conf: withVersion(conf, this.version) }, this.#loaded) || isSameFiles(target, this.#loaded);
-    if (!isReached) await this.#step(target, [], 'installing the files on all nodes', ended);
+      return { files, added, what };
+    });
   }
 
   /** Two files may have the same addresses under other link numbers. */
@@ -203,7 +220,7 @@ export class Rollout {
       const cause =
         link === undefined || this.#lagging([]).length > 0
           ? `corosync on ${list(lagging)} does not use the new files in a ring of all nodes (see 'journalctl -u corosync' there)`
-          : `link ${link} does not connect ${list(lagging)} to all other nodes (check the addresses, and open UDP port ${this.#loaded.conf.port + link})`;
+          : `link ${link} does not connect ${list(lagging)} to all other nodes (check the addresses, and open UDP port ${portOf(parseSections(this.#loaded.conf.text), link)})`;
       throw new HoldfastError('HF_COROSYNC', cause);
     }
   }

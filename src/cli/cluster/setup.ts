@@ -17,6 +17,7 @@ import {
   withoutNode,
   withVersion,
 } from '../../host/corosync/conf.js';
+import { type Ring, readRing } from '../../host/corosync/ring.js';
 import { systemctl } from '../../host/corosync/service.js';
 import {
   decodeToken,
@@ -27,9 +28,7 @@ import {
   type Installation,
   install,
   isFormed,
-  type Ring,
   readClusterFiles,
-  readRing,
   refuseProxmox,
 } from '../../host/corosync/setup.js';
 import type { NodeStatus, StatusReport } from '../../status/report.js';

@@ -3,6 +3,7 @@
 import { HoldfastError } from '../../core/errors.js';
 import { list, plural } from '../../core/text.js';
 import { summaryOf } from '../../host/corosync/conf-watch.js';
+import { testConf } from '../../host/corosync/setup.js';
 import { withProgress } from '../kit/output.js';
 import { reachCluster } from './members.js';
 import { type Cluster, type Files, isSameKey, Rollout, type Surveyed, survey } from './rollout.js';
@@ -83,9 +84,13 @@ export async function transact({ names, plan, check }: Change, isDryRun: boolean
   const { cluster, surveyed, own } = reached;
   if (next.conf.text === conf.text && isSameKey(next, own.files)) return null;
   for (const node of surveyed) check?.(node, next);
-  if (isDryRun) return next;
   const undoFile = new UndoFile(own.files);
   const rollout = new Rollout(cluster, surveyed, own, (files) => undoFile.note(files));
+  for (const { files, what } of rollout.stepsTo(next)) {
+    const remedy = "run 'holdfast disarm', and edit corosync.conf on all nodes";
+    await testConf(files.conf, `corosync rejects the file for ${what}, so nothing was changed; ${remedy}`);
+  }
+  if (isDryRun) return next;
   await uninterrupted(async (ended) => {
     const failure = await rollout.convergeOn(next, ended).then(
       () => null,

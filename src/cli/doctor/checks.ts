@@ -17,7 +17,7 @@ import { isUnderWay, runningOf } from '../../status/running.js';
 import { protectionWarning } from '../../status/warnings/watchdog.js';
 import { upgradeSentence } from '../cluster/upgrade.js';
 import type { WatchdogList } from '../watchdog/render.js';
-import type { CorosyncFacts } from './corosync-facts.js';
+import { type CorosyncFacts, parseNeighbours } from './corosync-facts.js';
 import { lockProblems } from './nfs-locks.js';
 import { missingChannel, missingDisk, missingFenceDevices, overrides, type SetupFacts, shorterBound } from './setup.js';
 
@@ -355,7 +355,9 @@ export function linksOf({ corosyncConf }: CorosyncFacts): number {
 
 function whyLinksAreUnknown({ corosyncConf, neighbours }: Facts): string | null {
   if (neighbours === null) return 'corosync does not answer';
-  const missing = (corosyncConf?.nodes.length ?? 0) - 1 - [...neighbours.matchAll(/^nodeid: \d+ reachable/gm)].length;
+  const parsed = parseNeighbours(neighbours);
+  if (parsed === null) return "the output of 'corosync-cfgtool -n' is not understood";
+  const missing = (corosyncConf?.nodes.length ?? 0) - 1 - parsed.reachable;
   return missing > 0 ? `corosync cannot reach ${missing} of the other nodes` : null;
 }
 
@@ -376,10 +378,8 @@ function checkLinks(facts: Facts): Line[] {
   return lines;
 }
 
-/** Corosync lists only reachable nodes, so these links are down while another one works. */
 function brokenLinks({ neighbours }: Facts): Line[] {
-  const broken = (neighbours ?? '').matchAll(/LINK: \d \w+ \((\S+)->(\S+)\) enabled(?! connected)/g);
-  const pairs = [...broken].map(([, from, to]) => `from ${from} to ${to}`);
+  const pairs = parseNeighbours(neighbours ?? '')?.broken ?? [];
   if (pairs.length === 0) return [];
   return [['warning', problem(`corosync has no connection ${list(pairs)}`, 'check that network')]];
 }

@@ -41,6 +41,23 @@ function corosyncConfiguration(text: string): Pick<CorosyncFacts, 'corosyncConf'
   }
 }
 
+/**
+ * Reads the output of `corosync-cfgtool -n`, which lists only reachable nodes. So a broken link is down while another one
+ * works. Returns null if a line is not understood.
+ */
+export function parseNeighbours(output: string): { readonly reachable: number; readonly broken: string[] } | null {
+  const [first = '', ...lines] = output.split('\n').filter((line) => line.trim() !== '');
+  if (!/^Local node ID \d+, transport \w+$/.test(first)) return null;
+  const links = lines.filter((line) => !/^nodeid: \d+ reachable\b/.test(line));
+  const broken: string[] = [];
+  for (const line of links) {
+    const [, ends, state] = /^\s*LINK: \d \w* \((\S+)\) (enabled connected|enabled|disabled)\b/.exec(line) ?? [];
+    if (ends === undefined) return null;
+    if (state === 'enabled') broken.push(ends.includes('->') ? `from ${ends.replace('->', ' to ')}` : `to ${ends}`);
+  }
+  return { reachable: lines.length - links.length, broken };
+}
+
 /** Returns the addresses of all links, of this node and of others. */
 export function linkAddresses({ corosyncConf, neighbours }: CorosyncFacts): string[] {
   // The configuration may have host names instead.

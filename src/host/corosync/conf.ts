@@ -67,7 +67,7 @@ export function parseConf(text: string): CorosyncConf {
     clusterName: lastIn(file, 'totem.cluster_name')?.value ?? '',
     version: numberOf(lastIn(file, 'totem.config_version')) ?? 0,
     nodes: nodeSections(file).map((sections) => nodeOf(file, sections)),
-    port: portOf(file),
+    port: portOf(file, 0),
     hasQuorumDevice: (lastIn(file, 'quorum.device.model')?.value ?? '') !== '',
     ...(deviceAlgorithm !== undefined && { deviceAlgorithm }),
     isAuthenticated: (lastIn(file, 'totem.crypto_hash')?.value ?? defaultHash) !== 'none',
@@ -88,11 +88,16 @@ function numberOf(setting: Setting | undefined): number | undefined {
   throw unreadable(`${setting.path} is "${setting.value}", which is not a number`);
 }
 
-/** Returns the port of the first link, which may have several sections. */
-function portOf(file: Section): number {
-  const isFirst = (link: Section): boolean => (numberOf(lastIn(link, 'totem.interface.linknumber')) ?? 0) === 0;
-  const links = sectionsIn(file, 'totem.interface').filter(isFirst);
-  return numberOf(links.flatMap((link) => settingsIn(link, 'totem.interface.mcastport')).at(-1)) ?? 5_405;
+/** Returns the sections with the settings of a link. There may be several. */
+export function interfacesOf(file: Section, link: number): Section[] {
+  const linkOf = (section: Section): number =>
+    numberOf(lastIn(section, 'totem.interface.linknumber') ?? lastIn(section, 'totem.interface.ringnumber')) ?? 0;
+  return sectionsIn(file, 'totem.interface').filter((section) => linkOf(section) === link);
+}
+
+export function portOf(file: Section, link: number): number {
+  const ports = interfacesOf(file, link).flatMap((section) => settingsIn(section, 'totem.interface.mcastport'));
+  return numberOf(ports.at(-1)) ?? 5_405 + link;
 }
 
 /**

@@ -1,8 +1,8 @@
 /** Changes the names and addresses in corosync.conf, and finds a way between two files that corosync can reload. */
 
 import { HoldfastError } from '../../core/errors.js';
-import { type CorosyncConf, linksOf, maxLinks, nodeSections, parseConf, transportOf } from './conf.js';
-import { breakOf, indentOf, type Line, parseSections, type Section, settingsIn, write } from './syntax.js';
+import { type CorosyncConf, interfacesOf, linksOf, maxLinks, nodeSections, parseConf, transportOf } from './conf.js';
+import { breakOf, indentOf, type Line, parseSections, type Section, sectionsIn, settingsIn, write } from './syntax.js';
 
 /** The addresses of all nodes, in the order of the file, for each link number. */
 export type Links = ReadonlyMap<number, readonly string[]>;
@@ -57,6 +57,23 @@ export function withLinks(conf: CorosyncConf, links: Links): CorosyncConf {
     );
     return new Map([['name', conf.nodes[at]?.name ?? null], ...addresses]);
   });
+}
+
+/**
+ * Returns the file for a step from `start` to `target` that has these links. Corosync takes an `interface` section for a link
+ * that all nodes lack, so the section goes and returns with its link.
+ */
+export function stepBetween(start: CorosyncConf, target: CorosyncConf, links: Links): CorosyncConf {
+  const file = parseSections(withLinks(start, links).text);
+  const present = linksIn(start);
+  const changes = new Map<Section | Line, string>();
+  for (const link of present.keys())
+    if (!links.has(link)) for (const section of interfacesOf(file, link)) changes.set(section, '');
+  const returning = [...links.keys()].filter((link) => !present.has(link));
+  const sections = returning.flatMap((link) => interfacesOf(parseSections(target.text), link));
+  const end = sectionsIn(file, 'totem').at(-1)?.closing;
+  if (end !== undefined) changes.set(end, sections.map((section) => write(section, new Map())).join('') + end.text);
+  return parseConf(write(file, changes));
 }
 
 export function freeLink(...all: readonly Links[]): number {

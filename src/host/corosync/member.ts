@@ -4,7 +4,8 @@ import { lookup } from 'node:dns/promises';
 import { hostname, networkInterfaces } from 'node:os';
 import * as z from 'zod';
 import { HoldfastError } from '../../core/errors.js';
-import { encodeToken, type Installation, readClusterFiles, readRing, writeClusterFiles } from './setup.js';
+import { readRing } from './ring.js';
+import { encodeToken, type Installation, readClusterFiles, writeClusterFiles } from './setup.js';
 
 /** It travels between nodes that may run different releases, so unknown fields are ignored. */
 export const memberState = z.object({

@@ -12,7 +12,7 @@ import type { CorosyncService } from '../../ports/corosync-service.js';
 import { count, shortText } from '../../wire/schema.js';
 import type { CorosyncCommands } from '../config.js';
 import { makeDirectory, storeError, writeDurably } from '../os/files.js';
-import { runProcess } from '../os/process.js';
+import { type ProcessOutput, runProcess } from '../os/process.js';
 import { nullUnlessNewer, parseStored } from '../store/stored-format.js';
 
 const answerMs = 15_000;
@@ -87,23 +87,28 @@ async function run(verb: 'stop' | 'start', command: readonly string[]): Promise<
 
 /** Changes a unit for an operator's command, which can wait as long as systemd does. @throws HF_COROSYNC */
 export async function systemctl(args: readonly string[], remedy: string): Promise<void> {
-  await runTool(['systemctl', ...args], remedy, [0], jobMs);
+  await runTool(['systemctl', ...args], remedy, jobMs);
+}
+
+/** Runs a program that has to succeed. @throws HF_COROSYNC */
+export async function runTool(command: readonly string[], remedy: string, timeoutMs = answerMs): Promise<void> {
+  await endOfTool(command, remedy, [0], timeoutMs);
 }
 
 /**
- * Runs a program and returns its output.
+ * Runs a program and returns its exit status and its output.
  * @param fine the exit codes that do not mean a failure
  * @throws HF_COROSYNC
  */
-export async function runTool(
+export async function endOfTool(
   [file = '', ...args]: readonly string[],
   remedy: string,
-  fine: readonly number[] = [0],
+  fine: readonly number[],
   timeoutMs = answerMs,
-): Promise<string> {
+): Promise<ProcessOutput & { readonly status: number }> {
   const environment = { PATH: process.env.PATH ?? '/usr/sbin:/usr/bin:/sbin:/bin' };
   const end = await runProcess({ file, args, environment, timeoutMs, killGraceMs: 1_000, keepBytes: maxOutputBytes });
-  if (end.kind === 'exit' && fine.includes(end.status)) return end.stdout;
+  if (end.kind === 'exit' && fine.includes(end.status)) return end;
   const why = end.kind === 'exit' ? end.stderr.trim().slice(-1_024) || `exit code ${end.status}` : end.kind;
   throw new HoldfastError('HF_COROSYNC', `'${[file, ...args].join(' ')}' failed (${why}): ${remedy}`);
 }

@@ -19,6 +19,7 @@ import { storeError, writeDurably } from '../os/files.js';
 import { NewerFormat, parseStored } from '../store/stored-format.js';
 import { type ConfNode, type CorosyncConf, isDebianDefault, parseConf, withIds } from './conf.js';
 import { isSame } from './pulse-socket.js';
+import { byHand, type Ring, readRing } from './ring.js';
 import { runTool, systemctl } from './service.js';
 import { decodeConf, encodeConf } from './syntax.js';
 
@@ -68,15 +69,21 @@ async function replace(path: string, content: Uint8Array | null, mode: number): 
   }
 }
 
-/** Replaces the files, unless corosync rejects the configuration. @throws HF_COROSYNC, HF_STORE */
-export async function writeClusterFiles({ conf, key }: Installation, directory = defaultDirectory): Promise<void> {
-  const [path, trial] = [join(directory, 'corosync.conf'), join(directory, `corosync.conf.${process.pid}`)];
+/** @throws HF_COROSYNC with that remedy if this node's corosync rejects the configuration; HF_STORE */
+export async function testConf(conf: CorosyncConf, remedy: string, directory = defaultDirectory): Promise<void> {
+  const trial = join(directory, `corosync.conf.${process.pid}`);
   try {
     await replace(trial, encodeConf(conf.text), 0o600);
-    await runTool(['corosync', '-t', '-c', trial], 'correct corosync.conf on the node that made this change');
+    await runTool(['corosync', '-t', '-c', trial], remedy);
   } finally {
     await rm(trial, { force: true });
   }
+}
+
+/** Replaces the files, unless corosync rejects the configuration. @throws HF_COROSYNC, HF_STORE */
+export async function writeClusterFiles({ conf, key }: Installation, directory = defaultDirectory): Promise<void> {
+  const path = join(directory, 'corosync.conf');
+  await testConf(conf, 'correct corosync.conf on the node that made this change', directory);
   await replace(join(directory, 'authkey'), key, 0o400);
   await replace(path, encodeConf(conf.text), 0o644);
 }
@@ -88,56 +95,6 @@ export function refuseProxmox(command: string, root = '/'): void {
 }
 
 // ---- the running corosync ----
-
-/** The ring as the local corosync sees it. */
-export interface Ring {
-  readonly quorate: boolean;
-  readonly votes: number;
-  readonly expectedVotes: number;
-  readonly quorumVotes: number;
-  readonly selfId: number;
-  /** The nodes in the ring, with the version of the configuration that each one uses. */
-  readonly versions: ReadonlyMap<number, number>;
-  /** For each other node, which of its links work. */
-  readonly links: ReadonlyMap<number, readonly boolean[]>;
-}
-
-const byHand = "see 'systemctl status corosync'";
-
-/** Returns null if corosync is not running. @throws HF_COROSYNC if it does not answer */
-export async function readRing(): Promise<Ring | null> {
-  const keys = new Map<string, string>();
-  for (const map of ['icmap', 'stats']) {
-    const printed = await runTool(['corosync-cmapctl', '-m', map], byHand, [0, 1]);
-    for (const [, key = '', value = ''] of printed.matchAll(/^(\S+) \(\w+\) = (.*)$/gm)) keys.set(key, value);
-  }
-  // It exits with 2 if there is no quorum, and with 1 if corosync is not running.
-  const quorum = await runTool(['corosync-quorumtool', '-s'], byHand, [0, 1, 2]);
-  const numberOf = (name: string) => Number(new RegExp(`^${name}: +(\\d+)`, 'm').exec(quorum)?.[1] ?? 0);
-  if (keys.size === 0 || quorum === '') return null;
-  const versions = new Map<number, number>();
-  const links = new Map<number, boolean[]>();
-  const selfId = numberOf('Node ID');
-  for (const [key, value] of keys) {
-    const [, member] = /^runtime\.members\.(\d+)\.status$/.exec(key) ?? [];
-    if (member !== undefined && value === 'joined') {
-      versions.set(Number(member), Number(keys.get(`runtime.members.${member}.config_version`)));
-    }
-    const [, node, link] = /^stats\.knet\.node(\d+)\.link(\d+)\.connected$/.exec(key) ?? [];
-    if (node === undefined || Number(node) === selfId || keys.get(key.replace('connected', 'enabled')) !== '1')
-      continue;
-    const states = links.get(Number(node)) ?? [];
-    states[Number(link)] = value === '1';
-    links.set(Number(node), states);
-  }
-  return {
-    quorate: /^Quorate: +Yes/m.test(quorum),
-    votes: numberOf('Total votes'),
-    expectedVotes: numberOf('Expected votes'),
-    quorumVotes: numberOf('Quorum'),
-    ...{ selfId, versions, links },
-  };
-}
 
 export interface Installation extends ClusterFiles {
   readonly conf: CorosyncConf;

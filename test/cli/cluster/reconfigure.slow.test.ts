@@ -47,6 +47,35 @@ t.test('each command changes all nodes, and the quorum is never lost', { ...need
   t.strictSame(quorum(), ['Yes']);
 });
 
+t.test('an interface section goes and returns with its link', { ...needsRoot }, async (t) => {
+  const { machines, files, quorum } = await running(t);
+  const edit = async (script: string) => {
+    await machines.sh(1, `sed -i '${script}' /etc/corosync/corosync.conf`);
+    t.match(await machines.cluster(1, 'sync'), { code: 0 });
+  };
+  const priorities = async () => (await machines.sh(2, 'corosync-cmapctl | grep knet_link_priority')).out;
+  await edit('s/^totem {/&\\n  interface {\\n    knet_link_priority: 10\\n  }/');
+  const before = files();
+  const killed = `holdfast cluster set-address ${on(8)} 2>/run/log & until grep -q 'adding link 0' /run/log; do sleep 0.05; done; kill -9 $!`;
+  await machines.sh(1, killed);
+  t.match(await machines.cluster(1, 'sync'), { code: 0, err: /undoing an earlier change/ });
+  t.strictSame(files(), before);
+  t.match(await machines.cluster(1, `set-address ${on(8)}`), { code: 0 });
+  t.match(await priorities(), /interface\.0\.knet_link_priority .* 10/);
+
+  t.match(await machines.cluster(1, `add-link ${on(9)}`), { code: 0 });
+  await edit('s/^totem {/&\\n  interface {\\n    linknumber: 1\\n    knet_link_priority: 20\\n  }/');
+  t.match(await machines.cluster(1, 'set-address node3=10.77.8.3,10.77.0.3'), { code: 0 });
+  t.match(await priorities(), /interface\.1\.knet_link_priority .* 20/);
+  t.strictSame(quorum(), ['Yes']);
+
+  // A setting outside a section cannot follow its link.
+  await edit('s/^totem {/&\\n  interface.1.knet_ping_precision: 2048/');
+  t.match(await machines.cluster(1, 'set-address node3=10.77.8.3,10.77.9.3 --dry-run'), {
+    err: /corosync rejects the file for removing link 1, so nothing was changed/,
+  });
+});
+
 t.test('a refusal or a failure leaves all nodes as they were', { ...needsRoot }, async (t) => {
   const { machines, files, quorum } = await running(t);
   const before = files();

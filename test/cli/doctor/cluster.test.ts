@@ -159,7 +159,7 @@ const outlooks: readonly (readonly [string, Partial<Facts>, string, number | nul
   ['switch', withStatus({ pulseDisk: null }), 'yes', 0, /its other link/],
   [
     'switch',
-    { ...withStatus({ pulseDisk: null }), neighbours: 'LINK: 1 udp (a->b) enabled' },
+    { ...withStatus({ pulseDisk: null }), neighbours: 'Local node ID 1, transport knet\nLINK: 1 udp (a->b) enabled' },
     'no',
     null,
     /self-fence/,

@@ -3,19 +3,19 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import t from 'tap';
-import { newConf } from '../../../src/host/corosync/conf.js';
+import { newConf, withVersion } from '../../../src/host/corosync/conf.js';
 import { install } from '../../../src/host/corosync/setup.js';
+import { recordedTools } from '../../fixtures/corosync/recorded-tools.js';
 
 t.setTimeout(120_000);
 
 t.test('a slow systemd does not undo a cluster that has formed', async (t) => {
   const directory = t.testdir({});
-  const conf = newConf('office', [{ name: 'node1', addresses: ['192.0.2.1'] }]);
+  const conf = withVersion(newConf('office', [{ name: 'node1', addresses: ['192.0.2.1'] }]), 7);
   const programs = {
     systemctl: '[ "$1" != enable ] || /bin/sleep 17',
     corosync: '',
-    'corosync-quorumtool': "echo 'Node ID: 1'",
-    'corosync-cmapctl': `printf 'runtime.members.1.%s\\n' 'status (str) = joined' 'config_version (u64) = ${conf.version}'`,
+    ...recordedTools(13, 'alone'),
   };
   for (const [name, script] of Object.entries(programs)) {
     writeFileSync(join(directory, name), `#!/bin/sh\n${script}\n`, { mode: 0o755 });
