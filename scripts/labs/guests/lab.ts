@@ -128,9 +128,17 @@ export class GuestLab extends Cluster {
     writeFileSync(this.#cgroupFile(node, 'cgroup.freeze'), '1');
     const isFrozen = () => readFileSync(this.#cgroupFile(node, 'cgroup.events'), 'utf8').includes('frozen 1');
     await until(`node${node} to freeze`, isFrozen, endMs);
-    await run('perl', ['-e', dropWrites, this.inside(node, mountPoint)]);
+    await this.abortFileSystem(node, mountPoint);
     await this.powerOff(node);
     writeFileSync(this.#cgroupFile(node, 'cgroup.freeze'), '0');
+  }
+
+  /** The ext4 file system at `mountPoint` drops what it has not flushed, and fails every write until it is mounted again. */
+  async abortFileSystem(node: number, mountPoint: string): Promise<void> {
+    // A node's root is an overlay on this host's disk, which must never be hit instead.
+    if (!readFileSync(`/proc/${this.pid(node)}/mounts`, 'utf8').includes(` ${mountPoint} ext4 `))
+      throw new Error(`node${node} has not mounted ${mountPoint}`);
+    await run('perl', ['-e', dropWrites, this.inside(node, mountPoint)]);
   }
 
   /** Shuts a node down as its user would. Resolves when it is off, or when it has ended and boots again. */

@@ -26,7 +26,7 @@ import { operations, shutdown } from './operations.js';
 import { randomAdmin } from './random-admin/scenario.js';
 import { removedPrograms } from './removed-programs.js';
 import { restore } from './restore.js';
-import { stack } from './stack/scenario.js';
+import { stack, stackRestarts } from './stack/scenario.js';
 import { startGuard } from './start-guard.js';
 import { tpm } from './tpm.js';
 import { uefi } from './uefi.js';
@@ -71,6 +71,7 @@ export const scenarios: readonly Scenario[] = [
   { name: 'unit-parts', run: unitParts },
   { name: 'many', run: many },
   { name: 'stack', run: stack },
+  { name: 'stack-restarts', run: stackRestarts },
   { name: 'ceph', packages: cephClientPackages, run: (lab, step, options) => cephFaults(lab, step, options.faults) },
   { name: 'ceph-checks', packages: cephClientPackages, run: cephChecks },
   { name: 'restore', run: restore },

@@ -53,9 +53,40 @@ export async function addStack(lab: GuestLab): Promise<void> {
   const add = (sid: string, agent: string, ...rest: readonly string[]) =>
     lab.run(1, 'holdfast', 'add', sid, '--agent', agent, ...rest, '--stack', 'db');
   const paths = [`pgctl=${programsOf(lab, 1)}/pg_ctl`, `pgdata=${dataDirectory}`, `logfile=${logFile}`];
-  await add('ocf:fs', 'Filesystem', `device=${sharedDisk}`, `directory=${mountPoint}`, 'fstype=ext4');
+  await add(
+    'ocf:fs',
+    'Filesystem',
+    `device=${sharedDisk}`,
+    `directory=${mountPoint}`,
+    'fstype=ext4',
+    '--check-level',
+    '20',
+  );
   await add('ocf:ip', 'IPaddr2', `ip=${serviceAddress}`, 'cidr_netmask=24');
   await add('ocf:pg', 'pgsql', ...paths, 'socketdir=/run/postgresql', '--stop-timeout', '180');
+}
+
+/** Throws unless `add` names the units that would mount the file system and start a PostgreSQL at boot. */
+export async function expectBootWarnings(lab: GuestLab): Promise<void> {
+  const units = 'postgresql.service postgresql@.service';
+  const warned = async (agent: string, ...parameters: readonly string[]) =>
+    /systemd would start (\S+)/.exec(
+      await lab.run(1, 'holdfast', 'add', 'ocf:x', '--agent', agent, ...parameters, '--dry-run'),
+    )?.[1];
+  const named = async () =>
+    [
+      await warned('Filesystem', `device=${sharedDisk}`, `directory=${mountPoint}`, 'fstype=ext4'),
+      await warned('pgsql'),
+    ].join();
+  // In a container, systemd ignores the lines for devices.
+  await lab.shell(1, `echo 'tmpfs ${mountPoint} tmpfs defaults' >>/etc/fstab; systemctl unmask ${units}`);
+  const before = await named();
+  const remedies = `sed -i 's,tmpfs defaults$,tmpfs noauto,' /etc/fstab; systemctl disable postgresql.service`;
+  await lab.shell(1, remedies);
+  const after = await named();
+  await lab.shell(1, `sed -i '/tmpfs noauto$/d' /etc/fstab; systemctl mask ${units}`);
+  if (before !== 'srv-db.mount,postgresql.service' || after !== ',')
+    throw new Error(`'add' has named ${before} before the remedies, and ${after} after them`);
 }
 
 export async function storedRows(lab: GuestLab, node: number): Promise<Set<number>> {

@@ -18,6 +18,7 @@ import {
   addStack,
   createDatabase,
   delayNextStop,
+  expectBootWarnings,
   hasOneVersion,
   mountPoint,
   serviceAddress,
@@ -35,6 +36,8 @@ const unflushedFile = `${mountPoint}/unflushed`;
 interface StackEvent {
   readonly name: string;
   readonly stop: 'slow' | 'quick' | 'crash';
+  /** The stack is restarted on its node. */
+  readonly isInPlace?: true;
   /** `node` runs the stack. */
   readonly begin: (node: number) => Promise<unknown>;
   /** Called when the stack runs on another node. */
@@ -78,7 +81,37 @@ function eventsOf(lab: GuestLab): StackEvent[] {
   ];
 }
 
-export async function stack(lab: GuestLab, step: Step): Promise<void> {
+function restartsOf(lab: GuestLab): StackEvent[] {
+  return [
+    {
+      name: 'dead file system',
+      stop: 'crash',
+      isInPlace: true,
+      begin: (node) => lab.abortFileSystem(node, mountPoint),
+    },
+    {
+      name: 'new parameter',
+      stop: 'quick',
+      isInPlace: true,
+      begin: async (node) => {
+        await lab.run(1, 'holdfast', 'set', 'ocf:fs', 'options=noatime', '--wait');
+        if (!(await lab.run(node, 'findmnt', mountPoint)).includes('noatime'))
+          throw new Error('--wait has returned before the new parameter applied');
+      },
+    },
+  ];
+}
+
+export function stack(lab: GuestLab, step: Step): Promise<void> {
+  return playAll(lab, step, eventsOf(lab));
+}
+
+export async function stackRestarts(lab: GuestLab, step: Step): Promise<void> {
+  await step("'add' names what would start at boot", () => expectBootWarnings(lab));
+  await playAll(lab, step, restartsOf(lab));
+}
+
+async function playAll(lab: GuestLab, step: Step, events: readonly StackEvent[]): Promise<void> {
   if (!hasOneVersion(lab)) {
     print('skipped          the stack needs the same version of PostgreSQL on all nodes');
     return;
@@ -90,10 +123,11 @@ export async function stack(lab: GuestLab, step: Step): Promise<void> {
   const run = new StackRun(lab);
   const table = [['event', 'from', 'to', 'database stop', 'downtime', 'commits so far', 'lost']];
   const client = fileURLToPath(new URL('client.js', import.meta.url));
+  writeFileSync(lab.shared('commits.log'), '');
   const endClient = await lab.client(client, serviceAddress, lab.shared('commits.log'));
   try {
     let node = await step('Filesystem, IPaddr2 and pgsql are added as a stack, and start in order', () => run.add());
-    for (const event of eventsOf(lab)) {
+    for (const event of events) {
       const stop = { slow: `a clean stop of ${slowStopS} s`, quick: 'a clean stop', crash: 'crash recovery' }[
         event.stop
       ];
@@ -141,16 +175,26 @@ class StackRun {
   }
 
   /** Returns the node that runs the stack afterwards, and a row for the table. */
-  async play({ name, stop, begin, end }: StackEvent, node: number): Promise<{ successor: number; row: string[] }> {
+  async play(
+    { name, stop, isInPlace, begin, end }: StackEvent,
+    node: number,
+  ): Promise<{ successor: number; row: string[] }> {
     if (stop === 'slow') await delayNextStop(this.#lab, node);
     return this.#withTimeline(async (sinceMs) => {
       await begin(node);
       const successor = await this.#untilServing(sinceMs);
-      if (successor === node) throw new Error(`the database was restarted on node${node}`);
+      if ((successor === node) !== (isInPlace === true))
+        throw new Error(`the database was started on node${successor}`);
       await end?.(node, successor);
       await this.#settle(successor);
       const acknowledged = await this.#expectAllCommits(successor);
-      if (stop === 'crash') this.#expect(sinceMs, start(successor, 'crash recovery'));
+      const cleanUp: Expected = isInPlace
+        ? [
+            [node, 'address removed'],
+            [node, 'unmounted'],
+          ]
+        : [];
+      if (stop === 'crash') this.#expect(sinceMs, [...cleanUp, ...start(successor, 'crash recovery')]);
       else this.#expect(sinceMs, [...cleanStop(node), ...start(successor, 'data found clean')]);
       const stopMs = this.#stopMs(sinceMs);
       if (stop === 'slow' && stopMs < slowStopS * 1_000) throw new Error(`the stop took only ${seconds(stopMs)}`);
