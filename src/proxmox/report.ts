@@ -167,6 +167,11 @@ function readiness(view: ClusterView, files: Snapshot): ProxmoxFinding[] {
     view.isCurrent &&
       !isUpgraded(view.state) &&
       problem('an upgrade of Holdfast is not finished', "run 'holdfast upgrade finish'"),
+    files.managerStatus.isDamaged === true &&
+      problem(
+        '/etc/pve/ha/manager_status is not understood, so a disarm or a maintenance would be missed',
+        "see 'ha-manager status'",
+      ),
     files.managerStatus.isDisarmed &&
       problem(
         "Proxmox VE's HA manager is disarmed",

@@ -14,11 +14,11 @@ const override = '/run/holdfast-override';
 const overrideMs = 600_000;
 const daemons = ['libvirtd', 'virtqemud'];
 
-/** Returns the pid of a daemon; 0 if it is not running. */
+/** Returns the pid of a daemon; 0 if it is not running, NaN if that is unknown. */
 type PidOf = (daemon: string) => Promise<number>;
 
 const mainPid: PidOf = async (daemon) =>
-  Number(await outputOf('systemctl', 'show', '--property=MainPID', '--value', `${daemon}.service`));
+  Number((await outputOf('systemctl', 'show', '--property=MainPID', '--value', `${daemon}.service`)) || Number.NaN);
 
 /**
  * Returns each reason why a second start would not be refused.
@@ -41,7 +41,9 @@ export async function startGuardProblems(types: readonly string[], root = '/', p
   for (const daemon of hasLibvirt && missing.length === 0 ? daemons : []) {
     const pid = await pidOf(daemon);
     const loaded = await readFile(join(root, 'run/holdfast/start-guard/loaded', daemon), 'utf8').catch(() => '');
-    if (pid === 0 || Number(loaded) === pid) continue;
+    if (Number.isNaN(pid))
+      problems.push(problem(`it is unknown whether ${daemon} has loaded the hook`, `see 'systemctl status ${daemon}'`));
+    if (!(pid > 0) || Number(loaded) === pid) continue;
     problems.push(
       problem(`${daemon} has not loaded the hook that prevents a second start`, `run 'systemctl reload ${daemon}'`),
     );

@@ -65,6 +65,11 @@ export async function prepared(path: string, corosyncDirectory?: string, root = 
 async function prepare(path: string, clusterName: string): Promise<string> {
   // blkid also finds signatures at the end of a disk.
   const found = await run(path, 'blkid', ['-p', '-o', 'export', path]);
+  // It exits with 2 if it finds nothing. Any other failure says nothing about the data that would be overwritten.
+  if (found.status !== 2 && found.status !== 8 && (found.status !== 0 || found.stdout === '')) {
+    const cause = `blkid cannot tell whether ${path} holds data (${found.stderr.trim() || `exit code ${found.status}`})`;
+    throw new HoldfastError('HF_CONFLICT', `${cause}: run 'blkid -p ${path}', and fix what it reports`);
+  }
   const signature = found.status === 8 ? 'several signatures' : signatureIn(found.stdout);
   if (signature !== null) return `signature ${signature}`;
   return (await run(path, diskProgram, ['--prepare', path, clusterName])).stdout.trim();

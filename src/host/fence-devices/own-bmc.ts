@@ -1,6 +1,7 @@
 /** Queries this node's BMC for its address. This does not work in holdfastd, whose sandbox has no `/dev/ipmi0`. */
 
 import { access } from 'node:fs/promises';
+import { isIPv4 } from 'node:net';
 import { runProcess } from '../os/process.js';
 import { agentMessage } from '../os/program-message.js';
 import { agentEnvironment } from './installed-agents.js';
@@ -56,6 +57,7 @@ export async function ownBmc({
     if (end.kind === 'timeout') return { problem: `the BMC did not answer within ${timeoutMs / 1_000} s: ${restart}` };
     const address = settingIn(end.stdout, 'IP Address');
     if (address === undefined) complaint ||= agentMessage(end.stderr, end.stdout);
+    else if (!isIPv4(address)) complaint = `its address "${address}" is not understood`;
     else if (address === '0.0.0.0') unconfigured.push(channel);
     else {
       const suites = settingIn(end.stdout, 'RMCP+ Cipher Suites')?.split(',') ?? [];

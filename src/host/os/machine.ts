@@ -183,10 +183,11 @@ export function endingIn(output: string): Ending | null {
   return shutdownIn(output) ?? (isStopped ? 'stop' : null);
 }
 
-/** Each line has the job's number, unit, type and state. */
+/** Each line has the job's number, unit, type and state. It throws for any other, which may hide a shutdown. */
 function jobsIn(output: string): readonly { readonly unit: string; readonly type: string }[] {
-  return output
-    .split('\n')
-    .map((line) => line.trim().split(/\s+/))
-    .map(([, unit = '', type = '']) => ({ unit, type }));
+  return (output.match(/\S.*/g) ?? []).map((line) => {
+    const [, unit, type] = /^\d+\s+(\S+\.[a-z]+)\s+([a-z-]+)\s+\S/.exec(line) ?? [];
+    if (unit === undefined || type === undefined) throw new Error(`its answer "${line}" is not understood`);
+    return { unit, type };
+  });
 }

@@ -27,6 +27,7 @@ t.test('the BMC reports its address and a cipher suite for it', async (t) => {
   t.same(await ask(settings('192.0.2.33', '0,1,2,3,6,7,8,11,12,15,16,17')), { address: '192.0.2.33', cipher: '17' });
   t.same(await ask(settings('192.0.2.33', '1,2,3,4,13')), { address: '192.0.2.33', cipher: '3' });
   t.same(await ask(settings('192.0.2.33', 'None')), { address: '192.0.2.33', cipher: null });
+  t.match(await ask(settings('Unknown', '3')), { problem: /"Unknown" is not understood/ });
 });
 
 t.test('all LAN channels are queried', async (t) => {

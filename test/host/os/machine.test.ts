@@ -41,6 +41,8 @@ t.test('endingUnderWay asks until systemd answers, and reports failures', async 
     `if mkdir '${folder}/${name}' 2>/dev/null; then ${fault}; fi; echo '77 holdfast.service stop running'`;
   const failing = await ask(firstTime('fails', 'echo "no bus" >&2; exit 1'));
   t.match(failing, { answer: 'stop', problems: [/cannot ask systemd .*no bus/s] });
+  const garbled = await ask(firstTime('garbles', 'echo "reboot.target 80 start"; exit'));
+  t.match(garbled, { answer: 'stop', problems: [/is not understood/] });
   t.match(await ask(firstTime('hangs', 'exec sleep 600')), { answer: 'stop', problems: { length: 1 } });
 });
 

@@ -40,6 +40,10 @@ t.test('a guest that was added as stopped is not shown so before its node has ch
 
 t.test('the last status of a give-back keeps maintenance, and lists no guest', async (t) => {
   const text = withTimestamp(finalManagerStatus(view({ state })));
+  const damaged = ['', '{}', text.slice(0, -9), '{"node_request":[1]}'].map(
+    (each) => parseManagerStatus(each).isDamaged,
+  );
+  t.strictSame(damaged, [undefined, undefined, true, true]);
   t.strictSame(parseManagerStatus(text), {
     isByHoldfast: false,
     isDisarmed: false,

@@ -151,12 +151,19 @@ t.test('a start drops the checkpoints whose bitmaps a crash has lost, and no oth
   const kept = [on('vdb', 'in-base'), on('vdb', 'in-use'), on('vda', 'unknown')];
   a.checkpoints.push(...kept, on('vdb', 'lost'));
   // As QEMU 7.2 prints it, without the other fields.
-  const image = (name: string) => ({ 'format-specific': { data: { bitmaps: [{ flags: ['in-use', 'auto'], name }] } } });
+  const image = (name: string) => ({
+    format: 'qcow2',
+    'format-specific': { data: { bitmaps: [{ flags: ['in-use', 'auto'], name }] } },
+  });
   const put = putIntoPath(t);
   put('qemu-img', 'exit 1');
   await moves.failover(cluster, b);
   t.equal(b.checkpoints.length, 4, 'in doubt');
-  put('qemu-img', `echo '${JSON.stringify([image('in-use'), image('in-base'), {}])}'`);
+  put('qemu-img', `echo '[{"format": "qcow2", "details": {}}]'`);
+  await moves.failover(cluster, a);
+  await moves.failover(cluster, b);
+  t.equal(b.checkpoints.length, 4, 'its output is not understood');
+  put('qemu-img', `echo '${JSON.stringify([image('in-use'), image('in-base'), { format: 'raw' }])}'`);
   await moves.failover(cluster, a);
   t.same(a.checkpoints, kept);
   await cluster.sync();

@@ -62,7 +62,8 @@ async function whyImmovable(
 async function handsOverLock(run: VmHost['runVirsh']): Promise<boolean> {
   const limits = { environment: { PATH: process.env.PATH ?? '' }, timeoutMs: 10_000, killGraceMs: 1_000 };
   const end = await run({ file: 'swtpm', args: ['socket', '--print-capabilities'], keepBytes: 65_536, ...limits });
-  return end.kind !== 'exit' || end.status !== 0 || end.stdout.includes('"cmdarg-migration"');
+  if (end.kind === 'timeout') throw new Error('swtpm does not answer');
+  return end.stdout.includes('"cmdarg-migration"');
 }
 
 /** Names the disks that only the running VM has. */

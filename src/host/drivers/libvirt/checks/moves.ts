@@ -89,10 +89,14 @@ async function askHost(node: string, uri: string, run: CommandRunner): Promise<H
     killGraceMs: 1_000,
     keepBytes: 4 * 1024 * 1024,
   });
-  if (end.kind === 'exit' && end.status === 0) {
+  const hasSucceeded = end.kind === 'exit' && end.status === 0;
+  if (hasSucceeded && end.stdout.includes('<capabilities>')) {
     return { node, uuid: /<host>\s*<uuid>([^<]+)/.exec(end.stdout)?.[1], cpu: hostCpuIn(end.stdout) };
   }
-  const why = end.kind === 'timeout' ? 'no answer' : lastLineOf(end) || end.kind;
+  const why =
+    end.kind === 'timeout'
+      ? 'no answer'
+      : lastLineOf(end) || (hasSucceeded ? 'its answer is not understood' : end.kind);
   const remedy = `run 'virsh --connect ${uri} hostname' as root, and fix what it reports`;
   const what = `VMs cannot be live-migrated to ${node}, because its libvirt is unreachable (${why})`;
   return { node, failure: problem(what, remedy) };

@@ -30,6 +30,7 @@ export async function backingFilesOf(images: readonly string[], inspections: Ins
   let level = images.filter(isPlainPath);
   for (let depth = 0; level.length > 0 && depth < maxDepth; depth++) {
     const headers = (await inspections.run('check:backing', ['sh', '-c', script, 'sh'], level)).stdout.split('\n');
+    if (headers.length <= level.length) throw new Error(`the headers of ${level.join(', ')} cannot be read`);
     level = level.flatMap((image, i) => {
       const backing = backingIn(Buffer.from(headers[i] ?? '', 'base64'));
       if (backing === null) return [];

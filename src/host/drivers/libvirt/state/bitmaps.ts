@@ -9,12 +9,14 @@ import { childOf, devicesOf } from '../domain.js';
 import { attribute, childrenOf } from '../elements.js';
 import type { HostFiles } from './host-files.js';
 
-const chainSchema = z.array(
-  z.object({
-    'format-specific': z
-      .object({ data: z.object({ bitmaps: z.array(z.object({ name: z.string() })).optional() }) })
-      .optional(),
-  }),
+const qcow2Schema = z.object({
+  format: z.literal('qcow2'),
+  'format-specific': z.object({ data: z.object({ bitmaps: z.array(z.object({ name: z.string() })).optional() }) }),
+});
+/** An image without bitmaps omits the field, so the rest has to show that the output is understood. */
+const chainSchema = z.tuple(
+  [qcow2Schema],
+  z.union([qcow2Schema, z.object({ format: z.string().refine((format) => format !== 'qcow2') })]),
 );
 
 /** Returns the names of those that have no bitmap left. One that cannot be checked is kept. The VM must be off. */
@@ -36,5 +38,7 @@ async function bitmapsOf(disk: XmlElement, files: HostFiles): Promise<string[] |
   const file = attribute(disk, 'source', 'file') ?? attribute(disk, 'source', 'dev');
   if (file === undefined || attribute(disk, 'driver', 'type') !== 'qcow2') return null;
   const chain = chainSchema.parse(JSON.parse(await files.describeQcow2(file)));
-  return chain.flatMap((image) => image['format-specific']?.data.bitmaps?.map(({ name }) => name) ?? []);
+  return chain.flatMap(
+    (image) => ('format-specific' in image && image['format-specific'].data.bitmaps?.map(({ name }) => name)) || [],
+  );
 }
