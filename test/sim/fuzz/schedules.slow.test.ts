@@ -3,12 +3,13 @@
 import { readFileSync } from 'node:fs';
 import t from 'tap';
 import { packageFile } from '../../../src/host/package-files.js';
+import { parsePlan } from '../../../src/sim/fuzz/plan-file.js';
 import { runPlan } from '../../../src/sim/fuzz/run.js';
 import { regressions } from '../../mutants/regressions.js';
 
 for (const [name, { title }] of Object.entries(regressions)) {
   t.test(title, async (t) => {
-    const plan = JSON.parse(readFileSync(packageFile(`test/fixtures/sim/${name}.json`), 'utf8'));
+    const plan = parsePlan(readFileSync(packageFile(`test/fixtures/sim/${name}.json`), 'utf8'), name);
     t.equal((await runPlan(plan)).violation, null);
   });
 }
