@@ -39,6 +39,12 @@ export const resourceBugs: Readonly<Record<string, Bug>> = {
     code: "if (state === 'ignored') return requested === 'ignored';",
     replacement: "if (state === 'ignored') return true;",
   },
+  'parameters-change-under-run': {
+    flaw: 'A running resource gets its new parameters at once, so its run with the old ones is never stopped.',
+    file: 'src/core/state/apply/resources.ts',
+    code: 'return isDeferred ? withPendingChange(',
+    replacement: 'return false ? withPendingChange(',
+  },
   'thaws-unprobed': {
     flaw: 'A frozen resource starts again without probes, although it may have been started manually meanwhile.',
     file: 'src/core/manager/services/services.ts',
