@@ -50,6 +50,20 @@ export class BlockStacks {
     return node === null ? undefined : readAttribute(this.#folder(await this.#kernelName(basename(node))), attribute);
   }
 
+  /**
+   * Returns the paths of the active logical volumes on these devices. LVM's own layers, whose UUIDs have a suffix, go with
+   * their volumes.
+   */
+  async volumesOn(devices: readonly string[]): Promise<string[]> {
+    const paths: string[] = [];
+    for (const name of await readdir(this.#folder('')).catch(() => [])) {
+      if (!/^LVM-\w{64}$/.test((await readAttribute(this.#folder(name), 'dm/uuid')) ?? '')) continue;
+      if ((await this.#disks(name)).some((disk) => devices.includes(disk)))
+        paths.push(`/dev/mapper/${await readAttribute(this.#folder(name), 'dm/name')}`);
+    }
+    return paths;
+  }
+
   /** Without udev, the entries of /dev/mapper are device nodes rather than links to `dm-N`. */
   async #kernelName(name: string): Promise<string> {
     if ((await readAttribute(this.#folder(name), 'dev')) !== undefined) return name;

@@ -200,7 +200,23 @@ t.test('a mapping that cannot be read is not trusted', async (t) => {
   await rule({ verdict: 'allow' });
   lvm.write('sbin/dmsetup', '#!/bin/sh\nexit 1\n');
   t.match(call('prepare'), /cannot read the mapping/);
+  lvm.write('sbin/dmsetup', '#!/bin/sh\necho No devices found\n');
+  t.match(call('prepare'), /what dmsetup reports about .* is not understood/);
 });
+
+t.test(
+  'the hook activates a volume that has grown onto a new LUN, but not on a report that it cannot read',
+  async (t) => {
+    const lvm = lvmWith(t, first, null);
+    const { rule, call } = hookOn(lvm);
+    await rule({ verdict: 'allow' });
+    lvm.write('stale-hints');
+    t.same([call('prepare'), lvm.mapping], [null, first]);
+    lvm.map(null);
+    lvm.write('prefixes');
+    t.match([call('prepare'), lvm.mapping], [/what lvs reports about .* is not understood/, null]);
+  },
+);
 
 t.test('the volume of a libvirt pool is refreshed, and stays active', async (t) => {
   const lvm = lvmWith(t, restored, first);

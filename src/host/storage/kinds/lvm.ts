@@ -17,7 +17,13 @@ import { lastLineOf, NoAnswer } from '../inspections.js';
 import { PathVolume } from '../path-volume.js';
 import type { InspectedPath } from '../paths.js';
 import type { Identity, Monitoring, StorageHost, StorageKind, Volume, WatchedDisk } from '../volume.js';
-import { type LogicalVolume, parseMappedName, VolumeGroups, type VolumeName } from '../volume-groups.js';
+import {
+  type LogicalVolume,
+  lacksPhysicalVolume,
+  parseMappedName,
+  VolumeGroups,
+  type VolumeName,
+} from '../volume-groups.js';
 
 const script = packageFile('src/package/lvm-volume');
 /** The script has its own, shorter limit. */
@@ -53,6 +59,23 @@ function parsePath(path: string): VolumeName | null {
   const [, group, volume] = /^\/dev\/([\w+.-]+)\/([\w+.-]+)$/.exec(path) ?? [];
   if (group === undefined || volume === undefined || otherDirectories.includes(group)) return null;
   return group === 'mapper' ? parseMappedName(volume) : { group, volume };
+}
+
+type ScriptHost = Pick<StorageHost, 'inspections' | 'root'>;
+
+function runScript({ inspections, root }: ScriptHost, verb: 'acquire' | 'share' | 'release', path: string) {
+  const program = ['env', `HOLDFAST_GUARD_ROOT=${root === '/' ? '' : root}`, 'sh', script, verb];
+  return inspections.run(`lvm:${verb}`, program, [path], scriptMs).catch((error: Error) => error);
+}
+
+/**
+ * Deactivates the logical volumes on these devices that are not open, whoever has activated them. Their mappings hold the
+ * devices open. Returns the paths of those that are left.
+ * @param devices by their names in /sys/class/block
+ */
+export async function releaseVolumesOn(host: ScriptHost, devices: readonly string[]): Promise<string[]> {
+  for (const path of await new BlockStacks(host.root).volumesOn(devices)) await runScript(host, 'release', path);
+  return new BlockStacks(host.root).volumesOn(devices);
 }
 
 export class LvmKind implements StorageKind {
@@ -145,15 +168,19 @@ class LvmVolume extends PathVolume {
     const { group } = this.#name;
     const volume = await this.#metadata();
     const disk = `its disk ${this.label}`;
-    const connect = "connect this node to its LUNs, then run 'pvscan --cache'";
+    const connect = 'connect this node to its LUNs';
     if (volume === undefined) {
-      const failure = this.#groups.known(group)?.failure ?? null;
+      const { failure = null, misread = null } = this.#groups.known(group) ?? {};
+      if (misread !== null) {
+        const cause = `what lvs reports about ${disk} is not understood ('${misread}')`;
+        return problem(cause, 'check the sections log and report of lvm.conf');
+      }
       return failure === null
         ? problem(`${disk} is missing from the volume group ${group}`, "create it with 'lvcreate'")
         : problem(`${disk} is missing (${failure})`, connect);
     }
     const { attributes, hasLockManager } = volume;
-    if (attributes[8] === 'p' && exclusiveTypeOf(volume) === null) {
+    if (lacksPhysicalVolume(volume) && exclusiveTypeOf(volume) === null) {
       return problem(`${disk} lacks a physical volume`, connect);
     }
     if (isWritten && attributes[1] === 'r') return problem(`${disk} is read-only`, `run 'lvchange -prw ${this.label}'`);
@@ -188,25 +215,20 @@ class LvmVolume extends PathVolume {
     }
     const volume = await this.#metadata().catch((error: Error) => error);
     if (volume instanceof NoAnswer) return 'hangs';
-    if (volume instanceof Error || volume === undefined || volume.attributes[8] === 'p') return 'fails';
+    if (volume === undefined && this.#groups.known(this.#name.group)?.misread) return 'unknown';
+    if (volume instanceof Error || volume === undefined || lacksPhysicalVolume(volume)) return 'fails';
     const results = await Promise.all(volume.devices.map((device) => this.host.reads.probe(device)));
     return results.includes('hangs') ? 'hangs' : (results.find((each) => each !== 'works') ?? 'works');
   }
 
   async acquire(isExclusive: boolean): Promise<Problem | null> {
-    const end = await this.#runScript(isExclusive ? 'acquire' : 'share');
+    const end = await runScript(this.host, isExclusive ? 'acquire' : 'share', this.label);
     if (end instanceof Error) return problem(`cannot activate ${this.label} (${end.message})`, 'check its storage');
     return end.status === 0 ? null : problem(lastLineOf(end));
   }
 
   async release(): Promise<void> {
-    if (await this.#isActive()) await this.#runScript('release');
-  }
-
-  #runScript(verb: 'acquire' | 'share' | 'release') {
-    const { inspections, root } = this.host;
-    const program = ['env', `HOLDFAST_GUARD_ROOT=${root === '/' ? '' : root}`, 'sh', script, verb];
-    return inspections.run(`lvm:${verb}`, program, [this.label], scriptMs).catch((error: Error) => error);
+    if (await this.#isActive()) await runScript(this.host, 'release', this.label);
   }
 
   async #metadata(): Promise<LogicalVolume | undefined> {
