@@ -8,7 +8,7 @@ export interface DrbdState extends Omit<DrbdReport, 'sid' | 'names' | 'pair'> {
   readonly peer: { readonly isPrimary: boolean; readonly disk: DrbdDisk } | null;
 }
 
-/** A resource in DRBD's configuration that has a replica on this node. */
+/** A resource that has a replica on this node, by DRBD's configuration or because it is up. */
 export interface DrbdResource {
   readonly name: string;
   /** All paths of its volumes. */
@@ -19,8 +19,10 @@ export interface DrbdResource {
   readonly isShared: boolean;
   /** Its fence-peer handler is Holdfast's. */
   readonly hasHandler: boolean;
-  /** What is unsafe about its settings, with the lines that fix it; null if nothing is. */
+  /** Why it must not be promoted with its settings, with the lines that fix them; null if it may. */
   readonly flaw: Problem | null;
+  /** A setting that would make a later fault worse. `add` refuses it, but to refuse a start would only add an outage. */
+  readonly hazard: Problem | null;
   /** What will not work as the operator may expect. */
   readonly remarks: readonly Problem[];
   readonly state: DrbdState;
@@ -29,7 +31,7 @@ export interface DrbdResource {
 export interface Drbd {
   /**
    * The states are read after the call has begun. The settings may be a minute old, unless `isFresh`. Rejects with a
-   * HoldfastError if they cannot be read.
+   * HoldfastError if they cannot be read or are not understood.
    */
   read(isFresh?: boolean): Promise<readonly DrbdResource[]>;
   /**

@@ -1,5 +1,6 @@
 /** The agent's part in DRBD, for resources of type `drbd` and for VMs alike. See holdfast-drbd(7). */
 
+import { HoldfastError } from '../../core/errors.js';
 import type { LocalNode } from '../../core/node/local-node.js';
 import type { Command } from '../../core/state/cluster-state.js';
 import type { Clock } from '../../ports/clock.js';
@@ -48,10 +49,17 @@ export class AgentDrbd {
     return devicesOf(this.#ports.drivers, resource).length > 0;
   }
 
-  /** Rejects with a HoldfastError if it has a record, and DRBD's settings cannot be read. */
+  /**
+   * Settings that cannot be read are a finding too: no promotion succeeds then, and DRBD cannot run its handler. They may be
+   * readable again at the next start, so they rule out no node.
+   */
   async findingsOn(resource: DrbdUser): Promise<readonly Finding[]> {
-    const replicaOf = await this.finder().catch((error: unknown) => (resource.drbd ? Promise.reject(error) : null));
-    return replicaOf === null ? [] : findingsOn(resource, replicaOf(resource));
+    try {
+      return findingsOn(resource, (await this.finder())(resource));
+    } catch (error) {
+      if (!(error instanceof HoldfastError)) throw error;
+      return [{ text: error.message, prevents: false }];
+    }
   }
 
   /** Returns what this node has of each resource, by its present settings. Rejects with a HoldfastError. */

@@ -59,8 +59,7 @@ export function reportOf(sid: string, replica: Replica): DrbdReport | undefined 
 
 /** Returns what keeps Holdfast from promoting it here until an operator acts; null if nothing does. */
 export function obstacleTo({ parts, missing }: Replica): Problem | null {
-  if (missing !== null)
-    return problem(`DRBD has no device ${missing} on this node`, 'check /etc/drbd.d, and see holdfast-drbd(7)');
+  if (missing !== null) return unknownDevice(missing);
   const shared = parts.find(({ isShared }) => isShared);
   if (shared === undefined) return parts.find(({ flaw }) => flaw !== null)?.flaw ?? null;
   return problem(
@@ -69,17 +68,30 @@ export function obstacleTo({ parts, missing }: Replica): Problem | null {
   );
 }
 
+function unknownDevice(path: string): Problem {
+  const remedy = "check that its file in /etc/drbd.d has a section 'on' with this node's host name";
+  return problem(`DRBD has no device ${path} on this node`, remedy);
+}
+
 export function findingsOn(resource: DrbdUser, replica: Replica): Finding[] {
+  const hazards = replica.parts.flatMap(({ flaw, hazard }) => (flaw || !hazard ? [] : { ...hazard, prevents: false }));
   if (replica.isManaged) {
     const obstacle = obstacleTo(replica);
     // The status shows only what does not prevent a start. On the primary, it endangers the next failover.
     const prevents = !replica.parts.some(({ state }) => state.isPrimary);
-    return obstacle === null ? [] : [{ ...obstacle, prevents, isFinal: true }];
+    return obstacle === null ? hazards : [{ ...obstacle, prevents, isFinal: true }];
   }
   // Nobody promotes a secondary for it. With `replicated`, the operator keeps both nodes primary.
   const isVouchedFor = resource.unsharedDisks === 'replicated';
-  return replica.parts.flatMap(({ flaw, isShared, state }) => {
+  const flaws = replica.parts.flatMap(({ flaw, isShared, state }) => {
     const prevents = !isShared && !state.isPrimary;
     return flaw === null || (isVouchedFor && !prevents) ? [] : { ...flaw, prevents };
   });
+  if (isVouchedFor) return flaws;
+  // Nothing is known about the settings of such a device.
+  return [
+    ...(replica.missing === null ? [] : [{ ...unknownDevice(replica.missing), prevents: true }]),
+    ...flaws,
+    ...hazards,
+  ];
 }

@@ -91,6 +91,10 @@ export async function renameNode(old: string, name: string, options: Reconfigure
   const warnings = migrates
     ? [`VMs migrate to the new name: run 'holdfast doctor' to check ssh or TLS for ${name}`]
     : [];
+  if (status?.drbd !== undefined)
+    warnings.push(
+      'DRBD knows a node by its host name: if you change that too, change /etc/drbd.d on every node with it',
+    );
   if (next !== null && !options.dryRun && status !== null && !(await isKnownToAgent(name, options)))
     warnings.push(`the rules and 'holdfast status' follow as soon as the cluster can commit`);
   return conclude(next, `renamed ${old} to ${name}`, warnings, options);

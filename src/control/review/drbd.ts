@@ -20,7 +20,7 @@ export async function reviewDrbd(scene: Scene): Promise<void> {
   for (const part of added) {
     const replica = replicaOf(part);
     scene.warn(...textsOf(replica.parts.flatMap(({ remarks }) => remarks)));
-    const flaw = replica.parts.find((each) => each.flaw !== null)?.flaw;
+    const [flaw] = replica.parts.flatMap((each) => each.flaw ?? each.hazard ?? []);
     if (flaw && (replica.isManaged || part.unsharedDisks !== 'replicated'))
       scene.refuse(part, notAdded(part, flaw.text));
     if (flaw || !replica.isManaged) continue;

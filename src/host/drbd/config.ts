@@ -1,5 +1,7 @@
 /** Parses what `drbdadm dump` and `drbdsetup show` print. Both have the syntax of drbd.conf(5). */
 
+import { HoldfastError } from '../../core/errors.js';
+
 export interface Section {
   /** The words before its brace, such as `resource` and `r0`. */
   readonly words: readonly string[];
@@ -8,24 +10,32 @@ export interface Section {
   readonly sections: readonly Section[];
 }
 
-const token = /"((?:\\.|[^"\\])*)"|#.*|([{};])|([^\s{};"#]+)/g;
+/** A guess could hide a primary, or pass an unsafe setting. */
+export function notUnderstood(source: string, what: string): HoldfastError {
+  const remedy = 'use DRBD 8.4 or 9 with the drbd-utils of Debian';
+  return new HoldfastError('HF_BUSY', `the output of '${source}' is not understood (${what.slice(0, 80)}): ${remedy}`);
+}
 
-/** Returns a section without words that holds all others. */
-export function parseSections(text: string): Section {
+const token = /"((?:\\.|[^"\\])*)"|#.*|([{};"])|([^\s{};"#]+)/g;
+
+/** Returns a section without words that holds all others. Throws a HoldfastError unless the text is complete. */
+export function parseSections(text: string, source: string): Section {
   const tokens = text.matchAll(token);
   const read = (words: readonly string[]): Section => {
     const options: string[][] = [];
     const sections: Section[] = [];
     let pending: string[] = [];
-    for (let next = tokens.next(); !next.done && next.value[2] !== '}'; next = tokens.next()) {
-      const [, quoted, mark, word = quoted] = next.value;
+    for (let next = tokens.next(); ; next = tokens.next()) {
+      const [, quoted, mark, word = quoted] = next.value ?? [];
       if (word !== undefined) pending.push(word);
-      if (mark === undefined) continue;
-      if (mark === '{') sections.push(read(pending));
-      else options.push(pending);
+      if (mark === undefined && !next.done) continue;
+      const isEnd = words.length === 0 ? next.done : mark === '}';
+      if (isEnd && pending.length === 0) return { words, options, sections };
+      if (mark === '{' && pending.length > 0) sections.push(read(pending));
+      else if (mark === ';' && words.length > 0) options.push(pending);
+      else throw notUnderstood(source, `at '${[...words, ...pending, mark ?? '...'].join(' ')}'`);
       pending = [];
     }
-    return { words, options, sections };
   };
   return read([]);
 }
@@ -50,13 +60,15 @@ export function settingOf(scopes: readonly (Section | undefined)[], group: strin
   return undefined;
 }
 
-/** Returns the volumes of a host. One that names none has a single one, with its options in the host's section. */
+/** Returns the volumes of a host. A single one may have its options in the host's section. */
 export function volumesOf(host: Section): readonly Section[] {
   const volumes = sectionsOf(host, 'volume');
-  return volumes.length > 0 ? volumes : [{ ...host, words: ['volume', '0'] }];
+  return volumes.length > 0 || optionOf(host, 'device') === undefined ? volumes : [{ ...host, words: ['volume', '0'] }];
 }
 
-export function minorOf(volume: Section): number {
-  const words = optionOf(volume, 'device') ?? [];
-  return Number(words[words.indexOf('minor') + 1]);
+/** Throws a HoldfastError if the volume has none. */
+export function minorOf(volume: Section, source: string): number {
+  const [, minor] = /(?:^| )minor (\d+)$/.exec(optionOf(volume, 'device')?.join(' ') ?? '') ?? [];
+  if (minor === undefined) throw notUnderstood(source, `${volume.words.join(' ')} has no minor number`);
+  return Number(minor);
 }

@@ -1,35 +1,37 @@
-/** DRBD on this host. Its tools need privileges, so they run outside the agent's sandbox. */
+/**
+ * DRBD on this host. Its tools need privileges, so they run outside the agent's sandbox. None of these calls needs the peer
+ * or the replication address, and a demotion needs no configuration either.
+ */
 
 import { existsSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
-import { hostname } from 'node:os';
 import { join } from 'node:path';
 import { HoldfastError } from '../../core/errors.js';
 import { type Problem, problem } from '../../core/problem.js';
-import { type Drbd, type DrbdResource, drbdPathOf, worstOf } from '../../ports/drbd.js';
+import { list } from '../../core/text.js';
+import { type Drbd, type DrbdResource, worstOf } from '../../ports/drbd.js';
 import type { CommandRunner } from '../os/process.js';
-import { minorOf, optionOf, parseSections, type Section, sectionsOf, settingOf, volumesOf } from './config.js';
-import { fencePeerHandler, flawOf } from './requirements.js';
-import { down, majorVersionIn, parseStates } from './states.js';
-
-type Settings = Omit<DrbdResource, 'state'> & { readonly minors: readonly number[] };
+import { Inspections } from '../storage/inspections.js';
+import { releaseVolumesOn } from '../storage/kinds/lvm.js';
+import { dumpCommand, parseSettings, type Settings, showCommand } from './settings.js';
+import { down, type KernelState, parseProc } from './states.js';
 
 /** drbdsetup would load the module, which is not for a check to do. Without it, nothing is up. */
 const dump = `command -v drbdadm >/dev/null || exit 0
-drbdadm dump || exit
-echo 'running {'
-[ ! -e "$0" ] || drbdsetup show || exit
-echo '}'`;
+${dumpCommand} || exit
+printf '\\0'
+[ ! -e "$0" ] || ${showCommand}`;
 const dumpMs = 30_000;
 /** A promotion calls the handler up to four times, and each call waits ten seconds for a commit. */
 const changeMs = 90_000;
 const settingsLastMs = 60_000;
 const retryMs = 3_000;
+const longestMessage = 240;
 
 export class HostDrbd implements Drbd {
   readonly #run: CommandRunner;
+  readonly #inspections: Inspections;
   readonly #root: string;
-  readonly #host: string;
   #settings: readonly Settings[] | null = null;
   /** When the load that found them began. */
   #settingsMs = Number.NEGATIVE_INFINITY;
@@ -38,17 +40,17 @@ export class HostDrbd implements Drbd {
   /** The minors that were up at the last read. */
   #minors = '';
 
-  /** @param root prefix of /etc and /proc, for tests */
-  constructor(run: CommandRunner, root = '/', host = hostname()) {
+  /** @param root prefix of /etc, /proc and /sys, for tests */
+  constructor(run: CommandRunner, root = '/') {
     this.#run = run;
+    this.#inspections = new Inspections(run);
     this.#root = root;
-    this.#host = host;
   }
 
   async read(isFresh = false): Promise<readonly DrbdResource[]> {
     if (isFresh) await this.#load();
     else if (this.#settings === null) await this.#refresh();
-    const states = parseStates(await this.#proc());
+    const { states } = await this.#proc();
     const minors = [...states.keys()].join();
     // The handler must not wait for this.
     if (minors !== this.#minors || performance.now() - this.#loadedMs > settingsLastMs)
@@ -60,17 +62,32 @@ export class HostDrbd implements Drbd {
     }));
   }
 
-  promote(name: string, isForced: boolean): Promise<string | null> {
-    return this.#change('primary', name, isForced ? ['--force'] : []);
-  }
-
-  demote(name: string): Promise<string | null> {
-    return this.#change('secondary', name, []);
-  }
-
-  async #change(role: string, name: string, options: readonly string[]): Promise<string | null> {
-    const end = await this.#tool(`drbd:${role}`, 'drbdadm', [role, ...options, name], changeMs);
+  async promote(name: string, isForced: boolean): Promise<string | null> {
+    const end = await this.#tool(
+      'drbd:primary',
+      'drbdadm',
+      ['primary', ...(isForced ? ['--force'] : []), name],
+      changeMs,
+    );
     return 'failure' in end ? end.failure : null;
+  }
+
+  /** What has used the device has stopped by now, but the logical volumes on it may still be active. */
+  async demote(name: string): Promise<string | null> {
+    const minors = this.#settings?.find((each) => each.name === name)?.minors;
+    if (minors === undefined) return `DRBD has no resource ${name} on this node`;
+    const devices = minors.map((minor) => `drbd${minor}`);
+    const active = await releaseVolumesOn({ inspections: this.#inspections, root: this.#root }, devices);
+    const failures: string[] = [];
+    // A volume that is not up cannot be demoted. If that is unknown, drbdsetup decides.
+    const kernel = await this.#proc().catch(() => null);
+    for (const minor of minors.filter((each) => kernel?.states.has(each) ?? true)) {
+      const end = await this.#tool('drbd:secondary', 'drbdsetup', ['secondary', String(minor)], changeMs);
+      if ('failure' in end) failures.push(end.failure);
+    }
+    const [failure = null] = failures;
+    if (failure === null || active.length === 0) return failure;
+    return problem(failure, `close ${list(active)}, and deactivate it with 'lvchange -an' or LVM-activate`).text;
   }
 
   #refresh(): Promise<unknown> {
@@ -89,95 +106,49 @@ export class HostDrbd implements Drbd {
     this.#loadedMs = begunMs;
     const end = await this.#tool('drbd:settings', 'sh', ['-c', dump, join(this.#root, 'proc/drbd')], dumpMs);
     if ('failure' in end) {
-      throw new HoldfastError('HF_BUSY', `DRBD's settings cannot be read (${end.failure}): see 'drbdadm dump'`);
+      throw new HoldfastError('HF_BUSY', `DRBD's settings cannot be read (${end.failure}): see '${dumpCommand}'`);
     }
-    const all = parseSections(end.stdout);
-    const isVersion9 = (majorVersionIn(await this.#proc()) ?? 8) >= 9;
+    const [written = '', shown = ''] = end.stdout.split('\0');
+    const settings = parseSettings(written, shown, (await this.#proc()).isVersion9);
     // A fresh read may have overtaken this one.
     if (begunMs < this.#settingsMs) return;
     this.#settingsMs = begunMs;
-    this.#settings = sectionsOf(all, 'resource').flatMap((each) => this.#settingsOf(each, all, isVersion9) ?? []);
-  }
-
-  /** Returns null if this host has no replica of it. */
-  #settingsOf(resource: Section, all: Section, isVersion9: boolean): Settings | null {
-    const [, name = ''] = resource.words;
-    const [common] = sectionsOf(all, 'common');
-    const hosts = sectionsOf(resource, 'on', 'floating');
-    const up = sectionsOf(sectionsOf(all, 'running')[0], 'resource').find(({ words }) => words[1] === name);
-    const [upHost] = sectionsOf(up, '_this_host');
-    // A floating host has no name, but shows by its address once the resource is up.
-    const isThis = (each: Section): boolean =>
-      each.words.includes(this.#host) || addressOf(each) === optionOf(upHost, 'address')?.at(-1);
-    const host = hosts.find(isThis);
-    if (host === undefined) return null;
-    const volumes = volumesOf(host);
-    const written = volumes.map((volume) => [volume, host, resource, common]);
-    const running = sectionsOf(upHost, 'volume').flatMap((volume) =>
-      // A volume without a disk has no disk options.
-      optionOf(volume, 'meta-disk') === undefined ? [] : [[volume, ...sectionsOf(up, 'connection'), up]],
-    );
-    const allowsTwo = settingOf([resource, common], 'net', 'allow-two-primaries') === 'yes';
-    return {
-      name,
-      minors: volumes.map(minorOf),
-      devices: [drbdPathOf(name), ...volumes.flatMap((volume) => pathsOf(name, volume))],
-      pair: hosts.map(addressOf).sort().join(' '),
-      isShared: isVersion9,
-      hasHandler: settingOf([resource, common], 'handlers', 'fence-peer') === fencePeerHandler,
-      flaw: flawOf(name, isVersion9, written, running),
-      remarks: [...this.#bootRemarks(name), ...(isVersion9 && !allowsTwo ? [cannotMigrate(name)] : [])],
-    };
+    this.#settings = settings.map((each) => ({ ...each, remarks: [...this.#bootRemarks(each.name), ...each.remarks] }));
   }
 
   #bootRemarks(name: string): Problem[] {
     const isEnabled = (unit: string): boolean =>
       existsSync(join(this.#root, 'etc/systemd/system/multi-user.target.wants', unit));
-    const enable = `run 'systemctl enable --now drbd@${name}.target'`;
+    const unit = `drbd@${unitInstanceOf(name)}.target`;
+    const enable = `run 'systemctl enable --now ${unit.includes('\\') ? `"${unit}"` : unit}'`;
     if (isEnabled('drbd.service')) {
       const cause = 'drbd.service may take DRBD down before Holdfast has stopped what uses it';
       return [problem(cause, `disable it, and ${enable}`)];
     }
-    return isEnabled(`drbd@${name}.target`)
-      ? []
-      : [problem(`the DRBD resource ${name} is not started at boot`, enable)];
+    return isEnabled(unit) ? [] : [problem(`the DRBD resource ${name} is not started at boot`, enable)];
   }
 
-  /** Empty if the module is not loaded. */
-  #proc(): Promise<string> {
-    return readFile(join(this.#root, 'proc/drbd'), 'latin1').catch((error: NodeJS.ErrnoException) => {
-      if (error.code === 'ENOENT') return '';
+  async #proc(): Promise<KernelState> {
+    const text = await readFile(join(this.#root, 'proc/drbd'), 'latin1').catch((error: NodeJS.ErrnoException) => {
+      if (error.code === 'ENOENT') return null;
       throw new HoldfastError('HF_BUSY', `/proc/drbd cannot be read (${error.code}): try again`);
     });
+    return parseProc(text);
   }
 
   async #tool(name: string, file: string, args: readonly string[], timeoutMs: number) {
     const environment = { PATH: `${process.env.PATH ?? ''}:/usr/sbin:/sbin`, LC_ALL: 'C' };
     const limits = { timeoutMs, killGraceMs: 1_000, keepBytes: 4 * 2 ** 20 };
     const end = await this.#run(name, { file, args, environment, ...limits });
-    if (end.kind === 'exit' && end.status === 0) return { stdout: end.stdout };
-    const [said = ''] = end.stderr.trim().split('\n');
+    if (end.kind === 'exit' && end.status === 0)
+      return end.truncated ? { failure: 'its output is too long' } : { stdout: end.stdout };
+    // The cause may be on any line.
+    const said = end.stderr.trim().replace(/\s+/g, ' ').slice(0, longestMessage);
     return { failure: said || ('code' in end ? end.code : `it ended with ${'status' in end ? end.status : end.kind}`) };
   }
 }
 
-function addressOf(host: Section): string {
-  return (optionOf(host, 'address') ?? host.words).at(-1) ?? '';
-}
-
-/** The device, and the links that udev makes to it. */
-function pathsOf(name: string, volume: Section): string[] {
-  const [device = ''] = optionOf(volume, 'device') ?? [];
-  const [disk = ''] = optionOf(volume, 'disk') ?? [];
-  return [
-    `/dev/drbd${minorOf(volume)}`,
-    `${drbdPathOf(name)}/${volume.words[1]}`,
-    ...(device.startsWith('/dev/') ? [device] : []),
-    ...(disk.startsWith('/dev/') ? [disk.replace('/dev/', '/dev/drbd/by-disk/')] : []),
-  ];
-}
-
-function cannotMigrate(name: string): Problem {
-  const cause = `a live migration fails, because the DRBD resource ${name} allows only one primary`;
-  return problem(cause, "set 'net { allow-two-primaries yes; }', or use 'holdfast relocate'");
+/** Escapes a name as systemd-escape(1) does. The unit passes it to drbdadm unescaped, where a bare hyphen is a slash. */
+function unitInstanceOf(name: string): string {
+  return name.replace(/^\.|[^\w:.]/g, (each) => `\\x${each.charCodeAt(0).toString(16)}`);
 }

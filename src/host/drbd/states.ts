@@ -2,6 +2,7 @@
 
 import { type DrbdDisk, drbdDisks } from '../../core/state/drbd.js';
 import type { DrbdState } from '../../ports/drbd.js';
+import { notUnderstood } from './config.js';
 
 export const down: DrbdState = {
   isPrimary: false,
@@ -12,16 +13,27 @@ export const down: DrbdState = {
   peer: null,
 };
 
+export interface KernelState {
+  readonly isVersion9: boolean;
+  /** By minor number, for those that are up. DRBD 9 lists none. */
+  readonly states: ReadonlyMap<number, DrbdState>;
+}
+
+const source = 'cat /proc/drbd';
 /** The states in which the peer's data is known. All others lead to a connection, or away from one. */
 const connected = /^(Connected|StartingSync|WFBitMap|WFSyncUUID|Sync|PausedSync|Verify|Ahead|Behind)/;
-const minorLine = /^ *(\d+): cs:(\S+) ro:(\w+)\/(\w+) ds:(\w+)\/(\w+) . (.)/;
+const minorLine = /^ *(\d+): cs:(\S+) ro:(Primary|Secondary)\/(Primary|Secondary|Unknown) ds:(\w+)\/(\w+) . ([rs])/;
 
-/** Returns the states by minor number. DRBD 9 lists none. */
-export function parseStates(text: string): Map<number, DrbdState> {
+/** Throws a HoldfastError if the text is not understood. @param text null if the module is not loaded */
+export function parseProc(text: string | null): KernelState {
   const states = new Map<number, DrbdState>();
-  for (const block of text.split(/^(?= *\d+: )/m)) {
+  if (text === null) return { isVersion9: false, states };
+  const [head = '', ...blocks] = text.split(/^(?= *\d+:)/m);
+  const [, version] = /^version: (8\.4|9)\./.exec(head) ?? [];
+  if (version === undefined) throw notUnderstood(source, firstLineOf(head));
+  for (const block of blocks.filter((each) => !/^ *\d+: cs:Unconfigured$/m.test(each))) {
     const [, minor, connection = '', role, peerRole, disk = '', peerDisk = '', io] = minorLine.exec(block) ?? [];
-    if (minor === undefined) continue;
+    if (minor === undefined) throw notUnderstood(source, firstLineOf(block));
     const isConnected = connected.test(connection);
     const [, percent] = /sync'ed: *(\d+)/.exec(block) ?? [];
     states.set(Number(minor), {
@@ -33,16 +45,14 @@ export function parseStates(text: string): Map<number, DrbdState> {
       peer: isConnected ? { isPrimary: peerRole === 'Primary', disk: diskOf(peerDisk) } : null,
     });
   }
-  return states;
+  return { isVersion9: version === '9', states };
 }
 
-/** Null if the module is not loaded. */
-export function majorVersionIn(text: string): number | null {
-  const [, major] = /^version: (\d+)/m.exec(text) ?? [];
-  return major === undefined ? null : Number(major);
+function firstLineOf(text: string): string {
+  return text.split('\n', 1).join().trim();
 }
 
-/** A disk that is failing or being attached cannot be used either. */
+/** A disk that is failing, is being attached or has an unknown state cannot be used either. */
 function diskOf(name: string): DrbdDisk {
   return drbdDisks.find((each) => each === name) ?? 'Diskless';
 }

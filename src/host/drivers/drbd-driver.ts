@@ -7,6 +7,7 @@ import { HoldfastError } from '../../core/errors.js';
 import { type Drbd, drbdPathOf } from '../../ports/drbd.js';
 import type {
   DriverOutcome,
+  Finding,
   OperationResult,
   ResourceDefinition,
   ResourceDriver,
@@ -39,6 +40,11 @@ export class DrbdDriver implements ResourceDriver {
     throw new HoldfastError('HF_ARGUMENT', text);
   }
 
+  /** The agent adds what it finds about DRBD, but only checks the resources of drivers that have this. */
+  async check(): Promise<readonly Finding[]> {
+    return [];
+  }
+
   async monitorIntervalMs(): Promise<number> {
     return monitorIntervalMs;
   }
@@ -50,7 +56,6 @@ export class DrbdDriver implements ResourceDriver {
 
   async #roleOf(sid: string): Promise<DriverOutcome> {
     const found = (await this.#drbd.read()).find(({ name }) => name === nameOf(sid));
-    // DRBD keeps a resource up when its file is deleted.
     if (found === undefined) return unable(`DRBD has no resource ${nameOf(sid)} on this node`);
     return found.state.isPrimary ? running : stopped("this node is not DRBD's primary");
   }

@@ -50,6 +50,7 @@ class Side {
   /** Its picture of the peer until then. */
   lastSeen: DrbdState['peer'] = null;
   isFrozen = false;
+  isHeldOpen = false;
   /** Counts its connections. DRBD ignores a handler's answer from before the last one. */
   connections = 0;
   /** A call of the handler waits for the agent. */
@@ -75,6 +76,7 @@ class Side {
   goDown(): void {
     Object.assign(this, { disk: 'Down', isPrimary: false, isConnected: false, isFrozen: false, noticeMs: null });
     this.isAsking = false;
+    this.isHeldOpen = false;
     this.connections++;
   }
 }
@@ -129,6 +131,11 @@ export class SimDrbd {
     return this.#sides.some((side) => side.isPrimary && !side.isFrozen && hasData(side));
   }
 
+  /** Another program opens the device on this node until its next boot, so that no demotion succeeds. */
+  holdOpen(nodeId: number): void {
+    Object.assign(this.#sideOf(nodeId) ?? {}, { isHeldOpen: true });
+  }
+
   /** Call this when the resource has begun to run. */
   noteStart(): void {
     this.#advance();
@@ -170,7 +177,7 @@ export class SimDrbd {
       promote: (_, isForced) => later((answer) => side && this.#promote(side, isForced, answer)),
       demote: () =>
         later((answer) => {
-          const isOpen = hostOf(nodeId).running.has(this.sid);
+          const isOpen = side?.isHeldOpen || hostOf(nodeId).running.has(this.sid);
           if (side !== undefined && !isOpen) Object.assign(side, { isPrimary: false, isFrozen: false });
           answer(isOpen ? 'simulated: the device is held open' : null);
         }),
@@ -204,6 +211,7 @@ export class SimDrbd {
       isShared: false,
       hasHandler: true,
       flaw: null,
+      hazard: null,
       remarks: [],
       state,
     };

@@ -1,157 +1,194 @@
-/** What Holdfast reads from DRBD, and the resources of type `drbd`. */
+/** The state of DRBD on this host, its changes, and the resources of type `drbd`. */
 
-import { readFileSync, rmSync } from 'node:fs';
+import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import t from 'tap';
+import { Checks } from '../../../src/agent/checks.js';
+import { AgentDrbd } from '../../../src/agent/drbd/drbd.js';
 import { HostDrbd } from '../../../src/host/drbd/drbd.js';
 import { DrbdDriver } from '../../../src/host/drivers/drbd-driver.js';
 import { drbdDevicesIn } from '../../../src/host/drivers/libvirt/disks/drbd-devices.js';
 import { runChild } from '../../../src/host/os/process.js';
-import { dumpOf, fakeDrbd, inSync, procOf, safeLines, shownOf } from '../../fixtures/host/fake-drbd.js';
+import { BlockStacks } from '../../../src/host/storage/block-stack.js';
+import { World } from '../../../src/sim/world/world.js';
+import { add } from '../../fixtures/core/add-resource.js';
+import { fakeDrbd, inSync, procOf } from '../../fixtures/host/fake-drbd.js';
+import { FakeLvm } from '../../fixtures/host/fake-lvm.js';
+import { debians, recorded } from '../../fixtures/host/recordings.js';
 import { vmWith } from '../../fixtures/host/storage-host.js';
+import { request } from '../../fixtures/sim/workloads.js';
 
-const primary = inSync.replace('Secondary/', 'Primary/');
+const db = { sid: 'drbd:db', agent: '', parameters: {}, definition: '' };
+const driverOf = (drbd: HostDrbd) => new DrbdDriver(drbd, async () => undefined);
 
-t.test('a resource is found under every path of its volumes, and only on its hosts', async (t) => {
-  const [found] = await fakeDrbd(t).drbd.read();
-  t.match(found, {
-    name: 'db',
-    hasHandler: true,
-    isShared: false,
-    flaw: null,
-    pair: '198.51.100.1:7790 198.51.100.2:7790',
+for (const debian of debians) {
+  t.test(`Debian ${debian}: the state is that of the worst volume`, async (t) => {
+    const { after } = fakeDrbd(t, debian);
+    const states = {
+      drbd: { disk: 'UpToDate', connection: 'Connected', isPrimary: false, peer: { disk: 'UpToDate' } },
+      'drbd resync': {
+        disk: 'Inconsistent',
+        connection: 'Connected',
+        resyncPercent: Number,
+        peer: { isPrimary: true },
+      },
+      'drbd frozen': { connection: 'StandAlone', disk: 'UpToDate', isFrozen: true, isPrimary: true, peer: null },
+      'drbd diskless': { disk: 'Down', isFrozen: false },
+      'drbd down': { disk: 'Down', isPrimary: false },
+    };
+    for (const [situation, state] of Object.entries(states)) t.match(await after(situation), { state }, situation);
   });
-  t.strictSame(found?.remarks, []);
-  for (const path of ['/dev/drbd1', '/dev/drbd_log', '/dev/drbd/by-res/db/1', '/dev/drbd/by-disk/vg0/a'])
-    t.ok(found?.devices.includes(path), path);
-  const third = fakeDrbd(t, 'node3');
-  third.write('shown', '');
-  t.strictSame(await third.drbd.read(), []);
+
+  t.test(`Debian ${debian}: a new agent reads and promotes a replica whose address is gone`, async (t) => {
+    const { drbd, after, replay } = fakeDrbd(t, debian);
+    t.match(await after('drbd address gone'), { flaw: null, state: { disk: 'UpToDate' } });
+    t.equal(await drbd.promote('db', false), null);
+    replay('drbd peer is primary');
+    t.match(await drbd.promote('db', false), /Multiple primaries not allowed.* exit code 11/);
+  });
+
+  t.test(`Debian ${debian}: a primary is seen and demoted although drbdadm cannot`, async (t) => {
+    const { drbd, replay, changes } = fakeDrbd(t, debian);
+    replay('drbd primary', 'drbd host renamed');
+    t.match(await driverOf(drbd).run('monitor', db), { outcome: 'running' });
+    replay('drbd syntax error');
+    t.match(await driverOf(drbd).run('stop', db), { outcome: 'stopped' });
+    t.strictSame(changes(), ['drbdsetup secondary 1', 'drbdsetup secondary 2']);
+    replay('drbd held open');
+    t.match(await driverOf(drbd).run('stop', db), { outcome: 'error', detail: /held open/ });
+  });
+
+  t.test(`Debian ${debian}: the logical volumes on a device are found, without LVM's own layers`, async (t) => {
+    const { root, write } = fakeDrbd(t, debian);
+    const [, listing] = [...recorded(debian, 'drbd held open').values()];
+    for (const [path = '', text = ''] of listing?.stdout
+      .trim()
+      .split('\n')
+      .map((line) => line.split(':')) ?? [])
+      write(`sys/class/block/${path}`, text);
+    const volumesOn = async (device: string) => (await new BlockStacks(root).volumesOn([device])).sort();
+    t.strictSame(
+      await volumesOn('drbd1'),
+      ['backup', 'origin', 'plain'].map((name) => `/dev/mapper/above-${name}`),
+    );
+    t.strictSame(await volumesOn('drbd11'), []);
+  });
+}
+
+t.test('a demotion deactivates the logical volumes on the device, and names one that is in use', async (t) => {
+  const { drbd, root, write, replay } = fakeDrbd(t);
+  const lvm = new FakeLvm(root).install();
+  const volume = { letter: 'a', extent: 0 };
+  lvm.map(volume);
+  replay('drbd primary', 'drbd host renamed');
+  write('sys/class/block/dm-0/slaves/drbd11', '');
+  await driverOf(drbd).run('stop', db);
+  t.same(lvm.mapping, volume, 'it is on another device');
+  write('sys/class/block/dm-0/slaves/drbd2', '');
+  t.match([await driverOf(drbd).run('stop', db), lvm.mapping], [{ outcome: 'stopped' }, null]);
+  lvm.map(volume);
+  lvm.write('open');
+  replay('drbd held open');
+  t.match(await drbd.demote('db'), /held open by someone: close \/dev\/mapper\/vms-db/);
 });
 
-t.test('the state is that of the worst volume', async (t) => {
+t.test('passing states are read, and a state that is not understood is no stopped resource', async (t) => {
   const { drbd, write, root } = fakeDrbd(t);
-  const resync = `cs:SyncTarget ro:Secondary/Primary ds:Inconsistent/UpToDate C r-----
-\t[=>..................] sync'ed: 11.2% (35260/36824)K
-\tfinish: 0:00:22 speed: 1,564 (1,564) K/sec`;
-  const frozen = 'cs:WFConnection ro:Primary/Unknown ds:UpToDate/DUnknown C s---d-';
   const cases = [
-    [[inSync, inSync], { disk: 'UpToDate', connection: 'Connected', isPrimary: false, peer: { disk: 'UpToDate' } }],
-    [[inSync, resync], { disk: 'Inconsistent', connection: 'Connected', resyncPercent: 11, peer: { isPrimary: true } }],
-    [[frozen, frozen], { connection: 'Connecting', isFrozen: true, isPrimary: true, peer: null }],
-    [[inSync, inSync.replace('/UpToDate', '/Failed')], { disk: 'UpToDate', peer: { disk: 'Diskless' } }],
-    [[inSync, inSync.replace('Connected', 'WFReportParams')], { connection: 'Connecting', peer: null }],
-    [
-      [inSync, inSync.replace('Connected', 'StandAlone').replace(' C ', '   ')],
-      { connection: 'StandAlone', disk: 'UpToDate' },
-    ],
-    [[inSync, 'cs:Unconfigured'], { disk: 'Down' }],
+    [inSync.replace('/UpToDate', '/Failed'), { disk: 'UpToDate', peer: { disk: 'Diskless' } }],
+    [inSync.replace('Connected', 'WFReportParams'), { connection: 'Connecting', peer: null }],
+    [inSync.replace('ds:UpToDate', 'ds:Negotiating'), { disk: 'Diskless' }],
   ] as const;
-  for (const [states, wanted] of cases) {
-    write('proc/drbd', procOf(...states));
-    t.match((await drbd.read(true))[0]?.state, wanted);
+  for (const [state, wanted] of cases) {
+    write('proc/drbd', procOf(inSync, state));
+    t.match((await drbd.read())[0]?.state, wanted);
+  }
+  const strange = [
+    inSync.replace('ro:Secondary', 'ro:Leader'),
+    inSync.replace('ro:', 'st:'),
+    inSync.replace('r-', '?-'),
+  ];
+  for (const text of [
+    ...strange.map((state) => procOf(inSync, state)),
+    '',
+    procOf(inSync, inSync).replace('8.4.', '10.0.'),
+  ]) {
+    write('proc/drbd', text);
+    t.match(await driverOf(drbd).run('monitor', db), { outcome: 'unclear', detail: /is not understood/ });
   }
   rmSync(join(root, 'proc/drbd'));
   t.match((await drbd.read(true))[0], { flaw: null, state: { disk: 'Down', isPrimary: false } });
 });
 
 t.test('a slow read of the settings does not replace a later one', async (t) => {
-  const { root, write } = fakeDrbd(t);
+  const { root, replay } = fakeDrbd(t);
   const holds: (() => void)[] = [];
   let isHolding = true;
-  const drbd = new HostDrbd(
-    async (...args) => {
-      const end = await runChild(...args);
-      if (isHolding) await new Promise<void>((release) => holds.push(release));
-      return end;
-    },
-    root,
-    'node1',
-  );
-  write('dump', dumpOf(''));
+  const drbd = new HostDrbd(async (...args) => {
+    const end = await runChild(...args);
+    if (isHolding) await new Promise<void>((release) => holds.push(release));
+    return end;
+  }, root);
+  replay('drbd defaults');
   const slow = drbd.read(true);
   while (holds.length === 0) await sleep(10);
   isHolding = false;
-  write('dump', dumpOf());
+  replay('drbd');
   await drbd.read(true);
   holds[0]?.();
   t.match(await slow, [{ flaw: null }]);
 });
 
-t.test('unsafe settings come with the lines that fix them', async (t) => {
-  const { drbd, write } = fakeDrbd(t);
-  const flawWith = async (dump: string, shown = shownOf()) => {
-    write('dump', dump);
-    write('shown', shown);
-    return (await drbd.read(true))[0]?.flaw?.remedy ?? null;
-  };
-  t.equal(
-    await flawWith(dumpOf('')),
-    `in its file on every node, set 'disk { fencing resource-and-stonith; } handlers { fence-peer "/usr/lib/holdfast/drbd-fence-peer"; }', then run 'drbdadm adjust db'`,
-  );
-  t.equal(await flawWith(dumpOf('', safeLines)), null, 'the common section counts');
-  t.match(await flawWith(dumpOf('disk { fencing resource-only; }', safeLines)), /fencing resource-and-stonith/);
-  t.match(await flawWith(dumpOf(safeLines.replace(' C;', ' A;'))), /'net { protocol C; }'/);
-  t.match(await flawWith(dumpOf(`${safeLines} startup { become-primary-on both; }`)), /remove become-primary-on/);
-  t.match(await flawWith(dumpOf(safeLines, 'net { allow-two-primaries; }')), /allow-two-primaries no/);
-  for (const shown of [shownOf({ disk: '' }), shownOf({ net: 'allow-two-primaries\tyes;' })])
-    t.equal(await flawWith(dumpOf(), shown), "run 'drbdadm adjust db'", 'what the kernel uses counts too');
+t.test('a broken configuration never reads as no resource', async (t) => {
+  const { drbd, replay } = fakeDrbd(t);
+  replay('drbd syntax error');
+  for (const _ of [1, 2]) await t.rejects(drbd.read(), { code: 'HF_BUSY' });
 });
 
-t.test('DRBD 9 is shared storage if it has a quorum', async (t) => {
-  const { drbd, write } = fakeDrbd(t);
-  write('proc/drbd', 'version: 9.2.14 (api:2/proto:86-123)\n');
-  t.match((await drbd.read(true))[0], { isShared: true, flaw: { text: /options { quorum majority; }/ } });
-  write('dump', dumpOf('options { quorum majority; }'));
-  write('shown', shownOf({ options: 'quorum majority;' }));
-  t.match((await drbd.read(true))[0], { flaw: null, remarks: [{ text: /live migration fails/ }] });
-  write('dump', dumpOf('options { quorum majority; auto-promote no; }'));
-  t.match((await drbd.read(true))[0]?.flaw?.text, /auto-promote yes/);
+t.test('the periodic checks cover drbd:NAME, and report settings that cannot be read', async (t) => {
+  const world = new World({ seed: 1, nodes: [1, 2].map((nodeId) => ({ nodeId, name: `node${nodeId}` })) });
+  await world.run(15_000);
+  await request(world, add(db.sid, { requested: 'ignored' }));
+  const { agent, clock } = world.node(1);
+  if (agent === null) throw new Error('there is no agent');
+  for (const [situation, text] of Object.entries({
+    'drbd host renamed': /ignores/,
+    'drbd syntax error': /Parse error/,
+  })) {
+    const { drbd, replay } = fakeDrbd(t);
+    replay(situation);
+    const drivers = new Map([['drbd', driverOf(drbd)]]);
+    const checks = new Checks(drivers, undefined, new AgentDrbd(agent.node, { drbd, drivers, clock }, async () => 0));
+    checks.advance(world.state, 1, 0);
+    for (let waits = 0; !checks.hasNews && waits < 1_000; waits++) await sleep(10);
+    t.match(
+      checks.obstacles(() => false, world.state),
+      [{ sid: db.sid, text }],
+      situation,
+    );
+  }
 });
 
-t.test('a resource that would not come up, or go down too early, gets a remark', async (t) => {
-  const { drbd, write, root } = fakeDrbd(t);
-  rmSync(join(root, 'etc'), { recursive: true });
-  t.match((await drbd.read(true))[0]?.remarks, [{ remedy: /enable --now drbd@db.target/ }]);
-  write('etc/systemd/system/multi-user.target.wants/drbd.service', '');
-  t.match((await drbd.read(true))[0]?.remarks, [{ remedy: /^disable it/ }]);
-});
-
-t.test('a broken configuration is an error, and the last good one still serves the handler', async (t) => {
-  const { drbd, root } = fakeDrbd(t);
-  await drbd.read();
-  rmSync(join(root, 'dump'));
-  await t.rejects(drbd.read(true), { code: 'HF_BUSY' });
-  t.match(await drbd.read(), [{ name: 'db' }]);
-  const restarted = new HostDrbd(runChild, root, 'node1');
-  for (const _ of [1, 2]) await t.rejects(restarted.read(), { code: 'HF_BUSY' }, 'it never reads as no resource');
-});
-
-t.test('drbd:NAME runs where DRBD is primary, and a failed demotion is a failed stop', async (t) => {
-  const { drbd, write, root } = fakeDrbd(t);
-  const driver = new DrbdDriver(drbd, async () => undefined);
-  const db = { sid: 'drbd:db', agent: '', parameters: {}, definition: '' };
-  const calls = () => readFileSync(join(root, 'calls'), 'utf8').trim().split('\n');
+t.test('drbd:NAME runs where DRBD is primary', async (t) => {
+  const { drbd, replay } = fakeDrbd(t);
+  const driver = driverOf(drbd);
   t.match(await driver.run('monitor', db), { outcome: 'stopped' });
   t.match(await driver.run('monitor', { ...db, sid: 'drbd:other' }), { outcome: 'unable' });
-  write('proc/drbd', procOf(primary, primary));
+  replay('drbd primary');
   t.match(await driver.run('monitor', db), { outcome: 'running' });
-  t.match(await driver.run('stop', db), { outcome: 'stopped' });
-  t.strictSame(calls(), ['secondary db']);
-  write('refusal', '1: State change failed: (-12) Device is held open by someone\n');
-  t.match(await driver.run('stop', db), { outcome: 'error', detail: /held open/ });
   await t.rejects(driver.validate({ ...db, parameters: { a: 'b' } }), { code: 'HF_ARGUMENT' });
 });
 
 t.test('only a forced promotion has --force', async (t) => {
-  const { drbd, root } = fakeDrbd(t);
-  t.strictSame([await drbd.promote('db', false), await drbd.promote('db', true)], [null, null]);
-  t.equal(readFileSync(join(root, 'calls'), 'utf8'), 'primary db\nprimary --force db\n');
+  const { drbd, changes } = fakeDrbd(t);
+  for (const isForced of [false, true]) await drbd.promote('db', isForced);
+  t.strictSame(changes(), ['drbdadm primary db', 'drbdadm primary --force db']);
 });
 
 t.test("a VM's DRBD disks are found in its definition", async (t) => {
-  const definition = vmWith("<source dev='/dev/drbd/by-res/db/0'/>", "<source file='/srv/dev/drbd.img'/>");
-  t.strictSame(drbdDevicesIn(definition), ['/dev/drbd/by-res/db/0']);
+  const disks = ['/dev/drbd/by-res/db/0', '/dev/drbd0', '/dev/drbd_log'];
+  const others = ['/srv/dev/drbd.img', '/dev/drbdpool/web', '/dev/drbd_vg/web'];
+  t.strictSame(drbdDevicesIn(vmWith(...[...disks, ...others].map((path) => `<source dev='${path}'/>`))), disks);
   t.strictSame(drbdDevicesIn('<broken /dev/drbd0'), []);
 });

@@ -157,6 +157,16 @@ t.test(
   },
 );
 
+t.test('a hazard keeps a resource from being added, but not from failing over', async (t) => {
+  const hazard = { text: 'it could overwrite a replica' };
+  const { world, ask } = await servers((all) => all.map((each) => ({ ...each, hazard })));
+  await t.rejects(ask(1, '/v1/resources', '', { sid }), { code: 'HF_CONFLICT', message: /could overwrite/ });
+  await request(world, { ...add(sid), nodeId: 1 });
+  await world.runFor(20_000);
+  world.node(1).powerOff();
+  t.ok(await within(world, 70, () => hostsOf(world, sid) === '2'));
+});
+
 t.test('a monitor that fails during a freeze restarts nothing', async (t) => {
   const { world, drbd, operations } = await running();
   const timesOut = () => (drbd.isFrozen(1) ? ({ kind: 'lie', outcome: 'failed' } as const) : null);

@@ -4,6 +4,8 @@ import { HoldfastError } from '../../../../core/errors.js';
 import { readDomain } from '../domain.js';
 
 const prefix = '/dev/drbd';
+/** Not /dev/drbdpool/web, which is a logical volume. */
+const devicePath = /^\/dev\/drbd(\/|\d+$|_[^/]*$)/;
 /** The agent asks every second, and parsing is slow. Old definitions are dropped all at once. */
 const known = new Map<string, readonly string[]>();
 const mostKnown = 2_048;
@@ -20,7 +22,7 @@ export function drbdDevicesIn(definition: string): readonly string[] {
 function parse(definition: string): string[] {
   try {
     const { images, backingFiles } = readDomain(definition);
-    return [...images, ...backingFiles].flatMap(({ file }) => (file?.startsWith(prefix) ? file : []));
+    return [...images, ...backingFiles].flatMap(({ file }) => (file !== null && devicePath.test(file) ? file : []));
   } catch (error) {
     // The operations on that VM report it.
     if (error instanceof HoldfastError) return [];
