@@ -28,7 +28,8 @@ bit wanted[2], indexHolds[2];
 /* The truth. */
 bit lacksWrites[2];
 byte events;
-hidden byte currentRuns, noSplitBrain, noFailover;
+hidden byte currentRuns, noSplitBrain, noFailover, noThaw;
+bit wasForced;
 
 #define hasDisk(n) (disk[n] != DOWN && disk[n] != DISKLESS)
 #define mayFail (events < EVENTS)
@@ -48,7 +49,16 @@ hidden byte currentRuns, noSplitBrain, noFailover;
 #ifdef BUG_STALE_VOUCHES
 #define mayVouch(n) true
 #else
-#define mayVouch(n) listed[n]
+#define mayVouch(n) (listed[n] || !listed[peer(n)])
+#endif
+
+/* What a node has to report if it is to stay current in a forced quorum. */
+#if defined(BUG_FORCE_TRUSTS_LOG)
+#define isStillPrimary(n) true
+#elif defined(BUG_FORCE_TRUSTS_ROLE)
+#define isStillPrimary(n) primary[n]
+#else
+#define isStillPrimary(n) (primary[n] && runs[n])
 #endif
 
 inline record(first, second) {
@@ -114,6 +124,22 @@ end:
     printf("EVENT node%d attaches its disk\n", n + 1);
     if :: live -> compare() :: else fi
   }
+#ifdef FORCE
+  /* The worst log that can be left says that this node is current and the owner. */
+  :: d_step {
+    mayFail && disk[n] != DOWN && disk[peer(n)] == DOWN ->
+    events++;
+#ifdef CHECK_noThaw
+    wasForced = 1;
+#endif
+    owner = (runs[n] -> n : NOBODY);
+    record(n == 0 && isStillPrimary(0), n == 1 && isStillPrimary(1));
+    handler[peer(n)] = IDLE;
+    printf("EVENT quorum is forced on node%d\n", n + 1)
+  }
+  /* A hand-over completes although the demotion has failed. */
+  :: d_step { owner == n && primary[n] && !runs[n] -> owner = NOBODY; printf("node%d stays primary\n", n + 1) }
+#endif
 
   /* ---- DRBD ---- */
   :: d_step {
@@ -164,6 +190,10 @@ end:
   :: d_step { handler[n] != IDLE -> handler[n] = IDLE; wanted[n] = 0 }
   :: d_step {
     handler[n] == ALLOWED && wanted[n] && isUpToDate(n) ->
+#ifdef CHECK_noThaw
+    noThaw = !(wasForced && frozen[n] && runs[n] && disk[peer(n)] == DOWN);
+    assert(noThaw);
+#endif
     handler[n] = IDLE; wanted[n] = 0; peerOutdated[n] = 1; frozen[n] = 0;
     printf("node%d may go on alone\n", n + 1)
   }
@@ -171,7 +201,9 @@ end:
   /* ---- the agent reads the record, then looks at DRBD, and then claims that its peer is current ---- */
   :: d_step { claim[n] == IDLE -> claim[n] = READ; indexHolds[n] = 1 }
   :: d_step {
-    claim[n] == READ && disk[n] == UP_TO_DATE && connected[n] && (live -> disk[peer(n)] == UP_TO_DATE : sawInSync[n]) ->
+    /* It also needs its peer's report of the connection, which matters only if no node is listed. */
+    claim[n] == READ && disk[n] == UP_TO_DATE && connected[n] && (live -> disk[peer(n)] == UP_TO_DATE : sawInSync[n]) &&
+    (listed[0] || listed[1] || connected[peer(n)]) ->
     claim[n] = SENT;
     printf("node%d sees its peer in sync\n", n + 1)
   }

@@ -88,6 +88,10 @@ function outageOf({ sid, replicas }: DrbdStatus): Problem | null {
   }
   if (frozen !== undefined) {
     const cause = `DRBD has frozen the I/O of ${sid} on ${frozen.node}, which may not write without its peer yet`;
+    if (frozen.state === 'unconfirmed') {
+      const accept = `holdfast drbd accept ${sid} ${frozen.node}`;
+      return problem(cause, `restore the replication link, or if its peer is lost for good, run '${accept}'`);
+    }
     return problem(cause, `restore the replication link or the quorum, or see 'journalctl -t holdfast' there`);
   }
   if (replicas.some(({ state, isPrimary }) => state === 'current' || isPrimary)) return null;

@@ -17,9 +17,9 @@ export const resourceBugs: Readonly<Record<string, Bug>> = {
   },
   'drbd-record-survives-force': {
     flaw: 'A replica record survives a forced quorum, which may have lost a later one.',
-    file: 'src/core/state/drbd.ts',
-    code: 'if (drbd.index >= forcedIndex) return drbd.currentIds;',
-    replacement: 'if (drbd.index >= 0) return drbd.currentIds;',
+    file: 'src/core/log/forced-quorum.ts',
+    code: 'nodeIds: drbd.nodeIds, currentIds, index }',
+    replacement: 'nodeIds: drbd.nodeIds, currentIds: drbd.currentIds, index }',
   },
   'corrected-rename-overlaps': {
     flaw: 'A resource waits only for one that the same entry has removed, so a second rename ends the wait.',

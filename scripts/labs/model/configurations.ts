@@ -1,6 +1,6 @@
 /** The configurations of the model in `src/model`, each with the result that it must have. */
 
-/** The names of the model's assertions. `noFailover` is meant to fail, which shows that a failover is reachable. */
+/** The names of the model's assertions. `noFailover` and `noThaw` are meant to fail, which shows that these are reachable. */
 export type Property =
   | 'oneCopy'
   | 'ownerStarts'
@@ -15,6 +15,7 @@ export type Property =
   | 'currentRuns'
   | 'noSplitBrain'
   | 'terminates'
+  | 'noThaw'
   | 'noFailover';
 
 export interface Configuration {
@@ -110,6 +111,7 @@ export const configurations: readonly Configuration[] = [
   holds('two-logs-asked', 1, 'FORCE TWO_LOGS OUTAGE_MIXED AFTER_FORCE', [...safety, 'logKept']),
   holds('two-logs-removed', 2, `${twoLogs} REMOVED NETWORK RESTART`, [...safety, 'logKept']),
   ofDrbd(holds('drbd', 5, '', ['currentRuns', 'noSplitBrain'])),
+  ofDrbd(holds('drbd-force', 4, 'FORCE', ['currentRuns'])),
 
   // Planted bugs, each within the bounds of a configuration that holds without it, except `bug-votes` with two events.
   fails('bug-hand-over', 3, `${flapping} BUG_HAND_OVER`, 'oneCopy'),
@@ -168,6 +170,8 @@ export const configurations: readonly Configuration[] = [
   ofDrbd(fails('bug-drbd-stale-vouches', 2, 'BUG_STALE_VOUCHES', 'currentRuns')),
   ofDrbd(fails('bug-drbd-no-index', 2, 'BUG_NO_INDEX', 'currentRuns')),
   ofDrbd(fails('bug-drbd-skips-commit', 2, 'BUG_SKIPS_COMMIT', 'currentRuns')),
+  ofDrbd(fails('bug-drbd-force-log', 3, 'FORCE BUG_FORCE_TRUSTS_LOG', 'currentRuns')),
+  ofDrbd(fails('bug-drbd-force-role', 3, 'FORCE BUG_FORCE_TRUSTS_ROLE', 'currentRuns')),
 
   // Each proof leads to a failover, so the properties do not hold merely because nothing moves.
   fails('reach-takeover', 1, 'NETWORK PROOF=BY_TAKEOVER', 'noFailover'),
@@ -179,6 +183,7 @@ export const configurations: readonly Configuration[] = [
   fails('reach-force', 0, 'FORCE OUTAGE_POWER NETWORK PROOF=BY_PROBE', 'noFailover'),
   fails('reach-new-votes', 1, 'DEVICE POWER NEW_NODES=5', 'noFailover'),
   ofDrbd(fails('reach-drbd', 1, '', 'noFailover')),
+  ofDrbd(fails('reach-drbd-thaw', 2, 'FORCE', 'noThaw')),
 ];
 
 /** Returns the configurations that have one of these names, or whose name begins with one and a hyphen; all for none. */

@@ -10,7 +10,8 @@ import { sometimes } from '../marks.js';
 import type { Effect } from '../protocol/effects.js';
 import type { DoViewChange, Entry, StartView } from '../protocol/messages.js';
 import { raiseVersion } from '../state/apply/policies.js';
-import { type ClusterState, type Command, isFenced, type ServiceRecord } from '../state/cluster-state.js';
+import { type ClusterState, type Command, isFenced, provedDead, type ServiceRecord } from '../state/cluster-state.js';
+import { currentIdsOf } from '../state/drbd.js';
 import { type Electorate, nodeName, votersOf } from '../state/electorate.js';
 import { isVoid, newClusterId } from '../state/lineage.js';
 import { forcedQuorumSince, lineageSince, storesLineage } from '../state/needed-version.js';
@@ -176,6 +177,13 @@ export function forcedLog(replica: Replica, force: Force, leadership: Leadership
   // The absent nodes may have committed any entry. One that has halted the log is dropped.
   const state = withAllEntries(replica.log);
   sometimes('quorum-forced');
+  for (const service of Object.values(state.services)) {
+    const { sid, drbd, nodeId } = service;
+    if (drbd === undefined) continue;
+    const currentIds = nodeId !== null && isStillPrimary(state, service, participants.get(nodeId)) ? [nodeId] : [];
+    // The new index also cancels a claim that was made before.
+    state.services[sid] = { ...service, drbd: { names: drbd.names, nodeIds: drbd.nodeIds, currentIds, index } };
+  }
   state.forcedIndex = index;
   raiseVersion(state, forcedQuorumSince);
   state.electorate = { ...forcedVotes(context.configured, leadership), version: `${epoch}.${index}` };
@@ -199,6 +207,21 @@ export function forcedLog(replica: Replica, force: Force, leadership: Leadership
     return { index: index + 1 + i, epoch, command, origin: i === 0 ? force.origin : null, wallMs };
   });
   return { snapshot: snapshotOf(replica.log, index, state), afterIndex: index, entries, commitIndex: index };
+}
+
+/**
+ * True if no lost entry can have made the DRBD replica on the resource's node stale, so that it stays current. Another node
+ * is promoted only after this boot has ended or stopped the resource. The log alone does not rule that out, because an
+ * isolated node hands over without learning the result. Nor does DRBD's role, because a demotion can fail.
+ */
+function isStillPrimary(state: ClusterState, service: ServiceRecord, host: Peer | undefined): boolean {
+  const { sid, nodeId, bootId, running } = service;
+  if (host?.heartbeat?.bootId !== bootId || provedDead(state, nodeId, bootId)) return false;
+  const { empty, down = [], results } = host.heartbeat.lrm;
+  const hasStopped = empty || [...down, ...results].some((each) => each.sid === sid);
+  if (hasStopped || !(running || service.state === 'freeze')) return false;
+  const isPrimary = host.load?.drbd?.some((each) => each.sid === sid && each.isPrimary) === true;
+  return isPrimary && currentIdsOf(state, service).includes(host.nodeId);
 }
 
 /**

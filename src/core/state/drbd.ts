@@ -54,7 +54,8 @@ export interface DrbdReport {
 
 /**
  * Returns the nodes that the log knows to have every acknowledged write. A forced quorum may have lost a later change of
- * the record, so until the replicas have connected, only the node that has run the resource throughout counts.
+ * the record, so it rewrites that (log/forced-quorum.ts). Agents before protocol 5 do not, and their record is void until the
+ * replicas have connected.
  */
 export function currentIdsOf(
   { forcedIndex = 0 }: { readonly forcedIndex?: number },
@@ -68,6 +69,7 @@ export function currentIdsOf(
   const { drbd, nodeId, uid, running } = service;
   if (drbd === undefined) return [];
   if (drbd.index >= forcedIndex) return drbd.currentIds;
+  // This holds only until the node is fenced, which follows the force. Released agents judge claims by it.
   return drbd.currentIds.filter((each) => each === nodeId && running && uid <= forcedIndex);
 }
 

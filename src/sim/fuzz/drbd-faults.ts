@@ -55,6 +55,13 @@ const forcedStandby: Pattern = (_one, other, all) => [
   [30_000, on(...all)],
 ];
 
+/** The primary is the only node left, and an operator forces its quorum before its lease expires. */
+const forcedPrimary: Pattern = (one, _other, all) => [
+  [0, off(...all.filter((node) => node !== one))],
+  [24_000, { kind: 'force-quorum', node: one }],
+  [90_000, on(...all)],
+];
+
 /** The primary stays away, and an operator gives up the writes that only it has. */
 function acceptedStandby(sid: string): Pattern {
   const accept = (node: number): Fault => {
@@ -133,7 +140,7 @@ function withStaleSurvivor(
   });
   let atMs = startedMs + random.int(0, 10_000);
   const all = plan.nodes.map(({ nodeId }) => nodeId);
-  const choices = [...staleSurvivors, isolatedPrimary, forcedStandby, acceptedStandby(sid)];
+  const choices = [...staleSurvivors, isolatedPrimary, forcedStandby, acceptedStandby(sid), forcedPrimary];
   const chosen = random.int(0, choices.length - 1);
   const added = (choices[chosen]?.(primary, standby, all) ?? []).map(([delayMs, fault]) => {
     atMs += random.int(delayMs / 2, delayMs);

@@ -65,15 +65,11 @@ t.test('no node takes the record from the one that runs the resource, until that
   t.strictSame(current(), [2]);
 });
 
-t.test('after a forced quorum, only the node that still runs the resource is trusted', async (t) => {
-  const { state, run, claim, connected, current, index } = cluster();
+t.test("a record that an older agent's forced quorum has left is void until the replicas connect", async (t) => {
+  const { state, claim, connected, current, index } = cluster();
   claim(1, connected(2));
-  run(serviceState(state, sid, 'started', 1));
-  run({ type: 'service-running', sid, uid: index() });
   state.forcedIndex = index() + 1;
-  t.strictSame(current(), [1]);
-  run(serviceState(state, sid, 'fence', 1));
-  t.strictSame(current(), []);
+  t.strictSame([current(), claim(1, alone)], [[], false]);
   t.ok(claim(2, connected(1)));
   t.strictSame(current(), [1, 2]);
 });
