@@ -143,6 +143,11 @@ export class HostLab extends Cluster {
     await this.#nft(others.flatMap((other) => [drop(host, other), drop(other, host)]).join(';'));
   }
 
+  /** The host's kernel sees the link of this NIC go down or up. */
+  async setCarrier(host: number, nic: number, isUp: boolean): Promise<void> {
+    await this.#chassis(host, 'set', 'carrier', String(nic), String(isUp));
+  }
+
   isolate(node: number): Promise<void> {
     return this.cut(node, this.othersOf(node));
   }

@@ -2,6 +2,7 @@
 
 import type { Step } from '../steps.js';
 import type { Downtime } from '../storage/scenario.js';
+import { directCable } from './drbd/direct-cable.js';
 import { drbd } from './drbd/scenario.js';
 import { guide, shortGuide } from './guide.js';
 import type { HostLab } from './lab.js';
@@ -24,6 +25,7 @@ export const scenarios: readonly Scenario[] = [
   { name: 'guide', isFresh: true, run: (lab, step, { deb }) => guide(lab, step, deb) },
   { name: 'guide-short', isFresh: true, run: (lab, step, { deb }) => shortGuide(lab, step, deb) },
   { name: 'drbd', isFresh: true, run: (lab, step, { deb, faults }) => drbd(lab, step, deb, faults) },
+  { name: 'drbd-cable', isFresh: true, run: (lab, step, { deb }) => directCable(lab, step, deb) },
   { name: 'lvm', run: lvm },
   { name: 'storage', run: storage },
   // These two leave their settings behind.

@@ -19,17 +19,21 @@ const [vmDisk, records] = ['/dev/drbd/by-res/web/0', '/srv/db/records'];
 /** One or two acknowledgements may have been under way when a fault began. */
 const freshAcks = 3;
 
+type Name = 'vm' | 'stack';
+
 export class Clients {
   readonly #lab: HostLab;
   readonly #logs = { vm: new AckLog(), stack: new AckLog() };
   readonly #sockets: Socket[] = [];
+  readonly #names: readonly Name[];
 
-  constructor(lab: HostLab) {
+  constructor(lab: HostLab, names: readonly Name[] = ['vm', 'stack']) {
     this.#lab = lab;
+    this.#names = names;
   }
 
   get all(): readonly { readonly name: string; readonly acks: readonly Ack[] }[] {
-    return Object.entries(this.#logs).map(([name, { acks }]) => ({ name, acks }));
+    return this.#names.map((name) => ({ name, acks: this.#logs[name].acks }));
   }
 
   /** The node of the VM's last write. */
@@ -67,9 +71,9 @@ export class Clients {
       dd if=/dev/zero of=${vmDisk} bs=1M count=8 oflag=direct status=none
       echo ${(await bootSector()).toString('base64')} | base64 --decode | dd of=${vmDisk} conv=fsync status=none
       virsh define /dev/stdin <<'END'\n${xml}END
-      holdfast add vm:web
-      holdfast add unit:writer.service --stack db`,
+      holdfast add vm:web`,
     );
+    if (this.#names.includes('stack')) await lab.shell(1, 'holdfast add unit:writer.service --stack db');
     await this.untilWriting(servers);
   }
 
@@ -87,7 +91,7 @@ export class Clients {
     const sinceMs = performance.now();
     const writes = ({ acks }: { acks: readonly Ack[] }) =>
       acks.filter(({ atMs, node }) => atMs > sinceMs && nodes.includes(node)).length >= freshAcks;
-    await until(`both clients to write on the nodes [${nodes}]`, () => this.all.every(writes), patienceMs);
+    await until(`the clients to write on the nodes [${nodes}]`, () => this.all.every(writes), patienceMs);
   }
 
   /** Waits until all nodes are up, everything runs, and all replicas are current and connected. */
@@ -98,7 +102,7 @@ export class Clients {
       const replicas = drbd.flatMap((each) => each.replicas);
       const inSync = replicas.filter(({ state, connection }) => state === 'current' && connection === 'Connected');
       const isAtRest = services.every(({ state, running }) => state === 'started' && running);
-      return isAtRest && inSync.length === bases.length * servers.length;
+      return isAtRest && inSync.length === this.#names.length * servers.length;
     });
     await this.untilWriting(servers);
   }
@@ -110,12 +114,12 @@ export class Clients {
     await this.untilWriting([node]);
   }
 
-  /** Compares all acknowledgements with the file, and with the VM's backing device on both servers. */
-  async check(): Promise<void> {
+  /** Compares all acknowledgements with the file, and with the VM's backing device on these servers. */
+  async check(nodes = servers): Promise<void> {
     const stackNode = this.#logs.stack.acks.at(-1)?.node ?? 0;
     const copies = [
-      ...servers.map((node) => ({ node, file: '/dev/vg0/web', acks: [...this.#logs.vm.acks] })),
-      { node: stackNode, file: records, acks: [...this.#logs.stack.acks] },
+      ...nodes.map((node) => ({ node, file: '/dev/vg0/web', acks: [...this.#logs.vm.acks] })),
+      ...(this.#names.includes('stack') ? [{ node: stackNode, file: records, acks: [...this.#logs.stack.acks] }] : []),
     ];
     for (const { node, file, acks } of copies) {
       const blocks = Math.ceil(acknowledgedBytes(acks) / 4_096);

@@ -26,7 +26,7 @@ export interface Fault {
   readonly course: (scene: Scene) => Promise<void>;
 }
 
-const replicationNic = 3;
+export const replicationNic = 3;
 /** A start that was wrongly decided would have happened by then. */
 const patientMs = 15_000;
 
@@ -140,7 +140,7 @@ async function agentRestart(scene: Scene): Promise<void> {
   await setFenceBound(lab, 60);
 }
 
-async function setFenceBound(lab: HostLab, seconds: number): Promise<void> {
+export async function setFenceBound(lab: HostLab, seconds: number): Promise<void> {
   await lab.shell(witness, `holdfast options fence-bound=${seconds}`);
   for (const node of servers)
     await eventually(`node${node} to use a fence bound of ${seconds} s`, () => lab.succeeds(node, 'holdfast timing'));

@@ -54,3 +54,12 @@ export function planDrbdGuide(page = manualPage('holdfast-drbd.7')): Plan {
     rows,
   );
 }
+
+/** The same up to the running VM. */
+export function planDrbdVm(): Plan {
+  const plan = planDrbdGuide();
+  return plan.slice(
+    0,
+    plan.findIndex(({ text }) => text.startsWith('holdfast relocate')),
+  );
+}
