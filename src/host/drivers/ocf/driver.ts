@@ -36,7 +36,7 @@ import { type AgentName, checkDefinition, checkParameters, parseAgentName } from
 import { subnetOf } from './floating-ip.js';
 import { ChildOperations, maxTimeoutMs, type Operations } from './leftovers.js';
 import { type AgentMetaData, findAction, maxMetaDataBytes, parseMetaData } from './metadata.js';
-import { readSource, remarksOn, remarksOnLevel } from './remarks.js';
+import { readSource, remarksOn, remarksOnLevel, remarksOnTimeouts } from './remarks.js';
 import {
   type AgentDirectories,
   baseEnvironment,
@@ -141,9 +141,10 @@ export class OcfDriver implements ResourceDriver {
   async remarks(definition: ResourceDefinition): Promise<readonly string[]> {
     const name = checkDefinition(definition);
     const { path } = await findAgent(this.#directories.ocfRoot, name);
-    const source = await readSource(path);
+    const [metaData, source] = [await this.metaData(name), await readSource(path)];
     return [
-      ...remarksOn(name.full, await this.metaData(name), source),
+      ...remarksOn(name.full, metaData, source),
+      ...remarksOnTimeouts(name.full, metaData),
       ...remarksOnLevel(name.full, levelOf(definition), source),
     ];
   }

@@ -29,6 +29,8 @@ export interface AgentAction {
   readonly name: string;
   /** Recommended timeout, milliseconds, 1 000 to 3 600 000; undefined if there is none. */
   readonly timeoutMs: number | undefined;
+  /** It states a timeout that is not understood. Absent if not. */
+  readonly hasUnknownTimeout?: true;
   /** Recommended time between two monitors, milliseconds, 1 000 to 3 600 000; undefined if there is none or it is 0. */
   readonly intervalMs: number | undefined;
   /** Thoroughness of a monitor; 0 for the basic one. */
@@ -124,9 +126,12 @@ function parseParameter(element: XmlElement): AgentParameter {
 }
 
 function parseAction(element: XmlElement): AgentAction {
+  const timeout = element.attributes.get('timeout') ?? '';
+  const timeoutMs = parseTimeMs(timeout);
   return {
     name: attribute(element, 'name'),
-    timeoutMs: parseTimeMs(element.attributes.get('timeout')),
+    timeoutMs,
+    ...(timeoutMs === undefined && /[1-9]/.test(timeout) && { hasUnknownTimeout: true }),
     intervalMs: parseTimeMs(element.attributes.get('interval')),
     depth: Number(element.attributes.get('depth') ?? 0) || 0,
     role: element.attributes.get('role'),

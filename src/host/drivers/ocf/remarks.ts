@@ -49,6 +49,13 @@ export function remarksOn(agent: string, metaData: AgentMetaData, source: string
   return remarks.filter((remark) => remark !== false);
 }
 
+/** The default that replaces such a timeout may be too short, and a failed stop resets the node. */
+export function remarksOnTimeouts(agent: string, metaData: AgentMetaData): string[] {
+  return ['start', 'stop', 'monitor']
+    .filter((name) => findAction(metaData, name)?.hasUnknownTimeout)
+    .map((name) => `the ${name} timeout that ${agent} recommends is not understood: set --${name}-timeout`);
+}
+
 /** Returns a sentence if the agent would make the same checks at this level as at level 0. */
 export function remarksOnLevel(agent: string, checkLevel: number, source: string): string[] {
   // Debian 13's pgsql overwrites the level with 10, and reads it only to validate its parameters.

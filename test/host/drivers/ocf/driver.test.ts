@@ -394,6 +394,11 @@ function exhaustDescriptors(): () => void {
   };
 }
 
+t.test('a recommended timeout that is not understood is named', async (t) => {
+  fake.agent('iso-times', 'exit 0', plainMetaData.replace('timeout="8"', 'timeout="PT5M"'));
+  t.match(await driver.remarks(definition('iso-times')), [/stop timeout .* not understood: set --stop-timeout/]);
+});
+
 t.test('only the monitors of a resource that runs here by right get its check level', async (t) => {
   fake.agent('deep', 'echo "$1 $OCF_CHECK_LEVEL $OCF_RESKEY_CRM_meta_timeout" >>"$HERE/deep"');
   const deep = { ...definition('deep'), sid: 'ocf:deep', checkLevel: '10', place: 'here' } as const;
