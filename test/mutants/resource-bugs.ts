@@ -202,13 +202,25 @@ export const resourceBugs: Readonly<Record<string, Bug>> = {
   'useless-again': {
     flaw: 'A VM moves again and again if the fault follows it.',
     file: 'src/core/manager/health/evacuation.ts',
-    code: 'if (wasEvacuated(resource))',
+    code: 'if (wasEvacuated(resource) && !isCutOff)',
     replacement: 'if (false)',
+  },
+  'address-stays-on-dead-link': {
+    flaw: 'A floating IP stays on a node without a carrier, because it cannot migrate live.',
+    file: 'src/core/manager/health/evacuation.ts',
+    code: 'mayInterrupt || isCutOff ||',
+    replacement: 'mayInterrupt ||',
+  },
+  'address-moves-on-flap': {
+    flaw: 'A floating IP and its stack move as soon as the carrier is missing.',
+    file: 'src/core/manager/health/faults.ts',
+    code: 'subnetLastingS = 12',
+    replacement: 'subnetLastingS = 1',
   },
   'useless-by-old-news': {
     flaw: 'When storage comes back for all nodes, the last one to report it appears degraded.',
     file: 'src/core/manager/health/evacuation.ts',
-    code: 'betterFor(contrastMs)',
+    code: 'betterFor(contrastMsOf(fault))',
     replacement: 'betterFor(0)',
     also: {
       file: 'src/core/manager/health/evacuation.ts',
