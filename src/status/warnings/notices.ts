@@ -124,7 +124,7 @@ export const unknownState: Notice = {
   effect: awaitedProbes,
 };
 export const supplyLost: Notice = {
-  ...ofNode(0, '', 'can use its VM storage and networks again'),
+  ...ofNode(0, '', 'can use its storage and networks again'),
   title: lostSupplyTitle,
   isUnknown: ({ node }) => hasOwnFault(node.cluster),
   ageMs: () => reportedAfterMs,
