@@ -109,9 +109,12 @@ export class Stage {
     const { state, resources, supplies, nowMs } = this.world;
     const isOnProbation = (sid: string): boolean =>
       this.upNodes.some(({ nodeId }) => supplies.healthyForMs(sid, nodeId) < Math.min(nowMs, probationMs));
+    // Only the leader knows when the wait for one in `after` ends.
+    const isDown = (sid: string): boolean => this.world.where(sid).length === 0;
     return (
       Object.values(state.services).every(
-        ({ sid, state: now, failedMoves, rescue, removing }) =>
+        ({ sid, state: now, after, failedMoves, rescue, removing }) =>
+          !(now === 'request_start' && after.some(isDown)) &&
           now !== 'error' &&
           failedMoves === 0 &&
           rescue === undefined &&
