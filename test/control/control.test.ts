@@ -278,7 +278,7 @@ t.test('a preview changes nothing, and is refused like the change itself', async
   const before = JSON.stringify(running.node.log.committed);
   t.same(await control.changes.preview(remove('web:')).catch((error: HoldfastError) => error.code), 'HF_NOT_FOUND');
   await t.rejects(control.changes.preview(add('ocf:web')), { code: 'HF_EXISTS' }, 'by the committed state');
-  await t.rejects(control.changes.preview(set('ocf:web', { parameters: { x: '1' } })), { code: 'HF_CONFLICT' });
+  t.match(await control.changes.preview(set('ocf:web', { parameters: { x: '1' } })), { interrupted: ['ocf:web'] });
   t.match(await control.changes.preview({ path: '/v1/resources/{sid}/stop', name: 'web', body: {} }), {
     before: { 'ocf:web': { node: 'node1', state: 'started' } },
     after: { 'ocf:web': { node: 'node1', state: 'stopped' } },

@@ -214,8 +214,8 @@ export const resourceBugs: Readonly<Record<string, Bug>> = {
   'address-moves-on-flap': {
     flaw: 'A floating IP and its stack move as soon as the carrier is missing.',
     file: 'src/core/manager/health/faults.ts',
-    code: 'subnetLastingS = 12',
-    replacement: 'subnetLastingS = 1',
+    code: '? subnetLastingS : lastingS',
+    replacement: '? 1 : lastingS',
   },
   'useless-by-old-news': {
     flaw: 'When storage comes back for all nodes, the last one to report it appears degraded.',

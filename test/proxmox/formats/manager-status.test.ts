@@ -14,8 +14,9 @@ t.test('it has the guests, the nodes in maintenance, and whether HA is disarmed'
   t.strictSame(parseManagerStatus(JSON.stringify(status)), expected);
 });
 
-t.test('a missing or damaged file says nothing', async (t) => {
+t.test('a missing file says nothing, and a damaged one only that it is', async (t) => {
   const nothing = { isByHoldfast: false, isDisarmed: false, nodesInMaintenance: [], services: {} };
-  for (const text of ['', '{}', '[]', '{"holdfast":1', '{"node_request":7,"service_status":null}'])
-    t.strictSame(parseManagerStatus(text), nothing, text);
+  for (const text of ['', '{}']) t.strictSame(parseManagerStatus(text), nothing, text);
+  for (const text of ['[]', '{"holdfast":1', '{"node_request":7,"service_status":null}'])
+    t.strictSame(parseManagerStatus(text), { ...nothing, isDamaged: true }, text);
 });

@@ -13,7 +13,7 @@ function capabilities(model: string, feature: string, ...usable: string[]): stri
   return `<domainCapabilities><arch>x86_64</arch><cpu><mode name='host-passthrough' supported='no'/>
     <mode name='host-model' supported='yes'><model fallback='forbid'>${model}</model>
       <feature policy='require' name='${feature}'/></mode>
-    <mode name='custom' supported='yes'>${models.join('')}</mode></cpu></domainCapabilities>\n\n<capabilities/>`;
+    <mode name='custom' supported='yes'>${models.join('')}</mode></cpu></domainCapabilities>\n\n<capabilities></capabilities>`;
 }
 
 const epyc = capabilities('EPYC', 'ss', 'qemu64', 'Nehalem', 'EPYC');
@@ -37,5 +37,5 @@ t.test('for mixed CPUs, doctor names the richest model that all nodes support', 
   ]);
   t.match(await found(capabilities('EPYC', 'pku', 'qemu64', 'EPYC')), [['note', { remedy: /support EPYC,/ }]]);
   t.match(await found(capabilities('486', 'ss')), [['note', { remedy: /^no CPU model suits all nodes/ }]]);
-  t.same(await found('<capabilities/>'), [], 'a node without QEMU has no models to compare');
+  t.same(await found('<capabilities></capabilities>'), [], 'a node without QEMU has no models to compare');
 });

@@ -695,7 +695,10 @@ t.test('obstacles to migration are known before maintenance', async (t) => {
   t.same(await refusals(), []);
   takeSnapshot(domain, 'one');
   t.match(await refusals(), [{ text: /^it cannot be live-migrated, because it has snapshots: /, prevents: false }]);
-  putIntoPath(t)('virsh', 'case "$2" in *node3*) echo "error: Host key verification failed." >&2; exit 1;; esac');
+  putIntoPath(t)(
+    'virsh',
+    'case "$2" in *node3*) echo "error: Host key verification failed." >&2; exit 1;; esac; echo "<capabilities></capabilities>"',
+  );
   const settings = { migrateUri: 'qemu+ssh://{node}/system', nodes: ['node2', 'node3'], sids: ['vm:100', 'vm:gone'] };
   t.match(await findMoveProblems(settings, new Libvirt(bus)), [
     [
