@@ -616,4 +616,10 @@ export const regressions: Readonly<Record<string, Regression>> = {
     code: '(fenceMs ?? 0) + slack.lateMs',
     replacement: '(fenceMs ?? 0)',
   },
+  'trial-beside-ordered-start': {
+    title: 'no forecast is tried while a start waits for a resource that finds no node',
+    file: 'src/sim/fuzz/trials/stage.ts',
+    code: "now === 'request_start' && after.some(isDown)",
+    replacement: "now === 'request_start' && after.some(isDown) && false",
+  },
 };
