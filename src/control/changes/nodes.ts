@@ -75,6 +75,23 @@ function isOff({ services }: ClusterState, { nodeId, bootId, fencedBootIds }: No
   return fencedBootIds.includes(bootId) && !Object.values(services).some(isUnwatched);
 }
 
+/** The end of a job was measured to reach the other nodes within 3 s. */
+const jobReport = { pollMs: 100, polls: 50 };
+
+class JobInTheWay extends HoldfastError {}
+
+/** A script may ask for a move as soon as its backup has ended, so a job is a reason to refuse only if it stays reported. */
+export async function planMoveAfterJob(...move: Parameters<typeof planMove>): Promise<PlannedChange> {
+  for (let polls = 0; ; polls++) {
+    try {
+      return planMove(...move);
+    } catch (error) {
+      if (!(error instanceof JobInTheWay) || polls === jobReport.polls) throw error;
+    }
+    await new Promise((resolve) => setTimeout(resolve, jobReport.pollMs));
+  }
+}
+
 export function planMove(context: ChangeContext, sid: string, node: string, kind: Order['kind']): PlannedChange {
   const service = serviceNamed(context.state, movedFor(context.state, sid));
   const target = knownNode(context.state, node);
@@ -158,7 +175,7 @@ function refuseAbort(context: ChangeContext, sid: string, kind: Order['kind']): 
   const blocker = report?.migrationBlockers?.find((each) => each.sid === sid);
   if (blocker === undefined) return;
   const cause = `${sid} cannot be stopped for a move, because ${blocker.reason}`;
-  throw new HoldfastError('HF_CONFLICT', problem(cause, 'wait until that has ended, or abort it with virsh'));
+  throw new JobInTheWay('HF_CONFLICT', problem(cause, 'wait until that has ended, or abort it with virsh'));
 }
 
 /** A preview names for itself what concerns only the move. */

@@ -19,7 +19,7 @@ import { planAcceptReplica, refuseUnconfirmedLoss } from './drbd.js';
 import { planFenceAdd, planFenceRemove, planFenceSet, planFenceValidate } from './fence-devices.js';
 import { planForcedQuorum } from './forced-quorum.js';
 import { muteBody, planMute, planUnmute, unmuteBody } from './mutes.js';
-import { planCancel, planConfirmOff, planMaintenance, planMove } from './nodes.js';
+import { planCancel, planConfirmOff, planMaintenance, planMoveAfterJob } from './nodes.js';
 import { type PlannedChange, planned, type RowContext } from './planned-change.js';
 import { planGroupAdd, planGroupRemove, planGroupSet, planRuleAdd, planRuleRemove, planRuleSet } from './policies.js';
 import { planAdd, planRemove, planRestart, planSet, planStop } from './resources.js';
@@ -107,7 +107,7 @@ const rows = {
     description: 'moves it to {node}, live if its type allows it',
     subject: 'sid',
     body: z.strictObject({ node }),
-    plan: (context, sid, { node }) => planMove(context, sid, node, 'migrate'),
+    plan: (context, sid, { node }) => planMoveAfterJob(context, sid, node, 'migrate'),
   }),
   '/v1/resources/{sid}/cancel': row({
     description: 'cancels its move, so that it stays where it is',
@@ -119,7 +119,7 @@ const rows = {
     description: 'stops it and starts it on {node}',
     subject: 'sid',
     body: z.strictObject({ node }),
-    plan: (context, sid, { node }) => planMove(context, sid, node, 'relocate'),
+    plan: (context, sid, { node }) => planMoveAfterJob(context, sid, node, 'relocate'),
   }),
   '/v1/resources/{sid}/accept-replica': row({
     description: 'uses its DRBD replica on {node} although that may be stale: {node, confirmed}',

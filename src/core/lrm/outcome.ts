@@ -393,7 +393,7 @@ function afterStop(result: Result): void {
   if (outcome.outcome === 'running' && outcome.hasJob) {
     observe(lrm, local, seenRunning(outcome));
     if (isAsked) giveUp(request, 'busy', outcome.detail);
-    tell(result, 'info', `${sid} stays here, because ${outcome.detail}`);
+    tell(result, 'info', `${sid} stays here (${outcome.detail})`);
     return;
   }
   // A resource that was only being moved may keep running here. A monitor finds out whether it still does.

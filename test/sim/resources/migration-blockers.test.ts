@@ -1,5 +1,6 @@
 /** What a node's driver says cannot leave stays there, and keeps running. */
 
+import { setTimeout as sleep } from 'node:timers/promises';
 import t from 'tap';
 import { LocalControl, type Reports } from '../../../src/control/local-control.js';
 import type { ResourceSettings } from '../../../src/core/state/settings.js';
@@ -83,15 +84,19 @@ t.test('a relocation that would abort a backup is refused', async (t) => {
   const { agent } = world.node(1);
   if (agent === null) return t.fail();
   const { changes } = new LocalControl(agent, new Map(), {} as Reports);
-  const ask = async (path: '/v1/resources/{sid}/migrate' | '/v1/resources/{sid}/relocate') => {
-    const answer = changes.mutate({ path, name: 'vm:1', body: { node: 'node1' } }).catch((error: Error) => error);
-    await world.runFor(1_000);
+  const relocate = async () => {
+    let answer: unknown = null;
+    const note = (result: unknown): void => {
+      answer = result;
+    };
+    changes.mutate({ path: '/v1/resources/{sid}/relocate', name: 'vm:1', body: { node: 'node1' } }).then(note, note);
+    // The request waits in real time.
+    while (answer === null) await world.runFor(200).then(() => sleep(50));
     return answer;
   };
-  t.match(await ask('/v1/resources/{sid}/relocate'), { code: 'HF_CONFLICT', message: /cannot be stopped for a move/ });
+  t.match(await relocate(), { code: 'HF_CONFLICT', message: /cannot be stopped for a move/ });
   end();
-  await world.runFor(2_000);
-  await ask('/v1/resources/{sid}/relocate');
+  t.match(await relocate(), { subject: 'vm:1' }, 'right after its end, which is not reported yet');
   t.ok(await within(world, 30, () => hostsOf(world, 'vm:1') === '1'));
 });
 
