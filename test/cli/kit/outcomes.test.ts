@@ -56,6 +56,8 @@ t.test('new parameters are previewed as a restart, and awaited with the dependan
   });
   t.match(world.state.services['ocf:a'], { parameters: { state: '/new' }, running: true });
   t.not(places('ocf:b'), '');
+  // Otherwise node1 would reset itself while a slow command is still starting.
+  await holdfast('set ocf:a --on-stop-failure error');
   world.setBehaviour('ocf:a', { fault: ({ operation }) => (operation === 'stop' ? { kind: 'fail' } : null) });
   t.match(await holdfast('set ocf:a state=/newer --wait'), { exitCode: 1, stdout: /FAILED: ocf:a is in error/ });
 });
