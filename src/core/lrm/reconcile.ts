@@ -117,7 +117,7 @@ function mustCancel(lrm: Lrm, local: LocalResource, resource: ServiceRecord, { i
   return failedRequirement(lrm, resource) !== null || isHandingOver(resource.targetId);
 }
 
-/** True if the resource could just as well keep running here for now. */
+/** True if only a move asks for the stop, so that the resource may keep running here. */
 function isOnlyMoved(lrm: Lrm, local: LocalResource, resource: ServiceRecord, permission: Permission): boolean {
   const isWanted = resource.requested === 'started' && !resource.removing;
   const isNodeStaying = !permission.isLeaving && lrm.state !== null && !isShutDown(lrm.state);

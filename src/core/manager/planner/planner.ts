@@ -120,7 +120,7 @@ function keepPlace(intent: Intent, round: Round): void {
   if (selection.nodeId !== null) round.placement.assign(sid, selection.nodeId);
 }
 
-/** Returns the node that was kept for the resource, unless anything but its load speaks against it now. */
+/** Returns the node that was kept for the resource, unless a filter objects to it by now. */
 function keptPlace(intent: Intent, round: Round): NodeSelection | null {
   const { placement, input } = round;
   const { sid, uid } = intent.resource;
