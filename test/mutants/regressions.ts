@@ -622,4 +622,10 @@ export const regressions: Readonly<Record<string, Regression>> = {
     code: "now === 'request_start' && after.some(isDown)",
     replacement: "now === 'request_start' && after.some(isDown) && false",
   },
+  'memory-of-removal-reserved': {
+    title: 'a start that waits for a removal gets its memory before a drain does',
+    file: 'src/core/manager/planner/reservations.ts',
+    code: '(isAboutToGo || ',
+    replacement: '(false || ',
+  },
 };

@@ -44,6 +44,9 @@ function claimOf(resource: ServiceRecord, round: Round, isItsTurn: boolean): num
   const bases = round.basesOf(resource).flatMap((base) => round.placement.resource(base.sid) ?? []);
   if (bases.length > 0) return bases.flatMap((base) => headingFor(base) ?? [])[0] ?? null;
   if (!isItsTurn) return resource.requires.length > 0 ? resource.nodeId : null;
-  const isNext = round.ageMs(resource) < probingMs && !round.mayRunUnreachable(resource);
+  // The memory of a removal that it waits for must not go to a less urgent move before the record is forgotten.
+  const replaced = round.removals.predecessorOf(resource);
+  const isAboutToGo = replaced?.state === 'stopped' && round.ageMs(replaced) < probingMs;
+  const isNext = (isAboutToGo || round.ageMs(resource) < probingMs) && !round.mayRunUnreachable(resource);
   return isNext || whyOrderWaits(resource, round) !== null ? undefined : null;
 }
