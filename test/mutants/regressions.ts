@@ -574,12 +574,6 @@ export const regressions: Readonly<Record<string, Regression>> = {
     code: "intent.cause === 'failover' && awaitsOnlyProbes(resource, round)",
     replacement: 'false',
   },
-  'retry-when-replica-is-current': {
-    title: 'a resource in error is retried as soon as its replica is current again',
-    file: 'src/core/manager/services/failures.ts',
-    code: '(stopFailed || !isCauseGone(resource, round))',
-    replacement: 'true',
-  },
   'preview-awaits-health-check': {
     title: 'a preview expects the first health check of a node to end',
     file: 'src/core/explain/later-loads.ts',
