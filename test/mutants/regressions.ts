@@ -622,4 +622,10 @@ export const regressions: Readonly<Record<string, Regression>> = {
     code: '(isAboutToGo || ',
     replacement: '(false || ',
   },
+  'removal-of-ignored-trial': {
+    title: 'the removal of an ignored resource succeeds while it keeps running',
+    file: 'src/sim/fuzz/trials/change.ts',
+    code: 'if (!isLeftRunning) waiter',
+    replacement: 'waiter',
+  },
 };

@@ -60,6 +60,8 @@ export async function tryChange(stage: Stage, trial: Trial & { readonly kind: ke
   // The forecast takes the bystander's probe to have succeeded by then, and cannot know better.
   if (isDelayed && trial.hasBystander) return;
   const before = stage.watch();
+  // The removal of an ignored resource leaves it running.
+  const isLeftRunning = trial.kind === 'remove' && world.state.services[sid]?.requested === 'ignored';
   const index = preview.refused === null ? await stage.commit(by, change.command) : null;
   if (index === null) return;
   const goals = goalsOf(preview.moves);
@@ -75,7 +77,7 @@ export async function tryChange(stage: Stage, trial: Trial & { readonly kind: ke
   const what = `${trial.kind} ${sid} (${target.name})`;
   // No preview knows that a probe will fail.
   if (!isDoomed) comparePreview(stage, what, preview, expected);
-  waiter?.compare(what, [...new Set([change.subject, ...stage.interrupted])], goal);
+  if (!isLeftRunning) waiter?.compare(what, [...new Set([change.subject, ...stage.interrupted])], goal);
 }
 
 function unlessRefused(error: unknown): null {
