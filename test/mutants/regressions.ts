@@ -628,4 +628,10 @@ export const regressions: Readonly<Record<string, Regression>> = {
     code: 'if (!isLeftRunning) waiter',
     replacement: 'waiter',
   },
+  'trial-awaits-power-cycle': {
+    title: 'no forecast is tried before the power cycle of a node that is back has ended',
+    file: 'src/sim/fuzz/trials/stage.ts',
+    code: '!isSame || isCycling || ',
+    replacement: '!isSame || (isCycling && false) || ',
+  },
 };

@@ -91,7 +91,9 @@ export class Stage {
       onStep?.();
       const records = Object.values(world.state.services);
       const isSame = records.length === last.records.length && records.every((each, at) => each === last.records[at]);
-      if (!isSame || records.some((each) => this.#isBusy(each))) last = { records, sinceMs: world.nowMs };
+      // A node that is back takes resources only when its power cycle has ended, so a failback may still be to come.
+      const isCycling = Object.values(world.state.nodes).some(({ state, power }) => power && state === 'online');
+      if (!isSame || isCycling || records.some((each) => this.#isBusy(each))) last = { records, sinceMs: world.nowMs };
       const neededMs = quietMs + (world.state.options.maxBooting > 0 ? bootingMs : 0);
       if (world.nowMs - last.sinceMs >= neededMs && isDue()) return true;
     }
