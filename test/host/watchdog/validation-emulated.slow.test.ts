@@ -1,6 +1,16 @@
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { closeSync, constants, existsSync, openSync, readFileSync, readSync, writeSync } from 'node:fs';
+import {
+  closeSync,
+  constants,
+  existsSync,
+  mkdtempSync,
+  openSync,
+  readFileSync,
+  readSync,
+  rmSync,
+  writeSync,
+} from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
@@ -35,7 +45,9 @@ function validate(t: Test, ...emulator: string[]): Promise<Running> {
 
 async function validateSaying(t: Test, terminal: 'pipe' | number, ...emulator: string[]): Promise<Running> {
   const machine = await EmulatedNode.start(t, ...emulator);
-  const stateDir = t.testdir({});
+  // In memory: a validation ends if a sign of life takes 750 ms to store, and other tests can hold up the disk for that long.
+  const stateDir = mkdtempSync('/dev/shm/holdfast-validation-');
+  t.teardown(() => rmSync(stateDir, { recursive: true, force: true }));
   const inside = ['-t', String(machine.machinePid), '-p', process.execPath, program, machine.socket, stateDir];
   const child = spawn('nsenter', inside, { stdio: ['ignore', 'inherit', terminal] });
   let said = '';
