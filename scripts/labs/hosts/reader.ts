@@ -43,7 +43,8 @@ export class Reader {
       [/URL.*: $/, `http://192.0.2.10:${webhookPort}/`],
     ];
     // A shared ssh connection without a terminal here gives the remote one no modes, so Ctrl-C would do nothing.
-    const script = `stty sane\nset -e\n${command}`;
+    // It has no size either, and `status` omits what does not fit.
+    const script = `stty sane rows 100 columns 200\nset -e\n${command}`;
     // Some commands wait for each node to boot.
     const ssh = spawn('ssh', [...this.lab.sshOptions, '-tt', nameOf(node), script], {
       timeout: 3 * patienceMs,
