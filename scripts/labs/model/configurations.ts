@@ -14,6 +14,7 @@ export type Property =
   | 'changeEnds'
   | 'currentRuns'
   | 'noSplitBrain'
+  | 'neverResumed'
   | 'terminates'
   | 'noThaw'
   | 'noFailover';
@@ -39,9 +40,16 @@ function fails(name: string, events: number, switches: string, violates: Propert
   return { name, events, switches: switches.split(' '), properties: [violates], violates };
 }
 
-function ofDrbd(configuration: Configuration): Configuration {
-  return { ...configuration, switches: configuration.switches.filter((each) => each !== ''), file: 'drbd.pml' };
+function inFile(file: string): (configuration: Configuration) => Configuration {
+  return (configuration) => ({
+    ...configuration,
+    switches: configuration.switches.filter((each) => each !== ''),
+    file,
+  });
 }
+
+const ofDrbd = inFile('drbd.pml');
+const ofVms = inFile('suspension.pml');
 
 const safety: readonly Property[] = ['oneCopy', 'ownerStarts', 'logStable'];
 const progress: readonly Property[] = [...safety, 'quorumRuns', 'terminates'];
@@ -112,6 +120,7 @@ export const configurations: readonly Configuration[] = [
   holds('two-logs-removed', 2, `${twoLogs} REMOVED NETWORK RESTART`, [...safety, 'logKept']),
   ofDrbd(holds('drbd', 5, '', ['currentRuns', 'noSplitBrain'])),
   ofDrbd(holds('drbd-force', 4, 'FORCE', ['currentRuns'])),
+  ofVms(holds('suspension', 8, '', ['oneCopy', 'neverResumed'])),
 
   // Planted bugs, each within the bounds of a configuration that holds without it, except `bug-votes` with two events.
   fails('bug-hand-over', 3, `${flapping} BUG_HAND_OVER`, 'oneCopy'),
@@ -172,6 +181,11 @@ export const configurations: readonly Configuration[] = [
   ofDrbd(fails('bug-drbd-skips-commit', 2, 'BUG_SKIPS_COMMIT', 'currentRuns')),
   ofDrbd(fails('bug-drbd-force-log', 3, 'FORCE BUG_FORCE_TRUSTS_LOG', 'currentRuns')),
   ofDrbd(fails('bug-drbd-force-role', 3, 'FORCE BUG_FORCE_TRUSTS_ROLE', 'currentRuns')),
+  ofVms(fails('bug-vm-saved-is-off', 1, 'BUG_SAVED_IS_OFF', 'oneCopy')),
+  ofVms(fails('bug-vm-no-watch', 1, 'BUG_NO_WATCH', 'oneCopy')),
+  ofVms(fails('bug-vm-one-reading', 3, 'BUG_ONE_READING', 'oneCopy')),
+  ofVms(fails('bug-vm-forgets', 3, 'BUG_FORGETS_SUSPENSION', 'oneCopy')),
+  ofVms(fails('bug-vm-resumed', 1, 'BUG_STARTS_SUSPENDED', 'neverResumed')),
 
   // Each proof leads to a failover, so the properties do not hold merely because nothing moves.
   fails('reach-takeover', 1, 'NETWORK PROOF=BY_TAKEOVER', 'noFailover'),
@@ -184,6 +198,8 @@ export const configurations: readonly Configuration[] = [
   fails('reach-new-votes', 1, 'DEVICE POWER NEW_NODES=5', 'noFailover'),
   ofDrbd(fails('reach-drbd', 1, '', 'noFailover')),
   ofDrbd(fails('reach-drbd-thaw', 2, 'FORCE', 'noThaw')),
+  ofVms(fails('reach-vm-suspended', 1, 'AFTER_SUSPENSION=1', 'noFailover')),
+  ofVms(fails('reach-vm-no-hypervisor', 2, 'AFTER_SUSPENSION=0', 'noFailover')),
 ];
 
 /** Returns the configurations that have one of these names, or whose name begins with one and a hyphen; all for none. */
