@@ -320,10 +320,10 @@ class SimDriver implements ResourceDriver {
       // Whoever repairs the node also runs `check --fix`.
       if (this.#refusedStarts.has(sid) && resources.isUnfit(sid, nodeId))
         return [{ text: missingDevice, prevents: false, isAdvisory: true, concerns: 'refusal' }];
-      if (resources.traits.get(sid)?.unmigratableToId === nodeId)
-        return [{ text: refusal, prevents: false, concerns: 'migration' }];
-      const advice = { text: refusal, prevents: false, isAdvisory: true, preventsMigration: true } as const;
-      return resources.traits.get(sid)?.refusesMigration ? [advice] : [];
+      const { unmigratableToId, refusesMigration } = resources.traits.get(sid) ?? {};
+      const asTarget = { text: refusal, prevents: false, concerns: 'migration' } as const;
+      const asSource = { text: refusal, prevents: false, isAdvisory: true, preventsMigration: true } as const;
+      return [...(unmigratableToId === nodeId ? [asTarget] : []), ...(refusesMigration ? [asSource] : [])];
     };
     if (type === 'vm') this.locateDisks = async (vm) => resources.disks.locate(vm, nodeId);
   }
