@@ -206,6 +206,8 @@ function describeNode(command: Extract<Command, { type: `node-${string}` }>, nam
       return `${name(command.nodeId)} is protected by its watchdog again`;
     case 'node-unprotected':
       return `${name(command.nodeId)} is no longer protected: its watchdog would not reset it`;
+    case 'node-suspended':
+      return `${name(command.nodeId)} is suspended: its resources fail over only once it is powered off`;
     case 'node-forget':
       return `${name(command.nodeId)} was removed from the cluster state`;
     case 'node-stable':

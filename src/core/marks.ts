@@ -31,6 +31,7 @@ export const marks = {
   'fenced-boot-alive': 'a boot learns that it was declared fenced',
   'power-state-read': 'the power state of a silent node is read',
   'found-off': 'a silent node has read as off twice',
+  'found-suspended': 'a lost node is reported as paused or saved',
   'power-off-begun': 'a fence device is told to power a node off',
   'powered-on-without-quorum': 'a node is powered on although nothing commits',
   'self-reset': 'a node resets itself to end a resource that cannot be stopped',

@@ -44,6 +44,7 @@ import {
   endingUnderWay,
   hypervisorOf,
   readBootId,
+  vmUuidOf,
   volatileWarning,
 } from '../host/os/machine.js';
 import { loadNative, type Native } from '../host/os/native.js';
@@ -66,7 +67,7 @@ import type { Store } from '../ports/store.js';
 import { ResetFiles, ResetHistory, type ThisBoot } from '../resets/history.js';
 import { type BootNotes, NotesWriter } from '../resets/notes.js';
 import { resourceFaults } from '../status/resource-faults.js';
-import { keeperWeaknesses, pauseWarning, protectionWarning } from '../status/warnings/watchdog.js';
+import { keeperWeaknesses, protectionWarning } from '../status/warnings/watchdog.js';
 import { connectHost, createDrivers } from './drivers.js';
 import { exit } from './exit.js';
 import { createHostChecks } from './host-checks.js';
@@ -299,7 +300,7 @@ async function main(argv: readonly string[]): Promise<void> {
     { version, incarnation: options.incarnation, bootId: options.bootId, config: configFile ?? defaultConfigFile },
     `holdfastd ${version} is starting: watchdog ${watchdog.info?.device ?? 'none'}`,
   );
-  for (const warning of watchdogWarnings(watchdog, hypervisor)) log.warn({}, warning);
+  for (const warning of watchdogWarnings(watchdog)) log.warn({}, warning);
   agent.start();
   reportBugs(agent, runtimeDirectoryOf(config));
   if (proxmox !== null) startProxmox(proxmox, { agent, drivers, incidents, restart: (why) => stop(0, why) });
@@ -362,12 +363,11 @@ function createHeartbeatDisk(config: Config, clock: Clock, log: Logger): HostHea
   return new HostHeartbeatDisk({ path, socket, stateDir, clock, log });
 }
 
-function watchdogWarnings({ protection, info, problem, keeper }: LocalWatchdog, hypervisor: string | null): string[] {
+function watchdogWarnings({ protection, info, problem, keeper }: LocalWatchdog): string[] {
   const warning = protectionWarning(protection, info?.device ?? null, problem ?? keeper?.status().caveat ?? null);
   return textsOf([
     ...(warning === null ? [] : [warning]),
     ...(keeper === null ? [] : keeperWeaknesses(keeper.stats())),
-    ...(info?.kind === 'kernel' && hypervisor !== null ? [pauseWarning(hypervisor)] : []),
   ]);
 }
 
@@ -431,6 +431,8 @@ function nodeOptions(
   const startedMs = clock.bootMs();
   const agoMs = (wallMs: number): number => Math.max(0, clock.wallMs() - wallMs);
   const due = lastNotes === null || lastNotes.bootId === bootId ? null : lastNotes.dueReset;
+  // A node with an emulated watchdog is a set of processes, and not the VM that they run in.
+  const vmUuid = config.watchdog.kind === 'kernel' ? vmUuidOf() : null;
   const earlierResets = resetsToRemember(lastNotes?.selfResets ?? [], due);
   return {
     incarnation: `${randomBytes(8).toString('hex')}/${version}`,
@@ -445,6 +447,7 @@ function nodeOptions(
       active: info.active,
     },
     protectionLabel: protection,
+    ...(vmUuid !== null && { vmUuid }),
     refusal: problem?.text ?? null,
     migratesLive: [...drivers.values()].filter(({ migrate }) => migrate !== undefined).map(({ type }) => type),
     aside,

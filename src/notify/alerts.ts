@@ -115,6 +115,8 @@ function fateOf(node: NodeStatus, sids: readonly string[], isKept: boolean): str
   const { name, unprotected, takeoverInMs, state, heardOnDiskOnly } = node;
   if (state === 'released') return 'It is isolated and has released its resources, which now start elsewhere.';
   if (sids.length === 0) return 'It ran nothing that needs to fail over.';
+  if (node.isSuspended)
+    return `It is paused or saved, so its resources fail over once it is powered off: ${list(sids)}.`;
   if (unprotected) {
     const remedy = `Start its agent, or power the node off and run 'holdfast confirm-off ${name} --yes' to start them elsewhere`;
     return `No watchdog will reset it, so its resources cannot fail over until it is back: ${list(sids)}. ${remedy}.`;

@@ -138,6 +138,7 @@ function nodeView(node: NodeStatus, status: StatusReport): NodeView {
     staying: node.staying,
     isExposed: isUp(node) && isExposed(node),
     isUnprotected: node.unprotected,
+    ...(node.isSuspended && { isSuspended: true }),
     hasLeft: false,
     details: nodeDetails(node, status),
     links: [],

@@ -104,6 +104,8 @@ export interface NodeView {
   readonly isExposed: boolean;
   /** No watchdog resets it if it is lost, so its resources cannot start elsewhere. */
   readonly isUnprotected: boolean;
+  /** It is a VM that was paused or saved. */
+  readonly isSuspended?: boolean;
   /** It has stopped its own corosync, because of bad links. */
   readonly hasLeft: boolean;
   /** Empty in the simulator. */

@@ -202,7 +202,7 @@ export class FaultInjection {
     if (node.isPaused && needsRunningHost.has(fault.kind)) return;
     switch (fault.kind) {
       case 'pause':
-        node.pause();
+        node.pause(fault.isSaved);
         break;
       case 'resume':
         node.resume();

@@ -35,8 +35,8 @@ export type Fault =
   | { readonly kind: 'network'; readonly options: Partial<NetworkOptions> }
   | { readonly kind: 'power-off'; readonly nodes: readonly number[] }
   | { readonly kind: 'power-on'; readonly nodes: readonly number[] }
-  /** The whole node stands still, with its clocks and its watchdog, as a VM does. */
-  | { readonly kind: 'pause'; readonly node: number }
+  /** The whole node stands still, with its clocks and its watchdog, as a VM does. A BMC reports a saved one as off. */
+  | { readonly kind: 'pause'; readonly node: number; readonly isSaved?: true }
   | { readonly kind: 'resume'; readonly node: number }
   /** The host is unplugged from the network as it is, and a new one with an empty disk gets its node id. */
   | { readonly kind: 'replace'; readonly node: number }

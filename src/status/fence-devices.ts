@@ -112,6 +112,12 @@ export function outrunsDevices(node: LocalNode, cluster: ClusterPart, budget: Bu
   return powerTimes(node, cluster, budget, silenceMs).isTooLate && hasValidatedDevice(node, cluster);
 }
 
+/** Returns the silence after which a node that runs resources may be powered off; null if no device would do that. */
+export function poweredOffAfterMs(node: LocalNode, cluster: ClusterPart): number | null {
+  const { powerOffMs, isTooLate } = powerTimes(node, cluster);
+  return hasValidatedDevice(node, cluster) && !isTooLate ? powerOffMs : null;
+}
+
 /** See `fenceDeviceMs` in `FailoverTimes`. */
 export function powerFencingMs(node: LocalNode, cluster: ClusterPart, record: NodeRecord): number | null {
   const levels = provingLevels(node.log.committed, record.nodeId, record.bootId);

@@ -36,8 +36,14 @@ export interface NodeStatus {
   readonly maintenance: boolean;
   /** The mode of its LRM, which says what it does with its resources; null if the node was not heard. */
   readonly mode: LrmMode | null;
+  /** Absent if it has exactly one. */
+  readonly votes?: number;
   /** It may run resources without an armed watchdog, so it cannot be fenced by waiting. */
   readonly unprotected: boolean;
+  /** Its hypervisor has reported it paused or saved since it was lost, so it cannot be fenced by waiting. Absent if not. */
+  readonly isSuspended?: true;
+  /** If it is a VM, its UUID, or empty if its firmware has none. Absent otherwise, and until an upgrade has finished. */
+  readonly vmUuid?: string;
   /** Milliseconds since this agent heard the last heartbeat of the node; null if it has heard none. */
   readonly lastHeardAgoMs: number | null;
   /**
@@ -367,6 +373,8 @@ export interface StatusReport {
   readonly shutdown?: ClusterShutdown['phase'];
   /** Absent unless a shorter fence bound than this node's would be safe. */
   readonly shorterBound?: BoundAdvice;
+  /** For how long this node may stand still and yet not be reset or powered off. Absent without corosync. */
+  readonly survivedStallMs?: number;
   readonly options: ClusterOptions;
   /** Rules that are not in force, with the reason. */
   readonly rulesDropped: readonly RuleNote[];

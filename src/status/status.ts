@@ -24,7 +24,7 @@ import { risksOf } from '../core/node/risks.js';
 import { effectiveMsOf } from '../core/node/times.js';
 import { type Problem, problem, textsOf } from '../core/problem.js';
 import type { ClusterState, Disarm, NodeRecord, ServiceRecord } from '../core/state/cluster-state.js';
-import { configuredState } from '../core/state/cluster-state.js';
+import { configuredState, selfFences } from '../core/state/cluster-state.js';
 import { levelInStack } from '../core/state/dependencies.js';
 import { nodeName, quorumVotes, type Votes, votesOf } from '../core/state/electorate.js';
 import { mayRun, needsFencing, serviceStates } from '../core/state/service-states.js';
@@ -55,6 +55,7 @@ import type {
 import { hasRebooted } from './resource-faults.js';
 import { storeState } from './store.js';
 import { versionStatus } from './upgrade.js';
+import { survivedStall } from './vm-nodes.js';
 import { unusableVotes, voteStatus } from './votes.js';
 import { badLinkStatus } from './warnings/nodes.js';
 import { allWarnings } from './warnings/warnings.js';
@@ -152,6 +153,7 @@ export function statusSummary(given: ReportInput, gaps: Problem[] = []): StatusS
     disarm: node.log.committed.disarm && disarmStatus(node.log.committed.disarm),
     ...(node.log.committed.shutdown && { shutdown: node.log.committed.shutdown.phase }),
     ...(cluster && shorterBound(node, cluster)),
+    ...(cluster && { survivedStallMs: survivedStall(node, cluster).valueMs }),
     options: node.log.committed.options,
     resourceTypes: input.resourceTypes,
     states: countStates(node.log.committed, electorate),
@@ -236,16 +238,20 @@ function nodeStatus(input: ReportInput, cluster: ClusterPart, nodeId: number, st
   const isHeard = peer !== undefined && isLive(peer, cluster.selfId, nowMs);
   const failover = failoverTimes(node, cluster, nodeId);
   const awaitsReboot = heartbeat?.lrm.awaitsReboot === true;
+  const votes = cluster.electorate.nodes.find((each) => each.nodeId === nodeId)?.votes ?? 0;
   return {
     nodeId,
     name: nodeName(cluster.electorate, nodeId),
     state: nodeStateShown(record),
     ...(isWitness(cluster, nodeId) && { isWitness: true }),
+    ...(votes !== 1 && { votes }),
     ...(awaitsReboot && { awaitsReboot }),
     maintenance: record?.maintenance ?? false,
     mode: heartbeat?.lrm.mode ?? null,
     // A disarm marks every node, and a fenced boot cannot clear that. It runs no resource either.
     unprotected: !awaitsReboot && (record?.unprotected ?? false),
+    ...(record?.isSuspended && { isSuspended: true }),
+    ...(record?.vmUuid !== undefined && { vmUuid: record.vmUuid }),
     lastHeardAgoMs: heardMs === undefined ? null : Math.max(0, nowMs - heardMs),
     heardOnDiskOnly: isHeardOnDiskOnly(cluster, nodeId, nowMs),
     protection: (heartbeat?.protection as Protection | undefined) ?? null,
@@ -279,7 +285,7 @@ function takeoverIn({ node, nowMs }: ReportInput, cluster: ClusterPart, nodeId: 
   const record = node.log.committed.nodes[nodeId];
   const inView = cluster.replica.view?.members.some((member) => member.nodeId === nodeId) ?? true;
   const holds = Object.values(node.log.committed.services).some((s) => s.nodeId === nodeId && needsFencing(s.state));
-  if (record === undefined || inView || !holds || record.unprotected || record.fencedBootIds.includes(record.bootId))
+  if (record === undefined || inView || !holds || !selfFences(record) || record.fencedBootIds.includes(record.bootId))
     return null;
   return untilTakeoverMs(
     cluster.electorate,
@@ -455,6 +461,7 @@ export function timingReport(node: LocalNode, kappaSource: string): TimingReport
     lines: [
       ...withDeviceTimes(budgetLines(cluster.times.budgetInput, cluster.times.budget, kappaSource), cluster),
       ...fenceTimes(node, cluster),
+      survivedStall(node, cluster),
       ...heartbeatDiskTimes(node, cluster),
       ...lockTimes([...cluster.peers.values()].map(({ load }) => load)),
     ],

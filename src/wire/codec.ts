@@ -297,6 +297,7 @@ const heartbeat = z.object({
   logVersion: z.exactOptional(count),
   fenceBoundMs: fenceBound,
   protection: shortText,
+  vmUuid: z.exactOptional(shortText),
   seq: count,
   epoch: count,
   enteredEpoch: count,

@@ -286,6 +286,7 @@ export const commandSchema: z.ZodType<Command> = z.discriminatedUnion('type', [
     name: shortText,
     bootId: shortText,
     fenceBoundMs: fenceBound,
+    vmUuid: z.exactOptional(shortText),
   }),
   z.strictObject({ type: z.literal('node-state'), nodeId: count, state: z.enum(['unknown', 'fence', 'gone']) }),
   z.strictObject({
@@ -302,6 +303,7 @@ export const commandSchema: z.ZodType<Command> = z.discriminatedUnion('type', [
     bootId: shortText,
     isEnded: z.exactOptional(z.literal(true)),
   }),
+  z.strictObject({ type: z.literal('node-suspended'), nodeId: count, bootId: shortText }),
   z.strictObject({ type: z.literal('node-forget'), nodeId: count }),
   z.strictObject({ type: z.literal('node-stable'), nodeId: count }),
   z.strictObject({
@@ -363,6 +365,8 @@ const nodeRecord = z.strictObject({
   shutDownBootId: z.exactOptional(shortText),
   unprotected: z.boolean(),
   isEnded: z.exactOptional(z.literal(true)),
+  isSuspended: z.exactOptional(z.literal(true)),
+  vmUuid: z.exactOptional(shortText),
   power: z.exactOptional(z.strictObject({ ...power, phase: z.enum(powerPhases) })),
   crashes: z.exactOptional(count),
 });

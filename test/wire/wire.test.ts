@@ -292,6 +292,7 @@ const examples: { readonly [T in Command['type']]: readonly Omit<Extract<Command
   'node-released': [{ nodeId: 1, bootId: 'b' }],
   'node-protected': [{ nodeId: 1, bootId: 'b' }],
   'node-unprotected': [{ nodeId: 1, bootId: 'b' }],
+  'node-suspended': [{ nodeId: 1, bootId: 'b' }],
   'node-stable': [{ nodeId: 1 }],
   'node-forget': [{ nodeId: 1 }],
   'node-power': [

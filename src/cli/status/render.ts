@@ -220,6 +220,7 @@ function lrmLine(node: NodeStatus, report: StatusReport, paint: Paint, verbose: 
     const remedy = `start its agent, or check that it is powered off, then run ${command}`;
     facts.push(paint('bad', `its resources cannot fail over: ${remedy}`));
   }
+  if (node.isSuspended) facts.push(paint('bad', 'suspended'));
   if (node.power !== null) facts.push(paint('notable', `being powered ${node.power} by its fence devices`));
   if (node.staying.length > 0)
     facts.push(paint('bad', `${list(node.staying.map(({ sid }) => printable(sid)))} cannot leave`));

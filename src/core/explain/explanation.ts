@@ -265,6 +265,7 @@ function whyNotFenced(resource: ServiceRecord, round: Round): string {
   }
   const record = state.nodes[lost];
   const name = round.nameOf(lost);
+  if (record?.isSuspended) return `${name} was paused or saved, and its hypervisor has to power it off first`;
   if (record?.power?.phase === 'off')
     return `${name} has to be fenced first, and its fence devices are powering it off`;
   if (record !== undefined && isFenced(state, lost, record.bootId))

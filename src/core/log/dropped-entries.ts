@@ -13,6 +13,10 @@ export function keepFacts(state: ClusterState, command: Command): void {
     if (node?.bootId === command.bootId)
       state.nodes[node.nodeId] = { ...node, unprotected: true, ...(command.isEnded && { isEnded: true }) };
   }
+  if (command.type === 'node-suspended') {
+    const node = state.nodes[command.nodeId];
+    if (node?.bootId === command.bootId) state.nodes[node.nodeId] = { ...node, isSuspended: true };
+  }
   if (command.type === 'cluster-version') {
     state.clusterVersion = Math.max(state.clusterVersion ?? 0, command.version);
     if (command.clusterId !== undefined) state.clusterId ??= command.clusterId;
@@ -28,6 +32,7 @@ function keepRegistration(
   if (old?.fencedBootIds.includes(bootId)) return;
   const unprotected = old?.bootId === bootId && old.unprotected;
   const registration = { nodeId, name, bootId, fenceBoundMs, unprotected, releasedBootId: null };
-  const { isEnded: _, ...kept } = old ?? { fencedBootIds: [], maintenance: false, isEnded: undefined };
+  const blank = { fencedBootIds: [], maintenance: false, isEnded: undefined, isSuspended: undefined };
+  const { isEnded: _, isSuspended: _wasSuspended, ...kept } = old ?? blank;
   nodes[nodeId] = { ...kept, ...registration, state: 'online' };
 }

@@ -5,7 +5,7 @@
 
 import { neededSilenceMs } from '../fencing/takeover.js';
 import { isShutDown, tookPart } from '../state/cluster-shutdown.js';
-import { type NodeRecord, provedDead } from '../state/cluster-state.js';
+import { type NodeRecord, provedDead, selfFences } from '../state/cluster-state.js';
 import { hasDevice, isQuorum } from '../state/electorate.js';
 import { provingLevels } from '../state/fence-devices.js';
 import type { ManagerInput } from './input.js';
@@ -63,8 +63,7 @@ export function powerFencingLimitMs(node: NodeRecord, input: ManagerInput): numb
   const { state, electorate, members, silences, leaseMsOf } = input;
   const isPossible = provingLevels(state, node.nodeId, node.bootId).length > 0;
   if (!isPossible) return null;
-  // Nothing resets an unprotected node.
-  if (node.unprotected) return powerLimitMs;
+  if (!selfFences(node)) return powerLimitMs;
   const silenceMs = Math.max(0, ...(silences.get(node.nodeId) ?? []).map((report) => report.silenceMs));
   const needsDevice = hasDevice(electorate) && !isQuorum(electorate, members.keys());
   const endMs = needsDevice ? neededSilenceMs(electorate, node.fenceBoundMs) : leaseMsOf(node);

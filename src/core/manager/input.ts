@@ -13,6 +13,12 @@ import type { Withdrawal } from '../state/withdrawal.js';
 import type { LeaderState } from './leader.js';
 import type { ResourceIndex } from './resource-index.js';
 
+/**
+ * Why waiting does not prove a lost VM dead. `suspended`: its hypervisor has reported it paused or saved. `unwatched`: it
+ * may have been, because its hypervisor has neither failed nor seen it run for the takeover time.
+ */
+export type Suspicion = 'suspended' | 'unwatched';
+
 export interface ManagerInput {
   readonly state: ClusterState;
   readonly electorate: Electorate;
@@ -48,6 +54,8 @@ export interface ManagerInput {
   readonly fenceSilenceMs: number;
   /** The boots that this node's readings of their fence devices have proved dead. */
   readonly foundOffBootIds?: readonly string[];
+  /** By boot id, the lost VMs that may have been suspended. */
+  readonly suspicions?: ReadonlyMap<string, Suspicion>;
   /** For how long this node has known of the cluster's shutdown or start. Absent if there is none. */
   readonly shutdownAgeMs?: number;
   readonly nowMs: number;

@@ -15,8 +15,9 @@ import { sometimes } from '../marks.js';
 import type { Heartbeat } from '../protocol/messages.js';
 import { isMentioned } from '../state/apply/nodes.js';
 import type { ClusterState, Command, NodeRecord, ServiceRecord } from '../state/cluster-state.js';
-import { holdersOf, isFenced, isSameHost, isWaitedFor, provedDead } from '../state/cluster-state.js';
+import { holdersOf, isFenced, isSameHost, isWaitedFor, provedDead, selfFences } from '../state/cluster-state.js';
 import { isVoter, nodeName } from '../state/electorate.js';
+import { knowsVmNodes } from '../state/needed-version.js';
 import { mayRun } from '../state/service-states.js';
 import { covers } from '../state/withdrawal.js';
 import { isFoundOff, powerFencingLimitMs, presenceOf } from './fence-devices.js';
@@ -46,7 +47,15 @@ function presentNodes(input: ManagerInput): Command[] {
     // it had before; a new node waits until it has one.
     const name = isVoter(electorate, nodeId) ? nodeName(electorate, nodeId) : known?.name;
     if (name === undefined) return [];
-    const up: Command = { type: 'node-up', nodeId, name, bootId, fenceBoundMs };
+    const vmUuid = knowsVmNodes(state) ? heartbeat.vmUuid : undefined;
+    const up: Command = {
+      type: 'node-up',
+      nodeId,
+      name,
+      bootId,
+      fenceBoundMs,
+      ...(vmUuid !== undefined && { vmUuid }),
+    };
     if (known === undefined) return [up];
     // This boot was declared fenced, so the node resets itself or waits for a reboot.
     if (isFenced(state, nodeId, bootId)) return [];
@@ -60,7 +69,7 @@ function presentNodes(input: ManagerInput): Command[] {
       const isNew = known.releasedBootId !== bootId && knowsAllManaged(heartbeat, state);
       return isNew ? [{ type: 'node-released', nodeId, bootId }] : [];
     }
-    if (known.state !== 'online' || known.fenceBoundMs !== fenceBoundMs) return [up];
+    if (known.state !== 'online' || known.fenceBoundMs !== fenceBoundMs || known.vmUuid !== vmUuid) return [up];
     const isEnded = heartbeat.lrm.isEnded === true && state.fenceDevices !== undefined;
     if (heartbeat.lrm.exposed && (!known.unprotected || (isEnded && known.isEnded !== true)))
       return [{ type: 'node-unprotected', nodeId, bootId, ...(isEnded ? { isEnded } : {}) }];
@@ -138,7 +147,7 @@ const togetherMs = 2_000;
 
 /** True if the node will be declared fenced within the next two seconds. Others wait for it. */
 function isNextToBeFenced(node: NodeRecord, input: ManagerInput): boolean {
-  if (node.unprotected) return false;
+  if (!selfFences(node)) return false;
   const untilMs = untilTakeoverMs(input.electorate, input.silences.get(node.nodeId) ?? [], node.fenceBoundMs);
   return untilMs !== null && untilMs > 0 && untilMs <= togetherMs;
 }
@@ -156,14 +165,15 @@ function absentNode(node: NodeRecord, isHolder: boolean, input: ManagerInput): C
   if (!isHolder) return withoutResources(node, input);
   if (node.power === undefined && isFoundOff(node, isHolder, input))
     return { type: 'node-fenced', nodeId, bootId, proof: 'found-off' };
+  const suspicion = input.suspicions?.get(bootId);
+  if (suspicion === 'suspended' && !node.isSuspended) return { type: 'node-suspended', nodeId, bootId };
   const mayBePowerFenced = node.power === undefined && powerFencingLimitMs(node, input) !== null;
   if (mayBePowerFenced && presenceOf(node, isHolder, input) === 'silent')
     return { type: 'node-power', nodeId, bootId, phase: 'off', testedLevel: null };
-  // It had no armed watchdog when it was lost, so nothing resets it. It has to come back, or the operator has to
-  // confirm that it is off.
-  if (node.unprotected) return null;
+  // Nothing resets it in time. It has to come back or be powered off, or the operator has to confirm that it is off.
+  if (!selfFences(node)) return null;
   const reports = input.silences.get(nodeId) ?? [];
-  if (mayDeclareFenced(input.electorate, reports, node.fenceBoundMs)) {
+  if (suspicion === undefined && mayDeclareFenced(input.electorate, reports, node.fenceBoundMs)) {
     sometimes('taken-over');
     return { type: 'node-fenced', nodeId, bootId, proof: 'takeover' };
   }

@@ -190,6 +190,7 @@ function heartbeat(node: LocalNode, cluster: ClusterPart, load: NodeReport | nul
     load,
     // Spreads come last: V8 adds every field that follows one by a slow path.
     ...(replica.stored === null && replica.inheritedEpoch > 0 && { inheritedEpoch: replica.inheritedEpoch }),
+    ...(node.options.vmUuid !== undefined && { vmUuid: node.options.vmUuid }),
     ...(replica.slowSaveMs > 0 && { slowSaveMs: replica.slowSaveMs }),
     ...leadershipFieldsOf(node, cluster),
     ...lineageOf(replica),

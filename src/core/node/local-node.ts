@@ -63,6 +63,8 @@ export interface NodeOptions extends LogOptions {
   readonly watchdog: WatchdogFacts | null;
   /** A label for how well the watchdog protects this node. */
   readonly protectionLabel: string;
+  /** See `NodeRecord`. Absent unless this node is a VM. */
+  readonly vmUuid?: string;
   /** Why no resource may run on this node, whatever corosync says; null if they may. */
   readonly refusal: string | null;
   /** Another HA manager is in charge, which would reset this node if its corosync stopped. Absent if not. */

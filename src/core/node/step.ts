@@ -29,6 +29,7 @@ import { afterDiskPulse, beforeHearing } from './fence-devices/hearing.js';
 import { onPing, sendPings } from './fence-devices/pings.js';
 import { continuePowerCycles } from './fence-devices/power-cycles.js';
 import { untilReadingMs } from './fence-devices/power-off.js';
+import { watchLostVms } from './fence-devices/suspension.js';
 import { resetIfFenced } from './fenced-boot.js';
 import { limitEchoes } from './grants.js';
 import { onDiskPulse, writeDiskPulse } from './heartbeat-disk/exchange.js';
@@ -397,8 +398,9 @@ function afterEvent(turn: Turn): void {
   noteProgress(turn);
   // Before `manage`, which reads the age of the shutdown, and `act`. It reads the progress.
   withLrm(turn, followClusterShutdown);
-  // Before `manage`, which uses what it has found.
+  // Before `manage`, which uses what they have found.
   contain(turn, 'fence-devices', 'readings', readSilentNodes);
+  contain(turn, 'fence-devices', 'hypervisors', watchLostVms);
 
   // These five propose only while nothing awaits its commit (`isSettledLeader`), so their order is their priority. A new cluster
   // needs its version before the manager's first decision.

@@ -194,6 +194,8 @@ export interface Heartbeat extends Versioned, Lineage, Activity {
   readonly fenceBoundMs: number;
   /** A label for how well the watchdog protects this node. */
   readonly protection: string;
+  /** See `NodeRecord`. Absent unless this node is a VM. */
+  readonly vmUuid?: string;
   /** Counts the heartbeats of this incarnation, from 1. */
   readonly seq: number;
   /** Epoch of the view that the sender is in; 0 if it is in none. */

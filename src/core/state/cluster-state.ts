@@ -102,6 +102,13 @@ export interface NodeRecord {
   readonly unprotected: boolean;
   /** An operator has stopped its agent, and its resources should keep running. Absent if not. */
   readonly isEnded?: true;
+  /**
+   * Its hypervisor has reported it paused or saved since it was lost. Its watchdog and its clocks stood still for an
+   * unknown time, so it cannot be declared fenced by waiting. Absent if not.
+   */
+  readonly isSuspended?: true;
+  /** If the node is a VM, its UUID, or empty if the firmware has none. Absent before cluster version 5. */
+  readonly vmUuid?: string;
   /** Absent unless fence devices are power-cycling it. */
   readonly power?: PowerCycle;
   /**
@@ -109,6 +116,11 @@ export interface NodeRecord {
    * never.
    */
   readonly crashes?: number;
+}
+
+/** True if a watchdog resets the node within its fence bound, so that waiting proves it dead. */
+export function selfFences({ unprotected, isSuspended }: Pick<NodeRecord, 'unprotected' | 'isSuspended'>): boolean {
+  return !unprotected && isSuspended !== true;
 }
 
 /** Earlier failures and moves that later decisions take into account. */
@@ -390,6 +402,7 @@ export type SingleCommand =
       readonly name: string;
       readonly bootId: string;
       readonly fenceBoundMs: number;
+      readonly vmUuid?: string;
     }
   | { readonly type: 'node-state'; readonly nodeId: number; readonly state: 'unknown' | 'fence' | 'gone' }
   | {
@@ -430,6 +443,8 @@ export type SingleCommand =
    * used where there are fence devices, because older agents do not know it.
    */
   | { readonly type: 'node-unprotected'; readonly nodeId: number; readonly bootId: string; readonly isEnded?: true }
+  /** Its hypervisor reports the lost node as paused or saved. */
+  | { readonly type: 'node-suspended'; readonly nodeId: number; readonly bootId: string }
   | { readonly type: 'node-forget'; readonly nodeId: number }
   /** The node has been up for so long that its earlier crashes no longer count. */
   | { readonly type: 'node-stable'; readonly nodeId: number }

@@ -1,13 +1,13 @@
 /** Fence devices control a node's power (§2.7). These are their records in the log. */
 
-/** A BMC or a PDU outlet, and how to reach it. */
+/** A BMC, a PDU outlet or the hypervisor of a node that is a VM, and how to reach it. */
 export interface FenceDevice {
   /** `NODE/NUMBER`, for instance `node3/1`. */
   readonly id: string;
   readonly nodeId: number;
   /** The devices of the lowest level are used first. All devices of a level power the node off together. */
   readonly level: number;
-  /** The fence agent, for instance `fence_ipmilan`. */
+  /** The fence agent, for instance `fence_ipmilan`, or one of `hypervisorAgents`. */
   readonly agent: string;
   readonly parameters: Readonly<Record<string, string>>;
   /**
@@ -39,11 +39,30 @@ export interface PowerStep extends Omit<PowerCycle, 'phase'> {
 
 export type PowerAction = 'on' | 'off' | 'status';
 
+/** `suspended`: a VM that is paused or saved. It runs nothing now, and its boot has not ended. */
+export type PowerState = 'on' | 'off' | 'suspended';
+
+export interface PowerReading {
+  readonly power: PowerState;
+  /** A BMC has found the node off when it was told to power it off. */
+  readonly wasOff?: true;
+  /** The host that a hypervisor has the VM on. */
+  readonly host?: string;
+}
+
 /**
  * The state that a device has read back after an action. With a problem, nothing is known: the action may still have
  * taken effect. The problem is a clause about the device, with its remedy.
  */
-export type PowerAnswer = { readonly power: 'on' | 'off' } | { readonly problem: string };
+export type PowerAnswer = PowerReading | { readonly problem: string };
+
+/** The devices that can tell a suspended node from one that is off. They never power a suspended node on. */
+export const hypervisorAgents = ['libvirt', 'proxmox-ve'] as const;
+export type HypervisorAgent = (typeof hypervisorAgents)[number];
+
+export function isHypervisor(agent: string): agent is HypervisorAgent {
+  return hypervisorAgents.some((each) => each === agent);
+}
 
 interface Devices {
   readonly fenceDevices?: Readonly<Record<string, FenceDevice>>;
@@ -76,8 +95,18 @@ export function provingLevels(state: Devices, nodeId: number, bootId: string): F
   );
 }
 
+/** Returns the validated hypervisors of this boot of the node. */
+export function hypervisorsOf(state: Devices, nodeId: number, bootId: string): FenceDevice[] {
+  return provingLevels(state, nodeId, bootId)
+    .flat()
+    .filter(({ agent }) => isHypervisor(agent));
+}
+
 /** Parameters that do not affect which host a device controls. */
-const credentials: ReadonlySet<string> = new Set(['username', 'login', 'password', 'passwd', 'cipher', 'privlvl']);
+const credentials: ReadonlySet<string> = new Set([
+  ...['username', 'login', 'password', 'passwd', 'cipher', 'privlvl'],
+  ...['private_key', 'known_hosts', 'fingerprint', 'certificate'],
+]);
 
 /** True if the changed device controls the same host as before, so that it need not be validated again. */
 export function controlsSameHost(
@@ -91,7 +120,14 @@ export function controlsSameHost(
 }
 
 /** The parameters that together identify a device's target, each with its old name. */
-const addresses = [['ip', 'ipaddr'], ['ipport'], ['plug', 'port'], ['systems_uri', 'systems-uri'], ['target']];
+const addresses = [
+  ['ip', 'ipaddr'],
+  ['ipport'],
+  ['plug', 'port'],
+  ['systems_uri', 'systems-uri'],
+  ['target'],
+  ['uuid'],
+];
 
 export function addressOf(parameters: DeviceSettings['parameters']): string {
   return JSON.stringify(addresses.map((names) => names.map((name) => parameters[name] ?? '').join('')));

@@ -4,6 +4,7 @@
  */
 
 import type { ClusterState, Command } from './cluster-state.js';
+import { isHypervisor } from './fence-devices.js';
 import {
   clusterOptions,
   guestAgentProbe,
@@ -63,6 +64,7 @@ const commandsSince: Readonly<Record<Command['type'], number>> = {
   'service-drbd-changed': 4,
   'service-probe': 5,
   'service-change-applied': 5,
+  'node-suspended': 5,
 };
 
 export const forcedQuorumSince = commandsSince['quorum-forced'];
@@ -119,6 +121,13 @@ export function defersChanges({ clusterVersion = 0 }: ClusterState): boolean {
 /** True if the definition of a VM may hold its snapshots, checkpoints and seed, and a `ServiceRecord` `mayBeResized`. */
 export function carriesVmState({ clusterVersion = 0 }: ClusterState): boolean {
   return clusterVersion >= 5;
+}
+
+const hypervisorNeed: Need = { version: commandsSince['node-suspended'], feature: 'fencing through a hypervisor' };
+
+/** True if a `NodeRecord` may have a `vmUuid`. */
+export function knowsVmNodes({ clusterVersion = 0 }: ClusterState): boolean {
+  return clusterVersion >= hypervisorNeed.version;
 }
 
 /** The version that introduced `isProbing` in a `ServiceRecord`. */
@@ -214,7 +223,11 @@ function needsOfFields(command: Command): Need[] {
       if (command.endsMaintenance)
         return [{ version: ownValidationSince, feature: 'the validation of this node by itself' }];
       return [{ version: commandsSince[command.type], feature: 'fence devices' }];
+    case 'node-up':
+      return command.vmUuid === undefined ? [] : [hypervisorNeed];
     case 'fence-device-set':
+      if (isHypervisor(command.device.agent)) return [hypervisorNeed];
+      return [{ version: commandsSince[command.type], feature: 'fence devices' }];
     case 'fence-device-remove':
       return [{ version: commandsSince[command.type], feature: 'fence devices' }];
     case 'node-fenced':

@@ -47,6 +47,7 @@ const proposers: Readonly<Record<Exclude<Command['type'], 'node-fenced' | 'node-
   'node-released': 'leader',
   'node-protected': 'leader',
   'node-unprotected': 'leader',
+  'node-suspended': 'leader',
   'node-forget': 'leader',
   'node-stable': 'leader',
   'fence-device-judged': 'leader',

@@ -60,6 +60,12 @@ export function hypervisorOf(root = '/'): string | null {
   return firmware || read('/sys/hypervisor/type') || 'unknown hypervisor';
 }
 
+/** Returns the UUID by which the hypervisor knows this node; empty if the firmware has none, null if this is no VM. */
+export function vmUuidOf(root = '/'): string | null {
+  if (hypervisorOf(root) === null) return null;
+  return /^[\da-f-]{36}$/.exec(readText(join(root, '/sys/class/dmi/id/product_uuid')).toLowerCase())?.[0] ?? '';
+}
+
 /** Returns the host's clocks and Node's timers. */
 export function createHostClock(native: Pick<WatchdogNative, 'boottimeMs'>): Clock {
   return {

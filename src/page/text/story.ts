@@ -293,6 +293,10 @@ function aboutLost(node: NodeView, view: Facts): Story {
   const offer = bringBack(node);
   const had = view.services.filter((service) => service.node === name && (view.isLive || service.runsOn === null));
   const what = had.length === 0 ? 'its resources' : names(had);
+  if (node.isSuspended) {
+    const more = 'It would run them again if it were resumed, so its hypervisor has to power it off first.';
+    return plainStory(`${name} is suspended, and ${what} ${verb(had, 'wait')} until it is off`, more);
+  }
   if (isBeingPowerFenced(node)) {
     const start = `${state}. ${what} ${verb(had, 'start')} elsewhere`;
     if (!view.isLive) return plainStory(`${start} soon`, 'Its fence device has to confirm first that it is off.');

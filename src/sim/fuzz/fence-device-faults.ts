@@ -7,6 +7,7 @@ import { blankRecord } from '../../core/log/log.js';
 import type { DurableRecord } from '../../core/protocol/durable-record.js';
 import { emptyState } from '../../core/state/cluster-state.js';
 import type { FenceDevice } from '../../core/state/fence-devices.js';
+import { protocolVersion } from '../../core/versions.js';
 import type { TimedFault } from '../faults.js';
 import { Random } from '../world/time.js';
 import type { FuzzPlan } from './plan.js';
@@ -53,15 +54,16 @@ function test(node: number, atMs: number, random: Random): TimedFault[] {
 }
 
 /** Returns what all nodes have stored at the beginning. */
-export function recordWithDevices(): DurableRecord {
+export function recordWithDevices(areHypervisors = false): DurableRecord {
   const devices = Array.from({ length: mostNodes }, (_, i) => i + 1).flatMap((nodeId): FenceDevice[] => {
-    const agent = 'fence_ipmilan';
+    const agent = areHypervisors ? 'libvirt' : 'fence_ipmilan';
     const common = { nodeId, agent, problem: '' };
     return [
       { ...common, id: `node${nodeId}/1`, level: 1, parameters: { ip: 'liar' }, machine: null },
       { ...common, id: `node${nodeId}/2`, level: 2, parameters: { ip: `node${nodeId}` }, machine: `machine${nodeId}` },
     ];
   });
-  const state = { ...emptyState(), fenceDevices: Object.fromEntries(devices.map((device) => [device.id, device])) };
+  const fenceDevices = Object.fromEntries(devices.map((device) => [device.id, device]));
+  const state = { ...emptyState(), fenceDevices, ...(areHypervisors && { clusterVersion: protocolVersion }) };
   return { ...blankRecord(false), valid: true, snapshot: { index: 1, state }, commitIndex: 1 };
 }

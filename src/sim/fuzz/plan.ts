@@ -27,6 +27,8 @@ export interface FuzzPlan {
   readonly hasPulseDisk?: boolean;
   /** The nodes have fence devices, see fence-device-faults.ts. */
   readonly hasFenceDevices?: boolean;
+  /** The nodes are VMs, and those devices are their hypervisors, see vm-nodes.ts. */
+  readonly hasHypervisors?: boolean;
   /** VMs need storage and a network, see health-faults.ts. */
   readonly hasSupplies?: boolean;
   /** One resource is on DRBD, see drbd-faults.ts. */

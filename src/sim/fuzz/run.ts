@@ -115,7 +115,7 @@ class FuzzRun {
         plan.faults.some(({ fault }) => fault.kind === 'disk-location' || (fault.kind === 'unfit' && fault.isReported)),
       drbd: plan.drbd,
       monitorsHealth: plan.hasSupplies ?? false,
-      ...(plan.hasFenceDevices ? { initial: recordWithDevices() } : {}),
+      ...(plan.hasFenceDevices ? { initial: recordWithDevices(plan.hasHypervisors) } : {}),
       resources: () => ({ migrateMs: plan.migrateMs, ...plan.behaviour }),
       // The delay in the unit, and the start of Node.
       restartAgentMs: [400, 1_200],

@@ -22,6 +22,7 @@ import { withReplicaFaults } from './replica-faults.js';
 import { withTrials } from './trials/draw.js';
 import { withBackups, withMigrationBlockers, withUnfitNodes } from './unfit-nodes.js';
 import { withUnmanagedGuests } from './unmanaged-guests.js';
+import { withVmNodes } from './vm-nodes.js';
 import { type Workload, withWorkloads } from './workloads.js';
 
 /** What every seed has, whatever it draws. */
@@ -73,7 +74,7 @@ export function swarmPlan(seed: number, mix: FuzzMix = {}): FuzzPlan {
   plan = withOptions(outage?.prepare?.(plan) ?? plan, drawn, random);
   plan = outage === undefined ? withStorm(plan, random) : withOutages(plan, outage, random);
   if (hasDefaultBound && !drawn.hasOlderAgents && random.chance(0.25)) plan = withBoundChanges(plan, random);
-  if (outage?.isAlone !== true) plan = withDrbd(withReplicaFaults(plan), mix.hasDrbd);
+  if (outage?.isAlone !== true) plan = withDrbd(withReplicaFaults(withVmNodes(plan)), mix.hasDrbd);
   if (outage?.isAlone !== true)
     plan = withUnmanagedGuests(
       withBackups(withMigrationBlockers(withUnfitNodes(withAdministration(withEpisodes(plan))))),

@@ -53,6 +53,7 @@ export const excuses = {
   'quorum-just-lost': 'the node that sent the power-off could not yet know that it had lost quorum',
   'unheard-boot':
     'the power-off hit a later boot that the sender had not begun, and to its BMC a booting server looks like a hung one',
+  'hypervisor-refuses': 'the lost node may have been suspended, and its hypervisor has not been able to power it off',
   'no-power-path': 'no healthy agent knows of the power cycle, or the BMC has not worked for long enough',
 
   // Evacuation.

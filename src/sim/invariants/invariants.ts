@@ -8,6 +8,7 @@ import { isDeepStrictEqual } from 'node:util';
 import type { DurableRecord } from '../../core/protocol/durable-record.js';
 import type { Entry, Snapshot } from '../../core/protocol/messages.js';
 import { apply } from '../../core/state/apply/apply.js';
+import type { Command } from '../../core/state/cluster-state.js';
 import { type ApplyResult, type ClusterState, emptyState, type ServiceRecord } from '../../core/state/cluster-state.js';
 import type { Electorate } from '../../core/state/electorate.js';
 
@@ -92,7 +93,7 @@ export interface InvariantsInput {
   readonly peersOf: (nodeId: number) => readonly Machine[];
   readonly onViolation: (violation: Violation) => void;
   readonly onCommitted: (entry: Entry, result: ApplyResult) => void;
-  readonly onDeclared: (nodeId: number, bootId: string, index: number) => void;
+  readonly onDeclared: (command: Command & { type: 'node-fenced' }, index: number) => void;
 }
 
 const limits = { violations: 1_000, historyPerService: 64, forceMs: 60_000 } as const;
@@ -316,7 +317,7 @@ export class Invariants {
     this.#noteServices(entry.index, this.#touched(entry.command));
     this.#input.onCommitted(entry, result);
     const { command } = entry;
-    if (command.type === 'node-fenced' && result.ok) this.#declared(command.nodeId, command.bootId, entry.index);
+    if (command.type === 'node-fenced' && result.ok) this.#declared(command, entry.index);
     if (command.type === 'node-released' && result.ok) this.#released(command.nodeId, command.bootId);
   }
 
@@ -379,8 +380,9 @@ export class Invariants {
     this.violate('state-differs', `${node.name} has a state at entry ${index} that does not follow from the log`);
   }
 
-  #declared(nodeId: number, bootId: string, index: number): void {
-    this.#input.onDeclared(nodeId, bootId, index);
+  #declared(command: Command & { type: 'node-fenced' }, index: number): void {
+    const { nodeId, bootId } = command;
+    this.#input.onDeclared(command, index);
     const node = this.#alive(nodeId, bootId);
     if (node === undefined || node.isDelayed) return;
     this.exercised.add('fenced-alive');

@@ -48,6 +48,8 @@ const fuzzRules = [
   'shot-alive',
   /** A node that a fence device has powered off stays off. */
   'left-off',
+  /** A node is declared fenced, although its hypervisor could have told that it was only suspended. */
+  'fenced-while-suspended',
   /** A node was powered on although it is in maintenance, or long after its power cycle. */
   'powered-on-wrongly',
   /** A working fence device has failed its validation. */

@@ -160,6 +160,7 @@ export class AgentWiring {
       fenceBoundMs: this.#host.options.followsBoundOption ? null : this.#host.fenceBoundMs,
       watchdog: this.#host.watchdog === null ? null : { kappa: isKappaLogged, minTimeoutS, maxTimeoutS, active },
       protectionLabel: this.#host.watchdog === null ? 'UNPROTECTED (no watchdog)' : 'protected',
+      ...(this.#host.options.isVm && { vmUuid: `vm-of-node${this.#host.options.nodeId}` }),
       refusal: this.#host.watchdog === null ? 'there is no watchdog' : null,
       migratesLive: this.#world.resourceTypes.filter(migratesLive),
       aside: this.aside,

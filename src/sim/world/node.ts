@@ -72,6 +72,7 @@ export class SimNode implements Machine {
   #resumedMs = Number.NEGATIVE_INFINITY;
   /** What the pause has stopped, and was not stopped before. */
   #paused = { agent: false, corosync: false };
+  #wasSaved = false;
   readonly #running = new Set<string>();
   readonly #byHand = new Set<string>();
   readonly #busyUntilMs = new Map<string, number>();
@@ -288,8 +289,9 @@ export class SimNode implements Machine {
   }
 
   /** Stops the whole node with its clocks and its watchdog, as a hypervisor does with a VM. */
-  pause(): void {
+  pause(isSaved = false): void {
     if (!this.up || this.isPaused) return;
+    this.#wasSaved = isSaved;
     this.#paused = { agent: this.#process?.state.stopped === false, corosync: this.corosync.state === 'running' };
     this.#timers.pause();
     this.stopAgent();
@@ -313,6 +315,10 @@ export class SimNode implements Machine {
 
   get isPaused(): boolean {
     return this.#timers.isPaused;
+  }
+
+  get isSaved(): boolean {
+    return this.isPaused && this.#wasSaved;
   }
 
   get isDelayed(): boolean {

@@ -3,7 +3,7 @@
 import type { AgentPorts } from '../../agent/agent.js';
 import type { DurableRecord } from '../../core/protocol/durable-record.js';
 import type { Entry, Message } from '../../core/protocol/messages.js';
-import type { ApplyResult } from '../../core/state/cluster-state.js';
+import type { ApplyResult, FencingProof } from '../../core/state/cluster-state.js';
 import type { Clock } from '../../ports/clock.js';
 import type { Violation } from '../invariants/invariants.js';
 import type { DrbdOptions } from './drbd.js';
@@ -101,6 +101,8 @@ export interface SimNodeOptions {
   readonly hasNoWatchdog?: boolean;
   /** corosync.conf lists it as a witness. It has no access to the heartbeat disk. */
   readonly isWitness?: boolean;
+  /** Its agent knows that it runs in a VM. */
+  readonly isVm?: boolean;
   /** Default: that of the world. */
   readonly saveMs?: Range;
   /** Called for each run of the agent, to keep its incidents. */
@@ -184,6 +186,7 @@ export interface Declaration {
   readonly nodeId: number;
   readonly bootId: string;
   readonly index: number;
+  readonly proof: FencingProof;
 }
 
 export type BegunOperation = Pick<OperationCall, 'nodeId' | 'sid' | 'operation'>;

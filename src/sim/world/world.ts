@@ -543,8 +543,8 @@ export class World {
       peersOf: (nodeId) => this.node(nodeId).corosync.groupView.map((member) => this.node(member.nodeId)),
       onViolation: (violation) => observer?.violation?.(violation),
       onCommitted: (entry, result) => observer?.committed?.(entry, result),
-      onDeclared: (nodeId, bootId, index) => {
-        const declaration = { atMs: this.nowMs, nodeId, bootId, index };
+      onDeclared: ({ nodeId, bootId, proof }, index) => {
+        const declaration = { atMs: this.nowMs, nodeId, bootId, index, proof };
         this.declarations.push(declaration);
         observer?.declared?.(declaration);
       },

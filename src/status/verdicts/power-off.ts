@@ -101,6 +101,7 @@ function checkLost(report: StatusReport, node: NodeStatus, remaining: readonly s
   const { name, unprotected, takeoverInMs, failover } = node;
   if (remaining.length === 0) return checkQuorum(report, node, `${name} is unreachable, and no resource is left on it`);
   const risk = `${name} is unreachable, and may still run ${list(remaining)}`;
+  if (node.isSuspended) return waits(`${risk} until its hypervisor has powered it off, because it was paused or saved`);
   if (unprotected) {
     const remedy = `bring it back, or power it off and run 'holdfast confirm-off ${name} --yes'`;
     return refuses(`${risk}, which cannot fail over because no watchdog resets ${name}: ${remedy}`);

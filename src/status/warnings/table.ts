@@ -24,6 +24,7 @@ import { migrationNetworkWarnings } from '../migration-network.js';
 import { observingWarning, proxmoxWarnings } from '../proxmox.js';
 import { bugWarnings, leadershipWarnings, logConflicts, slowDiskWarnings } from '../replicas.js';
 import { versionWarnings } from '../upgrade.js';
+import { suspendedWarnings, vmWarning } from '../vm-nodes.js';
 import * as nodes from './nodes.js';
 import * as notices from './notices.js';
 import * as quorum from './quorum.js';
@@ -62,7 +63,7 @@ export const warningTable = {
   'no-watchdog': { about: 'watchdog', level: 'problem', find: watchdog.warningFor('UNPROTECTED (no watchdog)'), notify: notices.unprotected },
   'watchdog-unproved': { about: 'watchdog', level: 'problem', find: watchdog.warningFor('UNPROTECTED (unvalidated)', 'UNPROTECTED (emulated)'), notify: lastingOnNode('relies on a watchdog that is not known to reset it') },
   'watchdog-weak': { about: 'watchdog', level: 'warning', find: watchdog.warningFor('protected', 'protected (not by hardware)', 'protected (hardware not validated)'), notify: lastingOnNode('is not fully protected by its watchdog') },
-  'node-is-vm': { about: 'watchdog', level: 'note', find: watchdog.vmWarning, notify: 'it is advice' },
+  'node-is-vm': { about: 'watchdog', level: 'note', find: vmWarning, notify: 'it is advice' },
 
   'corosync-unreachable': { about: 'corosync', level: 'problem', find: quorum.notConnected, notify: notices.noQuorum },
   'corosync-key-differs': { about: 'corosync', level: 'problem', find: inCluster((cluster, { otherKeyIds = [] }) => keyWarning(cluster, otherKeyIds)), notify: lasting('The nodes have different corosync keys') },
@@ -113,6 +114,7 @@ export const warningTable = {
 
   'node-replaced': { about: 'nodes', level: 'warning', find: inCluster(nodes.newcomerWarnings), notify: lasting('A new host gets no resources') },
   'node-unfenceable': { about: 'nodes', level: 'problem', find: ({ node }) => nodes.exposedWarnings(node), notify: 'node-unprotected or node-lost is sent' },
+  'node-suspended': { about: 'nodes', level: 'problem', find: ({ node }) => suspendedWarnings(node), notify: lasting('A failover waits for a suspended node to be powered off', 60) },
   'node-fenced': { about: 'quorum', level: 'problem', find: inCluster((cluster) => mayBeReset(cluster) && problem('this node was declared fenced, and is about to be reset')), notify: 'the other nodes send node-fenced' },
   'reboot-required': { about: 'nodes', level: 'problem', find: inCluster(nodes.rebootWarnings), notify: notices.reboot },
   'removal-stuck': { about: 'services', level: 'problem', find: ({ node }) => resources.removalWarnings(node), notify: lasting('A removed resource cannot be stopped', 300) },

@@ -2,7 +2,7 @@
 
 import { type Problem, prefixed, problem } from '../../core/problem.js';
 import type { KeeperStats, Protection } from '../../ports/watchdog.js';
-import { presentProtection, type ReportInput } from '../input.js';
+import { presentProtection } from '../input.js';
 import { meaningOf } from '../protection.js';
 import type { Row } from './row.js';
 
@@ -19,12 +19,6 @@ export function warningFor(...labels: readonly Protection[]): Row['find'] {
   };
 }
 
-export function vmWarning(input: ReportInput): Problem | false {
-  const { hypervisor, watchdog } = input;
-  const needsWatchdog = meaningOf(presentProtection(input)).kind !== 'not-needed';
-  return needsWatchdog && watchdog?.kind === 'kernel' && hypervisor !== null && pauseWarning(hypervisor);
-}
-
 /** Returns a warning for each permission that the watchdog thread lacks, with the possible consequence. */
 export function keeperWeaknesses({ realtime, memoryLocked }: KeeperStats): Problem[] {
   const lacks = [
@@ -37,13 +31,6 @@ export function keeperWeaknesses({ realtime, memoryLocked }: KeeperStats): Probl
       ),
   ];
   return lacks.filter((line) => line !== false);
-}
-
-export function pauseWarning(hypervisor: string): Problem {
-  return problem(
-    `this node is a VM (${hypervisor})`,
-    'never pause it, because neither its watchdog nor its clocks notice a pause, and its resources would then run twice',
-  );
 }
 
 /** Returns a warning about what this node's watchdog does not protect against; null if the protection is complete. */

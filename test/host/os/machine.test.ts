@@ -1,7 +1,7 @@
 import { chmodSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import t from 'tap';
-import { endingIn, endingUnderWay, hypervisorOf, shutdownIn } from '../../../src/host/os/machine.js';
+import { endingIn, endingUnderWay, hypervisorOf, shutdownIn, vmUuidOf } from '../../../src/host/os/machine.js';
 
 t.test("a reboot or power-off is found among systemd's jobs", (t) => {
   t.equal(shutdownIn('  77 holdfast.service stop  running\n  80 reboot.target    start waiting\n'), 'reboot');
@@ -60,5 +60,10 @@ t.test('a VM is recognised', (t) => {
   t.equal(machine('vmx', 'Supermicro', 'SYS-510P'), null, 'a host that can run VMs');
   t.equal(machine('hypervisor', 'Dell Inc.', 'PowerEdge', 'control_d'), null, 'the first domain of Xen');
   t.equal(hypervisorOf(t.testdir({})), null);
+  const uuidIn = (id: Record<string, string>) => vmUuidOf(t.testdir({ sys: { class: { dmi: { id } } } }));
+  const uuid = '3b0f5c1e-7a42-4c8d-9e10-2f6a8d4b7c01';
+  t.equal(uuidIn({ sys_vendor: 'QEMU', product_uuid: `${uuid.toUpperCase()}\n` }), uuid);
+  t.equal(uuidIn({ sys_vendor: 'QEMU' }), '');
+  t.equal(uuidIn({ sys_vendor: 'Dell Inc.', product_uuid: uuid }), null);
   t.end();
 });

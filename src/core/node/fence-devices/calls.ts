@@ -41,13 +41,13 @@ export function failuresOf({ sentMs, limitMs, calls }: Round, wanted: 'on' | 'of
   return calls.flatMap(({ device, answer }): Failure[] => {
     if (answer === null) return [{ device, problem: 'is not responding: check the network path to it' }];
     if ('problem' in answer) return [{ device, problem: answer.problem }];
-    return answer.power === wanted ? [] : [{ device, problem: null }];
+    return answer.power === wanted ? [] : [{ device, problem: null, power: answer.power }];
   });
 }
 
 /** Returns the failure as a clause that begins with the id of the device. */
-export function describe({ device, problem }: Failure, wanted: 'on' | 'off'): string {
-  return `${device.id} ${problem ?? `reports that the node is ${wanted === 'on' ? 'off' : 'on'}`}`;
+export function describe({ device, problem, power }: Failure): string {
+  return `${device.id} ${problem ?? `reports that the node is ${power}`}`;
 }
 
 /** Returns the delay after all levels have failed this many times. */

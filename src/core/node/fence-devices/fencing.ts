@@ -6,9 +6,9 @@
 import { type Presence, powerFencingLimitMs, presenceOf } from '../../manager/fence-devices.js';
 import { sometimes } from '../../marks.js';
 import { notice } from '../../protocol/effects.js';
-import { type Command, holdersOf, type NodeRecord } from '../../state/cluster-state.js';
+import { type Command, holdersOf, type NodeRecord, selfFences } from '../../state/cluster-state.js';
 import { hasDevice } from '../../state/electorate.js';
-import { provingLevels } from '../../state/fence-devices.js';
+import { isHypervisor, provingLevels } from '../../state/fence-devices.js';
 import { list } from '../../text.js';
 import type { Turn } from '../local-node.js';
 import { managerInput } from '../manager-turn.js';
@@ -22,6 +22,8 @@ import { presentBootId, vanishMs } from './presence.js';
 
 /** If a level has not answered by then, the next one is tried as well. The first may still succeed sooner. */
 const escalateMs = 15_000;
+/** Only a power-off ends the wait for a suspended node, so it follows soon after its hypervisor has stopped refusing. */
+const suspendedRetryMs = 15_000;
 
 /** Returns the resulting commands for the log. */
 export function continueFencing(turn: Turn, record: NodeRecord, job: PowerJob): Command[] {
@@ -38,8 +40,12 @@ export function continueFencing(turn: Turn, record: NodeRecord, job: PowerJob): 
 function follow(turn: Turn, { nodeId, name }: NodeRecord, attempt: PowerOff): void {
   const hadFailed = attempt.firstFailed !== null;
   continuePowerOff(turn, attempt);
+  const powerOn = turn.cluster.power.powerOns.get(nodeId);
+  if (powerOn !== undefined) powerOn.hasCutPower ||= attempt.hasCutPower;
   for (const failure of hadFailed ? [] : attempt.failures) {
-    const text = `${name} could not be powered off: the fence device ${describe(failure, 'off')}`;
+    // A hypervisor's refusal is final, and the failover may be waiting for it. A BMC may still be at work.
+    if (isHypervisor(failure.device.agent)) noteFailures(turn.cluster, [failure], turn.nowMs);
+    const text = `${name} could not be powered off: the fence device ${describe(failure)}`;
     notice(turn.effects, 'node', 'warn', text, { nodeId });
   }
 }
@@ -74,13 +80,13 @@ function tryLevels(turn: Turn, record: NodeRecord, job: PowerJob): Command[] {
   // A validation may power this node off in a moment, leaving no node to power the other one on.
   if (presence === 'heard' || node.log.committed.nodes[cluster.selfId]?.power?.testedLevel != null) return [];
   // It may be booting now. The reboot or the takeover time proves the old boot dead, unless no watchdog guarded that.
-  if (cluster.power.powerOns.get(nodeId)?.isUndone && !record.unprotected) return [];
+  if (cluster.power.powerOns.get(nodeId)?.isUndone && selfFences(record)) return [];
   const levels = provingLevels(node.log.committed, nodeId, bootId);
   // With a quorum device, the command may coincide with the node's own reset, which reads as `off`. That is not a
   // device failure.
   const hasMetReset = tried === 1 && hasDevice(cluster.electorate) && last?.firstFailed?.cameBackOn === true;
   const pauseMs = tried > 0 && tried % levels.length === 0 && !hasMetReset ? retryPauseMs(tried / levels.length) : 0;
-  if (waitedMs < pauseMs) return [];
+  if (waitedMs < (record.isSuspended ? Math.min(pauseMs, suspendedRetryMs) : pauseMs)) return [];
   const devices = levels[tried % levels.length] ?? [];
   const earlier = attempts.find((attempt) => attempt.devices[0]?.level === devices[0]?.level);
   if (earlier !== undefined && !isFailing(earlier)) return [];

@@ -4,7 +4,7 @@
  * reading harms nobody.
  *
  * Invariant: a reading counts only for the boot that the log had before it was sent. That boot cannot outlive a moment
- * in which its host was off, so the proof never expires.
+ * in which its host was off, so the proof never expires. A VM that is saved to disk is suspended, not off.
  */
 
 import { overdueMs } from '../../links/links.js';

@@ -1,6 +1,6 @@
 /** The in-memory state of the modules in this directory. None of it survives an agent restart. */
 
-import type { FenceDevice, PowerAnswer, PowerCycle } from '../../state/fence-devices.js';
+import type { FenceDevice, PowerAnswer, PowerCycle, PowerState } from '../../state/fence-devices.js';
 
 /** One action, sent to all devices of a level at once (calls.ts). */
 export interface Round {
@@ -27,6 +27,8 @@ export interface PowerOff {
   failures: readonly Failure[];
   /** The first round that failed; null if none has. With `cameBackOn`, it has read `on` after one that read `off`. */
   firstFailed: { readonly atMs: number; readonly failures: readonly Failure[]; readonly cameBackOn: boolean } | null;
+  /** The command itself has powered the node off, so it was running until then. */
+  hasCutPower: boolean;
   /** Null while it is in progress. */
   result: 'off' | 'failed' | null;
 }
@@ -47,10 +49,24 @@ export interface Readings {
   offReadings: number;
 }
 
+/** The leader's readings of a lost node that is a VM (suspension.ts). */
+export interface Watch {
+  /** The calls in flight. */
+  round: Round | null;
+  nextMs: number;
+  /** Null before the first answer. `suspended` and `off` are final. */
+  found:
+    | { readonly kind: 'suspended' | 'off' | 'unreachable' }
+    | { readonly kind: 'running'; readonly fromMs: number; readonly toMs: number }
+    | null;
+}
+
 export interface Failure {
   readonly device: FenceDevice;
   /** A clause about the device; null if it works and reports the wrong power state. */
   readonly problem: string | null;
+  /** That state. */
+  readonly power?: PowerState;
 }
 
 /** The leader's work on one phase of a power cycle (fencing.ts, validation.ts). */
@@ -78,6 +94,8 @@ export interface PowerOn {
   run: PowerOnRun | null;
   /** This node has powered it on during a stall, before the power-off was proved. */
   isUndone: boolean;
+  /** A command from this agent has powered it off. */
+  hasCutPower: boolean;
 }
 
 export interface PowerOnRun {
@@ -102,6 +120,8 @@ export interface PowerMemory {
   readonly jobs: Map<number, PowerJob>;
   readonly powerOns: Map<number, PowerOn>;
   readonly readings: Map<number, Readings>;
+  /** By boot id. */
+  readonly watches: Map<string, Watch>;
   /** The latest leadership of this node that has checked the power cycles in the log. */
   epoch: number;
   /** Number of calls so far. */
@@ -117,6 +137,7 @@ export function newPowerMemory(): PowerMemory {
     jobs: new Map(),
     powerOns: new Map(),
     readings: new Map(),
+    watches: new Map(),
     epoch: 0,
     calls: 0,
     unanswered: new Map(),

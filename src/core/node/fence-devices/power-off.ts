@@ -9,7 +9,7 @@ import { powerLimitMs } from '../../manager/fence-devices.js';
 import type { FenceDevice } from '../../state/fence-devices.js';
 import type { Turn } from '../local-node.js';
 import { describe, failuresOf, linkOutageMs, send, statusLimitMs } from './calls.js';
-import type { PowerMemory, PowerOff } from './memory.js';
+import type { Call, PowerMemory, PowerOff } from './memory.js';
 
 /** Some BMCs report `off` too early, so it takes two readings, this far apart. */
 export const confirmMs = 1_000;
@@ -23,7 +23,7 @@ export function beginPowerOff(turn: Turn, devices: readonly FenceDevice[], limit
   const round = send(turn, 'off', devices, limitMs);
   return {
     ...{ devices, beganMs: nowMs, round, answeredMs: nowMs },
-    ...{ offReadings: 0, failures: [], firstFailed: null, result: null },
+    ...{ offReadings: 0, failures: [], firstFailed: null, hasCutPower: false, result: null },
   };
 }
 
@@ -37,6 +37,7 @@ export function continuePowerOff(turn: Turn, attempt: PowerOff): void {
   const failures = failuresOf(attempt.round, 'off', nowMs);
   if (failures === null) return;
   const askedAfterMs = attempt.round.sentMs - attempt.beganMs;
+  if (askedAfterMs === 0) attempt.hasCutPower = attempt.round.calls.some(hasPoweredOff);
   Object.assign(attempt, { round: null, answeredMs: nowMs, failures });
   if (failures.length === 0) {
     if (++attempt.offReadings >= neededReadings) attempt.result = 'off';
@@ -46,6 +47,10 @@ export function continuePowerOff(turn: Turn, attempt: PowerOff): void {
   attempt.firstFailed ??= { atMs: nowMs, failures, cameBackOn: isStillOn && attempt.offReadings > 0 };
   if (isStillOn) attempt.offReadings = 0;
   if (askedAfterMs >= powerLimitMs + (isStillOn ? 0 : linkOutageMs)) attempt.result = 'failed';
+}
+
+function hasPoweredOff({ answer }: Call): boolean {
+  return answer !== null && 'power' in answer && answer.power === 'off' && answer.wasOff !== true;
 }
 
 function nextReadingMs({ answeredMs, failures }: PowerOff): number {
@@ -67,7 +72,7 @@ export function whyFailed({ failures, firstFailed, beganMs }: PowerOff): string 
   const early =
     firstFailed !== null && firstFailed.atMs - beganMs < powerLimitMs - confirmMs ? firstFailed.failures : [];
   const clauses = failures.map((failure) => {
-    if (failure.problem !== null) return describe(failure, 'off');
+    if (failure.problem !== null) return describe(failure);
     const { id } = failure.device;
     const slow = `${id} did not power the node off within ${powerLimitMs / 1_000} s, so it is too slow or ignores the command`;
     const problem = early.find(({ device }) => device.id === id)?.problem ?? null;

@@ -18,6 +18,7 @@ import {
   controlsSameHost,
   devicesOf,
   type FenceDevice,
+  isHypervisor,
   levelsOf,
   type PowerCycle,
   provingLevels,
@@ -118,7 +119,7 @@ function powerOnOf({ node, cluster }: Turn, nodeId: number, cycle: PowerCycle): 
     testedLevel === null
       ? provingLevels(node.log.committed, nodeId, bootId).flat()
       : devicesOf(node.log.committed, nodeId).filter(({ level }) => level === testedLevel);
-  const powerOn = { cycle, devices, run: null, isUndone: false };
+  const powerOn = { cycle, devices, run: null, isUndone: false, hasCutPower: false };
   cluster.power.powerOns.set(nodeId, powerOn);
   return powerOn;
 }
@@ -136,10 +137,14 @@ function levelsToUse({ node }: Turn, nodeId: number, { devices }: PowerOn): Fenc
 }
 
 /** Returns why the node must not be powered on, as a clause; null if it may be. */
-function whyLeftAlone({ node: { log } }: Turn, record: NodeRecord, { testedLevel }: PowerCycle): string | null {
+function whyLeftAlone({ node: { log } }: Turn, record: NodeRecord, powerOn: PowerOn): string | null {
   if (record.state === 'gone') return 'it was removed from the cluster';
   // Maintenance is a precondition of a validation.
-  if (testedLevel !== null) return null;
+  if (powerOn.cycle.testedLevel !== null) return null;
+  // A virtual BMC reports a saved VM as off, and resumes it when told to power it on.
+  const mayBeSaved = record.vmUuid !== undefined && !powerOn.hasCutPower;
+  if (mayBeSaved && powerOn.devices.some(({ agent }) => !isHypervisor(agent)))
+    return 'it is a VM that may have been saved, and its BMC would resume it';
   const isRequested = entriesAfter(log.record, log.record.commitIndex).some(
     ({ command }) => command.type === 'node-maintenance' && command.nodeId === record.nodeId && command.enabled,
   );
@@ -150,8 +155,7 @@ function continueRun(turn: Turn, record: NodeRecord, powerOn: PowerOn, run: Powe
   const { nowMs, effects } = turn;
   const { nodeId, name } = record;
   const levels = levelsToUse(turn, nodeId, powerOn);
-  const why =
-    whyLeftAlone(turn, record, powerOn.cycle) ?? (levels.length === 0 ? 'it has no validated fence device' : null);
+  const why = whyLeftAlone(turn, record, powerOn) ?? (levels.length === 0 ? 'it has no validated fence device' : null);
   if (why !== null) {
     run.result = 'left-alone';
     notice(
@@ -171,8 +175,9 @@ function continueRun(turn: Turn, record: NodeRecord, powerOn: PowerOn, run: Powe
     return;
   }
   if (run.round !== null) {
-    const failures = failuresOf(run.round, 'on', nowMs);
-    if (failures === null) return;
+    // A suspended node is not off, so there is nothing to undo.
+    const failures = failuresOf(run.round, 'on', nowMs)?.filter(({ power }) => power !== 'suspended');
+    if (failures === undefined) return;
     report(turn, record, run, failures);
     run.round = null;
     run.hasPassFailed ||= failures.length > 0;
@@ -208,7 +213,7 @@ function report(
   if (run.round !== null && run.round.sentMs - run.sinceMs >= lateMs + linkOutageMs)
     noteFailures(cluster, failures, nowMs);
   for (const failure of run.failedPasses < loggedPasses ? failures : []) {
-    const text = `${name} could not be powered on: the fence device ${describe(failure, 'on')}`;
+    const text = `${name} could not be powered on: the fence device ${describe(failure)}`;
     notice(effects, 'node', 'warn', text, { nodeId });
   }
 }

@@ -74,7 +74,7 @@ class Validation {
     const failures = failuresOf(precheck, 'on', this.#turn.nowMs);
     if (failures === null) return [];
     if (failures.length === 0) return this.#mayPowerOff() ? this.#powerOff() : this.#cancel();
-    const problem = failures.map((failure) => describe(failure, 'on')).join('; ');
+    const problem = failures.map(describe).join('; ');
     return this.#reject(problem, this.#job.isInherited ? 'undo' : 'done');
   }
 

@@ -20,6 +20,7 @@ import {
   setElectorate,
   setMaintenance,
   setNodeState,
+  suspendNode,
 } from './nodes.js';
 import {
   arm,
@@ -167,6 +168,8 @@ function dispatch(state: ClusterState, command: Command, index: number): ApplyRe
       return protectNode(state, command.nodeId, command.bootId);
     case 'node-unprotected':
       return exposeNode(state, command);
+    case 'node-suspended':
+      return suspendNode(state, command.nodeId, command.bootId);
     case 'node-forget':
       return forgetNode(state, command.nodeId);
     case 'node-stable':

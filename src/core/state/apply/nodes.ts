@@ -26,7 +26,7 @@ export function noSuchNode(nodeId: number): ApplyResult {
 }
 
 export function raiseNode(state: ClusterState, command: Command & { type: 'node-up' }): ApplyResult {
-  const { nodeId, name, bootId, fenceBoundMs } = command;
+  const { nodeId, name, bootId, fenceBoundMs, vmUuid } = command;
   const old = state.nodes[nodeId];
   if (old?.fencedBootIds.includes(bootId)) {
     return refuse('HF_CONFLICT', `${name} was declared fenced in this boot (${bootId}): it has to reboot first`);
@@ -50,6 +50,7 @@ export function raiseNode(state: ClusterState, command: Command & { type: 'node-
     releasedBootId: null,
     // Nothing runs in a new boot yet, and nothing will be started in it without a watchdog.
     unprotected: sameBoot && (old?.unprotected ?? false),
+    ...(vmUuid !== undefined && { vmUuid }),
     ...(old?.power === undefined ? {} : { power: old.power }),
     ...(old?.crashes !== undefined && old.state !== 'gone' && { crashes: old.crashes }),
   };
@@ -99,6 +100,8 @@ export function fenceNode(state: ClusterState, command: Command & { type: 'node-
       `${node.name} had no armed watchdog when it was lost, so waiting does not prove that it was reset`,
     );
   }
+  if (proof === 'takeover' && node.isSuspended)
+    return refuse('HF_CONFLICT', `${node.name} was suspended, so waiting does not prove that it was reset`);
   if (proof === 'operator' && node.state === 'online') {
     return refuse('HF_CONFLICT', `${node.name} is online, so it is not powered off: check the node name`);
   }
@@ -109,7 +112,7 @@ export function fenceNode(state: ClusterState, command: Command & { type: 'node-
   const isPlanned = node.maintenance || node.power?.testedLevel != null || tookPart(state, nodeId, bootId);
   const isCrash = managesWorkloads(state) && !isPlanned && !provedDead(state, nodeId, bootId);
   state.nodes[nodeId] = {
-    ...node,
+    ...withoutSuspension(node),
     state: node.state === 'gone' ? 'gone' : 'unknown',
     fencedBootIds,
     ...(isCrash && { crashes: (node.crashes ?? 0) + 1 }),
@@ -144,7 +147,7 @@ export function releaseNode(state: ClusterState, nodeId: number, bootId: string,
   const why = node.state === 'unknown' ? 'runs nothing any more' : 'has shut down with nothing running';
   const reason = `${node.name} ${why}`;
   const shutdown = node.state !== 'unknown' && recordsShutdowns(state) && { shutDownBootId: bootId };
-  state.nodes[nodeId] = { ...node, state: 'unknown', releasedBootId: bootId, ...shutdown };
+  state.nodes[nodeId] = { ...withoutSuspension(node), state: 'unknown', releasedBootId: bootId, ...shutdown };
   for (const service of Object.values(state.services)) {
     if (service.nodeId !== nodeId || service.bootId !== bootId || !needsFencing(service.state)) continue;
     if (service.state === 'migrate') continue;
@@ -181,6 +184,20 @@ export function exposeNode(state: ClusterState, command: Command & { type: 'node
   if (node === undefined || node.bootId !== bootId) return noSuchNode(nodeId);
   state.nodes[nodeId] = { ...node, unprotected: true, ...(isEnded === undefined ? {} : { isEnded }) };
   return done;
+}
+
+export function suspendNode(state: ClusterState, nodeId: number, bootId: string): ApplyResult {
+  const node = state.nodes[nodeId];
+  if (node === undefined || node.bootId !== bootId) return noSuchNode(nodeId);
+  if (node.state === 'online' || provedDead(state, nodeId, bootId))
+    return refuse('HF_CONFLICT', `no failover is waiting for ${node.name}`);
+  state.nodes[nodeId] = { ...node, isSuspended: true };
+  return done;
+}
+
+/** A suspension matters only until the node is back or proved dead. */
+function withoutSuspension({ isSuspended: _, ...rest }: NodeRecord): NodeRecord {
+  return rest;
 }
 
 export function setMaintenance(state: ClusterState, nodeId: number, enabled: boolean): ApplyResult {

@@ -63,7 +63,9 @@ export async function tryLoss(stage: Stage, trial: Trial): Promise<void> {
   const [said, real] = [report.interrupted ?? [], stopped].map((sids) => [...sids].sort().join(' ') || 'nothing');
   if (said !== real) alarm(`${real} was interrupted on the other nodes, and not ${said}`);
   const declared = world.declarations.find(({ bootId }) => bootId === victim.bootId);
-  const late = outcome === 'failover' && whyUntimely(stage, report.verdict, declared && declared.atMs - lostMs);
+  const late =
+    outcome === 'failover' &&
+    whyUntimely(stage, report.verdict, declared && declared.atMs - lostMs, declared?.proof === 'found-off');
   if (late) alarm(late);
 }
 
@@ -80,10 +82,11 @@ function whyUntimely(
   { world }: Stage,
   { fenceMs, isByDevice }: FailureVerdict,
   tookMs: number | undefined,
+  wasFoundOff: boolean,
 ): string | null {
   if (tookMs === undefined || fenceMs === null) return 'the node is never fenced';
   const isLate = tookMs > fenceMs + slack.lateMs + (isByDevice ? deviceMs : 0);
-  const isEarly = !isByDevice && tookMs < fenceMs - slack.earlyMs - quorumDeviceMs(world) / 2;
+  const isEarly = !isByDevice && !wasFoundOff && tookMs < fenceMs - slack.earlyMs - quorumDeviceMs(world) / 2;
   return isLate || isEarly ? `the failover begins after ${Math.round(tookMs)} ms, and not after ${fenceMs} ms` : null;
 }
 

@@ -7,6 +7,7 @@ import { typeOf } from '../../../core/names.js';
 import { isLrmBroken } from '../../../core/node/local-node.js';
 import type { ServiceRecord } from '../../../core/state/cluster-state.js';
 import { allRequirementsOf } from '../../../core/state/dependencies.js';
+import { hypervisorsOf } from '../../../core/state/fence-devices.js';
 import { partialReleaseSince } from '../../../core/state/needed-version.js';
 import type { Fault } from '../../faults.js';
 import { isFloatingIp, needsStorageAndNetwork, storageOf } from '../../world/health.js';
@@ -39,6 +40,8 @@ const evacuationMs = 100_000;
 const cutOffMs = 45_000;
 /** A BMC may carry out a power-off a minute late, and the power-on run that waits for it may begin again with another leader. */
 const lateOffMs = 150_000;
+/** A reading of a hypervisor that no longer answers has failed by then, and the resource has started. */
+const failedReadingMs = 35_000;
 /** A node that is faulty, and still holds a lease, has this long to recover or to lose it. */
 const sickMs = 60_000;
 /** A failover waits for the probes of the other nodes for at most this long. */
@@ -76,6 +79,10 @@ export class FailoverChecker {
   readonly #degraded: Spans<string>;
   /** The node is in a quorum, and its power cycle is still open. */
   readonly #cycling: Spans<number>;
+  /** By node: the log has it as suspended. Its fence device does not carry out commands. It answers while the node is lost. */
+  readonly #suspended: Spans<number>;
+  readonly #refusing: Spans<number>;
+  readonly #answering: Spans<number>;
   readonly #obstacles: Spans<Excuse>;
   /** The start waits for a node whose driver throws. Only a failover gives up on a probe. */
   readonly #unprobed: Spans<string>;
@@ -121,6 +128,9 @@ export class FailoverChecker {
     this.#down = new Spans(world);
     this.#degraded = new Spans(world);
     this.#cycling = new Spans(world);
+    this.#suspended = new Spans(world);
+    this.#refusing = new Spans(world);
+    this.#answering = new Spans(world);
     this.#obstacles = new Spans(world);
     this.#failed = new Spans(world);
     this.#unprovable = new Spans(world);
@@ -150,6 +160,7 @@ export class FailoverChecker {
 
   check(): void {
     const { state, nowMs } = this.#world;
+    if (state.fenceDevices !== undefined) this.#noteHypervisors();
     const [group] = this.#inOneRing(0);
     // Nothing is decided while corosync forms a ring, but the takeover time keeps running.
     const [waiting] = group === undefined ? this.#conditions.healthyQuorums(0) : [];
@@ -207,6 +218,16 @@ export class FailoverChecker {
       if (this.#degraded.hasHeld(sid)) this.#checkDegraded(service);
     }
     this.#checkedMs = this.#world.nowMs;
+  }
+
+  #noteHypervisors(): void {
+    const { state, nodes, bmcs } = this.#world;
+    for (const { nodeId, name } of nodes) {
+      const record = state.nodes[nodeId];
+      this.#suspended.note(nodeId, record?.isSuspended === true);
+      this.#refusing.note(nodeId, !bmcs.works(name));
+      this.#answering.note(nodeId, bmcs.answers(name) && record?.state !== 'online');
+    }
   }
 
   /** A back-off ends when the resource runs again, and does not follow it from a lost node to the next one. */
@@ -270,6 +291,20 @@ export class FailoverChecker {
     return this.#cycling.hasHeld(nodeId) && !this.#cycling.hasHeld(nodeId, lateOffMs);
   }
 
+  /** A suspended node is waited for until it is off. Any other VM is watched for the takeover time, unless that is impossible. */
+  #awaitsHypervisor({ nodeId }: SimNode, promisedMs: number): boolean {
+    const { state } = this.#world;
+    if (hypervisorsOf(state, nodeId, state.nodes[nodeId]?.bootId ?? '').length === 0) return false;
+    if (this.#suspended.heldWithin(nodeId, startMs)) return this.#refusing.heldWithin(nodeId, lateOffMs);
+    const watchedMs = promisedMs + newViewMs(this.#world);
+    return this.#refusing.heldWithin(nodeId, watchedMs) && this.#isWatched(nodeId, watchedMs);
+  }
+
+  /** True if the hypervisor has answered lately, but not for this long since it or the node was lost. */
+  #isWatched(nodeId: number, forMs: number): boolean {
+    return this.#answering.heldWithin(nodeId, failedReadingMs) && !this.#answering.hasHeld(nodeId, forMs);
+  }
+
   #checkDown(service: ServiceRecord, rules: RulesInForce): void {
     const world = this.#world;
     const conditions = this.#conditions;
@@ -326,6 +361,7 @@ export class FailoverChecker {
       ...this.#pleasOf(service, rules, group, promisedMs),
       // The start takes its time after the operator's proof too.
       'unprotected-owner': this.#unprovable.heldWithin(sid, startMs),
+      'hypervisor-refuses': owners.some((node) => this.#awaitsHypervisor(node, promisedMs)),
       'isolated-node-unasked': this.#unasked.heldWithin(sid, startMs + probeWaitMs + slotLifeMs),
       'late-hand-over': this.#heldBack.heldWithin(sid, promisedMs),
       'broken-owner': owners.some((node) => this.#broken.heldWithin(node.nodeId, promisedMs)),

@@ -4,8 +4,8 @@
  */
 
 import type { Entry } from '../../../core/protocol/messages.js';
-import { provedDead } from '../../../core/state/cluster-state.js';
-import { provingLevels } from '../../../core/state/fence-devices.js';
+import { type Command, provedDead } from '../../../core/state/cluster-state.js';
+import { hypervisorsOf, provingLevels } from '../../../core/state/fence-devices.js';
 import type { Fault } from '../../faults.js';
 import type { SimPowerOff } from '../../world/fence-devices/bmcs.js';
 import type { SimNode } from '../../world/node.js';
@@ -34,6 +34,8 @@ const powerOnMs = 180_000;
 const runEndsMs = 120_000;
 /** Time for a command that is in flight when maintenance begins. */
 const inFlightMs = 5_000;
+/** A reading that began before the device was back has failed by then, and the next one has been answered. */
+const readingMs = 30_000;
 
 /** A node was lost in a calm cluster, and nothing else has happened since. */
 interface Loss {
@@ -49,11 +51,16 @@ function hasStored({ disk: { record } }: SimNode, { index, epoch }: Entry): bool
   return record.snapshot.index >= index || record.entries.some((each) => each.index === index && each.epoch === epoch);
 }
 
+function hasBugIn(recent: Iterable<string>): boolean {
+  return [...recent].some((key) => key.startsWith('fence-devices '));
+}
+
 export class PowerChecker {
   readonly #world: World;
   readonly #conditions: Conditions;
   readonly #verdict: Verdict;
   readonly #bmcWorks: Spans<number>;
+  readonly #answers: Spans<number>;
   readonly #leftOff: Spans<number>;
   /** By a node and one that is held off: the first has committed the power cycle of the second. */
   readonly #knowsCycle: Spans<string>;
@@ -87,6 +94,7 @@ export class PowerChecker {
     this.#conditions = conditions;
     this.#verdict = verdict;
     this.#bmcWorks = new Spans(world);
+    this.#answers = new Spans(world);
     this.#leftOff = new Spans(world);
     this.#knowsCycle = new Spans(world);
     this.#connected = new Spans(world);
@@ -96,6 +104,7 @@ export class PowerChecker {
 
   noteCommit(entry: Entry): void {
     const { command, index } = entry;
+    if (command.type === 'node-fenced' && command.proof !== 'operator') this.#checkSuspended(command);
     if (command.type === 'node-power' && command.phase === 'off') {
       this.#cycles.set(command.nodeId, entry);
       this.#poweredOnBy.set(command.nodeId, new Set());
@@ -141,6 +150,7 @@ export class PowerChecker {
       this.#noteConnection(nodeId);
       this.#noteListing(node);
       this.#bmcWorks.note(nodeId, world.bmcs.works(name));
+      this.#answers.note(nodeId, world.bmcs.answers(name));
       this.#on.note(nodeId, up && world.bmcs.works(name));
       if (this.#on.hasHeld(nodeId, runEndsMs) && !this.#provenOnMs.has(nodeId))
         this.#provenOnMs.set(nodeId, world.nowMs);
@@ -154,6 +164,21 @@ export class PowerChecker {
     const areInRing = calm.every((nodeId) => !this.#conditions.aside.heldWithin(nodeId, calmMs));
     this.#wasCalm = areInRing && calm.length === world.nodes.filter(({ up }) => up).length ? calm : [];
     this.#checkLoss();
+  }
+
+  /** A boot that was suspended may outlive its takeover time. Its hypervisor knows, if it can be asked. */
+  #checkSuspended({ nodeId, bootId, proof }: Command & { type: 'node-fenced' }): void {
+    const { state, nodes } = this.#world;
+    if (hypervisorsOf(state, nodeId, bootId).length === 0) return;
+    this.#verdict.exercised.add('fenced-while-suspended');
+    const node = nodes.find((each) => each.bootId === bootId && each.up && each.isDelayed && each.running.size > 0);
+    // An exception in the use of fence devices costs what an unreachable hypervisor does.
+    const isBroken = nodes.some(({ agent }) => agent !== null && hasBugIn(agent.node.bugs.recent.keys()));
+    if (node !== undefined && this.#answers.hasHeld(nodeId, readingMs) && !isBroken)
+      this.#verdict.alarm(
+        'fenced-while-suspended',
+        `${node.name} is declared fenced (${proof}), and was only suspended`,
+      );
   }
 
   #isValidatable(nodeId: number): boolean {
@@ -328,7 +353,8 @@ export class PowerChecker {
       record?.maintenance === true || (this.#maintenance.get(nodeId)?.index ?? 0) > (cycle?.index ?? 0);
     const hasDevice = record !== undefined && provingLevels(state, nodeId, record.bootId).length > 0;
     const isVoter = state.electorate?.nodes.some((node) => node.nodeId === nodeId) === true;
-    return !isVoter || (!isValidation && (wasInMaintenance || !hasDevice));
+    const hasVirtualBmc = record?.vmUuid !== undefined && hypervisorsOf(state, nodeId, record.bootId).length === 0;
+    return !isVoter || (!isValidation && (wasInMaintenance || !hasDevice || hasVirtualBmc));
   }
 
   notePowerOn(command: SimPowerOff): void {
@@ -337,6 +363,8 @@ export class PowerChecker {
     const { nodeId } = target;
     const text = `${by.name} powers on ${target.name}`;
     this.#verdict.exercised.add('powered-on-wrongly');
+    if (target.isPaused && world.state.nodes[nodeId]?.vmUuid !== undefined && !this.#wasTested(nodeId))
+      this.#verdict.alarm('powered-on-wrongly', `${text}, which resumes it`);
     if (by.agent !== null) this.#poweredOnBy.get(nodeId)?.add(by.agent);
     const cycle = this.#cycles.get(nodeId)?.command;
     const isValidation = cycle?.type === 'node-power' && cycle.testedLevel !== null;
@@ -352,6 +380,12 @@ export class PowerChecker {
     if (provenMs !== undefined && isLongIsolated) {
       this.#verdict.alarm('powered-on-wrongly', `${text}, which was on for minutes since its power cycle`);
     }
+  }
+
+  /** True if its last power cycle was a validation, in which it runs no resources. */
+  #wasTested(nodeId: number): boolean {
+    const cycle = this.#cycles.get(nodeId)?.command;
+    return cycle?.type === 'node-power' && cycle.testedLevel !== null;
   }
 
   /** True if the node has been on for a whole run of power-on commands since that time. */

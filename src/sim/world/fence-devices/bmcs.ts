@@ -1,9 +1,16 @@
 /**
  * The fence devices of a simulated cluster (§2.7): each node has a BMC, whose address (`ip`) is the name of the node. A
  * BMC has its own network and power supply. One with the address `liar` always reports the node as off.
+ *
+ * The same device serves as a hypervisor, if its agent is one. Only then does it tell a suspended node from one that is on or off.
  */
 
-import type { PowerAction, PowerAnswer } from '../../../core/state/fence-devices.js';
+import {
+  isHypervisor,
+  type PowerAction,
+  type PowerAnswer,
+  type PowerState,
+} from '../../../core/state/fence-devices.js';
 import type { FenceDevices, PoweredBy } from '../../../ports/fence-devices.js';
 import type { Random, Timeline } from '../time.js';
 
@@ -46,10 +53,13 @@ export interface SimPowerOff {
 
 interface Host {
   readonly up: boolean;
+  readonly isPaused: boolean;
+  readonly isSaved: boolean;
   readonly commitIndex: number;
   readonly corosync: { readonly ring: { readonly members: readonly { readonly nodeId: number }[] } | null };
   powerOn(): void;
   holdOff(): void;
+  resume(): void;
 }
 
 export interface BmcSurroundings {
@@ -57,6 +67,13 @@ export interface BmcSurroundings {
   readonly random: Random;
   readonly hostOf: (name: string) => Host | undefined;
   readonly onCommand: (action: 'on' | 'off', command: SimPowerOff) => void;
+}
+
+const locked = 'refuses, because the VM is locked: wait for its backup to end';
+
+function stateOf({ up, isPaused, isSaved }: Host, agent: string): PowerState {
+  if (isHypervisor(agent) && isPaused) return 'suspended';
+  return up && !isSaved ? 'on' : 'off';
 }
 
 export class SimBmcs {
@@ -85,11 +102,16 @@ export class SimBmcs {
     return this.behaviourOf(name).silent;
   }
 
+  /** True if the BMC reports the state of its own node now. */
+  answers(name: string): boolean {
+    const { silent, lies, switches } = this.behaviourOf(name);
+    const hasLink = this.#world.timeline.nowMs >= (this.#linkUpMs.get(name) ?? 0);
+    return !silent && !lies && switches === null && hasLink && !this.#strangers.has(name);
+  }
+
   /** True if the BMC answers now, and carries out commands on its own node. It may be slow. */
   works(name: string): boolean {
-    const { silent, refuses, lies, switches } = this.behaviourOf(name);
-    const hasLink = this.#world.timeline.nowMs >= (this.#linkUpMs.get(name) ?? 0);
-    return !silent && !refuses && !lies && switches === null && hasLink && !this.#strangers.has(name);
+    return this.answers(name) && !this.behaviourOf(name).refuses;
   }
 
   behaviourOf(name: string): BmcBehaviour {
@@ -109,7 +131,7 @@ export class SimBmcs {
 
   #run(
     by: string,
-    { parameters }: PoweredBy,
+    { agent, parameters }: PoweredBy,
     action: PowerAction,
     limitMs: number,
     answer: (answer: PowerAnswer) => void,
@@ -140,15 +162,18 @@ export class SimBmcs {
       giveUp();
       return;
     }
-    const read = (): PowerAnswer => ({ power: target.up ? 'on' : 'off' });
+    const read = (): PowerAnswer => ({ power: stateOf(target, agent) });
     timeline.after(random.within(loginMs), () => {
       if (!isInTime()) return tooLate();
-      if (action === 'status' || target.up === (action === 'on')) return answer(read());
-      if (behaviour.refuses) return giveUp();
+      const isOff = stateOf(target, agent) === 'off';
+      if (action === 'off' && isOff) return answer({ power: 'off', wasOff: true });
+      if (action === 'status' || (action === 'on' && !isOff)) return answer(read());
+      if (behaviour.refuses) return isHypervisor(agent) ? answer({ problem: locked }) : giveUp();
       onCommand(action, { by, target: behaviour.switches ?? ip, sender });
       timeline.after(behaviour.lagMs, () => {
-        if (action === 'on') target.powerOn();
-        else target.holdOff();
+        if (action === 'off') target.holdOff();
+        else if (target.isSaved && !isHypervisor(agent)) target.resume();
+        else target.powerOn();
         this.#linkUpMs.set(ip, timeline.nowMs + behaviour.linkOutageMs);
         if (!isInTime()) return;
         if (behaviour.linkOutageMs > 0) giveUp();
