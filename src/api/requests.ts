@@ -31,11 +31,10 @@ export function parseBalance(body: unknown): boolean {
   return parseBody(balanceSchema, body).interrupt === true;
 }
 
-const fenceCheckSchema = z.strictObject({ node: z.exactOptional(node) });
+const fenceCheckSchema = z.strictObject({ node: z.exactOptional(node), local: z.exactOptional(z.boolean()) });
 
-/** Returns null if the body names no node, which means all. */
-export function parseFenceCheck(body: unknown): string | null {
-  return parseBody(fenceCheckSchema, body).node ?? null;
+export function parseFenceCheck(body: unknown): z.output<typeof fenceCheckSchema> {
+  return parseBody(fenceCheckSchema, body);
 }
 
 const fencePeerSchema = z.strictObject({ name: z.string().min(1).max(limits.text) });

@@ -182,10 +182,14 @@ export const routes: readonly Route[] = [
   read('/v1/fence-devices', 'the fence devices, and whether they work', (control) => ({
     devices: control.reports.summary().fenceDevices,
   })),
-  act('/v1/fence-check', 'asks the fence devices for the power state now: {node}', async (body, control, changes) => {
-    const node = parseFenceCheck(body);
-    return { devices: await changes.limited(() => control.checkFenceDevices(node)) };
-  }),
+  act(
+    '/v1/fence-check',
+    'asks the fence devices for the power state now: {node, local}',
+    async (body, control, changes) => {
+      const { node = null, local } = parseFenceCheck(body);
+      return { devices: await changes.limited(() => control.checkFenceDevices(node, local)) };
+    },
+  ),
   ...changeRoutes('/v1/fence-devices', '/v1/cluster/shutdown'),
   read('/v1/cluster/shutdown', 'the progress of a shutdown or start of the whole cluster', (control) =>
     control.clusterShutdown(),

@@ -135,7 +135,7 @@ export interface AgentControl {
   /** See `DrbdRecorder.fencePeer`. */
   fenceDrbdPeer(name: string): Promise<string>;
   /** Asks the fence devices of a node, or all, for the power state. Rejects with HF_NOT_FOUND. */
-  checkFenceDevices(node: string | null): Promise<readonly CheckedDevice[]>;
+  checkFenceDevices(node: string | null, isLocal?: boolean): Promise<readonly CheckedDevice[]>;
   /** Returns the names of the resource agents on this node, sorted. */
   agents(): Promise<readonly string[]>;
   /** Returns the parameters of a resource agent, which requires executing it. Rejects with HF_ARGUMENT or HF_AGENT. */

@@ -3,7 +3,7 @@
 import { HoldfastError } from '../core/errors.js';
 import { misreading } from '../core/node/fence-devices/checks.js';
 import { isInView } from '../core/node/members.js';
-import type { FenceDevice } from '../core/state/fence-devices.js';
+import type { FenceDevice, PowerState } from '../core/state/fence-devices.js';
 import type { ControlledAgent } from './controlled-agent.js';
 import { knownNode } from './known-nodes.js';
 
@@ -11,7 +11,9 @@ export interface CheckedDevice {
   readonly id: string;
   readonly node: string;
   /** Null if the device has not answered. */
-  readonly power: 'on' | 'off' | null;
+  readonly power: PowerState | null;
+  /** The host that the node's VM is on. Absent unless the device is a hypervisor. */
+  readonly host?: string;
   /** A clause about the device; null if it works. */
   readonly problem: string | null;
 }
@@ -21,8 +23,15 @@ const answerMs = 10_000;
 /** Each call is a process. */
 const atOnce = 16;
 
-/** @param node only its devices; null for all */
-export async function checkFenceDevices(agent: ControlledAgent, node: string | null): Promise<CheckedDevice[]> {
+/**
+ * @param node only its devices; null for all
+ * @param isLocal the other nodes are not told to check too, so nothing enters the log
+ */
+export async function checkFenceDevices(
+  agent: ControlledAgent,
+  node: string | null,
+  isLocal = false,
+): Promise<CheckedDevice[]> {
   const state = agent.node.log.committed;
   const nodeId = node === null ? null : knownNode(state, node).nodeId;
   const devices = Object.values(state.fenceDevices ?? {}).filter((each) => nodeId === null || each.nodeId === nodeId);
@@ -30,7 +39,7 @@ export async function checkFenceDevices(agent: ControlledAgent, node: string | n
   for (let at = 0; at < devices.length; at += atOnce)
     checked.push(...(await Promise.all(devices.slice(at, at + atOnce).map((device) => ask(agent, device)))));
   // The status shows what each node has found. Without a quorum, or with older agents, they check by their own schedule.
-  if (devices.length > 0) await agent.request({ type: 'fence-devices-check' }, null).catch(ignoreRefusal);
+  if (devices.length > 0 && !isLocal) await agent.request({ type: 'fence-devices-check' }, null).catch(ignoreRefusal);
   return checked.sort((a, b) => (a.id < b.id ? -1 : 1));
 }
 
@@ -43,7 +52,8 @@ async function ask(
   const answer = await fenceDevices.run(device, 'status', answerMs);
   if ('problem' in answer) return { id, node, power: null, problem: answer.problem };
   const isWrong = answer.power === 'off' && cluster !== null && isInView(cluster, nodeId);
-  return { id, node, power: answer.power, problem: isWrong ? misreading(node) : null };
+  const { power, host } = answer;
+  return { id, node, power, ...(host !== undefined && { host }), problem: isWrong ? misreading(node) : null };
 }
 
 function ignoreRefusal(error: unknown): void {

@@ -12,6 +12,7 @@ import {
   sidRule,
 } from '../core/names.js';
 import { limits } from '../core/state/cluster-state.js';
+import { isHypervisor } from '../core/state/fence-devices.js';
 import { allowedValues, parseValue, requestedStates, type Setting, type ValuesOf } from '../core/state/settings.js';
 
 /** The prefix may be omitted if the rest is unambiguous. */
@@ -94,8 +95,10 @@ export const webhook = text.refine(isWebhook, { error: 'must be a URL that begin
 
 const deviceRule = 'must be the name of a node, a slash and a number, such as node3/1';
 const device = z.string({ error: deviceRule }).regex(/^[^/]+\/\d{1,6}$/, { error: deviceRule });
-const fenceAgentRule = 'must be the name of a fence agent, such as fence_ipmilan';
-export const fenceAgent = z.string({ error: fenceAgentRule }).regex(/^fence_\w{1,56}$/, { error: fenceAgentRule });
+const fenceAgentRule = 'must be the name of a fence agent, such as fence_ipmilan, or libvirt or proxmox-ve';
+export const fenceAgent = z
+  .string({ error: fenceAgentRule })
+  .refine((name) => isHypervisor(name) || /^fence_\w{1,56}$/.test(name), { error: fenceAgentRule });
 export const level = integer(1, limits.fenceLevel);
 
 /** Returns one optional field per row of a table of settings. */

@@ -213,8 +213,8 @@ export class LocalControl implements AgentControl {
     return drbd.recorder.fencePeer(name);
   }
 
-  checkFenceDevices(node: string | null): Promise<readonly CheckedDevice[]> {
-    return checkFenceDevices(this.#agent, node);
+  checkFenceDevices(node: string | null, isLocal = false): Promise<readonly CheckedDevice[]> {
+    return checkFenceDevices(this.#agent, node, isLocal);
   }
 
   async agents(): Promise<readonly string[]> {

@@ -1,4 +1,4 @@
-/** Fence devices: BMCs and PDU outlets that control the power of nodes (§2.7). */
+/** Fence devices: BMCs, PDU outlets and hypervisors that control the power of nodes (§2.7). */
 
 import type { FenceDevice, PowerAction, PowerAnswer } from '../core/state/fence-devices.js';
 

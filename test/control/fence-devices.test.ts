@@ -216,3 +216,16 @@ t.test('the status shows which devices are usable, and never a password', async 
     'node2 cannot use the fence device node1/1, because it is silent: check it',
   ]);
 });
+
+t.test('a node cannot have both a hypervisor and a BMC', async (t) => {
+  const cluster = new Cluster();
+  const hypervisor = (node: string) =>
+    planFenceAdd(cluster.context, { node, level: 2, agent: 'libvirt', parameters: { uuid: node } });
+  await cluster.add('node3');
+  await t.rejects(cluster.warningsOf(await hypervisor('node3')), {
+    code: 'HF_CONFLICT',
+    message: /remove node3\/1 first/,
+  });
+  cluster.apply((await hypervisor('node2')).command);
+  await t.rejects(cluster.add('node2'), { code: 'HF_CONFLICT', message: /remove node2\/1 first/ });
+});

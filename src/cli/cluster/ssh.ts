@@ -20,11 +20,16 @@ const limitMs = 900_000;
 
 /**
  * Its errors go to the terminal, on which ssh may also ask for a password.
+ * @param address of a host, for root; or a URL `ssh://USER@HOST`
  * @param isUnattended it asks for nothing, and outlives Ctrl-C, so that its command cannot take effect after the next one
  */
 export async function ssh(address: string, command: string, input = '', isUnattended = false): Promise<RemoteEnd> {
   const options = ['ConnectTimeout=10', 'ServerAliveInterval=10', ...(isUnattended ? ['BatchMode=yes'] : [])];
-  const args = [...options.flatMap((option) => ['-o', option]), `root@${address}`, command];
+  const args = [
+    ...options.flatMap((option) => ['-o', option]),
+    address.startsWith('ssh://') ? address : `root@${address}`,
+    command,
+  ];
   const child = spawn('ssh', args, { stdio: ['pipe', 'pipe', 'inherit'], timeout: limitMs, detached: isUnattended });
   child.stdin.on('error', () => undefined);
   child.stdin.end(input);

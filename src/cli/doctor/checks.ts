@@ -6,6 +6,7 @@
 import type { Problem } from '../../core/problem.js';
 import { prefixed, problem, withoutRemedy } from '../../core/problem.js';
 import type { HostFinding } from '../../core/protocol/messages.js';
+import { isHypervisor } from '../../core/state/fence-devices.js';
 import { counted, list, plural } from '../../core/text.js';
 import { isDebianDefault } from '../../host/corosync/conf.js';
 import { systemdRemedy } from '../../host/watchdog/devices.js';
@@ -18,10 +19,11 @@ import { protectionWarning } from '../../status/warnings/watchdog.js';
 import { upgradeSentence } from '../cluster/upgrade.js';
 import type { WatchdogList } from '../watchdog/render.js';
 import { type CorosyncFacts, parseNeighbours } from './corosync-facts.js';
+import { type HypervisorFacts, hasVmNodes, stallNote, votesOnOneHost, whyHostsAreUnknown } from './hypervisors.js';
 import { lockProblems } from './nfs-locks.js';
 import { missingChannel, missingDisk, missingFenceDevices, overrides, type SetupFacts, shorterBound } from './setup.js';
 
-export interface Facts extends CorosyncFacts, SetupFacts {
+export interface Facts extends CorosyncFacts, SetupFacts, HypervisorFacts {
   /** The name of this node. */
   readonly name: string;
   /** What the other nodes have found; empty if they were not asked. */
@@ -72,6 +74,7 @@ interface Check {
     | 'clock'
     | 'configuration'
     | 'encryption'
+    | 'hypervisors'
     | 'nfs-locks'
     | 'permissions'
     | 'sleep'
@@ -196,6 +199,15 @@ export const checks: Readonly<Record<string, readonly Check[]>> = {
       good: () => 'every node that runs resources has a working fence device',
       find: checkFenceDevices,
       remedy: 'check the address and the credentials of the device',
+    },
+    {
+      name: 'hypervisors',
+      isClusterWide: true,
+      isNeeded: hasVmNodes,
+      good: () => 'the cluster keeps its quorum if one hypervisor fails',
+      unknown: whyHostsAreUnknown,
+      find: (facts) => asLines('warning', votesOnOneHost(facts)),
+      findHere: (facts) => asLines('note', runsResources(facts) ? stallNote(facts) : []),
     },
     {
       name: 'encryption',
@@ -390,8 +402,13 @@ function checkFenceDevices(facts: Facts): Line[] {
   const addresses = (corosyncConf?.nodes ?? []).flatMap((node) => node.addresses);
   // Most networks have such prefixes, and a wrong guess only costs a note.
   const networkOf = (address: string): string => address.slice(0, address.lastIndexOf('.') + 1);
-  const shared = fenceDevices.filter(({ parameters: { ip = '' } }) => {
-    return ip !== null && networkOf(ip) !== '' && addresses.some((address) => networkOf(address) === networkOf(ip));
+  const shared = fenceDevices.filter(({ agent, parameters: { ip = '' } }) => {
+    return (
+      !isHypervisor(agent) &&
+      ip !== null &&
+      networkOf(ip) !== '' &&
+      addresses.some((address) => networkOf(address) === networkOf(ip))
+    );
   });
   const lines = asLines('note', missingFenceDevices(facts));
   if (shared.length > 0) {

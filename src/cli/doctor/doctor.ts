@@ -25,6 +25,7 @@ import { readWatchdogs } from '../watchdog/list.js';
 import type { Facts, FileFacts, Finding } from './checks.js';
 import { diagnoseCluster } from './cluster.js';
 import { type CorosyncFacts, corosyncFacts, linkAddresses, outputOf } from './corosync-facts.js';
+import { askHypervisors } from './hypervisors.js';
 import { sharedLinkNotes } from './migration-link.js';
 import { renderFindings } from './render.js';
 import { allowedSleepModes } from './sleep-modes.js';
@@ -63,6 +64,7 @@ async function collect({ socket, config: configFile, isLocal }: DoctorOptions): 
   const [status, agentProblem] = answer instanceof HoldfastError ? [null, answer.problem] : [answer, null];
   // The other nodes check their hosts while this one checks its own.
   const hosts = isLocal || status === null ? [] : otherHosts(client, status);
+  const vms = isLocal ? [] : askHypervisors(client, status);
   // An older agent may lack these routes.
   const disks = status?.pulseDisk === null ? await client.get('/v1/disks').catch(() => null) : null;
   const notifications = status && (await client.get('/v1/notifications').catch(() => null));
@@ -96,6 +98,7 @@ async function collect({ socket, config: configFile, isLocal }: DoctorOptions): 
     diskProblems: await diskProblems(status, corosync),
     startGuardProblems: await guardProblems(status),
     hosts: await hosts,
+    vms: await vms,
   };
 }
 

@@ -36,7 +36,8 @@ export function missingFenceDevices({ status }: SetupFacts): Missing[] {
     .filter((name) => !fenceDevices.some(({ node }) => node === name));
   if (without.length === 0) return [];
   const text = `${list(without)} ${plural(without.length, 'has', 'have')} no fence device, so a failover waits for the watchdog`;
-  const remedy = "run 'holdfast fence scan --add --ssh username=USER', then 'holdfast fence validate --all'";
+  const areVms = nodes.some(({ name, vmUuid }) => without.includes(name) && vmUuid !== undefined);
+  const remedy = `run 'holdfast fence scan --add ${areVms ? '--libvirt HOST' : '--ssh username=USER'}', then 'holdfast fence validate --all'`;
   return [{ ...problem(text, remedy), missing: 'fence devices' }];
 }
 

@@ -48,7 +48,7 @@ async function parametersOf(
 export function addFenceCommands(program: Command, finish: Finish): void {
   const fence = program
     .command('fence')
-    .description('manage the fence (STONITH) devices that power nodes off, such as BMCs');
+    .description('manage the fence (STONITH) devices that power nodes off, such as BMCs and hypervisors');
   fence
     .command('list')
     .alias('status')
@@ -69,12 +69,28 @@ export function addFenceCommands(program: Command, finish: Finish): void {
 
 function addScan(fence: Command, finish: Finish): void {
   withTimeout(fence.command('scan [name=value...]'))
-    .description("find this node's BMC, and add it or show the command that does")
+    .description("find this node's BMC, or the VMs of all nodes on their hypervisor")
     .option('--add', 'add it, with parameters such as username=USER; asks for the password unless that is given')
     .option('--ssh', 'also find the BMCs of the other nodes, over ssh as root')
+    .addOption(
+      new Option('--libvirt <[user@]host,...>', 'the nodes are VMs on these hosts; logs in with ssh').conflicts('ssh'),
+    )
+    .addOption(
+      new Option('--proxmox-ve <host,...>', 'the nodes are VMs in this cluster; needs username=TOKEN-ID').conflicts([
+        'ssh',
+        'libvirt',
+      ]),
+    )
     .option('--from <name=file>', 'a parameter whose value is in a file; may be repeated', collect)
-    .action(async (typed: readonly string[], { add, ssh, from = [] }, command: Command) => {
+    .action(async (typed: readonly string[], { add, ssh, libvirt, proxmoxVe, from = [] }, command: Command) => {
       const given = await parametersOf(typed, { from });
+      if (libvirt !== undefined || proxmoxVe !== undefined) {
+        const [{ scanHypervisor }, site] = [
+          await import('./scan-hypervisor.js'),
+          await siteOf(libvirt, proxmoxVe, given),
+        ];
+        return finish(await scanHypervisor(site, { ...changeOptions(command), add: add === true }));
+      }
       if (add !== true && Object.keys(given).length > 0)
         throw new HoldfastError('HF_ARGUMENT', 'parameters are used only to add the BMC: add --add');
       if (add === true && !('username' in given || 'login' in given))
@@ -84,6 +100,12 @@ function addScan(fence: Command, finish: Finish): void {
       const options = { ...changeOptions(command), ssh: ssh === true, add: add === true ? withPassword : null };
       finish(await (await import('./scan.js')).scanFence(options));
     });
+}
+
+async function siteOf(libvirt: string | undefined, proxmoxVe: string, given: Readonly<Record<string, string>>) {
+  if (libvirt !== undefined) return new (await import('./libvirt-site.js')).LibvirtSite(libvirt, given);
+  const secret = await readSecrets('username' in given && !('password' in given) ? ['password'] : []);
+  return new (await import('./proxmox-site.js')).ProxmoxSite(proxmoxVe, { ...given, ...secret });
 }
 
 function addValidate(fence: Command, finish: Finish): void {
@@ -107,7 +129,7 @@ function addValidate(fence: Command, finish: Finish): void {
 
 function addDeviceCommands(fence: Command, finish: Finish): void {
   changing(fence, 'add <node> <name=value...>', 'add a device that powers this node off')
-    .option('--agent <name>', 'the fence agent', 'fence_ipmilan')
+    .option('--agent <name>', 'the fence agent, or libvirt or proxmox-ve', 'fence_ipmilan')
     .addOption(levelOption('the lowest level is used first; all devices of a level are used together').default(1))
     .addOption(secretOption())
     .option('--from <name=file>', 'a parameter whose value is in a file; may be repeated', collect)

@@ -23,8 +23,10 @@ const checkMs = 120_000;
 export async function checkFenceDevices(node: string | undefined, { socket, json }: CommonOptions): Promise<ExitCode> {
   const answer = new AgentClient(socket).act('/v1/fence-check', node === undefined ? {} : { node }, checkMs);
   const { devices } = await withProgress('the fence devices', answer);
-  const lines = devices.map(({ id, node, power, problem }) =>
-    problem === null ? `${id} works: ${node} is ${power}` : `${id} FAILS: it ${problem}`,
+  const lines = devices.map(({ id, node, power, host, problem }) =>
+    problem === null
+      ? `${id} works: ${node} is ${power}${host === undefined ? '' : `, hosted by ${host}`}`
+      : `${id} FAILS: it ${problem}`,
   );
   if (json) await printJson({ devices });
   else await printLines(devices.length === 0 ? [noDevices] : lines);

@@ -13,7 +13,9 @@ export function renderDevice(
   { id, node, level, agent, parameters, state, problem, failures }: FenceDeviceStatus,
   paint: Paint,
 ) {
-  const settings = Object.entries(parameters).map(([name, value]) => `${name}=${value ?? '(secret)'}`);
+  const settings = Object.entries(parameters).map(
+    ([name, value]) => `${name}=${value === null ? '(secret)' : abridged(value)}`,
+  );
   const verdicts = {
     validated:
       failures.length === 0 ? paint('good', 'validated') : paint('bad', 'validated, but currently not working'),
@@ -25,6 +27,11 @@ export function renderDevice(
     ...(problem === null ? [] : [`  ${printable(problem)}`]),
     ...failures.map((failure) => `  ${printable(`${failure.node}: it ${failure.problem}`)}`),
   ];
+}
+
+/** Keys and certificates would fill the screen. `--json` has them in full. */
+function abridged(value: string): string {
+  return /^(ssh-|ecdsa-|-----BEGIN )/.test(value) ? `${value.slice(0, 11)}...` : value;
 }
 
 /** True if some device could power the node off now. */

@@ -45,7 +45,9 @@ async function findAll({ socket, ssh, findOwn = ownBmc, onNode = bySsh }: ScanOp
   const found: Found[] = [];
   for (const node of ssh ? nodes.flatMap(({ name, isWitness }) => (isWitness ? [] : name)) : [own]) {
     const bmc = node === own ? await withProgress('the BMC', findOwn()) : await askNode(node, onNode);
-    found.push('problem' in bmc ? { node, address: null, problem: bmc.problem } : { node, ...bmc });
+    if ('problem' in bmc && nodes.some(({ name, vmUuid }) => name === node && vmUuid !== undefined))
+      found.push({ node, address: null, problem: 'it is a VM, so add --libvirt HOST or --proxmox-ve HOST' });
+    else found.push('problem' in bmc ? { node, address: null, problem: bmc.problem } : { node, ...bmc });
   }
   return found;
 }

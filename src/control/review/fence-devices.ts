@@ -1,7 +1,7 @@
 /** Checks new, changed and removed fence devices. */
 
 import { HoldfastError } from '../../core/errors.js';
-import { addressOf, type DeviceSettings } from '../../core/state/fence-devices.js';
+import { addressOf, type DeviceSettings, isHypervisor } from '../../core/state/fence-devices.js';
 import { eachPart, partsIn, type Scene } from './scene.js';
 
 /** In milliseconds. A working device needs a fraction of this. */
@@ -24,6 +24,7 @@ export async function reviewDevices(scene: Scene): Promise<void> {
     const copy = same.find((each) => each.nodeId === nodeId && each.level === level && each.agent === agent);
     if (copy !== undefined)
       throw new HoldfastError('HF_EXISTS', `${id} already exists as ${copy.id}: change that one instead`);
+    refuseMixed(device, Object.values(after));
     const twin = same.find((each) => each.nodeId !== nodeId);
     const warnings = twin
       ? [`${id} has the same address as ${twin.id}, which belongs to another node: check both`]
@@ -35,6 +36,15 @@ export async function reviewDevices(scene: Scene): Promise<void> {
       ? warnings
       : [...warnings, `${id} is not used until it is validated: run '${validateCommand(device)}'`];
   });
+}
+
+/** The BMC would prove a saved VM dead before its hypervisor could object. @throws HF_CONFLICT */
+function refuseMixed({ id, nodeId, agent }: DeviceSettings, all: readonly DeviceSettings[]): void {
+  const other = all.find((each) => each.nodeId === nodeId && isHypervisor(each.agent) !== isHypervisor(agent));
+  if (other === undefined) return;
+  const why =
+    'a node that is fenced by its hypervisor can have no other kind of device, which would report it as off while it is saved';
+  throw new HoldfastError('HF_CONFLICT', `${id} conflicts with ${other.id}, because ${why}: remove ${other.id} first`);
 }
 
 function validateCommand({ id, level }: DeviceSettings): string {

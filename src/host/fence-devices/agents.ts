@@ -91,6 +91,7 @@ const switchesNothing = 'it does not power anything off';
 /** Why an agent's report does not prove that a node is off, as a clause. */
 const refusals: ReadonlyMap<string, string> = new Map([
   ['fence_virsh', 'it can report running VMs as off'],
+  ['fence_pve', 'it reports a hibernated VM as off'],
   ['fence_scsi', cutsStorage],
   ['fence_mpath', cutsStorage],
   ['fence_sbd', "it only asks a node to reset itself, which Holdfast's watchdog does anyway"],
@@ -99,6 +100,12 @@ const refusals: ReadonlyMap<string, string> = new Map([
   // Their names resemble those of supported agents, which are for other devices.
   ...['ilo', 'ilo2', 'drac', 'drac5'].map((name) => [`fence_${name}`, forOldBmcs] as const),
   ['fence_dummy', switchesNothing],
+]);
+
+/** What replaces the agents for hypervisors. */
+const ownDevices: ReadonlyMap<string, string> = new Map([
+  ['virsh', "'holdfast fence scan --libvirt HOST'"],
+  ['pve', "'holdfast fence scan --proxmox-ve HOST'"],
 ]);
 
 /** @throws HF_AGENT if this agent's report would not prove that a node is off */
@@ -110,8 +117,8 @@ export function kindOf(agent: string): AgentKind {
   const refusal = refusals.get(`fence_${name}`);
   const near = refusal === undefined ? nearestName(name, known) : undefined;
   const why = refusal ?? 'it has not been shown to report the power state reliably';
-  const remedy =
-    near === undefined ? 'use fence_ipmilan, fence_redfish or fence_apc_snmp' : `did you mean fence_${near}?`;
+  const others = `use ${ownDevices.get(name) ?? 'fence_ipmilan, fence_redfish or fence_apc_snmp'}`;
+  const remedy = near === undefined ? others : `did you mean fence_${near}?`;
   throw new HoldfastError('HF_AGENT', `${agent} cannot be a fence device, because ${why}: ${remedy}`);
 }
 

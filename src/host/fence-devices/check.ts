@@ -27,12 +27,15 @@ export function checkParameters(agent: FenceAgent, given: Parameters): readonly 
   }
   if (agent.kind.protocol === 'ipmi') checkIpmiPassword(agent, parameters);
   const { ip = '', power_timeout: timeout } = parameters;
-  const nameWarning = `${ip} is a host name, which cannot be resolved while DNS is down: use the IP address`;
   return [
-    isAddress(ip) ? null : nameWarning,
+    hostNameWarning(ip),
     agent.kind.warningAbout(parameters),
     timeout === undefined ? null : timeoutWarning,
   ].filter((each) => each !== null);
+}
+
+export function hostNameWarning(ip: string): string | null {
+  return isAddress(ip) ? null : `${ip} is a host name, which cannot be resolved while DNS is down: use the IP address`;
 }
 
 const timeoutWarning = 'power_timeout can only shorten the time that Holdfast waits for the device: omit it';

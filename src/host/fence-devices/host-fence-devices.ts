@@ -1,16 +1,20 @@
 /**
- * Powers nodes off and on through the fence agents that are installed on this node. They are child processes of
- * holdfastd, in its sandbox, because they need only the network.
+ * Powers nodes off and on through their hypervisors, or the fence agents that are installed on this node. Those are child
+ * processes of holdfastd, in its sandbox, because they need only the network.
  *
  * No secret appears in the arguments of any process, see wrappers.ts.
  */
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { HoldfastError } from '../../core/errors.js';
+import { type HypervisorAgent, isHypervisor } from '../../core/state/fence-devices.js';
 import type { ExaminedDevice, FenceDevices, PowerAction, PowerAnswer, PoweredBy } from '../../ports/fence-devices.js';
 import { errorCode, type ProcessEnd, type ProcessOutput } from '../os/process.js';
 import { type Parameters, withDefaults } from './agents.js';
-import { checkParameters, checkValues } from './check.js';
+import { checkParameters, checkValues, hostNameWarning } from './check.js';
+import { DeviceProblem, type Hypervisor, perform } from './hypervisors/hypervisor.js';
+import { LibvirtHypervisor } from './hypervisors/libvirt.js';
+import { proxmoxVe } from './hypervisors/proxmox-ve.js';
 import { inputFor, knownOf } from './input.js';
 import { callAgent, InstalledAgents } from './installed-agents.js';
 import { indefiniteState, isExplained, noAnswer, problemOf } from './problems.js';
@@ -24,13 +28,17 @@ function endingMs(limitMs: number): number {
 export interface FenceDevicesOptions {
   /** The directory of the fence agents. Default `/usr/sbin`. */
   readonly directory?: string;
+  /** Default `/usr/bin/ssh`. */
+  readonly ssh?: string;
 }
 
 export class HostFenceDevices implements FenceDevices {
   readonly #agents: InstalledAgents;
+  readonly #hypervisors: Readonly<Record<HypervisorAgent, Hypervisor>>;
 
-  constructor({ directory = '/usr/sbin' }: FenceDevicesOptions = {}) {
+  constructor({ directory = '/usr/sbin', ssh }: FenceDevicesOptions = {}) {
     this.#agents = new InstalledAgents(directory);
+    this.#hypervisors = { libvirt: new LibvirtHypervisor(ssh), 'proxmox-ve': proxmoxVe };
   }
 
   /**
@@ -42,6 +50,10 @@ export class HostFenceDevices implements FenceDevices {
   }
 
   async examine({ agent, parameters: typed }: PoweredBy): Promise<ExaminedDevice> {
+    if (isHypervisor(agent)) {
+      const parameters = this.#hypervisors[agent].examine(typed);
+      return { parameters, warnings: (parameters.ip ?? '').split(',').flatMap((host) => hostNameWarning(host) ?? []) };
+    }
     const parameters = withDefaults(agent, typed);
     return { parameters, warnings: await this.checkDevice(agent, parameters) };
   }
@@ -52,6 +64,7 @@ export class HostFenceDevices implements FenceDevices {
     try {
       return await Promise.race([this.#ask(device, action, limitMs), late]);
     } catch (error) {
+      if (error instanceof DeviceProblem) return { problem: error.message };
       const why = error instanceof HoldfastError ? error.message : `of a local error (${errorCode(error)})`;
       return { problem: `cannot be queried, because ${why}` };
     } finally {
@@ -61,6 +74,7 @@ export class HostFenceDevices implements FenceDevices {
 
   async #ask({ agent: name, parameters }: PoweredBy, action: PowerAction, limitMs: number): Promise<PowerAnswer> {
     const deadlineMs = performance.now() + limitMs - endingMs(limitMs);
+    if (isHypervisor(name)) return askHypervisor(this.#hypervisors[name], parameters, action, deadlineMs);
     const agent = await this.#agents.find(name, parameters);
     checkValues(agent, parameters);
     const known = knownOf(parameters, agent.metaData);
@@ -74,13 +88,23 @@ export class HostFenceDevices implements FenceDevices {
         const end = await callAgent(agent.path, input, leftMs, invocation.environment);
         const power = powerIn(end, action);
         if (power === 'on' && !isReallyOn(end)) return { problem: indefiniteState };
-        if (power !== null) return { power };
+        if (power !== null) return { power, ...(wasOff.test(end.stdout) && { wasOff: true }) };
         if (explains || end.kind !== 'exit' || isExplained(end))
           return { problem: problemOf(name, end, known, limitMs) };
       }
     } finally {
       await invocation.cleanUp?.();
     }
+  }
+}
+
+async function askHypervisor(hypervisor: Hypervisor, parameters: Parameters, action: PowerAction, deadlineMs: number) {
+  // The parameters end up in arguments and requests, whoever has put them into the log.
+  const vm = await hypervisor.open(hypervisor.examine(parameters), deadlineMs);
+  try {
+    return await perform(vm, action);
+  } finally {
+    await vm.close?.();
   }
 }
 
@@ -94,6 +118,8 @@ const proofs = [
   { action: 'on', exit: 0, words: /^Success: .*ON$/m, power: 'on' },
   { action: 'off', exit: 0, words: /^Success: .*OFF$/m, power: 'off' },
 ] as const;
+
+const wasOff = /^Success: Already OFF$/m;
 
 function powerIn(end: ProcessEnd & ProcessOutput, action: PowerAction): 'on' | 'off' | null {
   const status = end.kind === 'exit' ? end.status : null;

@@ -34,7 +34,7 @@ t.test('only the exit status together with the output proves a state', async (t)
     fake.agent('fence_ipmilan', `echo '${words}'; exit ${status}`);
     const answer = await ask('fence_ipmilan', action);
     if (power === null) t.match(answer, { problem: /^cannot be used, / }, `${action} ${status} ${words}`);
-    else t.same(answer, { power }, `${action} ${status} ${words}`);
+    else t.same(answer, { power, ...(words.includes('Already') && { wasOff: true }) }, `${action} ${status} ${words}`);
   }
 });
 

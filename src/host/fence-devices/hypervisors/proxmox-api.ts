@@ -1,0 +1,118 @@
+/** Requests to the API of Proxmox VE, with an API token. The token is sent only once the certificate is verified. */
+
+import { once } from 'node:events';
+import { type IncomingMessage, request } from 'node:http';
+import { isIP } from 'node:net';
+import { text as readAll } from 'node:stream/consumers';
+import { connect, type TLSSocket } from 'node:tls';
+import * as z from 'zod';
+import { errorCode } from '../../os/process.js';
+import { agentMessage } from '../../os/program-message.js';
+import type { Parameters } from '../agents.js';
+import { DeviceProblem, timeLeftMs } from './hypervisor.js';
+
+/** One dead host must leave time to ask the next. */
+const connectMs = 3_000;
+const defaultPort = 8006;
+
+export class ProxmoxApi {
+  readonly #parameters: Parameters;
+  readonly #deadlineMs: number;
+  /** Any host of the cluster forwards a request to the one with the VM. The last one that has answered comes first. */
+  #hosts: readonly string[];
+
+  constructor(parameters: Parameters, deadlineMs: number) {
+    this.#parameters = parameters;
+    this.#deadlineMs = deadlineMs;
+    this.#hosts = (parameters.ip ?? '').split(',');
+  }
+
+  /** Returns the `data` of the answer. @throws DeviceProblem */
+  async ask<Data>(method: 'GET' | 'POST', path: string, schema: z.ZodType<Data>, form = ''): Promise<Data> {
+    const { host, socket } = await this.#connect();
+    const { username, password } = this.#parameters;
+    const headers = {
+      Authorization: `PVEAPIToken=${username}=${password}`,
+      // pveproxy does not accept a chunked body.
+      ...(method !== 'GET' && { 'Content-Type': 'application/x-www-form-urlencoded', 'Content-Length': form.length }),
+    };
+    try {
+      const signal = AbortSignal.timeout(timeLeftMs(this.#deadlineMs));
+      const sent = request({
+        method,
+        host,
+        path: `/api2/json${path}`,
+        headers,
+        signal,
+        createConnection: () => socket,
+      });
+      const answered = new Promise<IncomingMessage>((resolve, reject) =>
+        sent.on('response', resolve).on('error', reject),
+      );
+      sent.end(form);
+      const response = await answered;
+      return this.#dataOf(response, await readAll(response), schema, host);
+    } catch (error) {
+      if (error instanceof DeviceProblem) throw error;
+      throw new DeviceProblem(`gets no answer from ${host} (${errorCode(error)}): check that host, and its pveproxy`);
+    } finally {
+      socket.destroy();
+    }
+  }
+
+  #dataOf<Data>(
+    { statusCode, statusMessage = '' }: IncomingMessage,
+    body: string,
+    schema: z.ZodType<Data>,
+    host: string,
+  ) {
+    const reason = `${statusCode} ${agentMessage(statusMessage, '', { password: this.#parameters.password ?? '' })}`;
+    if (statusCode === 401) throw new DeviceProblem('rejects the API token: correct username and password');
+    if (statusCode === 403)
+      throw new DeviceProblem(`does not permit that (${reason}): give the API token this privilege`);
+    if (statusCode !== 200) throw new DeviceProblem(`answers with an error (${reason}): check the VM and its host`);
+    try {
+      return z.object({ data: schema }).parse(JSON.parse(body)).data as Data;
+    } catch {
+      throw new DeviceProblem(`does not understand the answer of ${host}: check that ip and ipport lead to Proxmox VE`);
+    }
+  }
+
+  async #connect(): Promise<{ readonly host: string; readonly socket: TLSSocket }> {
+    const failures: unknown[] = [];
+    for (const host of this.#hosts) {
+      try {
+        const socket = await this.#connectTo(host);
+        this.#hosts = [host, ...this.#hosts.filter((each) => each !== host)];
+        return { host, socket };
+      } catch (error) {
+        failures.push(error);
+      }
+    }
+    throw failures[0];
+  }
+
+  async #connectTo(host: string): Promise<TLSSocket> {
+    const { ipport, fingerprint, certificate } = this.#parameters;
+    const leftMs = timeLeftMs(this.#deadlineMs);
+    const signal = AbortSignal.timeout(this.#hosts.length > 1 ? Math.min(connectMs, leftMs) : leftMs);
+    const socket = connect({
+      ...{ host, port: Number(ipport ?? defaultPort), ...(isIP(host) === 0 && { servername: host }) },
+      // Verified below, before anything is sent.
+      ...{ rejectUnauthorized: false, ...(certificate !== undefined && { ca: certificate }) },
+    });
+    try {
+      await once(socket, 'secureConnect', { signal });
+    } catch (error) {
+      socket.destroy();
+      const why = signal.aborted ? 'timeout' : errorCode(error);
+      throw new DeviceProblem(`cannot connect to ${host} (${why}): check its address and the network path to it`);
+    }
+    const shown = socket.getPeerCertificate().fingerprint256;
+    if (fingerprint === undefined ? socket.authorized : fingerprint.split(',').includes(shown)) return socket;
+    socket.destroy();
+    throw new DeviceProblem(
+      `is shown an untrusted certificate by ${host}: if 'pvenode cert info' there prints the same, set fingerprint=${shown}`,
+    );
+  }
+}
