@@ -185,7 +185,8 @@ export class Rack {
   }
 }
 
-function emulationWords(): string[] {
+/** Returns the kernel parameters that make an emulated processor reliable and fast. */
+export function emulationWords(): string[] {
   // An emulated processor reads the TSC of this machine, and cannot calibrate it while that is busy. BogoMIPS are
   // twice its rate in MHz, whatever the present clock speed is.
   const bogomips = Number(/^bogomips\s*: (\S+)/m.exec(readFileSync('/proc/cpuinfo', 'utf8'))?.[1]);
