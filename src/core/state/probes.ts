@@ -18,7 +18,10 @@ export function hasBoundedProbeWait({
   hasVanished,
   removing,
   isProbing,
+  pendingChange,
 }: ServiceRecord): boolean {
   if (removing && isProbing) return true;
+  // Once the change is applied, no probe can find a run with the old parameters.
+  if (pendingChange !== undefined && state === 'stopped' && !removing) return false;
   return (state === 'recovery' || isInterrupted === true || mayRun(state)) && !hasVanished;
 }

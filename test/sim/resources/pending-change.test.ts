@@ -86,6 +86,16 @@ t.test('a copy that was started by hand meanwhile is stopped with the old parame
   t.match(seen.join(', '), /^stop a@3, stop a@1, start b@\d$/);
 });
 
+t.test('the old parameters are kept until every node has probed them', async (t) => {
+  const { world } = await running();
+  const hangs = ({ operation, nodeId }: { operation: string; nodeId: number }) =>
+    operation === 'monitor' && nodeId === 1 ? ({ kind: 'hang' } as const) : null;
+  world.setBehaviour('ocf:fs', { stopMs: [5_000, 5_000], fault: hangs });
+  await request(world, use('b'));
+  await world.runFor(45_000);
+  t.match(world.state.services['ocf:fs'], { state: 'stopped', parameters: { dir: 'a' } });
+});
+
 t.test('a stop that is requested meanwhile is final, and the change is still made', async (t) => {
   const { world, seen } = await running();
   await request(world, use('b'), { type: 'resource-stop', sid: 'ocf:fs', timeoutS: null });
