@@ -3,16 +3,19 @@
 import { HoldfastError } from '../../core/errors.js';
 import { loggedNodeName } from '../../core/names.js';
 import { textsOf } from '../../core/problem.js';
-import type { NodePriority } from '../../core/state/cluster-state.js';
+import type { NodePriority, ServiceRecord } from '../../core/state/cluster-state.js';
+import { lacksOnlyIgnored, lostRequirement } from '../../core/state/dependencies.js';
 import { dependsOnOthers } from '../../core/state/disk-locations.js';
 import { tracksReplacements } from '../../core/state/needed-version.js';
 import { asConfigured } from '../../core/state/pending-change.js';
 import { guestAgentProbe } from '../../core/state/settings.js';
-import { mayBeActive } from '../../core/state/workloads.js';
+import { isOutgoing, mayBeActive, Removals } from '../../core/state/workloads.js';
 import { list } from '../../core/text.js';
 import type { ResourceDefinition } from '../../ports/resource-driver.js';
 import { driverOf } from '../drivers.js';
 import { eachPart, type Part, partsIn, type Scene } from './scene.js';
+
+type Judged = Omit<Part<'resource-add'>, 'type' | 'diskLocations' | 'tpm' | 'mayBeRunning'>;
 
 export async function reviewResources(scene: Scene): Promise<void> {
   const remarked = new Set<string>();
@@ -25,10 +28,9 @@ export async function reviewResources(scene: Scene): Promise<void> {
     const subject = `${resource.agent} ${resource.checkLevel}`;
     const isNew = resource.agent === '' || !remarked.has(subject);
     remarked.add(subject);
-    const advice = await judgeFindings(scene, resource, prevented);
+    const advice = await judgeFindings(scene, resource, prevented, 'added');
     return [...advice, ...(isNew ? await remarksOn(scene, resource) : [])];
   });
-  for (const [why, sids] of prevented) scene.warn(`${list(sids)} cannot run on this node, because ${why}`);
   await eachPart(scene, partsIn(scene, 'resource-set'), async ({ sid, changes }) => {
     const known = scene.state.services[sid];
     if (known === undefined) return [];
@@ -36,16 +38,34 @@ export async function reviewResources(scene: Scene): Promise<void> {
     if ((changes.probe ?? changes.definition) !== undefined) refuseUnreachableProbe(scene, resource);
     const isTimed =
       (changes.timeoutStartS ?? changes.timeoutStopS ?? changes.checkLevel ?? changes.agent) !== undefined;
-    return [...restartFor(scene, sid), ...(isTimed ? await remarksOn(scene, resource) : [])];
+    return [...(await reviewRestart(scene, known, prevented)), ...(isTimed ? await remarksOn(scene, resource) : [])];
   });
+  for (const [why, sids] of prevented) scene.warn(`${list(sids)} cannot run on this node, because ${why}`);
   for (const { sid } of partsIn(scene, 'resource-remove'))
     scene.warn(...riskOfRemoval(scene, sid), ...leftBehind(scene, sid));
 }
 
-function restartFor({ state, after }: Scene, sid: string): string[] {
-  const known = state.services[sid];
-  const isRestarted = known?.running && !known.pendingChange && after().services[sid]?.pendingChange !== undefined;
-  return isRestarted && after().services[sid]?.isRestarting ? [`this restarts ${sid} with its new parameters`] : [];
+/** New parameters stop a running resource, so they are refused if it is not going to start again. */
+async function reviewRestart(scene: Scene, known: ServiceRecord, prevented: Map<string, string[]>): Promise<string[]> {
+  const { sid } = known;
+  const now = scene.after().services[sid];
+  if (!known.running || known.pendingChange || now?.pendingChange === undefined || !now.isRestarting) return [];
+  const obstacle = obstacleToRestart(scene, now);
+  if (obstacle !== null)
+    throw new HoldfastError('HF_CONFLICT', `${sid} was not changed, because it would stay down: ${obstacle}`);
+  const advice = await judgeFindings(scene, { ...asConfigured(now), nodeId: null }, prevented, 'changed');
+  return [`this restarts ${sid} with its new parameters`, ...advice];
+}
+
+function obstacleToRestart({ after }: Scene, resource: ServiceRecord): string | null {
+  const state = after();
+  const lost = lacksOnlyIgnored(state, resource) ? lostRequirement(state, resource) : null;
+  if (lost !== null) return `${lost}, so start that first`;
+  const stuck = new Removals(state);
+  for (const each of Object.values(state.services)) if (each.stopFailed && isOutgoing(each)) stuck.add(each);
+  const { hasRun: _, ...changed } = asConfigured(resource);
+  const similar = stuck.predecessorOf(changed);
+  return similar ? `it may be the same workload as ${similar.sid}, so resolve the failed stop of that first` : null;
 }
 
 /** If the driver does not answer, there are no remarks. `holdfast doctor` asks again. */
@@ -70,10 +90,17 @@ function refuseUnreachableProbe(scene: Scene, resource: ResourceDefinition): voi
  * Refuses a resource that would start here outside Holdfast's control, and one that cannot run on this node unless it is
  * meant for another. Returns the findings that are only advice.
  */
-async function judgeFindings(scene: Scene, resource: Part<'resource-add'>, prevented: Map<string, string[]>) {
+async function judgeFindings(
+  scene: Scene,
+  resource: Judged,
+  prevented: Map<string, string[]>,
+  verb: 'added' | 'changed',
+) {
   const { sid, nodeId } = resource;
   const mayStartHere = (nodeId ?? scene.selfId) === scene.selfId && !dependsOnOthers(resource);
-  const all = await scene.checks.of(resource);
+  // What the agent's checks find counts for the managed resource, which still has its old parameters.
+  const all =
+    verb === 'added' ? await scene.checks.of(resource) : ((await driverOf(scene, sid).check?.(resource)) ?? []);
   for (const finding of all.filter(({ prevents, isAdvisory }) => (prevents ? mayStartHere : !isAdvisory))) {
     const { text, prevents, fix } = finding;
     if (fix !== undefined && scene.scope.fixes) scene.fixes.push(finding);
@@ -82,8 +109,8 @@ async function judgeFindings(scene: Scene, resource: Part<'resource-add'>, preve
       prevented.set(text, sids);
       sids.push(sid);
     } else {
-      const how = fix === undefined ? '' : ', or repeat the command with --fix';
-      const what = prevents ? 'cannot run on this node' : 'was not added';
+      const how = fix === undefined || verb === 'changed' ? '' : ', or repeat the command with --fix';
+      const what = prevents ? 'cannot run on this node' : `was not ${verb}`;
       throw new HoldfastError('HF_CONFLICT', `${sid} ${what}, because ${text}${how}`);
     }
   }
@@ -93,7 +120,7 @@ async function judgeFindings(scene: Scene, resource: Part<'resource-add'>, preve
 }
 
 /** True if its group or a rule prefers all its nodes to this one. */
-function isMeantForOthers(scene: Scene, { sid, group }: Part<'resource-add'>): boolean {
+function isMeantForOthers(scene: Scene, { sid, group }: Judged): boolean {
   const { groups, rules, nodes } = scene.after();
   const self = loggedNodeName(nodes[scene.selfId ?? 0]?.name ?? '');
   const hasSelf = (listed: readonly NodePriority[]): boolean => listed.some(({ name }) => name === self);
