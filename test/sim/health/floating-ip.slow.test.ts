@@ -3,7 +3,7 @@ import type { Command } from '../../../src/core/state/cluster-state.js';
 import type { World } from '../../../src/sim/world/world.js';
 import { add } from '../../fixtures/core/add-resource.js';
 import { newWorld } from '../../fixtures/sim/simulated-cluster.js';
-import { statusOf } from '../../fixtures/sim/simulated-status.js';
+import { controlOf, statusOf } from '../../fixtures/sim/simulated-status.js';
 
 const [address, server] = ['ocf:vip', 'ct:web'];
 const all = [1, 2, 3];
@@ -91,4 +91,16 @@ t.test('on-degraded=warn leaves it where it is', async (t) => {
   await ask(world, { type: 'options-set', changes: { uselessNodes: 'tell' } });
   setCables(world, [1], 'unplugged');
   t.ok(await stays(world, 60_000));
+});
+
+t.test('an address stays under an ignored dependant that still runs, and says so', async (t) => {
+  const world = await cluster();
+  const request = (requested: 'ignored' | 'started') =>
+    ask(world, { type: 'resource-set', sid: server, changes: { requested }, unset: [] });
+  await request('ignored');
+  setCables(world, [1], 'unplugged');
+  t.ok(await stays(world, 60_000));
+  t.match(JSON.stringify(controlOf(world.node(1)).explain(address)), /stays there for ct:web/);
+  await request('started');
+  t.ok(await failsOver(world));
 });

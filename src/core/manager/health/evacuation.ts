@@ -123,6 +123,7 @@ function justEnded(current: readonly HealthFault[], { leader: { recentFaults }, 
  */
 function departuresWith(first: ServiceRecord, lacks: readonly Lack[], round: Round): Departures | null {
   const departures = new Map<ServiceRecord, EvacuationKind>();
+  if (ignoredBeside(first, round) !== undefined) return null;
   const members = setBeside(first, round);
   const lacksOf = ({ sid }: ServiceRecord): Lack[] =>
     lacks.filter(({ nodeId, users }) => nodeId === first.nodeId && users.has(sid));
@@ -167,6 +168,19 @@ function setBeside(resource: ServiceRecord, round: Round): ServiceRecord[] {
   const isBeside = ({ sid, state, nodeId }: ServiceRecord): boolean =>
     sid !== resource.sid && state === 'started' && nodeId === resource.nodeId;
   return [resource, ...round.membersOf(resource).filter(isBeside)];
+}
+
+/** An operator may be working on such a member of its set, which would lose what it requires. */
+function ignoredBeside(resource: ServiceRecord, round: Round): ServiceRecord | undefined {
+  const { state } = round;
+  const sids = round.membersOf(resource).map(({ sid }) => sid);
+  return Object.values(state.services).find(
+    (each) =>
+      each.state === 'ignored' &&
+      each.nodeId === resource.nodeId &&
+      each.bootId !== null &&
+      each.requires.some((sid) => sids.includes(sid)),
+  );
 }
 
 function cutsOffClients(fault: HealthFault): boolean {
@@ -246,7 +260,11 @@ export function whatItLacks(resource: ServiceRecord, round: Round): string | nul
   if (own.every(({ lastsS }) => lastsS === null))
     return `${what}, or is on a separate network, so ${sid} stays: move it with 'holdfast migrate'`;
   if (policy === 'tell') return `${what}, and ${sid} stays there, because the option on-degraded is 'warn'`;
+  const ignored = ignoredBeside(resource, round);
+  if (ignored !== undefined) return `${what}, and ${sid} stays there for ${ignored.sid}, which is not managed`;
   const members = setBeside(resource, round);
+  const starting = members.find(({ running }) => !running);
+  if (starting !== undefined) return `${what}, and ${sid} leaves only once ${starting.sid} has started`;
   for (const each of members) {
     const way = wayOut(each, faultsOf(each), members.flatMap(faultsOf).some(cutsOffClients), round);
     const subject = each === resource ? sid : `${sid} is kept together with ${each.sid}, which`;
