@@ -70,9 +70,10 @@ inline read() {
   :: !isLost || found == SUSPENDED || found == OFF
   :: else ->
     if
-    :: !answers -> found = UNREACHABLE; watched = 0
+    :: !answers && found != RUNNING -> found = UNREACHABLE
     :: answers && readsOff -> found = OFF
     :: answers && isStill && !readsOff -> found = SUSPENDED; printf("the leader sees the VM suspended\n")
+    /* A failed reading does not end a watch that has seen the VM run. */
     :: else -> watched = (found == RUNNING && watched < BOUND -> watched + 1 : watched); found = RUNNING
     fi
   fi

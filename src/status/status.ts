@@ -27,6 +27,7 @@ import type { ClusterState, Disarm, NodeRecord, ServiceRecord } from '../core/st
 import { configuredState, selfFences } from '../core/state/cluster-state.js';
 import { levelInStack } from '../core/state/dependencies.js';
 import { nodeName, quorumVotes, type Votes, votesOf } from '../core/state/electorate.js';
+import { hypervisorsOf } from '../core/state/fence-devices.js';
 import { mayRun, needsFencing, serviceStates } from '../core/state/service-states.js';
 import type { Protection } from '../ports/watchdog.js';
 import { blockedIn } from './blocked.js';
@@ -287,11 +288,10 @@ function takeoverIn({ node, nowMs }: ReportInput, cluster: ClusterPart, nodeId: 
   const holds = Object.values(node.log.committed.services).some((s) => s.nodeId === nodeId && needsFencing(s.state));
   if (record === undefined || inView || !holds || !selfFences(record) || record.fencedBootIds.includes(record.bootId))
     return null;
-  return untilTakeoverMs(
-    cluster.electorate,
-    managerInput(node, cluster, nowMs).silences.get(nodeId) ?? [],
-    record.fenceBoundMs,
-  );
+  const reports = managerInput(node, cluster, nowMs).silences.get(nodeId) ?? [];
+  const inMs = untilTakeoverMs(cluster.electorate, reports, record.fenceBoundMs);
+  // Only the leader knows for how much longer it watches a VM.
+  return inMs === 0 && hypervisorsOf(node.log.committed, nodeId, record.bootId).length > 0 ? null : inMs;
 }
 
 function serviceStatus(cluster: ClusterPart | null, service: ServiceRecord, details: Details): ServiceStatus {

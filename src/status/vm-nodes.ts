@@ -3,6 +3,7 @@
 import { echoAgeMs } from '../core/fencing/budget.js';
 import type { ClusterPart, LocalNode } from '../core/node/local-node.js';
 import { type Problem, problem } from '../core/problem.js';
+import { holdersOf } from '../core/state/cluster-state.js';
 import { hypervisorsOf } from '../core/state/fence-devices.js';
 import { poweredOffAfterMs } from './fence-devices.js';
 import { presentProtection, type ReportInput } from './input.js';
@@ -25,14 +26,16 @@ export function vmWarning(input: ReportInput): Problem | false {
 }
 
 /** The failover of a suspended node waits for this, unless the node comes back. */
-export function suspensionRemedy(name: string): string {
+function suspensionRemedy(name: string): string {
   return `resume it, or power it off and discard its saved state; if its hypervisor is down for good, run 'holdfast confirm-off ${name}'`;
 }
 
 export function suspendedWarnings({ log }: LocalNode): Found[] {
-  return Object.values(log.committed.nodes).flatMap(({ name, isSuspended }) => {
+  return Object.values(log.committed.nodes).flatMap(({ nodeId, name, isSuspended }) => {
     const cause = `${name} was paused or saved, so its resources fail over only once its hypervisor has powered it off`;
-    return isSuspended ? { ...problem(cause, suspensionRemedy(name)), node: name } : [];
+    return isSuspended && holdersOf(log.committed).has(nodeId)
+      ? { ...problem(cause, suspensionRemedy(name)), node: name }
+      : [];
   });
 }
 

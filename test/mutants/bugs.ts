@@ -94,6 +94,24 @@ export const bugs: Readonly<Record<string, Bug>> = {
     code: '?? this.#agent.whyTooNew(change.command);',
     replacement: '?? (isReal ? this.#agent.whyTooNew(change.command) : null);',
   },
+  'suspended-waited-out': {
+    flaw: 'The takeover time proves a node dead that its hypervisor reports as suspended.',
+    file: 'src/core/manager/nodes.ts',
+    code: 'input.suspicions?.get(bootId);',
+    replacement: "input.suspicions?.get('');",
+  },
+  'resumed-vm-unwatched': {
+    flaw: 'One reading of `on` clears a VM that was paused while no node led.',
+    file: 'src/core/node/fence-devices/suspension.ts',
+    code: 'running.toMs - running.fromMs >= takeoverMs(fenceBoundMs)',
+    replacement: 'takeoverMs(fenceBoundMs) > 0',
+  },
+  'virtual-bmc-resumes': {
+    flaw: 'A BMC powers on a VM that it has found off, which resumes it if it was saved.',
+    file: 'src/core/node/fence-devices/power-on.ts',
+    code: 'record.vmUuid !== undefined && !powerOn.hasCutPower;',
+    replacement: 'false;',
+  },
   'shot-machine-left-off': {
     flaw: 'Without a leader that commits, a node is powered on only by nodes that have left their view.',
     file: 'src/core/node/fence-devices/power-on.ts',

@@ -29,6 +29,7 @@ import { type ConsideredNode, considerNodes } from '../placement/reasons.js';
 import type { HeldService } from '../protocol/messages.js';
 import { isShutDown, shutDownReason } from '../state/cluster-shutdown.js';
 import { isFenced, type ServiceRecord } from '../state/cluster-state.js';
+import { hypervisorsOf } from '../state/fence-devices.js';
 import { mayRun, type ServiceState, seeksNode } from '../state/service-states.js';
 import { counted, list, plural } from '../text.js';
 import { sentenceOn, whyBlocked } from './blocked.js';
@@ -273,6 +274,8 @@ function whyNotFenced(resource: ServiceRecord, round: Round): string {
   if (record?.unprotected)
     return `${name} had no armed watchdog when it was lost, so it cannot self-fence: ${howToProve(name)}`;
   const inMs = untilTakeoverMs(electorate, silences.get(lost) ?? [], record?.fenceBoundMs ?? 0);
+  if (inMs === 0 && hypervisorsOf(state, lost, record?.bootId ?? '').length > 0)
+    return `${name} may have been paused, so its hypervisor has to power it off, or see it run for the takeover time`;
   return inMs === null
     ? `${name} has to be fenced first, and too few nodes are online to do that`
     : `${name} has to be fenced first, which takes another ${Math.ceil(inMs / 1_000)} s`;

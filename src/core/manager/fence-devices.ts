@@ -32,7 +32,7 @@ export function presenceOf(node: NodeRecord, isHolder: boolean, input: ManagerIn
   if (node.isEnded === true || !isHolder || provedDead(state, nodeId, bootId) || state.disarm?.phase === 'disarmed')
     return 'settled';
   // It may be off on purpose, or booting, and a power cycle ends with powering it on.
-  if (isShutDown(state) || tookPart(state, nodeId, bootId)) return 'settled';
+  if (isShutDown(state) || (tookPart(state, nodeId, bootId) && !node.isSuspended)) return 'settled';
   const reports = silences.get(nodeId) ?? [];
   if (input.inRing.includes(nodeId)) return 'heard';
   if (unheard.size > 0 || reports.length < members.size + newcomers.size) return 'heard';

@@ -15,7 +15,7 @@ import type { ResourceIndex } from './resource-index.js';
 
 /**
  * Why waiting does not prove a lost VM dead. `suspended`: its hypervisor has reported it paused or saved. `unwatched`: it
- * may have been, because its hypervisor has neither failed nor seen it run for the takeover time.
+ * may have been, because its hypervisor is not known to be unreachable, and has not seen it run for the takeover time.
  */
 export type Suspicion = 'suspended' | 'unwatched';
 

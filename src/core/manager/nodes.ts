@@ -166,7 +166,10 @@ function absentNode(node: NodeRecord, isHolder: boolean, input: ManagerInput): C
   if (node.power === undefined && isFoundOff(node, isHolder, input))
     return { type: 'node-fenced', nodeId, bootId, proof: 'found-off' };
   const suspicion = input.suspicions?.get(bootId);
-  if (suspicion === 'suspended' && !node.isSuspended) return { type: 'node-suspended', nodeId, bootId };
+  if (suspicion === 'suspended') {
+    sometimes('found-suspended');
+    return { type: 'node-suspended', nodeId, bootId };
+  }
   const mayBePowerFenced = node.power === undefined && powerFencingLimitMs(node, input) !== null;
   if (mayBePowerFenced && presenceOf(node, isHolder, input) === 'silent')
     return { type: 'node-power', nodeId, bootId, phase: 'off', testedLevel: null };

@@ -311,7 +311,7 @@ function onEvent(turn: Turn, event: NodeEvent): void {
       onRetimed(cluster.times, event.problem, nowMs, effects);
       break;
     case 'powered':
-      contain(turn, 'fence-devices', 'answers', () => onPowered(cluster.power, event.callId, event.answer));
+      contain(turn, 'fence-devices', 'answers', () => onPowered(cluster.power, event.callId, event.answer, nowMs));
       contain(turn, 'fence-devices', 'checks', () => onChecked(turn, event.callId, event.answer));
       break;
     case 'request':

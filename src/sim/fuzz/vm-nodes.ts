@@ -39,7 +39,9 @@ function suspension({ nodes, faultsEndMs, fenceBoundMs }: FuzzPlan, hasHyperviso
   const device = (how: 'refuses' | 'silent' | 'works'): Fault => ({ kind: 'bmc', node, how });
   add(hasHypervisors ? 0.6 : 0, 0, device('refuses'));
   add(1, 0, { kind: 'pause', node, ...(random.chance(0.5) && { isSaved: true }) });
-  add(0.25, random.int(0, lastsMs), device('silent'));
+  const silentMs = random.int(0, lastsMs);
+  add(0.4, silentMs, device('silent'));
+  add(0.5, silentMs + random.int(500, 3_000), device('works'), device('refuses'));
   add(0.4, random.int(0, lastsMs), { kind: 'kill-agent', node: anyNode(), restartMs: 500 });
   add(0.4, lastsMs, { kind: 'cable', node, plugged: false });
   add(1, lastsMs, { kind: 'resume', node });

@@ -3,14 +3,16 @@
 import t from 'tap';
 import { protocolVersion } from '../../../src/core/versions.js';
 import { recordWithDevices } from '../../../src/sim/fuzz/fence-device-faults.js';
+import type { WorldOptions } from '../../../src/sim/world/options.js';
 import { reportsOf } from '../../../src/sim/world/reports.js';
 import type { World } from '../../../src/sim/world/world.js';
 import { untilElsewhere } from '../../fixtures/corosync/cluster-at-home.js';
+import { shutdown, start } from '../../fixtures/sim/cluster-shutdown.js';
 import { ask, beginTest, deviceOf, withDevices } from '../../fixtures/sim/cluster-with-devices.js';
 
-async function vms(areHypervisors = true, seed = 1) {
+async function vms(areHypervisors = true, more: Partial<WorldOptions> = {}) {
   const nodes = [1, 2, 3].map((nodeId) => ({ nodeId, name: `node${nodeId}`, isVm: true }));
-  const cluster = await withDevices(seed, 3, { nodes, initial: recordWithDevices(areHypervisors) });
+  const cluster = await withDevices(1, 3, { nodes, initial: recordWithDevices(areHypervisors), ...more });
   await ask(cluster.world, { type: 'cluster-version', version: protocolVersion });
   await cluster.world.runFor(10_000);
   return cluster;
@@ -77,6 +79,39 @@ t.test('the wait outlasts the leader, the hypervisor and a resume without a netw
   t.strictSame(world.violations, []);
 });
 
+t.test('a single reading before the view counts, as when a host saves its guests and shuts down', async (t) => {
+  const { world } = await vms(true, { tokenMs: 3_650, consensusMs: 4_380 });
+  world.node(3).pause(true);
+  await world.runFor(4_000);
+  world.bmcs.behave('node3', { silent: true });
+  await world.runFor(120_000);
+  t.strictSame([proofsOf(world), world.state.nodes[3]?.isSuspended], [[], true]);
+  const repaired = {
+    id: 'node3/2',
+    nodeId: 3,
+    level: 2,
+    agent: 'libvirt',
+    parameters: { ip: 'node3', private_key: 'new' },
+  };
+  t.equal(
+    await ask(world, { type: 'fence-device-set', device: repaired, mode: 'set' }),
+    'done',
+    'its key can be changed',
+  );
+});
+
+t.test('a node that is suspended during a cluster shutdown is powered off at the start', async (t) => {
+  const { world, shots } = await vms();
+  for (const sid of world.node(3).running) world.setBehaviour(sid, { stopMs: [60_000, 60_000] });
+  await ask(world, shutdown());
+  world.node(3).pause();
+  await world.runFor(100_000);
+  t.strictSame(shots, []);
+  await ask(world, start);
+  await world.runFor(100_000);
+  t.strictSame([shots, world.violations], [['node3'], []]);
+});
+
 t.test('a node that is resumed in time keeps its resources', async (t) => {
   const { world, shots } = await vms();
   const before = [...world.node(3).running];
@@ -89,24 +124,31 @@ t.test('a node that is resumed in time keeps its resources', async (t) => {
   t.match(world.state.nodes[3], { state: 'online', isSuspended: undefined, power: undefined });
 });
 
-t.test('a pause that no leader has seen does not count towards the takeover time', async (t) => {
-  const { world } = await vms();
-  world.bmcs.behave('node3', { refuses: true });
-  world.node(3).pause();
-  world.networkOff(3);
-  // With the heartbeats of the two others cut too, nothing is decided. Their silence towards node3 still grows.
-  world.networkOff(2);
-  await world.runFor(30_000);
-  world.node(3).resume();
-  world.networkOn(2);
-  await world.runUntil(() => world.declarations.length > 0, world.nowMs + 120_000);
-  t.strictSame(proofsOf(world), ['takeover']);
-  t.strictSame(
-    world.resets.map(({ node }) => node),
-    ['node3'],
-    'it was reset before',
-  );
-});
+t.test(
+  'a pause that no leader has seen does not count towards the takeover time, even after a failed reading',
+  async (t) => {
+    const { world } = await vms();
+    world.bmcs.behave('node3', { refuses: true });
+    world.node(3).pause();
+    world.networkOff(3);
+    // With the heartbeats of the two others cut too, nothing is decided. Their silence towards node3 still grows.
+    world.networkOff(2);
+    await world.runFor(30_000);
+    world.node(3).resume();
+    world.networkOn(2);
+    await world.runFor(10_000);
+    world.bmcs.behave('node3', { silent: true });
+    await world.runFor(2_500);
+    world.bmcs.behave('node3', { silent: false });
+    await world.runUntil(() => world.declarations.length > 0, world.nowMs + 120_000);
+    t.strictSame(proofsOf(world), ['takeover']);
+    t.strictSame(
+      world.resets.map(({ node }) => node),
+      ['node3'],
+      'it was reset before',
+    );
+  },
+);
 
 t.test('with the hypervisor unreachable, the watchdog failover takes as long as without a device', async (t) => {
   const { world } = await vms();

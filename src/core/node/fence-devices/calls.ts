@@ -29,9 +29,16 @@ export function send(
   return { sentMs: nowMs, limitMs, calls };
 }
 
-export function onPowered({ unanswered }: PowerMemory, callId: number, answer: PowerAnswer): void {
+export function onPowered(
+  { unanswered, suspendedMs }: PowerMemory,
+  callId: number,
+  answer: PowerAnswer,
+  nowMs: number,
+): void {
   const call = unanswered.get(callId);
   if (call !== undefined) call.answer = answer;
+  if (call !== undefined && 'power' in answer && answer.power === 'suspended')
+    suspendedMs.set(call.device.nodeId, nowMs);
   unanswered.delete(callId);
 }
 

@@ -1,6 +1,6 @@
 /**
  * The calls into this folder from the code that handles ticks, pulses and heartbeats. An exception in one of them costs
- * only the speed of a failover.
+ * what a device that does not answer does.
  *
  * Invariant: what has thrown may have been a sign of life, so every node counts as heard at that moment (`doubtMs`).
  */

@@ -54,11 +54,12 @@ export interface Watch {
   /** The calls in flight. */
   round: Round | null;
   nextMs: number;
-  /** Null before the first answer. `suspended` and `off` are final. */
-  found:
-    | { readonly kind: 'suspended' | 'off' | 'unreachable' }
-    | { readonly kind: 'running'; readonly fromMs: number; readonly toMs: number }
-    | null;
+  /** A reading that ends the watch. */
+  final: 'suspended' | 'off' | null;
+  /** From the first reading of `on` to the latest attempt. */
+  running: { readonly fromMs: number; toMs: number } | null;
+  /** The readings that have failed. */
+  failures: number;
 }
 
 export interface Failure {
@@ -122,6 +123,8 @@ export interface PowerMemory {
   readonly readings: Map<number, Readings>;
   /** By boot id. */
   readonly watches: Map<string, Watch>;
+  /** By node id, when any call last found it suspended. */
+  readonly suspendedMs: Map<number, number>;
   /** The latest leadership of this node that has checked the power cycles in the log. */
   epoch: number;
   /** Number of calls so far. */
@@ -138,6 +141,7 @@ export function newPowerMemory(): PowerMemory {
     powerOns: new Map(),
     readings: new Map(),
     watches: new Map(),
+    suspendedMs: new Map(),
     epoch: 0,
     calls: 0,
     unanswered: new Map(),

@@ -2,63 +2,69 @@
  * Watches the lost nodes that are VMs through their hypervisors (§2.7). A VM that is paused or saved keeps what was left of
  * its lease, however long the others wait, and writes again as soon as it is resumed.
  *
- * Invariant: the takeover time proves such a node dead only if this leader has seen it off, or running for all of that
- * time, or cannot ask its hypervisor. Once it is seen suspended, the log records that, so that no later leader waits it out either.
+ * Invariant: the takeover time proves such a node dead only if this leader has seen it off, first saw it running
+ * that long ago, or has never reached its hypervisor. Once it is seen suspended, the log records that, so that no later leader waits it out either.
  */
 
 import { takeoverMs } from '../../fencing/budget.js';
 import type { Suspicion } from '../../manager/input.js';
-import { sometimes } from '../../marks.js';
 import { hasThrown } from '../../protocol/bugs.js';
-import type { NodeRecord } from '../../state/cluster-state.js';
+import { type NodeRecord, selfFences } from '../../state/cluster-state.js';
 import { hypervisorsOf } from '../../state/fence-devices.js';
 import { awaitedNodes } from '../heartbeats.js';
 import type { ClusterPart, LocalNode, Turn } from '../local-node.js';
 import { failuresOf, send, statusLimitMs } from './calls.js';
-import type { Watch } from './memory.js';
+import { lastHeardMs } from './hearing.js';
+import type { Round, Watch } from './memory.js';
 
 /** A shorter pause may go unseen. The node resets itself three watchdog periods before its bound, which covers some. */
 const watchMs = 2_000;
 
+/** A hypervisor that has never answered counts as unreachable after this many readings. */
+const failedReadings = 2;
+
 /** A busy hypervisor must not count as unreachable, and a dead one must not delay the takeover. */
 function limitMs(fenceBoundMs: number): number {
-  return Math.min(statusLimitMs, Math.floor(fenceBoundMs / 3));
+  return Math.min(statusLimitMs, Math.floor(fenceBoundMs / 4));
 }
 
+/** Returns the lost nodes with a hypervisor that waiting could still prove dead. */
 function lostVms(node: LocalNode, cluster: ClusterPart): NodeRecord[] {
   const { committed } = node.log;
   if (committed.fenceDevices === undefined || cluster.replica.leadership === null) return [];
   return awaitedNodes(node, cluster)
     .flatMap((nodeId) => committed.nodes[nodeId] ?? [])
-    .filter(({ nodeId, bootId }) => hypervisorsOf(committed, nodeId, bootId).length > 0);
+    .filter((record) => selfFences(record) && hypervisorsOf(committed, record.nodeId, record.bootId).length > 0);
 }
 
 /** Called after every event. */
 export function watchLostVms(turn: Turn): void {
   const { node, cluster, nowMs } = turn;
   const { watches } = cluster.power;
-  const lost = lostVms(node, cluster).filter(({ isSuspended }) => !isSuspended);
+  const lost = lostVms(node, cluster);
   for (const bootId of watches.keys()) if (!lost.some((each) => each.bootId === bootId)) watches.delete(bootId);
   for (const { nodeId, bootId, fenceBoundMs } of lost) {
-    const watch = watches.get(bootId) ?? { round: null, nextMs: nowMs, found: null };
+    const watch = watches.get(bootId) ?? { round: null, nextMs: nowMs, final: null, running: null, failures: 0 };
     watches.set(bootId, watch);
-    if (watch.round !== null) noteAnswers(watch, nowMs);
-    else if (nowMs >= watch.nextMs && watch.found?.kind !== 'suspended' && watch.found?.kind !== 'off')
+    // The reading before the view may be the only one: a host that shuts down saves its guests.
+    if ((cluster.power.suspendedMs.get(nodeId) ?? 0) > lastHeardMs(cluster, nodeId)) watch.final = 'suspended';
+    if (watch.final !== null) continue;
+    if (watch.round !== null) noteAnswers(watch, watch.round, nowMs);
+    else if (nowMs >= watch.nextMs)
       watch.round = send(turn, 'status', hypervisorsOf(node.log.committed, nodeId, bootId), limitMs(fenceBoundMs));
   }
 }
 
-function noteAnswers(watch: Watch, nowMs: number): void {
-  const { round, found } = watch;
-  const failures = round && failuresOf(round, 'on', nowMs);
-  if (round === null || failures === null) return;
+function noteAnswers(watch: Watch, round: Round, nowMs: number): void {
+  const failures = failuresOf(round, 'on', nowMs);
+  if (failures === null) return;
   Object.assign(watch, { round: null, nextMs: nowMs + watchMs });
-  if (failures.some(({ power }) => power === 'suspended')) {
-    sometimes('found-suspended');
-    watch.found = { kind: 'suspended' };
-  } else if (failures.length === round.calls.length)
-    watch.found = { kind: failures.every(({ power }) => power === 'off') ? 'off' : 'unreachable' };
-  else watch.found = { kind: 'running', fromMs: found?.kind === 'running' ? found.fromMs : nowMs, toMs: round.sentMs };
+  if (failures.some(({ power }) => power === 'suspended')) watch.final = 'suspended';
+  else if (failures.length < round.calls.length) watch.running ??= { fromMs: nowMs, toMs: nowMs };
+  else if (failures.every(({ power }) => power === 'off')) watch.final = 'off';
+  else watch.failures++;
+  // It may have been resumed just before it was first seen running, so a later failure does not shorten the wait.
+  if (watch.running !== null) watch.running.toMs = failures.length === 0 ? round.sentMs : nowMs;
 }
 
 export function suspicionsOf(node: LocalNode, cluster: ClusterPart): Map<string, Suspicion> {
@@ -66,11 +72,11 @@ export function suspicionsOf(node: LocalNode, cluster: ClusterPart): Map<string,
   // No reading will come, as if the hypervisor were unreachable.
   const isBroken = hasThrown(node.bugs, 'fence-devices', 'hypervisors');
   for (const { bootId, fenceBoundMs } of lostVms(node, cluster)) {
-    const found = cluster.power.watches.get(bootId)?.found;
-    const isUnwatched =
-      found == null || (found.kind === 'running' && found.toMs - found.fromMs < takeoverMs(fenceBoundMs));
-    if (found?.kind === 'suspended') suspicions.set(bootId, 'suspended');
-    else if (isUnwatched && !isBroken) suspicions.set(bootId, 'unwatched');
+    const { final = null, running = null, failures = 0 } = cluster.power.watches.get(bootId) ?? {};
+    const isCleared =
+      running === null ? failures >= failedReadings : running.toMs - running.fromMs >= takeoverMs(fenceBoundMs);
+    if (final === 'suspended') suspicions.set(bootId, 'suspended');
+    else if (final === null && !isCleared && !isBroken) suspicions.set(bootId, 'unwatched');
   }
   return suspicions;
 }

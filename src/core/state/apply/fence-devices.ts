@@ -23,7 +23,9 @@ export function setDevice(state: ClusterState, device: DeviceSettings, mode: 'ad
     return refuse('HF_EXISTS', `fence device ${id} already exists: change it with 'holdfast fence set'`);
   if (mode === 'set' && old === undefined) return noSuchDevice(id);
   const busy = busyWith(state, nodeId) ?? (old === undefined ? null : busyWith(state, old.nodeId));
-  if (busy !== null) return busy;
+  // The power-off of a suspended node is repeated for ever, and may be failing because of its credentials.
+  const isRepair = old !== undefined && state.nodes[nodeId]?.isSuspended && controlsSameHost(old, device);
+  if (busy !== null && !isRepair) return busy;
   if (state.nodes[nodeId] === undefined)
     return refuse('HF_NOT_FOUND', `there is no node with id ${nodeId}: add it first`);
   if (old === undefined && Object.keys(devices).length >= limits.fenceDevices) {

@@ -256,7 +256,8 @@ export class FailoverChecker {
   #isServed(sid: string, group: Group): boolean {
     const isHeard = (node: SimNode): boolean =>
       node.agent === null || group.some((id) => this.#conditions.mayBeHeard(node, id));
-    return this.#world.where(sid).some(isHeard);
+    // Without a hypervisor as its fence device, nothing is promised for a paused node.
+    return this.#world.where(sid).some((node) => isHeard(node) && !(node.isPaused && this.#hasHypervisor(node)));
   }
 
   #targets(service: ServiceRecord, rules: RulesInForce, group: Group): string[] {
@@ -291,18 +292,23 @@ export class FailoverChecker {
     return this.#cycling.hasHeld(nodeId) && !this.#cycling.hasHeld(nodeId, lateOffMs);
   }
 
-  /** A suspended node is waited for until it is off. Any other VM is watched for the takeover time, unless that is impossible. */
-  #awaitsHypervisor({ nodeId }: SimNode, promisedMs: number): boolean {
+  #hasHypervisor({ nodeId }: SimNode): boolean {
     const { state } = this.#world;
-    if (hypervisorsOf(state, nodeId, state.nodes[nodeId]?.bootId ?? '').length === 0) return false;
+    return hypervisorsOf(state, nodeId, state.nodes[nodeId]?.bootId ?? '').length > 0;
+  }
+
+  /** A suspended node is waited for until it is off. Any other VM is watched for the takeover time, unless that is impossible. */
+  #awaitsHypervisor(node: SimNode, promisedMs: number): boolean {
+    const { nodeId } = node;
+    if (!this.#hasHypervisor(node)) return false;
     if (this.#suspended.heldWithin(nodeId, startMs)) return this.#refusing.heldWithin(nodeId, lateOffMs);
     const watchedMs = promisedMs + newViewMs(this.#world);
-    return this.#refusing.heldWithin(nodeId, watchedMs) && this.#isWatched(nodeId, watchedMs);
+    return this.#refusing.heldWithin(nodeId, watchedMs + failedReadingMs) && this.#isWatched(nodeId, watchedMs);
   }
 
   /** True if the hypervisor has answered lately, but not for this long since it or the node was lost. */
   #isWatched(nodeId: number, forMs: number): boolean {
-    return this.#answering.heldWithin(nodeId, failedReadingMs) && !this.#answering.hasHeld(nodeId, forMs);
+    return this.#answering.heldWithin(nodeId, forMs + failedReadingMs) && !this.#answering.hasHeld(nodeId, forMs);
   }
 
   #checkDown(service: ServiceRecord, rules: RulesInForce): void {

@@ -61,6 +61,9 @@ export class PowerChecker {
   readonly #verdict: Verdict;
   readonly #bmcWorks: Spans<number>;
   readonly #answers: Spans<number>;
+  readonly #fails: Spans<number>;
+  /** Its device has not answered for longer than a hiccup. */
+  readonly #unreachable: Spans<number>;
   readonly #leftOff: Spans<number>;
   /** By a node and one that is held off: the first has committed the power cycle of the second. */
   readonly #knowsCycle: Spans<string>;
@@ -95,6 +98,8 @@ export class PowerChecker {
     this.#verdict = verdict;
     this.#bmcWorks = new Spans(world);
     this.#answers = new Spans(world);
+    this.#fails = new Spans(world);
+    this.#unreachable = new Spans(world);
     this.#leftOff = new Spans(world);
     this.#knowsCycle = new Spans(world);
     this.#connected = new Spans(world);
@@ -151,6 +156,8 @@ export class PowerChecker {
       this.#noteListing(node);
       this.#bmcWorks.note(nodeId, world.bmcs.works(name));
       this.#answers.note(nodeId, world.bmcs.answers(name));
+      this.#fails.note(nodeId, !world.bmcs.answers(name));
+      this.#unreachable.note(nodeId, this.#fails.hasHeld(nodeId, outageMs));
       this.#on.note(nodeId, up && world.bmcs.works(name));
       if (this.#on.hasHeld(nodeId, runEndsMs) && !this.#provenOnMs.has(nodeId))
         this.#provenOnMs.set(nodeId, world.nowMs);
@@ -174,7 +181,8 @@ export class PowerChecker {
     const node = nodes.find((each) => each.bootId === bootId && each.up && each.isDelayed && each.running.size > 0);
     // An exception in the use of fence devices costs what an unreachable hypervisor does.
     const isBroken = nodes.some(({ agent }) => agent !== null && hasBugIn(agent.node.bugs.recent.keys()));
-    if (node !== undefined && this.#answers.hasHeld(nodeId, readingMs) && !isBroken)
+    const wasUnreachable = this.#unreachable.heldWithin(nodeId, takeoverMs(this.#world) + readingMs);
+    if (node !== undefined && (this.#answers.hasHeld(nodeId, readingMs) || !wasUnreachable) && !isBroken)
       this.#verdict.alarm(
         'fenced-while-suspended',
         `${node.name} is declared fenced (${proof}), and was only suspended`,
@@ -225,7 +233,8 @@ export class PowerChecker {
     const node = world.node(nodeId);
     const { bootId, name } = node;
     const record = state.nodes[nodeId];
-    const isSilent = !node.up || (node.agent !== null && !rest.some((id) => conditions.mayBeHeard(node, id)));
+    const isSilent =
+      !node.up || node.isPaused || (node.agent !== null && !rest.some((id) => conditions.mayBeHeard(node, id)));
     const isHolder = Object.values(state.services).some((each) => each.bootId === bootId && each.state === 'started');
     const hasDevice = provingLevels(state, nodeId, bootId).length > 0 && this.#bmcWorks.hasHeld(nodeId);
     const { lagMs, linkOutageMs } = world.bmcs.behaviourOf(name);
