@@ -15,7 +15,10 @@ export interface HypervisorFacts {
 
 const checkMs = 30_000;
 
-export async function askHypervisors(client: AgentClient, status: StatusReport | null): Promise<CheckedDevice[]> {
+export async function askHypervisors(
+  client: AgentClient,
+  status: StatusReport | null,
+): Promise<readonly CheckedDevice[]> {
   if (!status?.fenceDevices.some(({ agent }) => isHypervisor(agent))) return [];
   return (await client.act('/v1/fence-check', { local: true }, checkMs).catch(() => null))?.devices ?? [];
 }

@@ -100,6 +100,36 @@ t.test('a VM that migrates is off only if all hosts say so', async (t) => {
   t.equal(hosts.read(a, `vms/${uuid}`), 'shut off');
 });
 
+t.test('a VM is started only where it was killed, if several hosts know it', async (t) => {
+  const { hosts, ask } = await scanned(t, a, b);
+  hosts.setState(b, uuid, 'saved');
+  t.strictSame(
+    [await ask('off'), await ask('on')],
+    [
+      { power: 'off', host: a },
+      { power: 'on', host: a },
+    ],
+  );
+  t.equal(hosts.read(b, `saved-${uuid}`), null, 'the stale state could have been resumed');
+  hosts.setState(a, uuid, 'shut off');
+  t.match(await ask('on'), { problem: /^finds the VM defined on/ }, 'it may have migrated before it crashed');
+});
+
+t.test('another host that hangs or is down does not block the power-off', async (t) => {
+  const { hosts, ask } = await scanned(t, a, b);
+  hosts.setState(b, uuid, 'shut off');
+  hosts.write(b, 'before-dominfo', 'sleep 60');
+  t.strictSame(await ask('off', {}, 8_000), { power: 'off', host: a });
+  hosts.write(b, 'down');
+  t.strictSame(
+    [await ask('status'), await ask('on')],
+    [
+      { power: 'off', host: a },
+      { power: 'on', host: a },
+    ],
+  );
+});
+
 t.test('the key of a device runs nothing else, and is not left on disk', async (t) => {
   const { hosts, ask } = await scanned(t, a);
   const [, forced = ''] = /command="(.*)"/.exec(keyRestrictions(uuid)) ?? [];

@@ -29,6 +29,7 @@ t.test('only a VM with neither a process nor a saved state is off', async (t) =>
       { qmpstatus },
       'suspended',
     ]),
+    [{ isFrozen: true }, 'suspended'],
     [hibernated, 'suspended'],
     // After `qm unlock`, a start still resumes it.
     [{ ...hibernated, lock: undefined }, 'suspended'],
@@ -38,7 +39,7 @@ t.test('only a VM with neither a process nor a saved state is off', async (t) =>
     [{ qmpstatus: null, lock: 'snapshot-delete' }, 'off'],
   ];
   for (const [state, power] of rows) {
-    Object.assign(guest, { qmpstatus: 'running', lock: undefined, vmstate: undefined }, state);
+    Object.assign(guest, { qmpstatus: 'running', isFrozen: false, lock: undefined, vmstate: undefined }, state);
     t.strictSame(await ask('status'), { power, host: 'pve2' }, JSON.stringify(state));
   }
 });
@@ -116,6 +117,9 @@ t.test('the next host is asked if one is down, and nothing is sent after the lim
   const { api, ask } = await cluster(t);
   t.match(await ask('status', { ip: '127.0.0.2,127.0.0.1' }), { power: 'on' });
   t.match(await ask('status', { ip: '127.0.0.2' }), { problem: /^cannot connect to 127.0.0.2 \(ECONNREFUSED\)/ });
+  const before = api.requests.length;
+  api.onRequest = () => (api.requests.length === before + 1 ? new Promise(() => undefined) : undefined);
+  t.match(await ask('status', { ip: 'localhost,127.0.0.1' }, 4_000), { power: 'on' }, 'the first one hangs');
   const slow = new Promise<void>((resolve) => setTimeout(resolve, 1_200));
   api.onRequest = () => slow;
   t.ok('problem' in (await ask('off', {}, 600)));

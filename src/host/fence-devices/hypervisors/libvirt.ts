@@ -1,6 +1,6 @@
 /**
  * libvirt as a fence device: `virsh` on the hosts, over ssh. A VM may be defined on several hosts, and is off only if all of
- * them answer, and each that knows it says so.
+ * them answer, and each that knows it says so. Only a VM that was just killed on one host is known not to run on another.
  */
 
 import { list } from '../../../core/text.js';
@@ -36,10 +36,21 @@ export const libvirtRules = {
   },
 } as const satisfies ParameterRules;
 
+/** Where this agent has ended the process of a VM, and has not started it since. */
+interface Kill {
+  readonly host: string;
+  readonly atMs: number;
+}
+
+/** Long enough for the readings that confirm a power-off, and for the power-on. */
+const killCountsMs = 120_000;
+/** A host that hangs must leave time to act on the answers of the others. */
+const shareOfOneHost = 0.25;
+
 export class LibvirtHypervisor implements Hypervisor {
   readonly #ssh: string;
-  /** By UUID, the host on which the VM was last seen to run. A migration may leave a definition behind. */
-  readonly #lastHosts = new Map<string, string>();
+  /** By UUID. */
+  readonly #kills = new Map<string, Kill>();
 
   constructor(ssh = '/usr/bin/ssh') {
     this.#ssh = ssh;
@@ -51,7 +62,7 @@ export class LibvirtHypervisor implements Hypervisor {
 
   async open(parameters: Parameters, deadlineMs: number): Promise<Vm> {
     const { ip = '', uuid = '' } = parameters;
-    return new LibvirtVm(await SshLogin.open(this.#ssh, parameters, deadlineMs), ip.split(','), uuid, this.#lastHosts);
+    return new LibvirtVm(await SshLogin.open(this.#ssh, parameters, deadlineMs), ip.split(','), uuid, this.#kills);
   }
 }
 
@@ -66,37 +77,43 @@ class LibvirtVm implements Vm {
     private readonly login: SshLogin,
     private readonly hosts: readonly string[],
     private readonly uuid: string,
-    private readonly lastHosts: Map<string, string>,
+    private readonly kills: Map<string, Kill>,
   ) {}
+
+  get #killedOn(): string | null {
+    const kill = this.kills.get(this.uuid);
+    return kill !== undefined && performance.now() - kill.atMs < killCountsMs ? kill.host : null;
+  }
 
   async read(): Promise<VmReading> {
     const answers = await Promise.allSettled(this.hosts.map((host) => this.#readOn(host)));
     const found = answers.flatMap((answer) => (answer.status === 'fulfilled' ? (answer.value ?? []) : []));
     this.#knownOn = found.map(({ host }) => host);
     const [alive] = precedence.flatMap((state) => found.filter((each) => each.state === state));
-    if (alive !== undefined) {
-      this.lastHosts.set(this.uuid, alive.host);
-      return alive;
-    }
+    if (alive?.state === 'running' || alive?.state === 'paused') this.kills.delete(this.uuid);
+    const known = alive ?? found.find(({ host }) => host === this.#killedOn);
+    if (known !== undefined) return known;
     for (const answer of answers) if (answer.status === 'rejected') throw answer.reason;
-    const off = found.find(({ host }) => host === this.lastHosts.get(this.uuid)) ?? found[0];
+    const off = found[0];
     if (off !== undefined) return off;
     throw new DeviceProblem(`finds no VM with its UUID on ${list(this.hosts)}: add the VM's present host to ip`);
   }
 
   /** Returns null if the host does not know the VM. */
   async #readOn(host: string): Promise<VmReading | null> {
-    const info = await this.login.run(host, `${virsh} ${verbs.read} ${this.uuid}`);
+    const share = this.hosts.length > 1 ? shareOfOneHost : 1;
+    const info = await this.login.run(host, `${virsh} ${verbs.read} ${this.uuid}`, share);
     if (info.hasSucceeded) return { state: stateIn(info.stdout, this.uuid, host), host };
-    const all = await this.login.run(host, `${virsh} ${listVms}`);
+    const all = await this.login.run(host, `${virsh} ${listVms}`, share);
     if (all.hasSucceeded && !all.stdout.includes(this.uuid)) return null;
     throw new DeviceProblem(
       `cannot ask libvirt on ${host} (${info.message}): try 'virsh -c qemu:///system list' there`,
     );
   }
 
-  kill({ host }: VmReading): Promise<void> {
-    return this.#command(host, verbs.kill, 'power the VM off');
+  async kill({ host }: VmReading): Promise<void> {
+    await this.#command(host, verbs.kill, 'power the VM off');
+    this.kills.set(this.uuid, { host, atMs: performance.now() });
   }
 
   discardSavedState({ host }: VmReading): Promise<void> {
@@ -104,8 +121,8 @@ class LibvirtVm implements Vm {
   }
 
   async start({ host }: VmReading): Promise<void> {
-    // The other definitions may name old copies of its disks.
-    if (this.#knownOn.length > 1 && this.lastHosts.get(this.uuid) !== host)
+    // A migration may leave a definition behind, which may name old copies of the disks.
+    if (this.#knownOn.length > 1 && this.#killedOn !== host)
       throw new DeviceProblem(
         `finds the VM defined on ${list(this.#knownOn)}: start it, and undefine it on the other hosts`,
       );

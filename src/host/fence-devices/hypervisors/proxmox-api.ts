@@ -15,6 +15,13 @@ import { DeviceProblem, timeLeftMs } from './hypervisor.js';
 const connectMs = 3_000;
 const defaultPort = 8006;
 
+interface Question {
+  readonly method: 'GET' | 'POST';
+  readonly path: string;
+  readonly form: string;
+  readonly signal: AbortSignal;
+}
+
 export class ProxmoxApi {
   readonly #parameters: Parameters;
   readonly #deadlineMs: number;
@@ -27,9 +34,26 @@ export class ProxmoxApi {
     this.#hosts = (parameters.ip ?? '').split(',');
   }
 
-  /** Returns the `data` of the answer. @throws DeviceProblem */
+  /** Returns the `data` of the answer. A reading that fails is sent to the next host. @throws DeviceProblem */
   async ask<Data>(method: 'GET' | 'POST', path: string, schema: z.ZodType<Data>, form = ''): Promise<Data> {
-    const { host, socket } = await this.#connect();
+    const failures: unknown[] = [];
+    // A command follows a reading, so its host has just answered. It must not be carried out twice.
+    const hosts = method === 'GET' ? this.#hosts : this.#hosts.slice(0, 1);
+    for (const [at, host] of hosts.entries()) {
+      try {
+        const signal = AbortSignal.timeout(Math.ceil(timeLeftMs(this.#deadlineMs) / (hosts.length - at)));
+        const data = await this.#askHost(host, { method, path, form, signal }, schema);
+        this.#hosts = [host, ...this.#hosts.filter((each) => each !== host)];
+        return data;
+      } catch (error) {
+        failures.push(error);
+      }
+    }
+    throw failures[0];
+  }
+
+  async #askHost<Data>(host: string, { method, path, form, signal }: Question, schema: z.ZodType<Data>): Promise<Data> {
+    const socket = await this.#connect(host, signal);
     const { username, password } = this.#parameters;
     const headers = {
       Authorization: `PVEAPIToken=${username}=${password}`,
@@ -37,7 +61,6 @@ export class ProxmoxApi {
       ...(method !== 'GET' && { 'Content-Type': 'application/x-www-form-urlencoded', 'Content-Length': form.length }),
     };
     try {
-      const signal = AbortSignal.timeout(timeLeftMs(this.#deadlineMs));
       const sent = request({
         method,
         host,
@@ -78,24 +101,10 @@ export class ProxmoxApi {
     }
   }
 
-  async #connect(): Promise<{ readonly host: string; readonly socket: TLSSocket }> {
-    const failures: unknown[] = [];
-    for (const host of this.#hosts) {
-      try {
-        const socket = await this.#connectTo(host);
-        this.#hosts = [host, ...this.#hosts.filter((each) => each !== host)];
-        return { host, socket };
-      } catch (error) {
-        failures.push(error);
-      }
-    }
-    throw failures[0];
-  }
-
-  async #connectTo(host: string): Promise<TLSSocket> {
+  async #connect(host: string, limit: AbortSignal): Promise<TLSSocket> {
     const { ipport, fingerprint, certificate } = this.#parameters;
-    const leftMs = timeLeftMs(this.#deadlineMs);
-    const signal = AbortSignal.timeout(this.#hosts.length > 1 ? Math.min(connectMs, leftMs) : leftMs);
+    const signal =
+      this.#hosts.length > 1 ? AbortSignal.timeout(Math.min(connectMs, timeLeftMs(this.#deadlineMs))) : limit;
     const socket = connect({
       ...{ host, port: Number(ipport ?? defaultPort), ...(isIP(host) === 0 && { servername: host }) },
       // Verified below, before anything is sent.

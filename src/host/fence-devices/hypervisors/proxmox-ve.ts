@@ -41,7 +41,12 @@ export const proxmoxVe: Hypervisor = {
 
 const guests = z.array(z.object({ type: z.string(), vmid: z.number(), node: z.string() }));
 const configuration = z.object({ smbios1: z.string().optional(), vmstate: z.string().optional() });
-const status = z.object({ status: z.enum(['running', 'stopped']), qmpstatus: z.string(), lock: z.string().optional() });
+const status = z.object({
+  status: z.enum(['running', 'stopped']),
+  qmpstatus: z.string(),
+  'running-qemu': z.string().optional(),
+  lock: z.string().optional(),
+});
 const task = z.object({ status: z.enum(['running', 'stopped']), exitstatus: z.string().optional() });
 
 export interface ListedVm {
@@ -89,7 +94,9 @@ class ProxmoxVm implements Vm {
     // Ids are reused.
     if (uuid !== this.#uuid) throw new DeviceProblem(`finds another UUID in VM ${this.#vmid}: correct vmid`);
     this.#lock = now.lock;
-    const withProcess: VmState = now.qmpstatus === 'running' ? 'running' : 'paused';
+    // If QEMU does not answer, `qmpstatus` is `running` too. Its version shows that it has.
+    const withProcess: VmState =
+      now.qmpstatus === 'running' && now['running-qemu'] !== undefined ? 'running' : 'paused';
     const withoutProcess: VmState = vmstate !== undefined || resumingLocks.has(now.lock) ? 'saved' : 'off';
     return { state: now.status === 'running' ? withProcess : withoutProcess, host: vm.node };
   }
@@ -115,7 +122,7 @@ class ProxmoxVm implements Vm {
     // A task with warnings has worked too, which the next reading shows.
     if (end.exitstatus === 'OK') return;
     const remedy =
-      this.#lock === undefined
+      this.#lock === undefined || this.#lock === 'suspended'
         ? `see its tasks on ${node}`
         : `wait for that job, or run 'qm unlock ${this.#vmid}' on ${node}`;
     throw new DeviceProblem(

@@ -47,8 +47,11 @@ export class SshLogin {
     return login;
   }
 
-  /** @throws DeviceProblem unless the command has run */
-  async run(host: string, command: string): Promise<RemoteResult> {
+  /**
+   * @param share of the time that is left
+   * @throws DeviceProblem unless the command has run
+   */
+  async run(host: string, command: string, share = 1): Promise<RemoteResult> {
     const { username = '', ipport = '22' } = this.parameters;
     const options = [
       ...['BatchMode=yes', 'PreferredAuthentications=publickey', 'IdentitiesOnly=yes', `ConnectTimeout=${connectS}`],
@@ -58,7 +61,12 @@ export class SshLogin {
     const login = ['-T', '-F', 'none', '-i', join(this.directory, 'key'), '-l', username, '-p', ipport];
     const end = await runProcess({
       ...{ file: this.program, args: [...login, ...options, '--', host, command], environment: agentEnvironment },
-      ...{ timeoutMs: timeLeftMs(this.deadlineMs), killGraceMs: 0, keepBytes: 256 * 1024, endsGroup: true },
+      ...{
+        timeoutMs: Math.ceil(share * timeLeftMs(this.deadlineMs)),
+        killGraceMs: 0,
+        keepBytes: 256 * 1024,
+        endsGroup: true,
+      },
     });
     if (end.kind === 'unstartable')
       throw new DeviceProblem(`needs ssh, which cannot be run (${end.code}): run 'apt install openssh-client'`);
