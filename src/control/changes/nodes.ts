@@ -112,7 +112,12 @@ export function planMove(context: ChangeContext, sid: string, node: string, kind
   const set = compileRules(ruleInput(context.state, context.nodeNames)).sets.get(service.sid);
   refuseRestart(context, service, kind, set);
   for (const each of set?.sids ?? [service.sid]) refuseAbort(context, each, kind);
-  const others = (set?.sids ?? []).filter((other) => other !== service.sid && !isOn(context, other, target));
+  // A stopped resource takes only the stopped members of its set along.
+  const follows = (other: string): boolean =>
+    service.state !== 'stopped' || context.state.services[other]?.state === 'stopped';
+  const others = (set?.sids ?? []).filter(
+    (other) => other !== service.sid && !isOn(context, other, target) && follows(other),
+  );
   return {
     command,
     subject: service.sid,
