@@ -26,6 +26,8 @@ export interface PlacementNode {
    * `enoughBytes` may be only a lower bound, which is much cheaper.
    */
   readonly usableBytes?: ((enoughBytes: number) => number) | undefined;
+  /** Memory is a limit, and the node has never reported how much it has. */
+  readonly isMemoryUnknown?: boolean;
   /** Its huge pages, which `usableBytes` does not include. */
   readonly pools?: readonly PlacementPool[] | undefined;
   /** Guests on the node that Holdfast does not manage. */

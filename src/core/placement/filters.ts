@@ -5,7 +5,7 @@
 
 import { remedyForReplica, wordsForReplica } from '../state/drbd.js';
 import { list } from '../text.js';
-import { headingFor, isPresentOn, type NodeFault, type PlacedResource, type PlacementNode } from './context.js';
+import { headingFor, isPresentOn, type NodeFault, type PlacedResource, type PlacementNode, sizeOf } from './context.js';
 import { lackOfFreeMemory, lackOfMemory, lackText } from './memory.js';
 import { classOf, isOrigin, type Situation, type urgencies } from './query.js';
 import { nameOfChoice } from './rules.js';
@@ -231,6 +231,8 @@ function memoryLimit(situation: Situation, node: PlacementNode): Reason | null {
 function freeMemory(situation: Situation, node: PlacementNode): Reason | null {
   const { query, asker, homes } = situation;
   if (homes.has(node.nodeId) || (query.isSticky && asker.nodeId === node.nodeId)) return null;
+  if (node.isMemoryUnknown && situation.members.some((member) => sizeOf(member) > 0))
+    return because(`${node.name} has not reported its memory yet`);
   const lack = lackOfFreeMemory(situation, node);
   return lack && because(`${lackText(lack, node)} that it may use`, 'free memory there');
 }

@@ -16,7 +16,7 @@ export function limitsMemory(state: ClusterState): boolean {
   return managesWorkloads(state) && !state.options.overcommit;
 }
 
-/** A node that has just joined reports its load within this time. One that does not is assumed to have room. */
+/** A node that has just joined reports its load within this time. One that does not is assumed to have room for what has to move. */
 const loadWaitMs = 25_000;
 
 /** Returns the limit of each node. Most rounds place nothing, so the figures are computed lazily. */

@@ -10,7 +10,7 @@ import { votesOf } from '../../state/electorate.js';
 import { healthFaults, isLasting, recentHealthFaults, wordsForLack } from '../health/faults.js';
 import { type ManagerInput, presentLoads } from '../input.js';
 import { poolsOf } from '../memory/huge-pages.js';
-import { memoryLimits } from '../memory/limit.js';
+import { limitsMemory, memoryLimits } from '../memory/limit.js';
 import { asksForReset } from '../unstoppable.js';
 
 export function placementNodes(
@@ -52,6 +52,7 @@ export function placementNodes(
       load: report?.node ?? null,
       pools: poolsOf(input, nodeId),
       usableBytes: memoryLimitOf(nodeId),
+      isMemoryUnknown: report === undefined && limitsMemory(input.state),
       otherGuests: report?.otherGuests ?? 0,
       obstacles: new Map(report?.obstacles.flatMap(({ sid, text, prevents }) => (prevents ? [[sid, text]] : []))),
       migrationBlockers: blockers && new Map(blockers.map((each) => [each.sid, each])),
