@@ -634,4 +634,22 @@ export const regressions: Readonly<Record<string, Regression>> = {
     code: '!isSame || isCycling || ',
     replacement: '!isSame || (isCycling && false) || ',
   },
+  'failback-to-unknown-memory': {
+    title: 'no failback goes to a node that has never reported its memory',
+    file: 'src/core/placement/filters.ts',
+    code: 'node.isMemoryUnknown && ',
+    replacement: 'false && ',
+  },
+  'stopped-move-awaits-running-mate': {
+    title: 'the move of a stopped resource does not wait for a running member of its set',
+    file: 'src/control/changes/nodes.ts',
+    code: ' && follows(other)',
+    replacement: ' && (follows(other) || true)',
+  },
+  'start-waits-for-reserved-memory': {
+    title: 'a start may wait for memory that a higher priority has reserved',
+    file: 'src/sim/invariants/eligibility.ts',
+    code: '!mayBeReserved(state, service, nodeId)',
+    replacement: '(!mayBeReserved(state, service, nodeId) || true)',
+  },
 };

@@ -5,6 +5,7 @@ import { whatItLacks } from '../manager/health/evacuation.js';
 import { isHalted, isWanted, type ManagerInput, wasEvacuated } from '../manager/input.js';
 import { type Intent, isIntent, queryOf } from '../manager/planner/intents.js';
 import { selectFor, selectStart } from '../manager/planner/planner.js';
+import { reserveBefore } from '../manager/planner/reservations.js';
 import {
   awaitsReboot,
   howToFinishRemoval,
@@ -52,6 +53,7 @@ export interface CandidateNode extends Pick<ConsideredNode, 'name' | 'suitabilit
 export function explain(input: ManagerInput, resource: ServiceRecord): Explanation {
   const { sid, state, nodeId: hostId } = resource;
   const round = new Round(input);
+  reserveBefore(resource, round);
   const intent = intentOf(resource, round);
   const selection = selectFor(intent, round);
   const isPlaced = !seeksNode(state) && state !== 'stopped';

@@ -42,7 +42,30 @@ export function freeNodes(state: ClusterState, rules: RulesInForce, service: Ser
   });
   return waits || predecessorsOf(state, service).length > 0
     ? []
-    : Object.values(state.nodes).filter(({ nodeId }) => couldTake(state, rules, service.sid, nodeId));
+    : Object.values(state.nodes).filter(
+        ({ nodeId }) => couldTake(state, rules, service.sid, nodeId) && !mayBeReserved(state, service, nodeId),
+      );
+}
+
+/** True if the node's memory may be kept for a higher priority, which only waits until what starts before it is ready. */
+function mayBeReserved(state: ClusterState, service: ServiceRecord, nodeId: number): boolean {
+  const all = Object.values(state.services);
+  const isNext = (each: ServiceRecord): boolean => {
+    const earlier = [...each.requires, ...each.after];
+    return (
+      each.priority > service.priority &&
+      each.state === 'request_start' &&
+      earlier.length > 0 &&
+      earlier.every((sid) => state.services[sid]?.running)
+    );
+  };
+  return (
+    all.some(isNext) &&
+    !fitsInMemory(
+      state,
+      all.filter((each) => each === service || isAt(each, nodeId) || isNext(each)),
+    )
+  );
 }
 
 /** Returns the removed or changed resources that may be the same workload as one that has yet to run. */

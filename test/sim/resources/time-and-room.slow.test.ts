@@ -6,6 +6,7 @@ import { apply } from '../../../src/core/state/apply/apply.js';
 import { type Command, emptyState } from '../../../src/core/state/cluster-state.js';
 import type { World } from '../../../src/sim/world/world.js';
 import { add } from '../../fixtures/core/add-resource.js';
+import { controlOf } from '../../fixtures/sim/simulated-status.js';
 import { clusterWith, detailOf, hostsOf, request, warningsOf } from '../../fixtures/sim/workloads.js';
 
 const onNode1 = (command: Command & { type: 'resource-add' }): Command => ({ ...command, nodeId: 1 });
@@ -275,6 +276,16 @@ t.test('a dependant keeps its room while its requirement fails over', async (t) 
   world.node(1).powerOff();
   await world.runFor(120_000);
   t.equal(hostsOf(world, 'vm:app', 'ct:low'), '2 -');
+});
+
+t.test('explain offers no node whose memory is reserved for a higher priority', async (t) => {
+  const app = add('vm:app', { after: ['ocf:db'], memoryMiB: 20_480, priority: 5 });
+  const others = [onNode1(sized('vm:big', 50)), ...full, add('ocf:db', { startDelayS: 300 })];
+  const { world } = await clusterWith([...others, app], {}, 64);
+  await request(world, sized('ct:low', 20));
+  await world.runFor(30_000);
+  t.equal(hostsOf(world, 'vm:app', 'ct:low'), '- -');
+  t.match(controlOf(world.node(1)).explain('ct:low').nodes[1], { name: 'node2', suitability: 'excluded' });
 });
 
 t.test('resources that fit together on neither of their nodes meet on a third', async (t) => {

@@ -6,7 +6,8 @@
 import { headingFor, sizeOf } from '../../placement/context.js';
 import { nodeForStart } from '../../placement/placement.js';
 import type { ServiceRecord } from '../../state/cluster-state.js';
-import { allPredecessorsOf } from '../../state/dependencies.js';
+import { allPredecessorsOf, prioritiesOf } from '../../state/dependencies.js';
+import { seeksNode } from '../../state/service-states.js';
 import { isWanted } from '../input.js';
 import { limitsMemory } from '../memory/limit.js';
 import type { Round } from '../round.js';
@@ -37,6 +38,15 @@ export function reserveMemory(resource: ServiceRecord, round: Round, isItsTurn: 
   if (allPredecessorsOf(state, resource).filter(isWanted).every(hasPlace)) return;
   placement.book(sid, null);
   if (isItsTurn) placement.expectNowhere(sid);
+}
+
+/** Makes the reservations that the planner makes before it gets to this resource. */
+export function reserveBefore(resource: ServiceRecord, round: Round): void {
+  if (!limitsMemory(round.state) || !seeksNode(resource.state)) return;
+  const waiting = round.pending.filter(({ state }) => seeksNode(state));
+  const priorityOf = prioritiesOf(waiting, round.state);
+  const earlier = waiting.filter((each) => priorityOf(each) > priorityOf(resource));
+  for (const each of earlier.sort((a, b) => priorityOf(b) - priorityOf(a))) reserveMemory(each, round, true);
 }
 
 /** Returns the node on which the resource may reserve memory: undefined for any, and null for none. */
