@@ -37,6 +37,8 @@ export async function followVerdict(client: AgentClient, name: string, { onStatu
 
 /** Live-migrating the resources of a node takes minutes. */
 const emptyMs = 1_800_000;
+/** A vote that is unusable for longer needs the operator. */
+const settleMs = 60_000;
 
 export interface Validation {
   readonly client: AgentClient;
@@ -49,14 +51,18 @@ export interface Validation {
 }
 
 /**
- * Returns a status in which the other nodes can do without this one. It waits for a resync, because the reset of the
- * previous node has caused one. @throws HF_CONFLICT
+ * Returns a status in which the other nodes can do without this one. It waits for what the reset of the previous node has
+ * caused: a resync, or a vote that is unusable while the node joins or its disk is busy with the boot.
+ * @throws HF_CONFLICT
  */
 export async function whenDispensable({ client, name, lookMs, say }: Validation): Promise<StatusReport> {
   let isSaid = false;
   const read = () => client.get('/v1/status');
+  let firstWallMs: number | undefined;
   const { last, isInterrupted } = await polled({ waitMs: emptyMs, lookMs }, read, async (report) => {
-    if (!awaitsResync(report, name)) return true;
+    firstWallMs ??= report.wallMs;
+    const maySettle = report.nodes.some(({ voteProblem }) => voteProblem) && report.wallMs - firstWallMs < settleMs;
+    if (!awaitsResync(report, name) && !(maySettle && whyNeeded(report, name) !== null)) return true;
     if (!isSaid) await say(`${whyNeeded(report, name)}`);
     isSaid = true;
     return false;

@@ -27,20 +27,31 @@ class Cluster extends FakeAgentControl {
   self = 'node1';
   steps: string[] = [];
   polls = 0;
+  /** node3 has just been reset. */
+  isJoining = false;
+  laterMs = 0;
 
   override status(): StatusReport {
     this.polls++;
     const maintenance = this.steps.at(-1) === 'evacuate';
     const protection = this.steps.includes('reset') ? 'protected' : 'protected (hardware not validated)';
     const own: Partial<NodeStatus> = { services: 0, lrm: 'idle', empty: true, protection, maintenance };
-    const nodes = [node(1), node(2, { ...own, state: maintenance ? 'maintenance' : 'online' }), node(3)];
+    const nodes = [
+      node(1, { services: 1 }),
+      node(2, {
+        ...own,
+        state: maintenance ? 'maintenance' : 'online',
+        ...(this.isJoining && { quorumLeft: 'none' }),
+      }),
+      node(3, this.isJoining ? { voteProblem: { text: 'node3 is still joining' } } : {}),
+    ];
     const replica = { disk: null, connection: null, isPrimary: false, isFrozen: false, resyncPercent: null };
     const replicas = [
       { ...replica, node: 'node1', state: this.peer[maintenance ? 1 : 0] },
       { ...replica, node: 'node2', state: 'current' },
     ] as const;
     const drbd = [{ sid: 'ocf:web', names: ['r0'], replicas }];
-    return { ...status, nodes, drbd, wallMs: Date.now(), local: { ...status.local, name: this.self } };
+    return { ...status, nodes, drbd, wallMs: Date.now() + this.laterMs, local: { ...status.local, name: this.self } };
   }
 
   override mutate(mutation: Mutation) {
@@ -106,6 +117,19 @@ for (const [kind, validate] of Object.entries(validations)) {
         const untouched = before === 'current' ? ['evacuate', 'return'] : [];
         t.same(control.steps, isInterrupted ? untouched : ['evacuate', 'reset', 'return']);
       }
+    }
+  });
+
+  t.test(`${kind} validate waits a minute for the vote of a node that has just booted`, async (t) => {
+    for (const recovers of [true, false]) {
+      const { control, socket, polledOften } = await serve(t, 'current', 'current');
+      control.isJoining = true;
+      const ended = withOutput(() => validate(socket, control)).catch((error: Error) => error);
+      await Promise.race([polledOften(), ended]);
+      t.same(control.steps, []);
+      if (recovers) control.isJoining = false;
+      else control.laterMs = 60_000;
+      t.match(await ended, recovers ? { exitCode: 0 } : { code: 'HF_CONFLICT', message: /without node2/ });
     }
   });
 }
