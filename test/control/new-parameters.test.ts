@@ -5,7 +5,7 @@ import type { ResourceDriver } from '../../src/ports/resource-driver.js';
 import { checkingDrivers } from '../fixtures/configuration.js';
 import { ServedCluster } from '../fixtures/sim/served-cluster.js';
 
-const check: ResourceDriver['check'] = async ({ parameters: { state } }) => {
+const check: NonNullable<ResourceDriver['check']> = async ({ parameters: { state } }) => {
   if (state === '/missing') return [{ text: 'it does not exist: install it', prevents: true }];
   return state === '/enabled' ? [{ text: 'it starts at boot: disable it', prevents: false }] : [];
 };
