@@ -50,7 +50,7 @@ t.test('a healthy node has one good line for each check', async (t) => {
   const names = Object.values(checks).flatMap((group) => group.map(({ name }) => name));
   t.same(
     findings.map(({ check, level, remedy }) => [check, level, remedy]),
-    names.filter((name) => name !== 'proxmox' && name !== 'nfs-locks').map((name) => [name, 'good', null]),
+    names.filter((name) => !['proxmox', 'nfs-locks', 'hypervisors'].includes(name)).map((name) => [name, 'good', null]),
   );
   t.match(findings.find(({ check }) => check === 'links')?.text, /2 links/);
   t.equal(exitCodeFor(findings), 0);
