@@ -37,7 +37,7 @@ export const faults = {
 export type FaultName = keyof typeof faults;
 
 const port = 7000;
-const sid = 'systemd:writer';
+const sid = 'unit:writer.service';
 /** It forks nothing, so that a resumed copy writes at once. Each copy has its own name. */
 const writer = `#!/bin/bash
 copy="$HOSTNAME $(cat /proc/sys/kernel/random/uuid)"
