@@ -652,4 +652,10 @@ export const regressions: Readonly<Record<string, Regression>> = {
     code: '!mayBeReserved(state, service, nodeId)',
     replacement: '(!mayBeReserved(state, service, nodeId) || true)',
   },
+  'migration-outwaits-its-target': {
+    title: 'a migration that waits for a backup does not go to a target that has rebooted',
+    file: 'src/core/lrm/reconcile.ts',
+    code: 'permission.isTargetLost?.(resource))',
+    replacement: 'permission.isTargetLost?.(resource) && false)',
+  },
 };

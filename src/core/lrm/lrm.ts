@@ -97,6 +97,8 @@ export interface Permission {
   readonly shutdownDeadlineMs?: number | null;
   /** The target of the resource's move has reported in this view that it is protected and ready. */
   readonly isAwaited: (resource: ServiceRecord) => boolean;
+  /** The target of the resource's move is unreachable, or has rebooted since it reported that it is ready. */
+  readonly isTargetLost?: (resource: ServiceRecord) => boolean;
   readonly isInView: (nodeId: number | null) => boolean;
   /** The newest reports of the other members of this node's view. */
   readonly peerReports: () => readonly LrmReport[];

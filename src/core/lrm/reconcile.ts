@@ -110,11 +110,13 @@ export function reconcile(lrm: Lrm, permission: Permission, nowMs: number, effec
   lrm.idle = { standing, untilMs, isHeldBack: isAnyBlocked || isAnySkipped || admitted.length < due.length };
 }
 
-function mustCancel(lrm: Lrm, local: LocalResource, resource: ServiceRecord, { isHandingOver }: Permission): boolean {
+function mustCancel(lrm: Lrm, local: LocalResource, resource: ServiceRecord, permission: Permission): boolean {
   if (isCalledBack(resource) || local.moveDeadline === 'passed') return true;
   // A job may take hours, and a stop must not wait for it.
   if (local.awaitsJob && (resource.requested !== 'started' || resource.removing)) return true;
-  return failedRequirement(lrm, resource) !== null || isHandingOver(resource.targetId);
+  // It has not connected yet, so it would not notice a reboot, and would arrive on a node whose watchdog is not armed.
+  if (local.awaitsJob && permission.isTargetLost?.(resource)) return true;
+  return failedRequirement(lrm, resource) !== null || permission.isHandingOver(resource.targetId);
 }
 
 /** True if only a move asks for the stop, so that the resource may keep running here. */

@@ -131,6 +131,8 @@ export function act(turn: Turn): void {
     forcedStopMs: forcedStopMs(cluster) ?? beforeLeaseEndsMs(cluster),
     shutdownDeadlineMs: shutdownDeadlineMs(node, cluster),
     isAwaited: (service) => isAwaited(cluster, service, nowMs),
+    isTargetLost: ({ targetId, targetBootId }) =>
+      targetId === null || cluster.peers.get(targetId)?.heartbeat?.bootId !== targetBootId,
     isInView: (nodeId) => isInView(cluster, nodeId),
     peerReports: () => peerReports(cluster).map(({ report }) => report),
     isHandingOver: (nodeId) => isHandingOver(cluster, nodeId, nowMs),

@@ -58,6 +58,31 @@ t.test('a migration that waits for a backup does not time out, even in maintenan
   t.strictSame([operations, hostsOf(world, 'vm:1'), world.violations], [['migrate'], '1', []]);
 });
 
+for (const [fault, offMs] of [
+  ['reboots at once', 0],
+  ['reboots', 20_000],
+  ['is fenced, and returns', 90_000],
+] as const)
+  t.test(`a migration that waits for a backup is cancelled if its target ${fault}`, async (t) => {
+    const { world, end, record } = await duringJob();
+    world.node(1).powerOff();
+    await world.runFor(offMs);
+    world.node(1).powerOn();
+    await world.runFor(30_000);
+    end();
+    await world.runFor(40_000);
+    t.strictSame([record()?.state, hostsOf(world, 'vm:1'), world.violations], ['started', '3', []]);
+  });
+
+t.test('a migration that waits for a backup survives the loss of a third node', async (t) => {
+  const { world, end } = await duringJob();
+  world.node(2).powerOff();
+  await world.runFor(90_000);
+  end();
+  await world.runFor(40_000);
+  t.strictSame([hostsOf(world, 'vm:1'), world.violations], ['1', []]);
+});
+
 t.test('a migration that waits for a backup holds no worker', async (t) => {
   const { world } = await duringJob();
   await request(world, { ...add('vm:2'), nodeId: 3 });
