@@ -47,7 +47,7 @@ t.test('settings that work poorly get a warning', async (t) => {
 
 t.test('only agents whose report proves something are accepted', async (t) => {
   const rows = [
-    ['fence_virsh', 'it can report running VMs as off: use fence_ipmilan, fence_redfish or fence_apc_snmp'],
+    ['fence_virsh', "it can report running VMs as off: use 'holdfast fence scan --libvirt HOST'"],
     ['fence_scsi', 'it only blocks access to some disks'],
     ['fence_mpath', 'it only blocks access to some disks'],
     ['fence_sbd', 'it only asks a node to reset itself'],
