@@ -29,7 +29,8 @@ t.test('fence_ipmilan', needs('/usr/sbin/fence_ipmilan', '/usr/bin/ipmitool', ip
     devices.run({ agent, parameters: { ...parameters, ...more } }, action, limitMs);
   t.same(await devices.checkDevice(agent, parameters), []);
   for (const action of ['off', 'off', 'on', 'on'] as const) {
-    t.same(await ask(action), { power: action });
+    const wasOff = action === 'off' && bmc.power === 'off';
+    t.same(await ask(action), { power: action, ...(wasOff && { wasOff }) });
     t.equal(bmc.power, action);
     t.same(await ask('status'), { power: action });
   }
