@@ -658,4 +658,10 @@ export const regressions: Readonly<Record<string, Regression>> = {
     code: 'permission.isTargetLost?.(resource))',
     replacement: 'permission.isTargetLost?.(resource) && false)',
   },
+  'operator-migrates-to-degraded-node': {
+    title: 'Holdfast only records a migration that an operator has made',
+    file: 'src/sim/invariants/rules/evacuations.ts',
+    code: '!isThere',
+    replacement: '(!isThere || true)',
+  },
 };

@@ -92,7 +92,9 @@ export class EvacuationChecker {
     const pleas = { 'stale-move': isStale };
     const move = { sid, nodeId, targetId, mates, what, pleas, isLive: command.memo.rescue !== 'kill' };
     if (command.memo.rescue === undefined) {
-      this.#checkTarget(move);
+      // If it is there already, an operator has migrated it, and the entry only records that.
+      const isThere = this.#world.where(sid).some((each) => each.nodeId === targetId);
+      if (!isThere) this.#checkTarget(move);
       return;
     }
     this.#verdict.exercised.add('harmful-rescue');
