@@ -1,7 +1,7 @@
 /** What the nodes will report after a while: their first health checks have ended, and stopped resources have released their memory. */
 
 import { isMeasured, type ManagerInput, resourcesOf } from '../manager/input.js';
-import { poolFor } from '../manager/memory/huge-pages.js';
+import { hugePageBytes, poolFor } from '../manager/memory/huge-pages.js';
 import type { NodeReport } from '../protocol/messages.js';
 import type { ClusterState } from '../state/cluster-state.js';
 import { bytesPerMiB } from '../state/load.js';
@@ -23,7 +23,7 @@ export function laterLoads(present: ManagerInput, later: ClusterState): Map<numb
     const listedBytes = report.services.find((each) => each.sid === sid)?.memoryBytes ?? 0;
     const freedBytes = listedBytes === 0 ? memoryMiB * bytesPerMiB : after === undefined ? listedBytes : 0;
     if (after?.state === 'ignored' || freedBytes === 0) continue;
-    const poolBytes = report.node.hugePages?.reduce((sum, { bytes }) => sum + bytes, 0) ?? 0;
+    const poolBytes = hugePageBytes(report.node);
     const usedMemoryBytes = Math.max(poolBytes, report.node.usedMemoryBytes - freedBytes);
     loads.set(nodeId, { ...report, node: { ...report.node, usedMemoryBytes } });
   }

@@ -77,3 +77,8 @@ function measuredBytes(
   }
   return bytes;
 }
+
+/** Returns the size of all pools together. */
+export function hugePageBytes({ hugePages }: NodeLoad): number {
+  return hugePages?.reduce((sum, { bytes }) => sum + bytes, 0) ?? 0;
+}

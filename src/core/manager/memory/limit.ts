@@ -10,7 +10,7 @@ import { bytesPerMiB } from '../../state/load.js';
 import { managesWorkloads } from '../../state/needed-version.js';
 import { mayRun } from '../../state/service-states.js';
 import { isMeasured, type ManagerInput, resourcesOf } from '../input.js';
-import { poolFor } from './huge-pages.js';
+import { hugePageBytes, poolFor } from './huge-pages.js';
 
 export function limitsMemory(state: ClusterState): boolean {
   return managesWorkloads(state) && !state.options.overcommit;
@@ -76,6 +76,6 @@ function usableBytes(
   // An OCF resource is not measured, so it is assumed to use its configured size.
   for (const { sid } of hosted) if (!measured.has(sid)) otherBytes -= statedBytes(sid);
   const strayBytes = strays.reduce((sum, sid) => sum + statedBytes(sid), 0);
-  const poolBytes = report.node.hugePages?.reduce((sum, { bytes }) => sum + bytes, 0) ?? 0;
+  const poolBytes = hugePageBytes(report.node);
   return report.node.memoryBytes - Math.max(poolBytes + strayBytes, otherBytes);
 }
