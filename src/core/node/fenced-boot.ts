@@ -68,6 +68,6 @@ function announce({ cluster, effects }: Turn): void {
 }
 
 export function rebootRequest(name: string): Problem {
-  const text = `${name} was declared fenced, and takes no resources in this boot. It ran none, so it has not reset itself`;
+  const text = `${name} was declared fenced, and takes no resources in this boot. It runs none, so it has not reset itself`;
   return problem(text, 'stop or move its unmanaged guests, and reboot it');
 }

@@ -36,7 +36,7 @@ export function checkArrival(invariants: Invariants, target: CheckedNode, sid: s
 /** A new agent may need this long to probe its resources and count the unmanaged guests. */
 const fencedProofMs = 45_000;
 
-/** A fenced node may stay up only for unmanaged guests, and only if nothing runs that Holdfast has started. */
+/** A fenced node may stay up only for unmanaged guests, and only if nothing runs that Holdfast has started and still manages. */
 export function checkFencedBoot(
   { invariants, timeline }: { readonly invariants: Invariants; readonly timeline: Timeline },
   node: CheckedNode,
@@ -51,9 +51,10 @@ export function checkFencedBoot(
     if (isUp && !mayStayUp())
       invariants.violate('fenced-goes-on', `${node.name} knows that its boot was declared fenced, and keeps running`);
   };
+  const isUnmanaged = (sid: string): boolean => invariants.oracle.services[sid]?.state === 'ignored';
   timeline.after(
     0,
-    check(() => [...node.running].every((sid) => node.runningByHand.has(sid))),
+    check(() => [...node.running].every((sid) => node.runningByHand.has(sid) || isUnmanaged(sid))),
   );
   timeline.after(
     fencedProofMs,
