@@ -27,6 +27,8 @@ export const movesTriedBeforeStop = { leaving: 4, maintenance: 8 } as const;
 const othersReturnMs = 120_000;
 /** A resource that runs apart from its set waits this long before it tries a node where it has failed to start. */
 const forgiveMs = 120_000;
+/** A requested move waits at most this long for its target to check its storage, which counts as hung after 20 s. */
+const checkWaitMs = 45_000;
 
 // ---- moves that the operator has requested ----
 
@@ -34,7 +36,7 @@ const forgiveMs = 120_000;
 export function requestedMove(resource: ServiceRecord, { kind, nodeId }: Order, round: Round): Step {
   const obstacle = whyRequestIsVoid(resource, nodeId, round);
   if (obstacle !== null) return dropRequest(resource, obstacle);
-  if (!resource.running) return null;
+  if (!resource.running || awaitsCheck(resource, nodeId, round)) return null;
   return {
     cause: 'request',
     resource,
@@ -45,6 +47,12 @@ export function requestedMove(resource: ServiceRecord, { kind, nodeId }: Order, 
     memoOf: (member) => afterRequest(member, round),
     otherwise: (reason) => dropRequest(resource, reason),
   };
+}
+
+/** A node that has just booted may not know yet that it lacks the storage. The request is refused once it does. */
+function awaitsCheck({ sid, uid }: ServiceRecord, nodeId: number, { placement, input }: Round): boolean {
+  if (placement.node(nodeId)?.isUnchecked(sid) !== true) return false;
+  return input.leader.inView.ageMs(`target of ${sid}`, `${uid} ${nodeId}`, input.nowMs) < checkWaitMs;
 }
 
 /** Returns why a request cannot be carried out, as a clause; null if it can. */
