@@ -88,7 +88,7 @@ async function definitionOf(
         'HF_ARGUMENT',
         'uefi-variables needs a definition: add it, or remove this key',
       );
-    if (driver.vms === undefined) return {};
+    if (driver.vms === undefined) return { definition: known?.definition ?? '' };
     return known === undefined
       ? driver.vms.find(sid)
       : { definition: known.definition, cpus: known.cpus, memoryMiB: known.memoryMiB };
