@@ -664,4 +664,28 @@ export const regressions: Readonly<Record<string, Regression>> = {
     code: '!isThere',
     replacement: '(!isThere || true)',
   },
+  'fenced-node-keeps-ignored': {
+    title: 'a fenced node may stay up with a resource that is no longer managed',
+    file: 'src/sim/world/node-checks.ts',
+    code: ' || isUnmanaged(sid)',
+    replacement: ' || (isUnmanaged(sid) && false)',
+  },
+  'request-awaits-storage-check': {
+    title: 'a requested move waits until its target has checked its storage',
+    file: 'src/core/manager/services/moves.ts',
+    code: ' || awaitsCheck(resource, nodeId, round)',
+    replacement: ' || (awaitsCheck(resource, nodeId, round) && false)',
+  },
+  'huge-pages-count-once': {
+    title: 'the simulated kernel counts the memory of a VM in huge pages once',
+    file: 'src/sim/world/resources.ts',
+    code: '(!isPooled)',
+    replacement: '(!isPooled || true)',
+  },
+  'apply-keeps-definition': {
+    title: 'apply keeps a definition that the driver cannot read',
+    file: 'src/control/configuration/plan-resource.ts',
+    code: "known?.definition ?? '' }",
+    replacement: "'' }",
+  },
 };

@@ -259,3 +259,13 @@ t.test('a slow disk does not keep a halted log from being repaired', async (t) =
   world.node(3).disk.delayMs = 7_000;
   t.equal(await request(world, { type: 'quorum-forced', offIds: [] }), 'done');
 });
+
+t.test('a bug in a migration that has waited for a backup leaves the VM running', async (t) => {
+  const world = await clusterAtHome(1, 3, { hasPulseDisk: false });
+  const endBackup = world.resources.block('vm:1', 1, false, true);
+  await request(world, { type: 'resource-move', sid: 'vm:1', kind: 'migrate', nodeId: 2 });
+  world.node(1).bugs.plant({ part: 'driver', subject: 'vm:1' });
+  endBackup();
+  await world.runFor(10_000);
+  t.strictSame([running(world), world.resets], [atHome, []]);
+});

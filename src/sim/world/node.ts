@@ -98,7 +98,12 @@ export class SimNode implements Machine {
     this.protocol = options.protocol ?? protocolVersion;
     this.clock = this.#newClock();
     this.disk = new SimDisk(defaults.record);
-    this.loads = new SimLoadMeter(world.loads, this.#running, options.load ?? defaultCapacity);
+    this.loads = new SimLoadMeter(
+      world.loads,
+      this.#running,
+      options.load ?? defaultCapacity,
+      (sid) => world.invariants.oracle.services[sid]?.definition,
+    );
     this.watchdog = options.hasNoWatchdog ? null : this.#newWatchdog();
     this.corosync = new SimCorosync({
       timeline: world.timeline,

@@ -392,7 +392,8 @@ class SimDriver implements ResourceDriver {
     return new Promise((resolve) => {
       const poll = (): void => {
         if (this.#hasJob(sid) && !watch.cancelled.aborted) timeline.after(jobPollMs, poll);
-        else deliver(() => resolve(begin()));
+        // As in a real driver, an exception becomes a rejection.
+        else deliver(() => resolve(new Promise((inner) => inner(begin()))));
       };
       timeline.after(jobPollMs, poll);
     });
@@ -623,6 +624,7 @@ export class ServiceLoads {
 export class SimLoadMeter implements LoadMeter {
   readonly #services: ServiceLoads;
   readonly #running: ReadonlySet<string>;
+  readonly #definitionOf: (sid: string) => string | undefined;
   capacity: Capacity;
   /** Number of guests on this node that Holdfast does not manage. */
   unmanagedGuests = 0;
@@ -630,7 +632,13 @@ export class SimLoadMeter implements LoadMeter {
   /** An agent has been told of such guests. */
   haveGuestsRun = false;
 
-  constructor(services: ServiceLoads, running: ReadonlySet<string>, capacity: Capacity) {
+  constructor(
+    services: ServiceLoads,
+    running: ReadonlySet<string>,
+    capacity: Capacity,
+    definitionOf: (sid: string) => string | undefined,
+  ) {
+    this.#definitionOf = definitionOf;
     this.#services = services;
     this.#running = running;
     this.capacity = capacity;
@@ -642,7 +650,9 @@ export class SimLoadMeter implements LoadMeter {
     for (const sid of this.#running) {
       const load = this.#services.get(sid);
       usedCpus += load?.cpus ?? 0;
-      usedMemoryBytes += load?.memoryBytes ?? 0;
+      // The kernel counts the whole pool as used, and not again what a VM takes from it.
+      const isPooled = this.capacity.hugePages !== undefined && this.#definitionOf(sid)?.includes('<hugepages');
+      if (!isPooled) usedMemoryBytes += load?.memoryBytes ?? 0;
     }
     return { usedCpus, usedMemoryBytes, ...this.capacity };
   }
