@@ -4,7 +4,7 @@ import type { Outcome } from '../core/lrm/outcome.js';
 import type { MigrationBlocker } from '../core/migration-blocker.js';
 import type { Problem } from '../core/problem.js';
 import { problem } from '../core/problem.js';
-import type { Obstacle, Sighting, VmOutline } from '../core/protocol/messages.js';
+import type { HostGuest, Obstacle, Sighting, VmOutline } from '../core/protocol/messages.js';
 import type { LocatedDisks, RecordedLocation } from '../core/state/disk-locations.js';
 import type { CommonSettings } from '../core/state/settings.js';
 import type { TpmState } from '../core/state/tpm.js';
@@ -318,6 +318,8 @@ export interface DefinedVms {
   /** Checks a definition that an operator has written to replace a working one. Rejects with a HoldfastError. */
   validateReplacement(before: string, after: string): Promise<void>;
   flawOf(definition: ResourceDefinition): Flaw | null;
+  /** Returns the title of a managed VM from memory; empty if it has none. */
+  titleOf(sid: string): string;
 }
 
 /** What the guests of a hypervisor need from their node, and what keeps them on it or off it. None of it may block. */
@@ -392,6 +394,8 @@ export interface ResourceDriver {
    * only files in memory, so that it answers while storage or a daemon hangs, which is when a reset depends on it.
    */
   countOtherGuests?(managed: readonly ResourceDefinition[]): number;
+  /** Lists the VMs or containers that this host has, except those that are managed under another name. Absent if it has neither. */
+  listGuests?(): Promise<readonly HostGuest[]>;
   /** The defaults that differ from the usual ones on this host. */
   readonly defaults?: Partial<CommonSettings>;
 }

@@ -1,15 +1,19 @@
 /** What the agent asks about the definitions of VMs: when one is added, replaced, exported or probed. */
 
 import { HoldfastError } from '../../../core/errors.js';
+import type { HostGuest } from '../../../core/protocol/messages.js';
 import type { DefinedVms, FoundResource, ResourceDefinition } from '../../../ports/resource-driver.js';
+import { parseXml } from '../../os/xml.js';
 import { nameOf } from '../outcomes.js';
 import { withoutDaemon } from './checks/check.js';
 import { definitionFormat } from './definitions/file-format.js';
 import { validateReplacement } from './definitions/replacement.js';
 import { findSightings } from './definitions/sightings.js';
 import { policyFlawOf, withPolicy } from './disks/error-policy.js';
+import { namesIn } from './domain.js';
 import { isMissing, noLibvirt } from './errors.js';
 import { hasGuestAgentChannel, noChannel, pingGuestAgent } from './guest-agent.js';
+import { pathUuid } from './libvirt.js';
 import type { VmHost } from './vm-host.js';
 
 export function definedVms(host: VmHost): DefinedVms & Pick<VmHost, 'definitions'> {
@@ -24,11 +28,36 @@ export function definedVms(host: VmHost): DefinedVms & Pick<VmHost, 'definitions
     find: (sid) => find(host, sid),
     sightingsOf: async (vms) => (withoutDaemon(host) === null ? findSightings(libvirt, vms) : []),
     validateReplacement: (before, after) => validateReplacement(host.virsh, before, after),
+    titleOf: (sid) => definitions.recordOf(sid)?.domain.title ?? '',
     flawOf: (resource) => {
       const text = policyFlawOf(resource.definition);
       return text === null ? null : { text, fix: () => definitions.redefine(resource, withPolicy) };
     },
   };
+}
+
+export async function listVms(host: VmHost): Promise<HostGuest[]> {
+  if (withoutDaemon(host) !== null) return [];
+  const { libvirt, definitions } = host;
+  const guests: HostGuest[] = [];
+  const paths = await libvirt
+    .coldStart()
+    .list()
+    .catch((error) => {
+      throw isMissing(error) ? new HoldfastError('HF_DBUS', noLibvirt) : error;
+    });
+  for (const path of paths) {
+    const uuid = pathUuid(path) ?? '';
+    if (definitions.sidOf(uuid) !== undefined) continue;
+    try {
+      const { name, title } = namesIn(parseXml(await libvirt.liveXmlOf(path)));
+      guests.push({ sid: `vm:${name}`, title, isRunning: (await libvirt.statusOf(path)).state !== 'off' });
+    } catch (error) {
+      // It may have been undefined meanwhile.
+      if ((await libvirt.findByUuid(uuid)) !== null) throw error;
+    }
+  }
+  return guests;
 }
 
 async function find(host: VmHost, sid: string): Promise<FoundResource> {
@@ -39,7 +68,7 @@ async function find(host: VmHost, sid: string): Promise<FoundResource> {
     throw isMissing(error) ? new HoldfastError('HF_DBUS', noLibvirt) : error;
   });
   if (path === null) {
-    const remedy = "run this command on the node that has it, or define it here first with 'virsh define'";
+    const remedy = "check the name with 'holdfast guests', or define it first with 'virsh define'";
     throw new HoldfastError('HF_NOT_FOUND', `libvirt on this node has no VM named ${name}: ${remedy}`);
   }
   const definition = await host.definitions.forAddition(sid, path);

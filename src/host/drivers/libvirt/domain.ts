@@ -4,11 +4,13 @@ import { isIP } from 'node:net';
 import { dirname } from 'node:path';
 import { HoldfastError } from '../../../core/errors.js';
 import { limits } from '../../../core/state/cluster-state.js';
-import { parseXml, type XmlElement, XmlError } from '../../os/xml.js';
+import { parseXml, plainText, type XmlElement, XmlError } from '../../os/xml.js';
 
 export interface Domain {
   readonly uuid: string;
   readonly name: string;
+  /** A short description for operators; empty if it has none. */
+  readonly title: string;
   readonly cpus: number;
   readonly memoryMiB: number;
   /** Its writable disks, excluding removable media. */
@@ -130,7 +132,7 @@ export function readDomain(definition: string): Domain {
     throw error;
   }
   const uuid = textOf(root, 'uuid');
-  const name = textOf(root, 'name');
+  const { name, title } = namesIn(root);
   if (root.name !== 'domain' || name === '' || !/^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/.test(uuid)) {
     throw refuse('it has no name or no UUID');
   }
@@ -141,6 +143,7 @@ export function readDomain(definition: string): Domain {
   return {
     uuid,
     name,
+    title,
     cpus: Number(textOf(root, 'vcpu')) || 1,
     memoryMiB: Number.isFinite(bytes) ? Math.ceil(bytes / 1024 ** 2) : 0,
     disks: devices.filter(isWritableDisk).map(readDisk),
@@ -171,6 +174,13 @@ export function childOf(element: XmlElement | undefined, name: string): XmlEleme
 
 export function devicesOf(root: XmlElement): readonly XmlElement[] {
   return childOf(root, 'devices')?.children ?? [];
+}
+
+const maxTitle = 200;
+
+export function namesIn(root: XmlElement): Pick<Domain, 'name' | 'title'> {
+  const title = childOf(root, 'title');
+  return { name: textOf(root, 'name'), title: title === undefined ? '' : plainText(title).trim().slice(0, maxTitle) };
 }
 
 function textOf(element: XmlElement | undefined, name: string): string {

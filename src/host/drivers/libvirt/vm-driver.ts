@@ -8,6 +8,7 @@
 
 import { HoldfastError } from '../../../core/errors.js';
 import { type Problem, textsOf } from '../../../core/problem.js';
+import type { HostGuest } from '../../../core/protocol/messages.js';
 import type { LocatedDisks } from '../../../core/state/disk-locations.js';
 import type {
   Finding,
@@ -24,7 +25,7 @@ import { carryOut, nameOf } from '../outcomes.js';
 import { runningVms } from '../running-guests.js';
 import { checkVm } from './checks/check.js';
 import { localMedia } from './checks/media.js';
-import { definedVms } from './defined-vms.js';
+import { definedVms, listVms } from './defined-vms.js';
 import { drbdDevicesIn } from './disks/drbd-devices.js';
 import { readDomain } from './domain.js';
 import { failure } from './errors.js';
@@ -114,6 +115,10 @@ export class VmDriver implements ResourceDriver {
 
   async findUsage({ definition }: ResourceDefinition): Promise<UsageReader | null> {
     return vmUsage(readDomain(definition), this.#host.findControlGroup, this.#host.root);
+  }
+
+  listGuests(): Promise<readonly HostGuest[]> {
+    return listVms(this.#host);
   }
 
   countOtherGuests(managed: readonly ResourceDefinition[]): number {

@@ -1,6 +1,7 @@
 /** Runs systemd-nspawn containers, each through its unit `systemd-nspawn@NAME.service`. */
 
 import { HoldfastError } from '../../../core/errors.js';
+import type { HostGuest } from '../../../core/protocol/messages.js';
 import type { ResourceDefinition } from '../../../ports/resource-driver.js';
 import type { Bus } from '../dbus/bus.js';
 import { DBusError } from '../dbus/messages.js';
@@ -34,6 +35,16 @@ export class ContainerDriver extends UnitDriver {
   countOtherGuests(managed: readonly ResourceDefinition[]): number {
     const names = new Set(managed.map(({ sid }) => nameOf(sid)));
     return runningContainers(this.controlGroups).filter((name) => !names.has(name)).length;
+  }
+
+  async listGuests(): Promise<readonly HostGuest[]> {
+    const running = runningContainers(this.controlGroups);
+    // Without systemd-machined, only those that run are known.
+    const [images = []] = await this.#call('ListImages', '').catch(() => []);
+    const names = (images as readonly (readonly [string])[]).map(([name]) => name);
+    return [...new Set([...names, ...running])]
+      .map((name) => ({ sid: `ct:${name}`, title: '', isRunning: running.includes(name) }))
+      .filter(({ sid }) => nameRule.test(sid));
   }
 
   override async validate(definition: ResourceDefinition): Promise<void> {

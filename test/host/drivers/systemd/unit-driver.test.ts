@@ -662,3 +662,9 @@ t.test('a generated service that starts at boot is traced to its source', async 
   fake.add('web.service', { properties: { ...source, WantedBy: ['as', ['graphical.target']] } });
   t.match(await findBootStart(systemd, 'web.service'), { remedy: /\[Install\] from \/etc\/web.container/ });
 });
+
+t.test('the images of containers are listed, without that of the host', async (t) => {
+  const { fake, containers } = await start(t);
+  fake.images.add('box');
+  t.same(await containers.listGuests(), [{ sid: 'ct:box', title: '', isRunning: false }]);
+});

@@ -1,0 +1,14 @@
+/** The VMs that libvirt has on a node. */
+
+import t from 'tap';
+import { domainStates } from '../../../fixtures/drivers/fake-libvirt.js';
+import { nodeWithVm, vmWith } from '../../../fixtures/host/storage-host.js';
+
+t.test('a VM is listed with its title, and with whether it runs', async (t) => {
+  const root = t.testdir({ run: { libvirt: { 'libvirt-sock': '' } } });
+  const { driver, libvirt, vm } = await nodeWithVm(t, { root }, vmWith());
+  const domain = libvirt.define(vm.definition.replace('</name>', '</name><title>R&amp;D</title>'));
+  t.same(await driver.listGuests(), [{ sid: 'vm:web', title: 'R&D', isRunning: false }]);
+  domain.state = domainStates.running;
+  t.match(await driver.listGuests(), [{ isRunning: true }]);
+});
