@@ -1,4 +1,4 @@
-/** Reports what happens to the journal, the history, the incidents and the clients that watch. */
+/** Reports what happens to the journal, the history, the tasks, the incidents and the clients that watch. */
 
 import { HoldfastError } from '../core/errors.js';
 import { replay } from '../core/log/log.js';
@@ -8,10 +8,12 @@ import type { Notice } from '../core/protocol/effects.js';
 import type { Entry } from '../core/protocol/messages.js';
 import { userOf } from '../core/protocol/origin.js';
 import type { ApplyResult, ClusterState, Command } from '../core/state/cluster-state.js';
+import { type Touched, touchedBy } from '../core/state/touched.js';
 import type { IncidentBook } from '../incidents/book.js';
 import type { Clock } from '../ports/clock.js';
 import type { EventCounts } from '../status/event-counts.js';
 import type { AgentEvent } from '../status/report.js';
+import { Tasks } from '../status/tasks.js';
 import { EventHistory } from './history.js';
 import { describe, flat } from './sentences.js';
 
@@ -37,6 +39,7 @@ interface EventPorts {
 
 export class EventLog {
   readonly history = new EventHistory();
+  readonly tasks = new Tasks((nodeId) => this.nodeName(nodeId));
   readonly #subscribers = new Set<(event: AgentEvent) => void>();
   readonly #node: LocalNode;
   readonly #ports: EventPorts;
@@ -48,9 +51,10 @@ export class EventLog {
     this.#counts = counts;
   }
 
-  /** Fills the history and the incidents from the stored log. The journal has these entries already. */
+  /** Fills the history, the tasks and the incidents from the stored log. The journal has these entries already. */
   replay(): void {
     replay(this.#node.log.record, (entry, result, state) => {
+      this.tasks.follow(entry, touchedBy(entry.command, state));
       if (result.ok && !isRoutine(entry.command))
         this.#followIncidents(entry, this.history.add(this.#eventOf(entry)).text, state);
     });
@@ -65,8 +69,9 @@ export class EventLog {
     return () => this.#subscribers.delete(listener);
   }
 
-  logCommand(entry: Entry, result: ApplyResult): void {
+  logCommand(entry: Entry, result: ApplyResult, touched: Touched): void {
     const { command } = entry;
+    this.tasks.follow(entry, touched);
     if (isRoutine(command)) return;
     if (!result.ok) {
       const text = `the command ${command.type} was refused: ${result.message}`;

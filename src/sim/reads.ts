@@ -84,6 +84,7 @@ function everything(host: SimNode, agent: HostedAgent): unknown[] {
   const reads: (() => unknown)[] = [
     control.reports.status,
     control.reports.timing,
+    () => control.tasks(),
     () => [control.rules(), control.groups(), control.options(), control.channelNames(), control.disks()],
     () => checkSpelling(resourceSettings, control.resources()),
     () => checkSpelling(clusterOptions, [control.options()]),

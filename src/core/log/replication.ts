@@ -24,6 +24,7 @@ import { apply } from '../state/apply/apply.js';
 import type { ApplyResult, Command } from '../state/cluster-state.js';
 import { deviceValue, type Electorate, isDeviceQuorum, isQuorum, nodeName, quorumValue } from '../state/electorate.js';
 import { mayPropose } from '../state/proposers.js';
+import { touchedBy } from '../state/touched.js';
 import { adopt, setAside } from './archiving.js';
 import { whyTooNew } from './compatibility.js';
 import { storingIds } from './device-views.js';
@@ -326,7 +327,9 @@ export function onRepeated(
  */
 function advance(replica: Replica, commitIndex: number, effects: Effect[]): void {
   const { log, view } = replica;
-  commitTo(log, commitIndex, (entry: Entry, result: ApplyResult) => effects.push({ type: 'applied', entry, result }));
+  commitTo(log, commitIndex, (entry: Entry, result: ApplyResult) =>
+    effects.push({ type: 'applied', entry, result, touched: touchedBy(entry.command, log.committed) }),
+  );
   if (!log.record.valid && log.record.viewEpoch === view?.epoch && log.record.commitIndex >= view.baseIndex) {
     amend(log, { valid: true, lost: false });
     save(replica, effects);

@@ -3,6 +3,7 @@ import type { DiskPulse } from '../links/heartbeat-disk.js';
 import type { Pulse } from '../links/links.js';
 import type { ApplyResult, ServiceRecord } from '../state/cluster-state.js';
 import type { FenceDevice, PowerAction } from '../state/fence-devices.js';
+import type { Touched } from '../state/touched.js';
 import type { DurableRecord, ReplacedLog } from './durable-record.js';
 import type { Entry, Message, ViewMember } from './messages.js';
 
@@ -29,7 +30,7 @@ export type Effect =
   /** Pass no more events to the core. Store `record` unless it is null, hand over the watchdog, and have a new agent started. */
   | { readonly type: 'restart'; readonly reason: string; readonly record: DurableRecord | null }
   /** A command was committed and applied on this node. */
-  | { readonly type: 'applied'; readonly entry: Entry; readonly result: ApplyResult }
+  | { readonly type: 'applied'; readonly entry: Entry; readonly result: ApplyResult; readonly touched: Touched }
   /** A request from this node was refused, and will never be in the log. */
   | { readonly type: 'refused'; readonly requestId: string; readonly code: ErrorCode; readonly message: string }
   /** Start, stop, monitor or migrate a resource. Then report the `outcome`. */

@@ -1,6 +1,7 @@
 /** Checks that the status of every node agrees with the world, once the cluster has settled. */
 
 import type { ServiceStatus, StatusReport } from '../../../status/report.js';
+import type { Task } from '../../../status/tasks.js';
 import type { SimNode } from '../../world/node.js';
 import { reportsOf } from '../../world/reports.js';
 import type { World } from '../../world/world.js';
@@ -18,6 +19,13 @@ export function checkStatus(world: World, verdict: Verdict, pleasOf: (sid: strin
       const isUp = world.nodes.some((other) => other.nodeId === each.nodeId && other.agent !== null);
       if (isUp !== (each.state === 'online')) alarm(`shows ${each.name} as ${each.state}`);
     }
+    for (const { sid, kind, state, to } of latestTasks(world, node, status)) {
+      const isThere = world.where(sid).some((place) => place.name === to);
+      const isShownRunning = status.services.some((each) => each.sid === sid && each.running && each.detail === null);
+      if (state === 'running' && isShownRunning) alarm(`has a task in progress for ${sid}, which needs none: ${kind}`);
+      if (state === 'done' && isShownRunning && !isThere)
+        alarm(`ends the tasks of ${sid} with a ${kind} to ${to}, where it does not run`, pleasOf(sid));
+    }
     for (const sid of Object.keys(world.state.services)) {
       const shown = status.services.find((each) => each.sid === sid);
       const truth = world
@@ -32,6 +40,15 @@ export function checkStatus(world: World, verdict: Verdict, pleasOf: (sid: strin
         );
     }
   }
+}
+
+/** Returns the task that has last changed each resource. A node that has fetched a snapshot lacks that of some. */
+function latestTasks(world: World, { agent }: SimNode, { services }: StatusReport): Task[] {
+  const all = agent?.tasks.list(agent.node.log.committed, () => services) ?? [];
+  const latest = new Map(all.toReversed().map((task) => [task.sid, task]));
+  return [...latest.values()].filter(
+    ({ sid, index }) => index === null || index > (world.state.services[sid]?.uid ?? index),
+  );
 }
 
 /** True if none of these nodes has a status that shows that other one as online, with a usable vote. */

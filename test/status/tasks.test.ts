@@ -1,0 +1,86 @@
+/** The list of tasks says what is being done to each resource, and how that has ended. */
+
+import t, { type Test } from 'tap';
+import { taskText } from '../../src/status/tasks.js';
+import { checkingDrivers } from '../fixtures/configuration.js';
+import { add } from '../fixtures/core/add-resource.js';
+import { ServedCluster } from '../fixtures/sim/served-cluster.js';
+import { controlOf } from '../fixtures/sim/simulated-status.js';
+
+/** vm:1 runs on node2. */
+async function start(t: Test) {
+  const cluster = await ServedCluster.start(t, checkingDrivers);
+  const { world } = cluster;
+  await Promise.all([world.request('node1', { ...add('vm:1'), nodeId: 2 }), world.runFor(10_000)]);
+  const all = (node = 'node1') => controlOf(world.node(node)).tasks();
+  const latest = (): string | undefined => all().map((task) => `${task.state}: ${taskText(task)}`)[0];
+  const after = async (ms: number, ...command: readonly string[]) => {
+    if (command.length > 0) t.match(await cluster.holdfast(...command), { exitCode: 0 });
+    await world.runFor(ms);
+    return latest();
+  };
+  return { cluster, world, all, after };
+}
+
+t.test('each request is one task, on every node', async (t) => {
+  const { cluster, world, all, after } = await start(t);
+  const slow = [20_000, 20_000] as const;
+  world.setBehaviour('vm:1', { migrateMs: slow, startMs: slow, stopMs: slow });
+  const steps = [
+    ['migrate vm:1 node3', 'live migration from node2 to node3'],
+    ['relocate vm:1 node1', 'relocation from node3 to node1'],
+    ['restart vm:1', 'restart on node1'],
+    ['stop vm:1', 'stop on node1'],
+    ['start vm:1', 'start on node1'],
+  ] as const;
+  for (const [command, task] of steps) {
+    t.equal(await after(10_000, ...command.split(' ')), `running: ${task}`);
+    t.equal(await after(50_000), `done: ${task}`);
+  }
+  t.equal(all().length, 1 + steps.length);
+  t.same(all('node3'), all());
+  const { stdout } = await cluster.holdfast('tasks');
+  t.match(stdout, / done +vm:1: live migration from node2 to node3 \(after 2\d s, by /);
+  t.same(JSON.parse((await cluster.holdfast('tasks', '--json')).stdout), { tasks: all() });
+});
+
+t.test('a migration that fails or is cancelled is not done', async (t) => {
+  const { world, after } = await start(t);
+  world.setBehaviour('vm:1', { migrateMs: [20_000, 20_000] });
+  await after(5_000, 'migrate', 'vm:1', 'node3');
+  t.equal(await after(10_000, 'cancel', 'vm:1'), 'cancelled: live migration from node2 to node3');
+  world.setBehaviour('vm:1', { fault: ({ operation }) => (operation === 'migrate' ? { kind: 'fail' } : null) });
+  t.equal(await after(40_000, 'migrate', 'vm:1', 'node3'), 'failed: live migration from node2 to node3');
+  t.same(world.where('vm:1')[0]?.name, 'node2');
+});
+
+t.test('a start that fails everywhere ends as failed', async (t) => {
+  const { world, all, after } = await start(t);
+  await after(10_000, 'stop', 'vm:1');
+  world.setBehaviour('vm:1', { fault: ({ operation }) => (operation === 'start' ? { kind: 'fail' } : null) });
+  await after(40_000, 'start', 'vm:1');
+  t.equal(world.state.services['vm:1']?.state, 'error');
+  const ended = all().map(({ kind, state }) => `${kind} ${state}`);
+  t.same(ended, ['relocate failed', 'start failed', 'stop done', 'start done']);
+});
+
+t.test('a failover waits for the fence, and has no user', async (t) => {
+  const { world, all, after } = await start(t);
+  world.node('node2').powerOff();
+  const seen = new Set<string | undefined>();
+  for (let i = 0; i < 120; i++) seen.add(await after(500));
+  const host = world.where('vm:1')[0]?.name;
+  const failover = [
+    'waiting: failover from node2',
+    ...['running', 'done'].map((is) => `${is}: failover from node2 to ${host}`),
+  ];
+  t.same([...seen], ['done: start on node2', ...failover]);
+  t.equal(all()[0]?.user, null);
+});
+
+t.test('the restart of an agent starts nothing', async (t) => {
+  const { world, all, after } = await start(t);
+  world.node('node2').endAgent(1_000);
+  await after(30_000);
+  t.same(all().map(taskText), ['start on node2']);
+});
