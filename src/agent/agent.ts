@@ -12,16 +12,9 @@ import type { Problem } from '../core/problem.js';
 import { type BugPart, noteBug } from '../core/protocol/bugs.js';
 import type { DurableRecord, ReplacedLog } from '../core/protocol/durable-record.js';
 import type { Effect } from '../core/protocol/effects.js';
-import type {
-  ConfSummary,
-  Entry,
-  Message,
-  NodeReport,
-  ProxmoxReport,
-  SharedStorage,
-} from '../core/protocol/messages.js';
+import type { ConfSummary, Message, NodeReport, ProxmoxReport, SharedStorage } from '../core/protocol/messages.js';
 import { newRequestId } from '../core/protocol/origin.js';
-import type { ApplyResult, Command } from '../core/state/cluster-state.js';
+import type { Command } from '../core/state/cluster-state.js';
 import { nodeName } from '../core/state/electorate.js';
 import type { IncidentBook } from '../incidents/book.js';
 import type { Clock } from '../ports/clock.js';
@@ -42,6 +35,7 @@ import type { Watchdog } from '../ports/watchdog.js';
 import { EventCounts } from '../status/event-counts.js';
 import { type Losses, LossForecast } from '../status/losses.js';
 import type { AgentEvent } from '../status/report.js';
+import type { Tasks } from '../status/tasks.js';
 import { type MessageCodec, type MessageDecoder, wireCodec } from '../wire/codec.js';
 import { type ArchivePorts, ArchiveReports } from './archive-reports.js';
 import { Checks } from './checks.js';
@@ -50,6 +44,7 @@ import { type DoubleRunBook, DoubleRuns } from './double-runs.js';
 import { AgentDrbd } from './drbd/drbd.js';
 import { afterDriverBug, operate, ShutdownPreparation, WatchdogCommands } from './effects.js';
 import { type AgentLog, EventLog } from './event-log.js';
+import type { Forwarding } from './forwarding.js';
 import { HealthWatch } from './health/watch.js';
 import type { Decision } from './history.js';
 import type { HostChecks } from './host-checks.js';
@@ -88,6 +83,7 @@ export interface AgentPorts extends ArchivePorts {
   /** If absent, `holdfast doctor` cannot check this host from other nodes. */
   readonly hostChecks?: Pick<HostChecks, 'advance'>;
   readonly inquiries?: Pick<Inquiries, 'advance'>;
+  readonly forwarding?: Pick<Forwarding, 'advance'>;
   readonly corosyncConf?: () => ConfSummary | null;
   /** If absent, this node does not use the option `migration-network`. */
   readonly addressIn?: NonNullable<ReportPorts['addressIn']>;
@@ -383,6 +379,10 @@ export class Agent {
     return this.#lastArchive;
   }
 
+  get tasks(): Pick<Tasks, 'list'> {
+    return this.#events.tasks;
+  }
+
   /** Returns the latest decisions in the log, newest first. */
   decisions(limit: number): readonly Decision[] {
     return this.#events.history.decisions(limit, (nodeId) => this.#events.nodeName(nodeId));
@@ -589,7 +589,7 @@ export class Agent {
         this.#restart(effect);
         break;
       case 'applied':
-        this.#applied(effect.entry, effect.result);
+        this.#applied(effect);
         break;
       case 'refused':
         this.#requests.reject(effect.requestId, new HoldfastError(effect.code, effect.message));
@@ -647,8 +647,8 @@ export class Agent {
     this.#requests.reject(requestId, error);
   }
 
-  #applied(entry: Entry, result: ApplyResult): void {
-    this.#report('history', () => this.#events.logCommand(entry, result));
+  #applied({ entry, result, touched }: Effect & { type: 'applied' }): void {
+    this.#report('history', () => this.#events.logCommand(entry, result, touched));
     if (entry.origin?.nodeId !== this.node.cluster?.selfId || entry.origin === null) return;
     const { requestId } = entry.origin;
     if (result.ok) this.#requests.resolve(requestId, entry.index);

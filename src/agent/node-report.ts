@@ -13,6 +13,7 @@ import type { LoadMeter } from '../ports/load-meter.js';
 import { storageReport } from '../status/heartbeat-disk/report.js';
 import type { Checks } from './checks.js';
 import type { DrbdRecorder } from './drbd/record.js';
+import type { Forwarding } from './forwarding.js';
 import type { HealthWatch } from './health/watch.js';
 import type { HostChecks } from './host-checks.js';
 import type { Inquiries } from './inquiries.js';
@@ -27,6 +28,7 @@ export interface ReportPorts {
   readonly proxmox?: () => ProxmoxReport | null;
   readonly hostChecks?: Pick<HostChecks, 'advance'>;
   readonly inquiries?: Pick<Inquiries, 'advance'>;
+  readonly forwarding?: Pick<Forwarding, 'advance'>;
   readonly corosyncConf?: () => ConfSummary | null;
   /** Returns an address of this node in the network, other than the floating ones; null if it has none. */
   readonly addressIn?: (network: string, floating: readonly string[]) => string | null;
@@ -84,16 +86,19 @@ export class NodeReporter {
     const { cluster } = this.#node;
     const host = (cluster && this.#ports.hostChecks?.advance(cluster)) ?? undefined;
     const inquiry = (cluster && this.#ports.inquiries?.advance(cluster)) ?? undefined;
+    const forwarding = (cluster && this.#ports.forwarding?.advance(cluster)) ?? undefined;
     const due = this.#due() ?? this.#recounted() ?? this.#afterNetworkChange() ?? this.#rechecked();
     const base = due ?? cluster?.heartbeats.report;
     if (!base) return null;
     const migrationBlockers = this.#checks.migrationBlockers();
     const migrationRefusals = this.#checks.migrationRefusals(this.#node.log.committed);
     const drbd = this.#drbd?.reports;
-    const isSame = base.host === host && base.inquiry === inquiry && base.migrationBlockers === migrationBlockers;
-    if (isSame && base.migrationRefusals === migrationRefusals && base.drbd === drbd) return due;
+    const isSame = base.host === host && base.inquiry === inquiry && base.forwarding === forwarding;
+    const hasSameMoves = base.migrationBlockers === migrationBlockers && base.migrationRefusals === migrationRefusals;
+    if (isSame && hasSameMoves && base.drbd === drbd) return due;
     const {
       inquiry: _inquiry,
+      forwarding: _forwarding,
       migrationBlockers: _blockers,
       migrationRefusals: _refusals,
       drbd: _drbd,
@@ -103,6 +108,7 @@ export class NodeReporter {
       ...rest,
       ...(host && { host }),
       ...(inquiry && { inquiry }),
+      ...(forwarding && { forwarding }),
       ...(migrationBlockers && { migrationBlockers }),
       ...(migrationRefusals && { migrationRefusals }),
       ...(drbd && { drbd }),

@@ -16,17 +16,20 @@ import type {
   AgentEvent,
   CheckedHost,
   DiskReport,
+  DoctorFinding,
   LossReport,
   StatusReport,
   StatusSummary,
   TimingReport,
 } from '../status/report.js';
+import type { Task } from '../status/tasks.js';
 import type { ClusterChanges } from './changes/cluster-changes.js';
 import type { ForcedQuorumPlan } from './changes/forced-quorum.js';
 import type { PlannedChange } from './changes/planned-change.js';
 import type { Configuration } from './configuration/configuration.js';
 import type { DecisionAnswer, DecisionFilter } from './decision-search.js';
 import type { CheckedDevice } from './fence-check.js';
+import type { GuestList } from './guests.js';
 import type { CheckReport, CheckRequest } from './resource-check.js';
 
 export type { AgentDescription };
@@ -76,6 +79,8 @@ export interface NodeReports {
   acknowledgeResets(): Promise<number>;
   /** Asks the other nodes to check their hosts. Absent if this agent cannot. */
   checkHosts?(): Promise<readonly CheckedHost[]>;
+  /** Runs `holdfast doctor`. Absent if this agent cannot. */
+  doctor?(): Promise<readonly DoctorFinding[]>;
 }
 
 /** The back end on a Proxmox VE host. */
@@ -136,12 +141,16 @@ export interface AgentControl {
   fenceDrbdPeer(name: string): Promise<string>;
   /** Asks the fence devices of a node, or all, for the power state. Rejects with HF_NOT_FOUND. */
   checkFenceDevices(node: string | null, isLocal?: boolean): Promise<readonly CheckedDevice[]>;
+  /** Asks all nodes for their unmanaged VMs and containers. Rejects with HF_NO_QUORUM without corosync. */
+  guests(): Promise<GuestList>;
   /** Returns the names of the resource agents on this node, sorted. */
   agents(): Promise<readonly string[]>;
   /** Returns the parameters of a resource agent, which requires executing it. Rejects with HF_ARGUMENT or HF_AGENT. */
   describeAgent(agent: string): Promise<AgentDescription>;
   decisions(filter: DecisionFilter): DecisionAnswer;
   history(afterNumber: number): History;
+  /** Those in progress come first, then the newest that have ended. */
+  tasks(): readonly Task[];
   /** Oldest first. @param sinceMs omits those that ended earlier, unless they are unacknowledged */
   incidents(sinceMs: number): readonly Incident[];
   /**

@@ -17,6 +17,7 @@ import type { FenceDevices } from '../ports/fence-devices.js';
 import { drbdStatus } from '../status/drbd.js';
 import { healthObstacles } from '../status/health.js';
 import type { AgentEvent } from '../status/report.js';
+import type { Tasks } from '../status/tasks.js';
 
 export interface ControlledAgent {
   readonly node: LocalNode;
@@ -26,6 +27,7 @@ export interface ControlledAgent {
   readonly checks: Checks;
   readonly drbd?: AgentDrbd | undefined;
   readonly fenceDevices: FenceDevices;
+  readonly tasks: Pick<Tasks, 'list'>;
   managerInput(): ManagerInput | null;
   request(command: Command, user: string | null): Promise<number>;
   whyTooNew(command: Command): string | null;

@@ -25,7 +25,8 @@ import { type ShutdownStatus, shutdownStatus } from '../status/cluster-shutdown.
 import { diskReport } from '../status/heartbeat-disk/report.js';
 import { isolationOf, isolationWarning } from '../status/isolation.js';
 import { lossReport, summaryOf } from '../status/losses.js';
-import type { AgentEvent, DiskReport, LossReport } from '../status/report.js';
+import type { AgentEvent, DiskReport, LossReport, StatusReport } from '../status/report.js';
+import type { Task } from '../status/tasks.js';
 import { ifNodeFails } from '../status/verdicts/failure.js';
 import { ClusterChanges } from './changes/cluster-changes.js';
 import { type ForcedQuorumPlan, forcedQuorumPlan } from './changes/forced-quorum.js';
@@ -51,6 +52,7 @@ import {
 } from './controlled-agent.js';
 import { type DecisionAnswer, type DecisionFilter, findDecisions } from './decision-search.js';
 import { type CheckedDevice, checkFenceDevices } from './fence-check.js';
+import type { GuestList } from './guests.js';
 import { groupNamed, ruleNamed, serviceNamed } from './known-names.js';
 import { knownNode } from './known-nodes.js';
 import { type CheckReport, type CheckRequest, checkResource } from './resource-check.js';
@@ -217,6 +219,10 @@ export class LocalControl implements AgentControl {
     return checkFenceDevices(this.#agent, node, isLocal);
   }
 
+  guests(): Promise<GuestList> {
+    return this.changes.guests.everywhere();
+  }
+
   async agents(): Promise<readonly string[]> {
     const found = await Promise.all([...this.#drivers.values()].map((driver) => driver.agents?.list() ?? []));
     return found.flat().sort(compareText);
@@ -235,6 +241,11 @@ export class LocalControl implements AgentControl {
 
   history(afterNumber: number): History {
     return { agent: this.#agent.node.options.incarnation, events: this.#agent.eventsAfter(afterNumber) };
+  }
+
+  /** @param status the present one, if the caller has it already */
+  tasks(status?: StatusReport): readonly Task[] {
+    return this.#agent.tasks.list(this.#state, () => (status ?? this.reports.status()).services);
   }
 
   incidents(sinceMs: number): readonly Incident[] {

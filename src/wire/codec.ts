@@ -175,6 +175,7 @@ export const hostLimits = {
   textCharacters: 512,
   sightings: 100,
   sightingCharacters: 256,
+  forwardedCharacters: 262_144,
 } as const;
 const hostName = z.string().max(hostLimits.nameCharacters);
 const hostText = z.string().max(hostLimits.textCharacters);
@@ -211,6 +212,29 @@ const inquiry = z.object({
   asked: z.exactOptional(z.object({ id: shortText, question: hostQuestion })),
   replies: z
     .array(z.object({ id: shortText, sightings: z.array(sighting).max(hostLimits.sightings).nullable() }))
+    .max(maxGroupMembers),
+});
+
+const forwardedText = z.string().max(hostLimits.forwardedCharacters);
+const forwardedRequest = z.discriminatedUnion('kind', [
+  z.object({ kind: z.literal('guests') }),
+  z.object({
+    kind: z.literal('add'),
+    node: longText,
+    body: forwardedText,
+    user: longText.nullable(),
+    isDryRun: z.boolean(),
+  }),
+]);
+const forwarding = z.object({
+  asked: z.exactOptional(z.object({ id: shortText, question: forwardedRequest })),
+  replies: z
+    .array(
+      z.union([
+        z.object({ id: shortText, answer: forwardedText }),
+        z.object({ id: shortText, code: shortText, message: forwardedText }),
+      ]),
+    )
     .max(maxGroupMembers),
 });
 
@@ -282,6 +306,7 @@ const nodeReport = z.object({
   proxmox: z.exactOptional(proxmoxReport),
   host: z.exactOptional(hostReport),
   inquiry: z.exactOptional(inquiry),
+  forwarding: z.exactOptional(forwarding),
   conf: z.exactOptional(z.object({ version: z.number(), digest: shortText })),
   migration: z.exactOptional(z.object({ network: shortText, address: z.union([z.ipv4(), z.ipv6()]).nullable() })),
 });

@@ -1,68 +1,22 @@
-import { setImmediate as turn } from 'node:timers/promises';
 import t from 'tap';
 import { Inquiries, replyMs } from '../../src/agent/inquiries.js';
-import type { Peer } from '../../src/core/log/membership.js';
-import type { HostQuestion, NodeReport, Sighting } from '../../src/core/protocol/messages.js';
-import { protocolVersion } from '../../src/core/versions.js';
-import { Decoder, encode, hostLimits } from '../../src/wire/codec.js';
-import { heartbeat } from '../fixtures/core/heartbeat.js';
+import type { HostQuestion, Sighting } from '../../src/core/protocol/messages.js';
+import { hostLimits } from '../../src/wire/codec.js';
+import { reportingAgents } from '../fixtures/agent/reporting-agents.js';
 
-const node = { cpus: 1, memoryBytes: 1, usedCpus: 0, usedMemoryBytes: 0 };
-const bare: NodeReport = { sinceIndex: 0, node, otherGuests: 0, services: [], obstacles: [] };
 const question = (path: string): HostQuestion => ({ kind: 'heartbeat-disk', path, clusterName: 'lab' });
 
-/** Three agents in virtual time, whose reports pass through the wire format. */
 function world(examine: (nodeId: number, question: HostQuestion) => Promise<readonly Sighting[]>, olderId = 0) {
-  let nowMs = 0;
-  const timers = new Set<{ readonly atMs: number; readonly run: () => void }>();
-  const after = (delayMs: number, run: () => void) => {
-    const timer = { atMs: nowMs + delayMs, run };
-    timers.add(timer);
-    return () => void timers.delete(timer);
-  };
-  const clock = { bootMs: () => nowMs, wallMs: () => nowMs, after };
-  const electorate = { nodes: [1, 2, 3].map((nodeId) => ({ nodeId, name: `node${nodeId}`, votes: 1 })) };
-  const peers = new Map<number, Peer>();
-  const agentOf = (id: number) =>
-    new Inquiries({ clock, incarnation: `run${id}`, examine: (asked) => examine(id, asked) });
-  const agents = [agentOf(1), agentOf(2), agentOf(3)] as const;
-  const run = async (seconds: number) => {
-    for (let i = 0; i < seconds; i++) {
-      nowMs += 1_000;
-      for (const timer of timers) if (timer.atMs <= nowMs && timers.delete(timer)) timer.run();
-      for (const [at, agent] of agents.entries()) {
-        const nodeId = at + 1;
-        const inquiry = nodeId === olderId ? undefined : agent.advance({ electorate, peers, selfId: nodeId });
-        const sent = {
-          ...heartbeat(nodeId, { lookedThrough: 0 }),
-          protocol: nodeId === olderId ? 3 : protocolVersion,
-          load: { ...bare, ...(inquiry && { inquiry }) },
-        };
-        const decoded = new Decoder().decode('', encode(sent, 1, 1e6)[0] ?? new Uint8Array());
-        if (decoded.type !== 'message' || decoded.message.type !== 'heartbeat')
-          throw new Error(JSON.stringify(decoded));
-        const { message } = decoded;
-        peers.set(nodeId, {
-          nodeId,
-          incarnation: '',
-          heartbeat: message,
-          load: message.load,
-          loadMs: nowMs,
-          heardMs: nowMs,
-        });
-      }
-      await turn();
-    }
-  };
+  const { agents, peers, within } = reportingAgents(
+    'inquiry',
+    (id, ports) => new Inquiries({ ...ports, examine: (asked) => examine(id, asked) }),
+    olderId,
+  );
   /** Returns the first problem of each node, or `late` if the answers take longer. */
   const ask = async (seconds: number, ...paths: readonly string[]) => {
-    await run(1);
-    const asked = Promise.all(paths.map((path) => agents[0].ask(question(path))));
-    await run(seconds);
-    const answers = await Promise.race([asked, turn(null)]);
-    return (
-      answers?.map((replies) => replies.map(({ sightings }) => sightings && (sightings[0]?.problem ?? ''))) ?? 'late'
-    );
+    const answers = await within(seconds, () => Promise.all(paths.map((path) => agents[0].ask(question(path)))));
+    if (answers === 'late') return answers;
+    return answers.map((replies) => replies.map(({ sightings }) => sightings && (sightings[0]?.problem ?? '')));
   };
   return { ask, peers };
 }

@@ -522,6 +522,7 @@ t.test('no resource is reported as missing while this node knows nothing of the 
   const { node } = running;
   const unconnected = new LocalControl(
     {
+      tasks: running.tasks,
       node: { ...node, cluster: null },
       revision: 0,
       connected: false,

@@ -25,6 +25,7 @@ const drivers = checkingDrivers.map(
 );
 const hosts: HostAccess = {
   askHosts: async () => [{ node: 'node2', sightings: [{ about: 'vm:web', problem: null }] }],
+  forward: async () => [],
   tryChannels: async () => [],
 };
 

@@ -32,6 +32,7 @@ const hosts: HostAccess = {
       const lacksDisk = question.kind === 'heartbeat-disk' && id > Number(question.path.at(-1));
       return { node: `node${id}`, sightings: lacksDisk ? [{ about: 'missing', problem: 'does not exist' }] : [] };
     }),
+  forward: async () => [],
   tryChannels: async ({ webhook }) => [{ channel: 'webhook', problem: webhook?.includes(':9/') ? 'refused' : null }],
 };
 

@@ -15,6 +15,7 @@ import { type Change, type CommonOptions, resourcePath } from '../kit/agent-clie
 import {
   changing,
   collect,
+  common,
   type Finish,
   flag,
   isHaManager,
@@ -102,9 +103,10 @@ export function addResourceCommands(program: Command, finish: Finish): void {
     waitable(changing(program, 'add <sid> [name=value...]', 'add a resource and start it', maxTimeoutS)),
   )
     .option('--node <node>', 'the node to start it on, if the rules allow it')
-    .addOption(flag('fix', 'fix what prevents it on this node, such as autostart at boot'))
+    .option('--source <node>', 'the node that has the VM or container, if several have one of that name')
+    .addOption(flag('fix', 'fix what prevents it on the node that has it, such as autostart at boot'))
     .action(async (sid: string, pairs: readonly string[], given: ResourceArguments, command: Command) => {
-      const body = { sid, node: given.node, fix: given.fix, ...(await bodyOf(pairs, given)) };
+      const body = { sid, node: given.node, source: given.source, fix: given.fix, ...(await bodyOf(pairs, given)) };
       finish(await run(command, { path: '/v1/resources', body, goal: requested, done: (name) => `added ${name}` }));
     });
   const set = withDigest(
@@ -131,6 +133,11 @@ export function addResourceCommands(program: Command, finish: Finish): void {
       finish(await runSeveral(command, { names, verb: 'Change', changeOf, isOrdered: given.stack !== undefined }));
     },
   );
+  if (!isHaManager(program))
+    program
+      .command('guests')
+      .description('list the unmanaged VMs and containers of all nodes')
+      .action(async (_options, command) => finish(await (await import('./guests.js')).guests(common(command))));
   addRemoveCommand(program, finish);
   addCheckCommand(program, finish);
   addStateCommands(program, finish);

@@ -32,7 +32,9 @@ export const resourceAdd = z.strictObject({
   sid,
   /** The node to start it on, if the rules allow that. */
   node: z.exactOptional(node),
-  /** Fix the findings on this node, such as autostart at boot. */
+  /** The node that has the VM or container, and so makes the change. Default: this one, or else the one that has it. */
+  source: z.exactOptional(node),
+  /** Fix the findings on that node, such as autostart at boot. */
   fix: z.exactOptional(boolean),
 });
 export const resourceSet = z.strictObject({

@@ -7,6 +7,7 @@ import { mayGoDown } from '../../core/log/usable-votes.js';
 import { attendanceOf } from '../../core/node/attendance.js';
 import { livesOutside } from '../../core/node/heartbeat-disk/exchange.js';
 import type { Problem } from '../../core/problem.js';
+import type { ForwardedRequest } from '../../core/protocol/messages.js';
 import { tryOut } from '../../core/state/apply/apply.js';
 import type { ClusterState, Command } from '../../core/state/cluster-state.js';
 import type { ResourceDriver } from '../../ports/resource-driver.js';
@@ -20,13 +21,14 @@ import {
   obstaclesOf,
   refuseIfClosed,
 } from '../controlled-agent.js';
+import { Guests } from '../guests.js';
 import { finishRetry } from '../retry.js';
 import { interruptions } from '../review/interruptions.js';
 import { review } from '../review/review.js';
 import { unhurried } from '../unhurried.js';
 import { forcedQuorumPlan } from './forced-quorum.js';
 import { type HostAccess, noHosts, type PlannedChange, type RowContext } from './planned-change.js';
-import { type ChangePath, changeTable, type Mutation } from './table.js';
+import { type ChangePath, changeTable, type Mutation, parseMutation } from './table.js';
 
 export interface Committed {
   /** Log index of the command. */
@@ -68,9 +70,11 @@ export class ClusterChanges {
   readonly #drivers: ReadonlyMap<string, ResourceDriver>;
   readonly #veto: Veto | undefined;
   readonly #hosts: HostAccess;
+  readonly guests: Guests;
 
   constructor(agent: ControlledAgent, drivers: ReadonlyMap<string, ResourceDriver>, veto?: Veto, hosts = noHosts) {
     this.#hosts = hosts;
+    this.guests = new Guests(agent, drivers, hosts);
     this.#veto = veto;
     this.#agent = agent;
     this.#drivers = drivers;
@@ -81,6 +85,19 @@ export class ClusterChanges {
    * @param user who requests it, for the log
    */
   async mutate(mutation: Mutation, user?: string): Promise<Committed> {
+    const here = () => this.#commit(mutation, user);
+    if (mutation.path !== '/v1/resources') return here();
+    return this.guests.add(mutation.body, { user: user ?? null, isDryRun: false }, here);
+  }
+
+  /** Carries out what another node has forwarded. */
+  async serve(request: ForwardedRequest): Promise<unknown> {
+    if (request.kind === 'guests') return this.guests.here();
+    const mutation = parseMutation('/v1/resources', '', JSON.parse(request.body));
+    return request.isDryRun ? this.#previewOne(mutation) : this.#commit(mutation, request.user ?? undefined);
+  }
+
+  async #commit(mutation: Mutation, user: string | undefined): Promise<Committed> {
     const { command, then, warnings, found: _, ...answer } = await this.plan(mutation);
     const staying = command.type === 'node-maintenance' ? warningsAfter(managerInputOf(this.#agent), command) : [];
     if (answer.unchanged) return { index: this.#agent.node.log.record.commitIndex, ...answer, warnings };
@@ -108,6 +125,13 @@ export class ClusterChanges {
       );
       return { ...noEffect, warnings };
     }
+    const here = () => this.#previewOne(mutation);
+    return mutation.path === '/v1/resources'
+      ? this.guests.add(mutation.body, { user: null, isDryRun: true }, here)
+      : here();
+  }
+
+  async #previewOne(mutation: Mutation): Promise<Preview> {
     refuseIfClosed(this.#agent);
     const { refusals, ...preview } = await this.previewAll([mutation]);
     const [refusal] = refusals;

@@ -4,6 +4,7 @@
  */
 
 import type { Checks } from '../../agent/checks.js';
+import type { Forwarding } from '../../agent/forwarding.js';
 import type { HostReply } from '../../agent/inquiries.js';
 import type { Prospect } from '../../core/log/usable-votes.js';
 import type { Reason } from '../../core/placement/filters.js';
@@ -18,12 +19,13 @@ import type { ControlledAgent } from '../controlled-agent.js';
 /** The checks that reach beyond this node. */
 export interface HostAccess {
   readonly askHosts: (question: HostQuestion) => Promise<readonly HostReply[]>;
+  readonly forward: Forwarding['ask'];
   /** Sends a test message through channels that are not in use yet. */
   readonly tryChannels: (channels: Channels) => Promise<readonly ChannelReport[]>;
 }
 
 /** For an agent that has no host, as in the simulator. */
-export const noHosts: HostAccess = { askHosts: async () => [], tryChannels: async () => [] };
+export const noHosts: HostAccess = { askHosts: async () => [], forward: async () => [], tryChannels: async () => [] };
 
 /** What this node knows when it checks a change. */
 export interface ChangeContext {

@@ -27,10 +27,15 @@ const unsettable: Readonly<Record<string, Partial<ResourceSettings>>> = {
 
 export async function planAdd(
   context: ChangeContext,
-  { sid, node, fix, ...options }: ResourceAdd,
+  { sid, node, source, fix, ...options }: ResourceAdd,
 ): Promise<PlannedChange> {
   const { agent: typed = '', parameters = {}, state: requested = 'started', ...rest } = options;
   refuseAgentless(sid, typed);
+  if (source !== undefined && knownNode(context.state, source).nodeId !== context.selfId)
+    throw new HoldfastError(
+      'HF_ARGUMENT',
+      `${sid} is on ${source}, so it cannot be part of a list of changes: add it alone`,
+    );
   if ([...(options.requires ?? []), ...(options.after ?? [])].includes(sid)) {
     throw new HoldfastError(
       'HF_ARGUMENT',

@@ -53,7 +53,7 @@ const resourceFields = ['agent', 'parameters', 'state', ...Object.keys(resourceS
 
 const rows = {
   '/v1/resources': row({
-    description: `adds a resource: {sid, node, ${resourceFields}}`,
+    description: `adds a resource: {sid, node, source, ${resourceFields}}`,
     subject: 'sid',
     body: resourceAdd,
     normalize: (body) => ({ ...body, sid: newSid(body.sid, body.agent ?? '') }),

@@ -298,6 +298,8 @@ export interface NodeReport {
   readonly host?: HostReport;
   /** Absent while no change waits for the hosts' answers, see agent/inquiries.ts. */
   readonly inquiry?: Inquiry;
+  /** Absent while no user's request is being passed between nodes, see agent/forwarding.ts. */
+  readonly forwarding?: Exchange<ForwardedRequest, ForwardedReply>;
   /** Absent if its corosync.conf cannot be read, and before protocol 4. */
   readonly conf?: ConfSummary;
   /** Absent unless the option `migration-network` is set, and on Proxmox VE hosts. */
@@ -311,9 +313,33 @@ export interface ConfSummary {
   readonly digest: string;
 }
 
-export interface Inquiry {
-  readonly asked?: { readonly id: string; readonly question: HostQuestion };
-  readonly replies: readonly InquiryReply[];
+/** The open question of a node, and its replies to those of the others, see agent/questions.ts. */
+export interface Exchange<Question, Reply> {
+  readonly asked?: { readonly id: string; readonly question: Question };
+  readonly replies: readonly (Reply & { readonly id: string })[];
+}
+
+export type Inquiry = Exchange<HostQuestion, InquiryReply>;
+
+export type ForwardedRequest =
+  | { readonly kind: 'guests' }
+  /** `body` is that of `POST /v1/resources`, as JSON. */
+  | {
+      readonly kind: 'add';
+      readonly node: string;
+      readonly body: string;
+      readonly user: string | null;
+      readonly isDryRun: boolean;
+    };
+
+/** `answer` is JSON. A newer agent may know more error codes. */
+export type ForwardedReply = { readonly answer: string } | { readonly code: string; readonly message: string };
+
+/** A VM or container that a host has. */
+export interface HostGuest {
+  readonly sid: string;
+  readonly title: string;
+  readonly isRunning: boolean;
 }
 
 export type HostQuestion =
@@ -328,7 +354,6 @@ export interface VmOutline {
 }
 
 export interface InquiryReply {
-  readonly id: string;
   /** Null if the host could not be examined. */
   readonly sightings: readonly Sighting[] | null;
 }

@@ -1,0 +1,96 @@
+/** Any node lists the unmanaged guests of all nodes, and has each added by the node that has it. */
+
+import t, { type Test } from 'tap';
+import type { HostAccess } from '../../src/control/changes/planned-change.js';
+import { HoldfastError } from '../../src/core/errors.js';
+import type { HostGuest } from '../../src/core/protocol/messages.js';
+import type { ResourceDriver } from '../../src/ports/resource-driver.js';
+import { checkingDrivers, domainXml } from '../fixtures/configuration.js';
+import { fakeVms } from '../fixtures/drivers/fake-vms.js';
+import { ServedCluster } from '../fixtures/sim/served-cluster.js';
+import { controlOf } from '../fixtures/sim/simulated-status.js';
+
+const guest = (name: string, isRunning = false): HostGuest => ({ sid: `vm:${name}`, title: '', isRunning });
+
+/** The commands run on node1. Each definition names the node on which it was read. */
+async function start(t: Test, guests: Readonly<Record<string, readonly HostGuest[]>>) {
+  const driverOf = (node: string): ResourceDriver => ({
+    ...(checkingDrivers.find(({ type }) => type === 'vm') as ResourceDriver),
+    listGuests: async () => guests[node] ?? [],
+    vms: {
+      ...fakeVms,
+      find: async (sid) => {
+        if (!guests[node]?.some((each) => each.sid === sid)) throw new HoldfastError('HF_NOT_FOUND', `no ${sid} here`);
+        return { definition: domainXml({ disk: `/${node}` }).replace('web', sid.slice(3)), cpus: 1, memoryMiB: 64 };
+      },
+    },
+  });
+  const silent = new Set<string>();
+  const hosts: HostAccess = {
+    askHosts: async () => [],
+    tryChannels: async () => [],
+    forward: (request) => {
+      const asked = cluster.world.nodes.filter(({ name }) => request.kind !== 'add' || request.node === name);
+      return Promise.all(
+        asked.map(async (node) => {
+          if (silent.has(node.name)) return { node: node.name, answer: null };
+          const { changes } = controlOf(node, new Map([['vm', driverOf(node.name)]]), hosts);
+          return { node: node.name, answer: await changes.serve(request).catch((error: Error) => error) };
+        }),
+      );
+    },
+  };
+  const cluster: ServedCluster = await ServedCluster.start(t, [driverOf('node1')], 1, { hosts });
+  const sourceOf = (sid: string) => /file='\/(node\d)/.exec(cluster.world.state.services[sid]?.definition ?? '')?.[1];
+  return { cluster, silent, sourceOf };
+}
+
+t.test(
+  'the list has the guests of all nodes, without managed ones, and names the nodes that are missing',
+  async (t) => {
+    const web = { ...guest('web', true), title: 'Shop' };
+    const { cluster, silent } = await start(t, { node1: [guest('mail')], node2: [web], node3: [guest('db')] });
+    const all = 'vm:db (node3, stopped)\nvm:mail (node1, stopped)\nvm:web (node2, running) Shop\n';
+    t.match(await cluster.holdfast('guests'), { exitCode: 0, stdout: all });
+    await cluster.holdfast('add', 'vm:mail');
+    silent.add('node3');
+    const { stdout, stderr } = await cluster.holdfast('guests', '--json');
+    t.same(JSON.parse(stdout).guests, [{ ...web, node: 'node2' }]);
+    t.match(stderr, 'the guests of node3 are unknown');
+  },
+);
+
+t.test("another node's VM is added with that node's definition, under the user's name", async (t) => {
+  const { cluster, sourceOf } = await start(t, { node2: [guest('web')] });
+  t.match(await cluster.holdfast('add', 'vm:web', '--dry-run'), { exitCode: 0, stdout: /vm:web/ });
+  t.equal(sourceOf('vm:web'), undefined);
+  t.match(await cluster.holdfast('add', 'vm:web'), { exitCode: 0, stderr: /^$/ });
+  t.equal(sourceOf('vm:web'), 'node2');
+  await cluster.world.runFor(10_000);
+  t.match(await cluster.holdfast('tasks'), { stdout: /vm:web: start on node\d \(after \d s, by \S+/ });
+  t.match(await cluster.holdfast('add', 'vm:none'), { exitCode: 1, stderr: /no vm:none here/ });
+});
+
+t.test('of several copies the running one counts, and otherwise the user has to choose', async (t) => {
+  const { cluster, sourceOf } = await start(t, {
+    node2: [guest('web'), guest('db')],
+    node3: [guest('web', true), guest('db')],
+  });
+  await cluster.holdfast('add', 'vm:web');
+  t.equal(sourceOf('vm:web'), 'node3');
+  t.match(await cluster.holdfast('add', 'vm:db'), { exitCode: 3, stderr: /defined on node2 and node3: .*--source/ });
+  t.match(await cluster.holdfast('add', 'vm:db', '--source', 'node1'), { exitCode: 1, stderr: /no vm:db here/ });
+  t.equal(sourceOf('vm:db'), undefined);
+  await cluster.holdfast('add', 'vm:db', '--source', 'node2');
+  t.equal(sourceOf('vm:db'), 'node2');
+});
+
+t.test('without an answer the outcome is unknown, and an unreachable node is not asked', async (t) => {
+  const { cluster, silent } = await start(t, { node2: [guest('web')] });
+  const add = async () => (await cluster.ask('POST', '/v1/resources', { sid: 'vm:web', source: 'node2' })).body;
+  silent.add('node2');
+  t.match(await add(), { error: { code: 'HF_OUTCOME_UNKNOWN' } });
+  cluster.world.node('node2').powerOff();
+  await cluster.world.runFor(20_000);
+  t.match(await add(), { error: { code: 'HF_CONFLICT', message: /node2 is unreachable/ } });
+});
