@@ -17,6 +17,7 @@ import type {
 } from '../control/control.js';
 import type { DecisionAnswer } from '../control/decision-search.js';
 import type { NameKind } from '../control/fields.js';
+import type { GuestList } from '../control/guests.js';
 import type { CheckReport } from '../control/resource-check.js';
 import type { ErrorCode } from '../core/errors.js';
 import type { Explanation } from '../core/explain/explanation.js';
@@ -32,12 +33,14 @@ import type {
   AgentEvent,
   CheckedHost,
   DiskReport,
+  DoctorFinding,
   FenceDeviceStatus,
   LossReport,
   NodeStatus,
   StatusReport,
   TimingReport,
 } from '../status/report.js';
+import type { Task } from '../status/tasks.js';
 
 /** The answers to GET. */
 export interface Reads {
@@ -46,16 +49,20 @@ export interface Reads {
   };
   '/v1/openapi.json': Readonly<Record<string, unknown>>;
   '/metrics': string;
+  '/v1/access': { readonly isAdmin: boolean };
   '/v1/status': StatusReport;
   '/v1/timing': TimingReport;
   '/v1/disks': DiskReport;
   '/v1/host-checks': { readonly hosts: readonly CheckedHost[] };
+  '/v1/doctor': { readonly findings: readonly DoctorFinding[] };
+  '/v1/guests': GuestList;
   '/v1/proxmox': ProxmoxStatus;
   '/v1/cluster/shutdown': ShutdownStatus;
   '/v1/force-quorum': ForcedQuorumPlan;
   '/v1/fence-devices': { readonly devices: readonly FenceDeviceStatus[] };
   '/v1/decisions': DecisionAnswer;
   '/v1/history': History;
+  '/v1/tasks': { readonly tasks: readonly Task[] };
   '/v1/resets': ResetsReport;
   '/v1/incidents': { readonly incidents: readonly Incident[] };
   '/v1/resources': { readonly resources: readonly ShownResource[] };

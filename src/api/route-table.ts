@@ -91,6 +91,7 @@ function act<Path extends keyof Acts>(
 export const routes: readonly Route[] = [
   local('/v1', 'lists all requests', () => ({ routes: listed() })),
   local('/v1/openapi.json', 'describes all requests and answers in OpenAPI 3.1', () => openApiDocument(routes)),
+  local('/v1/access', 'whether the caller may make changes', (_control, _name, _query, isAdmin) => ({ isAdmin }), true),
   local('/v1/status', 'the status of the cluster and of this node', status, true),
   {
     ...local('/metrics', 'the Prometheus metrics', (control) => metricsText(control.reports.summary())),
@@ -103,6 +104,9 @@ export const routes: readonly Route[] = [
   ask('/v1/host-checks', "the findings of 'holdfast doctor' on each of the other nodes", async (control) => ({
     hosts: (await control.reports.checkHosts?.()) ?? [],
   })),
+  ask('/v1/doctor', "the findings of 'holdfast doctor' on all nodes", async (control) => ({
+    findings: (await control.reports.doctor?.()) ?? [],
+  })),
   { method: 'GET', path: '/v1/events', description: 'a stream of server-sent events', events: true },
   read('/v1/decisions', 'the latest decisions, newest first; ?limit=N&service=&node=&user=&since=&until=', decisions, {
     query: ['limit', 'service', 'node', 'user', 'since', 'until'],
@@ -110,6 +114,9 @@ export const routes: readonly Route[] = [
   read('/v1/history', 'the latest events, oldest first; ?after=N omits those up to number N', history, {
     query: ['after'],
   }),
+  read('/v1/tasks', 'the starts, stops and moves in progress, and the newest that have ended', (control) => ({
+    tasks: control.tasks(),
+  })),
   local('/v1/resets', 'the resets of this node with their causes, newest first', resets, true),
   read('/v1/incidents', 'failures and user changes, oldest first; ?since=MILLISECONDS', incidents, {
     query: ['since'],
@@ -140,6 +147,9 @@ export const routes: readonly Route[] = [
     (body, control, _changes, user) => control.check(parseCheck(body), user),
   ),
   ...changeRoutes(null, '/v1/groups'),
+  ask('/v1/guests', 'the unmanaged VMs and containers of all nodes', (control, changes) =>
+    changes.limited(() => control.guests()),
+  ),
   ask('/v1/agents', 'the resource agents that are installed on this node', async (control) => ({
     agents: await control.agents(),
   })),

@@ -34,3 +34,8 @@ export function durationText(ms: number): string {
   if (s < 120) return `${s} s`;
   return s < 7_200 ? `${Math.round(s / 60)} min` : `${Math.round(s / 3_600)} h`;
 }
+
+/** Quotes a word for a shell, if it needs that. */
+export function shellQuoted(word: string): string {
+  return /^[\w./:@+,=-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
+}

@@ -6,6 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import type { Logger } from 'pino';
 import { Agent } from '../agent/agent.js';
+import { Forwarding } from '../agent/forwarding.js';
 import { type MetricsInput, metricsText } from '../api/metrics.js';
 import { createStatusServer, type StatusServer } from '../api/status-server.js';
 import { packageVersion as version } from '../api/version.js';
@@ -70,7 +71,7 @@ import { resourceFaults } from '../status/resource-faults.js';
 import { keeperWeaknesses, protectionWarning } from '../status/warnings/watchdog.js';
 import { connectHost, createDrivers } from './drivers.js';
 import { exit } from './exit.js';
-import { createHostChecks } from './host-checks.js';
+import { clusterDoctor, createHostChecks } from './host-checks.js';
 import { createInquiries } from './inquiries.js';
 import { asObserver, createProxmox, startProxmox, withoutPowerOff } from './proxmox.js';
 import { createReports } from './reports.js';
@@ -173,11 +174,11 @@ async function main(argv: readonly string[]): Promise<void> {
     const run = incidents.outlived(bootId);
     return run && { fact: doubleRunText('it', run), cause: likelyCause(run.proof) };
   });
-  const hostChecks = createHostChecks(
-    { configFile, socket: config.socket, run },
-    own.incarnation,
-    watchdog.info,
-    clock,
+  const doctorSettings = { configFile, socket: config.socket, run };
+  const hostChecks = createHostChecks(doctorSettings, own.incarnation, watchdog.info, clock);
+  const forwarding = new Forwarding(
+    { clock, incarnation: own.incarnation },
+    (request): Promise<unknown> => control.changes.serve(request),
   );
   const inquiries = createInquiries(drivers, run, own.incarnation, clock);
   const pulses = new PulseSocket({ port: config.pulsePort, onProblem: (problem) => logPulseProblem(problem, log) });
@@ -219,6 +220,7 @@ async function main(argv: readonly string[]): Promise<void> {
       ...(proxmox && { proxmox: () => proxmox.report }),
       hostChecks,
       inquiries,
+      forwarding,
       corosyncConf: watchConf(),
       ...(proxmox === null && { addressIn }),
       startGuard,
@@ -241,7 +243,6 @@ async function main(argv: readonly string[]): Promise<void> {
   followKeeper(watchdog, agent, log);
 
   // The status socket.
-  const resourceTypes = [...drivers.keys()];
   const hypervisor = hypervisorOf();
   const notifier = new HostNotifier(config.notify, { log, run, clusterChannels: () => committed().channels });
   const reports = createReports({
@@ -253,7 +254,7 @@ async function main(argv: readonly string[]): Promise<void> {
     clock,
     incidents,
     version,
-    resourceTypes,
+    drivers,
     hypervisor,
     proxmox,
     otherKeyIds: () => pulses.otherKeyIds(),
@@ -264,9 +265,19 @@ async function main(argv: readonly string[]): Promise<void> {
   const control = new LocalControl(
     agent,
     drivers,
-    { ...reports, summary, testNotifications: () => notifications.test(), checkHosts: () => hostChecks.ask() },
+    {
+      ...reports,
+      summary,
+      testNotifications: () => notifications.test(),
+      checkHosts: () => hostChecks.ask(),
+      doctor: clusterDoctor(doctorSettings),
+    },
     proxmox,
-    { askHosts: (question) => inquiries.ask(question), tryChannels: (channels) => notifications.test(channels) },
+    {
+      askHosts: (question) => inquiries.ask(question),
+      forward: (request) => forwarding.ask(request),
+      tryChannels: (channels) => notifications.test(channels),
+    },
   );
   const adminGroup = new AdminGroup(config.adminGroup, { log });
   const userNames = new UserNames();

@@ -3,10 +3,12 @@
 import type { Agent } from '../agent/agent.js';
 import type { ProxmoxControl } from '../control/control.js';
 import type { Reports } from '../control/local-control.js';
+import { typeOf } from '../core/names.js';
 import type { Problem } from '../core/problem.js';
 import type { HostNotifier } from '../host/notifier.js';
 import type { IncidentBook } from '../incidents/book.js';
 import type { Clock } from '../ports/clock.js';
+import type { ResourceDriver } from '../ports/resource-driver.js';
 import type { ResetHistory } from '../resets/history.js';
 import { resetWarnings } from '../resets/report.js';
 import type { ReportInput } from '../status/input.js';
@@ -24,17 +26,18 @@ export interface ReportSources {
   readonly clock: Clock;
   readonly incidents: IncidentBook;
   readonly version: string;
-  readonly resourceTypes: readonly string[];
+  readonly drivers: ReadonlyMap<string, ResourceDriver>;
   readonly hypervisor: string | null;
   readonly proxmox: ProxmoxControl | null;
   readonly otherKeyIds: () => readonly number[];
 }
 
 export function createReports(sources: ReportSources): Omit<Reports, 'testNotifications'> & { input(): ReportInput } {
-  const { agent, configProblem, watchdog, history, notifier, clock, incidents, version, resourceTypes, hypervisor } =
-    sources;
+  const { agent, configProblem, watchdog, history, notifier, clock, incidents, version, drivers, hypervisor } = sources;
   const { info, keeper, problem, protection } = watchdog;
   const kappaSource = info?.kind === 'emulated' ? 'the emulator' : info?.validated ? 'measured' : 'assumed';
+  const resourceTypes = [...drivers.keys()];
+  const titleOf = (sid: string): string => drivers.get(typeOf(sid))?.vms?.titleOf(sid) ?? '';
   const input = (): ReportInput => ({
     node: agent.node,
     nowMs: clock.bootMs(),
@@ -47,6 +50,7 @@ export function createReports(sources: ReportSources): Omit<Reports, 'testNotifi
     storeProblem: agent.storeProblem,
     hypervisor,
     resourceTypes,
+    titleOf,
     counts: agent.counts,
     unwatched: agent.supplies.problem,
     incidents,

@@ -33,6 +33,8 @@ export interface ReportInput {
   /** The hypervisor, if this node is a VM; otherwise null. */
   readonly hypervisor: string | null;
   readonly resourceTypes: readonly string[];
+  /** Returns an empty string for a resource that has no title. */
+  readonly titleOf?: (sid: string) => string;
   readonly counts: EventCounts;
   /** Absent if they are not simulated. */
   readonly losses?: Losses;

@@ -114,11 +114,22 @@ export type CheckedHost = { readonly node: string } & (
   | { readonly state: 'unreachable' | 'outdated' | 'late' }
 );
 
+/** A line of `holdfast doctor`. */
+export interface DoctorFinding extends HostFinding {
+  /** The nodes whose own checks have found it; empty if it is about the cluster. */
+  readonly nodes: readonly string[];
+  /** Only in the lines about what the cluster would survive. */
+  readonly survives?: 'yes' | 'partly' | 'no' | 'unknown';
+}
+
 export interface ServiceStatus {
   readonly sid: string;
   readonly state: string;
   readonly requested: RequestedState;
   readonly group: string | null;
+  /** The title of a VM in libvirt. Absent if it has none, as is the comment. */
+  readonly title?: string;
+  readonly comment?: string;
   /** Absent if it is in none. The lowest part has level 0. */
   readonly stack?: { readonly name: string; readonly level: number };
   readonly node: string | null;

@@ -71,6 +71,7 @@ export function statusReport(input: ReportInput): StatusReport {
   const staying = orElse<BlockedByNode>(new Map(), gaps, () => blockedIn(input, round));
   const whyWaits = orElse(waitsOf(undefined), gaps, () => waitsOf(round));
   const details = {
+    titleOf: input.titleOf,
     whyWaits: (service: ServiceRecord) => orElse(null, gaps, () => whyWaits(service)),
     staying: new Map([
       ...orElse([], gaps, () => (round ? [...misplacedResources(round)] : [])),
@@ -297,7 +298,8 @@ function takeoverIn({ node, nowMs }: ReportInput, cluster: ClusterPart, nodeId: 
 function serviceStatus(cluster: ClusterPart | null, service: ServiceRecord, details: Details): ServiceStatus {
   const name = (nodeId: number | null): string | null =>
     nodeId === null || cluster === null ? null : nodeName(cluster.electorate, nodeId);
-  const { order, state } = service;
+  const { order, state, comment } = service;
+  const title = details.titleOf?.(service.sid) ?? '';
   // The search for a vanished VM ends when the operator stops it.
   const isSought = service.hasVanished === true && service.requested === 'started';
   const isUnknown = isSought || reported(cluster, service, 'unseen') !== undefined;
@@ -310,6 +312,8 @@ function serviceStatus(cluster: ClusterPart | null, service: ServiceRecord, deta
     ...(service.isRestarting && { isRestarting: true }),
     ...(service.pendingChange && { hasPendingChange: true }),
     group: service.group,
+    ...(title !== '' && { title }),
+    ...(comment !== '' && { comment }),
     ...(service.stack !== '' && { stack: { name: service.stack, level: levelInStack(cluster?.lrm.state, service) } }),
     node: name(service.nodeId),
     running: service.running && !isUnknown && !hasRebooted(cluster, service) && !hasFailed,
@@ -413,9 +417,10 @@ function serviceDetail(
   }
 }
 
-/** The manager's answers to queries about individual resources. */
+/** What the records of individual resources do not say. */
 interface Details {
   readonly whyWaits: WhyWaits;
+  readonly titleOf: ReportInput['titleOf'];
   /** For each resource that cannot leave its node, the reason in words. */
   readonly staying: ReadonlyMap<string, string>;
 }

@@ -13,7 +13,7 @@ import { systemdRemedy } from '../../host/watchdog/devices.js';
 import { doubleRunPrefix } from '../../incidents/double-runs.js';
 import { meaningOf } from '../../status/protection.js';
 import { aboutCorosyncConf } from '../../status/proxmox.js';
-import type { CheckedHost, StatusReport, Warning } from '../../status/report.js';
+import type { CheckedHost, DoctorFinding, StatusReport, Warning } from '../../status/report.js';
 import { isUnderWay, runningOf } from '../../status/running.js';
 import { protectionWarning } from '../../status/warnings/watchdog.js';
 import { upgradeSentence } from '../cluster/upgrade.js';
@@ -60,10 +60,7 @@ export interface FileFacts {
   readonly isSecret: boolean;
 }
 
-export interface Finding extends HostFinding {
-  /** The nodes whose own checks have found it; empty if it is about the cluster. */
-  readonly nodes: readonly string[];
-}
+export type Finding = Omit<DoctorFinding, 'survives'>;
 
 type Line = readonly [Warning['level'], Problem & Pick<Finding, 'missing' | 'code' | 'isMuted'>];
 

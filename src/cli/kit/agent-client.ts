@@ -153,6 +153,11 @@ export class AgentClient {
     return this.#call<Reads[Path]>(call, (cause) => this.#silent(cause), readCompletions[path]);
   }
 
+  /** Passes on a GET request that another client has built. */
+  read(path: string, timeoutMs: number): Promise<unknown> {
+    return this.#call({ method: 'GET', path, timeoutMs }, (cause) => this.#silent(cause));
+  }
+
   /** Sends a request that changes nothing, or that can safely be repeated. */
   act<Path extends keyof Acts>(path: Path, body: unknown, timeoutMs: number): Promise<Acts[Path]> {
     const call = { method: 'POST', path, body, timeoutMs } as const;

@@ -177,8 +177,12 @@ export function withConfig(command: Command): Command {
   );
 }
 
-export function portOption(): Option {
-  return new Option('--port <number>', 'the port for the browser')
-    .default(0, 'any free port')
-    .argParser((text) => parseInteger('--port', text, 1, 65_535));
+/** The ports of the pages, unless they are taken. */
+export const defaultPorts = { live: 5420, simulator: 5421 } as const;
+
+export function portOption(page: keyof typeof defaultPorts): Option {
+  return new Option(
+    '--port <number>',
+    `the port for the browser (default: ${defaultPorts[page]}, or else a free one)`,
+  ).argParser((text) => parseInteger('--port', text, 1, 65_535));
 }

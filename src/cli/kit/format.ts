@@ -1,6 +1,8 @@
 /** The building blocks of text output. All text that comes from the agent passes through `printable`. */
 
 import type { NodePriority } from '../../core/state/cluster-state.js';
+import { shellQuoted } from '../../core/text.js';
+import { nodesText } from '../../status/policies.js';
 import { printable } from './output.js';
 
 export function seconds(ms: number): string {
@@ -22,11 +24,10 @@ export function comment(text: string): readonly string[] {
 }
 
 export function nodeList(nodes: readonly NodePriority[]): string {
-  const nameOf = (name: string): string => (/[:,;]/.test(name) ? `[${name}]` : name);
-  return word(nodes.map(({ name, priority }) => `${nameOf(name)}${priority === 0 ? '' : `:${priority}`}`).join(','));
+  return word(nodesText(nodes));
 }
 
 /** Quotes a word for a command that the user may copy into a shell. */
 export function shellWord(word: string): string {
-  return /^[\w./:@+-]+$/.test(word) ? word : `'${printable(word).replaceAll("'", "'\\''")}'`;
+  return shellQuoted(printable(word));
 }

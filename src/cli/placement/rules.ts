@@ -2,6 +2,7 @@
 
 import type { RuleReport } from '../../control/control.js';
 import type { Group } from '../../core/state/cluster-state.js';
+import { groupFlags, ruleText } from '../../status/policies.js';
 import type { CommonOptions } from '../kit/agent-client.js';
 import { ask, printAnswer, show } from '../kit/answers.js';
 import { comment, nodeList, section, word } from '../kit/format.js';
@@ -41,11 +42,11 @@ function hasName(sid: string, name: string): boolean {
   return sid === name || sid.slice(sid.indexOf(':') + 1) === name;
 }
 
-export function renderGroup({ name, nodes, restricted, nofailback, comment: text }: Group): readonly string[] {
+export function renderGroup(group: Group): readonly string[] {
+  const { name, nodes, comment: text } = group;
   return section(`group: ${name}`, [
     `nodes ${nodeList(nodes)}`,
-    ...(restricted ? ['restricted 1'] : []),
-    ...(nofailback ? ['nofailback 1'] : []),
+    ...groupFlags(group).map((flag) => `${flag} 1`),
     ...comment(text),
   ]);
 }
@@ -75,14 +76,5 @@ export function ruleLine(report: RuleReport, paint: Paint): string {
   const { rule } = report;
   const facts = rule.disabled ? ['disabled'] : remarks(report, paint);
   const note = facts.length === 0 ? '' : ` - ${facts.join('; ')}`;
-  return `${printable(rule.id)}: ${printable(meaningOf(rule))}${note}`;
-}
-
-function meaningOf(rule: RuleReport['rule']): string {
-  const resources = rule.resources.join(', ');
-  if (rule.type === 'resource-affinity') {
-    return `${resources} on ${rule.affinity === 'positive' ? 'the same node' : 'different nodes'}`;
-  }
-  const modal = rule.strict ? 'must' : 'should';
-  return `${resources} ${modal} ${rule.affinity === 'positive' ? 'run' : 'not run'} on ${nodeList(rule.nodes)}`;
+  return `${printable(rule.id)}: ${printable(ruleText(rule))}${note}`;
 }

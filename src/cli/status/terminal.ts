@@ -4,9 +4,9 @@
  */
 
 import { stripVTControlCharacters } from 'node:util';
-import { counted, list, plural } from '../../core/text.js';
 import type { ServiceStatus, StatusReport, Warning } from '../../status/report.js';
-import { isReady, isUnderWay, isUp, runningOf } from '../../status/running.js';
+import { isReady, isUnderWay, runningOf } from '../../status/running.js';
+import { clusterVerdict } from '../../status/verdicts/cluster.js';
 import { type Paint, printable } from '../kit/output.js';
 import { renderUnseen } from './incidents.js';
 import { detailLines, missingLines, mutedLine, shownWarnings, warningLine } from './render.js';
@@ -119,28 +119,9 @@ function warningLines(all: readonly Warning[], paint: Paint, levels: readonly Wa
   return ordered.map((warning) => `${warningLine(warning, paint)} ${paint('faint', `[${printable(warning.code)}]`)}`);
 }
 
+const verdictTones = { OK: 'good', ATTENTION: 'notable', PROBLEM: 'bad', UNKNOWN: 'bad' } as const;
+
 function verdictLine(report: StatusReport, paint: Paint): string {
-  const { warnings, mutedWarnings, incidents, cluster, rulesDropped, nodes } = report;
-  const { wanted, missing, unmonitored } = runningOf(report);
-  const count = (level: Warning['level']): number => warnings.filter((each) => each.level === level).length;
-  const some = (number: number, one: string, many?: string): string[] =>
-    number > 0 ? [counted(number, one, many)] : [];
-  const absent = nodes.flatMap((node) => (isUp(node) || node.state === 'gone' ? [] : node.name));
-  const open = [
-    ...(absent.length === 0 ? [] : [`${printable(list(absent))} ${plural(absent.length, 'is', 'are')} not online`]),
-    ...some(count('problem'), 'problem'),
-    ...some(count('warning'), 'warning'),
-    ...some(incidents.length, 'unacknowledged incident'),
-    ...some(rulesDropped.length, 'rule not in force', 'rules not in force'),
-  ];
-  const rest = [...open, ...some(unmonitored, 'resource not monitored', 'resources not monitored')];
-  const words = (first: string | null): string =>
-    [...(first === null ? [] : [first]), ...rest, ...some(mutedWarnings.length, 'muted warning')].join(', ');
-  if (!cluster.connected) return `${paint('bad', 'UNKNOWN:')} ${words('this node cannot reach corosync')}`;
-  if (!cluster.quorate) return `${paint('bad', 'UNKNOWN:')} ${words('this node has no quorum')}`;
-  const running = `${wanted - missing.length} of ${wanted} ${plural(wanted, 'resource is', 'resources are')} running`;
-  const isBad = count('problem') > 0 || missing.some((each) => !isUnderWay(each, report));
-  const isWell = rest.length + missing.length === 0;
-  const mark = isBad ? paint('bad', 'PROBLEM:') : isWell ? paint('good', 'OK:') : paint('notable', 'ATTENTION:');
-  return `${mark} ${words(wanted > 0 ? running : unmonitored > 0 ? null : 'no resource should be running')}`;
+  const { mark, text } = clusterVerdict(report);
+  return `${paint(verdictTones[mark], `${mark}:`)} ${printable(text)}`;
 }
