@@ -16,6 +16,8 @@ export interface PageServerOptions {
   readonly kind: 'simulator' | 'live' | 'live read-only';
   /** 0: any free port. */
   readonly port: number;
+  /** If the port is taken, any free one is used instead. */
+  readonly isPortOptional?: boolean;
   readonly maxBodyBytes: number;
   /** Answers a request from the page. Rejects with a HoldfastError to refuse it. */
   readonly answer: (request: PageRequest) => Promise<unknown>;
@@ -40,6 +42,7 @@ export async function readPage(): Promise<string> {
 }
 
 const address = '127.0.0.1';
+const loopback = /^(localhost|127(\.\d{1,3}){3}|\[::1\])(:\d{1,5})?$/i;
 const limits = {
   /** Browsers with a valid key. The oldest is evicted to make room for another. */
   browsers: 8,
@@ -60,7 +63,12 @@ export class PageServer {
   #token = '';
 
   /** @throws HF_ARGUMENT if the port is taken */
-  static async start(options: PageServerOptions): Promise<PageServer> {
+  static start(options: PageServerOptions): Promise<PageServer> {
+    const started = PageServer.#listen(options);
+    return options.isPortOptional ? started.catch(() => PageServer.#listen({ ...options, port: 0 })) : started;
+  }
+
+  static async #listen(options: PageServerOptions): Promise<PageServer> {
     const server = new PageServer(options);
     await new Promise<void>((resolve, reject) => {
       server.#http.once('error', (error: NodeJS.ErrnoException) =>
@@ -89,7 +97,12 @@ export class PageServer {
       response.on('error', () => undefined);
       this.#serve(request, response).catch((error: Error) => {
         const bug = new HoldfastError('HF_INTERNAL', `the request failed because of a bug: ${error.message}`);
-        sendError(response, error instanceof HoldfastError ? error : bug);
+        const refusal = error instanceof HoldfastError ? error : bug;
+        // A person reads the answer to an address that was typed.
+        const isTyped = refusal instanceof HttpRefusal && request.headers.accept?.includes('text/html') === true;
+        if (isTyped)
+          send(response, refusal.status, Buffer.from(refusal.message), { 'content-type': 'text/plain; charset=utf-8' });
+        else sendError(response, refusal);
       });
     });
   }
@@ -145,14 +158,13 @@ export class PageServer {
 
   /**
    * A web site can point its own name at this address, and then read what the browser gets (DNS rebinding). It cannot
-   * choose the Host header, though, or hide that a request comes from another origin.
+   * choose the Host header, though, or hide that a request comes from another origin. A tunnel may begin at any port.
    */
-  #refuseForeign({ headers: { host, origin } }: IncomingMessage): void {
-    const own = this.#own;
-    if (host === own.host && (origin === undefined || origin === own.origin)) return;
+  #refuseForeign({ headers: { host = '', origin } }: IncomingMessage): void {
+    if (loopback.test(host) && (origin === undefined || origin === `http://${host}`)) return;
     throw new HttpRefusal(
       403,
-      `only ${own.origin} is served, and only to pages from there: open the link as it was printed`,
+      'the page is served only as localhost or a loopback address: open the link as it was printed, or through an ssh tunnel',
     );
   }
 

@@ -19,6 +19,8 @@ export interface Recording {
   readonly seed: number;
   /** The names of the nodes. The first one has the node id 1. */
   readonly nodes: readonly string[];
+  /** The size of each node. Absent if all have the default. */
+  readonly capacities?: readonly { readonly cpus: number; readonly memoryBytes: number }[];
   /** In the order in which they happened. */
   readonly actions: readonly TimedFault[];
   /** The recording ends here. Milliseconds since the nodes were powered on. */
@@ -75,6 +77,9 @@ const recordingSchema = z.strictObject({
   holdfastRecording: z.literal(1),
   seed: z.int().min(0).max(highestSeed),
   nodes: z.array(z.string().regex(nodeNamePattern)).min(1).max(mostNodes),
+  capacities: z.exactOptional(
+    z.array(z.strictObject({ cpus: z.number().min(0), memoryBytes: z.number().min(0) })).max(mostNodes),
+  ),
   actions: z.array(z.strictObject({ atMs: time, fault: action })).max(mostActions),
   endMs: time,
 });
@@ -131,15 +136,23 @@ export function newRecording(seed: number, nodeCount = 3, vmCount = 6): Recordin
     cpus: 2,
     memoryMiB: 4_096,
   });
+  const names = Array.from({ length: nodeCount }, (_, i) => `node${i + 1}`);
+  return startingWith(
+    seed,
+    names,
+    Array.from({ length: vmCount }, (_, i) => add(i)),
+  );
+}
+
+/** Returns a recording in which the first node is asked for these changes as soon as the cluster is complete. */
+export function startingWith(seed: number, nodes: readonly string[], commands: readonly Command[]): Recording {
+  const timeOf = (i: number): number => firstActionMs + Math.floor(i / addedAtOnce) * addEveryMs;
   return {
     holdfastRecording: 1,
     seed,
-    nodes: Array.from({ length: nodeCount }, (_, i) => `node${i + 1}`),
-    actions: Array.from({ length: vmCount }, (_, i) => ({
-      atMs: firstActionMs + Math.floor(i / addedAtOnce) * addEveryMs,
-      fault: { kind: 'ask', node: 1, command: add(i) },
-    })),
-    endMs: firstActionMs + Math.floor(vmCount / addedAtOnce) * addEveryMs,
+    nodes,
+    actions: commands.map((command, i) => ({ atMs: timeOf(i), fault: { kind: 'ask', node: 1, command } })),
+    endMs: timeOf(commands.length),
   };
 }
 
@@ -165,7 +178,10 @@ export class RecordedRun {
     this.world = new World({
       ...options,
       seed: recording.seed,
-      nodes: recording.nodes.map((name, i) => ({ nodeId: i + 1, name })),
+      nodes: recording.nodes.map((name, i) => {
+        const load = recording.capacities?.[i];
+        return { nodeId: i + 1, name, ...(load && { load }) };
+      }),
     });
     this.#injection = new FaultInjection(this.world, (asked, command) => {
       this.#answer = this.world.request(asked.nodeId, command);

@@ -80,7 +80,11 @@ t.test('a foreign web site gets nothing, even with a name that resolves to this 
   for (const origin of ['https://evil.example', 'null', `${own}.evil.example`, `http://localhost:${port}`]) {
     t.equal((await ask('GET', '/api/cluster', { ...key, origin })).status, 403, origin);
   }
-  for (const host of [`evil.example:${port}`, 'evil.example', '127.0.0.1', `127.0.0.1:${port + 1}`]) {
+  // A tunnel may begin at any port.
+  for (const host of ['localhost:8000', '127.0.0.1:8000', '[::1]:8000']) {
+    t.equal((await ask('GET', '/api/cluster', { ...key, host, origin: `http://${host}` })).status, 200, host);
+  }
+  for (const host of [`evil.example:${port}`, 'evil.example', '127.0.0.1.evil.example', 'evil.localhost']) {
     t.equal((await ask('GET', '/', { host })).status, 403, host);
     t.equal((await ask('GET', '/api/cluster', { ...key, host })).status, 403, host);
   }

@@ -14,8 +14,8 @@ export function addSimulate(program: Command, finish: Finish): void {
       "simulate a cluster: run a scenario directory of Proxmox VE's HA simulator, replay a recording of the " +
         "simulator's page or a finding of --fuzz (.json), or search for bugs with random faults",
     )
-    .option('--ui', "open the simulator's page in a browser, and keep the run in the directory, if one is given")
-    .addOption(portOption())
+    .option('--ui', "show the directory's cluster in a browser, and keep the run there")
+    .addOption(portOption('simulator'))
     .option('--init', 'create the directory, with 3 nodes and 6 VMs as an example')
     .addOption(
       new Option('--seed <number>', 'the random seed, 1 to 999999999')
@@ -58,7 +58,7 @@ export function addSimulate(program: Command, finish: Finish): void {
 
 interface SimulateFlags {
   readonly ui?: boolean;
-  readonly port: number;
+  readonly port?: number;
   readonly init?: boolean;
   readonly seed: number;
   readonly fuzz?: boolean;
@@ -110,7 +110,7 @@ async function simulate(directory: string | undefined, options: SimulateFlags, j
     return fuzz({ json, seeds, jobs, mix: { ...features, ...(nodes !== undefined && { nodes }) } });
   }
   if (options.ui === true) {
-    const { serveSimulator } = await import('../status/ui.js');
+    const { serveSimulator } = await import('../ui/simulator.js');
     return serveSimulator(directory ?? null, { json, port: options.port });
   }
   if (directory === undefined) {

@@ -8,7 +8,7 @@ import type { LogEntry } from '../../page/view.js';
 import { looksLikePlan } from '../../sim/fuzz/plan-file.js';
 import { longestRecording, parseRecording } from '../../sim/recording.js';
 import { readScenario } from '../../sim/scenarios/directory.js';
-import { createScenario } from '../../sim/scenarios/example.js';
+import { createScenario, isEmpty } from '../../sim/scenarios/example.js';
 import { type ScenarioOutcome, type SimulationLine, simulate } from '../../sim/scenarios/run.js';
 import { type ExitCode, exitCodes, output, type Paint, paintFor, print, printJson, warn } from '../kit/output.js';
 import { replayPlan } from './findings.js';
@@ -21,6 +21,10 @@ export interface SimulateOptions {
 
 /** Runs a scenario directory. Fails if a safety rule was violated. */
 export async function simulateDirectory(directory: string, { json, seed }: SimulateOptions): Promise<ExitCode> {
+  if (await isEmpty(directory).catch(() => false)) {
+    await createScenario(directory);
+    warn(`${directory} was empty, and now has the example: edit its files, and run this again`);
+  }
   const scenario = await readScenario(directory);
   const paint = paintFor();
   const outcome = await simulate(scenario, json ? { seed } : { seed, log: (line) => show(line, paint) });

@@ -6,6 +6,7 @@ import {
   changing,
   common,
   type Finish,
+  isHaManager,
   namedSocket,
   parseInteger,
   portOption,
@@ -59,6 +60,11 @@ export function addInformationCommands(program: Command, finish: Finish): void {
       const filter = { limit, service, node, user, since: timeOf(sinceAgeMs), until: timeOf(untilAgeMs) };
       finish(await (await import('./decisions.js')).decisions(filter, common(command)));
     });
+  if (!isHaManager(program))
+    program
+      .command('tasks')
+      .description('list the starts, stops and moves in progress, and those that have recently ended')
+      .action(async (_options, command) => finish(await (await import('./tasks.js')).tasks(common(command))));
   program
     .command('watch')
     .description('print events as they happen, one per line, until Ctrl-C')
@@ -140,9 +146,9 @@ export function addUi(program: Command, finish: Finish): void {
     .summary('show the cluster in a browser')
     .description('show the cluster in a local browser, with its failovers on a timeline')
     .option('--allow-changes', 'let the page change the cluster too, with the permissions of this command')
-    .addOption(portOption())
+    .addOption(portOption('live'))
     .action(async ({ allowChanges, port }, command: Command) => {
-      const { serveLive } = await import('./ui.js');
+      const { serveLive } = await import('../ui/live.js');
       finish(await serveLive({ ...common(command), port, allowChanges: allowChanges === true }));
     });
 }

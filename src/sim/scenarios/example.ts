@@ -83,6 +83,14 @@ export async function createScenario(directory: string): Promise<string[]> {
   return Object.keys(files);
 }
 
+/** @throws HoldfastError HF_ARGUMENT if it cannot be read */
+export async function isEmpty(directory: string): Promise<boolean> {
+  const names = await readdir(directory).catch((error: unknown) => {
+    throw new HoldfastError('HF_ARGUMENT', `${directory} cannot be used (${causeOf(error)}): name another directory`);
+  });
+  return names.length === 0;
+}
+
 /**
  * Creates parent directories, too. The option `recursive` of mkdir never returns in Node 20 if the path is below /proc.
  */
