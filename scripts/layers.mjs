@@ -49,7 +49,7 @@ const layers = {
   api: [...allOfCore, ...running, 'resets', 'incidents'],
   proxmox: [...allOfCore, 'proxmox/formats', 'ports', 'wire', 'host', 'incidents', ...running],
   sim: [...allOfCore, 'ports', 'wire', 'incidents', 'proxmox/formats', ...running],
-  page: [...allOfCore, 'ports', 'incidents', ...running, 'sim'],
+  page: [...allOfCore, 'ports', 'incidents', ...running, 'sim', 'api'],
   daemon: [...allOfCore, 'ports', 'host', 'resets', 'incidents', ...running, 'notify', 'api', 'proxmox'],
   cli: [...allOfCore, 'proxmox/formats', 'proxmox', 'host', 'resets', 'incidents', ...running, 'api', 'sim', 'page'],
 };

@@ -1,19 +1,15 @@
 /** Describes a live cluster for the page, from what one of its agents knows. */
 
-import type { RuleReport, ShownResource } from '../control/control.js';
+import type { ShownResource } from '../control/control.js';
 import type { Explanation } from '../core/explain/explanation.js';
 import type { Proof } from '../core/fencing/proofs.js';
 import { isProof } from '../core/fencing/proofs.js';
-import type { Group } from '../core/state/cluster-state.js';
-import { meaningOf } from '../status/protection.js';
-import type { AgentEvent, IsolationStatus, NodeStatus, ServiceStatus, StatusReport } from '../status/report.js';
+import type { AgentEvent, IsolationStatus, NodeStatus, StatusReport } from '../status/report.js';
 import { isKept, isUp } from '../status/running.js';
-import { maySwitchOff } from '../status/verdicts/power-off.js';
+import { type Answers, accountOf, isExposed, nodeAccount, servicesOf } from './account.js';
 import { markOf, shot } from './text/fence-devices.js';
 import { label } from './text/labels.js';
-import { nodeDetails } from './text/node-details.js';
 import { isolationStates, withdrawn } from './text/outage.js';
-import { groupText, ruleText } from './text/policies.js';
 import { fenced, storyOf } from './text/story.js';
 import {
   type LogEntry,
@@ -24,7 +20,6 @@ import {
   type OpenSpan,
   type Phase,
   type PowerPhase,
-  type ServiceView,
   type Silence,
   type Span,
   type Start,
@@ -32,10 +27,8 @@ import {
 } from './view.js';
 
 /** The answers of an agent. */
-export interface LiveState {
-  readonly status: StatusReport;
-  readonly rules: readonly RuleReport[];
-  readonly groups: readonly Group[];
+export interface LiveState extends Answers {
+  readonly isAdmin: boolean;
   /** Oldest first. */
   readonly events: readonly AgentEvent[];
   /** The earlier network outages that the page has seen, oldest first. The log has no record of them. */
@@ -64,59 +57,36 @@ export function withOutagesOf(status: StatusReport, known: readonly Outage[]): r
 }
 
 /** @param silence since when there has been no newer state, and why; null if this one is current */
-export function liveView(
-  { status, rules, groups, events, outages = [], explanation, configuration }: LiveState,
-  silence: Silence | null = null,
-): View {
+export function liveView(state: LiveState, silence: Silence | null = null): View {
+  const { status, events, outages = [], explanation, configuration, isAdmin } = state;
   const { cluster, leader, wallMs: nowMs } = status;
   const nodes = status.nodes.map((node) => nodeView(node, status));
-  const services = status.services.map(serviceView).sort((a, b) => byName.compare(a.sid, b.sid));
-  const { spans, marks, starts } = historyOf(events, nodes, nowMs, interruptionsOf(status, outages));
-  const isDisarmed = status.disarm !== null;
-  const problems = status.warnings.filter(({ level }) => level === 'problem').length;
   const facts = {
+    ...accountOf(state, nowMs),
+    ...historyOf(events, nodes, nowMs, interruptionsOf(status, outages)),
+    ...{ silence, nowMs, leader, nodes },
     isLive: true,
     shutdown: status.shutdown,
-    silence,
-    isDisarmed,
-    problems,
-    nowMs,
-    leader,
-    nodes,
-    services,
-    spans,
-    marks,
-    starts,
+    isDisarmed: status.disarm !== null,
+    services: servicesOf(status),
   };
   return {
     ...facts,
+    ...{ isAdmin, explanation, configuration },
     isShutDown: status.shutdown !== undefined,
     shared: null,
     votes: { present: cluster.votes, expected: cluster.expectedVotes },
     log: events.slice(-mostEntries).map(logEntry),
-    warnings: status.warnings,
-    mutedWarnings: status.mutedWarnings.length,
-    incidents: status.incidents,
-    rules: rules.map(({ rule, dropped }) => ({
-      id: rule.id,
-      text: ruleText(rule) + (dropped === null ? '' : ` (not in force: ${dropped})`),
-    })),
-    groups: groups.map((group) => ({ name: group.name, text: groupText(group) })),
     options: status.options,
     types: status.resourceTypes,
     story: storyOf(facts),
-    explanation,
-    configuration,
   };
 }
-
-/** Sorts `ocf:app2` before `ocf:app10`. */
-const byName = new Intl.Collator('en', { numeric: true });
 
 // ---- the present ----
 
 function nodeView(node: NodeStatus, status: StatusReport): NodeView {
-  const { nodeId, name, maintenance, takeoverInMs } = node;
+  const { nodeId, name, takeoverInMs } = node;
   const phase = phaseOf(node, status);
   const { held, remainingMs, leaseMs } = status.lease;
   const isOwn = nodeId === status.local.nodeId;
@@ -134,13 +104,10 @@ function nodeView(node: NodeStatus, status: StatusReport): NodeView {
     bmc: null,
     switching: powerPhaseOf(node, status),
     cutOff: isolationOf(node, status),
-    maintenance,
-    staying: node.staying,
-    isExposed: isUp(node) && isExposed(node),
-    isUnprotected: node.unprotected,
+    ...nodeAccount(node, status),
+    isExposed: isExposed(node),
     ...(node.isSuspended && { isSuspended: true }),
     hasLeft: false,
-    details: nodeDetails(node, status),
     links: [],
   };
 }
@@ -162,6 +129,11 @@ function isolationOf(node: NodeStatus, status: StatusReport): IsolationStatus | 
   const isLost = node.state === 'unknown' || node.state === 'fence';
   if (!isLost || !node.heardOnDiskOnly || node.services === 0) return null;
   return { kind: isKept(node, status) ? 'kept' : 'stopping', ms: null };
+}
+
+/** Returns the nodes whose resources wait for a failover, or soon will. */
+export function lostNodes(status: StatusReport): string[] {
+  return status.nodes.flatMap((node) => (phaseOf(node, status) === 'lost' ? node.name : []));
 }
 
 function phaseOf(node: NodeStatus, status: StatusReport): Phase {
@@ -206,12 +178,8 @@ const states: Readonly<Record<NodeStatus['state'], string>> = {
   gone: 'Removed',
 };
 
-function isExposed({ unprotected, protection }: NodeStatus): boolean {
-  return unprotected || meaningOf(protection).kind === 'unprotected';
-}
-
 function stateOf(node: NodeStatus, status: StatusReport): string {
-  const { name, state, maintenance, staying, otherGuests, lastHeardAgoMs } = node;
+  const { name, state, staying, lastHeardAgoMs } = node;
   const cutOff = isolationOf(node, status);
   if (cutOff !== null) return isolationStates[cutOff.kind];
   if (isSilent(node, status)) {
@@ -222,19 +190,9 @@ function stateOf(node: NodeStatus, status: StatusReport): string {
   if (node.isWitness) words.push('witness');
   if (node.power !== null) words.push(`being powered ${node.power}`);
   if (staying.length > 0) words.push('cannot be evacuated');
-  else if (maintenance && isUp(node) && !otherGuests && maySwitchOff(status, name).maySwitchOff)
-    words.push('safe to power off');
   if (isUp(node) && name === status.leader) words.push('leader');
-  if (isUp(node) && isExposed(node)) words.push('UNPROTECTED');
+  if (isExposed(node)) words.push('UNPROTECTED');
   return words.join(', ');
-}
-
-function serviceView(service: ServiceStatus): ServiceView {
-  const { sid, state, requested, group, node, running, target, order, detail, waitsFor } = service;
-  // It may still run on an unreachable node.
-  const runsOn = running || state === 'fence' ? node : null;
-  const shown = { sid, requested, node, runsOn, detail, waitsFor, group, isBroken: false };
-  return { ...shown, state: state as ServiceView['state'], target: target ?? order?.node ?? null };
 }
 
 // ---- the past ----

@@ -1,7 +1,28 @@
-/** Turns a mutation into the request for the agent's socket. */
+/** The requests that the page sends to the agent's socket. */
 
 import type { Mutation } from '../control/changes/table.js';
 
-export function requestOf({ path, name, body }: Mutation): { readonly path: string; readonly change: unknown } {
-  return { path: path.replace(/\{\w+\}/, encodeURIComponent(name)), change: body };
+export function requestOf({ path, name, body }: Mutation): { readonly path: string; readonly body: unknown } {
+  return { path: path.replace(/\{\w+\}/, encodeURIComponent(name)), body };
+}
+
+const name = '[^/]+';
+const reads = `access|status|rules|groups|tasks|history|incidents|resets|doctor|resources/${name}(/explanation)?|nodes/${name}/loss`;
+/**
+ * Changes that shut down a node, suspend fencing, confirm that a node is off or accept a stale replica are left to the
+ * command line, because one wrong click could stop resources, let them run twice, or lose data.
+ */
+const changes = [
+  `resources(/${name}(/(remove|enable|disable|retry|stop|restart|migrate|relocate|cancel))?)?`,
+  `(rules|groups)(/${name}(/remove)?)?`,
+  `nodes/${name}/maintenance`,
+  'options|preview|incidents/acknowledge',
+].join('|');
+
+/** Returns what a request needs; null if the page has no use for it. */
+export function needOf(method: 'GET' | 'POST', path: string): 'reading' | 'changing' | null {
+  const isAmong = (patterns: string): boolean => new RegExp(`^/v1/(${patterns})$`).test(path);
+  if (method === 'POST') return isAmong(changes) ? 'changing' : null;
+  // Only the forms ask for these, and the agent runs programs for them.
+  return isAmong(reads) ? 'reading' : isAmong(`guests|agents(/${name})?`) ? 'changing' : null;
 }

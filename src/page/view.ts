@@ -1,18 +1,49 @@
 /** The data that the page shows. It is plain, so that the simulator can send it from another thread. */
 
-import type { ShownResource } from '../control/control.js';
+import type { RuleReport, ShownResource } from '../control/control.js';
 import type { Explanation } from '../core/explain/explanation.js';
+import type { Group } from '../core/state/cluster-state.js';
 import type { ServiceState } from '../core/state/service-states.js';
 import type { ClusterOptions } from '../core/state/settings.js';
-import type { IsolationStatus, StatusReport, Warning } from '../status/report.js';
+import type { FenceDeviceStatus, IsolationStatus, LossReport, StatusReport, Warning } from '../status/report.js';
+import type { Task } from '../status/tasks.js';
+import type { ClusterVerdict } from '../status/verdicts/cluster.js';
+import type { PowerOffAnswer } from '../status/verdicts/power-off.js';
 
 /** Entries of the log that the page keeps. */
 export const mostEntries = 500;
 /** Healthy nodes miss some renewals while corosync forms a new ring, so a shorter delay is not shown. */
 export const lateMs = 4_000;
 
+/** What one agent says about the cluster, as the command line would print it. */
+export interface Account {
+  readonly cluster: string | null;
+  /** The node of that agent. */
+  readonly local: string | null;
+  readonly verdict: ClusterVerdict;
+  /** Must always be shown. */
+  readonly warnings: readonly Warning[];
+  /** Their number. */
+  readonly mutedWarnings: number;
+  /** Unacknowledged failures, oldest first. The simulator has none. */
+  readonly incidents: StatusReport['incidents'];
+  /** Their times are those of the page's clock. */
+  readonly tasks: readonly Task[];
+  readonly rules: readonly RuleReport[];
+  readonly groups: readonly Group[];
+  readonly fenceDevices: readonly FenceDeviceStatus[];
+  /** The forecasts for the lost nodes and the selected one, as far as they have arrived. */
+  readonly losses: readonly LossReport[];
+}
+
+/** What the user has selected, and the page therefore asks about. */
+export interface Subject {
+  readonly sid: string | null;
+  readonly node: string | null;
+}
+
 /** Times are milliseconds since the page's clock began. That of a live cluster began in 1970. */
-export interface View {
+export interface View extends Account {
   /**
    * A live cluster is seen through one of its agents, which does not know everything. The page cannot break anything
    * there.
@@ -21,8 +52,8 @@ export interface View {
   readonly nowMs: number;
   /** Null while the view is current. Otherwise the agent no longer answers, and everything here is stale. */
   readonly silence: Silence | null;
-  /** Unacknowledged failures, oldest first. The simulator has none. */
-  readonly incidents: StatusReport['incidents'];
+  /** The user is root or in the admin group. */
+  readonly isAdmin: boolean;
   /** The name of the leader; null if there is none. */
   readonly leader: string | null;
   /** The whole cluster is shutting down, is shut down or is starting, so a node that is off has not failed. */
@@ -38,12 +69,6 @@ export interface View {
   readonly marks: readonly Mark[];
   readonly starts: readonly Start[];
   readonly log: readonly LogEntry[];
-  /** Must always be shown. The simulator has none. */
-  readonly warnings: readonly Warning[];
-  /** Their number. */
-  readonly mutedWarnings: number;
-  readonly rules: readonly { readonly id: string; readonly text: string }[];
-  readonly groups: readonly { readonly name: string; readonly text: string }[];
   readonly options: ClusterOptions;
   /** The types of resources that can be added. */
   readonly types: readonly string[];
@@ -108,7 +133,8 @@ export interface NodeView {
   readonly isSuspended?: boolean;
   /** It has stopped its own corosync, because of bad links. */
   readonly hasLeft: boolean;
-  /** Empty in the simulator. */
+  /** Null unless it is in maintenance. */
+  readonly powerOff: (PowerOffAnswer & { readonly hasOtherGuests: boolean }) | null;
   readonly details: readonly NodeDetail[];
   /** The links to the other nodes, each direction separately. */
   readonly links: readonly {
@@ -136,8 +162,12 @@ export interface ServiceView {
   readonly requested: string;
   /** The node that it is assigned to. */
   readonly node: string | null;
-  /** The node on which it actually runs. */
+  /** The node on which it runs, or may still run. */
   readonly runsOn: string | null;
+  /** The node that is starting it, or to which it is being moved. */
+  readonly arrivesOn: string | null;
+  /** It should be running, and is not known to be. */
+  readonly isMissing: boolean;
   /** The node to which it moves, or is about to. */
   readonly target: string | null;
   /** Why it is not being started yet, as a clause. */
@@ -145,6 +175,9 @@ export interface ServiceView {
   /** Adds to the state, for instance why it failed. */
   readonly detail: string | null;
   readonly group: string | null;
+  /** Empty if it has none, as is the comment. */
+  readonly title: string;
+  readonly comment: string;
   /** The user has made it unable to start. */
   readonly isBroken: boolean;
 }
@@ -190,9 +223,9 @@ export interface LogEntry {
   readonly text: string;
 }
 
-/** A resource is missing if it should be running but is not. */
-export function isMissing({ requested, runsOn, state }: ServiceView): boolean {
-  return requested === 'started' && (runsOn === null || state === 'error');
+/** True if the resource is on the card of that node. A node with an empty card holds no resource. */
+export function isOn({ runsOn, arrivesOn }: ServiceView, node: string): boolean {
+  return runsOn === node || arrivesOn === node;
 }
 
 /** A sentence that says what is happening in the cluster and what comes next. */

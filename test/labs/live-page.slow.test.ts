@@ -8,7 +8,7 @@ import { root, until } from '../../scripts/labs/command.js';
 import { repair } from '../../scripts/labs/runner/node-faults.js';
 import { WebServer } from '../../scripts/labs/stages.js';
 import { needsRoot } from '../fixtures/needs-root.js';
-import { browserFor, headline } from '../fixtures/page/browser.js';
+import { browserFor, confirmChange, headline, resource } from '../fixtures/page/browser.js';
 
 /** For everything that a busy host may need longer for than the protocol does. */
 const patienceMs = 120_000;
@@ -60,14 +60,14 @@ t.test('the page shows a failover, and changes the cluster if it may', needsRoot
   await headline(page, calm);
 
   const [other = 0] = lab.machines.filter((node) => node !== elsewhere);
-  await page.getByRole('button', { name: sid, exact: true }).click();
+  await resource(page, sid).click();
   await page.getByText('Move it', { exact: true }).click();
   await page.getByRole('combobox', { name: /^To/ }).selectOption(`node${other}`);
   await page.getByRole('button', { name: 'Migrate', exact: true }).click();
   const question = page.getByRole('dialog');
   t.match((await question.textContent()) ?? '', `${sid} stops on node${elsewhere}, and starts on node${other}`);
   t.equal(await lab.runsOn(sid), elsewhere, 'nothing moves before a person has seen this');
-  await question.getByRole('button', { name: 'Do it' }).click();
+  await confirmChange(page, 'Migrate');
   const isThere = async () => (await lab.runsOn(sid)) === other;
   t.ok(await until('the service to move', isThere, patienceMs));
 
@@ -91,7 +91,7 @@ async function flood(link: string): Promise<number> {
   const ask = async (): Promise<void> => {
     while (performance.now() < endMs) {
       // The server closes connections of which there are too many.
-      const answer = await fetch(`${origin}/api/cluster`, { headers: { authorization: `Bearer ${key}` } }).catch(
+      const answer = await fetch(`${origin}/api/v1/status`, { headers: { authorization: `Bearer ${key}` } }).catch(
         () => null,
       );
       if ((await answer?.text().catch(() => '')) && answer?.ok) answered++;

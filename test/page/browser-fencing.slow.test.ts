@@ -2,8 +2,8 @@
 
 import type { Locator } from 'playwright-core';
 import t from 'tap';
-import { headline } from '../fixtures/page/browser.js';
-import { button, listener, node, opened } from '../fixtures/page/simulator-page.js';
+import { button, headline } from '../fixtures/page/browser.js';
+import { listener, node, opened } from '../fixtures/page/simulator-page.js';
 
 t.test('the whole network fails without a heartbeat disk, and with one', async (t) => {
   const page = await opened(t);

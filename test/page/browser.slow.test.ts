@@ -5,8 +5,8 @@ import { join } from 'node:path';
 import type { Page } from 'playwright-core';
 import t from 'tap';
 import { root } from '../../scripts/labs/command.js';
-import { headline } from '../fixtures/page/browser.js';
-import { button, listener, node, opened } from '../fixtures/page/simulator-page.js';
+import { button, confirmChange, headline, resource } from '../fixtures/page/browser.js';
+import { listener, node, opened } from '../fixtures/page/simulator-page.js';
 
 const holdfast = join(root, 'dist/bundle/bin/holdfast.js');
 
@@ -24,7 +24,7 @@ async function pauseAndRepair(page: Page, error: RegExp): Promise<void> {
     await headline(page, error);
     await button(page, 'Pause').click();
     await setStartsFail(page, false);
-    if (await button(page, 'Try again').isVisible()) return;
+    if (await button(page, 'Retry').isVisible()) return;
     await setStartsFail(page, true);
     await button(page, 'Run').click();
   }
@@ -66,37 +66,38 @@ t.test('VMs, rules, groups and maintenance, and a recording that replays the sam
   await headline(page, /^All is well: 7 of 7 resources are running$/);
 
   await page.getByText('Rules (0)').click();
-  await page.getByRole('textbox', { name: 'Resources' }).fill('vm:101 vm:107');
-  await page.getByRole('combobox', { name: /^Rule/ }).selectOption('keep apart');
-  await page
-    .locator('details[open]')
-    .filter({ hasText: /^Rules/ })
-    .getByRole('button', { name: 'Add' })
-    .click();
+  await button(page, 'Add a rule').click();
+  const editor = page.getByRole('dialog', { name: 'Add a rule' });
+  await editor.getByRole('textbox', { name: 'Name' }).fill('apart');
+  for (const name of ['vm:101', 'vm:107']) await editor.getByRole('checkbox', { name }).check();
+  await editor.getByRole('combobox').selectOption('keep apart');
+  await confirmChange(page, 'Add rule');
   // They are on the same node, so one has to move.
-  t.match((await page.getByRole('dialog').textContent()) ?? '', /vm:10[17] migrates from node1 to node\d/);
-  await button(page, 'Do it').click();
-  await page.getByText('vm:101 and vm:107 keep apart').first().waitFor();
+  const question = page.getByRole('dialog', { name: 'Add the rule apart?' });
+  t.match((await question.textContent()) ?? '', /vm:10[17] migrates from node1 to node\d/);
+  await confirmChange(page, 'Add rule');
+  await button(page, 'Edit the rule apart').waitFor();
+  await editor.waitFor({ state: 'detached' });
 
   await page.keyboard.press('Escape');
   await node(page, 'node1')
     .getByRole('button', { name: /^node1/ })
     .click();
-  await button(page, 'Maintenance').click();
+  await button(page, 'Start maintenance').click();
   await page.getByText('What happens, in this order').waitFor();
   t.match((await page.getByRole('dialog').textContent()) ?? '', /vm:10\d migrates from node1 to node\d/);
-  await button(page, 'Do it').click();
+  await confirmChange(page, 'Start maintenance');
   await page.getByText('In maintenance').first().waitFor();
-  await headline(page, /^All is well: 7 of 7 resources are running$/);
+  await node(page, 'node1').getByText('Safe to reboot').waitFor();
   t.notMatch(await servicesOn(page, 'node1'), /vm:/);
-  await button(page, 'Close').click();
+  await page.keyboard.press('Escape');
 
   // A VM that cannot start is tried on the other nodes, and then left in error.
-  await page.getByRole('button', { name: 'vm:102', exact: true }).click();
+  await resource(page, 'vm:102').click();
   await button(page, 'Make starts fail').click();
   await button(page, 'Crash it').click();
   await pauseAndRepair(page, /^vm:102 is in error: /);
-  await button(page, 'Try again').click();
+  await button(page, 'Retry').click();
   await button(page, '1×').click();
   await button(page, 'Run').click();
   await headline(page, /^All is well: 7 of 7 resources are running$/);
@@ -143,7 +144,7 @@ t.test('everything can be reached with the keyboard, and changes are announced o
   await page.keyboard.press('Escape');
   const reached = new Set<string>();
   const focused = page.locator(':focus');
-  for (let i = 0; i < 70; i++) {
+  for (let i = 0; i < 110; i++) {
     await page.keyboard.press('Tab');
     if ((await focused.count()) === 0) continue;
     reached.add((await focused.getAttribute('aria-label')) ?? (await focused.textContent()) ?? '');

@@ -72,16 +72,16 @@ t.test('only what the user has touched and changed is sent', async (t) => {
 
 t.test('each change has its request', async (t) => {
   t.same(requestOf({ path: '/v1/resources/{sid}/stop', name: 'vm:1', body: { timeoutS: 0 } }), {
-    ...{ path: '/v1/resources/vm%3A1/stop', change: { timeoutS: 0 } },
+    ...{ path: '/v1/resources/vm%3A1/stop', body: { timeoutS: 0 } },
   });
-  t.same(requestOf({ path: '/v1/resources/{sid}/stop', name: 'vm:1', body: {} }).change, {});
+  t.same(requestOf({ path: '/v1/resources/{sid}/stop', name: 'vm:1', body: {} }).body, {});
   t.same(requestOf({ path: '/v1/resources/{sid}/cancel', name: 'vm:1', body: {} }).path, '/v1/resources/vm%3A1/cancel');
 });
 
 t.test('resources are found by all words, and sorted', async (t) => {
   const service = (sid: string, node: string, state: 'started' | 'error' = 'started') => ({
     ...{ sid, state, requested: 'started', node, runsOn: node, target: null, detail: null, group: 'shop' },
-    isBroken: false,
+    ...{ isBroken: false, isMissing: false, arrivesOn: null, title: '', comment: '' },
   });
   const all = [service('ocf:a', 'node2'), service('ocf:b', 'node1'), service('ocf:c', 'node1', 'error')];
   const sids = (search: Partial<typeof everything>) => found(all, { ...everything, ...search }).map(({ sid }) => sid);

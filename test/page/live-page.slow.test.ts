@@ -7,14 +7,13 @@ import t from 'tap';
 import type { Preview } from '../../src/core/explain/preview.js';
 import { clusterOptions } from '../../src/core/state/settings.js';
 import type { Incident } from '../../src/incidents/story.js';
-import { headline } from '../fixtures/page/browser.js';
+import { button, confirmChange, headline, resource, until } from '../fixtures/page/browser.js';
 import { clusterOf, openLivePage, someNode, someService } from '../fixtures/page/live-page.js';
 
 const nodes = [someNode(1), someNode(2), someNode(3)];
 const services = [someService('ocf:db', 'node2'), someService('ocf:web', 'node1')];
 const quiet: Preview = { refused: null, before: {}, after: {}, moves: [], unplaced: [], staying: [], warnings: [] };
 
-const button = (page: Page, name: string) => page.getByRole('button', { name, exact: true });
 const dialog = (page: Page) => page.getByRole('dialog');
 const choice = (page: Page, name: string) => page.getByRole('combobox', { name: new RegExp(`^${name}`) });
 
@@ -23,12 +22,13 @@ t.test('nothing is interrupted before the user has seen the effect', async (t) =
   await headline(page, /^All is well: 2 of 2 resources are running$/);
   const adoption = { sid: 'ocf:ip', from: null, to: 'node2', how: 'adopt', reason: 'found' } as const;
   control.foretold = { ...control.foretold, moves: [...control.foretold.moves, adoption], interrupted: ['ocf:web'] };
-  await button(page, 'ocf:web').click();
+  await resource(page, 'ocf:web').click();
   await button(page, 'Stop').click();
   const told = (await dialog(page).textContent()) ?? '';
   t.match(told, /Stop ocf:web\?/);
   t.match(told, /ocf:web stops on node1, and starts on node2 node1 is entering maintenance/);
-  t.match(told, /ocf:ip is adopted on node2.*Resources that are interruptedocf:web/);
+  t.match(told, /^Stop ocf:web\?Warnings.*Resources that are interruptedocf:web.*ocf:ip is adopted on node2/);
+  t.match(told, /holdfast stop ocf:web/);
   t.match(told, /ocf:db cannot run: no node has room/);
   t.match(told, /node3 was not heard/);
   t.equal(await page.locator(':focus').textContent(), 'Cancel');
@@ -43,7 +43,7 @@ t.test('nothing is interrupted before the user has seen the effect', async (t) =
   await page.keyboard.press('m');
   await dialog(page).waitFor();
   t.same(control.mutations, []);
-  await button(page, 'Do it').click();
+  await confirmChange(page, 'Start maintenance');
   await dialog(page).waitFor({ state: 'hidden' });
   await until(() => control.mutations.length > 0);
   t.same(control.mutations, [{ path: '/v1/nodes/{node}/maintenance', name: 'node1', body: { enabled: true } }]);
@@ -51,7 +51,7 @@ t.test('nothing is interrupted before the user has seen the effect', async (t) =
   // A change that interrupts nothing needs no confirmation, but a removal always does.
   control.foretold = quiet;
   control.mutations.length = 0;
-  await button(page, 'ocf:web').click();
+  await resource(page, 'ocf:web').click();
   await button(page, 'Stop').click();
   await until(() => control.mutations.length > 0);
   t.same(control.mutations, [{ path: '/v1/resources/{sid}/stop', name: 'ocf:web', body: {} }]);
@@ -59,7 +59,7 @@ t.test('nothing is interrupted before the user has seen the effect', async (t) =
   await dialog(page).getByRole('checkbox').check();
   await until(() => control.previews.at(-1)?.path === '/v1/resources/{sid}/remove');
   t.equal(control.mutations.length, 1);
-  await button(page, 'Do it').click();
+  await confirmChange(page, 'Stop and remove');
   await until(() => control.mutations.length > 1);
   t.match(control.mutations[1], { path: '/v1/resources/{sid}/remove', name: 'ocf:web', body: { purge: true } });
 });
@@ -76,10 +76,10 @@ t.test('rules, groups and the shutdown policy change only after a confirmation',
     await dialog(page).waitFor({ state: 'hidden' });
   };
   await page.getByText('Rules (1)').click();
-  await button(page, 'Remove: ocf:web and ocf:db stay together').click();
+  await button(page, 'Remove the rule r1').click();
   await refuse(/Remove the rule r1\?/);
   await page.getByText('Groups (1)').click();
-  await page.getByRole('button', { name: /^Remove: g/ }).click();
+  await button(page, 'Remove the group g').click();
   await refuse(/Remove the group g\?/);
   await page.getByText('When a node shuts down').click();
   const policy = choice(page, 'Its resources');
@@ -87,10 +87,6 @@ t.test('rules, groups and the shutdown policy change only after a confirmation',
   await refuse(/Change the cluster options\?/);
   t.equal(await policy.inputValue(), 'conditional', 'the list shows what is in force');
   t.same(control.mutations, []);
-  // Nor does a form preselect anything.
-  await choice(page, 'Rule').selectOption('should run on');
-  const values = await page.locator('details[open] form').locator('input:not([type=checkbox]), select').all();
-  t.same(await Promise.all(values.map((field) => field.inputValue())), ['', 'should', '', '', '']);
 });
 
 t.test('only the options that were changed are sent, and only after their preview', async (t) => {
@@ -104,7 +100,7 @@ t.test('only the options that were changed are sent, and only after their previe
   await button(page, 'Preview').click();
   t.match((await dialog(page).textContent()) ?? '', /duration changes from 3 to 6.*from migrate to restart/);
   t.same(control.mutations, []);
-  await button(page, 'Do it').click();
+  await confirmChange(page, 'Change options');
   await until(() => control.mutations.length > 0);
   const body = { autoRebalanceHoldS: 60, uselessNodes: 'all', overcommit: true };
   t.strictSame(control.mutations, [{ path: '/v1/options', name: '', body }]);
@@ -126,10 +122,10 @@ t.test('on a phone, three incidents leave the nodes on the first screen', async 
 t.test('a refusal is shown, and cannot be confirmed', async (t) => {
   const { page, control } = await openLivePage(t, clusterOf(nodes, services));
   control.foretold = { ...quiet, refused: 'ocf:web depends on ocf:db: change it first' };
-  await button(page, 'ocf:db').click();
+  await resource(page, 'ocf:db').click();
   await button(page, 'Remove').click();
   t.match((await dialog(page).textContent()) ?? '', /This cannot be done.*ocf:web depends on ocf:db: change it first/);
-  t.equal(await button(page, 'Do it').count(), 0);
+  t.same(await dialog(page).getByRole('button').allTextContents(), ['Close']);
   await dialog(page).getByRole('button', { name: 'Close' }).click();
   t.same(control.mutations, []);
 });
@@ -144,7 +140,7 @@ t.test('an OCF resource is added with the fields of its metadata, and nothing is
   const parameters = [parameter('ip', true, 'the address'), parameter('nic', false)];
   control.installed = { [agent]: { agent, summary: 'an address', parameters } };
   await page.getByText('Add a resource').click();
-  const form = page.locator('form').first();
+  const form = page.locator('details[open] form').first();
   t.same(
     await form.locator('input, select').evaluateAll((fields) => fields.map((field) => Reflect.get(field, 'value'))),
     (await form.locator('input, select').all()).map((_, i, all) => (i === all.length - 1 ? 'on' : '')),
@@ -176,7 +172,7 @@ t.test('a changed parameter leaves the others as they are, and a reader sees no 
   control.installed = { [agent]: { agent, summary: '', parameters } };
   await control.mutate({ path: '/v1/resources/{sid}', name: 'ocf:db', body: { agent, parameters: known, unset: [] } });
   control.mutations.length = 0;
-  await button(page, 'ocf:db').click();
+  await resource(page, 'ocf:db').click();
   await page.getByText('Settings and parameters').click();
   await page.getByLabel('user *').fill('new');
   await button(page, 'Save').click();
@@ -191,9 +187,9 @@ t.test('a changed parameter leaves the others as they are, and a reader sees no 
     name: 'ocf:db',
     body: { agent, parameters: known, unset: [] },
   });
-  const answer = reader.page.waitForResponse((response) => response.url().includes('explain='));
-  await button(reader.page, 'ocf:db').click();
-  t.match(await (await answer).json(), { configuration: { agent, parameters: { password: null } } });
+  const answer = reader.page.waitForResponse((response) => response.url().endsWith('/resources/ocf%3Adb'));
+  await resource(reader.page, 'ocf:db').click();
+  t.match(await (await answer).json(), { agent, parameters: { password: null } });
   t.equal(await button(reader.page, 'Stop').count(), 0);
 });
 
@@ -205,11 +201,11 @@ t.test('a resource in error is shown as such, and can be retried', async (t) => 
   const mark = await page.evaluate("getComputedStyle(document.querySelector('.chip.error'), '::before').content");
   t.match(mark, /^"!"/, 'not only its colour differs');
   await chip.click();
-  await button(page, 'Try again').click();
+  await button(page, 'Retry').click();
   // Part of it is still running, and has to be stopped first.
-  t.match((await dialog(page).textContent()) ?? '', /Stop ocf:mail\?.*Then it is started again/);
+  t.match((await dialog(page).textContent()) ?? '', /^Retry ocf:mail\?.*ocf:web stops on node1/);
   t.same(control.mutations, []);
-  await button(page, 'Do it').click();
+  await confirmChange(page, 'Retry');
   await until(() => control.mutations.length > 0);
   t.same(control.mutations, [{ path: '/v1/resources/{sid}/retry', name: 'ocf:mail', body: {} }]);
 });
@@ -218,7 +214,7 @@ t.test('a stale state is never shown as current', async (t) => {
   const { page, endAgent, endServer } = await openLivePage(t, clusterOf(nodes, services), { isIsolated: true });
   await headline(page, /^All is well/);
   await endAgent();
-  await headline(page, /^No answer for \d+ s: the state of the cluster is unknown$/);
+  await headline(page, /^No answer from node1 for \d+ s: the state of cluster \S+ is unknown$/);
   t.equal(await page.getByText('All is well').count(), 0);
   t.equal(await page.locator('.page.old').count(), 1);
   t.match((await page.locator('header time').textContent()) ?? '', /^last seen /);
@@ -238,12 +234,12 @@ t.test('two thousand resources can be searched, and are drawn quickly', async (t
   await page.keyboard.press('/');
   await page.keyboard.type('app19 node8');
   await page.getByText(/^\d+ of 2000$/).waitFor();
-  const found = await rows.locator('td:first-child').allTextContents();
+  const found = await rows.locator('td.name button').allTextContents();
   t.ok(((await rows.last().boundingBox())?.y ?? 800) < 800, 'they are in sight');
   t.same(found, ['ocf:app199', 'ocf:app1927', 'ocf:app1959', 'ocf:app1991']);
   await button(page, 'Show all').click();
   await button(page, 'State').click();
-  t.equal(await rows.first().locator('td').first().textContent(), 'ocf:app7', 'those with a fault come first');
+  t.equal(await rows.first().locator('td.name button').textContent(), 'ocf:app7', 'those with a fault come first');
   await choice(page, 'Node of the resources').selectOption('node3');
   await page.getByText('63 of 2000').waitFor();
   await button(page, 'Show all').click();
@@ -269,7 +265,7 @@ t.test('two thousand resources can be searched, and are drawn quickly', async (t
 t.test('on a phone, a touch leads to the details, and there is a way back', async (t) => {
   const { page } = await openLivePage(t, clusterOf(nodes, services), { width: 390, height: 844 });
   for (const name of ['ocf:web', 'node3 Online']) {
-    await button(page, name).click();
+    await button(page, name).first().click();
     const title = page.getByRole('heading', { name: name.split(' ')[0] ?? '', exact: true, level: 3 });
     const box = await title.boundingBox();
     t.ok(box !== null && box.y >= 0 && box.y < 200, `${name}: the details are at the top of the screen`);
@@ -293,7 +289,6 @@ function headingIsInFront(page: Page): Promise<boolean> {
   })()`);
 }
 
-/** Resolves once `condition` holds; tap's own timeout is the limit. */
 t.test('the page shows an incident until it is acknowledged', async (t) => {
   const began = Date.now() - 3_600_000;
   const failure: Incident = {
@@ -332,16 +327,4 @@ t.test('the page shows an incident until it is acknowledged', async (t) => {
   await until(() => control.acknowledged.length > 0);
   t.same(control.acknowledged, ['23']);
   await section.getByRole('button', { name: /^Acknowledge/ }).waitFor({ state: 'detached' });
-  await page.screenshot({ path: process.env.SHOT ?? '/dev/null', type: 'png' });
 });
-
-/** The page answers within a second. Without a limit, a page that does not would hold up all tests. */
-const patienceMs = 20_000;
-
-async function until(condition: () => boolean): Promise<void> {
-  const endMs = performance.now() + patienceMs;
-  while (!condition()) {
-    if (performance.now() > endMs) throw new Error(`not within ${patienceMs / 1_000} s: ${condition}`);
-    await new Promise((resolve) => setTimeout(resolve, 20));
-  }
-}

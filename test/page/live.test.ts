@@ -9,6 +9,7 @@ import type {
   AgentEvent,
   FenceDeviceStatus,
   IsolationStatus,
+  LossReport,
   NodeStatus,
   StatusReport,
 } from '../../src/status/report.js';
@@ -17,11 +18,14 @@ import { someNode as node, someService } from '../fixtures/page/live-page.js';
 
 const web = someService('ocf:web', 'node3');
 
+const placed = (sid: string, node: string | null) => ({ sid, node, lacksMemory: false, reason: 'no node has room' });
+
 function view(
   status: Partial<StatusReport>,
   events: readonly (readonly [number, AgentEvent['detail']])[] = [],
   silence: Silence | null = null,
   outages: readonly Outage[] = [],
+  losses: readonly LossReport[] = [{ node: 'node3', resources: [placed('ocf:web', 'node2')] }],
 ) {
   const numbered = events.map(([wallMs, detail], i) => ({
     ...{ number: i + 1, type: 'node', bootMs: 0, wallMs, level: 'info', text: `event ${i + 1}`, detail },
@@ -35,8 +39,8 @@ function view(
     services: [web],
     ...status,
   };
-  const known = { rules: [], groups: [], explanation: null, configuration: null };
-  return liveView({ status: report, events: numbered, outages, ...known }, silence);
+  const known = { rules: [], groups: [], tasks: [], explanation: null, configuration: null, isAdmin: true };
+  return liveView({ status: report, events: numbered, outages, losses, ...known }, silence);
 }
 
 const assigned = (nodeId: number) => ({ command: 'service-state', sid: 'ocf:web', nodeId, state: 'started' });
@@ -71,6 +75,22 @@ t.test('an unreachable node may still be running, and is not reported as reset',
     ['held', 10_000, 80_000],
     ['lost', 80_000, null],
   ]);
+});
+
+t.test('a start is promised only to the resources for which the forecast has a node', async (t) => {
+  const nodes = [node(1), node(2), node(3, { state: 'unknown', lrm: 'unknown', takeoverInMs: 40_000 })];
+  const said = (...resources: LossReport['resources']) =>
+    view({ nodes, services: [web, someService('ocf:db', 'node3')] }, [], null, [], [{ node: 'node3', resources }])
+      .story;
+  t.match(said(placed('ocf:db', null), placed('ocf:web', null)), {
+    headline: 'node3 is unreachable, and ocf:db and ocf:web cannot start elsewhere',
+    more: 'ocf:db and ocf:web: no node has room.',
+  });
+  t.equal(
+    said(placed('ocf:db', null), placed('ocf:web', 'node1')).headline,
+    'node3 is unreachable. ocf:web starts elsewhere in 40 s, but ocf:db cannot',
+  );
+  t.equal(said().headline, 'node3 is unreachable. It is fenced in 40 s', 'the forecast has not arrived');
 });
 
 t.test('a failover is shown with its duration, even on a page that is opened later', async (t) => {
@@ -257,6 +277,8 @@ t.test('all is well only if it is', async (t) => {
   t.equal(said({ services: [web, lacking] }), 'ocf:db should be running, but is not: it requires ocf:ip');
   const failed = someService('ocf:db', 'node2', { state: 'error', detail: 'stop failed' });
   t.equal(said({ services: [web, failed] }), 'ocf:db is in error: stop failed');
+  const moving = { ...web, state: 'migrate', target: 'node1' };
+  t.equal(said({ services: [moving, failed] }), 'ocf:db is in error: stop failed');
 
   const reason = 'no other node can run it';
   const full = node(2, { state: 'maintenance', maintenance: true, staying: [{ sid: 'ocf:db', reason }] });
@@ -273,10 +295,13 @@ t.test('all is well only if it is', async (t) => {
   const warnings = [
     { code: 'store-failed', subjects: [], about: 'store', level: 'problem', text: 'this node cannot store the log' },
   ] as const;
-  t.equal(said({ warnings, services }), '2 of 2 resources are running, but there is a problem');
+  t.equal(said({ warnings, services }), '2 of 2 resources are running, 1 problem');
 
   const silence = { ageMs: 3 * 3_600_000, why: 'The agent has ended.' };
-  t.equal(said({ services }, silence), 'No answer for 3 h: the state of the cluster is unknown');
+  t.equal(
+    said({ services }, silence),
+    `No answer from node1 for 3 h: the state of cluster ${healthyReport.cluster.name} is unknown`,
+  );
 });
 
 t.test('times are local, and have a date unless they are from today', async (t) => {

@@ -90,7 +90,7 @@ t.test('in a total network outage, a heartbeat disk decides whether the resource
     [1, 2, 3].map(() => ({ phase: 'apart', state: 'No network, still running' })),
   );
   t.match(
-    simulation.view('vm:103').explanation?.sentences[0],
+    simulation.view({ sid: 'vm:103', node: null }).explanation?.sentences[0],
     /^NO NETWORK between the nodes .* check the switches\.$/,
   );
   t.strictSame(phasesOf(simulation, 3, cutMs - 2_000), [['apart', 'network cut']]);
@@ -214,7 +214,7 @@ t.test('changes are applied as a real agent would, and refused with its messages
   await Promise.all(changes);
   const added = simulation.view();
   t.match(added.services.at(-1), { sid: 'vm:200', runsOn: 'node2' });
-  t.match(added.rules, [{ id: 'r1', text: 'vm:200 should run on node2' }]);
+  t.match(added.rules, [{ rule: { id: 'r1', ...rule }, dropped: null }]);
   await t.rejects(simulation.change({ path: '/v1/resources', name: '', body: { sid: 'vm:200' } }), {
     code: 'HF_EXISTS',
   });
@@ -230,7 +230,7 @@ t.test('changes are applied as a real agent would, and refused with its messages
   await maintenance;
   t.match(simulation.view().nodes[0], { state: 'In maintenance' });
   t.notOk(simulation.view().services.some(({ runsOn }) => runsOn === 'node1'));
-  t.match(simulation.view('vm:200').explanation, { sid: 'vm:200', node: 'node2' });
+  t.match(simulation.view({ sid: 'vm:200', node: null }).explanation, { sid: 'vm:200', node: 'node2' });
 });
 
 t.test('going back undoes what happened since, and the run can be replayed', async (t) => {

@@ -1,9 +1,9 @@
 /** The messages between the page and the thread in which the simulator runs. */
 
+import type { ListPreview } from '../../control/changes/cluster-changes.js';
 import type { Mutation } from '../../control/changes/table.js';
-import type { Preview } from '../../core/explain/preview.js';
 import type { Fault } from '../../sim/faults.js';
-import type { View } from '../view.js';
+import type { Subject, View } from '../view.js';
 
 export const firstCluster = { nodes: 3, machines: 6 } as const;
 
@@ -19,13 +19,11 @@ export type ToSimulator =
   | { readonly type: 'step' }
   | { readonly type: 'back'; readonly byMs: number }
   | { readonly type: 'act'; readonly fault: Fault }
-  /** Requests a preview of a change. The reply has the same `id`. */
-  | { readonly type: 'preview'; readonly id: number; readonly mutation: Mutation }
+  /** Requests a preview of changes. The reply has the same `id`. */
+  | { readonly type: 'preview'; readonly id: number; readonly mutations: readonly Mutation[] }
   | { readonly type: 'change'; readonly id: number; readonly mutation: Mutation }
-  /** Retries a resource in error. */
-  | { readonly type: 'retry'; readonly id: number; readonly sid: string }
-  /** Requests an explanation of a resource's placement with each view from now on. */
-  | { readonly type: 'explain'; readonly sid: string | null }
+  /** Requests the explanation of a resource, or the forecast for a node, with each view from now on. */
+  | { readonly type: 'explain'; readonly subject: Subject }
   /** Asks for a recording of the run. `to` comes back with it. */
   | { readonly type: 'save'; readonly to: 'person' | 'server' };
 
@@ -38,13 +36,13 @@ export type FromSimulator =
   /** A message for the user in response to a request. */
   | { readonly type: 'answer'; readonly isRefused: boolean; readonly text: string };
 
-/** The answer to a preview, a change or a retry. */
+/** The answer to a preview or a change. */
 export interface Reply {
   /** Why nothing was done; null on success. */
   readonly refusal: string | null;
   readonly warnings: readonly string[];
   /** Null in the answer to a change. */
-  readonly preview: Preview | null;
+  readonly preview: ListPreview | null;
 }
 
 export const done: Reply = { refusal: null, warnings: [], preview: null };

@@ -1,19 +1,19 @@
 /** The simulator behind the page: advances time at the chosen speed, and applies the user's actions to the cluster. */
 
+import type { ListPreview } from '../../control/changes/cluster-changes.js';
 import { changeTable, type Mutation, targetOf } from '../../control/changes/table.js';
 import type { ShownResource } from '../../control/control.js';
 import type { ControlledAgent } from '../../control/controlled-agent.js';
 import { LocalControl } from '../../control/local-control.js';
 import { AssertionError, HoldfastError } from '../../core/errors.js';
 import type { Explanation } from '../../core/explain/explanation.js';
-import type { Preview } from '../../core/explain/preview.js';
 import { identifierRule, isIdentifier, sidPattern, sidRule } from '../../core/names.js';
 import type { Command } from '../../core/state/cluster-state.js';
 import type { ResourceDriver } from '../../ports/resource-driver.js';
 import type { Fault } from '../../sim/faults.js';
 import { cutAt, longestMs, RecordedRun, type Recording } from '../../sim/recording.js';
-import { reportsOf } from '../../sim/world/reports.js';
-import type { LogEntry, View } from '../view.js';
+import type { LogEntry, Subject, View } from '../view.js';
+import { bestInformed, SimulatedAnswers } from './answers.js';
 import { pollIntervalMs, Watch } from './watch.js';
 
 /** The page's clock starts here. By then, the cluster is complete and its first VMs are running. */
@@ -37,6 +37,7 @@ interface Question {
 export class Simulation {
   #watch: Watch;
   #run: RecordedRun;
+  readonly #answers = new SimulatedAnswers();
   /** Planned commands. They are passed to the agents between two time slices. */
   #questions: Question[] = [];
 
@@ -111,14 +112,13 @@ export class Simulation {
     return (await this.#control().changes.mutate(mutation)).warnings;
   }
 
-  /** Returns the effect of a change. No time has to pass for it. Rejects as an agent does. */
-  async preview(mutation: Mutation): Promise<Preview> {
-    refuseNames(mutation);
-    return this.#control().changes.preview(mutation);
+  /** Returns the effect of changes. No time has to pass for it. Rejects as an agent does. */
+  async preview(mutations: readonly Mutation[]): Promise<ListPreview> {
+    mutations.forEach(refuseNames);
+    return this.#control().changes.previewAll(mutations);
   }
 
-  /** @param sid the resource whose placement to explain */
-  view(sid: string | null = null): View {
+  view({ sid = null, node = null }: Partial<Subject> = {}): View {
     const about = <Answer>(ask: (control: LocalControl, sid: string) => Answer): Answer | null => {
       try {
         return sid === null ? null : ask(this.#control(), sid);
@@ -127,7 +127,9 @@ export class Simulation {
         throw error;
       }
     };
-    return this.#watch.view({
+    const forecast = [...this.#watch.lostNodes, ...(node === null ? [] : [node])];
+    const answers = bestInformed(this.#run.world) && this.#answers.of(this.#control(), forecast, this.#run.nowMs);
+    return this.#watch.view(answers ?? null, {
       explanation: about<Explanation>((control, each) => control.explain(each)),
       configuration: about<ShownResource>((control, each) => control.resource(each)),
       types: [...drivers.keys()],
@@ -139,7 +141,7 @@ export class Simulation {
    */
   #control(): LocalControl {
     const { world } = this.#run;
-    const node = world.leader() ?? world.nodes.find((each) => each.agent !== null);
+    const node = bestInformed(world);
     const agent = node?.agent ?? null;
     if (node === undefined || agent === null) {
       throw new HoldfastError('HF_NO_QUORUM', 'no agent is running: power on a node, or start its agent');
@@ -150,6 +152,7 @@ export class Simulation {
       connected: agent.connected,
       checks: agent.checks,
       fenceDevices: agent.fenceDevices,
+      tasks: agent.tasks,
       managerInput: () => {
         const input = agent.managerInput();
         return input && { ...input, leader: input.leader.copy() };
@@ -165,7 +168,7 @@ export class Simulation {
       prepareShutdown: notHere,
       setAside: notHere,
     };
-    return new LocalControl(controlled, drivers, reportsOf(node, agent));
+    return new LocalControl(controlled, drivers, this.#answers.reportsOf(node, agent));
   }
 }
 

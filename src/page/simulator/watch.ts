@@ -14,13 +14,13 @@ import type { SimNode } from '../../sim/world/node.js';
 import type { Reset, TruthChange, WorldObserver } from '../../sim/world/options.js';
 import type { World } from '../../sim/world/world.js';
 import { isolationOf } from '../../status/isolation.js';
-import type { IsolationStatus } from '../../status/report.js';
+import type { IsolationStatus, StatusReport } from '../../status/report.js';
+import { type Answers, accountOf, nodeAccount, servicesOf } from '../account.js';
 import { shot } from '../text/fence-devices.js';
 import { label } from '../text/labels.js';
 import { isolationStates, withdrawn } from '../text/outage.js';
-import { groupText, ruleText } from '../text/policies.js';
 import { fenced, storyOf } from '../text/story.js';
-import type { LogEntry, NodeView, OpenSpan, Phase, Start, View } from '../view.js';
+import type { Account, LogEntry, NodeView, OpenSpan, Phase, ServiceView, Start, View } from '../view.js';
 import { lateMs, mostEntries } from '../view.js';
 import { deedOf } from './actions.js';
 import { isHeard, PowerFencing, powerPhaseOf } from './fence-devices.js';
@@ -174,7 +174,13 @@ export class Watch {
 
   // ---- the present ----
 
-  view(answers: Pick<View, 'explanation' | 'configuration' | 'types'>): View {
+  /** The nodes whose resources wait for a failover. */
+  get lostNodes(): string[] {
+    return [...this.#seen].flatMap(([nodeId, { phase }]) => (phase === 'lost' ? this.#nameOf(nodeId) : []));
+  }
+
+  /** @param answers null if no agent is running */
+  view(answers: Answers | null, about: Pick<View, 'explanation' | 'configuration' | 'types'>): View {
     const world = this.#attached;
     const nowMs = this.#nowMs - this.#beginMs;
     const isRecent = (toMs: number | null): boolean => toMs === null || nowMs - toMs < keptMs;
@@ -183,15 +189,14 @@ export class Watch {
     this.#starts = this.#starts.filter(({ atMs }) => isRecent(atMs)).sort((a, b) => compareSids(a.sid, b.sid));
     const leader = world.leader();
     const members = leader?.agent?.node.cluster?.replica.view?.members ?? [];
-    const { electorate, services, rules, groups, options } = world.state;
+    const { electorate, options } = world.state;
     const voters = electorate?.nodes ?? [];
     const present = voters.filter(({ nodeId }) => members.some((member) => member.nodeId === nodeId));
-    const nameOf = (nodeId: number | null): string | null =>
-      nodeId === null || electorate === undefined ? null : nodeName(electorate, nodeId);
+    const status = answers?.status ?? null;
     const facts = {
+      ...(answers === null ? this.#withoutAgents() : accountOf(answers, nowMs)),
       isLive: false,
       silence: null,
-      problems: 0,
       isDisarmed: world.state.disarm !== null,
       nowMs,
       shared: {
@@ -200,17 +205,8 @@ export class Watch {
         bmcs: world.hasBmcs,
       },
       leader: leader?.name ?? null,
-      nodes: world.nodes.map((node) => this.#viewOf(node, leader)),
-      services: Object.values(services)
-        .sort((a, b) => compareSids(a.sid, b.sid))
-        .map(({ sid, state, requested, nodeId, targetId, order, group, reason }) => ({
-          ...{ sid, state, requested, group },
-          node: nameOf(nodeId),
-          runsOn: world.where(sid)[0]?.name ?? null,
-          target: nameOf(targetId ?? order?.nodeId ?? null),
-          detail: state === 'error' ? reason : null,
-          isBroken: world.resources.hasFault(sid),
-        })),
+      nodes: world.nodes.map((node) => this.#viewOf(node, leader, status)),
+      services: this.#services(status),
       spans: this.#spans,
       marks: this.#powerFencing.marks,
       starts: this.#starts,
@@ -219,22 +215,53 @@ export class Watch {
       ...facts,
       votes: { present: present.reduce((sum, { votes }) => sum + votes, 0), expected: electorate?.expectedVotes ?? 0 },
       log: this.#log.slice(-mostEntries),
-      warnings: [],
-      mutedWarnings: 0,
-      incidents: [],
-      rules: Object.values(rules).map((rule) => ({ id: rule.id, text: ruleText(rule) })),
-      groups: Object.values(groups).map((group) => ({ name: group.name, text: groupText(group) })),
+      isAdmin: true,
       options,
       story: storyOf(facts),
-      ...answers,
+      ...about,
     };
   }
 
-  #viewOf(node: SimNode, leader: SimNode | null): NodeView {
+  #withoutAgents(): Account {
+    const { rules, groups } = this.#attached.state;
+    return {
+      ...{ cluster: null, local: null, mutedWarnings: 0 },
+      ...{ warnings: [], incidents: [], tasks: [], fenceDevices: [], losses: [] },
+      verdict: { mark: 'UNKNOWN', text: 'no agent is running' },
+      rules: Object.values(rules).map((rule) => ({ rule, dropped: null, warnings: [] })),
+      groups: Object.values(groups),
+    };
+  }
+
+  /** Unlike an agent, the simulator sees where a resource truly runs. */
+  #services(status: StatusReport | null): ServiceView[] {
+    const world = this.#attached;
+    const { electorate, services } = world.state;
+    const reported = new Map(status === null ? [] : servicesOf(status).map((service) => [service.sid, service]));
+    const nameOf = (nodeId: number | null): string | null =>
+      nodeId === null || electorate === undefined ? null : nodeName(electorate, nodeId);
+    return Object.values(services)
+      .sort((a, b) => compareSids(a.sid, b.sid))
+      .map(({ sid, state, requested, nodeId, targetId, order, group, reason, comment }) => {
+        const { arrivesOn = null, waitsFor, detail = state === 'error' ? reason : null } = reported.get(sid) ?? {};
+        const runsOn = world.where(sid)[0]?.name ?? null;
+        return {
+          ...{ sid, state, requested, group, comment, runsOn, waitsFor, detail, title: '' },
+          node: nameOf(nodeId),
+          arrivesOn: world.nodes.some(({ name, up }) => up && name === arrivesOn) ? arrivesOn : null,
+          isMissing: requested === 'started' && (runsOn === null || state === 'error'),
+          target: nameOf(targetId ?? order?.nodeId ?? null),
+          isBroken: world.resources.hasFault(sid),
+        };
+      });
+  }
+
+  #viewOf(node: SimNode, leader: SimNode | null, status: StatusReport | null): NodeView {
     const world = this.#attached;
     const { nodeId, name, up, agent, watchdog } = node;
     const { phase } = this.#of(nodeId);
     const record = world.state.nodes[nodeId];
+    const reported = status?.nodes.find((each) => each.nodeId === nodeId);
     const lease = agent?.node.cluster?.lease;
     const endsMs = watchdog === null ? 0 : watchdog.petMs + watchdog.effectiveMs - world.nowMs;
     const leftMs = lease === undefined ? endsMs : lease.deadlineMs - node.clock.bootMs();
@@ -272,7 +299,9 @@ export class Watch {
       // The story describes a broken watchdog in its own words.
       isExposed: false,
       isUnprotected: record?.unprotected ?? false,
+      powerOff: null,
       details: [],
+      ...(status && reported && nodeAccount(reported, status)),
       hasLeft: agent?.node.cluster != null && agent.node.cluster.aside.state !== 'in',
       links: world.nodes
         .filter((other) => other !== node)

@@ -1,8 +1,10 @@
 /** The thread in which the simulator runs, so that the page stays responsive. */
 
 import * as z from 'zod';
+import type { Mutation } from '../../control/changes/table.js';
 import { HoldfastError } from '../../core/errors.js';
 import { newRecording, parseRecording, type Recording } from '../../sim/recording.js';
+import type { Subject } from '../view.js';
 import { done, type FromSimulator, firstCluster, type Reply, type Speed, type ToSimulator } from './messages.js';
 import { retryInTwoSteps } from './retry.js';
 import { Simulation } from './simulation.js';
@@ -31,8 +33,7 @@ const sliceMs = 1_000;
 const waiting: ToSimulator[] = [];
 let simulation: Simulation | null = null;
 let speed: Speed = 1;
-/** The resource that the page asks about. */
-let sid: string | null = null;
+let subject: Subject = { sid: null, node: null };
 
 async function carryOut(message: ToSimulator): Promise<void> {
   if (message.type === 'open') simulation = await play(parseRecording(message.recording));
@@ -41,7 +42,7 @@ async function carryOut(message: ToSimulator): Promise<void> {
     simulation = await play(newRecording(seed, message.nodes, message.machines));
   }
   if (message.type === 'speed') speed = message.speed;
-  if (message.type === 'explain') sid = message.sid;
+  if (message.type === 'explain') subject = message.subject;
   if (simulation === null) return;
   if (message.type === 'step' && !(await simulation.step())) answer(false, 'Nothing has happened for 10 minutes.');
   if (message.type === 'back') simulation = await play(simulation.before(message.byMs));
@@ -52,26 +53,20 @@ async function carryOut(message: ToSimulator): Promise<void> {
   if (message.type === 'preview') {
     reply(
       message.id,
-      simulation.preview(message.mutation).then((preview) => ({ ...done, preview })),
+      simulation.preview(message.mutations).then((preview) => ({ ...done, preview })),
     );
-  }
-  if (message.type === 'change' || message.type === 'retry') {
-    if (speed === 0) answer(false, 'The simulation is paused, so the cluster cannot commit the change yet: press Run.');
   }
   if (message.type === 'change') {
-    reply(
-      message.id,
-      simulation.change(message.mutation).then((warnings) => ({ ...done, warnings })),
-    );
+    if (speed === 0) answer(false, 'The simulation is paused, so the cluster cannot commit the change yet: press Run.');
+    reply(message.id, change(simulation, message.mutation));
   }
-  if (message.type === 'retry') {
-    const changed = simulation;
-    const stateOf = (): string | undefined => changed.view().services.find((each) => each.sid === message.sid)?.state;
-    reply(
-      message.id,
-      retryInTwoSteps(message.sid, (mutation) => changed.change(mutation), stateOf).then(() => done),
-    );
-  }
+}
+
+async function change(changed: Simulation, mutation: Mutation): Promise<Reply> {
+  if (mutation.path !== '/v1/resources/{sid}/retry') return { ...done, warnings: await changed.change(mutation) };
+  const stateOf = (): string | undefined => changed.view().services.find(({ sid }) => sid === mutation.name)?.state;
+  await retryInTwoSteps(mutation.name, (step) => changed.change(step), stateOf);
+  return done;
 }
 
 /** Answers when the promise has settled, while time keeps running. */
@@ -125,7 +120,7 @@ class Pace {
       answer(true, 'A run ends after 30 days: go back, or start a new cluster.');
     }
     if (nowMs < this.#nextViewMs) return;
-    const view = simulation.view(sid);
+    const view = simulation.view(subject);
     scope.postMessage({ type: 'view', view });
     this.#nextViewMs = nowMs + Math.max(viewMs.least, viewMs.eachService * view.services.length) - frameMs / 2;
   }

@@ -3,6 +3,7 @@
 import type { Mutation } from '../../control/changes/table.js';
 import type { PreviewedMove } from '../../core/explain/forecast.js';
 import type { Place, Preview } from '../../core/explain/preview.js';
+import { list, plural } from '../../core/text.js';
 
 /** A change that interrupts and removes nothing needs no confirmation. */
 export function isHarmless({ path }: Mutation, preview: Preview): boolean {
@@ -20,45 +21,21 @@ function isInterrupted(before: Place, after: Place | undefined): boolean {
   return before.state === 'started' && (after?.state !== 'started' || after.node !== before.node);
 }
 
-/** Returns the confirmation prompt for the change. */
-export function questionOf({ path, name, body }: Mutation): string {
-  switch (path) {
-    case '/v1/resources':
-      return `Add ${body.sid}?`;
-    case '/v1/resources/{sid}': {
-      const { state } = body;
-      if (state === 'started') return `Start ${name}?`;
-      if (state === 'ignored') return `Leave ${name} unmanaged?`;
-      return `${state === undefined ? 'Change' : 'Stop'} ${name}?`;
-    }
-    case '/v1/resources/{sid}/remove':
-      return `Stop and remove ${name}?`;
-    case '/v1/resources/{sid}/stop':
-      return `Stop ${name}${body.timeoutS === 0 ? ' by force' : ''}?`;
-    case '/v1/resources/{sid}/cancel':
-      return `Cancel the move of ${name}?`;
-    case '/v1/resources/{sid}/migrate':
-    case '/v1/resources/{sid}/relocate':
-      return `Move ${name} to ${body.node}?`;
-    case '/v1/nodes/{node}/maintenance':
-      return `${body.enabled ? 'Start' : 'End'} the maintenance of ${name}?`;
-    case '/v1/groups':
-      return `Add the group ${body.name}?`;
-    case '/v1/groups/{group}':
-      return `Change the group ${name}?`;
-    case '/v1/groups/{group}/remove':
-      return `Remove the group ${name}?`;
-    case '/v1/rules':
-      return 'Add this rule?';
-    case '/v1/rules/{rule}':
-      return `Change the rule ${name}?`;
-    case '/v1/rules/{rule}/remove':
-      return `Remove the rule ${name}?`;
-    case '/v1/options':
-      return 'Change the cluster options?';
-    default:
-      return 'Change the cluster?';
-  }
+/** Counts what happens, so that the moves themselves can stay folded. */
+export function summaryOf({ moves, interrupted = [] }: Preview): string {
+  const live = moves.filter(({ how, sid }) => how === 'migrate' && !interrupted.includes(sid));
+  const kinds = [
+    [live, 'migrates live', 'migrate live'],
+    [moves.filter(({ how }) => how === 'relocate'), 'restarts on another node', 'restart on other nodes'],
+    [moves.filter(({ how }) => how === 'stop'), 'stops', 'stop'],
+    [moves.filter(({ how }) => how === 'start'), 'starts', 'start'],
+    [moves.filter(({ how }) => how === 'adopt'), 'keeps running', 'keep running'],
+  ] as const;
+  const clauses = kinds.flatMap(([some, one, many]) => {
+    const sids = [...new Set(some.map(({ sid }) => sid))];
+    return sids.length === 0 ? [] : `${list(sids)} ${plural(sids.length, one, many)}`;
+  });
+  return clauses.length === 0 ? 'No resource stops, starts or moves.' : `${clauses.join('; ')}.`;
 }
 
 /** Follows the name of the resource. */

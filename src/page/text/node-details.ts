@@ -1,4 +1,4 @@
-/** Describes what protects a node of a live cluster, and what it depends on, also when all is well. */
+/** Describes what protects a node, and what it depends on, also when all is well. */
 
 import { capitalized, list } from '../../core/text.js';
 import { meaningOf } from '../../status/protection.js';
@@ -10,7 +10,6 @@ import type {
   StatusReport,
 } from '../../status/report.js';
 import { ifNodeFails } from '../../status/verdicts/failure.js';
-import { maySwitchOff } from '../../status/verdicts/power-off.js';
 import type { NodeDetail } from '../view.js';
 
 type Line = NodeDetail['lines'][number];
@@ -32,7 +31,6 @@ export function nodeDetails(node: NodeStatus, status: StatusReport): NodeDetail[
     { title: 'VM networks', lines: known(partLines(node.networks)) },
     load,
     ...(isHeard ? failoverDetail(node, status) : []),
-    ...powerOffDetail(node, status),
   ];
 }
 
@@ -47,7 +45,7 @@ function watchdogLines({ watchdog, protection, lrm }: NodeStatus): Line[] | null
   return [line(tone, watchdog ? `${watchdog.device} (${watchdog.identity}): ${state}` : state)];
 }
 
-function fenceLines(devices: readonly FenceDeviceStatus[]): Line[] {
+export function fenceLines(devices: readonly FenceDeviceStatus[]): Line[] {
   if (devices.length === 0) return [line('plain', 'None')];
   return devices.map(({ id, agent, parameters: { ip }, state, problem, failures }) => {
     const name = `${id} (${ip ? `${agent}, ${ip}` : agent})`;
@@ -119,11 +117,4 @@ function failoverDetail(node: NodeStatus, status: StatusReport): NodeDetail[] {
   const isPartial = outcomeTones[outcome] === 'plain' && stranded.length + onlyReplicas.length > 0;
   const words = outcome === 'unknown' ? `Unknown: ${text}` : capitalized(text);
   return [{ title: 'If it fails now', lines: [line(isPartial ? 'notable' : outcomeTones[outcome], words)] }];
-}
-
-function powerOffDetail({ name, maintenance }: NodeStatus, status: StatusReport): NodeDetail[] {
-  if (!maintenance) return [];
-  const { maySwitchOff: isSafe, answer, warnings } = maySwitchOff(status, name);
-  const lines = [line(isSafe ? 'good' : 'notable', answer), ...warnings.map((text) => line('notable', text))];
-  return [{ title: 'Powering it off', lines }];
 }

@@ -1,7 +1,7 @@
 /** Summarizes the state of a resource in a word or two, and searches among thousands of them. */
 
 import { compareText } from '../../core/names.js';
-import { isMissing, type ServiceView } from '../view.js';
+import type { ServiceView } from '../view.js';
 
 /** From the most serious to the one that needs no attention. */
 export const kinds = {
@@ -20,25 +20,28 @@ export function kindOf(service: ServiceView): Kind {
   if (state === 'error' || state === 'ignored') return state;
   if (state === 'migrate' || state === 'relocate' || state === 'request_stop') return 'changing';
   // A lost node may still be running it.
-  if (state === 'fence' || isMissing(service)) return 'missing';
+  if (state === 'fence' || service.isMissing) return 'missing';
   return runsOn === null ? 'stopped' : 'running';
 }
 
-export function stateText({ state, runsOn, target, detail }: ServiceView): string {
+/** @param node the card on which the resource is shown */
+export function stateText({ state, runsOn, arrivesOn, target, isMissing }: ServiceView, node?: string): string {
+  if (node === arrivesOn && runsOn !== null && runsOn !== node) return `arriving from ${runsOn}`;
   switch (state) {
     case 'error':
       return 'error';
     case 'ignored':
       return 'not managed';
     case 'migrate':
+      return `migrating to ${target}`;
     case 'relocate':
-      return target === null ? 'moving' : `moving to ${target}`;
+      return `moving to ${target}`;
     case 'request_stop':
       return 'stopping';
     case 'started':
-      if (runsOn !== null) return 'running';
+      if (runsOn !== null) return isMissing ? 'unknown' : 'running';
       // The simulator knows at once that it has died with its node.
-      return detail === null ? 'not running' : 'starting';
+      return arrivesOn === null ? 'not running' : 'starting';
     case 'stopped':
       return 'stopped';
     case 'fence':
@@ -51,7 +54,7 @@ export function stateText({ state, runsOn, target, detail }: ServiceView): strin
 }
 
 export interface Search {
-  /** Words that must all occur in a resource's name, node, group or state. */
+  /** Words that must all occur in a resource's name, title, comment, node, group or state. */
   readonly text: string;
   readonly kind: Kind | null;
   readonly node: string | null;
@@ -67,7 +70,8 @@ export function found(services: readonly ServiceView[], { text, kind, node, by }
     if (kind !== null && kindOf(service) !== kind) return false;
     if (node !== null && placeOf(service) !== node) return false;
     if (words.length === 0) return true;
-    const all = `${service.sid} ${placeOf(service)} ${service.group ?? ''} ${stateText(service)}`.toLowerCase();
+    const { sid, title, comment, group } = service;
+    const all = [sid, title, comment, placeOf(service), group ?? '', stateText(service)].join(' ').toLowerCase();
     return words.every((word) => all.includes(word));
   };
   const matching = services.filter(isFound);

@@ -1,17 +1,9 @@
 /** Describes in one sentence what is happening in the cluster, and what comes next. */
 
 import { capitalized, counted, durationText, list, plural } from '../../core/text.js';
-import type { StatusReport } from '../../status/report.js';
-import {
-  isMissing,
-  type NodeView,
-  type Offer,
-  type ServiceView,
-  type Silence,
-  type Span,
-  type Start,
-  type Story,
-} from '../view.js';
+import type { LossReport, StatusReport } from '../../status/report.js';
+import { runningText } from '../../status/verdicts/cluster.js';
+import type { Account, NodeView, Offer, ServiceView, Silence, Span, Start, Story } from '../view.js';
 import { isBeingPowerFenced, shot } from './fence-devices.js';
 import { label } from './labels.js';
 import { aboutIsolation, aboutOutage, withdrawn } from './outage.js';
@@ -20,13 +12,11 @@ import { seconds } from './times.js';
 /** The cause on the timeline when enough nodes have waited for a lost one. */
 export const fenced = label('fenced');
 
-interface Facts {
+interface Facts extends Pick<Account, 'cluster' | 'local' | 'verdict' | 'losses'> {
   readonly isLive: boolean;
   readonly silence: Silence | null;
   readonly isDisarmed: boolean;
   readonly shutdown?: StatusReport['shutdown'];
-  /** The number of warnings about resources that are not running, or are not protected. */
-  readonly problems: number;
   readonly nowMs: number;
   readonly leader: string | null;
   readonly nodes: readonly NodeView[];
@@ -37,10 +27,10 @@ interface Facts {
 
 /**
  * The most serious thing comes first: a node that is about to die, one that is dead, and then whatever is moving. All
- * is well only if there is nothing else to report.
+ * is well only if there is nothing else to report, and the verdict of the status agrees.
  */
 export function storyOf(view: Facts): Story {
-  if (view.silence !== null) return aboutSilence(view.silence);
+  if (view.silence !== null) return aboutSilence(view.silence, view);
   const story = mainStory(view);
   // The page cannot inject or repair faults in a live cluster.
   return view.isLive ? { ...story, offer: null } : story;
@@ -69,12 +59,12 @@ function mainStory(view: Facts): Story {
   const full = nodes.find(({ staying }) => staying.length > 0);
   if (full !== undefined) return aboutFull(full);
   const moving = services.filter(({ state }) => state === 'migrate' || state === 'relocate');
-  if (moving.length > 0)
+  const failed = services.filter(({ state }) => state === 'error');
+  if (moving.length > 0 && failed.length === 0)
     return plainStory(`${names(moving)} ${plural(moving.length, 'is', 'are')} moving to another node`);
   const gone = nodes.find(({ phase }) => phase === 'proved');
   const waiting = services.filter(isWaiting);
   if (waiting.length > 0) return aboutWaiting(waiting, gone, view);
-  const failed = services.filter(({ state }) => state === 'error');
   if (failed.length > 0) return aboutFailed(failed);
   if (gone !== undefined) return aboutGone(gone, view);
   const isPowerCycling = ({ switching }: NodeView): boolean => switching === 'off' || switching === 'on';
@@ -88,7 +78,7 @@ function mainStory(view: Facts): Story {
   if (problem !== null) return problem;
   const last = nodes.at(-1);
   return {
-    headline: `All is well: ${countOf(services)}`,
+    headline: `All is well: ${view.verdict.text}`,
     more: aboutPowerFencing(view),
     offer:
       last === undefined
@@ -105,8 +95,7 @@ function mainStory(view: Facts): Story {
 /** Counts the resources that should run. */
 function countOf(services: readonly ServiceView[]): string {
   const wanted = services.filter(({ requested }) => requested === 'started');
-  const running = wanted.filter((service) => !isMissing(service)).length;
-  return `${running} of ${counted(wanted.length, 'resource is', 'resources are')} running`;
+  return runningText(wanted.length, wanted.filter(({ runsOn, isMissing }) => isMissing || runsOn === null).length);
 }
 
 function aboutShutdown(phase: NonNullable<Facts['shutdown']>, services: readonly ServiceView[]): Story {
@@ -118,8 +107,8 @@ function aboutShutdown(phase: NonNullable<Facts['shutdown']>, services: readonly
   return plainStory(`The cluster is shut down${except}`, more);
 }
 
-function aboutSilence({ ageMs, why }: Silence): Story {
-  const headline = `No answer for ${durationText(ageMs)}: the state of the cluster is unknown`;
+function aboutSilence({ ageMs, why }: Silence, { local, cluster }: Facts): Story {
+  const headline = `No answer from ${local ?? 'the agent'} for ${durationText(ageMs)}: the state of ${cluster === null ? 'the cluster' : `cluster ${cluster}`} is unknown`;
   return plainStory(headline, `Below is the last known state. ${why}`);
 }
 
@@ -147,8 +136,8 @@ function aboutFailed(failed: readonly ServiceView[]): Story {
 }
 
 /** Describes what is wrong although nothing is moving, starting or failing at the moment. */
-function aboutProblems({ nodes, services, problems }: Facts): Story | null {
-  const missing = services.filter(isMissing);
+function aboutProblems({ nodes, services, verdict }: Facts): Story | null {
+  const missing = services.filter(({ isMissing }) => isMissing);
   const [first] = missing;
   if (first !== undefined) {
     const reason = first.waitsFor ?? first.detail;
@@ -167,10 +156,12 @@ function aboutProblems({ nodes, services, problems }: Facts): Story | null {
       'nodes',
     );
     const more = 'If such a node is lost, nothing guarantees that it is reset.';
-    return plainStory(`${countOf(services)}, but ${who} ${plural(exposed.length, 'is', 'are')} not protected`, more);
+    return plainStory(
+      `${capitalized(countOf(services))}, but ${who} ${plural(exposed.length, 'is', 'are')} not protected`,
+      more,
+    );
   }
-  if (problems === 0) return null;
-  return plainStory(`${countOf(services)}, but there ${problems === 1 ? 'is a problem' : `are ${problems} problems`}`);
+  return verdict.mark === 'OK' ? null : plainStory(capitalized(verdict.text));
 }
 
 function plainStory(headline: string, more = ''): Story {
@@ -297,11 +288,11 @@ function aboutLost(node: NodeView, view: Facts): Story {
     const more = 'It would run them again if it were resumed, so its hypervisor has to power it off first.';
     return plainStory(`${name} is suspended, and ${what} ${verb(had, 'wait')} until it is off`, more);
   }
+  const loss = view.losses.find((each) => each.node === name);
   if (isBeingPowerFenced(node)) {
-    const start = `${state}. ${what} ${verb(had, 'start')} elsewhere`;
-    if (!view.isLive) return plainStory(`${start} soon`, 'Its fence device has to confirm first that it is off.');
+    if (!view.isLive) return failover(state, loss, 'soon', 'Its fence device has to confirm first that it is off.');
     const otherwise = takeoverInMs === null ? '' : ` If it cannot, that takes ${seconds(takeoverInMs)}.`;
-    return plainStory(`${start} as soon as it is off`, `Its fence device is powering it off.${otherwise}`);
+    return failover(state, loss, 'as soon as it is off', `Its fence device is powering it off.${otherwise}`);
   }
   if (isUnprotected) {
     const remedy = ` If it is powered off, run 'holdfast confirm-off ${name}' to start them elsewhere.`;
@@ -318,11 +309,27 @@ function aboutLost(node: NodeView, view: Facts): Story {
   if (takeoverInMs === null) {
     return { headline: `${state}, and too few other nodes are left for a failover`, more: '', offer };
   }
-  return {
-    headline: `${state}. ${what} ${verb(had, 'start')} elsewhere in ${seconds(takeoverInMs)}`,
-    more: `${silentDevice(node)}The other nodes cannot see ${view.isLive ? 'whether it is still running' : 'that it is off'}. They wait until its watchdog must have reset it.`,
-    offer,
-  };
+  const more = `${silentDevice(node)}The other nodes cannot see ${view.isLive ? 'whether it is still running' : 'that it is off'}. They wait until its watchdog must have reset it.`;
+  return { ...failover(state, loss, `in ${seconds(takeoverInMs)}`, more), offer };
+}
+
+/** Promises a start only to the resources for which the forecast has found a node. */
+function failover(state: string, loss: LossReport | undefined, when: string, more: string): Story {
+  if (loss === undefined || loss.resources.length === 0) return plainStory(`${state}. It is fenced ${when}`, more);
+  const placed = loss.resources.filter(({ node }) => node !== null);
+  const stranded = loss.resources.filter(({ node }) => node === null);
+  const start = `${state}. ${names(placed)} ${verb(placed, 'start')} elsewhere ${when}`;
+  if (stranded.length === 0) return plainStory(start, more);
+  if (placed.length > 0) return plainStory(`${start}, but ${names(stranded)} cannot`, `${reasonsOf(stranded)} ${more}`);
+  return plainStory(`${state}, and ${names(stranded)} cannot start elsewhere`, reasonsOf(stranded));
+}
+
+/** More reasons than this would push the nodes off the screen. The list of resources has them all. */
+const mostReasons = 2;
+
+function reasonsOf(held: readonly { readonly sid: string; readonly reason: string }[]): string {
+  const reasons = [...new Set(held.map(({ reason }) => reason))].slice(0, mostReasons);
+  return reasons.map((reason) => `${names(held.filter((each) => each.reason === reason))}: ${reason}.`).join(' ');
 }
 
 /** The proof that a lost node runs nothing, by the cause on its timeline. */
@@ -335,10 +342,10 @@ const proofs: Readonly<Record<string, string>> = {
 function aboutWaiting(waiting: readonly ServiceView[], gone: NodeView | undefined, { spans }: Facts): Story {
   const start = `${names(waiting)} ${verb(waiting, 'start')}`;
   const proof = proofs[spans.findLast(({ nodeId }) => nodeId === gone?.nodeId)?.cause ?? ''];
-  const [first] = waiting;
   // Without such a reason, it is about to start.
-  const reason = waiting.length === 1 ? first?.waitsFor : undefined;
-  if (reason !== undefined) return plainStory(`${first?.sid} is not running: ${reason}`);
+  const held = waiting.flatMap(({ sid, waitsFor: reason }) => (reason === undefined ? [] : { sid, reason }));
+  if (held.length === 1) return plainStory(`${held[0]?.sid} is not running: ${held[0]?.reason}`);
+  if (held.length > 1) return plainStory(`${names(held)} are not running`, reasonsOf(held));
   if (gone === undefined || proof === undefined) return plainStory(start);
   return plainStory(`${gone.name} no longer runs anything, so ${start} on other nodes`, proof);
 }
@@ -384,10 +391,10 @@ function aboutPowerFencing({ nodes, spans, starts, nowMs }: Facts): string {
   return text === null ? '' : `${text}. Its fence device had power-cycled it.`;
 }
 
-function aboutNoLeader({ nodes, isLive }: Facts): Story {
+function aboutNoLeader({ nodes, isLive, local }: Facts): Story {
   if (isLive) {
     const more = 'It cannot see what the other nodes do. They may continue without it, so ask another node.';
-    return plainStory('This node is not part of a quorate cluster', more);
+    return plainStory(`${local ?? 'This node'} is not part of a quorate cluster`, more);
   }
   const broken = nodes.flatMap((node) => {
     const part = brokenPart(node);
@@ -421,7 +428,7 @@ export function spansOfLoss(nodeId: number, spans: readonly Span[]): readonly Sp
   return own.slice(own.findLastIndex(({ phase }) => phase === 'held' || phase === 'apart') + 1);
 }
 
-function names(services: readonly ServiceView[]): string {
+function names(services: readonly { readonly sid: string }[]): string {
   return few(
     services.map(({ sid }) => sid),
     'resources',

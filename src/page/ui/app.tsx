@@ -4,17 +4,19 @@ import { useEffect, useMemo, useRef, useState } from 'preact/hooks';
 import type { FromSimulator, Speed } from '../simulator/messages.js';
 import { everything, gradeOf, type Search } from '../text/resources.js';
 import type { NodeView, ServiceView, View } from '../view.js';
-import type { Choice } from './choice.js';
-import type { Catalogue } from './forms/add-form.js';
-import { ChangeDialog, useChanges } from './forms/changes.js';
+import { type Choice, useChoice } from './choice.js';
+import { ChangeDialog, FailureDialog } from './forms/change-dialog.js';
+import { useChanges } from './forms/changes.js';
+import type { Address, Connection } from './host.js';
 import { Help, useKeys } from './keys.js';
 import { Bar, backMs, type Pace, speeds } from './overview/bar.js';
 import { Headline } from './overview/headline.js';
-import { type IncidentSource, Incidents } from './overview/incidents.js';
+import { Incidents } from './overview/incidents.js';
 import { Log } from './overview/log.js';
 import { breakPart, mostLargeCards, NodeCard } from './overview/node-card.js';
 import { ServiceChip } from './overview/service-chip.js';
-import { fewServices, ServiceList } from './overview/service-list.js';
+import { ServiceList } from './overview/service-list.js';
+import { Tasks } from './overview/tasks.js';
 import { TimeLine } from './overview/timeline.js';
 import { ClusterPanel } from './panels/cluster-panel.js';
 import { NodePanel, otherMaintenance } from './panels/node-panel.js';
@@ -22,14 +24,11 @@ import { ServicePanel } from './panels/service-panel.js';
 import type { Send } from './simulator.js';
 
 interface AppProps {
-  readonly isLive: boolean;
+  /** Null in the simulator. */
+  readonly connection: Connection | null;
+  readonly address: Address;
   /** A link to a run can be opened only where the page is not served to one browser alone. */
   readonly hasLinks: boolean;
-  readonly mayChange: boolean;
-  /** Null if there are no resource agents to choose from. */
-  readonly catalogue: Catalogue | null;
-  /** Null in the simulator. */
-  readonly diary: IncidentSource | null;
   readonly start: (receive: (message: FromSimulator) => void) => Send;
 }
 
@@ -38,20 +37,21 @@ interface Answer {
   readonly isRefused: boolean;
 }
 
-export function App({ isLive, hasLinks, mayChange, catalogue, diary, start }: AppProps) {
+export function App({ connection, address, hasLinks, start }: AppProps) {
+  const isLive = connection !== null;
   const [view, setView] = useState<View | null>(null);
   const [answer, setAnswer] = useState<Answer | null>(null);
   const [playedShare, setPlayedShare] = useState(1);
-  const [lastChoice, choose] = useState<Choice>(null);
+  const [lastChoice, choose] = useChoice(address);
   const [search, setSearch] = useState<Search>(everything);
   const choice = isThere(view, lastChoice) ? lastChoice : null;
   const help = useRef<HTMLDialogElement>(null);
   const sender = useRef<Send>(() => undefined);
   const onRecording = useRef<(recording: string) => void>(() => undefined);
   const send: Send = (message) => sender.current(message);
-  const asked = useChanges(send, (text, isRefused) => setAnswer({ text, isRefused }));
-  const { propose } = asked.changes;
-  const changes = mayChange ? asked.changes : null;
+  const asked = useChanges(send, (text) => setAnswer({ text, isRefused: false }));
+  const mayChange = view?.isAdmin === true && connection?.allowsChanges !== false;
+  const propose = mayChange ? asked.propose : null;
   const onReply = useRef(asked.onReply);
 
   useEffect(() => {
@@ -65,7 +65,12 @@ export function App({ isLive, hasLinks, mayChange, catalogue, diary, start }: Ap
   }, []);
   const pace = usePace(send);
   const chosenSid = choice !== null && 'sid' in choice ? choice.sid : null;
-  useEffect(() => send({ type: 'explain', sid: chosenSid }), [chosenSid]);
+  const chosenNode = view?.nodes.find(({ name }) => choice !== null && 'node' in choice && name === choice.node);
+  const subject = { sid: chosenSid, node: chosenNode?.name ?? null };
+  useEffect(() => send({ type: 'explain', subject }), [subject.sid, subject.node]);
+  useEffect(() => {
+    if (isLive && view !== null) document.title = `${view.cluster ?? 'Cluster'} on ${view.local} - Holdfast`;
+  }, [view?.cluster, view?.local]);
   useEffect(() => {
     // A refusal stays until the user closes it.
     const timer = answer?.isRefused ? undefined : setTimeout(() => setAnswer(null), 12_000);
@@ -77,7 +82,6 @@ export function App({ isLive, hasLinks, mayChange, catalogue, diary, start }: Ap
     send({ type: 'save', to: 'person' });
   };
   const close = (): void => choose(null);
-  const chosenNode = view?.nodes.find((node) => choice !== null && 'nodeId' in choice && node.nodeId === choice.nodeId);
   useKeys({
     ...(isLive ? {} : paceKeys(pace)),
     '?': () => help.current?.showModal(),
@@ -89,7 +93,7 @@ export function App({ isLive, hasLinks, mayChange, catalogue, diary, start }: Ap
     ArrowRight: () => choose(neighbour(view, chosenNode, 1)),
     ArrowLeft: () => choose(neighbour(view, chosenNode, -1)),
     Escape: close,
-    ...(chosenNode === undefined || !mayChange ? {} : { m: () => propose(otherMaintenance(chosenNode)) }),
+    ...(chosenNode === undefined || propose === null ? {} : { m: () => propose(otherMaintenance(chosenNode)) }),
     ...(chosenNode === undefined || isLive ? {} : breakingKeys(chosenNode, send)),
   });
   const places = useMemo(() => byNode(view?.services ?? []), [view?.services]);
@@ -126,6 +130,7 @@ export function App({ isLive, hasLinks, mayChange, catalogue, diary, start }: Ap
     <>
       <Bar
         view={view}
+        connection={connection}
         mayChange={mayChange}
         pace={isLive ? null : pace}
         send={send}
@@ -133,8 +138,8 @@ export function App({ isLive, hasLinks, mayChange, catalogue, diary, start }: Ap
       />
       <div class={isOld ? 'page old' : 'page'}>
         <main>
-          <Headline view={view} send={send} />
-          {diary !== null && <Incidents view={view} diary={diary} />}
+          <Headline view={view} connection={connection} send={send} />
+          {connection !== null && <Incidents view={view} connection={connection} mayChange={mayChange} />}
           <section class={isDense ? 'nodes dense' : 'nodes'} aria-label="Nodes">
             {view.nodes.map((node) => (
               <NodeCard
@@ -151,17 +156,24 @@ export function App({ isLive, hasLinks, mayChange, catalogue, diary, start }: Ap
             ))}
           </section>
           <Idle services={places.get(null) ?? []} choice={choice} choose={choose} list={() => list({ by: 'state' })} />
-          {view.services.length > fewServices && (
-            <ServiceList view={view} search={search} setSearch={setSearch} choice={choice} choose={choose} />
-          )}
+          <Tasks view={view} choose={choose} />
+          <ServiceList
+            view={view}
+            search={search}
+            setSearch={setSearch}
+            choice={choice}
+            choose={choose}
+            propose={propose}
+            connection={connection}
+          />
           <TimeLine view={view} goTo={isLive ? null : (ms) => send({ type: 'back', byMs: view.nowMs - ms })} />
         </main>
         <aside class={choice === null ? '' : 'chosen'}>
           {choice === null && (
             <ClusterPanel
               view={view}
-              changes={changes}
-              catalogue={catalogue}
+              propose={propose}
+              connection={connection}
               hasLinks={hasLinks}
               send={send}
               save={save}
@@ -172,26 +184,46 @@ export function App({ isLive, hasLinks, mayChange, catalogue, diary, start }: Ap
               key={chosenSid}
               view={view}
               sid={chosenSid}
-              changes={changes}
-              catalogue={catalogue}
+              propose={propose}
+              connection={connection}
               close={close}
               send={send}
             />
           )}
           {chosenNode && (
-            <NodePanel node={chosenNode} nodeCount={view.nodes.length} changes={changes} close={close} send={send} />
+            <NodePanel
+              node={chosenNode}
+              nodeCount={view.nodes.length}
+              propose={propose}
+              loss={view.losses.find(({ node }) => node === chosenNode.name)}
+              isOld={isOld}
+              close={close}
+              send={send}
+            />
           )}
           <Log view={view} choice={choice} showAll={close} />
         </aside>
       </div>
       {answered}
       {playedShare < 1 && <p class="answer late">The simulator is catching up: {Math.round(100 * playedShare)} %</p>}
-      {asked.isAsking && asked.question === null && <p class="answer late">Previewing the change …</p>}
+      {asked.progress !== null && asked.question === null && <Progress text={asked.progress} />}
+      {asked.failure !== null && <FailureDialog failure={asked.failure} close={asked.dismiss} />}
       {asked.question !== null && (
-        <ChangeDialog question={asked.question} options={view.options} propose={propose} answer={asked.answer} />
+        <ChangeDialog question={asked.question} options={view.options} propose={asked.propose} answer={asked.answer} />
       )}
       <Help dialog={help} isLive={isLive} mayChange={mayChange} />
     </>
+  );
+}
+
+/** As a popover it is above an editor's dialog, which stays open until its change is made. */
+function Progress({ text }: { text: string }) {
+  const element = useRef<HTMLParagraphElement>(null);
+  useEffect(() => element.current?.showPopover(), []);
+  return (
+    <p ref={element} popover="manual" role="status" class="answer late">
+      {text}
+    </p>
   );
 }
 
@@ -236,13 +268,19 @@ function Idle({
   );
 }
 
-/** Returns the resources by the node that runs them, or by null if they run nowhere. Those with a fault come first. */
+/** Returns the resources by the nodes that they are on, or by null if they run nowhere. Those with a fault come first. */
 function byNode(services: readonly ServiceView[]): ReadonlyMap<string | null, readonly ServiceView[]> {
   const places = new Map<string | null, ServiceView[]>();
   for (const service of services) {
-    const here = places.get(service.runsOn);
-    if (here === undefined) places.set(service.runsOn, [service]);
-    else here.push(service);
+    const { runsOn, arrivesOn, state } = service;
+    const nodes = new Set([runsOn ?? arrivesOn, arrivesOn ?? runsOn]);
+    // An unmanaged resource may be running anywhere, so only the list has it.
+    if (state === 'ignored') nodes.delete(null);
+    for (const node of nodes) {
+      const here = places.get(node);
+      if (here === undefined) places.set(node, [service]);
+      else here.push(service);
+    }
   }
   places.get(null)?.sort((a, b) => gradeOf(a) - gradeOf(b));
   return places;
@@ -276,14 +314,14 @@ function paceKeys(pace: Pace): Record<string, () => void> {
 function isThere(view: View | null, choice: Choice): boolean {
   if (view === null || choice === null) return false;
   if ('sid' in choice) return view.services.some(({ sid }) => sid === choice.sid);
-  return view.nodes.some(({ nodeId }) => nodeId === choice.nodeId);
+  return view.nodes.some(({ name }) => name === choice.node);
 }
 
 function neighbour(view: View | null, chosen: NodeView | undefined, by: number): Choice {
   const nodes = view?.nodes ?? [];
   const at = chosen === undefined ? (by > 0 ? -1 : 0) : nodes.indexOf(chosen);
   const next = nodes.at((at + by + nodes.length) % Math.max(1, nodes.length));
-  return next === undefined ? null : { nodeId: next.nodeId };
+  return next === undefined ? null : { node: next.name };
 }
 
 function breakingKeys(node: NodeView, send: Send): Record<string, () => void> {

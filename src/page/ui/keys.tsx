@@ -23,7 +23,7 @@ export function Help({
 }) {
   const keys = [
     ...(isLive ? [] : timeHelp),
-    ['/', 'search the resources, if there are many'],
+    ['/', 'search the resources'],
     ['← →', 'select a node'],
     ...(isLive ? [] : nodeHelp),
     ...(mayChange ? [['M', 'start or end the maintenance of the selected node']] : []),
@@ -66,6 +66,6 @@ export function useKeys(keys: Readonly<Record<string, () => void>>): void {
 
 /** Returns a selector of the elements that need this key for themselves. */
 function otherKeys(key: string): string {
-  const typing = 'input, select, textarea, dialog[open]';
-  return key === ' ' ? `${typing}, button, summary` : typing;
+  const typing = 'input:not([type=checkbox]), select, textarea, dialog[open]';
+  return key === ' ' ? `${typing}, input, button, summary` : typing;
 }

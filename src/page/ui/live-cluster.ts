@@ -1,16 +1,15 @@
 /** Follows a live cluster, and asks its agent for changes. */
 
+import type { ListPreview } from '../../control/changes/cluster-changes.js';
 import type { Mutation } from '../../control/changes/table.js';
-import type { AgentDescription, History } from '../../control/control.js';
 import type { Preview } from '../../core/explain/preview.js';
-import type { Incident } from '../../incidents/story.js';
-import type { AgentEvent } from '../../status/report.js';
-import { type LiveState, liveView, withOutagesOf } from '../live.js';
+import type { AgentEvent, LossReport } from '../../status/report.js';
+import { type LiveState, liveView, lostNodes, withOutagesOf } from '../live.js';
+import { combined } from '../previews.js';
 import { requestOf } from '../requests.js';
 import { done, type FromSimulator, type Reply } from '../simulator/messages.js';
-import type { Catalogue } from './forms/add-form.js';
-import type { IncidentSource } from './overview/incidents.js';
-import type { Server } from './server.js';
+import type { Subject } from '../view.js';
+import { type Connection, get } from './host.js';
 import type { Send } from './simulator.js';
 
 const pollIntervalMs = 1_000;
@@ -18,8 +17,8 @@ const pollIntervalMs = 1_000;
 const freshMs = 5_000;
 const mostEvents = 2_048;
 
-export function followCluster(server: Server, receive: (message: FromSimulator) => void): Send {
-  let sid: string | null = null;
+export function followCluster(connection: Connection, receive: (message: FromSimulator) => void): Send {
+  let subject: Subject = { sid: null, node: null };
   let agent = '';
   let events: readonly AgentEvent[] = [];
   /** By the wall clock, which keeps running while the computer sleeps. */
@@ -27,6 +26,7 @@ export function followCluster(server: Server, receive: (message: FromSimulator) 
   let last: LiveState | null = null;
   /** Why the last poll failed. */
   let failure: string | null = null;
+  const forecasts = new Forecasts(connection);
 
   /** Polls sequentially, so that no event is processed twice and no older answer replaces a newer one. */
   let polled = Promise.resolve();
@@ -40,8 +40,19 @@ export function followCluster(server: Server, receive: (message: FromSimulator) 
 
   async function pollOnce(): Promise<void> {
     const after = events.at(-1)?.number ?? 0;
-    const query = new URLSearchParams({ after: String(after), ...(sid === null ? {} : { explain: sid }) });
-    const { history, ...state } = (await server.ask('GET', `/cluster?${query}`)) as LiveState & { history: History };
+    const { sid, node } = subject;
+    const [status, { isAdmin }, { rules }, { groups }, { tasks }, history, explanation, configuration] =
+      await Promise.all([
+        get(connection, '/v1/status'),
+        get(connection, '/v1/access'),
+        get(connection, '/v1/rules'),
+        get(connection, '/v1/groups'),
+        get(connection, '/v1/tasks'),
+        get(connection, '/v1/history', '', `after=${after}`),
+        // The resource may have been removed.
+        sid === null ? null : get(connection, '/v1/resources/{sid}/explanation', sid).catch(() => null),
+        sid === null ? null : get(connection, '/v1/resources/{sid}', sid).catch(() => null),
+      ]);
     if (history.agent !== agent) {
       agent = history.agent;
       events = [];
@@ -51,7 +62,9 @@ export function followCluster(server: Server, receive: (message: FromSimulator) 
     events = [...events, ...history.events].slice(-mostEvents);
     heardMs = Date.now();
     failure = null;
-    last = { ...state, events, outages: withOutagesOf(state.status, last?.outages ?? []) };
+    const losses = forecasts.of([...lostNodes(status), ...(node === null ? [] : [node])]);
+    const outages = withOutagesOf(status, last?.outages ?? []);
+    last = { status, isAdmin, rules, groups, tasks, losses, events, outages, explanation, configuration };
     receive({ type: 'view', view: liveView(last) });
   }
 
@@ -59,7 +72,7 @@ export function followCluster(server: Server, receive: (message: FromSimulator) 
   function showAge(): void {
     const ageMs = Date.now() - heardMs;
     if (failure === null && ageMs < freshMs) return;
-    const why = failure ?? 'The agent is slow to answer.';
+    const why = failure ?? 'The node may be down or unreachable, or its agent is slow to answer.';
     if (last !== null) receive({ type: 'view', view: liveView(last, { ageMs, why }) });
     else if (failure !== null) receive({ type: 'answer', isRefused: true, text: failure });
   }
@@ -71,17 +84,10 @@ export function followCluster(server: Server, receive: (message: FromSimulator) 
     }
   }
 
-  const ask = (mutation: Mutation, isPreview: boolean): Promise<unknown> =>
-    server.ask('POST', '/change', { ...requestOf(mutation), isPreview });
-
   async function change(mutation: Mutation): Promise<Reply> {
-    const { warnings } = (await ask(mutation, false)) as { readonly warnings: readonly string[] };
+    const { path, body } = requestOf(mutation);
+    const { warnings } = (await connection.request('POST', path, body)) as Pick<Reply, 'warnings'>;
     return { ...done, warnings };
-  }
-
-  async function retry(failed: string): Promise<Reply> {
-    await server.ask('POST', '/retry', { sid: failed });
-    return done;
   }
 
   function reply(id: number, answered: Promise<Reply>): void {
@@ -93,35 +99,56 @@ export function followCluster(server: Server, receive: (message: FromSimulator) 
   void follow();
   setInterval(showAge, pollIntervalMs);
   return (message) => {
-    if (message.type === 'explain' && sid !== message.sid) {
-      sid = message.sid;
+    if (message.type === 'explain') {
+      subject = message.subject;
       void queuePoll();
     }
-    if (message.type === 'preview') {
-      const preview = ask(message.mutation, true).then((answer) => ({ ...done, preview: answer as Preview }));
-      reply(message.id, preview);
-    }
+    if (message.type === 'preview')
+      reply(
+        message.id,
+        previewOf(connection, message.mutations).then((preview) => ({ ...done, preview })),
+      );
     if (message.type === 'change') reply(message.id, change(message.mutation).finally(queuePoll));
-    if (message.type === 'retry') reply(message.id, retry(message.sid).finally(queuePoll));
   };
 }
 
-export function catalogueOf(server: Server): Catalogue {
-  return {
-    names: async () => ((await server.ask('GET', '/agents')) as { readonly agents: readonly string[] }).agents,
-    describe: async (agent) =>
-      (await server.ask('GET', `/agents?${new URLSearchParams({ name: agent })}`)) as AgentDescription,
-  };
+async function previewOf(connection: Connection, mutations: readonly Mutation[]): Promise<ListPreview> {
+  const changes = mutations.map(requestOf);
+  // Each addition is previewed by the node that has the guest.
+  const isList = mutations.length > 1 && mutations.every(({ path }) => path !== '/v1/resources');
+  if (isList) return (await connection.request('POST', '/v1/preview', { changes })) as ListPreview;
+  const previews: (Preview | Error)[] = [];
+  for (const { path, body } of changes)
+    previews.push(
+      (await connection.request('POST', `${path}?dry-run=1`, body).catch((error) => error)) as Preview | Error,
+    );
+  return combined(previews);
 }
 
-export function incidentSourceOf(server: Server): IncidentSource {
-  return {
-    since: async (sinceMs) => {
-      const query = new URLSearchParams({ since: String(Math.max(0, Math.floor(sinceMs))) });
-      return ((await server.ask('GET', `/incidents?${query}`)) as { readonly incidents: readonly Incident[] })
-        .incidents;
-    },
-    acknowledge:
-      server.kind === 'live' ? async (ids) => void (await server.ask('POST', '/acknowledge', { ids })) : null,
-  };
+/** A forecast takes seconds in a large cluster, so no poll waits for one. */
+class Forecasts {
+  readonly #connection: Connection;
+  readonly #known = new Map<string, { loss: LossReport | null; dueMs: number }>();
+
+  constructor(connection: Connection) {
+    this.#connection = connection;
+  }
+
+  /** Returns those that have arrived, and asks for those that are due. */
+  of(nodes: readonly string[]): LossReport[] {
+    for (const node of this.#known.keys()) if (!nodes.includes(node)) this.#known.delete(node);
+    for (const node of nodes) void this.#refresh(node);
+    return [...this.#known.values()].flatMap(({ loss }) => loss ?? []);
+  }
+
+  async #refresh(node: string): Promise<void> {
+    const known = this.#known.get(node) ?? { loss: null, dueMs: 0 };
+    this.#known.set(node, known);
+    const askedMs = Date.now();
+    if (askedMs < known.dueMs) return;
+    known.dueMs = Number.POSITIVE_INFINITY;
+    known.loss = await get(this.#connection, '/v1/nodes/{node}/loss', node).catch(() => null);
+    // The agent spends at most a tenth of its time on this.
+    known.dueMs = askedMs + Math.max(3 * pollIntervalMs, 10 * (Date.now() - askedMs));
+  }
 }

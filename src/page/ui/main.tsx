@@ -1,7 +1,10 @@
+/** The page as one file: the simulator, or a live cluster if `holdfast ui` serves it. */
+
 import { render } from 'preact';
 import { App } from './app.js';
-import { catalogueOf, followCluster, incidentSourceOf } from './live-cluster.js';
-import { connect } from './server.js';
+import { hashAddress } from './host.js';
+import { followCluster } from './live-cluster.js';
+import { connect, connectionOf } from './server.js';
 import { startSimulator } from './simulator.js';
 
 const place = document.getElementById('app');
@@ -12,29 +15,17 @@ function show(page: preact.VNode): void {
 
 connect().then(
   (server) => {
-    if (server === null || server.kind === 'simulator') {
-      show(
-        <App
-          isLive={false}
-          hasLinks={server === null}
-          mayChange
-          catalogue={null}
-          diary={null}
-          start={(receive) => startSimulator(server, receive)}
-        />,
-      );
-    } else {
-      show(
-        <App
-          isLive
-          hasLinks={false}
-          mayChange={server.kind === 'live'}
-          catalogue={server.kind === 'live' ? catalogueOf(server) : null}
-          diary={incidentSourceOf(server)}
-          start={(receive) => followCluster(server, receive)}
-        />,
-      );
-    }
+    const connection = server === null || server.kind === 'simulator' ? null : connectionOf(server);
+    show(
+      <App
+        connection={connection}
+        address={hashAddress}
+        hasLinks={server === null}
+        start={(receive) =>
+          connection === null ? startSimulator(server, receive) : followCluster(connection, receive)
+        }
+      />,
+    );
   },
   (error: Error) => show(<main class="empty">{error.message}</main>),
 );

@@ -1,7 +1,9 @@
 /** The connection to the command that serves the page, `holdfast ui` or `holdfast simulate --ui`. */
 
+import { type Connection, messageIn } from './host.js';
+
 /** Longer than the server waits for the agent. */
-const patienceMs = 40_000;
+const patienceMs = 140_000;
 
 export interface Server {
   readonly kind: 'simulator' | 'live' | 'live read-only';
@@ -30,6 +32,11 @@ export async function connect(): Promise<Server | null> {
   return { kind, ask: (method, path, body) => call(method, `/api${path}`, { authorization }, body) };
 }
 
+export function connectionOf({ kind, ask }: Server): Connection {
+  const howToChange = "To make changes, start 'holdfast ui --allow-changes' as root.";
+  return { request: ask, allowsChanges: kind === 'live', howToChange, links: null };
+}
+
 async function call(
   method: string,
   path: string,
@@ -42,12 +49,11 @@ async function call(
   const response = await fetch(path, { method, headers: { ...type, ...headers }, signal, ...sent }).catch(() => {
     throw new Error(
       signal.aborted
-        ? 'The command that serves this page does not answer: restart it, and open its new link.'
-        : 'The command that serves this page has exited: start it again, and open its new link.',
+        ? 'The command that serves this page does not answer.'
+        : 'The command that serves this page has exited, or its node is unreachable.',
     );
   });
   const answer: unknown = await response.json();
   if (response.ok) return answer;
-  const { error } = answer as { readonly error?: { readonly message: string } };
-  throw new Error(error?.message ?? `the request failed (${response.status})`);
+  throw new Error(messageIn(answer) ?? `the request failed (${response.status})`);
 }

@@ -4,15 +4,10 @@ import { useEffect, useMemo, useState } from 'preact/hooks';
 import type { AgentDescription } from '../../../control/control.js';
 import { changeFrom } from '../../entered-settings.js';
 import type { View } from '../../view.js';
+import { type Connection, get } from '../host.js';
 import type { Propose } from './changes.js';
 import { ChoiceField, fieldOf, NodeField, submitting } from './forms.js';
 import { ParameterFields, SettingFields, Touched } from './resource-fields.js';
-
-/** Knows the resource agents of the node that the page queries. Rejects with a message for the user. */
-export interface Catalogue {
-  names(): Promise<readonly string[]>;
-  describe(agent: string): Promise<AgentDescription>;
-}
 
 const typeNames: Readonly<Record<string, string>> = {
   vm: 'VM',
@@ -25,15 +20,15 @@ const nameExamples: Readonly<Record<string, string>> = { vm: '100', ct: 'web', u
 interface AddFormProps {
   readonly view: View;
   readonly propose: Propose;
-  readonly catalogue: Catalogue | null;
+  readonly connection: Connection | null;
 }
 
-export function AddForm({ view, propose, catalogue }: AddFormProps) {
+export function AddForm({ view, propose, connection }: AddFormProps) {
   const [type, setType] = useState('');
   const [agent, setAgent] = useState('');
   const [problem, setProblem] = useState('');
   const touched = useMemo(() => new Touched(), []);
-  const description = useDescription(agent, catalogue);
+  const description = useDescription(agent, connection);
   const chooseAgent = (name: string): void => {
     // Another agent may give the same name another meaning.
     touched.parameters.clear();
@@ -85,7 +80,7 @@ export function AddForm({ view, propose, catalogue }: AddFormProps) {
           </option>
         ))}
       </ChoiceField>
-      {type === 'ocf' && catalogue !== null && <AgentField catalogue={catalogue} choose={chooseAgent} />}
+      {type === 'ocf' && connection !== null && <AgentField connection={connection} choose={chooseAgent} />}
       <label>
         Name <input name="name" required placeholder={nameExamples[type] ?? ''} />
       </label>
@@ -96,7 +91,7 @@ export function AddForm({ view, propose, catalogue }: AddFormProps) {
         <SettingFields groups={view.groups} configuration={null} />
         {view.isLive && (
           <label class="check">
-            <input type="checkbox" name="fix" /> Fix what prevents it on this node, such as autostart at boot
+            <input type="checkbox" name="fix" /> Fix what prevents it, such as autostart at boot
           </label>
         )}
       </details>
@@ -106,11 +101,14 @@ export function AddForm({ view, propose, catalogue }: AddFormProps) {
   );
 }
 
-function AgentField({ catalogue, choose }: { catalogue: Catalogue; choose: (agent: string) => void }) {
+function AgentField({ connection, choose }: { connection: Connection; choose: (agent: string) => void }) {
   const [names, setNames] = useState<readonly string[] | string>([]);
   useEffect(() => {
-    catalogue.names().then(setNames, (error: Error) => setNames(error.message));
-  }, [catalogue]);
+    get(connection, '/v1/agents').then(
+      ({ agents }) => setNames(agents),
+      (error: Error) => setNames(error.message),
+    );
+  }, [connection]);
   if (typeof names === 'string') return <p class="notable">{names}</p>;
   const providers = [...new Set(names.map((name) => name.split(':')[1] ?? ''))];
   return (
@@ -133,18 +131,19 @@ function AgentField({ catalogue, choose }: { catalogue: Catalogue; choose: (agen
 /** The description that an agent gives of itself, why it gives none, or null while it is being queried. */
 type Description = AgentDescription | string | null;
 
-export function useDescription(agent: string, catalogue: Catalogue | null): Description {
+export function useDescription(agent: string, connection: Connection | null): Description {
   const [known, setKnown] = useState<{ readonly agent: string; readonly description: Description } | null>(null);
   useEffect(() => {
     let isWanted = agent !== '';
     const show = (description: Description): void => {
       if (isWanted) setKnown({ agent, description });
     };
-    if (isWanted) catalogue?.describe(agent).then(show, (error: Error) => show(error.message));
+    if (isWanted && connection !== null)
+      get(connection, '/v1/agents/{agent}', agent).then(show, (error: Error) => show(error.message));
     return () => {
       isWanted = false;
     };
-  }, [agent, catalogue]);
+  }, [agent, connection]);
   return known?.agent === agent ? known.description : null;
 }
 

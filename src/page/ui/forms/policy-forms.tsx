@@ -2,10 +2,12 @@
 
 import type { ComponentChildren } from 'preact';
 import { useState } from 'preact/hooks';
-import { splitList } from '../../../core/state/settings.js';
+import type { Group, Rule } from '../../../core/state/cluster-state.js';
+import { groupFlags, nodesText, ruleText } from '../../../status/policies.js';
 import type { View } from '../../view.js';
 import type { Propose } from './changes.js';
-import { ChoiceField, fieldOf, NodeField, submitting } from './forms.js';
+import { GroupEditor } from './group-editor.js';
+import { RuleEditor } from './rule-editor.js';
 
 interface PolicyProps {
   readonly view: View;
@@ -14,127 +16,101 @@ interface PolicyProps {
 }
 
 export function Rules({ view, propose }: PolicyProps) {
-  return (
-    <Policies
-      title="Rules"
-      items={view.rules.map(({ id, text }) => ({ name: id, text }))}
-      remove={propose && ((id) => propose({ path: '/v1/rules/{rule}/remove', name: id, body: {} }))}
-    >
-      {propose && <RuleForm view={view} propose={propose} />}
-    </Policies>
-  );
-}
-
-export function Groups({ view, propose }: PolicyProps) {
-  return (
-    <Policies
-      title="Groups"
-      items={view.groups}
-      remove={propose && ((name) => propose({ path: '/v1/groups/{group}/remove', name, body: {} }))}
-    >
-      {propose && <GroupForm view={view} propose={propose} />}
-    </Policies>
-  );
-}
-
-interface PoliciesProps {
-  readonly title: string;
-  readonly items: readonly { readonly name: string; readonly text: string }[];
-  readonly remove: ((name: string) => void) | null;
-  readonly children: ComponentChildren;
-}
-
-function Policies({ title, items, remove, children }: PoliciesProps) {
+  const [edited, edit] = useState<Rule | 'new' | null>(null);
   return (
     <details>
-      <summary>
-        {title} ({items.length})
-      </summary>
+      <summary>Rules ({view.rules.length})</summary>
       <ul class="rules">
-        {items.map(({ name, text }) => (
-          <li key={name}>
-            {text}{' '}
-            {remove !== null && (
-              <button type="button" class="quiet" aria-label={`Remove: ${text}`} onClick={() => remove(name)}>
-                Remove
-              </button>
-            )}
-          </li>
+        {view.rules.map(({ rule, dropped, warnings }) => (
+          <Policy
+            key={rule.id}
+            name={rule.id}
+            kind="rule"
+            comment={rule.comment}
+            edit={propose && (() => edit(rule))}
+            remove={() => propose?.({ path: '/v1/rules/{rule}/remove', name: rule.id, body: {} })}
+          >
+            {ruleText(rule)}
+            {rule.disabled && <span class="notable"> (disabled)</span>}
+            {dropped !== null && <span class="bad"> Not in force: {dropped}</span>}
+            {warnings.map((text) => (
+              <span key={text} class="notable">
+                {' '}
+                {text}
+              </span>
+            ))}
+          </Policy>
         ))}
       </ul>
-      {children}
+      {propose && (
+        <button type="button" onClick={() => edit('new')}>
+          Add a rule
+        </button>
+      )}
+      {propose && edited && (
+        <RuleEditor view={view} rule={edited === 'new' ? null : edited} propose={propose} close={() => edit(null)} />
+      )}
     </details>
   );
 }
 
-const ruleKinds = {
-  together: 'stay together',
-  apart: 'keep apart',
-  should: 'should run on',
-  must: 'must run on',
-  avoid: 'should not run on',
-} as const;
-
-function RuleForm({ view, propose }: { view: View; propose: Propose }) {
-  const [kind, setKind] = useState('');
-  const needsNode = kind !== '' && kind !== 'together' && kind !== 'apart';
+export function Groups({ view, propose }: PolicyProps) {
+  const [edited, edit] = useState<Group | 'new' | null>(null);
   return (
-    <form
-      onSubmit={submitting((form) => {
-        const resources = splitList(fieldOf(form, 'resources'));
-        const ids = view.rules.map(({ id }) => Number(id.slice(1)) || 0);
-        const id = `r${Math.max(0, ...ids) + 1}`;
-        const affinity = kind === 'apart' || kind === 'avoid' ? 'negative' : 'positive';
-        const clear = (): void => {
-          form.reset();
-          setKind('');
-        };
-        if (needsNode) {
-          const nodes = [{ name: fieldOf(form, 'node'), priority: 0 }];
-          const options = { resources, nodes, affinity, ...(kind === 'must' ? { strict: true } : {}) } as const;
-          propose({ path: '/v1/rules', name: '', body: { type: 'node-affinity', id, ...options } }, clear);
-        } else {
-          propose({ path: '/v1/rules', name: '', body: { type: 'resource-affinity', id, resources, affinity } }, clear);
-        }
-      })}
-    >
-      <label>
-        Resources <input name="resources" required placeholder={view.isLive ? 'ocf:web ocf:db' : 'vm:101 vm:102'} />
-      </label>
-      <ChoiceField label="Rule" name="kind" none="choose a rule" onChoice={setKind}>
-        {Object.entries(ruleKinds).map(([each, text]) => (
-          <option key={each} value={each}>
-            {text}
-          </option>
+    <details>
+      <summary>Groups ({view.groups.length})</summary>
+      <ul class="rules">
+        {view.groups.map((group) => (
+          <Policy
+            key={group.name}
+            name={group.name}
+            kind="group"
+            comment={group.comment}
+            edit={propose && (() => edit(group))}
+            remove={() => propose?.({ path: '/v1/groups/{group}/remove', name: group.name, body: {} })}
+          >
+            {[nodesText(group.nodes), ...groupFlags(group)].join(', ')}
+          </Policy>
         ))}
-      </ChoiceField>
-      {needsNode && <NodeField nodes={view.nodes} />}
-      <button type="submit">Add</button>
-    </form>
+      </ul>
+      {propose && (
+        <button type="button" onClick={() => edit('new')}>
+          Add a group
+        </button>
+      )}
+      {propose && edited && (
+        <GroupEditor view={view} group={edited === 'new' ? null : edited} propose={propose} close={() => edit(null)} />
+      )}
+    </details>
   );
 }
 
-/** A group with one preferred node, or with one that its resources never leave. The command line has all settings. */
-function GroupForm({ view, propose }: { view: View; propose: Propose }) {
+interface PolicyItemProps {
+  readonly name: string;
+  readonly kind: 'rule' | 'group';
+  readonly comment: string;
+  /** Null if the page is read-only. */
+  readonly edit: (() => void) | null;
+  readonly remove: () => void;
+  readonly children: ComponentChildren;
+}
+
+function Policy({ name, kind, comment, edit, remove, children }: PolicyItemProps) {
   return (
-    <form
-      onSubmit={submitting((form) => {
-        const nodes = [{ name: fieldOf(form, 'node'), priority: 1 }];
-        const restricted = fieldOf(form, 'restricted') !== '';
-        propose({ path: '/v1/groups', name: '', body: { name: fieldOf(form, 'name'), nodes, restricted } }, () =>
-          form.reset(),
-        );
-      })}
-    >
-      <label>
-        Name <input name="name" required placeholder="web" />
-      </label>
-      <NodeField nodes={view.nodes} />
-      <label class="check">
-        <input type="checkbox" name="restricted" /> only there
-      </label>
-      <button type="submit">Add</button>
-    </form>
+    <li>
+      <b>{name}</b>: {children}
+      {comment !== '' && <small>{comment}</small>}
+      {edit !== null && (
+        <span class="actions">
+          <button type="button" class="link" aria-label={`Edit the ${kind} ${name}`} onClick={edit}>
+            Edit
+          </button>
+          <button type="button" class="link" aria-label={`Remove the ${kind} ${name}`} onClick={remove}>
+            Remove
+          </button>
+        </span>
+      )}
+    </li>
   );
 }
 

@@ -1,9 +1,10 @@
-/** The bar at the top: the leader, the time, and in the simulator its speed. */
+/** The bar at the top: the cluster, the node that serves the page, the leader, the time, and in the simulator its speed. */
 
 import { counted } from '../../../core/text.js';
 import { firstCluster, type Speed } from '../../simulator/messages.js';
 import { timeText } from '../../text/times.js';
-import type { View } from '../../view.js';
+import type { NodeView, View } from '../../view.js';
+import type { Connection, NodeLinks } from '../host.js';
 import { restart } from '../panels/simulated-run.js';
 import type { Send } from '../simulator.js';
 
@@ -27,6 +28,8 @@ export interface Pace {
 
 interface BarProps {
   readonly view: View;
+  /** Null in the simulator. */
+  readonly connection: Connection | null;
   readonly mayChange: boolean;
   /** Null in a live cluster. */
   readonly pace: Pace | null;
@@ -34,12 +37,13 @@ interface BarProps {
   readonly help: () => void;
 }
 
-export function Bar({ view, mayChange, pace, send, help }: BarProps) {
-  const { leader, votes, silence, isLive } = view;
+export function Bar({ view, connection, mayChange, pace, send, help }: BarProps) {
+  const { leader, votes, silence } = view;
   return (
     <header>
       <h1>
-        Holdfast <span>{isLive ? (mayChange ? 'Cluster' : 'Cluster, read-only') : 'Simulator'}</span>
+        {connection === null ? 'Holdfast' : `Cluster ${view.cluster ?? ''}`}{' '}
+        <span>{connection === null ? 'Simulator' : `on ${view.local ?? 'this node'}`}</span>
       </h1>
       <p class="state">
         {silence !== null
@@ -47,7 +51,9 @@ export function Bar({ view, mayChange, pace, send, help }: BarProps) {
           : leader === null
             ? 'No leader'
             : `${votes.present} of ${counted(votes.expected, 'vote')}, leader ${leader}`}
+        {connection !== null && !mayChange && `. Read-only. ${connection.howToChange}`}
       </p>
+      {connection?.links && <OtherNodes view={view} links={connection.links} lead="Open on" />}
       {pace !== null && <PaceButtons pace={pace} send={send} />}
       <button type="button" aria-label="Keys" title="Keys (?)" onClick={help}>
         ?
@@ -57,6 +63,26 @@ export function Bar({ view, mayChange, pace, send, help }: BarProps) {
         {timeText(view, view.nowMs)}
       </time>
     </header>
+  );
+}
+
+/** Beyond this, links would fill the bar. One node that is up is enough. */
+const mostLinks = 4;
+
+/** Cockpit hides the page once it has lost its connection, so the links are always shown. */
+export function OtherNodes({ view: { nodes, local }, links, lead }: { view: View; links: NodeLinks; lead: string }) {
+  const isDown = ({ phase, isUnreachable }: NodeView): boolean => phase === 'proved' || isUnreachable === true;
+  const others = nodes.filter(({ name }) => name !== local).sort((a, b) => Number(isDown(a)) - Number(isDown(b)));
+  if (others.length === 0) return null;
+  return (
+    <p class="other-nodes">
+      {lead}
+      {others.slice(0, mostLinks).map(({ name }) => (
+        <a key={name} href={links.pageOf(name, local)} target="_top">
+          {name}
+        </a>
+      ))}
+    </p>
   );
 }
 

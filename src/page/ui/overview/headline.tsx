@@ -1,18 +1,16 @@
 /** The sentence at the top of the page, with everything that must always be shown. */
 
 import { useRef } from 'preact/hooks';
-import { counted } from '../../../core/text.js';
+import { counted, list } from '../../../core/text.js';
 import type { View } from '../../view.js';
+import type { Connection } from '../host.js';
 import type { Send } from '../simulator.js';
+import { OtherNodes } from './bar.js';
 import { breakPart } from './node-card.js';
 
-export function Headline({
-  view: { story, nodes, warnings, mutedWarnings, incidents },
-  send,
-}: {
-  view: View;
-  send: Send;
-}) {
+export function Headline({ view, connection, send }: { view: View; connection: Connection | null; send: Send }) {
+  const { story, nodes, warnings, mutedWarnings, incidents, verdict, silence, local } = view;
+  const others = nodes.flatMap(({ name }) => (name === local ? [] : name));
   const { headline, more, offer } = story;
   const accept = (): void => {
     if (offer?.part === 'switch') send({ type: 'act', fault: { kind: 'switch', works: true } });
@@ -28,7 +26,12 @@ export function Headline({
   return (
     <>
       <section class="story">
-        <h2>{headline}</h2>
+        <h2 tabIndex={-1}>{headline}</h2>
+        {silence === null && (
+          <p class={`verdict ${verdict.mark.toLowerCase()}`}>
+            <b>{verdict.mark}</b> {!headline.toLowerCase().endsWith(verdict.text.toLowerCase()) && verdict.text}
+          </p>
+        )}
         <p>
           {more}{' '}
           {offer && (
@@ -41,6 +44,12 @@ export function Headline({
             </>
           )}
         </p>
+        {silence !== null && connection?.links && (
+          <OtherNodes view={view} links={connection.links} lead="Continue on" />
+        )}
+        {silence !== null && !connection?.links && others.length > 0 && (
+          <p>Run 'holdfast ui' again, here or on another node: {list(others)}.</p>
+        )}
         <Announcement text={headline} />
       </section>
       {notices.length > 0 && (

@@ -4,28 +4,23 @@ import { useState } from 'preact/hooks';
 import type { Incident } from '../../../incidents/story.js';
 import { timeText } from '../../text/times.js';
 import type { View } from '../../view.js';
-
-/** The incidents that the cluster remembers. */
-export interface IncidentSource {
-  /** Oldest first. */
-  readonly since: (sinceMs: number) => Promise<readonly Incident[]>;
-  /** Null if this page is read-only. */
-  readonly acknowledge: ((ids: readonly string[]) => Promise<void>) | null;
-}
+import { type Connection, get } from '../host.js';
 
 const dayMs = 86_400_000;
 
-export function Incidents({ view, diary }: { view: View; diary: IncidentSource }) {
+export function Incidents({ view, connection, mayChange }: { view: View; connection: Connection; mayChange: boolean }) {
   const [all, setAll] = useState<readonly Incident[] | string | null>(null);
   /** The next view still lacks an acknowledgement that was just made. */
   const [done, setDone] = useState<readonly string[]>([]);
-  const { acknowledge } = diary;
   const unseen = view.incidents.filter(({ id }) => !done.includes(id));
   const open = (): void => {
-    diary.since(view.nowMs - dayMs).then(setAll, (error: Error) => setAll(error.message));
+    get(connection, '/v1/incidents', '', `since=${Math.max(0, Math.floor(view.nowMs - dayMs))}`).then(
+      ({ incidents }) => setAll(incidents),
+      (error: Error) => setAll(error.message),
+    );
   };
   const see = (ids: readonly string[]): void => {
-    acknowledge?.(ids).then(
+    connection.request('POST', '/v1/incidents/acknowledge', { ids }).then(
       () => setDone([...done, ...ids]),
       (error: Error) => setAll(error.message),
     );
@@ -41,7 +36,7 @@ export function Incidents({ view, diary }: { view: View; diary: IncidentSource }
                 <b>{title}</b>
                 {outcome !== null && `; ${outcome}`}
               </p>
-              {acknowledge !== null && (
+              {mayChange && (
                 <button type="button" onClick={() => see([id])} aria-label={`Acknowledge: ${title}`}>
                   Acknowledge
                 </button>

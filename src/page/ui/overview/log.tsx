@@ -7,8 +7,7 @@ import type { Choice } from '../choice.js';
 const shownEntries = 60;
 
 export function Log({ view, choice, showAll }: { view: View; choice: Choice; showAll: () => void }) {
-  const name =
-    choice !== null && 'nodeId' in choice ? view.nodes.find(({ nodeId }) => nodeId === choice.nodeId)?.name : undefined;
+  const name = choice !== null && 'node' in choice ? choice.node : undefined;
   const sid = choice !== null && 'sid' in choice ? choice.sid : undefined;
   const isShown = (entry: View['log'][number]): boolean =>
     choice === null ||

@@ -2,6 +2,7 @@
 
 import type { Fault } from '../../../sim/faults.js';
 import { isBeingPowerFenced } from '../../text/fence-devices.js';
+import { rebootAdvice } from '../../text/power-off.js';
 import { kindOf } from '../../text/resources.js';
 import { seconds } from '../../text/times.js';
 import type { NodeView, Part, ServiceView } from '../../view.js';
@@ -76,7 +77,7 @@ export function Toggle({ text, label = text, isOn, isDead = false, act }: Toggle
 
 interface CardProps {
   readonly node: NodeView;
-  /** Those that run here. */
+  /** Those that run here, or are arriving. */
   readonly services: readonly ServiceView[];
   readonly isDense: boolean;
   readonly isOld: boolean;
@@ -91,20 +92,21 @@ interface CardProps {
 const mostChips = { large: 24, dense: 6 } as const;
 
 export function NodeCard({ node, services, isDense, isOld, choice, choose, list, send }: CardProps) {
-  const isChosen = choice !== null && 'nodeId' in choice && choice.nodeId === node.nodeId;
+  const isChosen = choice !== null && 'node' in choice && choice.node === node.name;
   const most = isDense ? mostChips.dense : mostChips.large;
   const isFull = services.length > most;
   const named = isFull ? services.filter((service) => kindOf(service) !== 'running').slice(0, most) : services;
   return (
     <article class={`node ${node.phase}${isChosen ? ' chosen' : ''}`} aria-label={node.name}>
-      <button type="button" class="title" aria-pressed={isChosen} onClick={() => choose({ nodeId: node.nodeId })}>
+      <button type="button" class="title" aria-pressed={isChosen} onClick={() => choose({ node: node.name })}>
         <strong>{node.name}</strong> {node.state}
       </button>
+      {!isOld && <RebootVerdict node={node} isBrief={isDense} />}
       {!isOld && !(isDense && node.phase === 'held') && <Lease node={node} services={services.length} />}
       <ul class="chips" aria-label={`Resources on ${node.name}`}>
         {named.map((service) => (
           <li key={service.sid}>
-            <ServiceChip service={service} choice={choice} choose={choose} />
+            <ServiceChip service={service} node={node.name} choice={choice} choose={choose} />
           </li>
         ))}
         {isFull && (
@@ -123,6 +125,18 @@ export function NodeCard({ node, services, isDense, isOld, choice, choose, list,
         </div>
       )}
     </article>
+  );
+}
+
+/** Says whether a node in maintenance may be rebooted. */
+export function RebootVerdict({ node: { powerOff }, isBrief = false }: { node: NodeView; isBrief?: boolean }) {
+  if (powerOff === null) return null;
+  const { tone, text } = rebootAdvice(powerOff);
+  return (
+    <div class={`reboot ${tone}`}>
+      <b>{text}</b>
+      {!isBrief && [powerOff.answer, ...powerOff.warnings].map((line) => <p key={line}>{line}</p>)}
+    </div>
   );
 }
 

@@ -4,9 +4,11 @@ import { useMemo, useState } from 'preact/hooks';
 import { everything, found, type Kind, kindOf, kinds, placeOf, type Search, stateText } from '../../text/resources.js';
 import type { ServiceView, View } from '../../view.js';
 import type { Choice } from '../choice.js';
+import type { Propose } from '../forms/changes.js';
+import { GuestPicker } from '../forms/guest-picker.js';
+import type { Connection } from '../host.js';
+import { BulkActions } from './bulk-actions.js';
 
-/** With fewer resources, the node cards show them all at a glance. */
-export const fewServices = 12;
 /** Drawing thousands of rows every second would slow the page down. */
 const pageLength = 100;
 
@@ -16,11 +18,16 @@ interface ServiceListProps {
   readonly setSearch: (search: Search) => void;
   readonly choice: Choice;
   readonly choose: (choice: Choice) => void;
+  /** Null if the page is read-only. */
+  readonly propose: Propose | null;
+  /** Null in the simulator. */
+  readonly connection: Connection | null;
 }
 
-const columns = { name: 'Name', state: 'State', node: 'Node' } as const;
-
-export function ServiceList({ view: { nodes, services }, search, setSearch, choice, choose }: ServiceListProps) {
+export function ServiceList({ view, search, setSearch, choice, choose, propose, connection }: ServiceListProps) {
+  const { nodes, services } = view;
+  const [isPicking, setPicking] = useState(false);
+  const [marked, setMarked] = useState<ReadonlySet<string>>(new Set());
   const [shown, setShown] = useState(pageLength);
   const matching = useMemo(() => found(services, search), [services, search]);
   const counts = useMemo(() => countKinds(services), [services]);
@@ -28,8 +35,22 @@ export function ServiceList({ view: { nodes, services }, search, setSearch, choi
     setShown(pageLength);
     setSearch({ ...search, ...changed });
   };
+  // A resource that the search hides must not be changed unseen.
+  const checked = matching.filter(({ sid }) => marked.has(sid));
+  const mark = (some: readonly ServiceView[], isOn: boolean): void => {
+    const next = new Set(marked);
+    for (const { sid } of some) next[isOn ? 'add' : 'delete'](sid);
+    setMarked(next);
+  };
+  const heading = (by: Search['by'], title: string) => (
+    <th class={by === 'node' ? 'place' : by} aria-sort={search.by === by ? 'ascending' : 'none'}>
+      <button type="button" onClick={() => change({ by })}>
+        {title}
+      </button>
+    </th>
+  );
   return (
-    <section class="services" aria-label="Resources" id="services">
+    <section class="card services" aria-label="Resources" id="services">
       <div class="search">
         <h3>Resources</h3>
         <input
@@ -69,18 +90,34 @@ export function ServiceList({ view: { nodes, services }, search, setSearch, choi
             Show all
           </button>
         )}
+        {propose !== null && connection !== null && (
+          <button type="button" class="primary" onClick={() => setPicking(true)}>
+            Add VMs
+          </button>
+        )}
       </div>
+      {isPicking && propose !== null && connection !== null && (
+        <GuestPicker view={view} connection={connection} propose={propose} close={() => setPicking(false)} />
+      )}
       <div class="rows">
         <table>
           <thead>
             <tr>
-              {Object.entries(columns).map(([by, title]) => (
-                <th key={by} aria-sort={search.by === by ? 'ascending' : 'none'}>
-                  <button type="button" onClick={() => change({ by: by as Search['by'] })}>
-                    {title}
-                  </button>
+              {propose !== null && (
+                <th class="box">
+                  <span class="unseen">Checked</span>
+                  <input
+                    type="checkbox"
+                    aria-label="Check all that match"
+                    checked={checked.length > 0 && checked.length === matching.length}
+                    onChange={({ currentTarget }) => mark(matching, currentTarget.checked)}
+                  />
                 </th>
-              ))}
+              )}
+              {heading('name', 'Name')}
+              <th class="wide">Title and comment</th>
+              {heading('state', 'State')}
+              {heading('node', 'Node')}
               <th class="wide">Note</th>
             </tr>
           </thead>
@@ -91,6 +128,8 @@ export function ServiceList({ view: { nodes, services }, search, setSearch, choi
                 service={service}
                 isChosen={choice !== null && 'sid' in choice && choice.sid === service.sid}
                 choose={choose}
+                isChecked={propose && marked.has(service.sid)}
+                check={(isOn) => mark([service], isOn)}
               />
             ))}
           </tbody>
@@ -101,6 +140,9 @@ export function ServiceList({ view: { nodes, services }, search, setSearch, choi
           </button>
         )}
       </div>
+      {propose !== null && checked.length > 0 && (
+        <BulkActions nodes={nodes} checked={checked} propose={propose} clear={() => setMarked(new Set())} />
+      )}
     </section>
   );
 }
@@ -109,20 +151,40 @@ interface RowProps {
   readonly service: ServiceView;
   readonly isChosen: boolean;
   readonly choose: (choice: Choice) => void;
+  /** Null if the page is read-only. */
+  readonly isChecked: boolean | null;
+  readonly check: (isOn: boolean) => void;
 }
 
-function Row({ service, isChosen, choose }: RowProps) {
-  const { sid, detail, group } = service;
+function Row({ service, isChosen, choose, isChecked, check }: RowProps) {
+  const { sid, detail, group, title, comment } = service;
+  const about = [title, comment].filter(Boolean).join(' · ');
+  const note = detail ?? (group === null ? '' : `group ${group}`);
   return (
     <tr class={kindOf(service)} aria-selected={isChosen}>
-      <td>
+      {isChecked !== null && (
+        <td>
+          <input
+            type="checkbox"
+            aria-label={`Check ${sid}`}
+            checked={isChecked}
+            onChange={({ currentTarget }) => check(currentTarget.checked)}
+          />
+        </td>
+      )}
+      <td class="name">
         <button type="button" class="link" onClick={() => choose({ sid })}>
           {sid}
         </button>
+        <small class="narrow">{about}</small>
       </td>
-      <td class="state">{stateText(service)}</td>
+      <td class="wide wrapped">
+        {title || comment}
+        {title !== '' && comment !== '' && <small>{comment}</small>}
+      </td>
+      <td class="state wrapped">{stateText(service)}</td>
       <td>{placeOf(service)}</td>
-      <td class="wide muted">{detail ?? (group === null ? '' : `group ${group}`)}</td>
+      <td class="wide wrapped muted">{note}</td>
     </tr>
   );
 }

@@ -2,13 +2,13 @@
 
 import type { ComponentChildren } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
-import { list } from '../../../core/text.js';
+import { counted, list } from '../../../core/text.js';
 import { isBeingPowerFenced } from '../../text/fence-devices.js';
 import { shortLabel } from '../../text/labels.js';
 import { type LifeEvent, lifeOf } from '../../text/node-events.js';
 import { endOf } from '../../text/outage.js';
 import { timeText } from '../../text/times.js';
-import type { NodeView, Span, Start, View } from '../../view.js';
+import { isOn, type NodeView, type Span, type Start, type View } from '../../view.js';
 import { mostLargeCards } from './node-card.js';
 
 const ranges = [
@@ -47,7 +47,7 @@ export function TimeLine({ view, goTo }: { view: View; goTo: ((ms: number) => vo
   const { nodes, nowMs } = view;
   const isTall = nodes.length <= mostLargeCards;
   const lane = isTall ? (nodes.length <= 3 ? 92 : 70) : 20;
-  const left = isTall ? 82 : 56;
+  const left = isTall ? 96 : 56;
   const fromMs = Math.max(0, nowMs - presentShare * range.lengthMs);
   const x = (ms: number): number => left + ((ms - fromMs) / range.lengthMs) * (width - left);
   const y = (nodeId: number): number => top + (nodes.findIndex((node) => node.nodeId === nodeId) + 0.5) * lane;
@@ -61,7 +61,7 @@ export function TimeLine({ view, goTo }: { view: View; goTo: ((ms: number) => vo
   const firstMs = Math.ceil(fromMs / gridMs) * gridMs;
   const grid = Array.from({ length: Math.ceil(range.lengthMs / gridMs) }, (_, i) => firstMs + i * gridMs);
   return (
-    <section class="line" aria-label="Timeline">
+    <section class="card line" aria-label="Timeline">
       <div class="legend">
         <h3>Timeline</h3>
         <span class="held">{view.isLive ? 'online' : 'lease held'}</span>
@@ -115,7 +115,7 @@ export function TimeLine({ view, goTo }: { view: View; goTo: ((ms: number) => vo
               </text>
               {isTall && (
                 <text class="muted" x={0} y={y(nodeId) + 16}>
-                  {view.services.filter(({ runsOn }) => runsOn === name).length} running
+                  {counted(view.services.filter((service) => isOn(service, name)).length, 'resource')}
                 </text>
               )}
             </g>

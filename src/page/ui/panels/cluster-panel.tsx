@@ -3,31 +3,33 @@
 import { lifeOf } from '../../text/node-events.js';
 import { spansOfLoss } from '../../text/story.js';
 import type { NodeView, View } from '../../view.js';
-import { AddForm, type Catalogue } from '../forms/add-form.js';
-import type { Changes } from '../forms/changes.js';
+import { AddForm } from '../forms/add-form.js';
+import type { Propose } from '../forms/changes.js';
 import { OptionsForm } from '../forms/options-form.js';
 import { Groups, Rules, ShutdownPolicy } from '../forms/policy-forms.js';
+import type { Connection } from '../host.js';
 import { BmcPanel } from './bmc-panel.js';
+import { Diagnosis, FenceDevices } from './diagnosis.js';
 import { OutagePanel } from './outage-panel.js';
 import { NewCluster, Recording, type RunProps } from './simulated-run.js';
 
 interface ClusterPanelProps extends RunProps {
   readonly view: View;
   /** Null if the page is read-only. */
-  readonly changes: Changes | null;
-  readonly catalogue: Catalogue | null;
+  readonly propose: Propose | null;
+  /** Null in the simulator. */
+  readonly connection: Connection | null;
 }
 
-export function ClusterPanel({ view, changes, catalogue, ...run }: ClusterPanelProps) {
+export function ClusterPanel({ view, propose, connection, ...run }: ClusterPanelProps) {
   const lost = view.nodes.find(({ phase }) => phase === 'ending' || phase === 'lost' || phase === 'proved');
-  const propose = changes?.propose ?? null;
   return (
     <section class="panel">
       {lost !== undefined && !view.isShutDown && <Steps node={lost} view={view} />}
       {propose !== null && (
         <details>
-          <summary>Add a {view.isLive ? 'resource' : 'VM'}</summary>
-          <AddForm view={view} propose={propose} catalogue={catalogue} />
+          <summary>Add a {view.isLive ? 'resource by name' : 'VM'}</summary>
+          <AddForm view={view} propose={propose} connection={connection} />
         </details>
       )}
       <Rules view={view} propose={propose} />
@@ -36,11 +38,15 @@ export function ClusterPanel({ view, changes, catalogue, ...run }: ClusterPanelP
         <summary>When a node shuts down</summary>
         <ShutdownPolicy view={view} propose={propose} />
       </details>
-      {view.isLive && (
-        <details>
-          <summary>Cluster options</summary>
-          <OptionsForm options={view.options} propose={propose} />
-        </details>
+      {connection !== null && (
+        <>
+          <details>
+            <summary>Cluster options</summary>
+            <OptionsForm options={view.options} propose={propose} />
+          </details>
+          <FenceDevices view={view} />
+          <Diagnosis view={view} connection={connection} />
+        </>
       )}
       {view.shared !== null && (
         <>

@@ -1,9 +1,10 @@
 /** The selected node: its maintenance, what cannot leave it, what it depends on, and in the simulator the parts that can be broken. */
 
 import type { Mutation } from '../../../control/changes/table.js';
+import type { LossReport } from '../../../status/report.js';
 import type { NodeDetail, NodeView } from '../../view.js';
-import type { Changes } from '../forms/changes.js';
-import { partsInPanel, Switch } from '../overview/node-card.js';
+import type { Propose } from '../forms/changes.js';
+import { partsInPanel, RebootVerdict, Switch } from '../overview/node-card.js';
 import type { Send } from '../simulator.js';
 import { BmcOfNode } from './bmc-panel.js';
 import { DiskOfNode } from './outage-panel.js';
@@ -13,17 +14,21 @@ interface NodePanelProps {
   readonly node: NodeView;
   readonly nodeCount: number;
   /** Null if the page is read-only. */
-  readonly changes: Changes | null;
+  readonly propose: Propose | null;
+  /** Undefined until it has arrived. */
+  readonly loss: LossReport | undefined;
+  readonly isOld: boolean;
   readonly close: () => void;
   readonly send: Send;
 }
 
-export function NodePanel({ node, nodeCount, changes, close, send }: NodePanelProps) {
+export function NodePanel({ node, nodeCount, propose, loss, isOld, close, send }: NodePanelProps) {
   const { name, state, staying } = node;
   return (
     <section class="panel">
       <Title text={name} close={close} />
       <p>{state}</p>
+      {!isOld && <RebootVerdict node={node} />}
       {staying.length > 0 && (
         <>
           <h4>Cannot leave {name}</h4>
@@ -36,17 +41,14 @@ export function NodePanel({ node, nodeCount, changes, close, send }: NodePanelPr
           </ul>
         </>
       )}
-      {changes !== null && (
+      {propose !== null && (
         <p class="buttons">
-          <button type="button" aria-pressed={node.maintenance} onClick={() => changes.propose(otherMaintenance(node))}>
-            Maintenance
+          <button type="button" onClick={() => propose(otherMaintenance(node))}>
+            {node.maintenance ? 'End' : 'Start'} maintenance
           </button>
           {node.works !== null && <PowerButtons node={node} send={send} />}
         </p>
       )}
-      {node.details.map((detail) => (
-        <Detail key={detail.title} {...detail} />
-      ))}
       {node.works !== null && (
         <>
           <div class="switches">
@@ -59,11 +61,31 @@ export function NodePanel({ node, nodeCount, changes, close, send }: NodePanelPr
           <DiskOfNode node={node} send={send} />
         </>
       )}
+      {node.details.map((detail) => (
+        <Detail key={detail.title} {...detail} />
+      ))}
+      {loss !== undefined && loss.resources.length > 0 && <Forecast loss={loss} />}
     </section>
   );
 }
 
-function Detail({ title, lines }: NodeDetail) {
+/** The lines of `holdfast explain --without`. Those without a node come first. */
+function Forecast({ loss: { resources } }: { loss: LossReport }) {
+  const lines = resources
+    .toSorted((a, b) => Number(a.node !== null) - Number(b.node !== null))
+    .map(({ sid, node, reason }): NodeDetail['lines'][number] =>
+      node === null
+        ? { tone: 'bad', text: `${sid} finds no node: ${reason}` }
+        : { tone: 'plain', text: `${sid} to ${node}` },
+    );
+  const more =
+    lines.length > mostForecast ? [{ tone: 'plain', text: `and ${lines.length - mostForecast} more` } as const] : [];
+  return <Detail title="Where its resources would fail over" lines={[...lines.slice(0, mostForecast), ...more]} />;
+}
+
+const mostForecast = 20;
+
+export function Detail({ title, lines }: NodeDetail) {
   return (
     <>
       <h4>{title}</h4>

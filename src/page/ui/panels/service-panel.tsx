@@ -2,12 +2,14 @@
 
 import { useMemo, useState } from 'preact/hooks';
 import type { ShownResource } from '../../../control/control.js';
+import { typeOf } from '../../../core/names.js';
 import { changeFrom, labelOf, settingRows, shownSetting } from '../../entered-settings.js';
 import type { ServiceView, View } from '../../view.js';
-import { type Catalogue, Described, useDescription } from '../forms/add-form.js';
-import type { Changes, Propose } from '../forms/changes.js';
+import { Described, useDescription } from '../forms/add-form.js';
+import type { Propose } from '../forms/changes.js';
 import { ChoiceField, fieldOf, submitting } from '../forms/forms.js';
 import { SettingFields, Touched } from '../forms/resource-fields.js';
+import type { Connection } from '../host.js';
 import type { Send } from '../simulator.js';
 import { Title } from './panel-title.js';
 
@@ -15,13 +17,13 @@ interface ServicePanelProps {
   readonly view: View;
   readonly sid: string;
   /** Null if the page is read-only. */
-  readonly changes: Changes | null;
-  readonly catalogue: Catalogue | null;
+  readonly propose: Propose | null;
+  readonly connection: Connection | null;
   readonly close: () => void;
   readonly send: Send;
 }
 
-export function ServicePanel({ view, sid, changes, catalogue, close, send }: ServicePanelProps) {
+export function ServicePanel({ view, sid, propose, connection, close, send }: ServicePanelProps) {
   const service = view.services.find((each) => each.sid === sid);
   const { explanation } = view;
   const configuration = view.configuration?.sid === sid ? view.configuration : null;
@@ -29,13 +31,15 @@ export function ServicePanel({ view, sid, changes, catalogue, close, send }: Ser
   return (
     <section class="panel">
       <Title text={sid} close={close} />
+      {[service.title, service.comment].map((text) => text !== '' && <p key={text}>{text}</p>)}
       {service.detail !== null && (
         <p class={service.state === 'error' ? 'notable grave' : 'notable'}>
           {service.state === 'error' && <b>In error: </b>}
           {service.detail}
         </p>
       )}
-      {changes !== null && <StateButtons service={service} changes={changes} />}
+      {propose !== null && <StateButtons service={service} propose={propose} />}
+      <ConsoleLink view={view} service={service} connection={connection} />
       {explanation?.sid === sid && (
         <>
           {explanation.sentences.map((sentence, i) => (
@@ -54,12 +58,10 @@ export function ServicePanel({ view, sid, changes, catalogue, close, send }: Ser
           </dl>
         </>
       )}
-      {changes !== null && <MoveForm view={view} service={service} propose={changes.propose} />}
-      {changes !== null && service.requested !== 'ignored' && (
-        <RareChanges service={service} propose={changes.propose} />
-      )}
+      {propose !== null && <MoveForm view={view} service={service} propose={propose} />}
+      {propose !== null && service.requested !== 'ignored' && <RareChanges service={service} propose={propose} />}
       {configuration !== null &&
-        (changes === null ? (
+        (propose === null ? (
           <Settings configuration={configuration} />
         ) : (
           <details>
@@ -68,8 +70,8 @@ export function ServicePanel({ view, sid, changes, catalogue, close, send }: Ser
               key={sid}
               view={view}
               configuration={configuration}
-              propose={changes.propose}
-              catalogue={catalogue}
+              propose={propose}
+              connection={connection}
             />
           </details>
         ))}
@@ -78,7 +80,7 @@ export function ServicePanel({ view, sid, changes, catalogue, close, send }: Ser
   );
 }
 
-function StateButtons({ service: { sid, state, requested, runsOn }, changes: { propose, retry } }: StateProps) {
+function StateButtons({ service: { sid, state, requested }, propose }: { service: ServiceView; propose: Propose }) {
   const request = (wanted: 'started' | 'disabled') => (): void =>
     propose({ path: '/v1/resources/{sid}', name: sid, body: { state: wanted, unset: [] } });
   const isOff = requested === 'stopped' || requested === 'disabled';
@@ -86,8 +88,12 @@ function StateButtons({ service: { sid, state, requested, runsOn }, changes: { p
     <p class="buttons">
       {state === 'error' && (
         <>
-          <button type="button" class="strong" onClick={() => retry(sid, runsOn !== null)}>
-            Try again
+          <button
+            type="button"
+            class="strong"
+            onClick={() => propose({ path: '/v1/resources/{sid}/retry', name: sid, body: {} })}
+          >
+            Retry
           </button>
           <button type="button" onClick={request('disabled')}>
             Disable
@@ -95,9 +101,14 @@ function StateButtons({ service: { sid, state, requested, runsOn }, changes: { p
         </>
       )}
       {state !== 'error' && requested === 'started' && (
-        <button type="button" onClick={() => propose({ path: '/v1/resources/{sid}/stop', name: sid, body: {} })}>
-          Stop
-        </button>
+        <>
+          <button type="button" onClick={() => propose({ path: '/v1/resources/{sid}/stop', name: sid, body: {} })}>
+            Stop
+          </button>
+          <button type="button" onClick={() => propose({ path: '/v1/resources/{sid}/restart', name: sid, body: {} })}>
+            Restart
+          </button>
+        </>
       )}
       {state !== 'error' && isOff && (
         <button type="button" onClick={request('started')}>
@@ -119,9 +130,22 @@ function StateButtons({ service: { sid, state, requested, runsOn }, changes: { p
   );
 }
 
-interface StateProps {
-  readonly service: ServiceView;
-  readonly changes: Changes;
+/** Consoles and disks are the business of cockpit-machines, on the node that has the VM. */
+function ConsoleLink({
+  view,
+  service: { sid, node },
+  connection,
+}: Pick<ServicePanelProps, 'view' | 'connection'> & { service: ServiceView }) {
+  const href =
+    typeOf(sid) === 'vm' && node !== null ? connection?.links?.vmOf(sid.slice('vm:'.length), node, view.local) : null;
+  if (!href) return null;
+  return (
+    <p>
+      <a href={href} target={node === view.local ? '_top' : '_blank'} rel="noreferrer">
+        Console and disks on {node}
+      </a>
+    </p>
+  );
 }
 
 function RareChanges({ service: { sid, state, requested }, propose }: { service: ServiceView; propose: Propose }) {
@@ -164,7 +188,7 @@ function MoveForm({ view, service, propose }: { view: View; service: ServiceView
   if (state === 'migrate') {
     return (
       <>
-        <h4>Moving to {target}</h4>
+        <h4>Migrating to {target}</h4>
         <p class="buttons">
           <button type="button" onClick={() => propose({ path: '/v1/resources/{sid}/cancel', name: sid, body: {} })}>
             Cancel the move
@@ -199,7 +223,7 @@ function MoveForm({ view, service, propose }: { view: View; service: ServiceView
             Migrate
           </button>
           <button type="submit" value="relocate" title="It is stopped here and started there">
-            Stop and start there
+            Relocate
           </button>
         </p>
       </form>
@@ -213,16 +237,16 @@ interface SettingsFormProps {
   readonly view: View;
   readonly configuration: ShownResource;
   readonly propose: Propose;
-  readonly catalogue: Catalogue | null;
+  readonly connection: Connection | null;
 }
 
-function SettingsForm({ view, configuration: current, propose, catalogue }: SettingsFormProps) {
+function SettingsForm({ view, configuration: current, propose, connection }: SettingsFormProps) {
   // The fields keep their initial values, so that another user's change is not taken for an edit by this one.
   const [configuration, setConfiguration] = useState(current);
   const [problem, setProblem] = useState('');
   const [saves, setSaves] = useState(0);
   const touched = useMemo(() => new Touched(), []);
-  const description = useDescription(configuration.agent, catalogue);
+  const description = useDescription(configuration.agent, connection);
   const save = (): void => {
     try {
       const { options, unset } = changeFrom(touched, configuration);
