@@ -1,6 +1,7 @@
-// Builds the simulator's page as one file that needs no server: dist/holdfast-simulator.html.
+// Builds the page twice: as one file that needs no server, dist/holdfast-simulator.html, and as a Cockpit package,
+// dist/cockpit.
 import { createHash } from 'node:crypto';
-import { mkdir, writeFile } from 'node:fs/promises';
+import { copyFile, mkdir, writeFile } from 'node:fs/promises';
 import { fileURLToPath } from 'node:url';
 import { build } from 'esbuild';
 import { packagesIn, writeNotices } from './notices.mjs';
@@ -33,11 +34,8 @@ const worker = await bundle('src/page/simulator/worker.ts', {
     'node:timers/promises': file('src/page/shims/timers.ts'),
   },
 });
-const script = await bundle('src/page/ui/main.tsx', {
-  jsx: 'automatic',
-  jsxImportSource: 'preact',
-  define: { workerSource: JSON.stringify(worker) },
-});
+const jsx = { jsx: 'automatic', jsxImportSource: 'preact' };
+const script = await bundle('src/page/ui/main.tsx', { ...jsx, define: { workerSource: JSON.stringify(worker) } });
 const style = await bundle('src/page/ui/style.css', {});
 // A script in a page ends at the first `</script`.
 const code = script.replaceAll('</script', '<\\/script');
@@ -72,3 +70,10 @@ ${notices}-->
 await mkdir(file('dist'), { recursive: true });
 await writeFile(file('dist/holdfast-simulator.html'), page);
 console.log(`dist/holdfast-simulator.html: ${Math.round(Buffer.byteLength(page) / 1_000)} kB`);
+
+// Cockpit allows no inline script or style, and serves the fonts itself.
+await mkdir(file('dist/cockpit'), { recursive: true });
+await writeFile(file('dist/cockpit/app.js'), await bundle('src/page/ui/cockpit/main.tsx', jsx));
+await writeFile(file('dist/cockpit/app.css'), await bundle('src/page/ui/cockpit/style.css', { external: ['*.woff2'] }));
+for (const name of ['index.html', 'manifest.json'])
+  await copyFile(file(`src/page/ui/cockpit/${name}`), file(`dist/cockpit/${name}`));

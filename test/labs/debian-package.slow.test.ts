@@ -30,6 +30,7 @@ t.test(
     const listing = execFileSync('dpkg-deb', ['--contents', file], { encoding: 'utf8' });
     const paths = [...listing.matchAll(/ \.(\/\S+)/g)].map(([, path = '']) => path);
     t.ok(paths.includes('/usr/bin/holdfast'));
+    t.ok(paths.includes('/usr/share/cockpit/holdfast/manifest.json'));
     t.ok(paths.includes('/usr/lib/systemd/system/corosync.service.d/holdfast.conf'));
     t.same(
       paths.filter((path) => ofProxmox.includes(path)),

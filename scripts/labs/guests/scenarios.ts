@@ -13,6 +13,8 @@ import { backupPackages, backups } from './backups.js';
 import { cephClientPackages } from './ceph/ceph.js';
 import { cephChecks } from './ceph/checks.js';
 import { cephFaults } from './ceph/scenario.js';
+import { cockpit } from './cockpit/scenario.js';
+import { cockpitPackages } from './cockpit/session.js';
 import { containerPackages, containers } from './containers.js';
 import { degradedNodes, falseAlarms } from './degraded-nodes.js';
 import { fault, faults, obstacles } from './faults.js';
@@ -75,6 +77,7 @@ export const scenarios: readonly Scenario[] = [
   { name: 'ceph', packages: cephClientPackages, run: (lab, step, options) => cephFaults(lab, step, options.faults) },
   { name: 'ceph-checks', packages: cephClientPackages, run: cephChecks },
   { name: 'restore', run: restore },
+  { name: 'cockpit', packages: cockpitPackages, run: cockpit },
   { name: 'guest-agent', packages: ['qemu-guest-agent'], run: guestAgent },
   { name: 'administration', packages: administrationPackages, run: administration },
   // Debian 12 has no Quadlet.
