@@ -63,7 +63,8 @@ export function unheardMs(node: LocalNode, cluster: ClusterPart, nodeId: number,
   const lastMs = lastHeardMs(cluster, nodeId);
   if (lastMs === 0) {
     // If no member has heard it since starting, all may have lost power, and that node may still be booting.
-    const graceMs = isSilenceReported(cluster, nodeId) ? 0 : bootSpreadMs;
+    const isNotBooting = isSilenceReported(cluster, nodeId) || node.log.committed.nodes[nodeId]?.isSuspended === true;
+    const graceMs = isNotBooting ? 0 : bootSpreadMs;
     return Math.max(0, nowMs - Math.max(quorumSinceMs + graceMs, doubtMs));
   }
   // Without pulses, no node hears a quorum while the ring forms. `requiredSilenceMs` already allows for that time.
