@@ -688,4 +688,16 @@ export const regressions: Readonly<Record<string, Regression>> = {
     code: "known?.definition ?? '' }",
     replacement: "'' }",
   },
+  'suspended-node-is-not-booting': {
+    title: 'a suspended node is powered off although no running agent has heard it',
+    file: 'src/core/node/fence-devices/hearing.ts',
+    code: '?.isSuspended === true',
+    replacement: '?.isSuspended === null',
+  },
+  'shutdown-ends-late': {
+    title: 'the end of a shutdown begins a new failover',
+    file: 'src/sim/invariants/rules/failover.ts',
+    code: 'agent?.stopRequest)',
+    replacement: 'agent?.stopRequest && false)',
+  },
 };

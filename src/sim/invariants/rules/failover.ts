@@ -114,6 +114,7 @@ export class FailoverChecker {
   readonly #forgottenMs = new Map<string, number>();
   /** The resources that have left their node outside Holdfast, and have not been running where the log says since. */
   readonly #vanished = new Set<string>();
+  readonly #shuttingDownIds = new Set<number>();
   readonly #allowances = new Map<string, Allowance>();
   #checkedMs = 0;
   /** When a healthy quorum last had no working ring. A ring may stop delivering, and resume without forming again. */
@@ -150,16 +151,28 @@ export class FailoverChecker {
 
   /** A new fault on the node of a resource begins a new failover. */
   noteFault(fault: Fault): void {
-    const hit = nodesHitBy(fault);
     if (fault.kind === 'vanish') this.#vanished.add(fault.sid);
-    for (const { sid, nodeId, targetId } of Object.values(this.#world.state.services)) {
-      if (hit.some((id) => id === nodeId || id === targetId)) this.#down.restart(sid);
-    }
+    this.#restartOn(nodesHitBy(fault));
     this.check();
+  }
+
+  /** So does the end of a shutdown, which may come long after its request. */
+  #noteShutdowns(): void {
+    for (const { nodeId, up, agent } of this.#world.nodes) {
+      if (agent?.stopRequest) this.#shuttingDownIds.add(nodeId);
+      else if (!up && this.#shuttingDownIds.delete(nodeId)) this.#restartOn([nodeId]);
+    }
+  }
+
+  #restartOn(nodeIds: readonly number[]): void {
+    for (const { sid, nodeId, targetId } of Object.values(this.#world.state.services)) {
+      if (nodeIds.some((id) => id === nodeId || id === targetId)) this.#down.restart(sid);
+    }
   }
 
   check(): void {
     const { state, nowMs } = this.#world;
+    this.#noteShutdowns();
     if (state.fenceDevices !== undefined) this.#noteHypervisors();
     const [group] = this.#inOneRing(0);
     // Nothing is decided while corosync forms a ring, but the takeover time keeps running.
