@@ -33,8 +33,11 @@ export class Forwarding {
     });
   }
 
+  /** Rejects with HF_BUSY if earlier requests take up half of its time. It is then never sent. */
   async ask(request: ForwardedRequest): Promise<readonly ForwardedAnswer[]> {
-    const replies = await this.#questions.ask(request, timeoutsMs[request.kind]);
+    const replies = await this.#questions.askWithin(request, timeoutsMs[request.kind]);
+    if (replies === null)
+      throw new HoldfastError('HF_BUSY', 'nothing was done, because another node is still adding a guest: try again');
     return replies.map(({ node, reply }) => ({ node, answer: reply && answerIn(reply) }));
   }
 

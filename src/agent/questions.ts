@@ -61,6 +61,23 @@ export class Questions<Question, Reply> {
     return replies;
   }
 
+  /** The same, but the wait for its turn counts too. Resolves with null, without asking, if that takes half of the time. */
+  askWithin(question: Question, timeoutMs: number): Promise<readonly Replied<Reply>[] | null> {
+    const { clock } = this.#ports;
+    const endMs = clock.bootMs() + timeoutMs;
+    return new Promise((resolve) => {
+      let isDropped = false;
+      const cancel = clock.after(timeoutMs / 2, () => {
+        isDropped = true;
+        resolve(null);
+      });
+      this.#queue = this.#queue.then(async () => {
+        cancel();
+        if (!isDropped) resolve(await this.#askNow(question, endMs - clock.bootMs()));
+      });
+    });
+  }
+
   /** Follows the other nodes' reports. Returns this node's part, which is the same object until it changes. */
   advance(cluster: Askable): Exchange<Question, Reply> | undefined {
     this.#cluster = cluster;

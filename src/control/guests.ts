@@ -83,11 +83,18 @@ export class Guests {
   /** Returns the node that has a guest which this one has refused, and lacks; null if there is none. */
   async #sourceAfter(error: unknown, { sid, node }: ResourceAdd): Promise<string | null> {
     const driver = this.#drivers.get(typeOf(sid));
-    const isFinal = !(error instanceof HoldfastError) || finalCodes.includes(error.code);
-    if (isFinal || driver?.listGuests === undefined) return null;
+    if (!(error instanceof HoldfastError) || finalCodes.includes(error.code)) return null;
+    if (driver?.listGuests === undefined) return null;
     if ((await driver.listGuests().catch(() => [])).some((each) => each.sid === sid)) return null;
-    const copies = (await this.everywhere()).guests.filter((each) => each.sid === sid);
+    const { guests, unknown } = await this.everywhere();
+    const copies = guests.filter((each) => each.sid === sid);
     const running = copies.filter(({ isRunning }) => isRunning);
+    if (running.length === 0 && unknown.length > 0) {
+      const unasked = `the guests of ${list(unknown.map((each) => each.node))} are unknown`;
+      if (copies.length === 0) throw new HoldfastError(error.code, `${unasked}, and ${error.message}`);
+      const cause = `${sid} was not added, because ${unasked}, and it may be running there`;
+      throw new HoldfastError('HF_CONFLICT', `${cause}: if it is not, name the node with the right copy in --source`);
+    }
     // The copy that runs has the current definition. Among others, the choice could start it from old data.
     const candidates = (running.length > 0 ? running : copies).map((each) => each.node);
     if (candidates.length <= 1) return candidates[0] ?? null;

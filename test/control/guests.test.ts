@@ -94,3 +94,11 @@ t.test('without an answer the outcome is unknown, and an unreachable node is not
   await cluster.world.runFor(20_000);
   t.match(await add(), { error: { code: 'HF_CONFLICT', message: /node2 is unreachable/ } });
 });
+
+t.test('no stopped copy is chosen while the guests of a node are unknown', async (t) => {
+  const { cluster, silent, sourceOf } = await start(t, { node2: [guest('web')], node3: [guest('web', true)] });
+  silent.add('node3');
+  t.match(await cluster.holdfast('add', 'vm:web'), { exitCode: 3, stderr: /guests of node3 are unknown.*--source/ });
+  t.equal(sourceOf('vm:web'), undefined);
+  t.match(await cluster.holdfast('add', 'vm:none'), { exitCode: 1, stderr: /guests of node3 are unknown, and no vm/ });
+});

@@ -5,6 +5,7 @@ import type { HostGuest } from '../../../core/protocol/messages.js';
 import type { DefinedVms, FoundResource, ResourceDefinition } from '../../../ports/resource-driver.js';
 import { parseXml } from '../../os/xml.js';
 import { nameOf } from '../outcomes.js';
+import { runningVms } from '../running-guests.js';
 import { withoutDaemon } from './checks/check.js';
 import { definitionFormat } from './definitions/file-format.js';
 import { validateReplacement } from './definitions/replacement.js';
@@ -37,7 +38,12 @@ export function definedVms(host: VmHost): DefinedVms & Pick<VmHost, 'definitions
 }
 
 export async function listVms(host: VmHost): Promise<HostGuest[]> {
-  if (withoutDaemon(host) !== null) return [];
+  const obstacle = withoutDaemon(host);
+  if (obstacle !== null) {
+    // VMs outlive their daemon.
+    if (runningVms(host.root).length > 0) throw new HoldfastError('HF_DBUS', obstacle);
+    return [];
+  }
   const { libvirt, definitions } = host;
   const guests: HostGuest[] = [];
   const paths = await libvirt

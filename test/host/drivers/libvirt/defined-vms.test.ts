@@ -12,3 +12,8 @@ t.test('a VM is listed with its title, and with whether it runs', async (t) => {
   domain.state = domainStates.running;
   t.match(await driver.listGuests(), [{ isRunning: true }]);
 });
+
+t.test('without libvirt, the guests are unknown if a VM is still running', async (t) => {
+  const root = t.testdir({ run: { libvirt: { qemu: { 'web.xml': '' } } } });
+  await t.rejects((await nodeWithVm(t, { root }, vmWith())).driver.listGuests(), { code: 'HF_DBUS' });
+});
