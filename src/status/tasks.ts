@@ -51,6 +51,8 @@ export class Tasks {
   readonly #open = new Map<string, OpenTask>();
   /** The boot in which each frozen resource was running. If it is assigned to that one again, nothing starts. */
   readonly #frozenIn = new Map<string, string | null>();
+  /** A stop may begin long after its request, such as when a migration has ended. */
+  readonly #stoppedBy = new Map<string, string>();
   #ended: Task[] = [];
   #index = 0;
   readonly #nameOf: (nodeId: number) => string;
@@ -106,8 +108,12 @@ export class Tasks {
     const open = this.#open.get(sid);
     const next = open && work && record && continued(open, work, record);
     if (open && !next) this.#end(sid, open, endingOf(open, record), wallMs);
+    const user = origin && userOf(origin.requestId);
+    if (record === undefined || isWanted(record)) this.#stoppedBy.delete(sid);
+    else if (user !== null && !this.#stoppedBy.has(sid)) this.#stoppedBy.set(sid, user);
+    const by = work?.kind === 'stop' ? (this.#stoppedBy.get(sid) ?? user) : user;
     if (work === null) this.#open.delete(sid);
-    else this.#open.set(sid, next || { ...work, beganMs: wallMs, user: origin && userOf(origin.requestId) });
+    else this.#open.set(sid, next || { ...work, beganMs: wallMs, user: by });
   }
 
   #workOf(record: ServiceRecord): Work | null {
@@ -130,9 +136,13 @@ function unbegun(work: Work): OpenTask {
   return { ...work, beganMs: null, user: null };
 }
 
+function isWanted({ requested, removing }: ServiceRecord): boolean {
+  return requested === 'started' && !removing;
+}
+
 function workOf(record: ServiceRecord): Work | null {
   const { state, nodeId, targetId, order, running } = record;
-  const isWanted = record.requested === 'started' && !record.removing;
+  const mustStop = !isWanted(record) && record.requested !== 'ignored';
   const start = (toId: number | null): Work => ({ kind: 'start', fromId: null, toId, isWaiting: toId === null });
   const leave = (kind: Task['kind'], toId: number | null, isWaiting: boolean): Work => {
     return { kind, fromId: nodeId, toId, isWaiting };
@@ -144,19 +154,20 @@ function workOf(record: ServiceRecord): Work | null {
       return leave(state, targetId, false);
     case 'fence':
     case 'recovery':
-      return leave('failover', null, true);
+      return leave(mustStop ? 'stop' : 'failover', null, true);
+    case 'freeze':
+      return mustStop ? leave('stop', null, true) : null;
     case 'request_stop':
       return leave(stopKind, null, false);
     case 'request_start':
     case 'request_start_balance':
     case 'stopped':
-      return isWanted ? start(null) : null;
+      return isWanted(record) ? start(null) : null;
     case 'started':
       if (record.requested === 'ignored') return null;
-      if (!isWanted) return leave(stopKind, null, true);
+      if (mustStop) return leave(stopKind, null, true);
       if (!running) return start(nodeId);
       return order && leave(order.kind, order.nodeId, true);
-    case 'freeze':
     case 'error':
     case 'ignored':
       return null;
@@ -183,7 +194,9 @@ function endingOf(task: OpenTask, record: ServiceRecord | undefined): Ending {
   const { kind, toId, isWaiting, isCancelled } = task;
   if (record === undefined) return [kind === 'stop' ? 'done' : 'cancelled', 'it was removed'];
   const { state, running, nodeId, reason } = record;
-  if (state === 'error' || state === 'fence' || state === 'recovery') return ['failed', reason];
+  const isLost = state === 'fence' || state === 'recovery';
+  if (state === 'error' || (isLost && kind !== 'failover' && kind !== 'stop')) return ['failed', reason];
+  if (kind === 'migrate' && !isWaiting && nodeId === toId) return ['done', reason];
   if (kind === 'stop') {
     const hasStopped = state === 'stopped' || state === 'request_start';
     return hasStopped ? ['done', reason] : ['cancelled', ''];

@@ -22,6 +22,8 @@ async function start(t: Test) {
   return { cluster, world, all, after };
 }
 
+type Cluster = Awaited<ReturnType<typeof start>>;
+
 t.test('each request is one task, on every node', async (t) => {
   const { cluster, world, all, after } = await start(t);
   const slow = [20_000, 20_000] as const;
@@ -83,4 +85,32 @@ t.test('the restart of an agent starts nothing', async (t) => {
   world.node('node2').endAgent(1_000);
   await after(30_000);
   t.same(all().map(taskText), ['start on node2']);
+});
+
+t.test('a stop that has to wait is one task, under the name of its user', async (t) => {
+  const obstacles = {
+    migration: async ({ world, after }: Cluster) => {
+      world.setBehaviour('vm:1', { migrateMs: [20_000, 20_000] });
+      await after(5_000, 'migrate', 'vm:1', 'node3');
+      return 'migrate done';
+    },
+    'lost node': async ({ world, after }: Cluster) => {
+      world.node('node2').powerOff();
+      await after(6_000);
+      return 'start done';
+    },
+    disarm: async ({ after }: Cluster) => {
+      await after(20_000, 'disarm', 'freeze');
+      return 'start done';
+    },
+  };
+  for (const [name, obstruct] of Object.entries(obstacles)) {
+    const cluster = await start(t);
+    const before = await obstruct(cluster);
+    await cluster.after(1_000, 'stop', 'vm:1');
+    await cluster.after(60_000, ...(name === 'disarm' ? ['arm'] : []));
+    const [stop, ...earlier] = cluster.all().filter(({ kind }) => kind !== 'failover');
+    t.match(stop, { kind: 'stop', state: 'done', user: String }, name);
+    t.equal(`${earlier[0]?.kind} ${earlier[0]?.state}`, before, name);
+  }
 });
