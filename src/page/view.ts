@@ -133,8 +133,8 @@ export interface NodeView {
   readonly isSuspended?: boolean;
   /** It has stopped its own corosync, because of bad links. */
   readonly hasLeft: boolean;
-  /** Null unless it is in maintenance. */
-  readonly powerOff: (PowerOffAnswer & { readonly hasOtherGuests: boolean }) | null;
+  /** Null unless it is in maintenance. `needed` are the others in maintenance that must not go down with it. */
+  readonly powerOff: (PowerOffAnswer & { readonly hasOtherGuests: boolean; readonly needed: readonly string[] }) | null;
   readonly details: readonly NodeDetail[];
   /** The links to the other nodes, each direction separately. */
   readonly links: readonly {

@@ -27,6 +27,8 @@ t.test('a migrating VM stays on its card, and the node must not be rebooted', as
   const empty = someNode(2, { state: 'maintenance', maintenance: true, services: 0, empty: true, otherGuests: 0 });
   control.report = clusterOf([someNode(1), empty, someNode(3)], [someService('vm:db', 'node3')]);
   await card(page, 'node2').getByText('Safe to reboot').waitFor();
+  control.report = clusterOf([someNode(1), empty, { ...empty, nodeId: 3, name: 'node3' }], []);
+  await card(page, 'node2').getByText('Reboot it only while node3 is up').waitFor();
 });
 
 t.test('several resources change after one preview, without those that are refused or hidden', async (t) => {
@@ -59,6 +61,32 @@ t.test('an editor sends only what the user has changed', async (t) => {
   await until(() => control.mutations.length > 0);
   const body = { nodes: [first, { name: 'node3', priority: 0 }], unset: [] };
   t.same(control.mutations, [{ path: '/v1/groups/{group}', name: 'g', body }]);
+});
+
+t.test('the picker offers no stale copy, adds nothing after Cancel, and reports an unknown outcome', async (t) => {
+  const { page, control } = await openLivePage(t, clusterOf(nodes, services), { isIsolated: true });
+  const copy = (node: string, isRunning: boolean) => ({ sid: 'vm:new', node, title: '', isRunning });
+  control.unmanaged = { guests: [copy('node1', false), copy('node3', true)], unknown: [] };
+  const previews: (() => void)[] = [];
+  control.preview = () => new Promise((resolve) => previews.push(() => resolve(quiet)));
+  const add = async (): Promise<void> => {
+    await button(page, 'Add VMs').click();
+    await page.getByLabel('vm:new on node3').check();
+    t.ok(await page.getByLabel('vm:new on node1').isDisabled());
+    await button(page, 'Add 1').click();
+    await until(() => previews.length > 0);
+  };
+  await add();
+  await confirmChange(page, 'Cancel');
+  const answered = page.waitForResponse(/dry-run/);
+  previews.shift()?.();
+  await answered;
+  await add();
+  t.same(control.mutations, []);
+  control.refusal = new HoldfastError('HF_OUTCOME_UNKNOWN', 'node3 has not answered');
+  previews.shift()?.();
+  await page.getByRole('dialog', { name: 'The outcome is unknown' }).waitFor();
+  t.same(control.mutations, [{ path: '/v1/resources', name: '', body: { sid: 'vm:new', source: 'node3' } }]);
 });
 
 t.test('the focus follows the selection, and a reload keeps it', async (t) => {

@@ -38,8 +38,10 @@ export type FromSimulator =
 
 /** The answer to a preview or a change. */
 export interface Reply {
-  /** Why nothing was done; null on success. */
+  /** Null on success. */
   readonly refusal: string | null;
+  /** The change may have been made despite that. */
+  readonly isUnknown?: boolean;
   readonly warnings: readonly string[];
   /** Null in the answer to a change. */
   readonly preview: ListPreview | null;

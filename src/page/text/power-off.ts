@@ -1,5 +1,6 @@
 /** Says in a few words whether a node in maintenance may be rebooted. */
 
+import { list, plural } from '../../core/text.js';
 import type { NodeView } from '../view.js';
 
 export interface RebootAdvice {
@@ -7,10 +8,15 @@ export interface RebootAdvice {
   readonly text: string;
 }
 
-export function rebootAdvice({ maySwitchOff, hasOtherGuests }: NonNullable<NodeView['powerOff']>): RebootAdvice {
+export function rebootAdvice({
+  maySwitchOff,
+  hasOtherGuests,
+  needed,
+}: NonNullable<NodeView['powerOff']>): RebootAdvice {
   if (maySwitchOff === null) return { tone: 'notable', text: 'Do not reboot yet' };
   if (!maySwitchOff) return { tone: 'bad', text: 'Do not reboot' };
-  return hasOtherGuests
-    ? { tone: 'notable', text: 'A reboot stops its unmanaged guests' }
+  if (hasOtherGuests) return { tone: 'notable', text: 'A reboot stops its unmanaged guests' };
+  return needed.length > 0
+    ? { tone: 'notable', text: `Reboot it only while ${list(needed)} ${plural(needed.length, 'is', 'are')} up` }
     : { tone: 'good', text: 'Safe to reboot' };
 }

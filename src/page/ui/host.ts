@@ -39,9 +39,14 @@ export function get<Path extends keyof Reads>(
   return connection.request('GET', full) as Promise<Reads[Path]>;
 }
 
-/** Returns the message of an error that the agent or the page's server has sent; null if the answer is none. */
-export function messageIn(answer: unknown): string | null {
-  return (answer as { readonly error?: { readonly message?: string } } | null)?.error?.message ?? null;
+/** Nothing was changed. After any other error, that is unknown. */
+export class Refusal extends Error {}
+
+/** Returns the error that the agent or the page's server has sent; null if the answer is none. */
+export function errorIn(answer: unknown): Error | null {
+  const { code, message } = (answer as { readonly error?: Readonly<Record<string, string>> } | null)?.error ?? {};
+  if (message === undefined) return null;
+  return code === 'HF_OUTCOME_UNKNOWN' ? new Error(message) : new Refusal(message);
 }
 
 /** The link to a recording of the simulator is in the address too, and stays there. */

@@ -9,7 +9,7 @@ import { combined } from '../previews.js';
 import { requestOf } from '../requests.js';
 import { done, type FromSimulator, type Reply } from '../simulator/messages.js';
 import type { Subject } from '../view.js';
-import { type Connection, get } from './host.js';
+import { type Connection, get, Refusal } from './host.js';
 import type { Send } from './simulator.js';
 
 const pollIntervalMs = 1_000;
@@ -92,7 +92,7 @@ export function followCluster(connection: Connection, receive: (message: FromSim
 
   function reply(id: number, answered: Promise<Reply>): void {
     answered
-      .catch((error: Error): Reply => ({ ...done, refusal: error.message }))
+      .catch((error: Error): Reply => ({ ...done, refusal: error.message, isUnknown: !(error instanceof Refusal) }))
       .then((answer) => receive({ type: 'reply', id, ...answer }));
   }
 

@@ -1,6 +1,6 @@
 /** The connection to the command that serves the page, `holdfast ui` or `holdfast simulate --ui`. */
 
-import { type Connection, messageIn } from './host.js';
+import { type Connection, errorIn } from './host.js';
 
 /** Longer than the server waits for the agent. */
 const patienceMs = 140_000;
@@ -55,5 +55,5 @@ async function call(
   });
   const answer: unknown = await response.json();
   if (response.ok) return answer;
-  throw new Error(messageIn(answer) ?? `the request failed (${response.status})`);
+  throw errorIn(answer) ?? new Error(`the request failed (${response.status})`);
 }

@@ -45,6 +45,13 @@ export function maySwitchOff(
   return { node: name, remaining, staying, warnings: [], ...known };
 }
 
+/** Returns the other nodes in maintenance that must stay up while this one is down, because the quorum needs them. */
+export function neededMeanwhile({ nodes }: StatusReport, { name, quorumLeft }: NodeStatus): string[] {
+  return nodes.flatMap((node) =>
+    quorumLeft === 'bare' && node.name !== name && node.maintenance && isUp(node) ? node.name : [],
+  );
+}
+
 function isInformed({ cluster, leader }: StatusReport): boolean {
   return cluster.connected && cluster.quorate && leader !== null;
 }

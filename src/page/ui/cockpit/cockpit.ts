@@ -1,6 +1,6 @@
 /** The page's use of cockpit.js, which brings the login, the rights and the way to the socket. */
 
-import { type Address, type Connection, messageIn } from '../host.js';
+import { type Address, type Connection, errorIn } from '../host.js';
 
 /** The part of https://cockpit-project.org/guide/latest/api-base1.html that is used here. */
 interface Cockpit {
@@ -40,13 +40,13 @@ function request(method: string, path: string, body?: unknown): Promise<unknown>
   return new Promise<string>((resolve, reject) => {
     // With administrative access the agent sees root, and otherwise the user.
     const answer = cockpit.http(socket, { superuser: 'try' }).request(sent);
-    answer.then(resolve, ({ problem }, text = '') => reject(new Error(refusalIn(text) ?? failureOf(problem, method))));
+    answer.then(resolve, ({ problem }, text = '') => reject(refusalIn(text) ?? new Error(failureOf(problem, method))));
   }).then((text) => JSON.parse(text));
 }
 
-function refusalIn(text: string): string | null {
+function refusalIn(text: string): Error | null {
   try {
-    return messageIn(JSON.parse(text));
+    return errorIn(JSON.parse(text));
   } catch {
     return null;
   }

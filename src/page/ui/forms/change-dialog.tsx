@@ -131,13 +131,19 @@ function Facts({ title, items }: { title: string; items: readonly string[] }) {
   );
 }
 
-export function FailureDialog({ failure: { made, messages }, close }: { failure: Failure; close: () => void }) {
+export function FailureDialog({
+  failure: { made, messages, isUnknown },
+  close,
+}: {
+  failure: Failure;
+  close: () => void;
+}) {
   const title =
     made === 0 && messages.length === 1
       ? 'The change has failed'
       : `${messages.length} of ${made + messages.length} changes have failed`;
   return (
-    <Dialog title={title} close={close}>
+    <Dialog title={isUnknown ? 'The outcome is unknown' : title} close={close}>
       <Facts title="" items={[...new Set(messages)]} />
       <p class="buttons">
         <button type="button" onClick={close}>

@@ -1,6 +1,6 @@
 /** Makes cluster changes, after the user has seen their effect. */
 
-import { useRef, useState } from 'preact/hooks';
+import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import type { ListPreview } from '../../../control/changes/cluster-changes.js';
 import type { Mutation } from '../../../control/changes/table.js';
 import { combined } from '../../previews.js';
@@ -9,8 +9,18 @@ import { actionWords } from '../../text/actions.js';
 import { isHarmless } from '../../text/consequences.js';
 import type { Send } from '../simulator.js';
 
-/** Requests a change, or several of the same kind. `onDone` runs when all have been made. */
-export type Propose = (wanted: Mutation | readonly Mutation[], onDone?: () => void) => void;
+/** Requests a change, or several of the same kind. `onDone` runs when all have been made. The result withdraws it, unless it is being made already. */
+export type Propose = (wanted: Mutation | readonly Mutation[], onDone?: () => void) => () => void;
+
+/** A change whose dialog was closed must not be made when its preview arrives. */
+export function useWhileOpen(propose: Propose): Propose {
+  const withdraw = useRef<() => void>(() => undefined);
+  useLayoutEffect(() => () => withdraw.current(), []);
+  return (wanted, onDone) => {
+    withdraw.current = propose(wanted, onDone);
+    return withdraw.current;
+  };
+}
 
 export interface Question {
   readonly mutations: readonly Mutation[];
@@ -23,6 +33,8 @@ export interface Question {
 export interface Failure {
   readonly made: number;
   readonly messages: readonly string[];
+  /** One of them may have been made anyway. */
+  readonly isUnknown: boolean;
 }
 
 type Asked = Extract<ToSimulator, { readonly id: number }>;
@@ -64,7 +76,8 @@ export function useChanges(send: Send, say: (text: string) => void) {
       .flatMap(({ warnings }) => warnings)
       .filter((text) => !confirmed.preview?.warnings.includes(text));
     if (made.length > 0) say([actionWords(made).done, ...new Set(fresh.map((text) => `${text}.`))].join(' '));
-    if (messages.length > 0) setFailure({ made: made.length, messages });
+    if (messages.length > 0)
+      setFailure({ made: made.length, messages, isUnknown: replies.some((each) => each.isUnknown) });
     else confirmed.onDone?.();
   };
   const consider = async (mutations: readonly Mutation[], onDone?: () => void): Promise<void> => {
@@ -77,11 +90,21 @@ export function useChanges(send: Send, say: (text: string) => void) {
     if (number !== proposals.current) return;
     setProgress(null);
     const preview = reply.preview ?? { ...combined([]), refused: reply.refusal };
-    const isDecided = preview.refusals.length === 0 && mutations.every((mutation) => isHarmless(mutation, preview));
+    const [first, ...others] = mutations;
+    const isDecided =
+      first !== undefined && others.length + preview.refusals.length === 0 && isHarmless(first, preview);
     setQuestion(isDecided ? null : { mutations, preview, onDone });
     if (isDecided) await make({ mutations, preview, onDone });
   };
-  const propose: Propose = (wanted, onDone) => void consider([wanted].flat(), onDone);
+  const propose: Propose = (wanted, onDone) => {
+    void consider([wanted].flat(), onDone);
+    const number = proposals.current;
+    return () => {
+      if (number !== proposals.current) return;
+      proposals.current++;
+      setProgress(null);
+    };
+  };
   return {
     question,
     failure,

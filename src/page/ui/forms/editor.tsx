@@ -9,7 +9,7 @@ import { actionWords } from '../../text/actions.js';
 import type { View } from '../../view.js';
 import { Dialog } from '../dialog.js';
 import { Commands } from './change-dialog.js';
-import type { Propose } from './changes.js';
+import { type Propose, useWhileOpen } from './changes.js';
 import { submitting } from './forms.js';
 
 /** Returns only what the user has changed, so that another user's change to the rest is not undone. */
@@ -29,9 +29,10 @@ interface EditorProps {
 }
 
 export function Editor({ title, mutation, lack, propose, close, children }: EditorProps) {
+  const submit = useWhileOpen(propose);
   return (
     <Dialog title={title} close={close}>
-      <form onSubmit={submitting(() => propose(mutation, close))}>
+      <form onSubmit={submitting(() => submit(mutation, close))}>
         {children}
         {lack === null ? <Commands mutations={[mutation]} /> : <p class="muted">{lack}</p>}
         <p class="buttons">

@@ -8,7 +8,7 @@ import { useAnswer } from '../asking.js';
 import { Dialog } from '../dialog.js';
 import { type Connection, get } from '../host.js';
 import { Commands } from './change-dialog.js';
-import type { Propose } from './changes.js';
+import { type Propose, useWhileOpen } from './changes.js';
 import { Check } from './editor.js';
 import { ChoiceField, submitting } from './forms.js';
 
@@ -21,6 +21,7 @@ interface GuestPickerProps {
 
 export function GuestPicker({ view, connection, propose, close }: GuestPickerProps) {
   const answer = useAnswer(() => get(connection, '/v1/guests'));
+  const submit = useWhileOpen(propose);
   const [picked, setPicked] = useState<readonly UnmanagedGuest[]>([]);
   const [group, setGroup] = useState('');
   const [starts, setStarts] = useState(true);
@@ -45,7 +46,7 @@ export function GuestPicker({ view, connection, propose, close }: GuestPickerPro
     setPicked([...picked.filter(({ sid }) => sid !== guest.sid), ...(isOn ? [guest] : [])]);
   return (
     <Dialog title="Add VMs and containers" close={close} isWide>
-      <form onSubmit={submitting(() => propose(mutations, close))}>
+      <form onSubmit={submitting(() => submit(mutations, close))}>
         {answer === null && <p role="status">Asking all nodes for their guests …</p>}
         {typeof answer === 'string' && <p class="grave">{answer}</p>}
         {known?.unknown.map(({ node, reason }) => (
@@ -87,6 +88,9 @@ interface GuestTableProps {
 }
 
 function GuestTable({ guests, picked, pick }: GuestTableProps) {
+  // The copy that runs has the current definition, and another one must not be started beside it.
+  const hostOf = ({ sid }: UnmanagedGuest) => guests.find((each) => each.sid === sid && each.isRunning)?.node;
+  const isStale = (guest: UnmanagedGuest): boolean => !guest.isRunning && hostOf(guest) !== undefined;
   return (
     <div class="rows">
       <table>
@@ -107,6 +111,7 @@ function GuestTable({ guests, picked, pick }: GuestTableProps) {
                     type="checkbox"
                     aria-label={`${guest.sid} on ${guest.node}`}
                     checked={picked.includes(guest)}
+                    disabled={isStale(guest)}
                     onChange={({ currentTarget }) => pick(guest, currentTarget.checked)}
                   />
                   {guest.sid}
@@ -114,7 +119,9 @@ function GuestTable({ guests, picked, pick }: GuestTableProps) {
               </td>
               <td class="wide">{guest.title}</td>
               <td>{guest.node}</td>
-              <td>{guest.isRunning ? 'running' : 'stopped'}</td>
+              <td class="wrapped">
+                {guest.isRunning ? 'running' : isStale(guest) ? `runs on ${hostOf(guest)}` : 'stopped'}
+              </td>
             </tr>
           ))}
         </tbody>

@@ -13,9 +13,11 @@ interface BulkActionsProps {
 }
 
 export function BulkActions({ nodes, checked, propose, clear }: BulkActionsProps) {
+  // Someone may be working on an unmanaged resource.
+  const managed = checked.filter(({ requested }) => requested !== 'ignored');
   const forAll = (mutationOf: (name: string) => Mutation): void =>
-    propose(
-      checked.map(({ sid }) => mutationOf(sid)),
+    void propose(
+      managed.map(({ sid }) => mutationOf(sid)),
       clear,
     );
   const actions: Readonly<Record<string, (name: string) => Mutation>> = {
@@ -27,9 +29,12 @@ export function BulkActions({ nodes, checked, propose, clear }: BulkActionsProps
     forAll((name) => ({ path: '/v1/resources/{sid}/migrate', name, body: { node: fieldOf(form, 'node') } }));
   return (
     <form class="bulk" aria-label="Checked resources" onSubmit={submitting(migrate)}>
-      <b>{checked.length} checked</b>
+      <b>
+        {checked.length} checked
+        {managed.length < checked.length && `, ${checked.length - managed.length} unmanaged and left out`}
+      </b>
       {Object.entries(actions).map(([verb, mutationOf]) => (
-        <button key={verb} type="button" onClick={() => forAll(mutationOf)}>
+        <button key={verb} type="button" disabled={managed.length === 0} onClick={() => forAll(mutationOf)}>
           {verb}
         </button>
       ))}
@@ -39,7 +44,9 @@ export function BulkActions({ nodes, checked, propose, clear }: BulkActionsProps
           <option key={name}>{name}</option>
         ))}
       </select>
-      <button type="submit">Migrate</button>
+      <button type="submit" disabled={managed.length === 0}>
+        Migrate
+      </button>
       <button type="button" class="link" onClick={clear}>
         Uncheck all
       </button>

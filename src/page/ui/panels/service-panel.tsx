@@ -82,7 +82,7 @@ export function ServicePanel({ view, sid, propose, connection, close, send }: Se
 
 function StateButtons({ service: { sid, state, requested }, propose }: { service: ServiceView; propose: Propose }) {
   const request = (wanted: 'started' | 'disabled') => (): void =>
-    propose({ path: '/v1/resources/{sid}', name: sid, body: { state: wanted, unset: [] } });
+    void propose({ path: '/v1/resources/{sid}', name: sid, body: { state: wanted, unset: [] } });
   const isOff = requested === 'stopped' || requested === 'disabled';
   return (
     <p class="buttons">
