@@ -42,6 +42,8 @@ interface OpenTask extends Work, Pick<Task, 'beganMs' | 'user'> {
   readonly isCancelled?: true;
 }
 
+type EndedTask = OpenTask & Pick<Task, 'sid' | 'state' | 'detail' | 'endedMs' | 'index'>;
+
 type Ending = readonly [state: 'done' | 'failed' | 'cancelled', detail: string];
 
 const maxEnded = 200;
@@ -53,7 +55,8 @@ export class Tasks {
   readonly #frozenIn = new Map<string, string | null>();
   /** A stop may begin long after its request, such as when a migration has ended. */
   readonly #stoppedBy = new Map<string, string>();
-  #ended: Task[] = [];
+  /** They keep the ids of their nodes, which may be renamed. */
+  #ended: EndedTask[] = [];
   #index = 0;
   readonly #nameOf: (nodeId: number) => string;
 
@@ -98,7 +101,11 @@ export class Tasks {
         index: null,
       };
     });
-    return [...present, ...this.#ended.slice(-maxEnded).reverse()];
+    const ended = this.#ended.slice(-maxEnded).map((task): Task => {
+      const { sid, state, detail, endedMs, index } = task;
+      return { ...this.#shown(sid, task), state, detail, endedMs, index };
+    });
+    return [...present, ...ended.reverse()];
   }
 
   #observe(sid: string, record: ServiceRecord | undefined, { wallMs, origin }: Entry): void {
@@ -122,7 +129,7 @@ export class Tasks {
   }
 
   #end(sid: string, task: OpenTask, [state, detail]: Ending, endedMs: number): void {
-    this.#ended.push({ ...this.#shown(sid, task), state, detail, endedMs, index: this.#index });
+    this.#ended.push({ ...task, sid, state, detail, endedMs, index: this.#index });
     if (this.#ended.length >= 2 * maxEnded) this.#ended = this.#ended.slice(-maxEnded);
   }
 
