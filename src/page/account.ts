@@ -11,7 +11,7 @@ import type { LossReport, NodeStatus, ServiceStatus, StatusReport } from '../sta
 import { isUp, runningOf } from '../status/running.js';
 import type { Task } from '../status/tasks.js';
 import { clusterVerdict } from '../status/verdicts/cluster.js';
-import { maySwitchOff, neededMeanwhile } from '../status/verdicts/power-off.js';
+import { frozenWithout, maySwitchOff, neededMeanwhile } from '../status/verdicts/power-off.js';
 import { nodeDetails } from './text/node-details.js';
 import type { Account, NodeView, ServiceView } from './view.js';
 
@@ -50,6 +50,7 @@ export function nodeAccount(node: NodeStatus, status: StatusReport): NodeAccount
           ...maySwitchOff(status, name),
           hasOtherGuests: isUp(node) && Boolean(otherGuests),
           needed: neededMeanwhile(status, node),
+          frozen: frozenWithout(status, name),
         }
       : null,
     details: nodeDetails(node, status),

@@ -133,8 +133,8 @@ export interface NodeView {
   readonly isSuspended?: boolean;
   /** It has stopped its own corosync, because of bad links. */
   readonly hasLeft: boolean;
-  /** Null unless it is in maintenance. `needed` are the others in maintenance that must not go down with it. */
-  readonly powerOff: (PowerOffAnswer & { readonly hasOtherGuests: boolean; readonly needed: readonly string[] }) | null;
+  /** Null unless it is in maintenance. */
+  readonly powerOff: PowerOffView | null;
   readonly details: readonly NodeDetail[];
   /** The links to the other nodes, each direction separately. */
   readonly links: readonly {
@@ -143,6 +143,14 @@ export interface NodeView {
     readonly sends: boolean;
     readonly receives: boolean;
   }[];
+}
+
+export interface PowerOffView extends PowerOffAnswer {
+  readonly hasOtherGuests: boolean;
+  /** The other nodes in maintenance that must not go down with it. */
+  readonly needed: readonly string[];
+  /** The resources whose writes would pause for long. */
+  readonly frozen: readonly string[];
 }
 
 /** Something that protects a node, or that it depends on. */

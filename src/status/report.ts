@@ -75,6 +75,8 @@ export interface NodeStatus {
   readonly quorumLeft: QuorumLeft | null;
   /** Although no quorum remains, the other nodes are not reset. They only cannot commit. Absent if not, or unknown. */
   readonly othersKeepLeases?: true;
+  /** Without it, the others can commit only when the quorum device has voted for them, which takes a while. */
+  readonly othersNeedDevice?: true;
   /** Why its vote is of no use, although corosync counts it. Absent if nothing is known against it. */
   readonly voteProblem?: Problem;
   /** Null if it is not measured. */

@@ -4,21 +4,23 @@ import { isQuorate } from '../core/log/membership.js';
 import { mayGoDown, quorumLeftBy } from '../core/log/usable-votes.js';
 import { attendanceOf, whyVoteIsUnusable } from '../core/node/attendance.js';
 import type { ClusterPart, LocalNode } from '../core/node/local-node.js';
-import { votesOf } from '../core/state/electorate.js';
+import { isQuorum, votesOf } from '../core/state/electorate.js';
 import type { NodeStatus, StatusReport } from './report.js';
 
 export function voteStatus(
   node: LocalNode,
   cluster: ClusterPart,
   nodeId: number,
-): Pick<NodeStatus, 'quorumLeft' | 'othersKeepLeases' | 'voteProblem'> {
+): Pick<NodeStatus, 'quorumLeft' | 'othersKeepLeases' | 'othersNeedDevice' | 'voteProblem'> {
   if (!isQuorate(node.membership)) return { quorumLeft: null };
   const attendance = attendanceOf(node, cluster);
   const { isSafe, keepsLeases } = mayGoDown(attendance, [nodeId]);
+  const otherIds = [...attendance.members.keys()].filter((id) => id !== nodeId);
   const voteProblem = attendance.members.size === 0 ? null : whyVoteIsUnusable(node, cluster, attendance, nodeId);
   return {
     quorumLeft: quorumLeftBy(attendance, nodeId),
     ...(!isSafe && keepsLeases && { othersKeepLeases: true }),
+    ...(isSafe && !isQuorum(attendance.electorate, otherIds) && { othersNeedDevice: true }),
     ...(voteProblem !== null && { voteProblem }),
   };
 }

@@ -700,4 +700,10 @@ export const regressions: Readonly<Record<string, Regression>> = {
     code: 'agent?.stopRequest)',
     replacement: 'agent?.stopRequest && false)',
   },
+  'power-off-pauses-drbd': {
+    title: 'the verdict warns of a long freeze of DRBD',
+    file: 'src/status/votes.ts',
+    code: 'isSafe && !isQuorum(',
+    replacement: 'isSafe && false && !isQuorum(',
+  },
 };

@@ -42,7 +42,19 @@ export function maySwitchOff(
     : waits(`it is unknown what runs on ${name}, because ${report.local.name ?? 'this node'} has no quorum`);
   const unheard = verdict.maySwitchOff === true ? unheardIn(report, askedWallMs) : [];
   const known = unheard.length === 0 ? verdict : waits(`${list(unheard)} may be lost, and must send a heartbeat first`);
-  return { node: name, remaining, staying, warnings: [], ...known };
+  const frozen = known.maySwitchOff === true ? frozenWithout(report, name) : [];
+  const pause = `if ${name} goes off while DRBD is connected, the writes of ${list(frozen)} pause until the quorum device has voted: take DRBD down on it first`;
+  const warnings = [...(known.warnings ?? []), ...(frozen.length === 0 ? [] : [pause])];
+  return { node: name, remaining, staying, ...known, warnings };
+}
+
+/** A primary that loses its peer is frozen until the cluster has recorded that. Returns those for which that takes long. */
+export function frozenWithout({ nodes, drbd = [] }: StatusReport, name: string): string[] {
+  if (!nodes.some((node) => node.name === name && node.othersNeedDevice)) return [];
+  const isFrozen = ({ replicas }: DrbdStatus): boolean =>
+    replicas.some(({ node }) => node === name) &&
+    replicas.some(({ node, isPrimary, connection }) => node !== name && isPrimary && connection === 'Connected');
+  return drbd.filter(isFrozen).map(({ sid }) => sid);
 }
 
 /** Returns the other nodes in maintenance that must stay up while this one is down, because the quorum needs them. */

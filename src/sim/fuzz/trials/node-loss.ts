@@ -2,7 +2,7 @@
 
 import { finished } from '../../../core/explain/forecast.js';
 import type { FailureVerdict, LossReport } from '../../../status/report.js';
-import { maySwitchOff } from '../../../status/verdicts/power-off.js';
+import { frozenWithout, maySwitchOff } from '../../../status/verdicts/power-off.js';
 import { deviceMs as quorumDeviceMs } from '../../invariants/promises.js';
 import type { SimNode } from '../../world/node.js';
 import type { Trial } from './draw.js';
@@ -18,6 +18,9 @@ const deviceMs = 3_000;
 
 /** After the longest bound, the other nodes have lost their leases if they ever will. */
 const aftermathMs = 15_000;
+
+/** With the default timeouts of a quorum device, holdfast-drbd(7) gives about 90 s. */
+const pauseMs = 100_000;
 
 function longestBoundMs({ world }: Stage): number {
   return Math.max(...world.nodes.map((node) => node.longestBoundMs));
@@ -107,9 +110,12 @@ export async function tryPowerOff(stage: Stage, trial: Trial): Promise<void> {
   const managed = [...stage.watch().keys()].filter((sid) => sid in world.state.services);
   const ran = managed.filter((sid) => victim.running.has(sid) || isAtRest(sid));
   const wasServing = world.drbd?.isServing() === true;
+  const mayPause = frozenWithout(control.reports.status(), victim.name).length > 0;
   const [resets, startMs] = [world.resets.length, world.nowMs];
   run.inject({ kind: 'power-off', nodes: [victim.nodeId] });
   while (world.nowMs - startMs < longestBoundMs(stage) + aftermathMs && (await stage.step()));
+  // The verdict has warned of a pause, which has to end.
+  while (mayPause && !world.drbd?.isServing() && world.nowMs - startMs < pauseMs && (await stage.step()));
   run.verdict.exercised.add('power-off-harms');
   const frozen =
     wasServing && world.drbd?.isServing() === false && ran.includes(world.drbd.sid) ? [world.drbd.sid] : [];
