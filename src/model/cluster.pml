@@ -90,7 +90,7 @@ inline renumber() {
   skip
 }
 
-/* What follows at once from a step, like `afterEvent` in core/node/step.ts. */
+/* What follows at once from a step, like core/node/periodic-work.ts. */
 inline settle() {
 #ifdef BROKEN
   unfit = unfit & up;

@@ -64,7 +64,7 @@ export function replicaGroups(replica: Replica, peers: Peers): number[][] {
   return [...groups.values()];
 }
 
-/** Must be called once a second, unless the node rests (node/rest.ts). */
+/** Must be called once a second. */
 export function considerResync(replica: Replica, context: ViewContext, effects: Effect[]): void {
   const { log, view, resync, bugs, selfId } = replica;
   const { nowMs, participants } = context;

@@ -15,7 +15,10 @@ export function unheardVoters({ electorate, peers }: ClusterPart): number[] {
   return electorate.nodes.flatMap(({ nodeId }) => (peers.get(nodeId)?.heartbeat == null ? nodeId : []));
 }
 
-/** It is called after every event, before the manager, so that a new cluster has its version before anything else. */
+export function versionDueMs({ cluster: { upgrade } }: Turn): number {
+  return (upgrade?.sinceMs ?? Number.POSITIVE_INFINITY) + downgradeWindowMs;
+}
+
 export function raiseClusterVersion(turn: Turn): void {
   const { node, cluster, nowMs } = turn;
   const { replica, electorate } = cluster;

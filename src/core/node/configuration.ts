@@ -131,8 +131,7 @@ function newClusterPart(node: LocalNode, derived: Derived): ClusterPart {
     steadySinceMs: new Map(),
     connected: node.options.aside === null,
     connectedMs: 0,
-    busyMs: 0,
-    fullTickMs: 0,
+    newsMs: 0,
     peers: new Map(),
     replica: newReplica(
       selfId,

@@ -11,7 +11,6 @@ import { expireHold, proveHold } from '../log/quorum-hold.js';
 import { onRepeated } from '../log/replication.js';
 import { resyncFieldsOf } from '../log/resync.js';
 import { delayedEpoch } from '../log/saving.js';
-import { awakeOf } from '../lrm/lrm.js';
 import { duplicatesOf, newsOf, probedThroughOf, probingOf, reprobedThroughOf, revisionOf } from '../lrm/report.js';
 import { reportsOfBugs } from '../protocol/bugs.js';
 import type { Heartbeat, LrmReport, NodeReport } from '../protocol/messages.js';
@@ -22,10 +21,10 @@ import { withFenceDevices } from './fence-devices/contained.js';
 import { requiredSilenceMs, unheardMs } from './fence-devices/hearing.js';
 import { grantFor, recallMember } from './grants.js';
 import { leadershipFieldsOf, leadsLast } from './leads-last.js';
-import { type ClusterPart, isLrmBroken, type LocalNode, type NodeEvent, type Turn } from './local-node.js';
+import { type ClusterPart, isLrmBroken, type LocalNode, type Turn } from './local-node.js';
 import { isHolder, isIdleWitness, isInView, isMissing, isWitness } from './members.js';
 import type { Heartbeats, SentHeartbeat } from './memory.js';
-import { echoesOf, skipHeartbeat, skipHeartbeatAtRest } from './quiet.js';
+import { echoesOf, skipHeartbeat } from './quiet.js';
 import { confirmAfterGap } from './quorum-device/confirmation.js';
 import { noteWaiver, waiveEchoes } from './quorum-device/lease.js';
 import { lacksDeviceVote } from './quorum-device/vote.js';
@@ -47,7 +46,7 @@ function heartbeatGapMs({ peers }: ClusterPart): number {
 }
 
 /** Sends a heartbeat if one is due. It is called after every event. */
-export function sendHeartbeat({ node, cluster, nowMs, effects }: Turn, isResting = false): void {
+export function sendHeartbeat({ node, cluster, nowMs, effects }: Turn): void {
   if (!cluster.peers.has(cluster.selfId)) return;
   const heartbeats: Heartbeats = cluster.heartbeats;
   const { last, report } = heartbeats;
@@ -61,13 +60,16 @@ export function sendHeartbeat({ node, cluster, nowMs, effects }: Turn, isResting
   // The manager waits for the first heartbeat of each member, and then needs the capacity of their nodes.
   const isRepeated = isFirstInView && nowMs - heartbeats.reportMs < repeatReportMs;
   const load = isRepeated || report !== last.report ? report : null;
-  if (isResting && !heartbeats.isDue && load === null && skipHeartbeatAtRest(node, cluster, nowMs)) return;
   const message = heartbeat(node, cluster, load, nowMs);
   if (!heartbeats.isDue && skipHeartbeat(node, cluster, message, nowMs)) return;
   heartbeats.isDue = false;
   const awaitsNone = message.silences.length === 0;
   heartbeats.last = { atMs: nowMs, sentMs: nowMs, message, epoch, facts, report, awaitsNone };
   effects.push({ type: 'send', message });
+}
+
+export function untilHeartbeatMs({ last }: Heartbeats, nowMs: number): number {
+  return last.atMs + heartbeatMs - nowMs;
 }
 
 /** Makes the periodic heartbeat due now. */
@@ -258,82 +260,6 @@ function noteLoads({ log }: LocalNode, { serviceLoads }: Heartbeats, { load }: H
   for (const service of load.services) serviceLoads.set(service.sid, service);
   if (serviceLoads.size <= limits.services) return;
   for (const sid of serviceLoads.keys()) if (log.committed.services[sid] === undefined) serviceLoads.delete(sid);
-}
-
-/**
- * Is this event a heartbeat with nothing new for this node, while all is well? Most events are. While this node has no
- * lease, any echo may be the awaited one.
- */
-export function isRepetition(cluster: ClusterPart, event: NodeEvent, nowMs: number): boolean {
-  if (event.type !== 'message' || event.message.type !== 'heartbeat') return false;
-  const { message } = event;
-  const last = cluster.peers.get(event.fromId)?.heartbeat ?? null;
-  const isLoadRoutine = message.load === null || cluster.quiet.isIdle;
-  return (
-    last !== null &&
-    // Only the leader places resources by their load, and fences a silent node.
-    (cluster.replica.leadership === null || (isLoadRoutine && message.silences.length === 0)) &&
-    (isHeld(cluster.lease, nowMs) || message.echoes.length === 0) &&
-    saysTheSame(message, last) &&
-    ((hasStoredTheSame(message, last) && reportsTheSame(message.lrm, last.lrm)) || isForLeader(cluster, event.fromId))
-  );
-}
-
-/**
- * Does only the leader need this node's acknowledgements and resource reports? The source of a move also waits for the
- * target's report.
- */
-function isForLeader({ replica, lrm }: ClusterPart, fromId: number): boolean {
-  const { view, leadership } = replica;
-  const follows = view !== null && leadership === null && fromId !== view.leaderId;
-  return follows && !awakeOf(lrm).some(({ state }) => state === 'migrate');
-}
-
-/**
- * Compares the fields that change only when something happens on the node. Unrolled, because a loop over names is slow
- * here.
- */
-function saysTheSame(a: Heartbeat, b: Heartbeat): boolean {
-  return (
-    a.incarnation === b.incarnation &&
-    a.bootId === b.bootId &&
-    a.logVersion === b.logVersion &&
-    a.fenceBoundMs === b.fenceBoundMs &&
-    a.protection === b.protection &&
-    a.epoch === b.epoch &&
-    a.enteredEpoch === b.enteredEpoch &&
-    a.storing === b.storing &&
-    a.leadsLast === b.leadsLast &&
-    a.cannotDecide === b.cannotDecide &&
-    a.electorate === b.electorate &&
-    a.configured === b.configured &&
-    a.deviceIsVoting === b.deviceIsVoting &&
-    a.resetFor?.length === b.resetFor?.length &&
-    a.lrm.leaving === b.lrm.leaving &&
-    a.lrm.isEnded === b.lrm.isEnded &&
-    // Followers act on these too. They are equal only if both are absent, as they nearly always are.
-    a.lrm.copies === b.lrm.copies &&
-    a.lrm.confirmed === b.lrm.confirmed
-  );
-}
-
-function hasStoredTheSame(a: Heartbeat, b: Heartbeat): boolean {
-  return a.commitIndex === b.commitIndex && a.stored?.index === b.stored?.index;
-}
-
-function reportsTheSame(a: LrmReport, b: LrmReport): boolean {
-  return (
-    a.revision === b.revision &&
-    a.probedThrough === b.probedThrough &&
-    a.lookedThrough === b.lookedThrough &&
-    JSON.stringify(a.looking) === JSON.stringify(b.looking) &&
-    a.canRun === b.canRun &&
-    a.active === b.active &&
-    a.exposed === b.exposed &&
-    a.mode === b.mode &&
-    a.empty === b.empty &&
-    a.released === b.released
-  );
 }
 
 /** Handles the heartbeat of a node, which may be this one. */

@@ -156,10 +156,8 @@ export interface ClusterPart {
   /** The agent is connected to corosync, and since when it is or was. */
   connected: boolean;
   connectedMs: number;
-  /** When something other than routine last happened here, see `isCalm`. */
-  busyMs: number;
-  /** When a tick last did all its work. See rest.ts. */
-  fullTickMs: number;
+  /** When something other than routine last happened here, see news.ts. */
+  newsMs: number;
 
   // The state of the other folders of the core.
   readonly peers: Peers;
@@ -256,8 +254,8 @@ export interface AgentEnd {
 }
 
 export type NodeEvent =
-  /** Time has passed. `isEarly`: the pulses are sent now, although they are not due yet. */
-  | { readonly type: 'tick'; readonly isEarly?: true }
+  /** Time has passed. */
+  | { readonly type: 'tick' }
   /** `isRemembered`: it does not come from corosync, but was saved before this node left the ring. */
   | { readonly type: 'configuration'; readonly configuration: Configuration; readonly isRemembered?: boolean }
   /** From corosync's quorum service. */

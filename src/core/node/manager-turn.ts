@@ -12,7 +12,7 @@ import { decideContained, disarmDespite } from '../manager/containment.js';
 import type { ManagerInput } from '../manager/input.js';
 import { decideNodes } from '../manager/nodes.js';
 import { hasThrown } from '../protocol/bugs.js';
-import type { HealthReport, Heartbeat } from '../protocol/messages.js';
+import type { Heartbeat } from '../protocol/messages.js';
 import type { Command } from '../state/cluster-state.js';
 import { withFenceDevices } from './fence-devices/contained.js';
 import { foundOffBootIds } from './fence-devices/found-off.js';
@@ -72,15 +72,11 @@ export function manage(turn: Turn): void {
     submit(disarmDespite(node.log.committed, () => true));
 }
 
-/** True if this node leads, and a resource or a degraded node may need a decision when some time has passed. */
-export function isManagerWaiting({ replica, peers, manager: { leader, index } }: ClusterPart): boolean {
-  if (replica.leadership === null) return false;
-  for (const { load } of peers.values()) if (load?.supplies !== undefined && namesVictims(load.supplies)) return true;
-  return leader.agenda?.awake.size !== 0 || index.pending.size + leader.recentFaults.size > 0;
-}
-
-function namesVictims({ storage, bridges, halted }: HealthReport): boolean {
-  return halted !== undefined || [...storage, ...bridges].some(({ sids }) => sids.length > 0);
+export function roundDueMs({ node, cluster: { replica, manager } }: Turn): number {
+  if (replica.leadership === null) return Number.POSITIVE_INFINITY;
+  const { atMs, commitIndex, reports } = manager.lastRound;
+  const isBehind = reports === null || commitIndex !== node.log.record.commitIndex;
+  return isBehind ? atMs : Math.min(atMs + idleGapMs, manager.leader.dueMs);
 }
 
 /** A decision about a lost node becomes due by time alone, and must not be late. It needs no placement. */

@@ -59,22 +59,9 @@ export function skipHeartbeat(node: LocalNode, cluster: ClusterPart, next: Heart
   if (message === null || next.load !== null) return false;
   if (!areAllIdle(node, cluster, nowMs) && !isTurnOfOthers(node, cluster, nowMs)) return false;
   if (hasNews(next, message)) return false;
-  noteSkipped(cluster, nowMs);
-  return true;
-}
-
-/** The same for a resting node, which does not build the heartbeat. The next full pass compares it (rest.ts). */
-export function skipHeartbeatAtRest(node: LocalNode, cluster: ClusterPart, nowMs: number): boolean {
-  // If it has just sent its pulses, `offerOf` has found all well.
-  if (!(cluster.links.sentMs === nowMs ? hasSentRecently(cluster, nowMs) : areAllIdle(node, cluster, nowMs)))
-    return false;
-  noteSkipped(cluster, nowMs);
-  return true;
-}
-
-function noteSkipped(cluster: ClusterPart, nowMs: number): void {
   cluster.heartbeats.last.atMs = nowMs;
   noteRepetition(cluster, cluster.selfId, nowMs);
+  return true;
 }
 
 /** Returns the echoes for a heartbeat. A large cluster leaves out those that arrive with its pulses. */
@@ -130,18 +117,15 @@ function isTurnOfOthers(node: LocalNode, cluster: ClusterPart, nowMs: number): b
 }
 
 /** True if the newest pulses of all reachable agents say that they are idle. */
-export function haveAllSaidIdle({ quiet, peers, selfId }: ClusterPart): boolean {
+function haveAllSaidIdle({ quiet, peers, selfId }: ClusterPart): boolean {
   if (!quiet.isIdle) return false;
   for (const nodeId of peers.keys()) if (nodeId !== selfId && !quiet.idleIds.has(nodeId)) return false;
   return true;
 }
 
 function areAllIdle(node: LocalNode, cluster: ClusterPart, nowMs: number): boolean {
-  return hasSentRecently(cluster, nowMs) && haveAllSaidIdle(cluster) && isAllWell(node, cluster, nowMs);
-}
-
-function hasSentRecently({ heartbeats }: ClusterPart, nowMs: number): boolean {
-  return nowMs - heartbeats.last.sentMs < longestQuietMs;
+  const hasSentRecently = nowMs - cluster.heartbeats.last.sentMs < longestQuietMs;
+  return hasSentRecently && haveAllSaidIdle(cluster) && isAllWell(node, cluster, nowMs);
 }
 
 function isAllWell(node: LocalNode, cluster: ClusterPart, nowMs: number): boolean {

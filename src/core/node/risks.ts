@@ -133,6 +133,10 @@ const lastingMs = 120_000;
 /** The votes are counted once for each node, which is too much work for every tick. */
 const checkGapMs = 5_000;
 
+export function risksDueMs({ cluster }: Turn): number {
+  return cluster.risks.checkedMs + checkGapMs;
+}
+
 /** Logs a risk once it persists, and at once if a shutdown or a stop is waiting for it. */
 export function logRisks({ node, cluster, nowMs, effects }: Turn): void {
   const risks: RiskWatch = cluster.risks;

@@ -142,6 +142,7 @@ export class AgentWiring {
         onMember: () => this.#world.onView(),
         onLog: (hosted, before) => this.#onLog(hosted, before),
         onForceRequest: () => this.#world.invariants.forceRequested(),
+        hasPlantedBugs: () => !this.#host.bugs.isEmpty,
         onStale: (what) =>
           this.#world.invariants.violate('derived-stale', `${this.#host.name} relies on ${what}, which is out of date`),
       },

@@ -17,6 +17,7 @@ import { nextStep } from '../../core/manager/services/services.js';
 import type { ClusterPart, NodeEvent, NodeOptions, ShutdownKind } from '../../core/node/local-node.js';
 import { isLrmBroken } from '../../core/node/local-node.js';
 import { managerInput } from '../../core/node/manager-turn.js';
+import { isBusy, parts } from '../../core/node/periodic-work.js';
 import { isLeaving } from '../../core/node/shutdown/shutdown.js';
 import { newTurn } from '../../core/node/step.js';
 import type { DurableRecord } from '../../core/protocol/durable-record.js';
@@ -31,6 +32,7 @@ export interface AgentWatch {
   /** Called when an event has changed the agent's log. */
   readonly onLog: (agent: HostedAgent, before: DurableRecord) => void;
   readonly onStale: (what: string) => void;
+  readonly hasPlantedBugs: () => boolean;
   readonly onForceRequest: () => void;
   /** Called when promises are settled, or may be soon: their continuations have to run before the next event. */
   readonly settle: () => void;
@@ -57,6 +59,7 @@ export class HostedAgent extends Agent {
   #protection: string | undefined;
   #requests = 0;
   #lrmEvents = 0;
+  #ticks = 0;
   #managerEvents = 0;
   #lastRound: object | null = null;
   #checkedIndex = 0;
@@ -78,6 +81,7 @@ export class HostedAgent extends Agent {
 
   override dispatch(event: NodeEvent): void {
     if (event.type === 'shutdown') this.stopRequest ??= event.kind;
+    if (event.type === 'tick' && ++this.#ticks % deriveEvery === 0) this.#checkSkippedParts();
     super.dispatch(event);
     this.observe();
     const { cluster, log } = this.node;
@@ -92,6 +96,21 @@ export class HostedAgent extends Agent {
     if (isNews) this.releasingIndex = protection === 'releasing' ? log.record.commitIndex : null;
     if (isNews || this.#requests > 0) this.#watch.settle();
     this.#protection = protection;
+  }
+
+  /** Runs the periodic work that the coming tick will skip. It must have no effect. */
+  #checkSkippedParts(): void {
+    const { node } = this;
+    const { cluster, bugs } = node;
+    const now = { bootMs: Math.floor(this.#nowMs()), wallMs: this.#ports.clock.wallMs() };
+    if (cluster === null || this.#watch.hasPlantedBugs() || bugs.recent.size + bugs.broken.size > 0) return;
+    if (this.failed !== null || isBusy(node, cluster, now.bootMs)) return;
+    const turn = newTurn(node, cluster, now, []);
+    for (const { name, run, dueMs } of parts) {
+      if (dueMs(turn) <= now.bootMs) continue;
+      run(turn);
+      if (turn.effects.splice(0).length > 0) this.#watch.onStale(`the time at which the part "${name}" is due`);
+    }
   }
 
   #sample(cluster: ClusterPart, event: NodeEvent): void {

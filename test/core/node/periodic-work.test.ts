@@ -5,7 +5,7 @@ import type { ClusterPart } from '../../../src/core/node/local-node.js';
 import type { World } from '../../../src/sim/world/world.js';
 import { clusterAtHome, isAtHome } from '../../fixtures/corosync/cluster-at-home.js';
 
-async function resting(): Promise<World> {
+async function idle(): Promise<World> {
   const world = await clusterAtHome(1, 3, { hasPulseDisk: false, monitorsHealth: true });
   await world.runFor(40_000);
   return world;
@@ -27,19 +27,36 @@ async function samples(
   return all;
 }
 
-const fullTicksIn = async (world: World, nodeId: number, spanMs: number): Promise<number> =>
-  new Set(await samples(world, nodeId, spanMs, ({ fullTickMs }) => fullTickMs)).size;
+t.test('an idle node is not busy, and the manager has a round only when one is due', async (t) => {
+  const world = await idle();
+  for (const nodeId of [1, 2])
+    t.equal(
+      new Set(await samples(world, nodeId, 60_000, ({ newsMs }) => newsMs)).size,
+      1,
+      `node ${nodeId} has no news`,
+    );
+  const roundsMs = [...new Set(await samples(world, 1, 60_000, ({ manager }) => manager.lastRound.atMs))];
+  const gapsMs = roundsMs.slice(1).map((atMs, i) => atMs - (roundsMs[i] ?? 0));
+  t.ok(gapsMs.length >= 10 && gapsMs.every((ms) => ms >= 5_000 && ms <= 6_100), `${gapsMs}`);
+});
 
-t.test('the leader and the others do all their work only with each load report', async (t) => {
-  const world = await resting();
-  for (const nodeId of [1, 2]) {
-    const ticks = await fullTicksIn(world, nodeId, 60_000);
-    t.ok(ticks >= 6 && ticks <= 8, `node ${nodeId}: ${ticks} in a minute`);
-  }
+t.test('the checks of fence devices are at most a tick late', async (t) => {
+  const world = await idle();
+  world.giveBmcs(true);
+  await world.runFor(60_000);
+  const checkedMs = await samples(
+    world,
+    1,
+    1_000_000,
+    ({ deviceChecks }) => deviceChecks.done.get('node2/1')?.atMs ?? 0,
+  );
+  const [first = 0, ...later] = new Set(checkedMs);
+  t.ok(later.length >= 3);
+  for (const [i, atMs] of later.entries()) t.ok(atMs - (later[i - 1] ?? first) < 304_000, `check ${i + 1}`);
 });
 
 t.test('the watchdog gets every renewal of the lease', async (t) => {
-  const spentMs = await samples(await resting(), 2, 30_000, ({ lease, watchdog }, nowMs) => {
+  const spentMs = await samples(await idle(), 2, 30_000, ({ lease, watchdog }, nowMs) => {
     return nowMs + lease.leaseMs - watchdog.givenDeadlineMs;
   });
   t.ok(Math.max(...spentMs) <= 3_100, `${Math.max(...spentMs)} ms of the lease were spent`);
@@ -47,7 +64,7 @@ t.test('the watchdog gets every renewal of the lease', async (t) => {
 
 t.test('a resource that crashes is restarted after its next monitor', async (t) => {
   for (const afterMs of [0, 3_000, 6_000]) {
-    const world = await resting();
+    const world = await idle();
     const node = world.node(2);
     await world.runFor(afterMs);
     node.setRunning('vm:2', false);
@@ -56,11 +73,4 @@ t.test('a resource that crashes is restarted after its next monitor', async (t) 
     t.ok(await world.runUntil(isReported, world.nowMs + dueInMs + 1_500), 'the leader hears of it');
     t.ok(await world.runUntil(() => isAtHome(node), world.nowMs + 5_000), 'it runs again');
   }
-});
-
-t.test('the leader does not rest while a VM lacks its storage', async (t) => {
-  const world = await resting();
-  for (const { nodeId } of world.nodes) world.supplies.setStorage(nodeId, '/srv/a', 'fails');
-  await world.runFor(120_000);
-  t.ok((await fullTicksIn(world, 1, 30_000)) >= 29);
 });
