@@ -9,6 +9,7 @@ import { answerMs, checkMs, HostChecks } from '../agent/host-checks.js';
 import { HoldfastError } from '../core/errors.js';
 import { findingLevels, type HostFinding } from '../core/protocol/messages.js';
 import type { CommandRunner } from '../host/os/process.js';
+import { runProgram } from '../host/os/programs.js';
 import { packageFile } from '../host/package-files.js';
 import type { Clock } from '../ports/clock.js';
 import type { WatchdogInfo } from '../ports/watchdog.js';
@@ -75,20 +76,23 @@ async function runDoctor(
   options: readonly string[],
   timeoutMs: number,
 ): Promise<DoctorFinding[]> {
-  const { PATH = '', COROSYNC_MAIN_CONFIG_FILE } = process.env;
+  const { COROSYNC_MAIN_CONFIG_FILE } = process.env;
   const config = configFile === undefined ? [] : ['--config', resolve(configFile)];
-  const end = await run('doctor', {
-    file: process.execPath,
-    args: [packageFile('dist/bundle/bin/holdfast.js'), '--json', '--socket', socket, 'doctor', ...options, ...config],
-    environment: { PATH, ...(COROSYNC_MAIN_CONFIG_FILE && { COROSYNC_MAIN_CONFIG_FILE }) },
-    timeoutMs,
-    killGraceMs: 1_000,
-    keepBytes: 1024 * 1024,
-    endsGroup: true,
-  });
+  const end = await runProgram(
+    {
+      name: 'doctor',
+      file: process.execPath,
+      args: [packageFile('dist/bundle/bin/holdfast.js'), '--json', '--socket', socket, 'doctor', ...options, ...config],
+      environment: COROSYNC_MAIN_CONFIG_FILE ? { COROSYNC_MAIN_CONFIG_FILE } : {},
+      timeoutMs,
+      keepBytes: 1024 * 1024,
+      endsGroup: true,
+    },
+    run,
+  );
   if (end.kind === 'timeout') throw new Error(`its checks did not finish within ${timeoutMs / 1_000} s`);
   const findings = printed.safeParse(parsed(end.stdout)).data;
-  if (findings === undefined) throw new Error(`its checks failed (${end.stderr.trim().split('\n')[0] || end.kind})`);
+  if (findings === undefined) throw new Error(`its checks failed (${end.failure ?? 'its answer is not understood'})`);
   return findings;
 }
 

@@ -10,6 +10,7 @@ import { isSameBoot, kernelPartOf } from '../host/os/boot-id.js';
 import { readPart } from '../host/os/files.js';
 import { localTime } from '../host/os/local-time.js';
 import type { ProcessEnd, ProcessOutput, ProcessRequest } from '../host/os/process.js';
+import { runProgram } from '../host/os/programs.js';
 import type { Validation } from '../host/watchdog/validation-record.js';
 import type { WatchdogInfo } from '../ports/watchdog.js';
 import type { BootNotes } from './notes.js';
@@ -82,14 +83,15 @@ type JournalEntry = z.infer<typeof entrySchema>;
 /** @param bootId null for the boot before this one */
 export async function readLog({ run }: Machine, bootId: string | null): Promise<LogTail | null> {
   const boot = bootId === null ? '-1' : kernelPartOf(bootId).replaceAll('-', '');
-  const { stdout } = await run({
-    file: 'journalctl',
-    args: [`--boot=${boot}`, `--lines=${journalLimits.lines}`, '--output=json', '--quiet', '--no-pager'],
-    environment: { PATH: '/usr/bin:/bin:/usr/sbin:/sbin', LC_ALL: 'C' },
-    timeoutMs: journalLimits.answerMs,
-    killGraceMs: 1_000,
-    keepBytes: journalLimits.bytes,
-  });
+  const { stdout } = await runProgram(
+    {
+      file: 'journalctl',
+      args: [`--boot=${boot}`, `--lines=${journalLimits.lines}`, '--output=json', '--quiet', '--no-pager'],
+      timeoutMs: journalLimits.answerMs,
+      keepBytes: journalLimits.bytes,
+    },
+    (_, request) => run(request),
+  );
   const entries = stdout.split('\n').flatMap(entryOf);
   const last = entries.at(-1);
   if (last === undefined) return null;

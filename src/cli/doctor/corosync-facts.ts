@@ -5,7 +5,7 @@ import { HoldfastError } from '../../core/errors.js';
 import type { Problem } from '../../core/problem.js';
 import { type CorosyncConf, parseConf } from '../../host/corosync/conf.js';
 import { readPart } from '../../host/os/files.js';
-import { runProcess } from '../../host/os/process.js';
+import { runProgram } from '../../host/os/programs.js';
 
 export interface CorosyncFacts {
   /** Null if corosync.conf is missing or invalid. */
@@ -67,8 +67,6 @@ export function linkAddresses({ corosyncConf, neighbours }: CorosyncFacts): stri
 
 /** Returns a program's output; null if it fails, is missing, or times out. */
 export async function outputOf(file: string, ...args: readonly string[]): Promise<string | null> {
-  const environment = { PATH: process.env.PATH ?? '/usr/sbin:/usr/bin:/sbin:/bin', LC_ALL: 'C' };
-  const limits = { timeoutMs: 15_000, killGraceMs: 500, keepBytes: maxOutputBytes };
-  const end = await runProcess({ file, args, environment, ...limits });
-  return end.kind === 'exit' && end.status === 0 ? end.stdout.trim() : null;
+  const { failure, stdout } = await runProgram({ file, args, timeoutMs: 15_000, keepBytes: maxOutputBytes });
+  return failure === null ? stdout.trim() : null;
 }

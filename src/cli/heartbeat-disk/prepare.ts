@@ -9,7 +9,7 @@ import { textsOf } from '../../core/problem.js';
 import { readClusterFiles } from '../../host/corosync/setup.js';
 import { heartbeatDiskProblem, sandboxProblem } from '../../host/heartbeat-disk/problems.js';
 import { deviceRefusal, storageProblems } from '../../host/heartbeat-disk/storage-problems.js';
-import { runProcess } from '../../host/os/process.js';
+import { runProgram } from '../../host/os/programs.js';
 import { packageFile } from '../../host/package-files.js';
 import { noCluster } from '../cluster/setup.js';
 import { shellWord } from '../kit/format.js';
@@ -83,8 +83,7 @@ function signatureIn(output: string): string | null {
 
 /** @throws HF_ADDON, HF_OUTCOME_UNKNOWN */
 async function run(path: string, file: string, args: readonly string[]) {
-  const environment = { PATH: '/usr/sbin:/usr/bin:/sbin:/bin', LC_ALL: 'C' };
-  const end = await runProcess({ file, args, environment, timeoutMs, killGraceMs: 1_000, keepBytes: 65_536 });
+  const end = await runProgram({ file, args, timeoutMs, keepBytes: 65_536 });
   if (end.kind === 'exit') return end;
   if (end.kind === 'unstartable') {
     throw new HoldfastError('HF_ADDON', `${file} cannot be started (${end.code}): reinstall util-linux and holdfast`);

@@ -5,8 +5,7 @@ import { HoldfastError } from '../../core/errors.js';
 import { containsSecret } from '../../core/secrets.js';
 import { parseConfig } from '../../host/config.js';
 import { readPart } from '../../host/os/files.js';
-import { runProcess } from '../../host/os/process.js';
-import { agentMessage } from '../../host/os/program-message.js';
+import { runProgram } from '../../host/os/programs.js';
 import { redacted } from './scrubber.js';
 
 /** A file without its secrets, which may also appear elsewhere. */
@@ -88,11 +87,9 @@ export async function packageVersions(): Promise<string> {
 
 /** A program that lacks a part of what was asked for prints the rest, and fails. */
 async function outputOf(file: string, args: readonly string[], timeoutMs: number, keepBytes: number): Promise<string> {
-  const environment = { PATH: process.env.PATH ?? '/usr/bin:/bin', LC_ALL: 'C.UTF-8' };
-  const end = await runProcess({ file, args, environment, timeoutMs, killGraceMs: 1_000, keepBytes });
-  if (end.kind === 'unstartable') throw new Error(`${file} cannot be run (${end.code})`);
-  if (end.kind !== 'exit') throw new Error(`${file} did not finish`);
-  if (end.status !== 0 && end.stdout === '') throw new Error(`${file} failed: ${agentMessage(end.stderr, '')}`);
+  const end = await runProgram({ file, args, environment: { LC_ALL: 'C.UTF-8' }, timeoutMs, keepBytes });
+  if (end.failure !== null && (end.kind !== 'exit' || end.stdout === ''))
+    throw new Error(`${file} failed: ${end.failure}`);
   // A line that is cut may begin in the middle of a secret.
   return end.truncated ? end.stdout.slice(end.stdout.indexOf('\n') + 1) : end.stdout;
 }

@@ -12,7 +12,8 @@ import type { CorosyncService } from '../../ports/corosync-service.js';
 import { count, shortText } from '../../wire/schema.js';
 import type { CorosyncCommands } from '../config.js';
 import { makeDirectory, storeError, writeDurably } from '../os/files.js';
-import { type ProcessOutput, runProcess } from '../os/process.js';
+import type { ProcessOutput } from '../os/process.js';
+import { runProgram } from '../os/programs.js';
 import { nullUnlessNewer, parseStored } from '../store/stored-format.js';
 
 const answerMs = 15_000;
@@ -106,9 +107,10 @@ export async function endOfTool(
   fine: readonly number[],
   timeoutMs = answerMs,
 ): Promise<ProcessOutput & { readonly status: number }> {
-  const environment = { PATH: process.env.PATH ?? '/usr/sbin:/usr/bin:/sbin:/bin' };
-  const end = await runProcess({ file, args, environment, timeoutMs, killGraceMs: 1_000, keepBytes: maxOutputBytes });
+  const end = await runProgram({ file, args, timeoutMs, keepBytes: maxOutputBytes });
   if (end.kind === 'exit' && fine.includes(end.status)) return end;
-  const why = end.kind === 'exit' ? end.stderr.trim().slice(-1_024) || `exit code ${end.status}` : end.kind;
-  throw new HoldfastError('HF_COROSYNC', `'${[file, ...args].join(' ')}' failed (${why}): ${remedy}`);
+  throw new HoldfastError(
+    'HF_COROSYNC',
+    `'${[file, ...args].join(' ')}' failed (${end.failure ?? 'exit status 0'}): ${remedy}`,
+  );
 }

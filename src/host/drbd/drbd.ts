@@ -11,6 +11,7 @@ import { type Problem, problem } from '../../core/problem.js';
 import { list } from '../../core/text.js';
 import { type Drbd, type DrbdResource, worstOf } from '../../ports/drbd.js';
 import type { CommandRunner } from '../os/process.js';
+import { runProgram } from '../os/programs.js';
 import { Inspections } from '../storage/inspections.js';
 import { releaseVolumesOn } from '../storage/kinds/lvm.js';
 import { dumpCommand, parseSettings, type Settings, showCommand } from './settings.js';
@@ -137,14 +138,12 @@ export class HostDrbd implements Drbd {
   }
 
   async #tool(name: string, file: string, args: readonly string[], timeoutMs: number) {
-    const environment = { PATH: `${process.env.PATH ?? ''}:/usr/sbin:/sbin`, LC_ALL: 'C' };
-    const limits = { timeoutMs, killGraceMs: 1_000, keepBytes: 4 * 2 ** 20 };
-    const end = await this.#run(name, { file, args, environment, ...limits });
-    if (end.kind === 'exit' && end.status === 0)
-      return end.truncated ? { failure: 'its output is too long' } : { stdout: end.stdout };
-    // The cause may be on any line.
-    const said = end.stderr.trim().replace(/\s+/g, ' ').slice(0, longestMessage);
-    return { failure: said || ('code' in end ? end.code : `it ended with ${'status' in end ? end.status : end.kind}`) };
+    const { failure, truncated, stdout } = await runProgram(
+      { name, file, args, timeoutMs, keepBytes: 4 * 2 ** 20 },
+      this.#run,
+    );
+    if (failure !== null) return { failure: failure.slice(0, longestMessage) };
+    return truncated ? { failure: 'its output is too long' } : { stdout };
   }
 }
 

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { z } from 'zod';
 import { parseNetworkName, type Uplink } from '../../ports/guest-networks.js';
 import { readAttribute } from '../os/files.js';
-import { runProcess } from '../os/process.js';
+import { runProgram } from '../os/programs.js';
 import type { Lane } from './beacon-client.js';
 import { isBridge, uplinksOf } from './bridges.js';
 
@@ -23,10 +23,9 @@ export const thisHost: NetworkHost = {
   sys: '/sys',
   hasIpAddress: (device) => networkInterfaces()[device] !== undefined,
   showVlans: async () => {
-    const environment = { PATH: process.env.PATH ?? '/usr/sbin:/usr/bin:/sbin:/bin' };
-    const limits = { timeoutMs: 3_000, killGraceMs: 500, keepBytes: 4 * 1024 * 1024 };
+    const limits = { timeoutMs: 3_000, keepBytes: 4 * 1024 * 1024 };
     const args = ['-json', '-compressvlans', 'vlan', 'show'];
-    return (await runProcess({ file: 'bridge', args, environment, ...limits })).stdout;
+    return (await runProgram({ file: 'bridge', args, ...limits })).stdout;
   },
 };
 

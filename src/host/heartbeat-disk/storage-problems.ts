@@ -9,7 +9,7 @@ import type { Problem } from '../../core/problem.js';
 import { problem } from '../../core/problem.js';
 import { readAttribute } from '../os/files.js';
 import { type Mount, mountOf, readMounts } from '../os/mounts.js';
-import { runProcess } from '../os/process.js';
+import { runProgram } from '../os/programs.js';
 import { interfaceWith, localAddressTowards, nicsOf } from '../os/routes.js';
 import { type BlockDevice, hasExclusiveLock, readBlockDevices, refusedType } from './shared-storage.js';
 
@@ -134,8 +134,6 @@ async function routeProblem(path: string, servers: readonly string[], links: rea
 async function waitsForPaths(device: string, root: string): Promise<boolean> {
   const name = await readAttribute(join(root, 'sys/class/block', device), 'dm/name');
   if (!name) return false;
-  const environment = { PATH: process.env.PATH ?? '/usr/sbin:/usr/bin:/sbin:/bin', LC_ALL: 'C' };
-  const limits = { timeoutMs: 5_000, killGraceMs: 500, keepBytes: 65_536 };
-  const { stdout } = await runProcess({ file: 'dmsetup', args: ['table', name], environment, ...limits });
+  const { stdout } = await runProgram({ file: 'dmsetup', args: ['table', name], timeoutMs: 5_000, keepBytes: 65_536 });
   return stdout.includes(' queue_if_no_path ');
 }

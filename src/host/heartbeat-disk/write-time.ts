@@ -1,4 +1,4 @@
-import { runProcess } from '../os/process.js';
+import { runProgram } from '../os/programs.js';
 
 /**
  * Writes 4 KiB three times, as holdfast-disk does, and prints how long the slowest write took. The file is unlinked
@@ -25,13 +25,13 @@ const maxStartMs = 60_000;
  * storage may hang for ever. Returns `late` if there is no answer in time, and null if this user cannot write there.
  */
 export async function measureWrite(directory: string, timeoutMs = 5_000): Promise<number | 'late' | null> {
-  const request = { file: process.execPath, environment: {}, killGraceMs: 100, keepBytes: 1_024 };
+  const request = { file: process.execPath, killGraceMs: 100 };
   // On a busy host Node needs seconds to start, which must not be blamed on the storage.
   const beganMs = performance.now();
-  await runProcess({ ...request, args: ['-e', '0'], timeoutMs: maxStartMs });
+  await runProgram({ ...request, args: ['-e', '0'], timeoutMs: maxStartMs });
   const startMs = performance.now() - beganMs;
-  const end = await runProcess({ ...request, args: ['-e', program, directory], timeoutMs: timeoutMs + 3 * startMs });
+  const end = await runProgram({ ...request, args: ['-e', program, directory], timeoutMs: timeoutMs + 3 * startMs });
   if (end.kind === 'timeout') return 'late';
   const tookMs = Number.parseFloat(end.stdout);
-  return end.kind === 'exit' && end.status === 0 && Number.isFinite(tookMs) ? tookMs : null;
+  return end.failure === null && Number.isFinite(tookMs) ? tookMs : null;
 }

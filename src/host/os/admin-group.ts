@@ -7,6 +7,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { HoldfastError } from '../../core/errors.js';
 import { groupIdOf } from '../config.js';
 import { type CommandRunner, runChild } from './process.js';
+import { runProgram } from './programs.js';
 
 const answerMs = 20_000;
 /** The delay after the first failed lookup. It doubles with each further one. */
@@ -62,9 +63,7 @@ export class AdminGroup {
   async #ask(): Promise<number | undefined> {
     // The member list, at the end of the line, can be long.
     const args = ['-c', 'getent group "$0" | cut -d: -f3', this.#name];
-    const environment = { PATH: process.env.PATH ?? '', LC_ALL: 'C' };
-    const limits = { timeoutMs: answerMs, killGraceMs: 1_000, keepBytes: 64 };
-    const { stdout } = await this.#run('group', { file: '/bin/sh', args, environment, ...limits });
+    const { stdout } = await runProgram({ name: 'group', file: '/bin/sh', args, timeoutMs: answerMs }, this.#run);
     return /^\d{1,10}\n$/.test(stdout) ? Number(stdout) : undefined;
   }
 }

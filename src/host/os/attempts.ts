@@ -5,15 +5,9 @@
 import { request as requestHttp } from 'node:http';
 import { type RequestOptions, request as requestHttps } from 'node:https';
 import { getSystemErrorMap } from 'node:util';
-import {
-  type CommandRunner,
-  type GroupMember,
-  isLeft,
-  lastingErrors,
-  type ProcessRequest,
-  runChild,
-} from './process.js';
+import { type CommandRunner, lastingErrors, type ProcessOutput, type ProcessRequest, runChild } from './process.js';
 import { agentMessage } from './program-message.js';
+import { noAnswer, RepeatedPrograms, StillHanging } from './programs.js';
 
 type Program = Pick<ProcessRequest, 'file' | 'args' | 'environment' | 'timeoutMs' | 'input' | 'endsGroup'>;
 
@@ -23,14 +17,11 @@ export class NotBegun extends Error {}
 /** Connection errors that mean that this node lacks file descriptors, memory or ports. */
 const shortages: ReadonlySet<string> = new Set(['EMFILE', 'ENFILE', 'ENOMEM', 'ENOBUFS', 'EAGAIN', 'EADDRNOTAVAIL']);
 
-/** Runs programs that are called repeatedly. */
 export class Attempts {
-  readonly #run: CommandRunner;
-  /** Processes that survived SIGKILL when the program of that name last ran. */
-  readonly #hanging = new Map<string, readonly GroupMember[]>();
+  readonly #programs: RepeatedPrograms;
 
   constructor(run: CommandRunner = runChild) {
-    this.#run = run;
+    this.#programs = new RepeatedPrograms(run);
   }
 
   /**
@@ -38,30 +29,15 @@ export class Attempts {
    * arguments, which may be passwords. @throws NotBegun
    */
   async run(name: string, program: Program): Promise<string | null> {
-    // Otherwise a broken disk would leave one more hung process with each attempt.
-    for (const member of this.#hanging.get(name) ?? []) {
-      if (await isLeft(member).catch(notBegun)) return `an earlier one cannot be killed: ${member.text}`;
-    }
-    const environment = { PATH: process.env.PATH ?? '', ...program.environment };
-    const limits = { killGraceMs: 1_000, keepBytes: 1_024, maxBytes: 16 * 1024 * 1024 };
-    const end = await this.#run(name, { ...program, environment, ...limits }).catch(notBegun);
-    const survivors = 'survivors' in end ? (end.survivors ?? []) : [];
-    if (survivors.length === 0) this.#hanging.delete(name);
-    else this.#hanging.set(name, survivors);
-    if (end.kind === 'unstartable') {
-      const reason = `it cannot be run (${end.code})`;
-      return lastingErrors.has(end.code) ? reason : notBegun(new Error(reason));
-    }
-    if (end.kind === 'timeout') return noAnswer(program.timeoutMs);
-    if (end.kind === 'exit' && end.status === 0) return null;
-    const message = agentMessage(end.stderr, end.stdout, { argument: program.args.join('\n') });
-    const how = end.kind === 'exit' ? `exit status ${end.status}` : `killed by ${end.signal}`;
-    return message === '' ? how : `${how}: ${message}`;
+    const explain = ({ stderr, stdout }: ProcessOutput): string =>
+      agentMessage(stderr, stdout, { argument: program.args.join('\n') });
+    const call = { ...program, name, explain, keepBytes: 1_024, maxBytes: 16 * 1024 * 1024 };
+    const end = await this.#programs.run(name, call).catch((error: Error) => error);
+    if (end instanceof StillHanging) return `an earlier one cannot be killed: ${end.message}`;
+    if (end instanceof Error) throw new NotBegun(end.message);
+    if (end.kind === 'unstartable' && !lastingErrors.has(end.code)) throw new NotBegun(end.failure ?? '');
+    return end.failure;
   }
-}
-
-function notBegun({ message }: Error): never {
-  throw new NotBegun(message);
 }
 
 /** Resolves with the HTTP status. Rejects with the reason if the server does not answer. */
@@ -84,8 +60,4 @@ export function failure(error: NodeJS.ErrnoException, { aborted }: AbortSignal, 
   if (aborted) return new Error(noAnswer(timeoutMs));
   const [name = '', words = error.message] = getSystemErrorMap().get(error.errno ?? 0) ?? [];
   return shortages.has(name) ? new NotBegun(words) : new Error(words);
-}
-
-function noAnswer(timeoutMs: number): string {
-  return `no answer within ${timeoutMs / 1_000} s`;
 }

@@ -2,6 +2,7 @@
 
 import { readFileSync } from 'node:fs';
 import { type CommandRunner, runChild } from './process.js';
+import { runProgram } from './programs.js';
 
 const answerMs = 20_000;
 
@@ -37,9 +38,8 @@ export class UserNames {
   async #ask(uid: number): Promise<void> {
     this.#asked.add(uid);
     const args = ['-c', 'getent passwd "$0" | cut -d: -f1', String(uid)];
-    const environment = { PATH: process.env.PATH ?? '', LC_ALL: 'C' };
-    const limits = { timeoutMs: answerMs, killGraceMs: 1_000, keepBytes: 512 };
-    const answer = await this.#run('user', { file: '/bin/sh', args, environment, ...limits }).catch(() => null);
+    const call = { name: 'user', file: '/bin/sh', args, timeoutMs: answerMs };
+    const answer = await runProgram(call, this.#run).catch(() => null);
     const name = answer?.stdout.trim() ?? '';
     if (name !== '' && !/\s/.test(name)) this.#known.set(uid, name);
     this.#asked.delete(uid);

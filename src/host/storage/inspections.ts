@@ -3,14 +3,8 @@
  * would tie up one of the few threads that also write the log to disk.
  */
 
-import {
-  type CommandRunner,
-  type GroupMember,
-  isLeft,
-  type ProcessEnd,
-  type ProcessOutput,
-  runChild,
-} from '../os/process.js';
+import { type CommandRunner, type ProcessEnd, type ProcessOutput, runChild } from '../os/process.js';
+import { RepeatedPrograms, StillHanging } from '../os/programs.js';
 
 /** Network storage may be slow to answer. */
 const answerMs = 10_000;
@@ -21,12 +15,10 @@ const keepBytes = 4 * 1024 * 1024;
 export class NoAnswer extends Error {}
 
 export class Inspections {
-  readonly #run: CommandRunner;
-  /** The processes that have survived SIGKILL, by the files that they inspect. */
-  readonly #hanging = new Map<string, readonly GroupMember[]>();
+  readonly #programs: RepeatedPrograms;
 
   constructor(run: CommandRunner = runChild) {
-    this.#run = run;
+    this.#programs = new RepeatedPrograms(run);
   }
 
   /**
@@ -39,18 +31,13 @@ export class Inspections {
     files: readonly string[],
     timeoutMs = answerMs,
   ): Promise<Extract<ProcessEnd, { kind: 'exit' }> & ProcessOutput> {
-    const key = files.join('\n');
-    for (const member of this.#hanging.get(key) ?? []) {
-      if (await isLeft(member)) throw new NoAnswer(`an earlier check of the disks cannot be killed: ${member.text}`);
-    }
-    const environment = { PATH: process.env.PATH ?? '', LC_ALL: 'C' };
-    const limits = { timeoutMs, killGraceMs: 1_000, keepBytes };
-    const end = await this.#run(name, { file, args: [...args, ...files], environment, ...limits });
-    const survivors = 'survivors' in end ? (end.survivors ?? []) : [];
-    if (survivors.length === 0) this.#hanging.delete(key);
-    else this.#hanging.set(key, survivors);
+    const call = { name, file, args: [...args, ...files], timeoutMs, keepBytes };
+    const end = await this.#programs.run(files.join('\n'), call).catch((error: Error) => {
+      if (!(error instanceof StillHanging)) throw error;
+      throw new NoAnswer(`an earlier check of the disks cannot be killed: ${error.message}`);
+    });
     if (end.kind === 'timeout') throw new NoAnswer(`the disks ${files.join(', ')} do not answer`);
-    if (end.kind !== 'exit') throw new Error(`${file} cannot be run (${'code' in end ? end.code : end.signal})`);
+    if (end.kind !== 'exit') throw new Error(`${file} failed: ${end.failure}`);
     return end;
   }
 }

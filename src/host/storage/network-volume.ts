@@ -7,6 +7,7 @@ import { join } from 'node:path';
 import { type Problem, problem } from '../../core/problem.js';
 import type { Finding } from '../../ports/resource-driver.js';
 import type { Answer, StorageReader } from '../health/storage-monitor.js';
+import { runProgram } from '../os/programs.js';
 import type { ProbeResult } from './disk-reads.js';
 import { lastLineOf } from './inspections.js';
 import { type NetworkDisk, networkDiskOf, secretId } from './network-disks.js';
@@ -24,16 +25,15 @@ async function open({ place, options, secretFile, mayRead }: NetworkDisk, host: 
   const secret = secretFile === null ? [] : ['--object', `secret,id=${secretId},format=base64,file=${secretFile}`];
   // The guest controls the contents of the disk, so its format must not be guessed.
   const image = `json:${JSON.stringify({ driver: 'raw', file: options })}`;
-  const end = await host
-    .run(`storage:${createHash('sha256').update(place).digest('hex').slice(0, 16)}`, {
+  const end = await runProgram(
+    {
+      name: `storage:${createHash('sha256').update(place).digest('hex').slice(0, 16)}`,
       file: 'qemu-io',
       args: [...secret, '-r', '-c', mayRead ? 'read -q 0 4096' : 'length', image],
-      environment: { PATH: process.env.PATH ?? '', LC_ALL: 'C' },
       timeoutMs: answerMs,
-      killGraceMs: 500,
-      keepBytes: 4_096,
-    })
-    .catch(() => null);
+    },
+    host.run,
+  ).catch(() => null);
   if (end?.kind === 'timeout') return { kind: 'hangs' };
   // A transient service runs the program through a shell, which exits with 127 if there is none.
   if (end?.kind !== 'exit' || end.status === 127) return { kind: 'no-program' };

@@ -4,6 +4,7 @@ import { mkdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type CommandRunner, hiddenTicks, isLeft, type ProcessEnd, type ProcessOutput } from '../../host/os/process.js';
+import { runProgram } from '../../host/os/programs.js';
 import type { MoveWatch } from '../../ports/resource-driver.js';
 import { jsonIn } from '../formats/manager-status.js';
 
@@ -89,14 +90,17 @@ export class Helper {
     const untilMs = performance.now() + timeoutMs;
     const timer = watch && setInterval(() => void this.#follow(sid, watch), pollMs);
     try {
-      const end = await run(`proxmox:${sid}`, {
-        file: program,
-        args: [operation, sid, this.#file(sid), ...more],
-        environment: { PATH: process.env.PATH ?? '', LC_ALL: 'C' },
-        timeoutMs,
-        killGraceMs: 2_000,
-        keepBytes: 2_048,
-      });
+      const end = await runProgram(
+        {
+          name: `proxmox:${sid}`,
+          file: program,
+          args: [operation, sid, this.#file(sid), ...more],
+          timeoutMs,
+          killGraceMs: 2_000,
+          keepBytes: 2_048,
+        },
+        run,
+      );
       // The task is a process of its own, and outlives a helper that was killed.
       const pid = await this.#awaitTask(sid, untilMs);
       if (pid !== null) process.kill(pid, 'SIGKILL');

@@ -9,6 +9,7 @@ import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { nameOf } from '../../host/drivers/outcomes.js';
 import { type CommandRunner, errorCode } from '../../host/os/process.js';
+import { runProgram } from '../../host/os/programs.js';
 import { type QmpCommand, sendQmp } from './qmp.js';
 
 /**
@@ -132,14 +133,10 @@ export class HostGuestProcesses implements GuestProcesses {
 
   /** Its result does not matter: the caller looks at the container. */
   async #stopContainer(sid: string, options: readonly string[]): Promise<void> {
-    await this.#run(`lxc-stop:${nameOf(sid)}`, {
-      file: 'lxc-stop',
-      args: ['-n', nameOf(sid), ...options],
-      environment: { PATH: process.env.PATH ?? '', LC_ALL: 'C' },
-      timeoutMs: 5_000,
-      killGraceMs: 500,
-      keepBytes: 256,
-    });
+    await runProgram(
+      { name: `lxc-stop:${nameOf(sid)}`, file: 'lxc-stop', args: ['-n', nameOf(sid), ...options], timeoutMs: 5_000 },
+      this.#run,
+    );
   }
 
   #runFile(sid: string, ending: 'qmp' | 'pid'): string {

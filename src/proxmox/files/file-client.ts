@@ -3,6 +3,7 @@
 import { type ChildProcessByStdio, spawn } from 'node:child_process';
 import { createInterface } from 'node:readline';
 import type { Readable, Writable } from 'node:stream';
+import { programEnvironment } from '../../host/os/programs.js';
 import { packageFile } from '../../host/package-files.js';
 import { jsonIn } from '../formats/manager-status.js';
 import {
@@ -84,8 +85,7 @@ export class FileClient {
 
   #start(): Server {
     const [file = '', ...args] = this.#command;
-    const env = { PATH: process.env.PATH ?? '' };
-    const server = spawn(file, args, { cwd: '/', env, stdio: ['pipe', 'pipe', 'ignore'] });
+    const server = spawn(file, args, { cwd: '/', env: programEnvironment(), stdio: ['pipe', 'pipe', 'ignore'] });
     const onEnd = (): void => {
       this.#hung.delete(server);
       if (this.#server !== server) return;

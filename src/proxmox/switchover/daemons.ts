@@ -2,6 +2,7 @@
 
 import { existsSync } from 'node:fs';
 import type { CommandRunner } from '../../host/os/process.js';
+import { runProgram } from '../../host/os/programs.js';
 import { type Daemon, daemons } from './steps.js';
 
 export interface Daemons {
@@ -47,10 +48,9 @@ export class SystemdDaemons implements Daemons {
   }
 
   async #systemctl(args: readonly string[], timeoutMs = answerMs): Promise<string> {
-    const environment = { PATH: process.env.PATH ?? '', LC_ALL: 'C' };
-    const request = { file: 'systemctl', args, environment, timeoutMs, killGraceMs: 1_000, keepBytes: 4_096 };
-    const end = await this.#run('proxmox-daemons', request);
-    if (end.kind === 'exit' && end.status === 0) return end.stdout;
-    throw new Error(`'systemctl ${args.join(' ')}' has failed (${end.stderr.trim() || end.kind})`);
+    const call = { name: 'proxmox-daemons', file: 'systemctl', args, timeoutMs };
+    const { failure, stdout } = await runProgram(call, this.#run);
+    if (failure === null) return stdout;
+    throw new Error(`'systemctl ${args.join(' ')}' has failed (${failure})`);
   }
 }

@@ -5,22 +5,24 @@ import { type Problem, prefixed, problem } from '../../core/problem.js';
 import { list } from '../../core/text.js';
 import type { Config } from '../../host/config.js';
 import type { CommandRunner } from '../../host/os/process.js';
+import { runProgram } from '../../host/os/programs.js';
 import { findConfiguredWatchdog, knownWatchdogs, trustIn } from '../../host/watchdog/choice.js';
 import { loadSoftdog } from '../../host/watchdog/softdog.js';
 import type { ClusterView } from '../cluster-view.js';
 
 /** Returns the version of the package pve-ha-manager; null if it is not known. */
 export async function readVersion(run: CommandRunner): Promise<string | null> {
-  const end = await run('dpkg-query', {
-    file: 'dpkg-query',
-    // biome-ignore lint/suspicious/noTemplateCurlyInString: this is the syntax of dpkg-query
-    args: ['-W', '-f', '${Version}', 'pve-ha-manager'],
-    environment: { PATH: process.env.PATH ?? '', LC_ALL: 'C' },
-    timeoutMs: 30_000,
-    killGraceMs: 500,
-    keepBytes: 64,
-  });
-  return (end.kind === 'exit' && end.status === 0 && end.stdout.trim()) || null;
+  const end = await runProgram(
+    {
+      name: 'dpkg-query',
+      file: 'dpkg-query',
+      // biome-ignore lint/suspicious/noTemplateCurlyInString: this is the syntax of dpkg-query
+      args: ['-W', '-f', '${Version}', 'pve-ha-manager'],
+      timeoutMs: 30_000,
+    },
+    run,
+  );
+  return (end.failure === null && end.stdout.trim()) || null;
 }
 
 /** @param root prefix of /dev, /proc and /sys, for tests */

@@ -1,6 +1,7 @@
 /** Probes a VM through its QEMU guest agent, which needs no network. */
 
 import type { runProcess } from '../../os/process.js';
+import { runProgram } from '../../os/programs.js';
 import { parseXml } from '../../os/xml.js';
 import { childOf, devicesOf } from './domain.js';
 
@@ -27,14 +28,14 @@ export const noChannel = `it has no channel ${channelName}: add one with 'virsh 
  */
 export async function pingGuestAgent(run: typeof runProcess, uuid: string, timeoutMs: number): Promise<string | null> {
   const timeoutS = Math.min(longestTimeoutS, Math.ceil(timeoutMs / 1_000));
-  const end = await run({
-    file: 'virsh',
-    args: ['qemu-agent-command', uuid, '--timeout', String(timeoutS), '{"execute":"guest-ping"}'],
-    environment: { PATH: process.env.PATH ?? '', LC_ALL: 'C' },
-    timeoutMs: virshMs,
-    killGraceMs: 1_000,
-    keepBytes: 1_024,
-  });
-  if (end.kind !== 'exit') throw new Error(`virsh ended with ${end.kind}`);
+  const end = await runProgram(
+    {
+      file: 'virsh',
+      args: ['qemu-agent-command', uuid, '--timeout', String(timeoutS), '{"execute":"guest-ping"}'],
+      timeoutMs: virshMs,
+    },
+    (_, request) => run(request),
+  );
+  if (end.kind !== 'exit') throw new Error(`virsh failed: ${end.failure}`);
   return end.status === 0 ? null : (end.stderr.split('\n')[0] ?? '').replace(/^error: /, '');
 }

@@ -4,6 +4,7 @@
  */
 
 import type { runProcess } from '../../os/process.js';
+import { runProgram } from '../../os/programs.js';
 import type { Hardware } from './domain.js';
 
 const limitMs = 30_000;
@@ -87,9 +88,9 @@ export class Virsh {
   }
 
   async #end(file: string, args: readonly string[], input: string) {
-    const environment = { PATH: process.env.PATH ?? '', LC_ALL: 'C' };
-    const end = await this.#run({ file, args, environment, input, timeoutMs: limitMs, killGraceMs: 1_000, keepBytes });
-    if (end.kind !== 'exit') throw new Error(`virsh ended with ${end.kind}`);
+    const call = { file, args, input, timeoutMs: limitMs, keepBytes, explain: () => '' };
+    const end = await runProgram(call, (_, request) => this.#run(request));
+    if (end.kind !== 'exit') throw new Error(`virsh failed: ${end.failure}`);
     return end;
   }
 }

@@ -3,6 +3,7 @@
 import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
 import { type ProcessOutput, type ProcessRequest, throttle, within } from '../../os/process.js';
+import { programEnvironment } from '../../os/programs.js';
 import { quietProperty, serviceOptions } from './transient-services.js';
 
 /**
@@ -39,8 +40,7 @@ export class MonitorShell {
       ...serviceOptions(unit, 'exec', ['KillMode=process', quietProperty]),
       '--description=Holdfast: monitors',
     ];
-    const env = { PATH: process.env.PATH ?? '', LC_ALL: 'C' };
-    this.#client = spawn('systemd-run', [...options, '--', '/bin/sh', '-s'], { env, cwd: '/' });
+    this.#client = spawn('systemd-run', [...options, '--', '/bin/sh', '-s'], { env: programEnvironment(), cwd: '/' });
     const lose = () => {
       this.#isUsable = false;
     };

@@ -19,6 +19,7 @@ import {
   readLiving,
   runProcess,
 } from '../../os/process.js';
+import { programEnvironment } from '../../os/programs.js';
 import type { Systemd, UnitState } from './systemd.js';
 
 /** systemd kills a service this long after its timeout, if no agent has done so. */
@@ -101,7 +102,7 @@ export class TransientServices {
       ...request,
       file: 'systemd-run',
       args: [...options, '--', '/bin/sh', '-c', script, file, ...program],
-      environment: { PATH: process.env.PATH ?? '', LC_ALL: 'C' },
+      environment: programEnvironment(),
     });
     const readStatus = () => readFile(`${file}.end`, 'latin1');
     let status = await readStatus();

@@ -5,6 +5,7 @@
 
 import { type Problem, problem } from '../../../../core/problem.js';
 import type { Finding } from '../../../../ports/resource-driver.js';
+import { runProgram } from '../../../os/programs.js';
 import { joinDefinition, unindented, type Vm } from '../definitions/definition.js';
 import { type Domain, readDomain } from '../domain.js';
 import { decodeState } from '../state/encoding.js';
@@ -60,8 +61,8 @@ async function whyImmovable(
 }
 
 async function handsOverLock(run: VmHost['runVirsh']): Promise<boolean> {
-  const limits = { environment: { PATH: process.env.PATH ?? '' }, timeoutMs: 10_000, killGraceMs: 1_000 };
-  const end = await run({ file: 'swtpm', args: ['socket', '--print-capabilities'], keepBytes: 65_536, ...limits });
+  const call = { file: 'swtpm', args: ['socket', '--print-capabilities'], timeoutMs: 10_000, keepBytes: 65_536 };
+  const end = await runProgram(call, (_, request) => run(request));
   if (end.kind === 'timeout') throw new Error('swtpm does not answer');
   return end.stdout.includes('"cmdarg-migration"');
 }

@@ -4,6 +4,7 @@ import type { Problem } from '../../../../core/problem.js';
 import { prefixed, problem } from '../../../../core/problem.js';
 import { list } from '../../../../core/text.js';
 import { type CommandRunner, runChild } from '../../../os/process.js';
+import { runProgram } from '../../../os/programs.js';
 import { lastLineOf } from '../../../storage/inspections.js';
 import type { Libvirt } from '../libvirt.js';
 import { VmDriver } from '../vm-driver.js';
@@ -80,23 +81,22 @@ interface Host {
 
 /** Connects as the local libvirt would. */
 async function askHost(node: string, uri: string, run: CommandRunner): Promise<Host> {
-  const end = await run('check:moves', {
-    file: 'virsh',
-    // The exit status is that of the last command, so a node without QEMU still counts as reachable.
-    args: ['--connect', uri, 'domcapabilities; capabilities'],
-    environment: { PATH: process.env.PATH ?? '', LC_ALL: 'C' },
-    timeoutMs: connectMs,
-    killGraceMs: 1_000,
-    keepBytes: 4 * 1024 * 1024,
-  });
-  const hasSucceeded = end.kind === 'exit' && end.status === 0;
-  if (hasSucceeded && end.stdout.includes('<capabilities>')) {
+  const end = await runProgram(
+    {
+      name: 'check:moves',
+      file: 'virsh',
+      // The exit status is that of the last command, so a node without QEMU still counts as reachable.
+      args: ['--connect', uri, 'domcapabilities; capabilities'],
+      timeoutMs: connectMs,
+      explain: lastLineOf,
+      keepBytes: 4 * 1024 * 1024,
+    },
+    run,
+  );
+  if (end.failure === null && end.stdout.includes('<capabilities>')) {
     return { node, uuid: /<host>\s*<uuid>([^<]+)/.exec(end.stdout)?.[1], cpu: hostCpuIn(end.stdout) };
   }
-  const why =
-    end.kind === 'timeout'
-      ? 'no answer'
-      : lastLineOf(end) || (hasSucceeded ? 'its answer is not understood' : end.kind);
+  const why = end.failure ?? 'its answer is not understood';
   const remedy = `run 'virsh --connect ${uri} hostname' as root, and fix what it reports`;
   const what = `VMs cannot be live-migrated to ${node}, because its libvirt is unreachable (${why})`;
   return { node, failure: problem(what, remedy) };

@@ -3,6 +3,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { settingDefaults } from '../../../../core/state/settings.js';
 import type { DriverOutcome, MoveWatch, ResourceDefinition } from '../../../../ports/resource-driver.js';
+import { runProgram } from '../../../os/programs.js';
 import { stopped } from '../../outcomes.js';
 import { type Vm, withXml } from '../definitions/definition.js';
 import { optionalDrives } from '../definitions/media.js';
@@ -146,14 +147,15 @@ async function transfer(
   if ('refusal' in route) return { ...before, detail: route.refusal };
   const uri = host.migrateUri().replace('{node}', targetNode);
   // While a migration call over D-Bus is in progress, libvirt-dbus delays nearly all other calls.
-  const virsh = host.runVirsh({
-    file: 'virsh',
-    args: ['migrate', '--live', '--p2p', '--persistent', uuid, uri, ...autoConverge, ...route.args],
-    environment: { PATH: process.env.PATH ?? '', LC_ALL: 'C' },
-    timeoutMs: (resource.timeoutMigrateS ?? settingDefaults.timeoutMigrateS) * 1_000 + migrationGraceMs,
-    killGraceMs: 5_000,
-    keepBytes: 4_096,
-  });
+  const virsh = runProgram(
+    {
+      file: 'virsh',
+      args: ['migrate', '--live', '--p2p', '--persistent', uuid, uri, ...autoConverge, ...route.args],
+      timeoutMs: (resource.timeoutMigrateS ?? settingDefaults.timeoutMigrateS) * 1_000 + migrationGraceMs,
+      killGraceMs: 5_000,
+    },
+    (_, request) => host.runVirsh(request),
+  );
   if (watch !== undefined) await follow(host, path, watch, virsh);
   const end = await virsh;
   // Killing virsh does not abort the migration.

@@ -7,6 +7,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { gunzip, gzip } from 'node:zlib';
 import { type CommandRunner, runChild } from '../../../os/process.js';
+import { runProgram } from '../../../os/programs.js';
 import { Inspections, lastLineOf } from '../../../storage/inspections.js';
 import { maxStateBytes } from './encoding.js';
 import { sharedTypes } from './tpm-files.js';
@@ -55,17 +56,17 @@ export class HostFiles {
 
   /** Rejects if the file cannot be written, and then leaves it unchanged. */
   async write(file: string, bytes: Buffer): Promise<void> {
-    const end = await this.#run('vm-files', {
-      file: 'bash',
-      args: ['-o', 'pipefail', '-c', put, join(this.#root, file)],
-      environment: { PATH: process.env.PATH ?? '', LC_ALL: 'C' },
-      input: (await promisify(gzip)(bytes)).toString('base64'),
-      timeoutMs: limitMs,
-      killGraceMs: 1_000,
-      keepBytes: 4_096,
-    });
-    if (end.kind !== 'exit' || end.status !== 0)
-      throw new Error(`${file} cannot be written: ${lastLineOf(end) || end.kind}`);
+    const end = await runProgram(
+      {
+        name: 'vm-files',
+        file: 'bash',
+        args: ['-o', 'pipefail', '-c', put, join(this.#root, file)],
+        input: (await promisify(gzip)(bytes)).toString('base64'),
+        timeoutMs: limitMs,
+      },
+      this.#run,
+    );
+    if (end.failure !== null) throw new Error(`${file} cannot be written: ${end.failure}`);
   }
 
   async #inspect(program: readonly string[], file: string) {

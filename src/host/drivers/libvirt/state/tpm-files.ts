@@ -6,6 +6,7 @@
 import { stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { type CommandRunner, runChild } from '../../../os/process.js';
+import { runProgram } from '../../../os/programs.js';
 import { Inspections, lastLineOf } from '../../../storage/inspections.js';
 
 export interface TpmFile {
@@ -82,16 +83,17 @@ export class TpmFiles {
 
   /** Replaces the file atomically. @param keepsOld first renames the old one to `NAME.~N~` */
   async write(id: string, bytes: Buffer, keepsOld: boolean): Promise<void> {
-    const end = await this.#run('tpm', {
-      file: 'bash',
-      args: [...strictly, put, this.pathOf(id), keepsOld ? 'numbered' : 'none'],
-      environment: { PATH: process.env.PATH ?? '', LC_ALL: 'C' },
-      input: bytes.toString('base64'),
-      timeoutMs: writeMs,
-      killGraceMs: 1_000,
-      keepBytes: 4_096,
-    });
-    if (end.kind !== 'exit' || end.status !== 0) throw this.#failure(id, 'written', end.stderr);
+    const end = await runProgram(
+      {
+        name: 'tpm',
+        file: 'bash',
+        args: [...strictly, put, this.pathOf(id), keepsOld ? 'numbered' : 'none'],
+        input: bytes.toString('base64'),
+        timeoutMs: writeMs,
+      },
+      this.#run,
+    );
+    if (end.failure !== null) throw this.#failure(id, 'written', end.stderr);
   }
 
   #failure(id: string, what: string, stderr = ''): Error {
