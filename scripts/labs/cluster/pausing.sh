@@ -1,5 +1,7 @@
 # Pauses a whole node with its watchdog and its clocks, as a hypervisor pauses a VM. Sourced by scripts/lab.
 # LAB/nI/paused-ms has the time that its clocks have missed (paused-clock.cc). They never catch up, even after a boot.
+# shellcheck shell=bash
+# shellcheck disable=SC2154 # scripts/lab sets here and emulator
 
 prepare_pausing() {
   local i
@@ -28,7 +30,8 @@ pause_node() { # NODE
   while ((found)); do
     found=0
     for pid in $(pgrep -P "$chassis" -f "^$emulator " || :) $(pgrep --ns "$machine" --nslist pid); do
-      [[ " ${pids[*]} " != *" $pid "* ]] && ! stopped "$pid" && kill -STOP "$pid" 2>/dev/null || continue
+      if [[ " ${pids[*]} " == *" $pid "* ]] || stopped "$pid"; then continue; fi
+      kill -STOP "$pid" 2>/dev/null || continue
       pids+=("$pid")
       found=1
     done
