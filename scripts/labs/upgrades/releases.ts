@@ -21,6 +21,8 @@ export const releases = {
 
 export type ReleaseName = keyof typeof releases;
 
+export const lastRelease: ReleaseName = '75c6278a';
+
 /** Returns a directory that `scripts/lab install` accepts. */
 export function buildOf(name: ReleaseName, say: Say): Promise<string> {
   const { commit } = releases[name];
@@ -29,7 +31,8 @@ export function buildOf(name: ReleaseName, say: Say): Promise<string> {
   return alone(cacheDirectory, say, () => cached(say, `release-${name}`, ingredients, (to) => build(commit, to)));
 }
 
-async function build(commit: string, to: string): Promise<void> {
+/** Returns a temporary directory with the source of the commit and its modules. */
+export async function checkOut(commit: string): Promise<string> {
   const cwd = ownTemporaryDirectory('holdfast-release-');
   const archive = join(cwd, 'source.tar');
   await run('git', ['archive', '--output', archive, commit], { cwd: root }).catch(({ message }: Error) => {
@@ -37,6 +40,11 @@ async function build(commit: string, to: string): Promise<void> {
   });
   await run('tar', ['-xf', archive], { cwd });
   await run('npm', ['ci', '--ignore-scripts', '--no-audit', '--no-fund'], { cwd });
+  return cwd;
+}
+
+async function build(commit: string, to: string): Promise<void> {
+  const cwd = await checkOut(commit);
   await run(process.execPath, ['scripts/build-addon.mjs'], { cwd, name: 'the build of the addon' });
   await run('npm', ['run', 'build'], { cwd, name: 'the build of the programs' });
   const native = readdirSync(join(cwd, 'build/Release')).filter((file) => file.startsWith('holdfast'));
