@@ -37,7 +37,7 @@ import { HostNotifier } from '../host/notifier.js';
 import { AdminGroup } from '../host/os/admin-group.js';
 import { pinBootId } from '../host/os/boot-id.js';
 import { publish, writeDurably } from '../host/os/files.js';
-import { isOutputJournal, journalSocket } from '../host/os/journal.js';
+import { broadcast, isOutputJournal, journalSocket } from '../host/os/journal.js';
 import { createLogger } from '../host/os/logger.js';
 import {
   createHostClock,
@@ -52,7 +52,7 @@ import { loadNative, type Native } from '../host/os/native.js';
 import { powerOffHost } from '../host/os/power-off.js';
 import { runProcess } from '../host/os/process.js';
 import { addressIn } from '../host/os/routes.js';
-import { reportToSystemd } from '../host/os/systemd-notify.js';
+import { reportToSystemd, showStatus } from '../host/os/systemd-notify.js';
 import { UserNames } from '../host/os/user-names.js';
 import { HostStartGuard } from '../host/start-guard.js';
 import { FileStore } from '../host/store/file-store.js';
@@ -71,6 +71,7 @@ import { resourceFaults } from '../status/resource-faults.js';
 import { keeperWeaknesses, protectionWarning } from '../status/warnings/watchdog.js';
 import { connectHost, createDrivers } from './drivers.js';
 import { exit } from './exit.js';
+import { announceWait } from './exit-wait.js';
 import { clusterDoctor, createHostChecks } from './host-checks.js';
 import { createInquiries } from './inquiries.js';
 import { asObserver, createProxmox, startProxmox, withoutPowerOff } from './proxmox.js';
@@ -124,7 +125,8 @@ async function main(argv: readonly string[]): Promise<void> {
     return;
   }
   const native = loadNative();
-  const log = createLogger(config.logLevel, isOutputJournal() ? (entry) => native.notify(journalSocket, entry) : null);
+  const toJournal = isOutputJournal() ? (entry: string) => native.notify(journalSocket, entry) : null;
+  const log = createLogger(config.logLevel, toJournal);
   ignoreHangup(log);
   if (configProblem !== null) log.error({}, configProblem.text);
 
@@ -294,7 +296,12 @@ async function main(argv: readonly string[]): Promise<void> {
   await openSocket(server, log);
 
   // The reasons to stop.
-  const stop = stopper(agent, server, notes, watchdog, log);
+  const announce = () =>
+    announceWait(agent, clock, {
+      status: (text) => showStatus(native, text),
+      broadcast: (text) => toJournal && broadcast(toJournal, text),
+    });
+  const stop = stopper(agent, server, notes, watchdog, log, announce);
   for (const signal of ['SIGTERM', 'SIGINT'] as const)
     process.on(signal, () => stop(0, `${signal}: holdfastd is stopping`));
   // The watchdog was assessed at startup, from the validations known then. A restart takes new ones into account.
@@ -560,19 +567,22 @@ function stopper(
   notes: NotesWriter,
   watchdog: LocalWatchdog,
   log: Logger,
+  announce: () => () => void,
 ): (code: number, why: string) => void {
   let isStopping = false;
   return (code, why) => {
     if (isStopping) return;
     isStopping = true;
     log[code === 0 ? 'info' : 'error']({}, why);
-    stopInOrder(agent, server, notes, watchdog, log).then(
-      () => exit(code),
-      (error: Error) => {
-        log.error({ err: error }, `holdfastd did not stop cleanly: ${error.message}`);
-        return exit(exitFailed);
-      },
-    );
+    stopInOrder(agent, server, notes, watchdog, log)
+      .finally(announce())
+      .then(
+        () => exit(code),
+        (error: Error) => {
+          log.error({ err: error }, `holdfastd did not stop cleanly: ${error.message}`);
+          return exit(exitFailed);
+        },
+      );
   };
 }
 

@@ -30,6 +30,11 @@ export function isOutputJournal(): boolean {
   return stream === `${dev}:${ino}`;
 }
 
+/** Shows a message on the terminals of all users. By default journald does so only for `emerg`: see journald.conf(5). */
+export function broadcast(send: SendDatagram, message: string): void {
+  send(datagramOf({ priority: 0, message, detail: {} }));
+}
+
 export class Journal {
   readonly #send: SendDatagram;
   readonly #writeLine: (line: string) => void;

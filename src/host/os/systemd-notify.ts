@@ -20,3 +20,10 @@ export function reportToSystemd(native: Pick<Native, 'notify'>, onProblem: (why:
   const watchdogMs = Number(process.env.WATCHDOG_USEC ?? 0) / 1_000;
   if (watchdogMs > 0) setInterval(() => native.notify(socket, 'WATCHDOG=1'), watchdogMs / 3).unref();
 }
+
+/** Sets the text that `systemctl status` shows, and the console beside a slow job. An empty one removes it. */
+export function showStatus(native: Pick<Native, 'notify'>, text: string): void {
+  const socket = process.env.NOTIFY_SOCKET;
+  // A line break would begin another assignment.
+  if (socket !== undefined) native.notify(socket, `STATUS=${text.replace(/\p{Cc}+/gu, ' ')}`);
+}
