@@ -56,7 +56,7 @@ function waitText(node: Agent['node']): string {
   const wait = risksOf(node, cluster).find(({ kind }) => kind === 'exit-waits');
   if (wait === undefined) return '';
   const canCommit = stallOf(node, cluster) === null;
-  const reason = `${wait.text}.${canCommit ? '' : " 'holdfast disarm' is refused until the cluster can commit."}`;
+  const reason = `${wait.text}.`;
   if (shutdown !== null)
     return `${reason} ${canCommit ? 'On another node: holdfast disarm' : 'Bring back the missing vote'}`;
   return `${reason} ${canCommit && end?.isNeeded ? 'Way out: holdfast disarm' : 'To cancel: systemctl start holdfast'}`;

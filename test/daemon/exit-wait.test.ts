@@ -54,7 +54,8 @@ for (const [kind, wayOut] of [
 t.test('a stop in a cluster that cannot commit names a start, which ends it', async (t) => {
   const { world, broadcasts, hasExited } = await waiting('stop', { isDiskHung: true, startMs: 70_000 });
   await world.runFor(60_000);
-  t.match(broadcasts.at(-1), /'holdfast disarm' is refused .*\. To cancel: systemctl start holdfast$/);
+  t.match(broadcasts.at(-1), /cannot commit\. To cancel: systemctl start holdfast$/);
+  t.notMatch(broadcasts.at(-1), /disarm|other agents too/);
   await t.rejects(world.request('node1', disarm), { code: 'HF_NO_QUORUM' });
   await world.runFor(40_000);
   t.strictSame([hasExited(), world.resets], [true, []]);
@@ -63,7 +64,7 @@ t.test('a stop in a cluster that cannot commit names a start, which ends it', as
 t.test('a poweroff in a cluster that cannot commit names the missing vote, which ends it', async (t) => {
   const { world, broadcasts, hasExited } = await waiting('poweroff', { isDiskHung: true });
   await world.runFor(60_000);
-  t.match(broadcasts.at(-1), /bring back node3.*'holdfast disarm' is refused .*\. Bring back the missing vote$/);
+  t.match(broadcasts.at(-1), /bring back node3.*cannot commit\. Bring back the missing vote$/);
   world.node(3).powerOn();
   await world.runFor(60_000);
   t.strictSame([hasExited(), world.resets], [true, []]);

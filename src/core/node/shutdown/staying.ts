@@ -15,6 +15,7 @@ import { list } from '../../text.js';
 import { attendanceOf, voteRemedies } from '../attendance.js';
 import { type ClusterPart, isLrmBroken, type LocalNode } from '../local-node.js';
 import { isHolder, isInView } from '../members.js';
+import { stallOf } from '../progress.js';
 
 /** A resource that no node has taken by then will not find one. A failover waits up to 15 s for probes. */
 const failoverMs = 20_000;
@@ -98,11 +99,7 @@ function delayFor(
   if (inNeed.length === 0) return null;
   return problem(
     `this node is delaying its shutdown, because ${harmTo(inNeed, cluster, prospect)}`,
-    [
-      ...voteRemedies(node, cluster, attendanceOf(node, cluster), cluster.selfId),
-      'shut down the others too',
-      `or ${disarm}`,
-    ].join(', '),
+    remedyOf(node, cluster, 'shut down the others too'),
   );
 }
 
@@ -127,8 +124,15 @@ export function whyStopWaits(node: LocalNode, cluster: ClusterPart): Problem | n
   if (inNeed.length === 0) return null;
   return problem(
     `this agent is delaying its exit, because ${harmTo(inNeed, cluster, prospect)}`,
-    [...voteRemedies(node, cluster, attendance, selfId), 'stop the other agents too', `or ${disarm}`].join(', '),
+    remedyOf(node, cluster, 'stop the other agents too'),
   );
+}
+
+/** Without a commit, the cluster cannot be disarmed, and the others cannot leave without a reset. */
+function remedyOf(node: LocalNode, cluster: ClusterPart, leaveTogether: string): string {
+  const votes = voteRemedies(node, cluster, attendanceOf(node, cluster), cluster.selfId);
+  if (stallOf(node, cluster) === null) return [...votes, leaveTogether, `or ${disarm}`].join(', ');
+  return [...votes, "see 'holdfast status' for why the cluster cannot commit"].join(', or ');
 }
 
 function othersOf({ log }: LocalNode, { selfId }: ClusterPart): NodeRecord[] {
