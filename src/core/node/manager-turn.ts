@@ -72,10 +72,11 @@ export function manage(turn: Turn): void {
     submit(disarmDespite(node.log.committed, () => true));
 }
 
-export function roundDueMs({ node, cluster: { replica, manager } }: Turn): number {
+export function roundDueMs({ node, cluster }: Turn): number {
+  const { replica, manager } = cluster;
   if (replica.leadership === null) return Number.POSITIVE_INFINITY;
   const { atMs, commitIndex, reports } = manager.lastRound;
-  const isBehind = reports === null || commitIndex !== node.log.record.commitIndex;
+  const isBehind = reports === null || commitIndex !== node.log.record.commitIndex || reports !== reportsOf(cluster);
   return isBehind ? atMs : Math.min(atMs + idleGapMs, manager.leader.dueMs);
 }
 

@@ -98,18 +98,24 @@ export class HostedAgent extends Agent {
     this.#protection = protection;
   }
 
-  /** Runs the periodic work that the coming tick will skip. It must have no effect. */
+  /** Runs the periodic work that the coming tick will skip. It must have no effect, and start no timer. */
   #checkSkippedParts(): void {
     const { node } = this;
     const { cluster, bugs } = node;
-    const now = { bootMs: Math.floor(this.#nowMs()), wallMs: this.#ports.clock.wallMs() };
+    const now = { bootMs: Math.floor(this.#nowMs()), wallMs: 0 };
     if (cluster === null || this.#watch.hasPlantedBugs() || bugs.recent.size + bugs.broken.size > 0) return;
     if (this.failed !== null || isBusy(node, cluster, now.bootMs)) return;
     const turn = newTurn(node, cluster, now, []);
+    const stateOf = () => [
+      ...[cluster.upgrade, cluster.electorateChange, cluster.manager.lastRound, cluster.risks.checkedMs],
+      ...[cluster.watchdog.declaredFenced, cluster.shutdownWatch.stopsAll, cluster.steadySinceMs.size],
+    ];
     for (const { name, run, dueMs } of parts) {
       if (dueMs(turn) <= now.bootMs) continue;
+      const before = stateOf();
       run(turn);
-      if (turn.effects.splice(0).length > 0) this.#watch.onStale(`the time at which the part "${name}" is due`);
+      if (turn.effects.splice(0).length > 0 || stateOf().some((each, i) => each !== before[i]))
+        this.#watch.onStale(`the time at which the part "${name}" is due`);
     }
   }
 
