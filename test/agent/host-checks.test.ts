@@ -158,5 +158,6 @@ t.test('only the findings about the host are passed on, and anything but a list 
     { ...finding('common'), nodes: [] },
   ];
   t.same(await check(JSON.stringify(printed)), [finding('own')]);
-  for (const output of ['', '{"error":{}}']) await t.rejects(check(output), /its checks failed \(oops\)/);
+  for (const output of ['', '{"error":{}}'])
+    await t.rejects(check(output), /its checks failed \(exit status 1: oops\)/);
 });

@@ -10,7 +10,7 @@ import { HoldfastError } from '../../core/errors.js';
 import { type Problem, problem } from '../../core/problem.js';
 import { list } from '../../core/text.js';
 import { type Drbd, type DrbdResource, worstOf } from '../../ports/drbd.js';
-import type { CommandRunner } from '../os/process.js';
+import type { CommandRunner, ProcessOutput } from '../os/process.js';
 import { runProgram } from '../os/programs.js';
 import { Inspections } from '../storage/inspections.js';
 import { releaseVolumesOn } from '../storage/kinds/lvm.js';
@@ -139,12 +139,17 @@ export class HostDrbd implements Drbd {
 
   async #tool(name: string, file: string, args: readonly string[], timeoutMs: number) {
     const { failure, truncated, stdout } = await runProgram(
-      { name, file, args, timeoutMs, keepBytes: 4 * 2 ** 20 },
+      { name, file, args, timeoutMs, keepBytes: 4 * 2 ** 20, explain },
       this.#run,
     );
-    if (failure !== null) return { failure: failure.slice(0, longestMessage) };
+    if (failure !== null) return { failure };
     return truncated ? { failure: 'its output is too long' } : { stdout };
   }
+}
+
+/** The cause may be on any line. */
+function explain({ stderr }: ProcessOutput): string {
+  return stderr.trim().replace(/\s+/g, ' ').slice(0, longestMessage);
 }
 
 /** Escapes a name as systemd-escape(1) does. The unit passes it to drbdadm unescaped, where a bare hyphen is a slash. */

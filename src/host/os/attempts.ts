@@ -31,7 +31,9 @@ export class Attempts {
   async run(name: string, program: Program): Promise<string | null> {
     const explain = ({ stderr, stdout }: ProcessOutput): string =>
       agentMessage(stderr, stdout, { argument: program.args.join('\n') });
-    const call = { ...program, name, explain, keepBytes: 1_024, maxBytes: 16 * 1024 * 1024 };
+    // A user's program may choose its own locale.
+    const environment = { LC_ALL: '', ...program.environment };
+    const call = { ...program, environment, name, explain, keepBytes: 1_024, maxBytes: 16 * 1024 * 1024 };
     const end = await this.#programs.run(name, call).catch((error: Error) => error);
     if (end instanceof StillHanging) return `an earlier one cannot be killed: ${end.message}`;
     if (end instanceof Error) throw new NotBegun(end.message);

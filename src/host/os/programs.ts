@@ -55,9 +55,9 @@ function failureOf(end: ProcessEnd & ProcessOutput, timeoutMs: number, explain: 
   return message === '' ? how : `${how}: ${message}`;
 }
 
-/** The cause may be on any line. */
+/** The cause may take several lines, and comes last. */
 function standardError({ stderr }: ProcessOutput): string {
-  return stderr.trim().replace(/\s+/g, ' ').slice(0, longestMessage);
+  return stderr.trim().replace(/\s+/g, ' ').slice(-longestMessage);
 }
 
 export function noAnswer(timeoutMs: number): string {

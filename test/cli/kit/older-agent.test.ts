@@ -17,6 +17,9 @@ import { runHoldfast } from '../../fixtures/agent/run-holdfast.js';
 
 const restart = /the running agent is older than this command, .*: restart it with 'systemctl restart holdfast'/;
 
+/** An agent gives the same answer for every route that it lacks. */
+const standIns: Readonly<Record<string, string>> = { 'GET /v1/access': 'GET /v1/fence-devices' };
+
 const timeless = (request: string): string => request.replace(/since=\d+/, 'since');
 
 async function socketFor(t: Test): Promise<string> {
@@ -38,7 +41,7 @@ async function agentOf(t: Test, release: string, { bodies = {}, version }: Varia
   const socket = await socketFor(t);
   const server = createServer(async (request, response) => {
     const asked = `${request.method} ${request.url} ${await text(request)}`.trim();
-    const answer = answers.find((each) => timeless(each.request) === timeless(asked));
+    const answer = answers.find((each) => timeless(each.request) === timeless(standIns[asked] ?? asked));
     if (answer === undefined) t.fail(`no answer of ${release} is recorded for ${asked}`);
     response.writeHead(answer?.status ?? 500, version === undefined ? {} : { [versionHeader]: version });
     response.end(JSON.stringify(bodies[asked] ?? answer?.body));

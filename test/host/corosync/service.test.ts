@@ -71,8 +71,8 @@ t.test('a failed command is reported with its reason and the remedy', async (t) 
   const fails = (stop: readonly string[]): Promise<void> => service(dir, stop).corosync.stop(memory);
   await t.rejects(fails(['sh', '-c', 'echo it is masked >&2; exit 5']), {
     code: 'HF_COROSYNC',
-    message: /^'sh .*' failed \(it is masked\): stop corosync manually$/,
+    message: /^'sh .*' failed \(exit status 5: it is masked\): stop corosync manually$/,
   });
-  await t.rejects(fails(['false']), { message: /\(exit code 1\)/ });
+  await t.rejects(fails(['false']), { message: /\(exit status 1\)/ });
   await t.rejects(fails(['/nonexistent/program']), { code: 'HF_COROSYNC' });
 });

@@ -265,7 +265,7 @@ t.test('a VM is added by its name', async (t) => {
   await t.rejects(driver.vms.find('vm:odd'), { code: 'HF_ARGUMENT' });
   await t.rejects(driver.vms.find('vm:db'), {
     code: 'HF_NOT_FOUND',
-    message: /on the node that has it, or .*'virsh define'/,
+    message: /'holdfast guests', or .*'virsh define'/,
   });
 });
 
@@ -784,5 +784,5 @@ t.test('a failed ping of the guest agent counts only if the guest is to blame', 
   Object.assign(domain, { state: domainStates.running, definition });
   await t.rejects(ping(), /no channel/, 'the channel was added after its start');
   end = { kind: 'timeout', survivors: [], ...output };
-  await t.rejects(ping(), /timeout/);
+  await t.rejects(ping(), /no answer/);
 });
