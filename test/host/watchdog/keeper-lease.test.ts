@@ -263,7 +263,9 @@ t.test('a vanished device is detected, and can be armed again once it is back', 
   await sleep(300);
   t.equal(watchdog.stats().state, 'gone', 'a new device is not the one that was armed');
   await watchdog.arm({ ...lease(), leaseDeadlineMs: boottimeMs() + 1_000 });
-  t.match(watchdog.stats(), { state: 'armed', leaseDeadlineMs }, 'the lease was not shortened');
+  t.equal(watchdog.stats().state, 'armed');
+  // The addon keeps nanoseconds, so the last digit may differ.
+  t.ok(Math.abs(watchdog.stats().leaseDeadlineMs - leaseDeadlineMs) < 0.001, 'the lease was not shortened');
   t.match(await lab.control('status'), { state: 'active', timeoutS: 1 });
   await watchdog.release();
 });
