@@ -151,7 +151,8 @@ function nodeFenced(known: Knowledge, { nodeId, name }: NodeRecord, proof: Proof
         const title = `${head}, and its resources are running again`;
         return { title, more: `Recovered: ${list(sids)}.`, resources: sids, isProblem: false };
       }
-      const title = `${head}, and ${left.length} of its ${sids.length} resources ${plural(left.length, 'is', 'are')} still down`;
+      const which = sids.length === 1 ? 'its resource' : `${left.length} of its ${sids.length} resources`;
+      const title = `${head}, and ${which} ${plural(left.length, 'is', 'are')} still down`;
       return { title, more: reasons(known, left), resources: left };
     },
     isOver: () => down?.every((sid) => isFine(known, sid)) ?? false,

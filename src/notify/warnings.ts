@@ -163,11 +163,13 @@ export class WarningAlerts {
   }
 
   #account({ title, effect, ageMs }: Notice, occasion: Occasion, found: readonly RowWarning[]): Account {
-    const lines = [effect?.(occasion) ?? '', ...found.slice(0, maxLines).map(({ text }) => oneLine(text))];
+    const codes = [...new Set(found.map(({ code }) => code))];
+    const texts = found.slice(0, maxLines).map(({ text }) => oneLine(text));
+    const lines = [effect?.(occasion) ?? '', ...texts, `See ${codes.join(', ')} in holdfast-warnings(7).`];
     return {
       title: oneLine(title(occasion)),
       more: lines.filter((line) => line !== '').join('\n'),
-      codes: [...new Set(found.map(({ code }) => code))],
+      codes,
       resources: occasion.subjects.filter((sid) => Object.hasOwn(this.#known.node.log.committed.services, sid)),
       ageMs: ageMs?.(this.#input()) ?? null,
     };

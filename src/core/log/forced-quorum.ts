@@ -43,7 +43,7 @@ const listenMs = 3_000;
 export const forceQuorum = "run 'holdfast force-quorum'";
 
 export function waitingFor(names: string): string {
-  return `waiting for ${names}, or for you to ${forceQuorum}`;
+  return `waiting for ${names} to run holdfastd again, or, after a permanent loss, for you to ${forceQuorum}`;
 }
 
 export function beginForce(replica: Replica, offIds: readonly number[], origin: Entry['origin'], nowMs: number): void {

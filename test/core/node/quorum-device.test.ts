@@ -91,7 +91,7 @@ t.test('a device with as many votes as all nodes is needed from the start, and a
   t.notOk(world.leader(), 'node3 may have a newer log');
   t.match(
     world.node(1).agent?.node.cluster?.replica.waitingFor,
-    /waiting for node3, or for you to run 'holdfast force-quorum'$/,
+    /waiting for node3 to run holdfastd again, or, after a permanent loss, for you to run 'holdfast force-quorum'$/,
   );
   world.node(3).powerOn();
   await world.runFor(30_000);
