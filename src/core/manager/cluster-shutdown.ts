@@ -99,7 +99,11 @@ function successorsOf(pending: readonly ServiceRecord[], { input }: Round): Roun
 function nextStop(resource: ServiceRecord, round: Round): Step {
   const { state, nodeId } = resource;
   // These end in `started` or `recovery`, from where the resource is stopped when it is its turn.
-  if (state === 'migrate' || state === 'fence') return nextStep(resource, round);
+  if (state === 'migrate' || state === 'fence') {
+    // One that is no longer wanted would be stopped at once, and in a shutdown its node does not check the order.
+    const mustWait = resource.requested !== 'ignored' && round.awaitsDependants(resource);
+    return nextStep(mustWait ? { ...resource, requested: 'started', removing: false } : resource, round);
+  }
   if (state === 'freeze') {
     const isBack = round.input.members.has(nodeId ?? 0) && round.nodeOf(nodeId)?.state === 'online';
     return isBack && !round.awaitsDependants(resource) ? transition(resource, 'request_stop', shutDownReason) : null;
