@@ -706,4 +706,16 @@ export const regressions: Readonly<Record<string, Regression>> = {
     code: 'isSafe && !isQuorum(',
     replacement: 'isSafe && false && !isQuorum(',
   },
+  'shutdown-after-cancelled-move': {
+    title: 'in a cluster shutdown, a resource whose move has ended waits for its dependants',
+    file: 'src/core/manager/cluster-shutdown.ts',
+    code: 'nextStep(mustWait ?',
+    replacement: 'nextStep(mustWait && false ?',
+  },
+  'stall-of-paused-node': {
+    title: 'the agent of a paused node cannot stall',
+    file: 'src/sim/world/node.ts',
+    code: 'process === null || this.isPaused) return;\n    const timeline',
+    replacement: 'process === null) return;\n    const timeline',
+  },
 };

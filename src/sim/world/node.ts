@@ -453,7 +453,8 @@ export class SimNode implements Machine {
   /** Stalls the agent's event loop for this long. The keeper thread and corosync keep running. */
   stallAgent(whileMs: number): void {
     const process = this.#process;
-    if (process === null) return;
+    // Nothing happens on a paused node, and the stall would outlast its timer.
+    if (process === null || this.isPaused) return;
     const timeline = this.#timers;
     const { state, cluster } = process;
     state.stalledUntilMs = Math.max(state.stalledUntilMs, timeline.nowMs + whileMs);
