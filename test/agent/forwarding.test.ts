@@ -43,8 +43,10 @@ t.test('an error keeps its code, and nothing is too long for a heartbeat', async
 
 t.test('a request that has waited too long for its turn is never sent', async (t) => {
   let served = 0;
-  const never = () => new Promise(() => served++);
-  const { agents, within } = reportingAgents('forwarding', (_id, ports) => new Forwarding(ports, never));
+  const { agents, within } = reportingAgents('forwarding', (_id, ports) => {
+    const slowly = () => new Promise((resolve) => ports.clock.after(80_000, () => resolve(++served)));
+    return new Forwarding(ports, slowly);
+  });
   const both = await within(240, () => Promise.allSettled([agents[0].ask(add), agents[0].ask(add)]));
   t.match(both, [{ status: 'fulfilled' }, { reason: { code: 'HF_BUSY' } }]);
   t.equal(served, 1);
