@@ -116,6 +116,7 @@ export async function tryPowerOff(stage: Stage, trial: Trial): Promise<void> {
   while (world.nowMs - startMs < longestBoundMs(stage) + aftermathMs && (await stage.step()));
   // The verdict has warned of a pause, which has to end.
   while (mayPause && !world.drbd?.isServing() && world.nowMs - startMs < pauseMs && (await stage.step()));
+  if (mayPause && !stage.isOpen) return;
   run.verdict.exercised.add('power-off-harms');
   const frozen =
     wasServing && world.drbd?.isServing() === false && ran.includes(world.drbd.sid) ? [world.drbd.sid] : [];
