@@ -75,3 +75,8 @@ export function isHolder({ log }: LocalNode, cluster: ClusterPart, nodeId: numbe
   if (cluster.holders.commitIndex !== commitIndex) cluster.holders = { commitIndex, nodeIds: holdersOf(log.committed) };
   return cluster.holders.nodeIds.has(nodeId);
 }
+
+/** A hung corosync never ends its node's view. Then only the disk shows that the others have a later one. */
+export function hasCurrentView({ replica: { view }, isolation: { others } }: ClusterPart): boolean {
+  return view !== null && view.epoch > (others?.epoch ?? 0);
+}

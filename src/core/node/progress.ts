@@ -8,9 +8,8 @@ import { lastIndex } from '../log/log.js';
 import { isQuorate } from '../log/membership.js';
 import { hasCaughtUp, isSettledLeader } from '../log/replica.js';
 import { hasDevice } from '../state/electorate.js';
-import { hasCurrentView } from './heartbeat-disk/isolation.js';
 import type { ClusterPart, LocalNode, Turn } from './local-node.js';
-import { reportOf } from './members.js';
+import { hasCurrentView, reportOf } from './members.js';
 import type { Progress } from './memory.js';
 import { followsDeviceVote, lacksDeviceVote } from './quorum-device/vote.js';
 

@@ -31,7 +31,7 @@ import { notice } from '../../protocol/effects.js';
 import { partialReleaseSince } from '../../state/needed-version.js';
 import type { Withdrawal } from '../../state/withdrawal.js';
 import { type ClusterPart, isLrmBroken, type LocalNode, type Turn } from '../local-node.js';
-import { isInView } from '../members.js';
+import { hasCurrentView, isInView } from '../members.js';
 import { linkReports } from '../pulses.js';
 import { runsNothing } from '../shutdown/shutdown.js';
 
@@ -81,11 +81,6 @@ export function hearOfView(
 /** Returns the view that the others have without this node, if its leader has confirmed it recently. */
 export function othersView({ isolation: { others } }: ClusterPart, nowMs: number): Isolation['others'] {
   return others !== null && nowMs - others.heardMs < gossipLifeMs ? others : null;
-}
-
-/** A hung corosync never ends its node's view. Then only the disk shows that the others have a later one. */
-export function hasCurrentView({ replica: { view }, isolation: { others } }: ClusterPart): boolean {
-  return view !== null && view.epoch > (others?.epoch ?? 0);
 }
 
 /** Advances this node's isolation response. It is called after every event. */
