@@ -6,6 +6,8 @@ import { HoldfastError } from '../../src/core/errors.js';
 import type { Command } from '../../src/core/state/cluster-state.js';
 import { world } from '../fixtures/agent/fake-ports.js';
 import { add } from '../fixtures/core/add-resource.js';
+import { clusterWithService } from '../fixtures/sim/simulated-cluster.js';
+import { controlOf } from '../fixtures/sim/simulated-status.js';
 
 const enable: Command = { type: 'resource-set', sid: 'ocf:web', changes: { requested: 'started' }, unset: [] };
 
@@ -53,4 +55,22 @@ t.test('a disabled resource is not started by a retry', async (t) => {
     code: 'HF_CONFLICT',
     message: /is disabled, .*: run 'holdfast enable ocf:web'/,
   });
+});
+
+t.test('the preview of a retry has the start follow the stop at once', async (t) => {
+  const { world, host } = await clusterWithService({ seed: 1, nodes: 3 });
+  world.setBehaviour('vm:1', { fault: ({ operation }) => (operation === 'start' ? { kind: 'fail' } : null) });
+  host.setRunning('vm:1', false);
+  await world.runUntil(() => world.state.services['vm:1']?.state === 'error', world.nowMs + 120_000);
+  // A resource that waits makes the forecast let time pass.
+  await Promise.all([world.request('node1', add('vm:2', { requires: ['vm:1'] })), world.runFor(1_000)]);
+  const { moves } = await controlOf(host).changes.preview({
+    path: '/v1/resources/{sid}/retry',
+    name: 'vm:1',
+    body: {},
+  });
+  t.same(
+    moves.filter(({ sid }) => sid === 'vm:1').map(({ how, isDelayed = false }) => `${how} ${isDelayed}`),
+    ['stop false', 'start false'],
+  );
 });

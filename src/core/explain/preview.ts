@@ -61,12 +61,14 @@ export function* previewSteps(
   const state = copyState(present.state);
   const [forecast, baseline] = [new Forecast(present, found), new Forecast(present)];
   yield* forecast.begin();
+  const last = steps.findLast((commands) => commands.length > 0);
   for (const commands of steps) {
     for (const command of commands) {
       const result = forecast.apply(command);
       if (!result.ok) return { ...noEffect, refused: result.message };
     }
-    if (commands.length > 0) yield* forecast.settle();
+    // The next step follows at once, so no time passes before it.
+    if (commands.length > 0) yield* commands === last ? forecast.settle() : forecast.run();
   }
   yield* baseline.begin();
   yield* baseline.settle();
