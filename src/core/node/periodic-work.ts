@@ -22,7 +22,7 @@ import { actWithoutLrm, restartIfBroken, withLrm } from './containment.js';
 import { checkDevices } from './fence-devices/checks.js';
 import { isPinging } from './fence-devices/contained.js';
 import { readSilentNodes } from './fence-devices/found-off.js';
-import { continuePowerCycles, hasPowerCycles } from './fence-devices/power-cycles.js';
+import { continuePowerCycles } from './fence-devices/power-cycles.js';
 import { watchLostVms } from './fence-devices/suspension.js';
 import { resetIfFenced } from './fenced-boot.js';
 import { limitEchoes } from './grants.js';
@@ -203,4 +203,11 @@ function reportWithLrm(turn: Turn): void {
 function followBugs(turn: Turn): void {
   expireBugs(turn.bugs, turn.node.log.halt !== null, turn.nowMs);
   restartIfBroken(turn);
+}
+
+/** A power cycle outlasts the removal of its devices. */
+function hasPowerCycles({ node, cluster: { power } }: Turn): boolean {
+  const { fenceDevices, nodes } = node.log.committed;
+  if (power.jobs.size + power.powerOns.size > 0 || fenceDevices !== undefined) return true;
+  return Object.values(nodes).some((each) => each.power !== undefined);
 }

@@ -58,9 +58,3 @@ function jobOf({ cluster, nowMs }: Turn, nodeId: number, cycle: PowerCycle, isFi
   cluster.power.jobs.set(nodeId, job);
   return job;
 }
-
-export function hasPowerCycles({ node, cluster: { power } }: Turn): boolean {
-  const { fenceDevices, nodes } = node.log.committed;
-  if (power.jobs.size + power.powerOns.size > 0 || fenceDevices !== undefined) return true;
-  return Object.values(nodes).some((each) => each.power !== undefined);
-}
