@@ -98,9 +98,12 @@ t.test('VMs, rules, groups and maintenance, and a recording that replays the sam
   await button(page, 'Crash it').click();
   await pauseAndRepair(page, /^vm:102 is in error: /);
   await button(page, 'Retry').click();
+  await page.getByRole('dialog').waitFor();
+  await confirmChange(page, 'Retry');
   await button(page, '1×').click();
   await button(page, 'Run').click();
-  await headline(page, /^All is well: 7 of 7 resources are running$/);
+  // With node1 in maintenance, the two that keep apart have no failover target.
+  await headline(page, /^7 of 7 resources are running, \d warnings?$/);
   await button(page, 'Pause').click();
   await page.keyboard.press('Escape');
 
