@@ -232,7 +232,7 @@ t.test(
     );
     t.match(
       sent[0]?.text,
-      /\nnode1 cannot reach the heartbeat disk, .*: \/mnt\/ha does not answer: check its storage$/,
+      /\nnode1 cannot reach the heartbeat disk, .*: \/mnt\/ha does not answer: check its storage\nSee heartbeat-disk-failed in holdfast-warnings\(7\)\.$/,
     );
   },
 );
