@@ -718,4 +718,10 @@ export const regressions: Readonly<Record<string, Regression>> = {
     code: 'process === null || this.isPaused) return;\n    const timeline',
     replacement: 'process === null) return;\n    const timeline',
   },
+  'apart-from-stopping-dependant': {
+    title: 'a failover does not depend on how fast a dependant stops that is kept apart from it',
+    file: 'src/core/placement/filters.ts',
+    code: 'isPresentOn(asker, nodeId) ? undefined : context.conflictOn(',
+    replacement: 'isPresentOn(asker, nodeId) || true ? undefined : context.conflictOn(',
+  },
 };

@@ -66,9 +66,10 @@ export const filters = {
   unchecked: { ...unproven, isBrief: true, test: unchecked },
   'migration-obstacle': { scope: 'newcomer', forbidsUpTo: 'optional', test: migrationObstacle },
   'failed-migration': { scope: 'newcomer', forbidsUpTo: null, test: failedMigration },
+  // The other resource would only have to take the node with the milder objection instead.
+  'expected-anti-affinity': { scope: 'set', forbidsUpTo: 'optional', test: expectedAntiAffinity },
   'past-fault': { scope: 'newcomer', forbidsUpTo: 'optional', test: pastFault },
   unstable: { scope: 'newcomer', forbidsUpTo: 'optional', test: unstable },
-  'expected-anti-affinity': { scope: 'set', forbidsUpTo: 'optional', test: expectedAntiAffinity },
 } as const satisfies Record<string, Filter>;
 
 export type FilterKind = keyof typeof filters;
