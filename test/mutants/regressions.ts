@@ -724,4 +724,10 @@ export const regressions: Readonly<Record<string, Regression>> = {
     code: 'isPresentOn(asker, nodeId) ? undefined : context.conflictOn(',
     replacement: 'isPresentOn(asker, nodeId) || true ? undefined : context.conflictOn(',
   },
+  'removed-nodes-have-quorum': {
+    title: 'a node that has booted waits while nodes that its force has removed have a quorum',
+    file: 'src/sim/invariants/conditions.ts',
+    code: '|| isRemoved(node)',
+    replacement: '|| (isRemoved(node) && false)',
+  },
 };

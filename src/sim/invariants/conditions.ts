@@ -213,7 +213,13 @@ export class Conditions {
     const isNewBoot = (nodeId: number): boolean => state.nodes[nodeId]?.bootId !== this.#world.node(nodeId).bootId;
     const isRival = ({ hasOtherLog, disk, agent }: SimNode): boolean =>
       hasOtherLog && disk.swapped !== 'foreign' && agent !== null;
-    return group.every(isNewBoot) && nodes.some(isRival);
+    // The force has removed it, and it may begin to work with its own quorum at any moment.
+    const isRemoved = ({ nodeId, agent }: SimNode): boolean =>
+      state.forcedIndex !== undefined &&
+      agent !== null &&
+      this.#quorate.hasHeld(nodeId) &&
+      group.every((id) => !this.#world.node(id).corosync.conf.nodes.some((each) => each.nodeId === nodeId));
+    return group.every(isNewBoot) && nodes.some((node) => isRival(node) || isRemoved(node));
   }
 
   /** True if all nodes run, and those that have kept their stores cannot know that they have the newest log. */
