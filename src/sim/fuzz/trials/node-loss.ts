@@ -116,10 +116,13 @@ export async function tryPowerOff(stage: Stage, trial: Trial): Promise<void> {
   while (world.nowMs - startMs < longestBoundMs(stage) + aftermathMs && (await stage.step()));
   // The verdict has warned of a pause, which has to end.
   while (mayPause && !world.drbd?.isServing() && world.nowMs - startMs < pauseMs && (await stage.step()));
-  if (mayPause && !stage.isOpen) return;
+  // A run that was broken off has not seen whether it does.
+  const isPauseOpen = mayPause && !stage.isOpen;
   run.verdict.exercised.add('power-off-harms');
   const frozen =
-    wasServing && world.drbd?.isServing() === false && ran.includes(world.drbd.sid) ? [world.drbd.sid] : [];
+    wasServing && !isPauseOpen && world.drbd?.isServing() === false && ran.includes(world.drbd.sid)
+      ? [world.drbd.sid]
+      : [];
   const harmed = [
     ...ran.filter((sid) => stage.interrupted.has(sid)),
     ...frozen,

@@ -160,6 +160,7 @@ export class FailoverChecker {
   #noteShutdowns(): void {
     for (const { nodeId, up, agent } of this.#world.nodes) {
       if (agent?.stopRequest) this.#shuttingDownIds.add(nodeId);
+      else if (agent !== null) this.#shuttingDownIds.delete(nodeId);
       else if (!up && this.#shuttingDownIds.delete(nodeId)) this.#restartOn([nodeId]);
     }
   }
