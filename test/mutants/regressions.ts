@@ -730,4 +730,10 @@ export const regressions: Readonly<Record<string, Regression>> = {
     code: '|| isRemoved(node)',
     replacement: '|| (isRemoved(node) && false)',
   },
+  'readings-repeated': {
+    title: 'a new leader does not repeat the failed readings of a lost VM',
+    file: 'src/core/node/fence-devices/suspension.ts',
+    code: 'Math.max(watch.failures, failedReadings);',
+    replacement: 'Math.max(watch.failures, failedReadings * 0);',
+  },
 };

@@ -4,7 +4,7 @@
  * could start elsewhere too early. They are set directly, because the code that applies the entry may be the bug.
  */
 
-import type { ClusterState, Command } from '../state/cluster-state.js';
+import type { ClusterState, Command, NodeRecord } from '../state/cluster-state.js';
 
 export function keepFacts(state: ClusterState, command: Command): void {
   if (command.type === 'node-up') keepRegistration(state, command);
@@ -32,7 +32,10 @@ function keepRegistration(
   if (old?.fencedBootIds.includes(bootId)) return;
   const unprotected = old?.bootId === bootId && old.unprotected;
   const registration = { nodeId, name, bootId, fenceBoundMs, unprotected, releasedBootId: null };
-  const blank = { fencedBootIds: [], maintenance: false, isEnded: undefined, isSuspended: undefined };
-  const { isEnded: _, isSuspended: _wasSuspended, ...kept } = old ?? blank;
+  const blank: Pick<NodeRecord, 'fencedBootIds' | 'maintenance'> & Partial<NodeRecord> = {
+    fencedBootIds: [],
+    maintenance: false,
+  };
+  const { isEnded: _, isSuspended: _wasSuspended, failedReadings: _failed, ...kept } = old ?? blank;
   nodes[nodeId] = { ...kept, ...registration, state: 'online' };
 }

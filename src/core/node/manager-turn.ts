@@ -17,7 +17,7 @@ import type { Command } from '../state/cluster-state.js';
 import { withFenceDevices } from './fence-devices/contained.js';
 import { foundOffBootIds } from './fence-devices/found-off.js';
 import { requiredSilenceMs } from './fence-devices/hearing.js';
-import { suspicionsOf } from './fence-devices/suspension.js';
+import { failedReadingsOf, suspicionsOf } from './fence-devices/suspension.js';
 import { isHeardOnDiskOnly } from './heartbeat-disk/exchange.js';
 import { withdrawnFrom } from './heartbeat-disk/isolation.js';
 import { awaitedNodes } from './heartbeats.js';
@@ -160,6 +160,7 @@ export function managerInput(node: LocalNode, cluster: ClusterPart, nowMs: numbe
     fenceSilenceMs: withFenceDevices(node, cluster, nowMs, () => requiredSilenceMs(node, cluster), Infinity),
     foundOffBootIds: withFenceDevices(node, cluster, nowMs, () => foundOffBootIds({ node, cluster }), []),
     suspicions: withFenceDevices(node, cluster, nowMs, suspicionsOf, new Map()),
+    failedReadings: withFenceDevices(node, cluster, nowMs, failedReadingsOf, new Map()),
     ...(node.log.committed.shutdown && { shutdownAgeMs: nowMs - cluster.shutdownWatch.sinceMs }),
     nowMs,
     leader,

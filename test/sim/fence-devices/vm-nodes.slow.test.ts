@@ -10,9 +10,9 @@ import { untilElsewhere } from '../../fixtures/corosync/cluster-at-home.js';
 import { shutdown, start } from '../../fixtures/sim/cluster-shutdown.js';
 import { ask, beginTest, deviceOf, withDevices } from '../../fixtures/sim/cluster-with-devices.js';
 
-async function vms(areHypervisors = true, more: Partial<WorldOptions> = {}) {
-  const nodes = [1, 2, 3].map((nodeId) => ({ nodeId, name: `node${nodeId}`, isVm: true }));
-  const cluster = await withDevices(1, 3, { nodes, initial: recordWithDevices(areHypervisors), ...more });
+async function vms(areHypervisors = true, more: Partial<WorldOptions> = {}, size = 3) {
+  const nodes = Array.from({ length: size }, (_, i) => ({ nodeId: i + 1, name: `node${i + 1}`, isVm: true }));
+  const cluster = await withDevices(1, size, { nodes, initial: recordWithDevices(areHypervisors), ...more });
   await ask(cluster.world, { type: 'cluster-version', version: protocolVersion });
   await cluster.world.runFor(10_000);
   return cluster;
@@ -158,6 +158,40 @@ t.test('with the hypervisor unreachable, the watchdog failover takes as long as 
   await world.runFor(63_000);
   t.strictSame(proofsOf(world), ['takeover']);
   t.ok((world.declarations[0]?.atMs ?? 0) - lostMs > 59_000);
+});
+
+t.test('nor does it take longer after a new view or leader', async (t) => {
+  for (const [restartedId, afterMs] of [
+    [1, 25_000],
+    [1, 40_000],
+    [1, 55_000],
+    [2, 50_000],
+  ] as const) {
+    const { world } = await vms(true, {}, 5);
+    world.bmcs.behave('node3', { silent: true });
+    const lostMs = world.nowMs;
+    world.networkOff(3);
+    await world.runFor(afterMs);
+    world.node(restartedId).killAgent(500);
+    await world.runUntil(() => world.declarations.length > 0, lostMs + 64_000);
+    await world.runFor(1_000);
+    t.strictSame(proofsOf(world), ['takeover'], `node${restartedId} after ${afterMs} ms`);
+    t.equal(world.state.nodes[3]?.failedReadings, undefined);
+  }
+});
+
+t.test('a new leader asks the hypervisor that its predecessor could not reach', async (t) => {
+  const { world } = await vms(true, {}, 5);
+  world.bmcs.behave('node3', { silent: true });
+  world.node(3).pause();
+  await world.runFor(59_000);
+  t.equal(world.state.nodes[3]?.failedReadings, 2);
+  // The next view begins after the takeover time.
+  world.node(1).powerOff();
+  world.bmcs.behave('node3', { silent: false, refuses: true });
+  await world.runFor(200_000);
+  t.match(world.state.nodes[3], { isSuspended: true });
+  t.notOk(proofsOf(world).includes('takeover'));
 });
 
 t.test('a virtual BMC powers on only a VM that it has powered off', async (t) => {

@@ -3,7 +3,8 @@
  * its lease, however long the others wait, and writes again as soon as it is resumed.
  *
  * Invariant: the takeover time proves such a node dead only if this leader has seen it off, first saw it running
- * that long ago, or has never reached its hypervisor. Once it is seen suspended, the log records that, so that no later leader waits it out either.
+ * that long ago, or has never reached its hypervisor. The log records a suspension, so that no later leader waits it out
+ * either, and the failed readings, so that none has to repeat them.
  */
 
 import { takeoverMs } from '../../fencing/budget.js';
@@ -21,7 +22,10 @@ import type { Round, Watch } from './memory.js';
 const watchMs = 2_000;
 
 /** A hypervisor that has never answered counts as unreachable after this many readings. */
-const failedReadings = 2;
+const maxFailures = 2;
+
+/** A new leader may reach a hypervisor that its predecessor could not, so it waits this long for its first reading. */
+const firstAnswerMs = 2_000;
 
 /** A busy hypervisor must not count as unreachable, and a dead one must not delay the takeover. */
 function limitMs(fenceBoundMs: number): number {
@@ -43,9 +47,11 @@ export function watchLostVms(turn: Turn): void {
   const { watches } = cluster.power;
   const lost = lostVms(node, cluster);
   for (const bootId of watches.keys()) if (!lost.some((each) => each.bootId === bootId)) watches.delete(bootId);
-  for (const { nodeId, bootId, fenceBoundMs } of lost) {
-    const watch = watches.get(bootId) ?? { round: null, nextMs: nowMs, final: null, running: null, failures: 0 };
+  for (const { nodeId, bootId, fenceBoundMs, failedReadings = 0 } of lost) {
+    const watch = watches.get(bootId) ?? newWatch(nowMs);
     watches.set(bootId, watch);
+    // A new leader may commit the entries of its predecessor only after it has begun to watch.
+    watch.failures = Math.max(watch.failures, failedReadings);
     // The reading before the view may be the only one: a host that shuts down saves its guests.
     if ((cluster.power.suspendedMs.get(nodeId) ?? 0) > lastHeardMs(cluster, nodeId)) watch.final = 'suspended';
     if (watch.final !== null) continue;
@@ -53,6 +59,10 @@ export function watchLostVms(turn: Turn): void {
     else if (nowMs >= watch.nextMs)
       watch.round = send(turn, 'status', hypervisorsOf(node.log.committed, nodeId, bootId), limitMs(fenceBoundMs));
   }
+}
+
+function newWatch(nowMs: number): Watch {
+  return { sinceMs: nowMs, round: null, nextMs: nowMs, final: null, running: null, failures: 0 };
 }
 
 function noteAnswers(watch: Watch, round: Round, nowMs: number): void {
@@ -67,16 +77,28 @@ function noteAnswers(watch: Watch, round: Round, nowMs: number): void {
   if (watch.running !== null) watch.running.toMs = failures.length === 0 ? round.sentMs : nowMs;
 }
 
-export function suspicionsOf(node: LocalNode, cluster: ClusterPart): Map<string, Suspicion> {
+export function suspicionsOf(node: LocalNode, cluster: ClusterPart, nowMs: number): Map<string, Suspicion> {
   const suspicions = new Map<string, Suspicion>();
   // No reading will come, as if the hypervisor were unreachable.
   const isBroken = hasThrown(node.bugs, 'fence-devices', 'hypervisors');
   for (const { bootId, fenceBoundMs } of lostVms(node, cluster)) {
-    const { final = null, running = null, failures = 0 } = cluster.power.watches.get(bootId) ?? {};
-    const isCleared =
-      running === null ? failures >= failedReadings : running.toMs - running.fromMs >= takeoverMs(fenceBoundMs);
+    const { final = null, running = null, failures = 0, sinceMs = nowMs } = cluster.power.watches.get(bootId) ?? {};
+    const isUnreachable = failures >= maxFailures && nowMs - sinceMs >= firstAnswerMs;
+    const isCleared = running === null ? isUnreachable : running.toMs - running.fromMs >= takeoverMs(fenceBoundMs);
     if (final === 'suspended') suspicions.set(bootId, 'suspended');
     else if (final === null && !isCleared && !isBroken) suspicions.set(bootId, 'unwatched');
   }
   return suspicions;
+}
+
+/** Returns what the next leader should know, by boot id. Once the hypervisor has answered, failures no longer count. */
+export function failedReadingsOf(node: LocalNode, cluster: ClusterPart): Map<string, number> {
+  const counts = new Map<string, number>();
+  for (const { bootId } of lostVms(node, cluster)) {
+    const watch = cluster.power.watches.get(bootId);
+    if (watch === undefined) continue;
+    const hasAnswered = watch.running !== null || watch.final !== null;
+    counts.set(bootId, hasAnswered ? 0 : Math.min(watch.failures, maxFailures));
+  }
+  return counts;
 }

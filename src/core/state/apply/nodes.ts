@@ -112,7 +112,7 @@ export function fenceNode(state: ClusterState, command: Command & { type: 'node-
   const isPlanned = node.maintenance || node.power?.testedLevel != null || tookPart(state, nodeId, bootId);
   const isCrash = managesWorkloads(state) && !isPlanned && !provedDead(state, nodeId, bootId);
   state.nodes[nodeId] = {
-    ...withoutSuspension(node),
+    ...withoutReadings(node),
     state: node.state === 'gone' ? 'gone' : 'unknown',
     fencedBootIds,
     ...(isCrash && { crashes: (node.crashes ?? 0) + 1 }),
@@ -147,7 +147,7 @@ export function releaseNode(state: ClusterState, nodeId: number, bootId: string,
   const why = node.state === 'unknown' ? 'runs nothing any more' : 'has shut down with nothing running';
   const reason = `${node.name} ${why}`;
   const shutdown = node.state !== 'unknown' && recordsShutdowns(state) && { shutDownBootId: bootId };
-  state.nodes[nodeId] = { ...withoutSuspension(node), state: 'unknown', releasedBootId: bootId, ...shutdown };
+  state.nodes[nodeId] = { ...withoutReadings(node), state: 'unknown', releasedBootId: bootId, ...shutdown };
   for (const service of Object.values(state.services)) {
     if (service.nodeId !== nodeId || service.bootId !== bootId || !needsFencing(service.state)) continue;
     if (service.state === 'migrate') continue;
@@ -187,16 +187,32 @@ export function exposeNode(state: ClusterState, command: Command & { type: 'node
 }
 
 export function suspendNode(state: ClusterState, nodeId: number, bootId: string): ApplyResult {
+  return changeLostNode(state, nodeId, bootId, (node) => ({ ...node, isSuspended: true }));
+}
+
+export function noteReadings(state: ClusterState, command: Command & { type: 'node-readings' }): ApplyResult {
+  const { nodeId, bootId, failed } = command;
+  return changeLostNode(state, nodeId, bootId, ({ failedReadings: _, ...rest }) =>
+    failed === 0 ? rest : { ...rest, failedReadings: failed },
+  );
+}
+
+function changeLostNode(
+  state: ClusterState,
+  nodeId: number,
+  bootId: string,
+  change: (node: NodeRecord) => NodeRecord,
+): ApplyResult {
   const node = state.nodes[nodeId];
   if (node === undefined || node.bootId !== bootId) return noSuchNode(nodeId);
   if (node.state === 'online' || provedDead(state, nodeId, bootId))
     return refuse('HF_CONFLICT', `no failover is waiting for ${node.name}`);
-  state.nodes[nodeId] = { ...node, isSuspended: true };
+  state.nodes[nodeId] = change(node);
   return done;
 }
 
-/** A suspension matters only until the node is back or proved dead. */
-function withoutSuspension({ isSuspended: _, ...rest }: NodeRecord): NodeRecord {
+/** What was read from a node's hypervisor matters only until the node is back or proved dead. */
+function withoutReadings({ isSuspended: _, failedReadings: _failed, ...rest }: NodeRecord): NodeRecord {
   return rest;
 }
 
