@@ -736,4 +736,10 @@ export const regressions: Readonly<Record<string, Regression>> = {
     code: 'Math.max(watch.failures, failedReadings);',
     replacement: 'Math.max(watch.failures, failedReadings * 0);',
   },
+  'unasked-node-shuts-down': {
+    title: 'a first start waits for an isolated node until shortly after it has shut down',
+    file: 'src/sim/invariants/rules/failover.ts',
+    code: 'isDown && this.#awaitsIsolatedNode(',
+    replacement: 'isDown && this.#down.hasHeld(sid, 70_000) && this.#awaitsIsolatedNode(',
+  },
 };

@@ -225,6 +225,7 @@ export class FailoverChecker {
       const patienceMs = isDown ? this.#patienceWithHandOver(service, rules(), group) : 0;
       this.#late.note(sid, patienceMs > 0);
       this.#heldBack.note(sid, patienceMs > 0 && !this.#late.hasHeld(sid, patienceMs));
+      this.#unasked.note(sid, isDown && this.#awaitsIsolatedNode(service, group));
       if (this.#down.hasHeld(sid)) this.#checkDown(service, rules());
       else this.#allowances.delete(sid);
       const isDegraded = isWanted && this.#isDegraded(service, group);
@@ -366,15 +367,6 @@ export class FailoverChecker {
       !group.includes(id) &&
       conditions.onDisk.hasHeld(id);
     this.#kept.note(sid, owners.some(isKeptForNow));
-    // An agent that has started outside a view cannot vouch for anything, and a node that keeps its resources does not.
-    const isUnreported = ({ commitIndex, agent, running }: SimNode): boolean =>
-      (world.state.options.isolated === 'keep' && running.size > 0) ||
-      commitIndex < service.addedIndex ||
-      agent?.node.cluster?.acting.hasKnownAll === false;
-    const cannotProbe = (node: SimNode): boolean =>
-      !group.includes(node.nodeId) && conditions.mayBeOnDisk(node) && isUnreported(node);
-    const isFirstStart = state.startsWith('request_start') && !service.isInterrupted;
-    this.#unasked.note(sid, isFirstStart && world.nodes.some((node) => node.agent !== null && cannotProbe(node)));
     const isOverdue = this.#down.hasHeld(sid, promisedMs + queuedMs + sickMs);
     const text = `${sid} has been down for ${Math.round(promisedMs / 1_000)} s (${state}: ${reason}), although ${target} could run it, and these nodes are healthy: ${conditions.names(group)}`;
     this.#verdict.alarm('no-failover', text, {
@@ -389,6 +381,20 @@ export class FailoverChecker {
         (!isOverdue && (owners.some(isSick) || this.#kept.heldWithin(sid, startMs))) ||
         owners.some((node) => this.#hasNoWorker(node, sid)),
     });
+  }
+
+  /** True if it awaits its first start, and an isolated node that is up has not said whether it runs there. */
+  #awaitsIsolatedNode({ state, isInterrupted, addedIndex }: ServiceRecord, group: Group): boolean {
+    if (!state.startsWith('request_start') || isInterrupted) return false;
+    const world = this.#world;
+    // An agent that has started outside a view cannot vouch for anything, and a node that keeps its resources does not.
+    const isUnreported = ({ commitIndex, agent, running }: SimNode): boolean =>
+      (world.state.options.isolated === 'keep' && running.size > 0) ||
+      commitIndex < addedIndex ||
+      agent?.node.cluster?.acting.hasKnownAll === false;
+    const isIsolated = (node: SimNode): boolean =>
+      node.agent !== null && !group.includes(node.nodeId) && this.#conditions.mayBeOnDisk(node);
+    return world.nodes.some((node) => isIsolated(node) && isUnreported(node));
   }
 
   /**
