@@ -742,4 +742,10 @@ export const regressions: Readonly<Record<string, Regression>> = {
     code: 'isDown && this.#awaitsIsolatedNode(',
     replacement: 'isDown && this.#down.hasHeld(sid, 70_000) && this.#awaitsIsolatedNode(',
   },
+  'vm-watched-after-slow-view': {
+    title: 'a lost VM is watched while its cluster waits for a view',
+    file: 'src/core/node/fence-devices/suspension.ts',
+    code: 'silent.length > 0 &&',
+    replacement: 'silent.length < 0 &&',
+  },
 };

@@ -56,7 +56,7 @@ function beginReading(turn: Turn, nodeId: number): void {
 }
 
 /** A BMC has few sessions, so only one node reads. After a wrong guess, the leader waits for `fence-silence`. */
-function isNextLeader({ cluster, nowMs }: Turn): boolean {
+export function isNextLeader({ cluster, nowMs }: Turn): boolean {
   const { selfId, otherIds, replica } = cluster;
   const precedes = (nodeId: number): boolean =>
     nodeId < selfId && !isWitness(cluster, nodeId) && nowMs - lastHeardMs(cluster, nodeId) < silentMs;

@@ -15,7 +15,8 @@ import { hypervisorsOf } from '../../state/fence-devices.js';
 import { awaitedNodes } from '../heartbeats.js';
 import type { ClusterPart, LocalNode, Turn } from '../local-node.js';
 import { failuresOf, send, statusLimitMs } from './calls.js';
-import { lastHeardMs } from './hearing.js';
+import { isNextLeader } from './found-off.js';
+import { hearsQuorum, lastHeardMs } from './hearing.js';
 import type { Round, Watch } from './memory.js';
 
 /** A shorter pause may go unseen. The node resets itself three watchdog periods before its bound, which covers some. */
@@ -32,20 +33,40 @@ function limitMs(fenceBoundMs: number): number {
   return Math.min(statusLimitMs, Math.floor(fenceBoundMs / 4));
 }
 
-/** Returns the lost nodes with a hypervisor that waiting could still prove dead. */
+/** Only a view that needs a quorum device takes longer to begin. */
+const slowViewMs = 10_000;
+/** A node that gets no view by then is probably the isolated one. */
+const longestViewMs = 300_000;
+
+/** True if it has a hypervisor, and waiting could still prove it dead. */
+function isWatchable({ log }: LocalNode, record: NodeRecord): boolean {
+  return selfFences(record) && hypervisorsOf(log.committed, record.nodeId, record.bootId).length > 0;
+}
+
 function lostVms(node: LocalNode, cluster: ClusterPart): NodeRecord[] {
   const { committed } = node.log;
   if (committed.fenceDevices === undefined || cluster.replica.leadership === null) return [];
   return awaitedNodes(node, cluster)
     .flatMap((nodeId) => committed.nodes[nodeId] ?? [])
-    .filter((record) => selfFences(record) && hypervisorsOf(committed, record.nodeId, record.bootId).length > 0);
+    .filter((record) => isWatchable(node, record));
+}
+
+/** Returns the VMs that the next view will find lost. Its leader begins to watch them now, or it would wait twice. */
+function silentVms(turn: Turn): NodeRecord[] {
+  const { node, cluster, nowMs } = turn;
+  const silent = Object.values(node.log.committed.nodes).filter((record) => {
+    const heardMs = record.nodeId === cluster.selfId ? nowMs : lastHeardMs(cluster, record.nodeId);
+    const isSilent = heardMs > 0 && nowMs - heardMs >= slowViewMs && nowMs - heardMs < longestViewMs;
+    return isSilent && record.state === 'online' && isWatchable(node, record);
+  });
+  return silent.length > 0 && hearsQuorum(cluster, nowMs) && isNextLeader(turn) ? silent : [];
 }
 
 /** Called after every event. */
 export function watchLostVms(turn: Turn): void {
   const { node, cluster, nowMs } = turn;
   const { watches } = cluster.power;
-  const lost = lostVms(node, cluster);
+  const lost = [...new Set([...lostVms(node, cluster), ...silentVms(turn)])];
   for (const bootId of watches.keys()) if (!lost.some((each) => each.bootId === bootId)) watches.delete(bootId);
   for (const { nodeId, bootId, fenceBoundMs, failedReadings = 0 } of lost) {
     const watch = watches.get(bootId) ?? newWatch(nowMs);
