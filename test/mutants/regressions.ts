@@ -748,4 +748,10 @@ export const regressions: Readonly<Record<string, Regression>> = {
     code: 'silent.length > 0 &&',
     replacement: 'silent.length < 0 &&',
   },
+  'discarded-packing': {
+    title: 'an order of placement that was given up does not change the nodes kept for a failover',
+    file: 'src/core/manager/manager.ts',
+    code: 'leader.keptPlaces = keptPlaces;',
+    replacement: 'void keptPlaces;',
+  },
 };

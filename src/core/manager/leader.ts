@@ -49,7 +49,7 @@ export class LeaderState {
   /** The targets of each resource's failed live migrations, the latest last, with its `uid` and its time. */
   readonly failedTargets = new Map<string, { nodeIds: readonly number[]; uid: number; atMs: number }>();
   /** The nodes of the failovers that await their probes, with the `uid` of each. */
-  readonly keptPlaces = new Map<string, { readonly uid: number; readonly selection: NodeSelection }>();
+  keptPlaces = new Map<string, { readonly uid: number; readonly selection: NodeSelection }>();
   /** Where the next round continues, if there are more evacuations than one round can try. */
   triedEvacuations = 0;
   /** When the first wait of the last round ends that must not be late. */

@@ -68,15 +68,21 @@ function decideRound(first: Round): Decisions {
 function decideResources(round: Round, agenda: readonly ServiceRecord[]): Round {
   const lackBeforeBytes = round.placement.usage.lackingMemoryBytes();
   decideInOrder(round, agenda);
+  const { leader } = round.input;
+  const lacksRoom = (each: Round): boolean =>
+    each.withoutRoom.size > 0 || [...leader.keptPlaces.values()].some(({ selection }) => selection.lacksMemory);
   const isShort = (each: Round): boolean =>
-    each.placement.usage.lackingMemoryBytes() > lackBeforeBytes ||
-    (each.commands.length > 0 && each.withoutRoom.size > 0);
+    each.placement.usage.lackingMemoryBytes() > lackBeforeBytes || (each.commands.length > 0 && lacksRoom(each));
   if (!isShort(round)) return round;
+  const { keptPlaces } = leader;
   for (const packing of packings) {
+    leader.keptPlaces = new Map();
     const other = new Round(round.input);
     decideInOrder(other, agenda, packing);
     if (!isShort(other)) return other;
   }
+  // The orders that were given up must leave no trace.
+  leader.keptPlaces = keptPlaces;
   return round;
 }
 

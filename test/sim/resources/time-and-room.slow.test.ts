@@ -1,6 +1,7 @@
 /** Timeouts, delays, workers, crashes and memory. */
 
 import t from 'tap';
+import { finished } from '../../../src/core/explain/forecast.js';
 import { stableNodeMs } from '../../../src/core/manager/services/crashes.js';
 import { apply } from '../../../src/core/state/apply/apply.js';
 import { type Command, emptyState } from '../../../src/core/state/cluster-state.js';
@@ -47,6 +48,24 @@ t.test('a failover waits for a slow probe for 10 s, whenever the last round was'
     void world.request('node1', { type: 'options-set', changes: { maxBooting: 5 } });
     await world.runUntil(() => stateOf() === 'started', sinceMs + 30_000);
     t.equal(Math.floor((world.nowMs - sinceMs) / 1_000), 10);
+  }
+});
+
+t.test('a failover that only just fits follows the forecast, whichever probe ends last', async (t) => {
+  for (const slow of ['vm:a', 'vm:b', 'vm:c', 'none']) {
+    const lost = [sized('vm:a', 20), sized('vm:b', 20), sized('vm:c', 70)].map((each) => ({ ...each, nodeId: 3 }));
+    const others = [1, 2].map((nodeId) => ({ ...sized(`vm:${nodeId}`, 45), nodeId }));
+    const { world } = await clusterWith([...lost, ...others]);
+    t.equal(hostsOf(world, 'vm:a', 'vm:b', 'vm:c'), '3 3 3');
+    const { resources } = finished(controlOf(world.node(1)).loss('node3'));
+    world.setBehaviour(slow, { monitorMs: [4_000, 4_000] });
+    world.node(3).powerOff();
+    await world.runFor(100_000);
+    t.strictSame(
+      resources.map(({ sid }) => world.where(sid)[0]?.name),
+      resources.map(({ node }) => node),
+      slow,
+    );
   }
 });
 

@@ -33,7 +33,6 @@ export type Packing = (typeof packings)[number];
 export function plan(intents: readonly Intent[], round: Round, packing?: Packing): void {
   if (intents.length === 0) return;
   const { state, placement } = round;
-  if (packing !== undefined) round.input.leader.keptPlaces.clear();
   const resources = intents.map(({ resource }) => resource);
   const priorityOf = prioritiesOf(resources, state);
   const moves = intents.filter(({ cause }) => causes[cause].kind === 'move');
