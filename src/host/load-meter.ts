@@ -5,7 +5,7 @@ import { setImmediate as turn } from 'node:timers/promises';
 import type { HugePagePool, NodeLoad, ServiceLoad } from '../core/state/load.js';
 import type { LoadMeter } from '../ports/load-meter.js';
 import type { ResourceDefinition, ResourceDriver, ResourceUsage, UsageReader } from '../ports/resource-driver.js';
-import { mayReserveAtStart, readHugePages, reclaimableArcBytes } from './os/memory.js';
+import { mayHaveHugePages, mayReserveAtStart, readHugePages, reclaimableArcBytes } from './os/memory.js';
 
 /** Figures that could not be refreshed for this long are dropped. */
 const staleMs = 120_000;
@@ -120,6 +120,7 @@ export class HostLoadMeter implements LoadMeter {
 }
 
 function poolsIn(root: string): HugePagePool[] {
+  if (!mayHaveHugePages(root)) return [];
   return readHugePages(root)
     .filter(({ bytes }) => bytes > 0)
     .map(({ maxBytes, ...pool }) => ({ ...pool, canGrow: maxBytes > pool.bytes || mayReserveAtStart(root) }));

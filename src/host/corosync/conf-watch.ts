@@ -33,11 +33,16 @@ export function watchConf(
   path = process.env.COROSYNC_MAIN_CONFIG_FILE ?? '/etc/corosync/corosync.conf',
 ): () => ConfSummary | null {
   let [summary, isReading]: [ConfSummary | null, boolean] = [null, false];
+  let known: Buffer | null = null;
   const read = async (): Promise<void> => {
     isReading = true;
-    summary = await readFile(path)
-      .then((bytes) => summaryOf(decodeConf(bytes)))
-      .catch(() => null);
+    try {
+      const bytes = await readFile(path);
+      if (known === null || !bytes.equals(known)) summary = summaryOf(decodeConf(bytes));
+      known = bytes;
+    } catch {
+      [summary, known] = [null, null];
+    }
     isReading = false;
   };
   void read();

@@ -12,6 +12,11 @@ export interface HostPool extends Omit<HugePagePool, 'canGrow'> {
   readonly maxBytes: number;
 }
 
+/** Most hosts have none, and one file shows that. Linux before 4.16 does not say. */
+export function mayHaveHugePages(root: string): boolean {
+  return !/^Hugetlb:\s*0 kB/m.test(textOf(join(root, 'proc/meminfo')));
+}
+
 /** Returns a pool for each page size, the empty ones too. @param root prefix of /proc and /sys, for tests */
 export function readHugePages(root: string): HostPool[] {
   const folder = join(root, 'sys/kernel/mm/hugepages');
