@@ -16,7 +16,6 @@ interface Watch {
   readonly code: string;
   readonly row: Row;
   readonly notice: Notice;
-  dueMs: number;
   found: readonly RowWarning[];
   /** It has had warnings, and this node cannot tell whether they have ended. */
   isUnknown: boolean;
@@ -30,6 +29,10 @@ export class WarningAlerts {
   readonly #input: () => ReportInput;
   readonly #onBug: (error: unknown) => void;
   readonly #byEvent = new Map<string, Watch[]>();
+  /** By event, when its rows are next looked at. */
+  readonly #dueMs = new Map<string, number>();
+  /** The events that had a warning at the last look, or the one before. All others need no work until they are due. */
+  readonly #open = new Set<string>();
   /** By event, the subjects that have been notified. A new one gets an alert of its own. */
   readonly #notified = new Map<string, Set<string>>();
   /** The events with an alert that has not been sent yet. */
@@ -46,7 +49,7 @@ export class WarningAlerts {
     for (const [code, row] of rows) {
       const { notify: notice } = row;
       if (typeof notice === 'string') continue;
-      const watch = { code, row, notice, dueMs: 0, found: [], isUnknown: false, muted: [] };
+      const watch = { code, row, notice, found: [], isUnknown: false, muted: [] };
       this.#byEvent.set(notice.event ?? code, [...(this.#byEvent.get(notice.event ?? code) ?? []), watch]);
     }
   }
@@ -55,21 +58,29 @@ export class WarningAlerts {
   look(name: string): Alert[] {
     const input = this.#input();
     this.#name = name;
-    return [...this.#byEvent].flatMap(([event, watches]) => {
-      if (watches.some(({ dueMs }) => input.nowMs >= dueMs)) this.#refresh(event, watches, input);
-      this.#forgetEnded(event, watches);
-      if (this.#waiting.has(event) && watches.some((each) => isExplained(each, input))) this.#explained.add(event);
-      const isNew = !this.#waiting.has(event) && this.#known.node.shutdown === null;
-      return isNew && this.#fresh(event, watches).length > 0 ? this.#alert(event, watches) : [];
-    });
+    const alerts: Alert[] = [];
+    for (const [event, watches] of this.#byEvent) {
+      if (input.nowMs >= (this.#dueMs.get(event) ?? 0)) this.#refresh(event, watches, input);
+      else if (!this.#open.has(event)) continue;
+      if (this.#follow(event, watches, input)) alerts.push(this.#alert(event, watches));
+    }
+    return alerts;
+  }
+
+  /** Returns true if the event needs a new alert. */
+  #follow(event: string, watches: readonly Watch[], input: ReportInput): boolean {
+    this.#forgetEnded(event, watches);
+    if (!this.#waiting.has(event)) return this.#known.node.shutdown === null && this.#fresh(event, watches).length > 0;
+    if (watches.some((each) => isExplained(each, input))) this.#explained.add(event);
+    return false;
   }
 
   /** Looks at all rows of an event together, because one fault may turn into another, which is not its end. */
   #refresh(event: string, watches: readonly Watch[], input: ReportInput): void {
     const isOpen = watches.some(isActive);
+    let gapMs = longestGapMs;
     for (const watch of watches) {
       const { afterS, scope } = watch.notice;
-      watch.dueMs = input.nowMs + (isOpen && afterS <= 60 ? 0 : Math.min(longestGapMs, afterS * 100));
       try {
         // The rare looks may be expensive, and a node that stands in for a moment must not repeat the notification.
         const isLeftToOther = afterS >= lastingS && !this.#notified.has(event) && !isNotifier(input, watch.notice);
@@ -79,11 +90,14 @@ export class WarningAlerts {
         watch.isUnknown = !isLeftToOther && own.length === 0 && wasThere && !!watch.notice.isUnknown?.(input);
         watch.found = own.filter(({ mutedUntilMs }) => mutedUntilMs === undefined);
         watch.muted = own.filter(({ mutedUntilMs }) => mutedUntilMs !== undefined);
+        gapMs = Math.min(gapMs, isOpen && afterS <= 60 ? 0 : afterS * 100);
       } catch (error) {
-        watch.dueMs = input.nowMs + longestGapMs;
         this.#onBug(error);
       }
     }
+    this.#dueMs.set(event, input.nowMs + gapMs);
+    if (isOpen || watches.some(isActive)) this.#open.add(event);
+    else this.#open.delete(event);
   }
 
   /** A subject whose warning has ended is notified again if it recurs, even while another one keeps the event open. */
