@@ -109,8 +109,8 @@ export const bugs: Readonly<Record<string, Bug>> = {
   'virtual-bmc-resumes': {
     flaw: 'A BMC powers on a VM that it has found off, which resumes it if it was saved.',
     file: 'src/core/node/fence-devices/power-on.ts',
-    code: 'record.vmUuid !== undefined && !powerOn.hasCutPower;',
-    replacement: 'false;',
+    code: 'hasVirtualBmc(record, powerOn) && !powerOn.hasCutPower)',
+    replacement: 'false)',
   },
   'shot-machine-left-off': {
     flaw: 'Without a leader that commits, a node is powered on only by nodes that have left their view.',
@@ -421,8 +421,8 @@ export const bugs: Readonly<Record<string, Bug>> = {
   'idle-boot-alarms': {
     flaw: 'A fenced boot counts as active whenever it is heard.',
     file: 'src/agent/double-runs.ts',
-    code: 'const isActiveNow = hasActiveResource(this.#node, cluster);',
-    replacement: 'const isActiveNow = hasActiveResource(this.#node, cluster) || nowMs > 0;',
+    code: 'const isActiveNow = this.#isActive(cluster);',
+    replacement: 'const isActiveNow = this.#isActive(cluster) || nowMs > 0;',
   },
   ...resourceBugs,
   ...predictionBugs,

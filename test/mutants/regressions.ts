@@ -754,4 +754,10 @@ export const regressions: Readonly<Record<string, Regression>> = {
     code: 'leader.keptPlaces = keptPlaces;',
     replacement: 'void keptPlaces;',
   },
+  'saved-after-power-on': {
+    title: 'a virtual BMC does not resume a VM that was saved after it came back',
+    file: 'src/core/node/fence-devices/power-on.ts',
+    code: 'powerOn.isBackOn && hasV',
+    replacement: 'false && hasV',
+  },
 };

@@ -38,10 +38,11 @@ export function continueFencing(turn: Turn, record: NodeRecord, job: PowerJob): 
 }
 
 function follow(turn: Turn, { nodeId, name }: NodeRecord, attempt: PowerOff): void {
-  const hadFailed = attempt.firstFailed !== null;
+  const [hadFailed, hadCutPower] = [attempt.firstFailed !== null, attempt.hasCutPower];
   continuePowerOff(turn, attempt);
   const powerOn = turn.cluster.power.powerOns.get(nodeId);
   if (powerOn !== undefined) powerOn.hasCutPower ||= attempt.hasCutPower;
+  if (powerOn !== undefined && attempt.hasCutPower && !hadCutPower) powerOn.isBackOn = false;
   for (const failure of hadFailed ? [] : attempt.failures) {
     // A hypervisor's refusal is final, and the failover may be waiting for it. A BMC may still be at work.
     if (isHypervisor(failure.device.agent)) noteFailures(turn.cluster, [failure], turn.nowMs);

@@ -98,6 +98,8 @@ export interface PowerOn {
   isUndone: boolean;
   /** A command from this agent has powered it off. */
   hasCutPower: boolean;
+  /** All levels have reported it on since. */
+  isBackOn: boolean;
 }
 
 export interface PowerOnRun {

@@ -119,7 +119,7 @@ function powerOnOf({ node, cluster }: Turn, nodeId: number, cycle: PowerCycle): 
     testedLevel === null
       ? provingLevels(node.log.committed, nodeId, bootId).flat()
       : devicesOf(node.log.committed, nodeId).filter(({ level }) => level === testedLevel);
-  const powerOn = { cycle, devices, run: null, isUndone: false, hasCutPower: false };
+  const powerOn = { cycle, devices, run: null, isUndone: false, hasCutPower: false, isBackOn: false };
   cluster.power.powerOns.set(nodeId, powerOn);
   return powerOn;
 }
@@ -136,14 +136,17 @@ function levelsToUse({ node }: Turn, nodeId: number, { devices }: PowerOn): Fenc
     .reverse();
 }
 
+/** Such a BMC reports a saved VM as off, and resumes it when told to power it on. */
+function hasVirtualBmc({ vmUuid }: NodeRecord, { devices }: PowerOn): boolean {
+  return vmUuid !== undefined && devices.some(({ agent }) => !isHypervisor(agent));
+}
+
 /** Returns why the node must not be powered on, as a clause; null if it may be. */
 function whyLeftAlone({ node: { log } }: Turn, record: NodeRecord, powerOn: PowerOn): string | null {
   if (record.state === 'gone') return 'it was removed from the cluster';
   // Maintenance is a precondition of a validation.
   if (powerOn.cycle.testedLevel !== null) return null;
-  // A virtual BMC reports a saved VM as off, and resumes it when told to power it on.
-  const mayBeSaved = record.vmUuid !== undefined && !powerOn.hasCutPower;
-  if (mayBeSaved && powerOn.devices.some(({ agent }) => !isHypervisor(agent)))
+  if (hasVirtualBmc(record, powerOn) && !powerOn.hasCutPower)
     return 'it is a VM that may have been saved, and its BMC would resume it';
   const isRequested = entriesAfter(log.record, log.record.commitIndex).some(
     ({ command }) => command.type === 'node-maintenance' && command.nodeId === record.nodeId && command.enabled,
@@ -183,9 +186,12 @@ function continueRun(turn: Turn, record: NodeRecord, powerOn: PowerOn, run: Powe
     run.hasPassFailed ||= failures.length > 0;
     run.hasWorked ||= failures.length === 0;
     run.level++;
+    powerOn.isBackOn ||= run.level === levels.length && !run.hasPassFailed;
   }
   const devices = levels[run.level];
-  if (devices === undefined) endPass(turn, record, powerOn.cycle, run);
+  // Its new boot may have been saved by now. The run goes on, because a late power-off may still land.
+  const isSkipped = powerOn.isBackOn && hasVirtualBmc(record, powerOn) && nowMs >= run.passMs;
+  if (devices === undefined || isSkipped) endPass(turn, record, powerOn.cycle, run);
   else if (nowMs >= run.passMs) {
     if (run.duty === 'stalled' && nowMs === run.sinceMs) {
       sometimes('powered-on-without-quorum');
