@@ -161,10 +161,12 @@ export class Agent {
     this.#decoder = this.#codec.newDecoder();
     const earlier = ports.grantNote?.read();
     const earlierGrantMs = new Map(earlier?.bootId === options.bootId ? earlier.grants : []);
+    const wasIdle = earlier?.bootId === options.bootId && earlier.wasIdle === true;
+    if (wasIdle) ports.grantNote?.write({ ...earlier, wasIdle: false });
     this.node = newNode({ ...options, earlierGrantMs }, record);
     this.#onFailure = onFailure;
     this.#events = new EventLog(this.node, ports, this.counts);
-    this.#doubleRuns = new DoubleRuns(this.node, ports.incidents, this.counts, this.#events);
+    this.#doubleRuns = new DoubleRuns(this.node, ports.incidents, this.counts, this.#events, wasIdle);
     this.#archiveReports = new ArchiveReports(this.node, ports, (notice) => this.#events.notice(notice));
     this.#startRulings = ports.startGuard && new StartRulings(ports.startGuard);
     const request = (command: Command): Promise<number> => this.request(command);
@@ -400,7 +402,7 @@ export class Agent {
     this.#stopped = true;
     const { options, cluster } = this.node;
     const grants = new Map([...(options.earlierGrantMs ?? []), ...(cluster?.grants.lastGrantMs ?? [])]);
-    this.#ports.grantNote?.write({ bootId: options.bootId, grants: [...grants] });
+    this.#ports.grantNote?.write({ bootId: options.bootId, grants: [...grants], wasIdle: this.#doubleRuns.isIdle });
     this.#cancelTick();
     this.#definitions.stop();
     this.#requests.leaveAllOpen('the agent has stopped');

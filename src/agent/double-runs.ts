@@ -77,12 +77,31 @@ export class DoubleRuns {
   #records: readonly IncidentRecord[] = [];
   #wasActive = false;
   #activeMs: number | null = null;
+  readonly #wasIdle: boolean;
 
-  constructor(node: LocalNode, book: DoubleRunBook | undefined, counts: EventCounts, events: Pick<EventLog, 'notice'>) {
+  /** @param wasIdle the previous agent of this boot has left nothing running */
+  constructor(
+    node: LocalNode,
+    book: DoubleRunBook | undefined,
+    counts: EventCounts,
+    events: Pick<EventLog, 'notice'>,
+    wasIdle = false,
+  ) {
+    this.#wasIdle = wasIdle;
     this.#node = node;
     this.#book = book;
     this.#counts = counts;
     this.#events = events;
+  }
+
+  /** True if none of this node's resources can be active. */
+  get isIdle(): boolean {
+    const { cluster } = this.#node;
+    return cluster !== null && !this.#isActive(cluster);
+  }
+
+  #isActive(cluster: ClusterPart): boolean {
+    return hasActiveResource(this.#node, cluster, this.#wasIdle && this.#activeMs === null);
   }
 
   /** Call it after each step of the core. It adds this node's activity to the heartbeats and pulses in `effects`. */
@@ -115,7 +134,7 @@ export class DoubleRuns {
   }
 
   #lastActive(cluster: ClusterPart, nowMs: number): LastActive | null {
-    const isActiveNow = hasActiveResource(this.#node, cluster);
+    const isActiveNow = this.#isActive(cluster);
     // The last one may have stopped at any time since the previous message.
     if (isActiveNow || this.#wasActive) this.#activeMs = nowMs;
     this.#wasActive = isActiveNow;
@@ -200,14 +219,17 @@ export class DoubleRuns {
   }
 }
 
-/** A resource that a restarted agent has not probed yet counts if its predecessor has left the watchdog armed. */
-function hasActiveResource(node: LocalNode, { lrm, watchdog }: ClusterPart): boolean {
+/**
+ * A resource that a restarted agent has not probed yet counts if its predecessor has left the watchdog armed.
+ * @param hasBeenIdle nothing was active when the predecessor ended, or has been since
+ */
+function hasActiveResource(node: LocalNode, { lrm, watchdog }: ClusterPart, hasBeenIdle: boolean): boolean {
   if (isLrmBroken(node)) return isCounting(watchdog);
   for (const sid of lrm.mine.keys()) {
     const local = lrm.resources.get(sid);
     if (local === undefined) continue;
     if (isActive(local) || operationOf(lrm, local) === 'start') return true;
-    if (!isStopped(local) && isCounting(watchdog)) return true;
+    if (!isStopped(local) && isCounting(watchdog) && !hasBeenIdle) return true;
   }
   return false;
 }

@@ -42,7 +42,11 @@ export function reportBugs(agent: Agent, runtimeDirectory: string): void {
   }
 }
 
-const lastGrantsSchema = z.object({ bootId: z.string(), grants: z.array(z.tuple([z.int(), z.int()])) });
+const lastGrantsSchema = z.object({
+  bootId: z.string(),
+  grants: z.array(z.tuple([z.int(), z.int()])),
+  wasIdle: z.exactOptional(z.boolean()),
+});
 
 export function grantNoteIn(runtimeDirectory: string): GrantNote {
   const path = join(runtimeDirectory, 'last-grants');

@@ -1,9 +1,11 @@
-/** Tells the next agent when this one last granted each node a lease. It need not survive a reset. */
+/** Tells the next agent when this one last granted each node a lease, and whether it ran anything. It need not survive a reset. */
 
 export interface LastGrants {
   /** The times are those of this boot's clock. */
   readonly bootId: string;
   readonly grants: readonly (readonly [nodeId: number, atMs: number])[];
+  /** None of its resources was active when it ended. The next agent removes this, so it is never stale. */
+  readonly wasIdle?: boolean;
 }
 
 /** Neither method throws or blocks. A note that is missing or old only makes the next agent grant less. */

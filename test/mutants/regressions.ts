@@ -760,4 +760,10 @@ export const regressions: Readonly<Record<string, Regression>> = {
     code: 'powerOn.isBackOn && hasV',
     replacement: 'false && hasV',
   },
+  'idle-agent-restarted': {
+    title: 'a restarted agent reports no activity if its predecessor had none',
+    file: 'src/agent/double-runs.ts',
+    code: 'this.#wasIdle && this.#activeMs',
+    replacement: 'false && this.#activeMs',
+  },
 };
