@@ -3,16 +3,14 @@
  * with which the hosts let it read, power off and start its own VM, and nothing else.
  */
 
-import { execFile } from 'node:child_process';
 import { mkdtemp, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { promisify } from 'node:util';
 import { HoldfastError } from '../../core/errors.js';
 import { DeviceProblem } from '../../host/fence-devices/hypervisors/hypervisor.js';
 import { keyRestrictions, libvirtRules, virsh } from '../../host/fence-devices/hypervisors/libvirt.js';
 import { checked } from '../../host/fence-devices/hypervisors/parameters.js';
-import { errorCode } from '../../host/os/process.js';
+import { runProgram } from '../../host/os/programs.js';
 import { ssh } from '../cluster/ssh.js';
 import type { FoundVm, Site } from './scan-hypervisor.js';
 
@@ -97,13 +95,11 @@ async function newKey(comment: string): Promise<{ readonly privateKey: string; r
   const directory = await mkdtemp(join(tmpdir(), 'holdfast-key-'));
   const path = join(directory, 'key');
   try {
-    await promisify(execFile)('ssh-keygen', ['-q', '-t', 'ed25519', '-N', '', '-C', comment, '-f', path]);
+    const args = ['-q', '-t', 'ed25519', '-N', '', '-C', comment, '-f', path];
+    const { failure } = await runProgram({ file: 'ssh-keygen', args, timeoutMs: 30_000 });
+    if (failure !== null)
+      throw new HoldfastError('HF_AGENT', `ssh-keygen has failed (${failure}): run 'apt install openssh-client'`);
     return { privateKey: await readFile(path, 'utf8'), publicKey: (await readFile(`${path}.pub`, 'utf8')).trim() };
-  } catch (error) {
-    throw new HoldfastError(
-      'HF_AGENT',
-      `ssh-keygen has failed (${errorCode(error)}): run 'apt install openssh-client'`,
-    );
   } finally {
     await rm(directory, { recursive: true, force: true });
   }

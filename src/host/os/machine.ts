@@ -3,7 +3,6 @@
  * stopping the agent.
  */
 
-import { execFile } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { existsSync, readFileSync } from 'node:fs';
 import { statfs } from 'node:fs/promises';
@@ -13,6 +12,7 @@ import type { Problem } from '../../core/problem.js';
 import { problem } from '../../core/problem.js';
 import type { Clock } from '../../ports/clock.js';
 import type { WatchdogNative } from './native.js';
+import { runProgram } from './programs.js';
 
 /**
  * Returns the id of this boot, `MACHINE.BOOT`. The second part is the kernel's and changes with every boot. The first part
@@ -109,8 +109,6 @@ const firstAnswerMs = 5_000;
 const longestAnswerMs = 120_000;
 /** The pause between two attempts. */
 const retryMs = 1_000;
-/** Additional time for the killed process to disappear. */
-const killMs = 1_000;
 
 /** Paths that only tests change. */
 export interface Systemd {
@@ -150,18 +148,11 @@ export async function endingUnderWay(
   }
 }
 
-function listJobs(systemctl: string, limitMs: number): Promise<string> {
-  return new Promise((resolve, reject) => {
-    const timedOut = new Error(`no answer in ${limitMs / 1_000} s`);
-    // A process that hangs in the kernel survives even SIGKILL, so do not wait for it.
-    const late = setTimeout(() => reject(timedOut), limitMs + killMs);
-    const options = { timeout: limitMs, killSignal: 'SIGKILL', encoding: 'utf8' } as const;
-    execFile(systemctl, ['list-jobs', '--no-legend', '--plain'], options, (error, output) => {
-      clearTimeout(late);
-      if (error === null) resolve(output);
-      else reject(error.killed ? timedOut : error);
-    });
-  });
+async function listJobs(file: string, timeoutMs: number): Promise<string> {
+  const args = ['list-jobs', '--no-legend', '--plain'];
+  const { failure, stdout } = await runProgram({ file, args, timeoutMs, keepBytes: 1024 ** 2 });
+  if (failure !== null) throw new Error(failure);
+  return stdout;
 }
 
 /** The systemd targets that stop all services. A soft reboot keeps the kernel, and so the boot id. */
