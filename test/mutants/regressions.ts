@@ -766,4 +766,10 @@ export const regressions: Readonly<Record<string, Regression>> = {
     code: 'this.#wasIdle && this.#activeMs',
     replacement: 'false && this.#activeMs',
   },
+  'idle-restart-hands-over': {
+    title: 'an idle agent that was restarted while isolated hands over what it was assigned',
+    file: 'src/core/node/heartbeat-disk/isolation.ts',
+    code: 'const isIdle = hasProbed(',
+    replacement: 'const isIdle = cluster.acting.hasKnownAll && hasProbed(',
+  },
 };

@@ -16,7 +16,7 @@
  * long as it can still succeed, and withdraws from the resources that it has stopped.
  */
 
-import { isEnforced, releaseWatchdog } from '../../fencing/watchdog-control.js';
+import { isCounting, isEnforced, releaseWatchdog } from '../../fencing/watchdog-control.js';
 import { isAboutToReturn } from '../../links/aside.js';
 import { type DiskPulse, forcedStopLeadMs, type Isolation, type IsolationPhase } from '../../links/heartbeat-disk.js';
 import { type BadLink, badLinks, overdueMs } from '../../links/links.js';
@@ -33,7 +33,7 @@ import type { Withdrawal } from '../../state/withdrawal.js';
 import { type ClusterPart, isLrmBroken, type LocalNode, type Turn } from '../local-node.js';
 import { hasCurrentView, isInView } from '../members.js';
 import { linkReports } from '../pulses.js';
-import { runsNothing } from '../shutdown/shutdown.js';
+import { hasProbed } from '../shutdown/shutdown.js';
 
 const transitions: Readonly<Record<IsolationPhase, readonly IsolationPhase[]>> = {
   none: ['stopping'],
@@ -124,9 +124,10 @@ export function considerIsolation({ node, cluster, nowMs, effects }: Turn): void
     sometimes('withdrawn');
     isolation.late = null;
     isolation.unprobed = [...lrm.unknown];
-    const text = isComplete(cluster)
-      ? 'this node has released its resources, so they can start elsewhere and it need not be reset'
-      : 'all resources known to this agent have stopped: this node will self-fence unless the leader confirms that there are no others';
+    const text =
+      isComplete(cluster) || !isCounting(watchdog)
+        ? 'this node has released its resources, so they can start elsewhere and it need not be reset'
+        : 'all resources known to this agent have stopped: this node will self-fence unless the leader confirms that there are no others';
     notice(effects, 'node', 'info', text);
   } else if (isSomethingRunning(lrm)) enter(isolation, 'stopping');
   isolation.unprobed = isolation.unprobed.filter((sid) => lrm.unknown.has(sid));
@@ -218,7 +219,9 @@ function mustStop(node: LocalNode, cluster: ClusterPart, nowMs: number): boolean
   const others = othersView(cluster, nowMs);
   if (others === null) return false;
   // An idle node has nothing to stop and would not be reset, but the others would wait for the takeover time.
-  if (!isEnforced(watchdog) && !(others.isHolder && runsNothing(node))) return false;
+  // A restarted agent withdraws from the resources that it knows.
+  const isIdle = hasProbed(node, cluster) && allStopped(cluster.lrm, cluster.isolation.areMovesOver);
+  if (!isEnforced(watchdog) && !(others.isHolder && isIdle)) return false;
   return lease.deadlineMs - nowMs <= stopsWithLeftMs(node, cluster, others.leaderId, nowMs);
 }
 
