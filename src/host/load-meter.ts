@@ -1,6 +1,7 @@
 /** Measures the load of this node, and of the resources that run on it. */
 
-import { availableParallelism, cpus, freemem, totalmem } from 'node:os';
+import { readFileSync } from 'node:fs';
+import { availableParallelism, freemem, totalmem } from 'node:os';
 import { setImmediate as turn } from 'node:timers/promises';
 import type { HugePagePool, NodeLoad, ServiceLoad } from '../core/state/load.js';
 import type { LoadMeter } from '../ports/load-meter.js';
@@ -140,13 +141,12 @@ function loadOf({ maxCpus, maxMemoryBytes, memoryBytes }: ResourceUsage, cpus: n
   return Object.values(load).every((figure) => figure >= 0 && figure <= mostEver) ? load : null;
 }
 
-/** Returns the total time of all CPUs since boot, and how much of it they were idle; milliseconds. */
+/**
+ * Returns the total time of all CPUs since boot, and how much of it they were idle, in ticks. `os.cpus` also reads the
+ * frequency of each one.
+ */
 function cpuTimes(): { readonly total: number; readonly idle: number } {
-  let total = 0;
-  let idle = 0;
-  for (const { times } of cpus()) {
-    total += times.user + times.nice + times.sys + times.idle + times.irq;
-    idle += times.idle;
-  }
-  return { total, idle };
+  const [, ...ticks] = readFileSync('/proc/stat', 'latin1').split('\n', 1).join().split(/ +/).map(Number);
+  const [user = 0, nice = 0, system = 0, idle = 0, _iowait, irq = 0] = ticks;
+  return { total: user + nice + system + idle + irq, idle };
 }

@@ -4,7 +4,7 @@
  * sign. Everything in a datagram is validated before it is used.
  */
 
-import { createHmac, timingSafeEqual } from 'node:crypto';
+import { createHmac, type KeyObject, timingSafeEqual } from 'node:crypto';
 import * as z from 'zod';
 import type { Pulse } from '../core/links/links.js';
 import { compiled } from './compiled.js';
@@ -64,6 +64,9 @@ const envelope = z.object({ fromId: count, toId: count, pulse: pulseSchema });
 const compiledEnvelope = compiled(envelope);
 const probeSchema = z.object({ fromId: count, toId: count });
 
+/** Bytes are converted for each signature. */
+type Key = Uint8Array | KeyObject;
+
 export type PulseEnvelope = z.infer<typeof envelope>;
 
 /** Returns the key for signing pulses. `secret` is corosync's key; empty if it has none. */
@@ -75,7 +78,7 @@ export function pulseKey(clusterName: string, secret: Uint8Array): Buffer {
  * If many links are bad, as when half of 100 nodes are lost, not all reports fit, and the last ones are dropped. Most
  * nodes receive those directly from the reporting nodes.
  */
-export function encodePulse(message: PulseEnvelope, key: Uint8Array): Buffer {
+export function encodePulse(message: PulseEnvelope, key: Key): Buffer {
   const { pulse } = message;
   const body = Buffer.from(JSON.stringify(message));
   const excess = (headBytes + body.length) / maxBytes;
@@ -87,20 +90,20 @@ export function encodePulse(message: PulseEnvelope, key: Uint8Array): Buffer {
 }
 
 /** Returns null for anything but a pulse of this cluster for the node `selfId`. */
-export function decodePulse(data: Buffer, key: Uint8Array, selfId: number): PulseEnvelope | null {
+export function decodePulse(data: Buffer, key: Key, selfId: number): PulseEnvelope | null {
   return decode(data, magic, compiledEnvelope(), key, selfId);
 }
 
 /**
  * Returns a datagram of `bytes` bytes that only shows whether packets of this size arrive. It is padded with spaces.
  */
-export function encodeProbe(message: z.infer<typeof probeSchema>, key: Uint8Array, bytes: number): Buffer {
+export function encodeProbe(message: z.infer<typeof probeSchema>, key: Key, bytes: number): Buffer {
   const body = Buffer.from(JSON.stringify(message).padEnd(Math.min(bytes, maxBytes) - headBytes));
   return Buffer.concat([probeMagic, sign(body, key), body]);
 }
 
 /** Returns null for anything but an MTU probe of this cluster for the node `selfId`. */
-export function decodeProbe(data: Buffer, key: Uint8Array, selfId: number): z.infer<typeof probeSchema> | null {
+export function decodeProbe(data: Buffer, key: Key, selfId: number): z.infer<typeof probeSchema> | null {
   return decode(data, probeMagic, probeSchema, key, selfId);
 }
 
@@ -108,7 +111,7 @@ function decode<Message extends { readonly toId: number }>(
   data: Buffer,
   head: Buffer,
   schema: z.ZodType<Message>,
-  key: Uint8Array,
+  key: Key,
   selfId: number,
 ): Message | null {
   if (data.length <= headBytes || data.length > maxBytes || !data.subarray(0, head.length).equals(head)) return null;
@@ -122,6 +125,6 @@ function decode<Message extends { readonly toId: number }>(
   }
 }
 
-export function sign(body: Uint8Array, key: Uint8Array): Buffer {
+export function sign(body: Uint8Array, key: Key): Buffer {
   return createHmac('sha256', key).update(body).digest().subarray(0, signatureBytes);
 }

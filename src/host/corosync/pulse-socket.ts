@@ -1,5 +1,6 @@
 /** The port for direct heartbeats (pulses): UDP datagrams between the addresses that corosync uses. */
 
+import { createSecretKey, type KeyObject } from 'node:crypto';
 import { createSocket, type Socket } from 'node:dgram';
 import { lookup } from 'node:dns/promises';
 import { readFile } from 'node:fs/promises';
@@ -52,7 +53,7 @@ export class PulseSocket implements Pulses {
   #handler: (fromId: number, pulse: Pulse) => void = () => undefined;
   #configuration: ClusterConfiguration | null = null;
   #configured = '';
-  #key: Buffer | null = null;
+  #key: KeyObject | null = null;
   /** Keyed by this node's address on the link. */
   #links: ReadonlyMap<string, Link> = new Map();
   /** The addresses that host names resolved to when corosync read its configuration. */
@@ -150,7 +151,7 @@ export class PulseSocket implements Pulses {
         return null;
       });
     const secret = await attempt(secretOf(network));
-    if (secret !== null && !this.#closed) this.#key = pulseKey(clusterName, secret);
+    if (secret !== null && !this.#closed) this.#key = createSecretKey(pulseKey(clusterName, secret));
     const own = network.nodes.find(({ nodeId }) => nodeId === localNodeId)?.addresses ?? [];
     const links = new Map<string, Link>();
     for (const [number, name] of own.entries()) {

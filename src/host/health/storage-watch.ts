@@ -151,7 +151,8 @@ export class HostStorageWatch implements StorageWatch {
    */
   async #sort(disks: readonly string[]) {
     const { root } = this.#options;
-    const layout: Layout = { mounts: await readMounts(root), stacks: new BlockStacks(root), devices: new Map() };
+    const mounts = disks.length === 0 ? [] : await readMounts(root);
+    const layout: Layout = { mounts, stacks: new BlockStacks(root), devices: new Map() };
     const storages = new Map<string, Monitoring | null>();
     const questions = new Map<string, { readonly storage: Monitoring; readonly byDisk: Map<string, Question> }>();
     for (const disk of disks) {
