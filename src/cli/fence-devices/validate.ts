@@ -10,6 +10,7 @@ import { interruptibly } from '../kit/changes.js';
 import { type ExitCode, exitCodes, print, printable, printJson, warn } from '../kit/output.js';
 import { polled } from '../kit/polling.js';
 import { canAsk, requireYes } from '../kit/question.js';
+import { retried } from '../kit/waiting.js';
 import { whenDispensable, whileEmpty } from '../nodes/evacuation.js';
 
 export interface ValidateFenceOptions extends CommonOptions {
@@ -150,7 +151,9 @@ class Validation {
 
   async #test(level: number, endsMaintenance = false): Promise<void> {
     const body = { level, ...(endsMaintenance && { endsMaintenance }) };
-    await this.#client.change(`/v1/nodes/${segment(this.#name)}/fence-validation`, body, this.#options.timeoutMs);
+    const path = `/v1/nodes/${segment(this.#name)}/fence-validation` as const;
+    // A node that has just come back may cause another view. After an unknown outcome, a retry could cycle this one twice.
+    await retried(this.#client, { path, body }, this.#options.timeoutMs, ['HF_NO_QUORUM']);
     this.#hasEndedMaintenance = endsMaintenance;
     await this.#say(`${this.#name} is being powered off by its fence devices of level ${level}`);
     const { power } = await this.#follow((node) => node.power !== 'off');

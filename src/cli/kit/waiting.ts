@@ -30,13 +30,18 @@ export function unlessMade(error: unknown): null {
  * Retries a change that was refused for lack of a leader, or whose leader was lost. After the loss of a node, there soon is
  * one again.
  */
-async function retried(client: AgentClient, { path, body }: Change, timeoutMs: number): Promise<ChangeAnswer> {
+export async function retried(
+  client: AgentClient,
+  { path, body }: Pick<Change, 'path' | 'body'>,
+  timeoutMs: number,
+  codes = transient,
+): Promise<ChangeAnswer> {
   for (const startMs = performance.now(); ; await sleep(500)) {
     const leftMs = timeoutMs - (performance.now() - startMs);
     try {
       return await client.change(path, body, Math.max(1_000, leftMs));
     } catch (error) {
-      if (leftMs <= 0 || !(error instanceof HoldfastError) || !transient.includes(error.code)) throw error;
+      if (leftMs <= 0 || !(error instanceof HoldfastError) || !codes.includes(error.code)) throw error;
     }
   }
 }

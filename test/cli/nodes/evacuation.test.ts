@@ -12,6 +12,7 @@ import { whenDispensable, whileEmpty } from '../../../src/cli/nodes/evacuation.j
 import { shutdown } from '../../../src/cli/nodes/shutdown.js';
 import { validateAllWatchdogs } from '../../../src/cli/watchdog/validate-all.js';
 import type { Mutation } from '../../../src/control/changes/table.js';
+import { type ErrorCode, HoldfastError } from '../../../src/core/errors.js';
 import type { ReplicaState } from '../../../src/core/state/drbd.js';
 import type { NodeStatus, StatusReport } from '../../../src/status/report.js';
 import { FakeAgentControl } from '../../fixtures/agent/fake-agent-control.js';
@@ -30,6 +31,8 @@ class Cluster extends FakeAgentControl {
   /** node3 has just been reset. */
   isJoining = false;
   laterMs = 0;
+  /** The next requests for a reset fail with these. */
+  refusals: ErrorCode[] = [];
 
   override status(): StatusReport {
     this.polls++;
@@ -56,6 +59,8 @@ class Cluster extends FakeAgentControl {
 
   override mutate(mutation: Mutation) {
     const isMaintenance = mutation.path === '/v1/nodes/{node}/maintenance';
+    const code = isMaintenance ? undefined : this.refusals.shift();
+    if (code !== undefined) throw new HoldfastError(code, 'the view is changing');
     this.steps.push(isMaintenance ? (mutation.body.enabled ? 'evacuate' : 'return') : 'reset');
     return super.mutate(mutation);
   }
@@ -85,6 +90,19 @@ const validations = {
     return validateAllWatchdogs({ socket, yes: true, timeoutS: null, onNode, validateOwn: async () => 0, lookMs: 5 });
   },
 };
+
+t.test('fence validate outlasts a change of the view, but repeats no request that may have worked', async (t) => {
+  const { control, socket } = await serve(t, 'current', 'current');
+  control.refusals = ['HF_NO_QUORUM'];
+  t.match(await withOutput(() => validations.fence(socket)), { exitCode: 0 });
+  t.same(control.steps.splice(0), ['evacuate', 'reset', 'return']);
+  control.refusals = ['HF_OUTCOME_UNKNOWN'];
+  await t.rejects(
+    withOutput(() => validations.fence(socket)),
+    { code: 'HF_OUTCOME_UNKNOWN' },
+  );
+  t.notOk(control.steps.includes('reset'));
+});
 
 for (const [kind, validate] of Object.entries(validations)) {
   t.test(`${kind} validate does not reset the only current replica`, async (t) => {
