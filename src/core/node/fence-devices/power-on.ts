@@ -141,12 +141,19 @@ function hasVirtualBmc({ vmUuid }: NodeRecord, { devices }: PowerOn): boolean {
   return vmUuid !== undefined && devices.some(({ agent }) => !isHypervisor(agent));
 }
 
+/** Such a VM is powered on only once after a power-off, because its new boot may be saved at any time. */
+function isSpent(record: NodeRecord, powerOn: PowerOn): boolean {
+  return powerOn.hasCutPower && powerOn.isBackOn && hasVirtualBmc(record, powerOn);
+}
+
 /** Returns why the node must not be powered on, as a clause; null if it may be. */
-function whyLeftAlone({ node: { log } }: Turn, record: NodeRecord, powerOn: PowerOn): string | null {
+function whyLeftAlone(turn: Turn, record: NodeRecord, powerOn: PowerOn, run: PowerOnRun): string | null {
+  const { log } = turn.node;
   if (record.state === 'gone') return 'it was removed from the cluster';
   // Maintenance is a precondition of a validation.
   if (powerOn.cycle.testedLevel !== null) return null;
-  if (hasVirtualBmc(record, powerOn) && !powerOn.hasCutPower)
+  const isStillAway = turn.nowMs - run.sinceMs >= lateMs && !isBack(turn, record.nodeId, powerOn.cycle);
+  if (isSpent(record, powerOn) ? isStillAway : hasVirtualBmc(record, powerOn) && !powerOn.hasCutPower)
     return 'it is a VM that may have been saved, and its BMC would resume it';
   const isRequested = entriesAfter(log.record, log.record.commitIndex).some(
     ({ command }) => command.type === 'node-maintenance' && command.nodeId === record.nodeId && command.enabled,
@@ -158,7 +165,8 @@ function continueRun(turn: Turn, record: NodeRecord, powerOn: PowerOn, run: Powe
   const { nowMs, effects } = turn;
   const { nodeId, name } = record;
   const levels = levelsToUse(turn, nodeId, powerOn);
-  const why = whyLeftAlone(turn, record, powerOn) ?? (levels.length === 0 ? 'it has no validated fence device' : null);
+  const why =
+    whyLeftAlone(turn, record, powerOn, run) ?? (levels.length === 0 ? 'it has no validated fence device' : null);
   if (why !== null) {
     run.result = 'left-alone';
     notice(
@@ -189,8 +197,8 @@ function continueRun(turn: Turn, record: NodeRecord, powerOn: PowerOn, run: Powe
     powerOn.isBackOn ||= run.level === levels.length && !run.hasPassFailed;
   }
   const devices = levels[run.level];
-  // Its new boot may have been saved by now. The run goes on, because a late power-off may still land.
-  const isSkipped = powerOn.isBackOn && hasVirtualBmc(record, powerOn) && nowMs >= run.passMs;
+  // The run keeps its length, because the node must get no resources while a late power-off may still land.
+  const isSkipped = isSpent(record, powerOn) && nowMs >= run.passMs;
   if (devices === undefined || isSkipped) endPass(turn, record, powerOn.cycle, run);
   else if (nowMs >= run.passMs) {
     if (run.duty === 'stalled' && nowMs === run.sinceMs) {
