@@ -66,11 +66,13 @@ function decideRound(first: Round): Decisions {
  * runs short because of that, the round is repeated in the other orders of `packings`. Returns the round that counts.
  */
 function decideResources(round: Round, agenda: readonly ServiceRecord[]): Round {
+  const { leader, state } = round.input;
+  for (const sid of leader.keptPlaces.keys())
+    if (state.services[sid]?.state !== 'recovery') leader.keptPlaces.delete(sid);
   const lackBeforeBytes = round.placement.usage.lackingMemoryBytes();
   decideInOrder(round, agenda);
-  const { leader } = round.input;
   const lacksRoom = (each: Round): boolean =>
-    each.withoutRoom.size > 0 || [...leader.keptPlaces.values()].some(({ selection }) => selection.lacksMemory);
+    each.withoutRoom.size > 0 || [...leader.keptPlaces.values()].some(({ lacksMemory }) => lacksMemory);
   const isShort = (each: Round): boolean =>
     each.placement.usage.lackingMemoryBytes() > lackBeforeBytes || (each.commands.length > 0 && lacksRoom(each));
   if (!isShort(round)) return round;

@@ -69,6 +69,28 @@ t.test('a failover that only just fits follows the forecast, whichever probe end
   }
 });
 
+t.test('so does one that waits for max-booting', async (t) => {
+  for (const [maxBooting, sizes, otherSizes, probesMs] of [
+    [1, [25, 15, 70], [80, 45], [1, 1, 1]],
+    [2, [25, 15, 70], [80, 45], [2_000, 2_000, 2_000]],
+    [2, [30, 55, 10, 10], [40, 40], [2_000, 7_000, 7_000, 1]],
+  ] as const) {
+    const lost = sizes.map((gib, i) => ({ ...sized(`vm:lost${i}`, gib), nodeId: 3 }));
+    const others = otherSizes.map((gib, i) => ({ ...sized(`vm:${i}`, gib), nodeId: i + 1 }));
+    const { world } = await clusterWith([{ type: 'options-set', changes: { maxBooting } }, ...lost, ...others]);
+    await world.runFor(200_000);
+    const { resources } = finished(controlOf(world.node(1)).loss('node3'));
+    for (const [i, ms] of probesMs.entries()) world.setBehaviour(`vm:lost${i}`, { monitorMs: [ms, ms] });
+    world.node(3).powerOff();
+    await world.runFor(280_000);
+    t.equal(resources.length, sizes.length);
+    t.strictSame(
+      resources.map(({ sid }) => world.where(sid)[0]?.name),
+      resources.map(({ node }) => node),
+    );
+  }
+});
+
 t.test('a resource is monitored at its own interval', async (t) => {
   const { world } = await clusterWith([onNode1(add('ocf:db', { monitorIntervalS: 2 }))], {
     resources: () => ({ monitorIntervalMs: 120_000 }),

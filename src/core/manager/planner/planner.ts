@@ -19,7 +19,7 @@ import { arrivalOn, evacuationOf, transition } from '../transitions.js';
 import { backOffLeftMs } from './back-off.js';
 import { type Cause, causes, type Intent, isIntent, queryOf, type Step } from './intents.js';
 import { reserveMemory } from './reservations.js';
-import { awaitsOnlyProbes, whyStartWaits } from './start-gate.js';
+import { awaitsOnlyItsTurn, whyStartWaits } from './start-gate.js';
 
 const byUrgency: readonly Urgency[] = ['down', 'requested', 'must-leave', 'should-leave', 'joining', 'optional'];
 
@@ -87,7 +87,7 @@ function planStart(intent: Intent, round: Round): Step {
   const { resource } = intent;
   const waits = whyStartWaits(resource, round);
   if (waits !== null) {
-    if (intent.cause === 'failover' && awaitsOnlyProbes(resource, round)) keepPlace(intent, round);
+    if (intent.cause === 'failover' && awaitsOnlyItsTurn(resource, round)) keepPlace(intent, round);
     return intent.otherwise?.(waits) ?? null;
   }
   const selection = keptPlace(intent, round) ?? selectStart(intent, round);
@@ -101,6 +101,7 @@ function planStart(intent: Intent, round: Round): Step {
   }
   const probe = resource.state === 'relocate' ? null : reprobe(resource, round);
   if (probe !== null) {
+    if (intent.cause === 'failover') round.input.leader.keptPlaces.set(resource.sid, selection);
     round.placement.assign(resource.sid, nodeId);
     round.noteBoot(resource.sid);
     return probe;
@@ -111,23 +112,22 @@ function planStart(intent: Intent, round: Round): Step {
   return transition(resource, 'request_start_balance', reason, { nodeId });
 }
 
-/** Probes end in any order. The failovers that overtake this one leave it the node that the forecast has named. */
+/** Probes and boots end in any order. The failovers that overtake this one leave it the node that the forecast has named. */
 function keepPlace(intent: Intent, round: Round): void {
-  const { sid, uid } = intent.resource;
+  const { sid } = intent.resource;
   const selection = keptPlace(intent, round) ?? selectStart(intent, round);
-  round.input.leader.keptPlaces.set(sid, { uid, selection });
+  round.input.leader.keptPlaces.set(sid, selection);
   if (selection.nodeId !== null) round.placement.assign(sid, selection.nodeId);
 }
 
 /** Returns the node that was kept for the resource, unless a filter objects to it by now. */
 function keptPlace(intent: Intent, round: Round): NodeSelection | null {
   const { placement, input } = round;
-  const { sid, uid } = intent.resource;
+  const { sid } = intent.resource;
   const kept = input.leader.keptPlaces.get(sid);
-  if (kept?.uid !== uid || kept.selection.nodeId === null || placement.placesOf(placement.setOf(sid)).size > 0)
-    return null;
-  const { nodeId } = selectFor({ ...intent, targetId: kept.selection.nodeId, urgency: 'optional' }, round);
-  return nodeId === null ? null : kept.selection;
+  if (kept?.nodeId == null || placement.placesOf(placement.setOf(sid)).size > 0) return null;
+  const { nodeId } = selectFor({ ...intent, targetId: kept.nodeId, urgency: 'optional' }, round);
+  return nodeId === null ? null : kept;
 }
 
 /** A resource that requires members of its set has no choice of node. Call this only when they are running. */

@@ -9,11 +9,19 @@ import { list } from '../../text.js';
 import type { Round } from '../round.js';
 import { whyNotFound } from '../services/adoption.js';
 import { awaitedProbes } from '../services/probes.js';
-import { whyOrderWaits } from '../services/requirements.js';
+import { whyBootWaits, whyPredecessorsWait } from '../services/requirements.js';
 
 type Check = (resource: ServiceRecord, round: Round) => string | null;
 
-const checks: readonly Check[] = [whyUnprobed, whyUnknown, whyIsolated, whyNotFound, whyNotReplaced, whyOrderWaits];
+const checks: readonly Check[] = [
+  whyUnprobed,
+  whyUnknown,
+  whyIsolated,
+  whyNotFound,
+  whyNotReplaced,
+  whyPredecessorsWait,
+  whyBootWaits,
+];
 
 /** Returns why the resource must not be started yet, as a clause that could follow "because"; null if it may be. */
 export function whyStartWaits(resource: ServiceRecord, round: Round): string | null {
@@ -24,8 +32,9 @@ export function whyStartWaits(resource: ServiceRecord, round: Round): string | n
   return null;
 }
 
-export function awaitsOnlyProbes(resource: ServiceRecord, round: Round): boolean {
-  return checks.every((check) => (check(resource, round) !== null) === (check === whyUnprobed));
+/** True if nothing but probes and `max-booting` can hold it back. Neither has a bearing on where it should start. */
+export function awaitsOnlyItsTurn(resource: ServiceRecord, round: Round): boolean {
+  return checks.every((check) => check === whyUnprobed || check === whyBootWaits || check(resource, round) === null);
 }
 
 /** A relocated resource usually ran on its node until a moment ago. If not, it is probed while it is being stopped. */

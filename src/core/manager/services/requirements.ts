@@ -73,6 +73,10 @@ function interruptionOf(required: ServiceRecord, isLocal: boolean, round: Round)
 
 /** Returns why the resource must not be started yet, as a clause that could follow "because"; null if it may be. */
 export function whyOrderWaits(resource: ServiceRecord, round: Round): string | null {
+  return whyPredecessorsWait(resource, round) ?? whyBootWaits(resource, round);
+}
+
+export function whyPredecessorsWait(resource: ServiceRecord, round: Round): string | null {
   const { state } = round;
   const waits =
     waitsFor(state, resource, (other) => findsNoNode(other, round)) ??
@@ -84,8 +88,11 @@ export function whyOrderWaits(resource: ServiceRecord, round: Round): string | n
   const unready = [...resource.requires, ...resource.after].find((sid) => round.warmingUp.has(sid));
   if (unready !== undefined) return `it starts after ${unready}, whose health probe or start delay is pending`;
   const unsettled = resource.requires.find((sid) => round.decided.has(sid) || round.down.has(sid));
-  if (unsettled !== undefined) return `it requires ${unsettled}, which is not running yet`;
-  const { maxBooting } = state.options;
+  return unsettled === undefined ? null : `it requires ${unsettled}, which is not running yet`;
+}
+
+export function whyBootWaits(resource: ServiceRecord, round: Round): string | null {
+  const { maxBooting } = round.state.options;
   if (maxBooting === 0 || typeOf(resource.sid) !== 'vm') return null;
   return round.booting.size < maxBooting ? null : `other VMs are booting, and max-booting is ${maxBooting}`;
 }
