@@ -208,10 +208,10 @@ function describeNode(command: Extract<Command, { type: `node-${string}` }>, nam
       return `${name(command.nodeId)} is no longer protected: its watchdog would not reset it`;
     case 'node-suspended':
       return `${name(command.nodeId)} is suspended: its resources fail over only once it is powered off`;
-    case 'node-readings':
-      return command.failed === 0
-        ? `the hypervisor of ${name(command.nodeId)} answers again`
-        : `the state of ${name(command.nodeId)} could not be read from its hypervisor (attempt ${command.failed})`;
+    case 'node-reading':
+      return command.hasFailed
+        ? `the state of ${name(command.nodeId)} could not be read from its hypervisor`
+        : `the hypervisor of ${name(command.nodeId)} answers again`;
     case 'node-forget':
       return `${name(command.nodeId)} was removed from the cluster state`;
     case 'node-stable':

@@ -305,7 +305,7 @@ export const commandSchema: z.ZodType<Command> = z.discriminatedUnion('type', [
   }),
   z.strictObject({ type: z.literal('node-suspended'), nodeId: count, bootId: shortText }),
   z.strictObject({ type: z.literal('node-forget'), nodeId: count }),
-  z.strictObject({ type: z.literal('node-readings'), nodeId: count, bootId: shortText, failed: count }),
+  z.strictObject({ type: z.literal('node-reading'), nodeId: count, bootId: shortText, hasFailed: z.boolean() }),
   z.strictObject({ type: z.literal('node-stable'), nodeId: count }),
   z.strictObject({
     type: z.literal('node-power'),
@@ -367,7 +367,7 @@ const nodeRecord = z.strictObject({
   unprotected: z.boolean(),
   isEnded: z.exactOptional(z.literal(true)),
   isSuspended: z.exactOptional(z.literal(true)),
-  failedReadings: z.exactOptional(count),
+  hasFailedReading: z.exactOptional(z.literal(true)),
   vmUuid: z.exactOptional(shortText),
   power: z.exactOptional(z.strictObject({ ...power, phase: z.enum(powerPhases) })),
   crashes: z.exactOptional(count),

@@ -571,7 +571,7 @@ export const regressions: Readonly<Record<string, Regression>> = {
   'failovers-overtake': {
     title: 'failovers are placed as forecast, in whichever order their probes end',
     file: 'src/core/manager/planner/planner.ts',
-    code: "intent.cause === 'failover' && awaitsOnlyProbes(resource, round)",
+    code: "intent.cause === 'failover' && awaitsOnlyItsTurn(resource, round)",
     replacement: 'false',
   },
   'preview-awaits-health-check': {
@@ -595,8 +595,8 @@ export const regressions: Readonly<Record<string, Regression>> = {
   'failover-keeps-its-node': {
     title: 'a failover that was overtaken starts on the node that was kept for it',
     file: 'src/core/manager/planner/planner.ts',
-    code: 'kept?.uid !== uid ||',
-    replacement: 'kept?.uid !== -uid ||',
+    code: 'kept?.nodeId == null ||',
+    replacement: 'kept?.nodeId == null || kept.nodeId > 0 ||',
   },
   'forecast-keeps-huge-pages': {
     title: 'a forecast does not count the pool of huge pages as memory that becomes free',
@@ -733,8 +733,8 @@ export const regressions: Readonly<Record<string, Regression>> = {
   'readings-repeated': {
     title: 'a new leader does not repeat the failed readings of a lost VM',
     file: 'src/core/node/fence-devices/suspension.ts',
-    code: 'Math.max(watch.failures, failedReadings);',
-    replacement: 'Math.max(watch.failures, failedReadings * 0);',
+    code: 'watch.failures ||= 1;',
+    replacement: 'watch.failures ||= 0;',
   },
   'unasked-node-shuts-down': {
     title: 'a first start waits for an isolated node until shortly after it has shut down',

@@ -293,7 +293,7 @@ const examples: { readonly [T in Command['type']]: readonly Omit<Extract<Command
   'node-protected': [{ nodeId: 1, bootId: 'b' }],
   'node-unprotected': [{ nodeId: 1, bootId: 'b' }],
   'node-suspended': [{ nodeId: 1, bootId: 'b' }],
-  'node-readings': [{ nodeId: 1, bootId: 'b', failed: 2 }],
+  'node-reading': [{ nodeId: 1, bootId: 'b', hasFailed: true }],
   'node-stable': [{ nodeId: 1 }],
   'node-forget': [{ nodeId: 1 }],
   'node-power': [

@@ -36,6 +36,6 @@ function keepRegistration(
     fencedBootIds: [],
     maintenance: false,
   };
-  const { isEnded: _, isSuspended: _wasSuspended, failedReadings: _failed, ...kept } = old ?? blank;
+  const { isEnded: _, isSuspended: _wasSuspended, hasFailedReading: _failed, ...kept } = old ?? blank;
   nodes[nodeId] = { ...kept, ...registration, state: 'online' };
 }

@@ -56,8 +56,8 @@ export interface ManagerInput {
   readonly foundOffBootIds?: readonly string[];
   /** By boot id, the lost VMs that may have been suspended. */
   readonly suspicions?: ReadonlyMap<string, Suspicion>;
-  /** By boot id, how often the hypervisor of a lost VM has failed to report its state. */
-  readonly failedReadings?: ReadonlyMap<string, number>;
+  /** By boot id, whether all readings of a lost VM's state have failed so far. */
+  readonly failedReadings?: ReadonlyMap<string, boolean>;
   /** For how long this node has known of the cluster's shutdown or start. Absent if there is none. */
   readonly shutdownAgeMs?: number;
   readonly nowMs: number;

@@ -180,9 +180,9 @@ function absentNode(node: NodeRecord, isHolder: boolean, input: ManagerInput): C
     sometimes('taken-over');
     return { type: 'node-fenced', nodeId, bootId, proof: 'takeover' };
   }
-  const failed = input.failedReadings?.get(bootId);
-  if (failed !== undefined && failed !== (node.failedReadings ?? 0))
-    return { type: 'node-readings', nodeId, bootId, failed };
+  const hasFailed = input.failedReadings?.get(bootId);
+  if (hasFailed !== undefined && hasFailed !== (node.hasFailedReading ?? false))
+    return { type: 'node-reading', nodeId, bootId, hasFailed };
   const hasLostLease = reports.length > 0 && reports.every((report) => report.silenceMs >= input.leaseMsOf(node));
   return hasLostLease && node.state === 'unknown' ? { type: 'node-state', nodeId, state: 'fence' } : null;
 }

@@ -107,8 +107,8 @@ export interface NodeRecord {
    * unknown time, so it cannot be declared fenced by waiting. Absent if not.
    */
   readonly isSuspended?: true;
-  /** How often leaders have tried in vain to read its state from its hypervisor since it was lost. Absent if never. */
-  readonly failedReadings?: number;
+  /** The last leader has tried in vain to read its state from its hypervisor since it was lost. Absent if not. */
+  readonly hasFailedReading?: true;
   /** If the node is a VM, its UUID, or empty if the firmware has none. Absent before cluster version 5. */
   readonly vmUuid?: string;
   /** Absent unless fence devices are power-cycling it. */
@@ -448,8 +448,9 @@ export type SingleCommand =
   /** Its hypervisor reports the lost node as paused or saved. */
   | { readonly type: 'node-suspended'; readonly nodeId: number; readonly bootId: string }
   | { readonly type: 'node-forget'; readonly nodeId: number }
+  /** The hypervisor of a lost VM has not reported its state, or has after all. */
+  | { readonly type: 'node-reading'; readonly nodeId: number; readonly bootId: string; readonly hasFailed: boolean }
   /** The node has been up for so long that its earlier crashes no longer count. */
-  | { readonly type: 'node-readings'; readonly nodeId: number; readonly bootId: string; readonly failed: number }
   | { readonly type: 'node-stable'; readonly nodeId: number }
   /** Refused if the resource has changed state since `expectUid`. */
   | {

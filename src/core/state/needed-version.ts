@@ -65,7 +65,7 @@ const commandsSince: Readonly<Record<Command['type'], number>> = {
   'service-probe': 5,
   'service-change-applied': 5,
   'node-suspended': 5,
-  'node-readings': 5,
+  'node-reading': 5,
 };
 
 export const forcedQuorumSince = commandsSince['quorum-forced'];

@@ -48,7 +48,7 @@ const proposers: Readonly<Record<Exclude<Command['type'], 'node-fenced' | 'node-
   'node-protected': 'leader',
   'node-unprotected': 'leader',
   'node-suspended': 'leader',
-  'node-readings': 'leader',
+  'node-reading': 'leader',
   'node-forget': 'leader',
   'node-stable': 'leader',
   'fence-device-judged': 'leader',

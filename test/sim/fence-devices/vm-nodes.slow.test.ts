@@ -160,7 +160,7 @@ t.test('with the hypervisor unreachable, the watchdog failover takes as long as 
   t.ok((world.declarations[0]?.atMs ?? 0) - lostMs > 59_000);
 });
 
-t.test('nor does it take longer after a new view or leader', async (t) => {
+t.test('a new view or leader needs only one failed reading of its own', async (t) => {
   for (const [restartedId, afterMs] of [
     [1, 25_000],
     [1, 40_000],
@@ -173,10 +173,10 @@ t.test('nor does it take longer after a new view or leader', async (t) => {
     world.networkOff(3);
     await world.runFor(afterMs);
     world.node(restartedId).killAgent(500);
-    await world.runUntil(() => world.declarations.length > 0, lostMs + 64_000);
+    await world.runUntil(() => world.declarations.length > 0, lostMs + Math.max(63_000, afterMs + 17_000));
     await world.runFor(1_000);
     t.strictSame(proofsOf(world), ['takeover'], `node${restartedId} after ${afterMs} ms`);
-    t.equal(world.state.nodes[3]?.failedReadings, undefined);
+    t.equal(world.state.nodes[3]?.hasFailedReading, undefined);
   }
 });
 
@@ -185,9 +185,13 @@ t.test('a new leader asks the hypervisor that its predecessor could not reach', 
   world.bmcs.behave('node3', { silent: true });
   world.node(3).pause();
   await world.runFor(59_000);
-  t.equal(world.state.nodes[3]?.failedReadings, 2);
+  t.equal(world.state.nodes[3]?.hasFailedReading, true);
   // The next view begins after the takeover time.
   world.node(1).powerOff();
+  // The new leader's first reading is still in flight then.
+  await world.runFor(8_000);
+  t.notOk(proofsOf(world).includes('takeover'), 'it waits for that reading');
+  world.node(2).killAgent(100);
   world.bmcs.behave('node3', { silent: false, refuses: true });
   await world.runFor(200_000);
   t.match(world.state.nodes[3], { isSuspended: true });
@@ -217,6 +221,26 @@ t.test('a virtual BMC powers on only a VM that it has powered off', async (t) =>
   await world.runFor(120_000);
   t.match(world.state.nodes[3], { state: 'online', bootId: world.node(3).bootId });
   t.equal(world.node(3).boots, 2);
+});
+
+t.test('a VM that is not back after its one power-on is left to the operator', async (t) => {
+  const { world, lines } = await vms(false);
+  world.networkOff(3);
+  await world.runFor(20_000);
+  world.node(3).pause(true);
+  await world.runFor(100_000);
+  t.equal(world.node(3).isSaved, true);
+  t.match(lines.join('\n'), /node3 will not be powered on, because .* power it on manually/);
+});
+
+t.test('a virtual BMC that powers off too late in a validation powers the VM on again', async (t) => {
+  const { world } = await vms(false);
+  world.bmcs.behave('node3', { lagMs: 90_000 });
+  await beginTest(world, 3, 2);
+  await world.runFor(3_000);
+  world.bmcs.behave('node3', null);
+  await world.runFor(300_000);
+  t.match(world.node(3), { up: true, boots: 2 });
 });
 
 t.test('a hypervisor is validated like any device', async (t) => {

@@ -51,7 +51,6 @@ export interface Readings {
 
 /** The leader's readings of a lost node that is a VM (suspension.ts). */
 export interface Watch {
-  readonly sinceMs: number;
   /** The calls in flight. */
   round: Round | null;
   nextMs: number;
@@ -59,7 +58,7 @@ export interface Watch {
   final: 'suspended' | 'off' | null;
   /** From the first reading of `on` to the latest attempt. */
   running: { readonly fromMs: number; toMs: number } | null;
-  /** The readings that have failed, including those of earlier leaders. */
+  /** The readings that have failed, including one of an earlier leader. */
   failures: number;
 }
 

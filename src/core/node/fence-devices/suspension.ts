@@ -4,7 +4,8 @@
  *
  * Invariant: the takeover time proves such a node dead only if this leader has seen it off, first saw it running
  * that long ago, or has never reached its hypervisor. The log records a suspension, so that no later leader waits it out
- * either, and the failed readings, so that none has to repeat them.
+ * either. It also records a failed reading, which saves the next leader one. That leader always makes one of its own,
+ * because it may reach a hypervisor that its predecessor could not.
  */
 
 import { takeoverMs } from '../../fencing/budget.js';
@@ -24,9 +25,6 @@ const watchMs = 2_000;
 
 /** A hypervisor that has never answered counts as unreachable after this many readings. */
 const maxFailures = 2;
-
-/** A new leader may reach a hypervisor that its predecessor could not, so it waits this long for its first reading. */
-const firstAnswerMs = 2_000;
 
 /** A busy hypervisor must not count as unreachable, and a dead one must not delay the takeover. */
 function limitMs(fenceBoundMs: number): number {
@@ -68,11 +66,11 @@ export function watchLostVms(turn: Turn): void {
   const { watches } = cluster.power;
   const lost = [...new Set([...lostVms(node, cluster), ...silentVms(turn)])];
   for (const bootId of watches.keys()) if (!lost.some((each) => each.bootId === bootId)) watches.delete(bootId);
-  for (const { nodeId, bootId, fenceBoundMs, failedReadings = 0 } of lost) {
-    const watch = watches.get(bootId) ?? newWatch(nowMs);
+  for (const { nodeId, bootId, fenceBoundMs, hasFailedReading } of lost) {
+    const watch = watches.get(bootId) ?? { round: null, nextMs: nowMs, final: null, running: null, failures: 0 };
     watches.set(bootId, watch);
     // A new leader may commit the entries of its predecessor only after it has begun to watch.
-    watch.failures = Math.max(watch.failures, failedReadings);
+    if (hasFailedReading) watch.failures ||= 1;
     // The reading before the view may be the only one: a host that shuts down saves its guests.
     if ((cluster.power.suspendedMs.get(nodeId) ?? 0) > lastHeardMs(cluster, nodeId)) watch.final = 'suspended';
     if (watch.final !== null) continue;
@@ -80,10 +78,6 @@ export function watchLostVms(turn: Turn): void {
     else if (nowMs >= watch.nextMs)
       watch.round = send(turn, 'status', hypervisorsOf(node.log.committed, nodeId, bootId), limitMs(fenceBoundMs));
   }
-}
-
-function newWatch(nowMs: number): Watch {
-  return { sinceMs: nowMs, round: null, nextMs: nowMs, final: null, running: null, failures: 0 };
 }
 
 function noteAnswers(watch: Watch, round: Round, nowMs: number): void {
@@ -98,13 +92,13 @@ function noteAnswers(watch: Watch, round: Round, nowMs: number): void {
   if (watch.running !== null) watch.running.toMs = failures.length === 0 ? round.sentMs : nowMs;
 }
 
-export function suspicionsOf(node: LocalNode, cluster: ClusterPart, nowMs: number): Map<string, Suspicion> {
+export function suspicionsOf(node: LocalNode, cluster: ClusterPart): Map<string, Suspicion> {
   const suspicions = new Map<string, Suspicion>();
   // No reading will come, as if the hypervisor were unreachable.
   const isBroken = hasThrown(node.bugs, 'fence-devices', 'hypervisors');
   for (const { bootId, fenceBoundMs } of lostVms(node, cluster)) {
-    const { final = null, running = null, failures = 0, sinceMs = nowMs } = cluster.power.watches.get(bootId) ?? {};
-    const isUnreachable = failures >= maxFailures && nowMs - sinceMs >= firstAnswerMs;
+    const { final = null, running = null, failures = 0 } = cluster.power.watches.get(bootId) ?? {};
+    const isUnreachable = failures >= maxFailures;
     const isCleared = running === null ? isUnreachable : running.toMs - running.fromMs >= takeoverMs(fenceBoundMs);
     if (final === 'suspended') suspicions.set(bootId, 'suspended');
     else if (final === null && !isCleared && !isBroken) suspicions.set(bootId, 'unwatched');
@@ -113,13 +107,13 @@ export function suspicionsOf(node: LocalNode, cluster: ClusterPart, nowMs: numbe
 }
 
 /** Returns what the next leader should know, by boot id. Once the hypervisor has answered, failures no longer count. */
-export function failedReadingsOf(node: LocalNode, cluster: ClusterPart): Map<string, number> {
-  const counts = new Map<string, number>();
+export function failedReadingsOf(node: LocalNode, cluster: ClusterPart): Map<string, boolean> {
+  const failed = new Map<string, boolean>();
   for (const { bootId } of lostVms(node, cluster)) {
     const watch = cluster.power.watches.get(bootId);
     if (watch === undefined) continue;
     const hasAnswered = watch.running !== null || watch.final !== null;
-    counts.set(bootId, hasAnswered ? 0 : Math.min(watch.failures, maxFailures));
+    failed.set(bootId, !hasAnswered && watch.failures > 0);
   }
-  return counts;
+  return failed;
 }

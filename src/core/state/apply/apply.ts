@@ -14,7 +14,7 @@ import {
   fenceNode,
   forgetCrashes,
   forgetNode,
-  noteReadings,
+  noteReading,
   protectNode,
   raiseNode,
   releaseNode,
@@ -171,8 +171,8 @@ function dispatch(state: ClusterState, command: Command, index: number): ApplyRe
       return exposeNode(state, command);
     case 'node-suspended':
       return suspendNode(state, command.nodeId, command.bootId);
-    case 'node-readings':
-      return noteReadings(state, command);
+    case 'node-reading':
+      return noteReading(state, command);
     case 'node-forget':
       return forgetNode(state, command.nodeId);
     case 'node-stable':

@@ -190,10 +190,10 @@ export function suspendNode(state: ClusterState, nodeId: number, bootId: string)
   return changeLostNode(state, nodeId, bootId, (node) => ({ ...node, isSuspended: true }));
 }
 
-export function noteReadings(state: ClusterState, command: Command & { type: 'node-readings' }): ApplyResult {
-  const { nodeId, bootId, failed } = command;
-  return changeLostNode(state, nodeId, bootId, ({ failedReadings: _, ...rest }) =>
-    failed === 0 ? rest : { ...rest, failedReadings: failed },
+export function noteReading(state: ClusterState, command: Command & { type: 'node-reading' }): ApplyResult {
+  const { nodeId, bootId, hasFailed } = command;
+  return changeLostNode(state, nodeId, bootId, ({ hasFailedReading: _, ...rest }) =>
+    hasFailed ? { ...rest, hasFailedReading: true } : rest,
   );
 }
 
@@ -212,7 +212,7 @@ function changeLostNode(
 }
 
 /** What was read from a node's hypervisor matters only until the node is back or proved dead. */
-function withoutReadings({ isSuspended: _, failedReadings: _failed, ...rest }: NodeRecord): NodeRecord {
+function withoutReadings({ isSuspended: _, hasFailedReading: _failed, ...rest }: NodeRecord): NodeRecord {
   return rest;
 }
 
