@@ -772,4 +772,10 @@ export const regressions: Readonly<Record<string, Regression>> = {
     code: 'const isIdle = hasProbed(',
     replacement: 'const isIdle = cluster.acting.hasKnownAll && hasProbed(',
   },
+  'ignored-during-removal': {
+    title: 'a resource that is set to ignored during its removal is left running',
+    file: 'src/sim/invariants/rules/workloads.ts',
+    code: "part.changes.requested === 'ignored') this.#removed",
+    replacement: "part.changes.requested === 'disabled') this.#removed",
+  },
 };

@@ -102,6 +102,7 @@ export class WorkloadChecker {
         this.#overcommitted.add(this.#placed.get(part.sid) ?? 0);
       // An operator has taken the order into their own hands.
       if (part.type === 'resource-remove' || part.type === 'service-forget') this.#removed.delete(part.sid);
+      if (part.type === 'resource-set' && part.changes.requested === 'ignored') this.#removed.delete(part.sid);
       // A successor that is renamed again passes its wait on. An older log cannot record that.
       if (part.type === 'resource-remove' && tracksReplacements(this.#world.state))
         for (const each of this.#removed.values())
