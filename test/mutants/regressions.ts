@@ -778,4 +778,10 @@ export const regressions: Readonly<Record<string, Regression>> = {
     code: "part.changes.requested === 'ignored') this.#removed",
     replacement: "part.changes.requested === 'disabled') this.#removed",
   },
+  'refusal-follows-vm': {
+    title: 'a preview expects no live migration of a VM that cannot migrate, also after its relocation',
+    file: 'src/core/explain/forecast.ts',
+    code: 'nodeId), ...predicted]',
+    replacement: 'nodeId), ...predicted.slice(0, 0)]',
+  },
 };

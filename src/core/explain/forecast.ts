@@ -197,8 +197,10 @@ export class Forecast {
   #whyMigrationFails({ sid, nodeId, targetId }: ServiceRecord): string | undefined {
     const isForTarget = ({ targets }: MigrationRefusal): boolean =>
       targets?.includes(this.nameOf(targetId) ?? '') ?? true;
-    const refusals = this.#present.loads.get(nodeId ?? 0)?.migrationRefusals;
-    const refusal = refusals?.find((each) => each.sid === sid && isForTarget(each));
+    const refusalsOn = (id?: number | null) => this.#present.loads.get(id ?? 0)?.migrationRefusals ?? [];
+    // What its present host predicts lies in the VM, so the next one will find it too.
+    const predicted = refusalsOn(this.#present.state.services[sid]?.nodeId).filter(({ targets }) => !targets);
+    const refusal = [...refusalsOn(nodeId), ...predicted].find((each) => each.sid === sid && isForTarget(each));
     if (refusal !== undefined) return problem(refusal.reason, refusal.remedy).text;
     const found = this.#reportedOn(targetId, sid).find(({ concerns }) => concerns === 'migration');
     if (found !== undefined) return `${this.nameOf(targetId)} reports that ${found.text}`;
