@@ -784,4 +784,10 @@ export const regressions: Readonly<Record<string, Regression>> = {
     code: 'nodeId), ...predicted]',
     replacement: 'nodeId), ...predicted.slice(0, 0)]',
   },
+  'reserved-by-equal': {
+    title: 'a dependant keeps its memory from a later resource of the same priority',
+    file: 'src/sim/invariants/eligibility.ts',
+    code: 'each.priority >= service.priority',
+    replacement: 'each.priority > service.priority',
+  },
 };

@@ -47,13 +47,14 @@ export function freeNodes(state: ClusterState, rules: RulesInForce, service: Ser
       );
 }
 
-/** True if the node's memory may be kept for a higher priority, which only waits until what starts before it is ready. */
+/** True if the node's memory may be kept for a resource of no lower priority, which only waits until what starts before it is ready. */
 function mayBeReserved(state: ClusterState, service: ServiceRecord, nodeId: number): boolean {
   const all = Object.values(state.services);
   const isNext = (each: ServiceRecord): boolean => {
     const earlier = [...each.requires, ...each.after];
     return (
-      each.priority > service.priority &&
+      each !== service &&
+      each.priority >= service.priority &&
       each.state === 'request_start' &&
       earlier.length > 0 &&
       earlier.every((sid) => state.services[sid]?.running)
