@@ -790,4 +790,10 @@ export const regressions: Readonly<Record<string, Regression>> = {
     code: 'each.priority >= service.priority',
     replacement: 'each.priority > service.priority',
   },
+  'requirement-never-ready': {
+    title: 'a resource waits while the probe of an indirect requirement keeps failing',
+    file: 'src/sim/invariants/rules/failover.ts',
+    code: 'some((each) => isUnready(each.sid))',
+    replacement: 'some(() => false)',
+  },
 };

@@ -435,7 +435,8 @@ export class FailoverChecker {
    * True if operations on others of its type hold all workers on its node, or on any node that has to probe it before a
    * start, or if other VMs are booting. A failover also waits for its own probes, but only for `probeWaitMs`.
    */
-  #isQueued({ sid, nodeId, state, hasVanished, requires, after }: ServiceRecord): boolean {
+  #isQueued(service: ServiceRecord): boolean {
+    const { sid, nodeId, state, hasVanished, requires, after } = service;
     const world = this.#world;
     const ahead = [...world.resources.pending].filter(
       (each) => each.sid !== sid && typeOf(each.sid) === typeOf(sid) && each.isAlive(),
@@ -449,6 +450,8 @@ export class FailoverChecker {
     const isBooting = (each: string): boolean =>
       typeOf(each) === 'vm' && (this.#starting.heldWithin(each, bootingMs) || isNew(each) || isUnready(each));
     if ([...requires, ...after].some(isUnready)) return true;
+    // Its node restarts what is in between whenever that probe fails, and the log does not show it.
+    if (allRequirementsOf(world.state, service).some((each) => isUnready(each.sid))) return true;
     const booting = Object.keys(world.state.services).filter((each) => each !== sid && isBooting(each));
     if (typeOf(sid) === 'vm' && maxBooting > 0 && booting.length >= maxBooting) return true;
     if (maxBooting > 0 && [...requires, ...after].some(isBooting)) return true;
