@@ -53,6 +53,7 @@ import { NodeReporter, type ReportPorts } from './node-report.js';
 import { PendingRequests } from './pending-requests.js';
 import { RecordSaver } from './record-saver.js';
 import { StartRulings } from './start-guard.js';
+import { leaveNote, takeNote } from './successor-note.js';
 
 export interface AgentPorts extends ArchivePorts {
   readonly clock: Clock;
@@ -159,11 +160,8 @@ export class Agent {
     });
     this.#codec = ports.codec ?? wireCodec;
     this.#decoder = this.#codec.newDecoder();
-    const earlier = ports.grantNote?.read();
-    const earlierGrantMs = new Map(earlier?.bootId === options.bootId ? earlier.grants : []);
-    const wasIdle = earlier?.bootId === options.bootId && earlier.wasIdle === true;
-    if (wasIdle) ports.grantNote?.write({ ...earlier, wasIdle: false });
-    this.node = newNode({ ...options, earlierGrantMs }, record);
+    const { wasIdle, ...inherited } = takeNote(ports.grantNote, options.bootId);
+    this.node = newNode({ ...options, ...inherited }, record);
     this.#onFailure = onFailure;
     this.#events = new EventLog(this.node, ports, this.counts);
     this.#doubleRuns = new DoubleRuns(this.node, ports.incidents, this.counts, this.#events, wasIdle);
@@ -400,9 +398,7 @@ export class Agent {
     this.dispatch({ type: 'shutdown', kind: 'restart' });
     await this.#watchdogCommands?.done;
     this.#stopped = true;
-    const { options, cluster } = this.node;
-    const grants = new Map([...(options.earlierGrantMs ?? []), ...(cluster?.grants.lastGrantMs ?? [])]);
-    this.#ports.grantNote?.write({ bootId: options.bootId, grants: [...grants], wasIdle: this.#doubleRuns.isIdle });
+    leaveNote(this.#ports.grantNote, this.node, this.#doubleRuns.isIdle);
     this.#cancelTick();
     this.#definitions.stop();
     this.#requests.leaveAllOpen('the agent has stopped');

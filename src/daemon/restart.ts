@@ -46,6 +46,7 @@ const lastGrantsSchema = z.object({
   bootId: z.string(),
   grants: z.array(z.tuple([z.int(), z.int()])),
   wasIdle: z.exactOptional(z.boolean()),
+  awaitsReboot: z.exactOptional(z.boolean()),
 });
 
 export function grantNoteIn(runtimeDirectory: string): GrantNote {

@@ -6,6 +6,8 @@ export interface LastGrants {
   readonly grants: readonly (readonly [nodeId: number, atMs: number])[];
   /** None of its resources was active when it ended. The next agent removes this, so it is never stale. */
   readonly wasIdle?: boolean;
+  /** Its boot was declared fenced, and it has proved that nothing runs there. */
+  readonly awaitsReboot?: boolean;
 }
 
 /** Neither method throws or blocks. A note that is missing or old only makes the next agent grant less. */

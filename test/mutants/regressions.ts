@@ -796,4 +796,10 @@ export const regressions: Readonly<Record<string, Regression>> = {
     code: 'some((each) => isUnready(each.sid))',
     replacement: 'some(() => false)',
   },
+  'broken-agent-spares-guests': {
+    title: 'a fenced idle node stays up when its next agent hits a bug',
+    file: 'src/core/node/fenced-boot.ts',
+    code: 'node.options.awaitedReboot === true',
+    replacement: 'node.options.awaitedReboot === undefined',
+  },
 };

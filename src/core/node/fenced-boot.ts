@@ -41,6 +41,8 @@ export function mayBeReset({ watchdog, fencedBoot }: ClusterPart): boolean {
 
 function nextPhase({ node, cluster }: Turn, isOverdue: boolean): FencedBoot['phase'] {
   const { lrm, watchdog, heartbeats, isolation } = cluster;
+  // It cannot repeat the proof, and has started nothing since.
+  if (isLrmBroken(node) && node.options.awaitedReboot === true) return 'awaiting-reboot';
   const guests = heartbeats.report?.otherGuests;
   // The log has recorded such a resource as running here unmanaged, so no other node starts it.
   const isLeftHere = (sid: string): boolean => {

@@ -82,6 +82,8 @@ export interface NodeOptions extends LogOptions {
   readonly selfResets: readonly SelfReset[];
   /** When earlier agents of this boot last granted each node a lease, as far as that is known. */
   readonly earlierGrantMs?: ReadonlyMap<number, number>;
+  /** The previous agent has proved that this fenced boot runs nothing. */
+  readonly awaitedReboot?: boolean;
 }
 
 /** This node has reset itself because it could not stop the resource. */
