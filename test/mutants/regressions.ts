@@ -802,4 +802,10 @@ export const regressions: Readonly<Record<string, Regression>> = {
     code: 'node.options.awaitedReboot === true',
     replacement: 'node.options.awaitedReboot === undefined',
   },
+  'forecast-forgets-crashes': {
+    title: 'the delays that a forecast skips do not make a crashing node stable',
+    file: 'src/core/explain/forecast.ts',
+    code: '!unforeseeable.includes(subject))',
+    replacement: '!unforeseeable.slice(0, 2).includes(subject))',
+  },
 };

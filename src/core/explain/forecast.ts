@@ -46,8 +46,8 @@ export interface PreviewedMove {
 const roundsLimit = { least: 2_000, perResource: 4 } as const;
 /** Later than every entry of a real log. */
 const firstIndex = 2 ** 52;
-/** These depend on future measurements, which no forecast has. */
-const unforeseeable: readonly string[] = ['balancing', 'evacuation'];
+/** These depend on future measurements, or on hours of uptime. A forecast has neither, since it only skips delays. */
+const unforeseeable: readonly string[] = ['balancing', 'evacuation', 'crash counts'];
 
 type Answer = Pick<LrmResult, 'outcome'> & { readonly permanent?: true; readonly detail?: string };
 
