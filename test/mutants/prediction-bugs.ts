@@ -6,8 +6,8 @@ export const predictionBugs: Readonly<Record<string, Bug>> = {
   'preview-ignores-hosts': {
     flaw: 'A dry run promises a live migration that the host has said it refuses.',
     file: 'src/core/explain/forecast.ts',
-    code: 'refusals?.find((each) => each.sid === sid && isForTarget(each));',
-    replacement: 'refusals?.find(() => false);',
+    code: 'predicted].find((each) => each.sid === sid && isForTarget(each));',
+    replacement: 'predicted].find(() => false);',
   },
   'preview-lists-bystanders': {
     flaw: 'A dry run lists what would happen without the change, and a wait follows that.',
