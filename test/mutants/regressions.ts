@@ -377,10 +377,11 @@ export const regressions: Readonly<Record<string, Regression>> = {
     replacement: '',
   },
   'isolated-after-reboot': {
-    title: 'a first start waits for a node that has rebooted and is isolated',
-    file: 'src/sim/invariants/rules/failover.ts',
-    code: 'agent?.node.cluster?.acting.hasKnownAll === false',
-    replacement: 'agent === null',
+    title: 'a node that has rebooted and is isolated hands over, so that a first start need not wait for it',
+    file: 'src/core/node/heartbeat-disk/isolation.ts',
+    code: '!(others.isHolder && isIdle)',
+    replacement: '!(others.isHolder && isIdle && cluster.acting.hasKnownAll)',
+    also: { file: failover, code: 'agent?.node.cluster?.acting.hasKnownAll === false', replacement: 'agent === null' },
   },
   'crash-during-pause': {
     title: 'nothing crashes on a paused node',
