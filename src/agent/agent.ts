@@ -22,7 +22,6 @@ import type { Cluster, ClusterConfiguration, ClusterEvent } from '../ports/clust
 import type { CorosyncService } from '../ports/corosync-service.js';
 import type { Drbd } from '../ports/drbd.js';
 import type { FenceDevices } from '../ports/fence-devices.js';
-import type { GrantNote } from '../ports/grant-note.js';
 import type { GuestNetworks } from '../ports/guest-networks.js';
 import type { HeartbeatDisk } from '../ports/heartbeat-disk.js';
 import type { LoadMeter } from '../ports/load-meter.js';
@@ -31,6 +30,7 @@ import type { MoveWatch, ResourceDriver } from '../ports/resource-driver.js';
 import type { StartGuard } from '../ports/start-guard.js';
 import type { StorageWatch } from '../ports/storage-watch.js';
 import type { Store } from '../ports/store.js';
+import type { SuccessorNote } from '../ports/successor-note.js';
 import type { Watchdog } from '../ports/watchdog.js';
 import { EventCounts } from '../status/event-counts.js';
 import { type Losses, LossForecast } from '../status/losses.js';
@@ -90,8 +90,8 @@ export interface AgentPorts extends ArchivePorts {
   readonly addressIn?: NonNullable<ReportPorts['addressIn']>;
   /** If absent, nothing prevents other programs from starting a resource here. */
   readonly startGuard?: StartGuard;
-  /** If absent, an agent knows nothing of its predecessor's grants. */
-  readonly grantNote?: GrantNote;
+  /** If absent, an agent knows nothing of its predecessor. */
+  readonly successorNote?: SuccessorNote;
   readonly log: AgentLog;
   /** Durably records why this node may be reset soon. */
   readonly lastWords: () => Promise<void>;
@@ -160,7 +160,7 @@ export class Agent {
     });
     this.#codec = ports.codec ?? wireCodec;
     this.#decoder = this.#codec.newDecoder();
-    const { wasIdle, ...inherited } = takeNote(ports.grantNote, options.bootId);
+    const { wasIdle, ...inherited } = takeNote(ports.successorNote, options.bootId);
     this.node = newNode({ ...options, ...inherited }, record);
     this.#onFailure = onFailure;
     this.#events = new EventLog(this.node, ports, this.counts);
@@ -398,7 +398,7 @@ export class Agent {
     this.dispatch({ type: 'shutdown', kind: 'restart' });
     await this.#watchdogCommands?.done;
     this.#stopped = true;
-    leaveNote(this.#ports.grantNote, this.node, this.#doubleRuns.isIdle);
+    leaveNote(this.#ports.successorNote, this.node, this.#doubleRuns.isIdle);
     this.#cancelTick();
     this.#definitions.stop();
     this.#requests.leaveAllOpen('the agent has stopped');

@@ -76,7 +76,7 @@ import { clusterDoctor, createHostChecks } from './host-checks.js';
 import { createInquiries } from './inquiries.js';
 import { asObserver, createProxmox, startProxmox, withoutPowerOff } from './proxmox.js';
 import { createReports } from './reports.js';
-import { grantNoteIn, handOverAfterFailure, noteFailure, reportBugs } from './restart.js';
+import { handOverAfterFailure, noteFailure, reportBugs, successorNoteIn } from './restart.js';
 import { leaveServices } from './stopping.js';
 import { findWatchdog, followKeeper, isIdle, type LocalWatchdog } from './watchdog.js';
 
@@ -228,7 +228,7 @@ async function main(argv: readonly string[]): Promise<void> {
       startGuard,
       powerOff: powerOffHost,
       restart,
-      grantNote: grantNoteIn(runtimeDirectoryOf(config)),
+      successorNote: successorNoteIn(runtimeDirectoryOf(config)),
       log,
       lastWords: async (): Promise<void> => notes.look(),
     },

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { z } from 'zod';
 import type { Agent } from '../agent/agent.js';
-import type { GrantNote } from '../ports/grant-note.js';
+import type { SuccessorNote } from '../ports/successor-note.js';
 
 /** The agent waits this long for corosync, and then for the watchdog. The keeper pets it meanwhile. */
 const stepMs = 2_000;
@@ -42,26 +42,26 @@ export function reportBugs(agent: Agent, runtimeDirectory: string): void {
   }
 }
 
-const lastGrantsSchema = z.object({
+const noteSchema = z.object({
   bootId: z.string(),
   grants: z.array(z.tuple([z.int(), z.int()])),
   wasIdle: z.exactOptional(z.boolean()),
   awaitsReboot: z.exactOptional(z.boolean()),
 });
 
-export function grantNoteIn(runtimeDirectory: string): GrantNote {
+export function successorNoteIn(runtimeDirectory: string): SuccessorNote {
   const path = join(runtimeDirectory, 'last-grants');
   return {
     read() {
       try {
-        return lastGrantsSchema.parse(JSON.parse(readFileSync(path, 'utf8')));
+        return noteSchema.parse(JSON.parse(readFileSync(path, 'utf8')));
       } catch {
         return null;
       }
     },
-    write(grants) {
+    write(content) {
       try {
-        writeFileSync(path, JSON.stringify(grants), { mode: 0o600 });
+        writeFileSync(path, JSON.stringify(content), { mode: 0o600 });
       } catch {
         // The next agent grants less.
       }

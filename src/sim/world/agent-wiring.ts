@@ -5,8 +5,8 @@ import { blankRecord } from '../../core/log/log.js';
 import type { LastView } from '../../core/log/replica.js';
 import type { AsideMemory, NodeOptions } from '../../core/node/local-node.js';
 import type { DurableRecord } from '../../core/protocol/durable-record.js';
-import type { LastGrants } from '../../ports/grant-note.js';
 import type { ResourceDriver } from '../../ports/resource-driver.js';
+import type { NoteContent } from '../../ports/successor-note.js';
 import { agentLog, HostedAgent, ProcessState } from './agent.js';
 import type { PlantedBugs } from './bugs.js';
 import { SimDiskPort, SimDiskProcess } from './heartbeat-disk.js';
@@ -77,7 +77,7 @@ export class AgentWiring {
   /** What is stored while the agent keeps corosync stopped. */
   aside: AsideMemory | null = null;
   #agentStarts = 0;
-  #lastGrants: LastGrants | null = null;
+  #successorNote: NoteContent | null = null;
 
   constructor(world: Surroundings<Host>, host: Host, inside: Inside) {
     this.#world = world;
@@ -267,10 +267,10 @@ export class AgentWiring {
       log: agentLog((level, detail, text) => this.#log(level, detail, text)),
       restart: () => this.#inside.restart(state),
       lastWords: async () => undefined,
-      grantNote: {
-        read: () => this.#lastGrants,
-        write: (grants) => {
-          this.#lastGrants = grants;
+      successorNote: {
+        read: () => this.#successorNote,
+        write: (content) => {
+          this.#successorNote = content;
         },
       },
       powerOff: async () =>

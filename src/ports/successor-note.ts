@@ -1,6 +1,6 @@
 /** Tells the next agent when this one last granted each node a lease, and whether it ran anything. It need not survive a reset. */
 
-export interface LastGrants {
+export interface NoteContent {
   /** The times are those of this boot's clock. */
   readonly bootId: string;
   readonly grants: readonly (readonly [nodeId: number, atMs: number])[];
@@ -11,7 +11,7 @@ export interface LastGrants {
 }
 
 /** Neither method throws or blocks. A note that is missing or old only makes the next agent grant less. */
-export interface GrantNote {
-  read(): LastGrants | null;
-  write(grants: LastGrants): void;
+export interface SuccessorNote {
+  read(): NoteContent | null;
+  write(content: NoteContent): void;
 }
