@@ -1,6 +1,6 @@
 /** Probes a VM through its QEMU guest agent, which needs no network. */
 
-import type { runProcess } from '../../os/process.js';
+import type { CommandRunner } from '../../os/process.js';
 import { runProgram } from '../../os/programs.js';
 import { parseXml } from '../../os/xml.js';
 import { childOf, devicesOf } from './domain.js';
@@ -26,7 +26,7 @@ export const noChannel = `it has no channel ${channelName}: add one with 'virsh 
  * the agent refuses the other commands while a backup has frozen its file systems.
  * Rejects if libvirt itself does not answer
  */
-export async function pingGuestAgent(run: typeof runProcess, uuid: string, timeoutMs: number): Promise<string | null> {
+export async function pingGuestAgent(run: CommandRunner, uuid: string, timeoutMs: number): Promise<string | null> {
   const timeoutS = Math.min(longestTimeoutS, Math.ceil(timeoutMs / 1_000));
   const end = await runProgram(
     {
@@ -34,7 +34,7 @@ export async function pingGuestAgent(run: typeof runProcess, uuid: string, timeo
       args: ['qemu-agent-command', uuid, '--timeout', String(timeoutS), '{"execute":"guest-ping"}'],
       timeoutMs: virshMs,
     },
-    (_, request) => run(request),
+    run,
   );
   if (end.kind !== 'exit') throw new Error(`virsh failed: ${end.failure}`);
   return end.status === 0 ? null : (end.stderr.split('\n')[0] ?? '').replace(/^error: /, '');

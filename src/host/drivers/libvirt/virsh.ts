@@ -3,7 +3,7 @@
  * is a refusal only if libvirt answers right afterwards.
  */
 
-import type { runProcess } from '../../os/process.js';
+import type { CommandRunner } from '../../os/process.js';
 import { runProgram } from '../../os/programs.js';
 import type { Hardware } from './domain.js';
 
@@ -19,9 +19,9 @@ for file in *; do commands="$commands checkpoint-create $0 $file --redefine;"; d
 virsh --quiet "$commands"`;
 
 export class Virsh {
-  readonly #run: typeof runProcess;
+  readonly #run: CommandRunner;
 
-  constructor(run: typeof runProcess) {
+  constructor(run: CommandRunner) {
     this.#run = run;
   }
 
@@ -89,7 +89,7 @@ export class Virsh {
 
   async #end(file: string, args: readonly string[], input: string) {
     const call = { file, args, input, timeoutMs: limitMs, keepBytes, explain: () => '' };
-    const end = await runProgram(call, (_, request) => this.#run(request));
+    const end = await runProgram(call, this.#run);
     if (end.kind !== 'exit') throw new Error(`virsh failed: ${end.failure}`);
     return end;
   }

@@ -1,6 +1,6 @@
 /** Creates the parts that all operations and checks on the VMs of this node share. */
 
-import { type CommandRunner, runProcess } from '../../os/process.js';
+import { type CommandRunner, runChild } from '../../os/process.js';
 import { Storage } from '../../storage/storage.js';
 import { LastWrites } from '../last-writes.js';
 import { Answers } from './checks/answers.js';
@@ -45,7 +45,7 @@ export interface VmDriverOptions {
   /** Times that tests shorten, milliseconds. */
   readonly times?: Partial<VmTimes>;
   /** Runs virsh, and provides the clock for `graceMs` and `queuedMs`. For tests. */
-  readonly runVirsh?: typeof runProcess;
+  readonly runVirsh?: CommandRunner;
   readonly nowMs?: () => number;
   /** Prefix of /etc, /run, /sys and /proc, for tests. */
   readonly root?: string;
@@ -81,7 +81,7 @@ export type VmHost = ReturnType<typeof createVmHost>;
 
 /** @param onStateChange is called when a VM has started, stopped or paused */
 export function createVmHost(libvirt: Libvirt, options: VmDriverOptions, onStateChange: (sid: string) => void) {
-  const { migrateUri, run, notesDirectory = null, root = '/', runVirsh = runProcess } = options;
+  const { migrateUri, run, notesDirectory = null, root = '/', runVirsh = runChild } = options;
   const { nowMs = () => performance.now(), warn = () => undefined, onPrepared = () => undefined } = options;
   const times: VmTimes = { ...defaultTimes, ...options.times };
   const requirements = new Requirements(run, root);

@@ -4,7 +4,7 @@ import type { NetworkInterfaceInfo } from 'node:os';
 import t from 'tap';
 import { allowedValues, clusterOptions, parseValue } from '../../../../src/core/state/settings.js';
 import { type MigrationFacts, routeTo } from '../../../../src/host/drivers/libvirt/operations/migration-route.js';
-import type { runProcess } from '../../../../src/host/os/process.js';
+import type { CommandRunner } from '../../../../src/host/os/process.js';
 import { addressIn } from '../../../../src/host/os/routes.js';
 import { nodeWithVm, vmWith } from '../../../fixtures/host/storage-host.js';
 
@@ -61,7 +61,7 @@ t.test('virsh gets the address of the target, and the bandwidth', async (t) => {
 t.test('a migration never takes another network', async (t) => {
   let known = facts(network, 0);
   const calls: string[] = [];
-  const runVirsh: typeof runProcess = async ({ args }) => {
+  const runVirsh: CommandRunner = async (_, { args }) => {
     calls.push(args.join(' '));
     return { kind: 'exit', status: 1, stdout: '', stderr: 'refused', truncated: false };
   };

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import t from 'tap';
 import { validateReplacement } from '../../../../src/host/drivers/libvirt/definitions/replacement.js';
 import { Virsh } from '../../../../src/host/drivers/libvirt/virsh.js';
-import { runProcess } from '../../../../src/host/os/process.js';
+import { runChild } from '../../../../src/host/os/process.js';
 
 /** Like the real one, it opens the file that it is given. */
 const virsh = `#!/bin/sh
@@ -19,15 +19,15 @@ function useVirsh(directory: string): void {
 
 t.test('a replacement that libvirt rejects is refused, unless it says the same of the working one', async (t) => {
   useVirsh(t.testdir({ virsh }));
-  await t.resolves(validateReplacement(new Virsh(runProcess), '<a/>', '<b/>'));
-  await t.rejects(validateReplacement(new Virsh(runProcess), '<a/>', '<odd/>'), {
+  await t.resolves(validateReplacement(new Virsh(runChild), '<a/>', '<b/>'));
+  await t.rejects(validateReplacement(new Virsh(runChild), '<a/>', '<odd/>'), {
     code: 'HF_ARGUMENT',
     message: /\(unexpected feature\)/,
   });
-  await t.resolves(validateReplacement(new Virsh(runProcess), '<odd/>', '<odd a="1"/>'));
+  await t.resolves(validateReplacement(new Virsh(runChild), '<odd/>', '<odd a="1"/>'));
 });
 
 t.test('nothing passes while libvirt is down', async (t) => {
   useVirsh(t.testdir({ virsh, 'virsh.down': '' }));
-  await t.rejects(validateReplacement(new Virsh(runProcess), '<a/>', '<b/>'), { code: 'HF_BUSY' });
+  await t.rejects(validateReplacement(new Virsh(runChild), '<a/>', '<b/>'), { code: 'HF_BUSY' });
 });

@@ -38,7 +38,7 @@ async function start(t: Test, answerMs = 5_000) {
   const driver = new VmDriver(new Libvirt(watched, { answerMs }), {
     migrateUri: () => 'qemu+ssh://{node}/system',
     times: { startMs: 200, stopMs: 50, pressAgainMs: 20, pollMs: 5 },
-    runVirsh: async (request) => {
+    runVirsh: async (_, request) => {
       virsh.requests.push(request);
       await virsh.end;
       return { kind: 'exit', status: 1, stdout: '', stderr: 'aborted', truncated: false };

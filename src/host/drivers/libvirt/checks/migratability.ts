@@ -5,6 +5,7 @@
 
 import { type Problem, problem } from '../../../../core/problem.js';
 import type { Finding } from '../../../../ports/resource-driver.js';
+import type { CommandRunner } from '../../../os/process.js';
 import { runProgram } from '../../../os/programs.js';
 import { joinDefinition, unindented, type Vm } from '../definitions/definition.js';
 import { type Domain, readDomain } from '../domain.js';
@@ -60,9 +61,9 @@ async function whyImmovable(
   return ['it has snapshots', `${upgrade}delete them before maintenance on its node`];
 }
 
-async function handsOverLock(run: VmHost['runVirsh']): Promise<boolean> {
+async function handsOverLock(run: CommandRunner): Promise<boolean> {
   const call = { file: 'swtpm', args: ['socket', '--print-capabilities'], timeoutMs: 10_000, keepBytes: 65_536 };
-  const end = await runProgram(call, (_, request) => run(request));
+  const end = await runProgram(call, run);
   if (end.kind === 'timeout') throw new Error('swtpm does not answer');
   return end.stdout.includes('"cmdarg-migration"');
 }

@@ -154,7 +154,7 @@ async function transfer(
       timeoutMs: (resource.timeoutMigrateS ?? settingDefaults.timeoutMigrateS) * 1_000 + migrationGraceMs,
       killGraceMs: 5_000,
     },
-    (_, request) => host.runVirsh(request),
+    host.runVirsh,
   );
   if (watch !== undefined) await follow(host, path, watch, virsh);
   const end = await virsh;
