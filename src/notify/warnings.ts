@@ -132,8 +132,9 @@ export class WarningAlerts {
       isIncident,
       ignoresDisarm,
       begin: (ageMs) => {
-        const input = this.#input();
         if (this.#explained.delete(event)) explainedAtAgeMs = ageMs;
+        if (watches.every(({ notice }) => ageMs < notice.afterS * 1_000)) return null;
+        const input = this.#input();
         const isDue = ({ notice }: Watch): boolean =>
           (notice.isExpected?.(input)
             ? ageMs >= forgottenS * 1_000
