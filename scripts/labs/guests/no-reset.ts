@@ -57,6 +57,7 @@ export async function noReset(lab: GuestLab, step: Step): Promise<void> {
     if (!isReleased) throw new Error('the agent has left its watchdog armed');
     await sh('systemctl start holdfast');
   });
+  await survives('a stop waits while its vote is needed, and systemd shows why', () => stopBothOthers(lab));
   const machineId = await sh('cat /etc/machine-id');
   await survives('the agent is restarted with a new machine id', () =>
     sh('systemd-id128 new >/etc/machine-id; systemctl restart holdfast'),
@@ -65,4 +66,22 @@ export async function noReset(lab: GuestLab, step: Step): Promise<void> {
   await lab.change(1, `/v1/resources/${sid}/remove`, {}, patienceMs);
   const isRemoved = async () => (await lab.status(1))?.services.every((each) => each.sid !== sid) === true;
   await until(`${sid} to be removed`, isRemoved, patienceMs);
+}
+
+async function stopBothOthers(lab: GuestLab): Promise<void> {
+  const [first, last] = [3, 1];
+  const shown = async (property: string) =>
+    (await lab.run(last, 'systemctl', 'show', `--property=${property}`, '--value', 'holdfast')).trim();
+  await lab.run(first, 'systemctl', 'stop', 'holdfast');
+  await lab.run(last, 'systemctl', 'stop', '--no-block', 'holdfast');
+  const isBroadcast = async (): Promise<boolean> => {
+    const status = await shown('StatusText');
+    const broadcasts = await lab.run(last, 'journalctl', '--unit=holdfast', '--priority=emerg', '--output=cat');
+    return status !== '' && broadcasts.includes(status);
+  };
+  await until('a status line, and its broadcast', isBroadcast, patienceMs);
+  await lab.run(first, 'systemctl', 'start', 'holdfast');
+  await until('the stop to end', async () => (await shown('ActiveState')) === 'inactive', patienceMs);
+  if ((await shown('StatusText')) !== '') throw new Error('the stopped unit still shows that it waits');
+  await lab.run(last, 'systemctl', 'start', 'holdfast');
 }
