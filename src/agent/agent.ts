@@ -439,7 +439,7 @@ export class Agent {
       this.#report('health', () =>
         this.supplies.advance(log.committed, cluster.configuration, this.#ports.clock.bootMs(), () => ({
           nodeName: nodeName(cluster.electorate, cluster.selfId),
-          rules: managerInput(this.node, cluster, this.#ports.clock.bootMs()).rules,
+          rules: () => managerInput(this.node, cluster, this.#ports.clock.bootMs()).rules,
           peers: cluster.peers,
           isBehind: !cluster.acting.hasKnownAll,
         })),

@@ -54,7 +54,8 @@ export interface HealthPorts {
 /** What the agent knows about its node's place in the cluster. */
 export interface Surroundings {
   readonly nodeName: string;
-  readonly rules: CompiledRules;
+  /** Called only if a resource needs storage or a network. */
+  readonly rules: () => CompiledRules;
   readonly peers: Peers;
   /** This agent has not caught up in a view yet, so there may be VMs that it does not know. */
   readonly isBehind?: boolean;
@@ -149,10 +150,12 @@ export class HealthWatch {
 
   #takeIn({ nodeName: name, rules, peers }: Surroundings, nodeId: number, nowMs: number): void {
     const forbidden = new Set<string>();
+    let compiled: CompiledRules | undefined;
     for (const [sid, { supplies }] of this.#known) {
       const service = this.#services[sid];
       if (service === undefined || supplies.disks.length + supplies.bridges.length === 0) continue;
-      if (!mayRunOn(service, { nodeId, name }, rules)) forbidden.add(sid);
+      compiled ??= rules();
+      if (!mayRunOn(service, { nodeId, name }, compiled)) forbidden.add(sid);
       if (awaitsProvider(service, nodeId, this.#services)) this.#awaitedMs.set(sid, Number.POSITIVE_INFINITY);
       else if ((this.#awaitedMs.get(sid) ?? 0) > nowMs) this.#awaitedMs.set(sid, nowMs);
     }

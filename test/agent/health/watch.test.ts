@@ -56,7 +56,7 @@ function world() {
   const advance = async (nowMs: number): Promise<void> => {
     watch.advance(cluster.state, configuration, nowMs, () => ({
       nodeName: 'node1',
-      rules: compileRules(ruleInput(cluster.state, ['node1', 'node2'])),
+      rules: () => compileRules(ruleInput(cluster.state, ['node1', 'node2'])),
       peers,
     }));
     await new Promise(setImmediate);
