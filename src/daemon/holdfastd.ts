@@ -49,6 +49,7 @@ import {
   volatileWarning,
 } from '../host/os/machine.js';
 import { loadNative, type Native } from '../host/os/native.js';
+import { pollEvery } from '../host/os/polling.js';
 import { powerOffHost } from '../host/os/power-off.js';
 import { runProcess } from '../host/os/process.js';
 import { addressIn } from '../host/os/routes.js';
@@ -262,7 +263,7 @@ async function main(argv: readonly string[]): Promise<void> {
     otherKeyIds: () => pulses.otherKeyIds(),
   });
   const notifications = new Notifications({ agent, input: reports.input, notifier, incidents, clock, log });
-  notifications.start();
+  notifications.start(pollEvery);
   const summary = (): MetricsInput => ({ ...reports.summary(), faults: resourceFaults(agent.node, clock.bootMs()) });
   const control = new LocalControl(
     agent,

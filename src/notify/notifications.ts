@@ -80,8 +80,12 @@ export class Notifications {
     this.#doubleRuns = options.incidents && new DoubleRunMessages(options.incidents);
   }
 
-  start(): void {
+  /** @param every repeats a call; by default with a timer of its own */
+  start(
+    every = (intervalMs: number, poll: () => void): unknown => repeat(this.#options.clock, intervalMs, poll),
+  ): void {
     this.#options.agent.subscribe((event) => this.#note(event));
+    every(pollIntervalMs, () => this.#poll());
     this.#poll();
   }
 
@@ -99,7 +103,6 @@ export class Notifications {
 
   /** Sends what has become due. Runs once a second. */
   #poll(): void {
-    this.#options.clock.after(pollIntervalMs, () => this.#poll());
     try {
       this.#sendDoubleRuns();
       this.#followView();
@@ -275,4 +278,11 @@ export class Notifications {
     const { cluster } = this.#known.node;
     return cluster === null ? hostname() : nodeName(cluster.electorate, cluster.selfId);
   }
+}
+
+function repeat(clock: Clock, intervalMs: number, run: () => void): void {
+  clock.after(intervalMs, () => {
+    repeat(clock, intervalMs, run);
+    run();
+  });
 }

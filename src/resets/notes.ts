@@ -13,6 +13,7 @@ import { configuredBoundMs } from '../core/node/times.js';
 import { limits } from '../core/state/cluster-state.js';
 import { isQuorum, nodeName } from '../core/state/electorate.js';
 import { list, plural } from '../core/text.js';
+import { pollEvery } from '../host/os/polling.js';
 import type { KeeperState } from '../ports/watchdog.js';
 import { instantSchema, oneLine } from './report.js';
 
@@ -97,7 +98,7 @@ export interface NotesOptions {
  */
 export class NotesWriter {
   readonly #options: NotesOptions;
-  #timer: NodeJS.Timeout | undefined;
+  #endPolling: (() => void) | undefined;
   /** The notes last handed to the disk. */
   #latest: BootNotes | null = null;
   #unsaved: BootNotes | null = null;
@@ -112,8 +113,7 @@ export class NotesWriter {
 
   start(): void {
     this.look();
-    this.#timer = setInterval(() => this.look(), pollIntervalMs);
-    this.#timer.unref();
+    this.#endPolling = pollEvery(pollIntervalMs, () => this.look());
   }
 
   /** Writes what has changed. Call it as soon as the lease begins to run out. */
@@ -132,7 +132,7 @@ export class NotesWriter {
    * @param kind what happens to the node; null if only the agent knows
    */
   async end(kind: 'reboot' | 'poweroff' | null): Promise<void> {
-    clearInterval(this.#timer);
+    this.#endPolling?.();
     const known = kind ?? this.#options.agent.node.shutdown?.kind ?? 'restart';
     this.#write({ ...this.#take(), ended: known === 'restart' ? 'agent' : known });
     await this.#writing;
@@ -141,14 +141,15 @@ export class NotesWriter {
   #take(): BootNotes {
     const { node } = this.#options.agent;
     const aliveMs = this.#options.clock.wallMs();
-    const armed = this.#isArmed();
+    const keeper = this.#options.keeper();
+    const armed = this.#isArmed(keeper);
     return {
       bootId: node.options.bootId,
       aliveMs,
       armed,
-      parked: this.#options.keeper()?.state === 'parked',
+      parked: keeper?.state === 'parked',
       fenceBoundMs: node.cluster?.times.boundMs ?? configuredBoundMs(node),
-      trouble: armed ? this.#fault(aliveMs) : null,
+      trouble: armed ? this.#fault(keeper, aliveMs) : null,
       ...this.#selfResets(aliveMs),
       ended: null,
     };
@@ -162,17 +163,15 @@ export class NotesWriter {
     return { selfResets: recentResets(node, bootMs).map(noted), dueReset: due && noted(due) };
   }
 
-  #isArmed(): boolean {
-    const { agent, keeper } = this.#options;
-    const { cluster, options } = agent.node;
-    const state = keeper()?.state;
-    if (state === undefined) return false;
+  #isArmed(keeper: NotedKeeper | null): boolean {
+    const { cluster, options } = this.#options.agent.node;
+    if (keeper === null) return false;
     // An earlier agent may have left the watchdog counting down. This one opens it only once it has a lease.
-    return state !== 'idle' || (cluster === null ? options.watchdog?.active : isUnattended(cluster)) === true;
+    return keeper.state !== 'idle' || (cluster === null ? options.watchdog?.active : isUnattended(cluster)) === true;
   }
 
-  #fault(nowMs: number): Fault | null {
-    const { agent, keeper, earlierTrouble } = this.#options;
+  #fault(keeper: NotedKeeper | null, nowMs: number): Fault | null {
+    const { agent, earlierTrouble } = this.#options;
     const { cluster } = agent.node;
     if (cluster === null || isUnattended(cluster)) {
       // An earlier agent knew the original reason.
@@ -180,9 +179,8 @@ export class NotesWriter {
       return this.#due(nowMs, 'self-fenced', 'the agent was restarted and got no lease in time');
     }
     if (mayBeReset(cluster)) return this.#due(nowMs, 'self-fenced', 'the other nodes had declared it fenced');
-    const pets = keeper();
-    if (pets?.state === 'failed') {
-      return this.#due(nowMs, 'watchdog-fired', `the device refused the agent's pets (${pets.petError})`);
+    if (keeper?.state === 'failed') {
+      return this.#due(nowMs, 'watchdog-fired', `the device refused the agent's pets (${keeper.petError})`);
     }
     const { due } = cluster.unstoppable;
     if (due !== null)

@@ -15,6 +15,7 @@ import { deflateSync, inflateSync } from 'node:zlib';
 import type { TpmState } from '../../../../core/state/tpm.js';
 import type { Finding, ResourceDefinition, TpmKeeper, TpmStore } from '../../../../ports/resource-driver.js';
 import { isAssigned } from '../../../../ports/resource-driver.js';
+import { pollEvery } from '../../../os/polling.js';
 import type { Archive } from '../definitions/archive.js';
 import type { Vm } from '../definitions/definition.js';
 import { readDomain } from '../domain.js';
@@ -77,7 +78,7 @@ export class TpmTracker implements Follower, TpmKeeper {
   readonly #followed = new Map<string, Followed>();
   readonly #polling = new Set<Followed>();
   #store: TpmStore | null = null;
-  #timer: NodeJS.Timeout | undefined;
+  #endPolling: (() => void) | undefined;
 
   constructor(options: TpmOptions) {
     this.#options = options;
@@ -85,8 +86,8 @@ export class TpmTracker implements Follower, TpmKeeper {
 
   connect(store: TpmStore | null, intervalMs = pollMs): void {
     this.#store = store;
-    clearInterval(this.#timer);
-    if (store !== null) this.#timer = setInterval(() => void this.poll(), intervalMs).unref();
+    this.#endPolling?.();
+    if (store !== null) this.#endPolling = pollEvery(intervalMs, () => void this.poll());
   }
 
   idOf(definition: string): string | null {
