@@ -88,6 +88,8 @@ export class OcfDriver implements ResourceDriver {
   readonly #operations: Operations;
   readonly #systemd: Systemd | undefined;
   readonly #metaData = new KeptDescriptions<AgentMetaData>();
+  /** By the full name of an agent. */
+  readonly #lastFound = new Map<string, ProgramFile>();
   /** Resources that the last operation found running here. A monitor of any other resource is a probe. */
   readonly #running = new Set<string>();
 
@@ -161,8 +163,10 @@ export class OcfDriver implements ResourceDriver {
     return { ...result, durationMs: Math.round(performance.now() - startMs) };
   }
 
+  /** It is asked along with each operation, which looks the agent up anyway. So a new interval applies from the next one. */
   async monitorIntervalMs(definition: ResourceDefinition): Promise<number> {
-    const action = await this.#action('monitor', checkDefinition(definition), levelOf(definition));
+    const name = checkDefinition(definition);
+    const action = await this.#action('monitor', name, levelOf(definition), this.#lastFound.get(name.full));
     return action?.intervalMs ?? defaultIntervalMs;
   }
 
@@ -179,6 +183,7 @@ export class OcfDriver implements ResourceDriver {
   /** Returns the meta-data of an agent, which is cached until the agent's file changes. @throws HF_AGENT */
   async metaData(name: AgentName, found?: ProgramFile): Promise<AgentMetaData> {
     const file = found ?? (await findAgent(this.#directories.ocfRoot, name));
+    this.#lastFound.set(name.full, file);
     return this.#metaData.get(file, () => this.#readMetaData(name, file));
   }
 

@@ -294,6 +294,18 @@ t.test('meta-data is read once for each version of an agent', async (t) => {
   t.equal(fake.read('asked').length, 3);
 });
 
+t.test('the monitor interval of a changed agent applies once an operation has run it', async (t) => {
+  const install = (interval: string) =>
+    fake.agent('changing', 'exit 0', plainMetaData.replace(/<action name="monitor"[^>]*>/, monitorEvery(interval)));
+  const monitorEvery = (interval: string) => `<action name="monitor" timeout="20s" interval="${interval}"/>`;
+  const web = definition('changing', { address: 'a' });
+  install('7s');
+  t.equal(await driver.monitorIntervalMs(web), 7_000);
+  install('30s');
+  await driver.run('monitor', web);
+  t.equal(await driver.monitorIntervalMs(web), 30_000);
+});
+
 t.test('meta-data that could not be read is read again', async (t) => {
   fake.agent('later', 'exit 0', '$(cat "$HERE/later" 2>/dev/null)');
   const path = fake.path('resource.d/test/later');
