@@ -1,6 +1,7 @@
 #include "system.h"
 
 #include <errno.h>
+#include <malloc.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -48,12 +49,16 @@ Napi::Value Notify(const Napi::CallbackInfo& info) {
   return Napi::Number::New(info.Env(), error);
 }
 
+// trimHeap(): void. By itself, malloc returns only the top of its heap to the kernel.
+void TrimHeap(const Napi::CallbackInfo& /*info*/) { malloc_trim(0); }
+
 }  // namespace
 
 void InitSystem(Napi::Env env, Napi::Object exports) {
   exports["boottimeMs"] = Napi::Function::New(env, BoottimeMs, "boottimeMs");
   exports["notify"] = Napi::Function::New(env, Notify, "notify");
   exports["peerCredentials"] = Napi::Function::New(env, PeerCredentials, "peerCredentials");
+  exports["trimHeap"] = Napi::Function::New(env, TrimHeap, "trimHeap");
 }
 
 }  // namespace holdfast

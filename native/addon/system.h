@@ -1,4 +1,4 @@
-// Exports what Node lacks: CLOCK_BOOTTIME, the peer credentials of a socket, and datagrams to systemd.
+// Exports what Node lacks: CLOCK_BOOTTIME, the peer credentials of a socket, datagrams to systemd, and malloc_trim.
 #pragma once
 
 #include <napi.h>

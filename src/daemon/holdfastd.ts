@@ -91,6 +91,7 @@ const exitConfig = 78;
 const exitFailed = 70;
 const socketRetryMs = 5_000;
 const metricsIntervalMs = 15_000;
+const trimIntervalMs = 10_000;
 /** The daemon waits this long for the watchdog and for corosync when it stops. */
 const stopMs = 4_000;
 const handOverMs = 2_000;
@@ -244,6 +245,8 @@ async function main(argv: readonly string[]): Promise<void> {
     log,
   });
   followKeeper(watchdog, agent, log);
+  // V8's compilers briefly take megabytes from malloc, which would keep them for good.
+  pollEvery(trimIntervalMs, () => native.trimHeap());
 
   // The status socket.
   const hypervisor = hypervisorOf();

@@ -54,6 +54,8 @@ export interface WatchdogNative {
   peerCredentials(fd: number): PeerCredentials | number;
   /** Sends a datagram to NOTIFY_SOCKET (sd_notify(3)) or to the journal's socket, without waiting. Returns 0 or an errno. */
   notify(socket: string, message: string): number;
+  /** Returns the free pages of malloc's heap to the kernel (malloc_trim(3)). */
+  trimHeap(): void;
   /** Reads the state of an emulated watchdog without opening it. */
   queryEmulator(socket: string): Promise<NativeEmulatorState | number>;
   /** `bell` is called with the kNotice bits of native/addon/watchdog/keeper.h, and with the result of a command when it is done. */
