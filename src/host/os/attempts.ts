@@ -3,7 +3,7 @@
  */
 
 import { request as requestHttp } from 'node:http';
-import { type RequestOptions, request as requestHttps } from 'node:https';
+import type { RequestOptions } from 'node:https';
 import { getSystemErrorMap } from 'node:util';
 import { type CommandRunner, lastingErrors, type ProcessOutput, type ProcessRequest, runChild } from './process.js';
 import { agentMessage } from './program-message.js';
@@ -43,9 +43,10 @@ export class Attempts {
 }
 
 /** Resolves with the HTTP status. Rejects with the reason if the server does not answer. */
-export function httpStatus(url: string, options: RequestOptions, timeoutMs: number, body = ''): Promise<number> {
+export async function httpStatus(url: string, options: RequestOptions, timeoutMs: number, body = ''): Promise<number> {
+  // TLS takes a megabyte of memory, and most agents never need it.
+  const request = url.startsWith('https:') ? (await import('node:https')).request : requestHttp;
   const signal = AbortSignal.timeout(timeoutMs);
-  const request = url.startsWith('https:') ? requestHttps : requestHttp;
   return new Promise((resolve, reject) => {
     request(url, { agent: false, signal, ...options }, (response) => {
       response.destroy();

@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { type IncomingMessage, request } from 'node:http';
 import { isIP } from 'node:net';
 import { text as readAll } from 'node:stream/consumers';
-import { connect, type TLSSocket } from 'node:tls';
+import type { TLSSocket } from 'node:tls';
 import * as z from 'zod';
 import { errorCode } from '../../os/process.js';
 import { agentMessage } from '../../os/program-message.js';
@@ -102,6 +102,8 @@ export class ProxmoxApi {
   }
 
   async #connect(host: string, limit: AbortSignal): Promise<TLSSocket> {
+    // TLS takes a megabyte of memory, and most agents never need it.
+    const { connect } = await import('node:tls');
     const { ipport, fingerprint, certificate } = this.#parameters;
     const signal =
       this.#hosts.length > 1 ? AbortSignal.timeout(Math.min(connectMs, timeLeftMs(this.#deadlineMs))) : limit;
