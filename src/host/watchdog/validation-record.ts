@@ -246,7 +246,9 @@ export function recordsOn(hardware: Hardware, { results, damaged, newer }: Valid
       .map((name) => byName.get(name))
       .find(Boolean) ?? null;
   // Older versions have kept one record for each number that it ever had.
-  const own = results.filter((result) => isSameHardware(result, hardware)).sort((a, b) => b.when.localeCompare(a.when));
+  const own = results
+    .filter((result) => isSameHardware(result, hardware))
+    .sort((a, b) => Date.parse(b.when) - Date.parse(a.when));
   const failure =
     own.find((each) => hasFailed(each) && each.instance !== undefined) ??
     own.find(({ verdict }) => verdict !== 'unfinished');
