@@ -238,8 +238,9 @@ export class OcfDriver implements ResourceDriver {
     const limitMs = givenMs || (definition[timeoutSettings[operation]] ?? 0) * 1_000 || undefined;
     const timeoutMs = Math.min(maxTimeoutMs, limitMs ?? action?.timeoutMs ?? defaultTimeoutMs);
     // systemd-tmpfiles creates this directory, but not every host runs it. Without the directory, agents fail
-    // obscurely.
-    await mkdir(this.#directories.runtimeDirectory, { recursive: true, mode: 0o1755 }).catch(() => undefined);
+    // obscurely. A recurring monitor follows another operation, which has created it.
+    if (!recurring)
+      await mkdir(this.#directories.runtimeDirectory, { recursive: true, mode: 0o1755 }).catch(() => undefined);
     const request: ProcessRequest = {
       file: file.path,
       args: [operation],
