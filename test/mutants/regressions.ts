@@ -379,8 +379,8 @@ export const regressions: Readonly<Record<string, Regression>> = {
   'isolated-after-reboot': {
     title: 'a node that has rebooted and is isolated hands over, so that a first start need not wait for it',
     file: 'src/core/node/heartbeat-disk/isolation.ts',
-    code: '!(others.isHolder && isIdle)',
-    replacement: '!(others.isHolder && isIdle && cluster.acting.hasKnownAll)',
+    code: '!isAwaited',
+    replacement: '!(isAwaited && cluster.acting.hasKnownAll)',
     also: { file: failover, code: 'agent?.node.cluster?.acting.hasKnownAll === false', replacement: 'agent === null' },
   },
   'crash-during-pause': {
@@ -808,5 +808,11 @@ export const regressions: Readonly<Record<string, Regression>> = {
     file: 'src/core/explain/forecast.ts',
     code: '!unforeseeable.includes(subject))',
     replacement: '!unforeseeable.slice(0, 2).includes(subject))',
+  },
+  'empty-node-kept': {
+    title: 'a first start waits for an isolated node that has nothing to keep',
+    file: 'src/core/node/heartbeat-disk/isolation.ts',
+    code: "isolated === 'keep' && !isHolder(node, cluster, cluster.selfId)",
+    replacement: "isolated === 'keep' && isHolder(node, cluster, cluster.selfId)",
   },
 };

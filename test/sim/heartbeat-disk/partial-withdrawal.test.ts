@@ -56,6 +56,29 @@ t.test('an idle isolated node delays no first start of a resource that it knows'
   t.same([world.resets, world.violations], [[], []]);
 });
 
+for (const [what, stoppedForMs] of [
+  ['has never run a resource', null],
+  ['has just stopped its last resource', 5_000],
+  ['stopped its last resource long ago', 900_000],
+] as const) {
+  t.test(`isolated=keep delays no first start for a node that ${what}`, async (t) => {
+    const own = stoppedForMs === null ? [] : [{ ...add('vm:db'), nodeId: 3 }];
+    const { world } = await clusterWith([...own, add('vm:new', { requested: 'stopped' })], { hasPulseDisk: true });
+    await request(world, { type: 'options-set', changes: { isolated: 'keep' } });
+    if (stoppedForMs !== null)
+      await request(world, { type: 'resource-set', sid: 'vm:db', changes: { requested: 'stopped' }, unset: [] });
+    await world.runFor(stoppedForMs ?? 0);
+    world.networkOff(3);
+    await world.runFor(15_000);
+    await request(world, start('vm:new'));
+    t.ok(await within(world, 15, () => /^[12]$/.test(hostsOf(world, 'vm:new'))));
+    await world.runFor(120_000);
+    world.networkOn(3);
+    await world.runFor(60_000);
+    t.same([world.state.nodes[3]?.state, world.resets, world.violations], ['online', [], []]);
+  });
+}
+
 t.test('the new resource starts if the isolated node is powered off, or put into maintenance', async (t) => {
   for (const isOff of [true, false]) {
     const world = await isolatedOwner();

@@ -31,7 +31,7 @@ import { notice } from '../../protocol/effects.js';
 import { partialReleaseSince } from '../../state/needed-version.js';
 import type { Withdrawal } from '../../state/withdrawal.js';
 import { type ClusterPart, isLrmBroken, type LocalNode, type Turn } from '../local-node.js';
-import { hasCurrentView, isInView } from '../members.js';
+import { hasCurrentView, isHolder, isInView } from '../members.js';
 import { linkReports } from '../pulses.js';
 import { hasProbed } from '../shutdown/shutdown.js';
 
@@ -221,7 +221,11 @@ function mustStop(node: LocalNode, cluster: ClusterPart, nowMs: number): boolean
   // An idle node has nothing to stop and would not be reset, but the others would wait for the takeover time.
   // A restarted agent withdraws from the resources that it knows.
   const isIdle = hasProbed(node, cluster) && allStopped(cluster.lrm, cluster.isolation.areMovesOver);
-  if (!isEnforced(watchdog) && !(others.isHolder && isIdle)) return false;
+  const isAwaited = others.isHolder && isIdle;
+  // Under `isolated=keep` its lease never runs low, even if it has nothing to keep.
+  if (isAwaited && node.log.committed.options.isolated === 'keep' && !isHolder(node, cluster, cluster.selfId))
+    return true;
+  if (!isEnforced(watchdog) && !isAwaited) return false;
   return lease.deadlineMs - nowMs <= stopsWithLeftMs(node, cluster, others.leaderId, nowMs);
 }
 
