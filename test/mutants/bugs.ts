@@ -31,7 +31,7 @@ export const bugs: Readonly<Record<string, Bug>> = {
   'fenced-node-resets-guests': {
     flaw: 'A fenced node resets itself with its unmanaged guests, although it runs nothing else.',
     file: 'src/core/node/fenced-boot.ts',
-    code: 'if (guests === 0 || isLrmBroken(node)',
+    code: 'if (killsNothing || isLrmBroken(node)',
     replacement: 'if (guests !== undefined || isLrmBroken(node)',
   },
   'core-exception-ends-lease': {

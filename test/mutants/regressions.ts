@@ -815,4 +815,10 @@ export const regressions: Readonly<Record<string, Regression>> = {
     code: "isolated === 'keep' && !isHolder(node, cluster, cluster.selfId)",
     replacement: "isolated === 'keep' && isHolder(node, cluster, cluster.selfId)",
   },
+  'fenced-node-kills-ignored': {
+    title: 'a fenced node stays up for an ignored resource',
+    file: 'src/core/node/fenced-boot.ts',
+    code: "(state === 'ignored' || lrm.present.has(sid))",
+    replacement: "state !== 'ignored' && lrm.present.has(sid)",
+  },
 };

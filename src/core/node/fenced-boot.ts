@@ -12,7 +12,7 @@ import { allStopped } from '../lrm/report.js';
 import { sometimes } from '../marks.js';
 import { type Problem, problem } from '../problem.js';
 import { notice } from '../protocol/effects.js';
-import { isFenced } from '../state/cluster-state.js';
+import { isFenced, type ServiceRecord } from '../state/cluster-state.js';
 import { mayRun } from '../state/service-states.js';
 import { type ClusterPart, isLrmBroken, type Turn } from './local-node.js';
 import type { FencedBoot } from './memory.js';
@@ -50,7 +50,11 @@ function nextPhase({ node, cluster }: Turn, isOverdue: boolean): FencedBoot['pha
     return resource !== undefined && !mayRun(resource.state) && mayBeHere(lrm, resource);
   };
   const excused = [...lrm.present].filter((sid) => lrm.unknown.has(sid) || isLeftHere(sid)).length;
-  if (guests === 0 || isLrmBroken(node) || !allStopped(lrm, isolation.areMovesOver, excused)) return 'resetting';
+  // An ignored resource is not probed, and counts among the guests only if it is a VM or a container.
+  const mayRunUnmanaged = ({ sid, state }: ServiceRecord): boolean =>
+    isLeftHere(sid) && (state === 'ignored' || lrm.present.has(sid));
+  const killsNothing = guests === 0 && !Object.values(node.log.committed.services).some(mayRunUnmanaged);
+  if (killsNothing || isLrmBroken(node) || !allStopped(lrm, isolation.areMovesOver, excused)) return 'resetting';
   // The node waits for no probe of a resource that its watchdog may be guarding, and for one of its own only to spare guests.
   const mayBeRunning = (sid: string): boolean => isCounting(watchdog) || (lrm.mine.has(sid) && guests === undefined);
   if ([...lrm.unknown].some(mayBeRunning)) return 'resetting';

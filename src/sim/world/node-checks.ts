@@ -1,5 +1,7 @@
 /** The invariants that concern a single node, checked at the moment when it acts. */
 
+import type { ServiceRecord } from '../../core/state/cluster-state.js';
+import { mayRun } from '../../core/state/service-states.js';
 import { protocolVersion } from '../../core/versions.js';
 import type { Invariants, Machine } from '../invariants/invariants.js';
 import type { HostedAgent } from './agent.js';
@@ -16,7 +18,7 @@ export interface CheckedNode extends Machine {
   readonly clock: VirtualClock;
   readonly agent: HostedAgent | null;
   readonly agentIsStuck: boolean;
-  readonly loads: { readonly haveGuestsRun: boolean };
+  readonly loads: { haveGuestsRun: boolean };
 }
 
 export function checkStart(invariants: Invariants, node: CheckedNode, keeper: SimKeeper | null, sid: string): void {
@@ -46,12 +48,20 @@ export function checkFencedBoot(
   const isFenced = cluster !== null && log.committed.nodes[node.nodeId]?.fencedBootIds.includes(options.bootId);
   if (!isFenced || options.bootId !== node.bootId) return;
   invariants.exercised.add('fenced-goes-on');
+  // It was unmanaged in this boot, and has not been assigned since. So it is such a guest.
+  const isLeftHere = ({ state, bootId }: ServiceRecord): boolean => bootId === options.bootId && !mayRun(state);
+  node.loads.haveGuestsRun ||= Object.values(log.committed.services).some(
+    (each) => isLeftHere(each) && (each.state === 'ignored' || node.running.has(each.sid)),
+  );
   const check = (mayStayUp: () => boolean) => (): void => {
     const isUp = node.up && node.bootId === options.bootId && node.resetWorks && node.agent === agent;
     if (isUp && !mayStayUp())
       invariants.violate('fenced-goes-on', `${node.name} knows that its boot was declared fenced, and keeps running`);
   };
-  const isUnmanaged = (sid: string): boolean => invariants.oracle.services[sid]?.state === 'ignored';
+  const isUnmanaged = (sid: string): boolean => {
+    const resource = invariants.oracle.services[sid];
+    return resource !== undefined && (resource.state === 'ignored' || isLeftHere(resource));
+  };
   timeline.after(
     0,
     check(() => [...node.running].every((sid) => node.runningByHand.has(sid) || isUnmanaged(sid))),
