@@ -74,6 +74,9 @@ async function confirm(names: string, how: string, more = ''): Promise<void> {
   await requireYes(`${names} will be POWER-CYCLED${how}, without a shutdown.${more} Continue?`);
 }
 
+/** A refusal that the status does not explain is final if it is repeated this often. */
+const conflictRetries = 2;
+
 class Validation {
   readonly #name: string;
   readonly #options: ValidateFenceOptions;
@@ -117,13 +120,17 @@ class Validation {
 
   /** Runs the tests while the node is empty, and reports on the devices of these levels. */
   async #drained(levels: readonly number[], test: () => Promise<void>) {
-    const { timeoutMs, lookMs } = this.#options;
-    const [say, hasEndedMaintenance] = [(text: string) => this.#say(text), () => this.#hasEndedMaintenance];
-    const validation = { client: this.#client, name: this.#name, timeoutMs, lookMs, say, hasEndedMaintenance };
-    await whileEmpty(await whenDispensable(validation), validation, test);
+    const evacuation = this.#evacuation();
+    await whileEmpty(await whenDispensable(evacuation), evacuation, test);
     const after = this.#devicesIn(await this.#client.get('/v1/status')).filter(({ level }) => levels.includes(level));
     for (const device of after) await this.#say(verdict(device));
     return after;
+  }
+
+  #evacuation() {
+    const { timeoutMs, lookMs } = this.#options;
+    const [say, hasEndedMaintenance] = [(text: string) => this.#say(text), () => this.#hasEndedMaintenance];
+    return { client: this.#client, name: this.#name, timeoutMs, lookMs, say, hasEndedMaintenance };
   }
 
   /** @throws HF_NOT_FOUND */
@@ -150,10 +157,7 @@ class Validation {
   }
 
   async #test(level: number, endsMaintenance = false): Promise<void> {
-    const body = { level, ...(endsMaintenance && { endsMaintenance }) };
-    const path = `/v1/nodes/${segment(this.#name)}/fence-validation` as const;
-    // A node that has just come back may cause another view. After an unknown outcome, a retry could cycle this one twice.
-    await retried(this.#client, { path, body }, this.#options.timeoutMs, ['HF_NO_QUORUM']);
+    await this.#request({ level, ...(endsMaintenance && { endsMaintenance }) });
     this.#hasEndedMaintenance = endsMaintenance;
     await this.#say(`${this.#name} is being powered off by its fence devices of level ${level}`);
     const { power } = await this.#follow((node) => node.power !== 'off');
@@ -161,6 +165,22 @@ class Validation {
     if (power === null) return;
     await this.#say(`${this.#name} is being powered on again: waiting for it to boot`);
     await this.#follow((node) => node.power === null);
+  }
+
+  /**
+   * A node that has just come back may cause another view, or its vote may have become unusable again since the last status.
+   * After an unknown outcome, a retry could cycle this node twice.
+   */
+  async #request(body: { readonly level: number; readonly endsMaintenance?: true }): Promise<unknown> {
+    const path = `/v1/nodes/${segment(this.#name)}/fence-validation` as const;
+    for (let left = conflictRetries; ; left--) {
+      try {
+        return await retried(this.#client, { path, body }, this.#options.timeoutMs, ['HF_NO_QUORUM']);
+      } catch (error) {
+        if (left === 0 || !(error instanceof HoldfastError) || error.code !== 'HF_CONFLICT') throw error;
+        await whenDispensable(this.#evacuation());
+      }
+    }
   }
 
   /** Polls the node until it is in the wanted state. The cluster gives up by itself, with a reason. */

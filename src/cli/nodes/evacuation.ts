@@ -50,6 +50,16 @@ export interface Validation {
   readonly hasEndedMaintenance?: () => boolean;
 }
 
+/** Returns a test for whether this node is needed in place of an unusable vote, which may still settle. */
+function votePatience(name: string): (report: StatusReport) => boolean {
+  let firstWallMs: number | undefined;
+  return (report) => {
+    if (!report.nodes.some(({ voteProblem }) => voteProblem) || whyNeeded(report, name) === null) return false;
+    firstWallMs ??= report.wallMs;
+    return report.wallMs - firstWallMs < settleMs;
+  };
+}
+
 /**
  * Returns a status in which the other nodes can do without this one. It waits for what the reset of the previous node has
  * caused: a resync, or a vote that is unusable while the node joins or its disk is busy with the boot.
@@ -58,11 +68,9 @@ export interface Validation {
 export async function whenDispensable({ client, name, lookMs, say }: Validation): Promise<StatusReport> {
   let isSaid = false;
   const read = () => client.get('/v1/status');
-  let firstWallMs: number | undefined;
+  const awaitsVote = votePatience(name);
   const { last, isInterrupted } = await polled({ waitMs: emptyMs, lookMs }, read, async (report) => {
-    firstWallMs ??= report.wallMs;
-    const maySettle = report.nodes.some(({ voteProblem }) => voteProblem) && report.wallMs - firstWallMs < settleMs;
-    if (!awaitsResync(report, name) && !(maySettle && whyNeeded(report, name) !== null)) return true;
+    if (!awaitsResync(report, name) && !awaitsVote(report)) return true;
     if (!isSaid) await say(`${whyNeeded(report, name)}`);
     isSaid = true;
     return false;
@@ -91,9 +99,10 @@ export async function whileEmpty<Result>(
   const isOwn = nodeIn(before)?.maintenance !== true;
   if (isOwn) await maintain(true);
   try {
+    const awaitsVote = votePatience(name);
     // The watchdog stays armed for some seconds after the last resource.
     const onStatus = async (report: StatusReport, { maySwitchOff }: PowerOffAnswer) =>
-      maySwitchOff === false || nodeIn(report)?.lrm !== 'active';
+      maySwitchOff === false ? !awaitsVote(report) : nodeIn(report)?.lrm !== 'active';
     const { report, answer, isInterrupted } = await followVerdict(client, name, { waitMs: emptyMs, lookMs, onStatus });
     if (isInterrupted || answer.maySwitchOff !== true)
       throw new HoldfastError('HF_CONFLICT', `${name} was not reset: ${isInterrupted ? 'interrupted' : answer.answer}`);

@@ -30,6 +30,8 @@ class Cluster extends FakeAgentControl {
   polls = 0;
   /** node3 has just been reset. */
   isJoining = false;
+  /** Its vote becomes unusable again with this request. */
+  stallsAt: 'evacuate' | 'reset' | null = null;
   laterMs = 0;
   /** The next requests for a reset fail with these. */
   refusals: ErrorCode[] = [];
@@ -61,6 +63,9 @@ class Cluster extends FakeAgentControl {
     const isMaintenance = mutation.path === '/v1/nodes/{node}/maintenance';
     const code = isMaintenance ? undefined : this.refusals.shift();
     if (code !== undefined) throw new HoldfastError(code, 'the view is changing');
+    this.isJoining ||= this.stallsAt === (isMaintenance ? 'evacuate' : 'reset');
+    if (this.isJoining) this.stallsAt = null;
+    if (this.isJoining && !isMaintenance) throw new HoldfastError('HF_CONFLICT', 'no quorum without node2');
     this.steps.push(isMaintenance ? (mutation.body.enabled ? 'evacuate' : 'return') : 'reset');
     return super.mutate(mutation);
   }
@@ -151,6 +156,37 @@ for (const [kind, validate] of Object.entries(validations)) {
     }
   });
 }
+
+for (const [kind, stallsAt] of [
+  ['fence', 'evacuate'],
+  ['fence', 'reset'],
+  ['watchdog', 'evacuate'],
+] as const) {
+  t.test(`${kind} validate also waits for a vote that becomes unusable at the step ${stallsAt}`, async (t) => {
+    for (const recovers of [true, false]) {
+      const { control, socket, polledOften } = await serve(t, 'current', 'current');
+      control.stallsAt = stallsAt;
+      const ended = withOutput(() => validations[kind](socket, control)).catch((error: Error) => error);
+      while (!control.isJoining) await sleep(5);
+      await Promise.race([polledOften(), ended]);
+      t.same(control.steps, ['evacuate']);
+      if (recovers) control.isJoining = false;
+      else control.laterMs = 60_000;
+      t.match(await ended, recovers ? { exitCode: 0 } : { code: 'HF_CONFLICT' });
+      t.same(control.steps, recovers ? ['evacuate', 'reset', 'return'] : ['evacuate', 'return']);
+    }
+  });
+}
+
+t.test('fence validate reports a refusal that is repeated', async (t) => {
+  const { control, socket } = await serve(t, 'current', 'current');
+  control.refusals = Array.from({ length: 10 }, () => 'HF_CONFLICT');
+  await t.rejects(
+    withOutput(() => validations.fence(socket)),
+    { code: 'HF_CONFLICT' },
+  );
+  t.same(control.steps, ['evacuate', 'return']);
+});
 
 t.test('shutdown does not say that the only current replica can be powered off', async (t) => {
   for (const peer of ['current', 'diskless', 'resyncing', 'stale'] as const) {
