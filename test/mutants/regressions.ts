@@ -821,4 +821,10 @@ export const regressions: Readonly<Record<string, Regression>> = {
     code: "(state === 'ignored' || lrm.present.has(sid))",
     replacement: "state !== 'ignored' && lrm.present.has(sid)",
   },
+  'drain-to-lost-network': {
+    title: 'a drain waits while its only target has no network',
+    file: 'src/core/manager/planner/nodes.ts',
+    code: "if (fault.lastsS === null) return 'undated';",
+    replacement: "if (fault.lastsS === null) return 'suspected';",
+  },
 };

@@ -71,8 +71,11 @@ export interface Unavailability {
 /** Storage or a network that a node cannot use, or could not a few minutes ago. */
 export interface NodeFault {
   readonly kind: 'storage' | 'network';
-  /** `new`: it may be over in a moment. */
-  readonly phase: 'lasting' | 'new' | 'past';
+  /**
+   * `new`: it may be over in a moment. `undated`: the node has heard no beacon since its agent started. `suspected`: the fault
+   * may be at another node.
+   */
+  readonly phase: 'lasting' | 'new' | 'undated' | 'suspected' | 'past';
   /** The resources that need it. */
   readonly sids: ReadonlySet<string>;
   /** Follows "its": `storage /srv is not responding`. */

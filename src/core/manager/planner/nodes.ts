@@ -7,7 +7,7 @@ import type { NodeReport, Obstacle } from '../../protocol/messages.js';
 import type { NodeRecord, ServiceRecord } from '../../state/cluster-state.js';
 import { currentIdsOf, replicaStateOf } from '../../state/drbd.js';
 import { votesOf } from '../../state/electorate.js';
-import { healthFaults, isLasting, recentHealthFaults, wordsForLack } from '../health/faults.js';
+import { type HealthFault, healthFaults, isLasting, recentHealthFaults, wordsForLack } from '../health/faults.js';
 import { type ManagerInput, presentLoads } from '../input.js';
 import { poolsOf } from '../memory/huge-pages.js';
 import { limitsMemory, memoryLimits } from '../memory/limit.js';
@@ -88,6 +88,11 @@ function replicaOn(nodeId: number, sid: string, { state, loads }: ManagerInput):
   return { state: found, resyncPercent: report?.resyncPercent ?? null, names: report?.names ?? [] };
 }
 
+function phaseOf(fault: HealthFault): NodeFault['phase'] {
+  if (fault.lastsS === null) return 'undated';
+  return isLasting(fault) ? 'lasting' : 'new';
+}
+
 function faultsByNode(loads: ReadonlyMap<number, NodeReport>): Map<number, NodeFault[]> {
   const all = new Map<number, NodeFault[]>();
   const note = (nodeId: number, fault: NodeFault): void => void all.set(nodeId, [...(all.get(nodeId) ?? []), fault]);
@@ -97,7 +102,7 @@ function faultsByNode(loads: ReadonlyMap<number, NodeReport>): Map<number, NodeF
     // A network that every node has lost must not prevent a start. A start on hung storage would block libvirt.
     const isOwn = kind === 'storage' || better.length > 0;
     if (!isOwn && !isSingledOut) continue;
-    const phase = isOwn && isLasting(fault) ? 'lasting' : 'new';
+    const phase = isOwn ? phaseOf(fault) : 'suspected';
     note(nodeId, { kind, phase, sids: new Set(fault.sids), ...wordsForLack(fault) });
   }
   for (const { kind, name, nodeId, sids } of recentHealthFaults(loads)) {
