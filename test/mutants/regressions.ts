@@ -827,4 +827,10 @@ export const regressions: Readonly<Record<string, Regression>> = {
     code: "if (fault.lastsS === null) return 'undated';",
     replacement: "if (fault.lastsS === null) return 'suspected';",
   },
+  'after-stopping-dependant': {
+    title: 'a start waits for an earlier resource that is being stopped for a restart',
+    file: 'src/core/state/dependencies.ts',
+    code: 'beforeStart.includes(service.state)',
+    replacement: 'beforeStart.includes(service.state, 1)',
+  },
 };

@@ -80,12 +80,17 @@ export function waitsFor(
 /** A resource with a missing requirement will not start now, so nothing waits for it. */
 function isStarting(state: ClusterState, service: ServiceRecord): boolean {
   if (service.requested !== 'started' || service.removing || lostRequirement(state, service) !== null) return false;
-  return (
-    service.state === 'request_start' ||
-    service.state === 'recovery' ||
-    (service.state === 'started' && !service.running)
-  );
+  return beforeStart.includes(service.state) || (service.state === 'started' && !service.running);
 }
+
+/** A resource that is requested to run is stopped only to be started again. */
+const beforeStart: readonly ServiceRecord['state'][] = [
+  'request_stop',
+  'stopped',
+  'request_start',
+  'request_start_balance',
+  'recovery',
+];
 
 /**
  * Returns why the resource has to stop, as a clause that could follow "because". Returns null if all its direct and

@@ -260,6 +260,41 @@ t.test('`after` waits only five minutes for a resource that finds no node', asyn
   t.match(hostsOf(world, 'vm:huge', 'ocf:web'), /^- \d$/);
 });
 
+const setState = (sid: string, requested: 'started' | 'stopped'): Command => ({
+  type: 'resource-set',
+  sid,
+  changes: { requested },
+  unset: [],
+});
+
+const restarts: Readonly<Record<string, (world: World) => unknown>> = {
+  'is stopped and started again': async (world) => {
+    await request(world, setState('ocf:app', 'stopped'));
+    await request(world, setState('ocf:app', 'started'));
+  },
+  'waits for its requirement to move': (world) =>
+    request(world, { type: 'resource-move', sid: 'ocf:db', kind: 'relocate', nodeId: 2 }),
+  'has lost its requirement with a node': (world) => world.node(3).powerOff(),
+};
+
+for (const [what, restart] of Object.entries(restarts)) {
+  t.test(`\`after\` waits for a resource that ${what}, while that is still stopping`, async (t) => {
+    const { world, events } = await clusterWith([
+      { ...add('ocf:db'), nodeId: 3 },
+      { ...add('ocf:app', { requires: ['ocf:db'] }), nodeId: 1 },
+      add('ocf:web', { after: ['ocf:app'], requested: 'stopped' }),
+    ]);
+    world.setBehaviour('ocf:app', { stopMs: [50_000, 50_000] });
+    await restart(world);
+    t.ok(await world.runUntil(() => world.state.services['ocf:app']?.state === 'request_stop', world.nowMs + 90_000));
+    events.splice(0);
+    await request(world, setState('ocf:web', 'started'));
+    await world.runFor(180_000);
+    const starts = events.flatMap((event) => /^\+(ocf:app|ocf:web)/.exec(event)?.[1] ?? []);
+    t.same([starts, world.violations], [['ocf:app', 'ocf:web'], []]);
+  });
+}
+
 t.test('a disarm does not wait for a recovery whose requirement is stopped', async (t) => {
   const { world } = await clusterWith([
     { ...add('ocf:db'), nodeId: 1 },

@@ -31,9 +31,9 @@ export function awaitsItsNode({ nodeId }: ServiceRecord, { input }: Round): bool
   return input.unheard.has(node.nodeId) || input.state.shutdown?.boots.some((each) => each.nodeId === nodeId) === true;
 }
 
-/** True if the shutdown has stopped the resource, and it has yet to be started. `after` waits for it. */
-export function isYetToStart(resource: ServiceRecord | undefined, { input: { state } }: Round): boolean {
-  if (state.shutdown === undefined || resource === undefined || !isWanted(resource)) return false;
+/** True if the shutdown has stopped the resource, and it has yet to be started. */
+function isYetToStart(resource: ServiceRecord, { input: { state } }: Round): boolean {
+  if (state.shutdown === undefined || !isWanted(resource)) return false;
   return (
     (resource.state === 'stopped' || resource.state === 'request_stop') && lostRequirement(state, resource) === null
   );

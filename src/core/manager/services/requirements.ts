@@ -9,7 +9,6 @@ import type { ServiceRecord } from '../../state/cluster-state.js';
 import { firstFinding, waitsFor } from '../../state/dependencies.js';
 import { mayRun, seeksNode } from '../../state/service-states.js';
 import type { Round } from '../round.js';
-import { isYetToStart } from './cluster-start.js';
 import { isKnownToBeStopped } from './probes.js';
 
 /** `after` waits this long for a resource that finds no node. In a cold start, its node may still be booting. */
@@ -83,8 +82,6 @@ export function whyPredecessorsWait(resource: ServiceRecord, round: Round): stri
     round.lostRequirement(resource) ??
     interruptedRequirement(resource, round);
   if (waits !== null) return waits;
-  const earlier = resource.after.find((sid) => isYetToStart(state.services[sid], round));
-  if (earlier !== undefined) return `it starts after ${earlier}, which has not been started yet`;
   const unready = [...resource.requires, ...resource.after].find((sid) => round.warmingUp.has(sid));
   if (unready !== undefined) return `it starts after ${unready}, whose health probe or start delay is pending`;
   const unsettled = resource.requires.find((sid) => round.decided.has(sid) || round.down.has(sid));
