@@ -830,7 +830,7 @@ export const regressions: Readonly<Record<string, Regression>> = {
   'after-stopping-dependant': {
     title: 'a start waits for an earlier resource that is being stopped for a restart',
     file: 'src/core/state/dependencies.ts',
-    code: 'beforeStart.includes(service.state)',
-    replacement: 'beforeStart.includes(service.state, 1)',
+    code: "now === 'request_stop' || now === 'stopped'",
+    replacement: "now === 'stopped'",
   },
 };

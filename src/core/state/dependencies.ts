@@ -1,6 +1,7 @@
 /** The settings `requires` and `after`: they delay the start of a resource, and `requires` also stops it. */
 
 import type { ClusterState, ServiceRecord } from './cluster-state.js';
+import { seeksNode } from './service-states.js';
 
 /** Returns a path from `sid` through its new dependencies back to itself, or null if there is none. */
 export function cycleThrough(
@@ -80,17 +81,11 @@ export function waitsFor(
 /** A resource with a missing requirement will not start now, so nothing waits for it. */
 function isStarting(state: ClusterState, service: ServiceRecord): boolean {
   if (service.requested !== 'started' || service.removing || lostRequirement(state, service) !== null) return false;
-  return beforeStart.includes(service.state) || (service.state === 'started' && !service.running);
+  const now = service.state;
+  // A resource that is requested to run is stopped only to be started again.
+  const restarts = now === 'request_stop' || now === 'stopped';
+  return restarts || seeksNode(now) || (now === 'started' && !service.running);
 }
-
-/** A resource that is requested to run is stopped only to be started again. */
-const beforeStart: readonly ServiceRecord['state'][] = [
-  'request_stop',
-  'stopped',
-  'request_start',
-  'request_start_balance',
-  'recovery',
-];
 
 /**
  * Returns why the resource has to stop, as a clause that could follow "because". Returns null if all its direct and
