@@ -833,4 +833,10 @@ export const regressions: Readonly<Record<string, Regression>> = {
     code: "now === 'request_stop' || now === 'stopped'",
     replacement: "now === 'stopped'",
   },
+  'power-off-without-commit': {
+    title: 'an operator powers on a node that powered off for a cluster shutdown while it could not commit',
+    file: 'src/sim/world/node.ts',
+    code: '    this.hasAskedForPowerOff = true;',
+    replacement: '',
+  },
 };

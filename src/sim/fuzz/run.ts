@@ -286,8 +286,8 @@ function asksForReboot({ agent }: SimNode): boolean {
   return agent?.node.cluster?.fencedBoot.phase === 'awaiting-reboot' && agent.node.shutdown === null;
 }
 
-/** A node that had begun to power off for a cluster shutdown does so although the cluster is started again. */
-function isOffByRequest({ state, trueLog }: World, { up, isHeldOff, nodeId, bootId }: SimNode): boolean {
-  if (up || isHeldOff || state.nodes[nodeId]?.releasedBootId !== bootId) return false;
+/** A node that is late in powering off for a cluster shutdown is powered on like the others, whether it could commit or not. */
+function isOffByRequest({ trueLog }: World, { up, isHeldOff, hasAskedForPowerOff }: SimNode): boolean {
+  if (up || isHeldOff || !hasAskedForPowerOff) return false;
   return trueLog.some(({ command }) => command.type === 'cluster-shutdown' && command.powersOff);
 }

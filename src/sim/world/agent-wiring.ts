@@ -52,7 +52,7 @@ interface Host extends CheckedNode {
   longestBoundMs: number;
   drivers: ReadonlyMap<string, ResourceDriver>;
   reset(why: string): void;
-  shutDown(kind: 'poweroff'): void;
+  powerOffForAgent(): void;
 }
 
 /** What the node shows only to its agents. */
@@ -274,7 +274,7 @@ export class AgentWiring {
         },
       },
       powerOff: async () =>
-        void timeline.after(systemdMs, () => this.#host.boots === boots && this.#host.shutDown('poweroff')),
+        void timeline.after(systemdMs, () => this.#host.boots === boots && this.#host.powerOffForAgent()),
       codec: codec.forVersion(this.#host.protocol),
       ...this.#world.portsOf?.({
         nodeId: this.#host.nodeId,

@@ -42,6 +42,8 @@ export class SimNode implements Machine {
   boots = 0;
   /** A fence device has powered the node off, so it does not boot by itself. */
   isHeldOff = false;
+  /** The agent of this boot has asked systemd for a power-off. */
+  hasAskedForPowerOff = false;
   /** The bound that the next agent is configured with. */
   fenceBoundMs: number;
   /** The protocol version of the next agent that starts here. Changing it is an upgrade or a downgrade. */
@@ -253,6 +255,7 @@ export class SimNode implements Machine {
     this.#resumedMs = Number.NEGATIVE_INFINITY;
     this.boots++;
     this.isHeldOff = false;
+    this.hasAskedForPowerOff = false;
     this.#selfResets.cause = { forSid: null };
     this.#stops = { unstopped: new Set(), obstructed: new Set(), stuckSinceMs: new Map() };
     this.#upSinceMs = this.#world.timeline.nowMs;
@@ -435,6 +438,11 @@ export class SimNode implements Machine {
         const fail = (): unknown => this.#process === process && (this.isWatchdogArmed ? this.endAgent() : off());
         prepared.then(() => process.agent.stop()).then(off, fail);
       });
+  }
+
+  powerOffForAgent(): void {
+    this.hasAskedForPowerOff = true;
+    this.shutDown('poweroff');
   }
 
   /** SIGSTOP, which also stops the keeper thread. */
