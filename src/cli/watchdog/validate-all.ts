@@ -5,14 +5,13 @@ import { list } from '../../core/text.js';
 import { meaningOf } from '../../status/protection.js';
 import type { NodeStatus, StatusReport } from '../../status/report.js';
 import { isHeardSince } from '../../status/running.js';
-import { whyNeeded } from '../../status/verdicts/power-off.js';
 import { bySsh, type OnNode } from '../cluster/ssh.js';
 import { AgentClient } from '../kit/agent-client.js';
 import { printLines } from '../kit/answers.js';
 import { type ExitCode, exitCodes } from '../kit/output.js';
 import { polled } from '../kit/polling.js';
 import { canAsk, requireYes } from '../kit/question.js';
-import { whenDispensable, whileEmpty } from '../nodes/evacuation.js';
+import { type Validation, whenDispensable, whileEmpty } from '../nodes/evacuation.js';
 
 export interface ValidateAllOptions {
   readonly socket: string;
@@ -59,13 +58,16 @@ async function whileEvacuated<T>(
   options: ValidateAllOptions,
   validate: (wasEvacuated: boolean) => Promise<T>,
 ): Promise<T> {
-  const say = (text: string) => printLines([text]);
-  const validation = { client, name, timeoutMs: changeMs, lookMs: options.lookMs, say };
+  const validation = validationOf(name, client, options);
   refuseAbsent(await client.get('/v1/status'));
   const before = await whenDispensable(validation);
   const node = before.nodes.find((each) => each.name === name);
   if (before.services.length === 0 || meaningOf(node?.protection).kind !== 'protected') return validate(false);
   return whileEmpty(before, validation, validate);
+}
+
+function validationOf(name: string, client: AgentClient, { lookMs }: ValidateAllOptions): Validation {
+  return { client, name, timeoutMs: changeMs, lookMs, say: (text) => printLines([text]) };
 }
 
 function needsValidation({ protection }: NodeStatus): boolean {
@@ -80,13 +82,6 @@ function refuseAbsent({ nodes }: StatusReport): void {
   }
 }
 
-/** The node itself refuses while resources may run on it. Those on the others need its vote and its replicas. */
-function refuseUnsafe(report: StatusReport, name: string): void {
-  refuseAbsent(report);
-  const refusal = whyNeeded(report, name);
-  if (refusal !== null) throw new HoldfastError('HF_CONFLICT', refusal);
-}
-
 async function confirm(names: readonly string[]): Promise<void> {
   if (!canAsk()) throw new HoldfastError('HF_ARGUMENT', `the validation resets ${list(names)}: add --yes to confirm`);
   await requireYes(
@@ -97,7 +92,8 @@ async function confirm(names: readonly string[]): Promise<void> {
 async function validateOther(name: string, client: AgentClient, options: ValidateAllOptions): Promise<void> {
   const { onNode = bySsh, timeoutS } = options;
   const more = timeoutS === null ? '' : ` --timeout ${timeoutS}`;
-  refuseUnsafe(await client.get('/v1/status'), name);
+  // The node itself refuses while resources may run on it. Those on the others need its vote and its replicas.
+  refuseAbsent(await whenDispensable(validationOf(name, client, options)));
   await printLines([`${name} is being reset by its watchdog`]);
   const { status } = await onNode(name, `holdfast watchdog validate --yes --again${more}`);
   const remedy = "fix that, then repeat this command; 'holdfast doctor' says more";

@@ -32,12 +32,15 @@ class Cluster extends FakeAgentControl {
   isJoining = false;
   /** Its vote becomes unusable again with this request. */
   stallsAt: 'evacuate' | 'reset' | null = null;
+  /** Or with this poll. */
+  stallsAtPoll = 0;
   laterMs = 0;
   /** The next requests for a reset fail with these. */
   refusals: ErrorCode[] = [];
 
   override status(): StatusReport {
     this.polls++;
+    this.isJoining ||= this.polls === this.stallsAtPoll && !this.steps.includes('reset');
     const maintenance = this.steps.at(-1) === 'evacuate';
     const protection = this.steps.includes('reset') ? 'protected' : 'protected (hardware not validated)';
     const own: Partial<NodeStatus> = { services: 0, lrm: 'idle', empty: true, protection, maintenance };
@@ -78,12 +81,14 @@ async function serve(t: Test, ...peer: Cluster['peer']) {
   const clientCredentials = () => ({ pid: 1, uid: 0, gid: 0 });
   const server = createStatusServer({ socketPath: socket, control, clientCredentials, log });
   await server.listen();
+  let isServed = true;
   t.teardown(async () => {
+    isServed = false;
     await server.close();
     rmSync(dirname(socket), { recursive: true });
   });
   const polledOften = async (): Promise<void> => {
-    for (const polls = control.polls + 8; control.polls < polls; ) await sleep(5);
+    for (const polls = control.polls + 8; isServed && control.polls < polls; ) await sleep(5);
   };
   return { control, socket, polledOften };
 }
@@ -174,6 +179,22 @@ for (const [kind, stallsAt] of [
       else control.laterMs = 60_000;
       t.match(await ended, recovers ? { exitCode: 0 } : { code: 'HF_CONFLICT' });
       t.same(control.steps, recovers ? ['evacuate', 'reset', 'return'] : ['evacuate', 'return']);
+    }
+  });
+}
+
+for (const [kind, validate] of Object.entries(validations)) {
+  t.test(`${kind} validate waits for a vote that becomes unusable at any poll before the reset`, async (t) => {
+    for (let poll = 1, hasStalled = true; hasStalled; poll++) {
+      const { control, socket, polledOften } = await serve(t, 'current', 'current');
+      control.stallsAtPoll = poll;
+      const ended = withOutput(() => validate(socket, control)).catch((error: Error) => error);
+      while (!control.isJoining && !control.steps.includes('reset')) await sleep(5);
+      hasStalled = control.isJoining;
+      if (hasStalled) await Promise.race([polledOften(), ended]);
+      t.not(control.steps.includes('reset'), hasStalled, `poll ${poll}`);
+      control.isJoining = false;
+      t.match(await ended, { exitCode: 0 }, `poll ${poll}`);
     }
   });
 }
