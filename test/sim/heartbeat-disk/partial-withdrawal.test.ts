@@ -3,7 +3,7 @@
 import t from 'tap';
 import type { Command } from '../../../src/core/state/cluster-state.js';
 import type { World } from '../../../src/sim/world/world.js';
-import { add } from '../../fixtures/core/add-resource.js';
+import { add, setRequested } from '../../fixtures/core/add-resource.js';
 import { within } from '../../fixtures/sim/cluster-shutdown.js';
 import { clusterWith, detailOf, hostsOf, request } from '../../fixtures/sim/workloads.js';
 
@@ -22,7 +22,7 @@ async function isolatedOwner(before: (world: World) => unknown = () => undefined
 
 /** The takeover time is 61 s. */
 const failsOverSoon = (world: World) => within(world, 25, () => /^[12]$/.test(hostsOf(world, 'vm:db')));
-const start = (sid: string): Command => ({ type: 'resource-set', sid, changes: { requested: 'started' }, unset: [] });
+const start = (sid: string): Command => setRequested(sid, 'started');
 
 for (const [what, sid, command] of [
   ['is added', 'vm:new', add('vm:new')],
@@ -65,8 +65,7 @@ for (const [what, stoppedForMs] of [
     const own = stoppedForMs === null ? [] : [{ ...add('vm:db'), nodeId: 3 }];
     const { world } = await clusterWith([...own, add('vm:new', { requested: 'stopped' })], { hasPulseDisk: true });
     await request(world, { type: 'options-set', changes: { isolated: 'keep' } });
-    if (stoppedForMs !== null)
-      await request(world, { type: 'resource-set', sid: 'vm:db', changes: { requested: 'stopped' }, unset: [] });
+    if (stoppedForMs !== null) await request(world, setRequested('vm:db', 'stopped'));
     await world.runFor(stoppedForMs ?? 0);
     world.networkOff(3);
     await world.runFor(15_000);

@@ -1,21 +1,19 @@
 import t from 'tap';
 import type { World } from '../../../src/sim/world/world.js';
 import { maySwitchOff } from '../../../src/status/verdicts/power-off.js';
-import { add } from '../../fixtures/core/add-resource.js';
+import { add, setRequested } from '../../fixtures/core/add-resource.js';
 import { within } from '../../fixtures/sim/cluster-shutdown.js';
 import { statusOf } from '../../fixtures/sim/simulated-status.js';
 import { clusterWith, detailOf, hostsOf, request, warningsOf } from '../../fixtures/sim/workloads.js';
-
-async function setRequested(world: World, sid: string, requested: 'ignored' | 'started'): Promise<void> {
-  await request(world, { type: 'resource-set', sid, changes: { requested }, unset: [] });
-  await world.runFor(5_000);
-}
 
 /** That node stops its VM and releases its watchdog, but the others have lost the disk by then, and wait for the takeover time. */
 async function fencedAfterHandOver(nodeId: number, guests: number, ignored?: string): Promise<World> {
   const resources = ['vm:db', ...(ignored ? [ignored] : [])].map((sid) => ({ ...add(sid), nodeId }));
   const { world } = await clusterWith(resources, { hasPulseDisk: true });
-  if (ignored) await setRequested(world, ignored, 'ignored');
+  if (ignored) {
+    await request(world, setRequested(ignored, 'ignored'));
+    await world.runFor(5_000);
+  }
   const node = world.node(nodeId);
   const others = world.nodes.flatMap((each) => (each === node ? [] : each.name));
   node.loads.unmanagedGuests = guests;
@@ -111,14 +109,14 @@ t.test('a guest that is added there starts on no other node, and causes no reset
   t.ok(await within(world, 30, () => /^[12]$/.test(hostsOf(world, 'vm:guest'))));
 });
 
-for (const sid of ['vm:left', 'ct:left']) {
+for (const sid of ['vm:left', 'ct:left', 'ocf:left']) {
   t.test(`it stays up for the ignored ${sid}, which starts elsewhere only once it has stopped`, async (t) => {
     const world = await fencedAfterHandOver(3, 0, sid);
     await reconnect(world, 3);
     t.match(warningsOf(world), /node3 was declared fenced, and takes no resources/);
     world.node(3).endAgent(1_000);
     await world.runFor(60_000);
-    await setRequested(world, sid, 'started');
+    await request(world, setRequested(sid, 'started'));
     await world.runFor(120_000);
     t.same([hostsOf(world, sid), world.resets], ['3', []]);
     world.node(3).setRunning(sid, false);

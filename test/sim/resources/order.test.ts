@@ -3,7 +3,7 @@
 import t from 'tap';
 import type { Command } from '../../../src/core/state/cluster-state.js';
 import type { World } from '../../../src/sim/world/world.js';
-import { add } from '../../fixtures/core/add-resource.js';
+import { add, setRequested } from '../../fixtures/core/add-resource.js';
 import { clusterWith, detailOf, hostsOf, request } from '../../fixtures/sim/workloads.js';
 
 const parts = ['ocf:fs', 'ocf:ip', 'ocf:db'] as const;
@@ -184,10 +184,7 @@ t.test('a stop waits for a dependant that cannot be stopped, and a stopped stack
   await world.runFor(200_000);
   t.equal(hostsOf(world, ...parts), '- - -');
   await request(world, { type: 'resource-move', sid: 'ocf:fs', kind: 'relocate', nodeId: 3 });
-  await request(
-    world,
-    ...parts.map((sid): Command => ({ type: 'resource-set', sid, changes: { requested: 'started' }, unset: [] })),
-  );
+  await request(world, ...parts.map((sid): Command => setRequested(sid, 'started')));
   await world.runFor(30_000);
   t.equal(hostsOf(world, ...parts), '3 3 3');
 });
@@ -260,17 +257,10 @@ t.test('`after` waits only five minutes for a resource that finds no node', asyn
   t.match(hostsOf(world, 'vm:huge', 'ocf:web'), /^- \d$/);
 });
 
-const setState = (sid: string, requested: 'started' | 'stopped'): Command => ({
-  type: 'resource-set',
-  sid,
-  changes: { requested },
-  unset: [],
-});
-
 const restarts: Readonly<Record<string, (world: World) => unknown>> = {
   'is stopped and started again': async (world) => {
-    await request(world, setState('ocf:app', 'stopped'));
-    await request(world, setState('ocf:app', 'started'));
+    await request(world, setRequested('ocf:app', 'stopped'));
+    await request(world, setRequested('ocf:app', 'started'));
   },
   'waits for its requirement to move': (world) =>
     request(world, { type: 'resource-move', sid: 'ocf:db', kind: 'relocate', nodeId: 2 }),
@@ -288,7 +278,7 @@ for (const [what, restart] of Object.entries(restarts)) {
     await restart(world);
     t.ok(await world.runUntil(() => world.state.services['ocf:app']?.state === 'request_stop', world.nowMs + 90_000));
     events.splice(0);
-    await request(world, setState('ocf:web', 'started'));
+    await request(world, setRequested('ocf:web', 'started'));
     await world.runFor(180_000);
     const starts = events.flatMap((event) => /^\+(ocf:app|ocf:web)/.exec(event)?.[1] ?? []);
     t.same([starts, world.violations], [['ocf:app', 'ocf:web'], []]);
