@@ -11,6 +11,7 @@ import { createStatusServer } from '../../src/api/status-server.js';
 import type { Mutation } from '../../src/control/changes/table.js';
 import { HoldfastError } from '../../src/core/errors.js';
 import { FakeAgentControl, fittingTiming, healthyReport, somePreview } from '../fixtures/agent/fake-agent-control.js';
+import { changeLeaderAt } from '../fixtures/agent/leader-change.js';
 import { runHoldfast as run } from '../fixtures/agent/run-holdfast.js';
 
 const directory = mkdtempSync(join(tmpdir(), 'holdfast-cli-'));
@@ -598,6 +599,7 @@ t.test('import', async (t) => {
     stdout: /changed ha\/resources.cfg:3: .*\nwould import group web\n.*dry run\): 5 to import, 0 already exist\n$/s,
   });
   t.equal(control.mutations.length, before);
+  changeLeaderAt(t, control, ({ path }) => path === '/v1/rules');
   t.match(await run(['import', files]), {
     exitCode: 0,
     stdout: /imported group web\n.*5 imported, 0 already existed\n$/s,

@@ -8,6 +8,7 @@ import { AgentClient } from '../kit/agent-client.js';
 import { printLines } from '../kit/answers.js';
 import { type ChangeOptions, made } from '../kit/changes.js';
 import { type ExitCode, exitCodes, printJson, warn } from '../kit/output.js';
+import { asStep } from '../kit/waiting.js';
 
 type Parameters = Readonly<Record<string, string>>;
 
@@ -87,7 +88,7 @@ async function addDevices(site: Site, missing: readonly Scanned[], options: Chan
   const admitted = await asked(site, site.admit(missing.flatMap(({ uuid }) => uuid ?? [])));
   for (const each of missing) {
     const body = { node: each.node, agent: site.agent, level: 1, parameters: admitted.get(each.uuid ?? '') ?? {} };
-    const { device, warnings } = await made({ path: '/v1/fence-devices', body, done: () => '' }, options);
+    const { device, warnings } = await made(asStep({ path: '/v1/fence-devices', body, done: () => '' }), options);
     Object.assign(each, { device, warnings });
     if (!options.json) for (const warning of warnings) warn(warning);
   }

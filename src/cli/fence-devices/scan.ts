@@ -8,6 +8,7 @@ import { AgentClient } from '../kit/agent-client.js';
 import { printLines } from '../kit/answers.js';
 import { type ChangeOptions, made } from '../kit/changes.js';
 import { type ExitCode, exitCodes, printJson, warn, withProgress } from '../kit/output.js';
+import { asStep } from '../kit/waiting.js';
 
 export interface ScanOptions extends ChangeOptions {
   /** Also asks the other nodes. */
@@ -74,7 +75,10 @@ async function handle(found: Found, typed: Readonly<Record<string, string>> | nu
   }
   if ('ip' in typed) throw new HoldfastError('HF_ARGUMENT', "the scan finds the address: omit ip, or use 'fence add'");
   const body = { node, agent: 'fence_ipmilan', level: 1, parameters: { ...own, ...typed } };
-  const { device, unchanged, warnings } = await made({ path: '/v1/fence-devices', body, done: () => '' }, options);
+  const { device, unchanged, warnings } = await made(
+    asStep({ path: '/v1/fence-devices', body, done: () => '' }),
+    options,
+  );
   if (!options.json) for (const warning of warnings) warn(warning);
   return { device, warnings, lines: [`${has}: ${device} ${unchanged ? 'already exists' : 'was added'}`] };
 }

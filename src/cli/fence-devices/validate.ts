@@ -10,7 +10,7 @@ import { interruptibly } from '../kit/changes.js';
 import { type ExitCode, exitCodes, print, printable, printJson, warn } from '../kit/output.js';
 import { polled } from '../kit/polling.js';
 import { canAsk, requireYes } from '../kit/question.js';
-import { retried } from '../kit/waiting.js';
+import { commitStep } from '../kit/waiting.js';
 import { whenDispensable, whileEmpty } from '../nodes/evacuation.js';
 
 export interface ValidateFenceOptions extends CommonOptions {
@@ -175,7 +175,7 @@ class Validation {
     const path = `/v1/nodes/${segment(this.#name)}/fence-validation` as const;
     for (let left = conflictRetries; ; left--) {
       try {
-        return await retried(this.#client, { path, body }, this.#options.timeoutMs, ['HF_NO_QUORUM']);
+        return await commitStep(this.#client, { path, body }, this.#options.timeoutMs);
       } catch (error) {
         if (left === 0 || !(error instanceof HoldfastError) || error.code !== 'HF_CONFLICT') throw error;
         await whenDispensable(this.#evacuation());

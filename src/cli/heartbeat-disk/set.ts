@@ -10,6 +10,7 @@ import { type ChangeOptions, change, interruptibly, made } from '../kit/changes.
 import { type ExitCode, exitCodes, paintFor, printable, warn } from '../kit/output.js';
 import { polled } from '../kit/polling.js';
 import { renderPreview } from '../kit/preview.js';
+import { asStep } from '../kit/waiting.js';
 import { prepared } from './prepare.js';
 import { nodeLine } from './show.js';
 
@@ -59,7 +60,7 @@ export async function setDisk(typed: string, options: ChangeOptions, steps = rea
   const nodes = status.pulseDisk?.nodes ?? [];
   const broken = nodes.filter((each) => each.path === path && (each.state === 'failed' || each.state === 'other'));
   if (previous !== path && broken.length > 0 && status.pulseDisk?.isReachedByMajority === false) {
-    await made(diskChange(previous), options);
+    await made(asStep(diskChange(previous)), options);
     throw unusable(path, broken);
   }
   const all = [...warnings, ...answer.warnings, ...overrides(path, nodes)];

@@ -20,6 +20,16 @@ export function commit(wanted: Change, { socket, timeoutMs }: ChangeOptions): Pr
   return interruptibly('the commit', message, retried(new AgentClient(socket), wanted, timeoutMs));
 }
 
+/** Makes one of a command's several changes. It outlasts a change of the leader, so that the work is not left half done. */
+export function commitStep(client: AgentClient, step: Pick<Change, 'path' | 'body'>, timeoutMs: number) {
+  return retried(client, step, timeoutMs, ['HF_NO_QUORUM']);
+}
+
+/** Returns a change that is made with `commitStep`. */
+export function asStep(step: Change): Change {
+  return { ...step, make: (client, timeoutMs) => commitStep(client, step, timeoutMs) };
+}
+
 /** Catches the refusal of a change that has been made already, so that a repeated command only waits. */
 export function unlessMade(error: unknown): null {
   if (error instanceof HoldfastError && error.code === 'HF_EXISTS') return null;

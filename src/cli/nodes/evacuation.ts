@@ -6,6 +6,7 @@ import { awaitsResync, maySwitchOff, type PowerOffAnswer, whyNeeded } from '../.
 import { type AgentClient, segment } from '../kit/agent-client.js';
 import { isReported, olderAgentSentence } from '../kit/older-agent.js';
 import { polled } from '../kit/polling.js';
+import { retried, unlessMade } from '../kit/waiting.js';
 
 interface Following {
   readonly waitMs: number;
@@ -91,7 +92,8 @@ export async function whileEmpty<Result>(
 ): Promise<Result> {
   const nodeIn = ({ nodes }: StatusReport) => nodes.find((node) => node.name === name);
   const maintain = async (enabled: boolean): Promise<void> => {
-    await client.change(`/v1/nodes/${segment(name)}/maintenance`, { enabled }, timeoutMs);
+    const path = `/v1/nodes/${segment(name)}/maintenance`;
+    await retried(client, { path, body: { enabled } }, timeoutMs).catch(unlessMade);
     await say(
       `${name} ${enabled ? 'is being evacuated: its resources move to other nodes' : 'accepts resources again'}`,
     );

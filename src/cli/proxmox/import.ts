@@ -18,6 +18,7 @@ import {
   warn,
   withProgress,
 } from '../kit/output.js';
+import { commitStep } from '../kit/waiting.js';
 import { type ImportPlan, type ImportStep, type PresentConfiguration, planImport } from './import-plan.js';
 
 export interface ImportOptions extends ChangeOptions {
@@ -125,7 +126,7 @@ async function carryOut(client: AgentClient, steps: readonly ImportStep[], optio
       // The rehearsal has checked the rules together with their resources. Without the resources, the agent would
       // refuse some of the rules.
       const sent = path === '/v1/rules' ? { ...body, force: true } : body;
-      await Promise.race([client.change(path, sent, options.timeoutMs), interrupted.passed]);
+      await Promise.race([commitStep(client, { path, body: sent }, options.timeoutMs), interrupted.passed]);
       done.push(what);
     }
     return { done, error: null };

@@ -3,6 +3,7 @@
 import { HoldfastError } from '../../core/errors.js';
 import { type AgentClient, type Change, resourcePath } from '../kit/agent-client.js';
 import { polled } from '../kit/polling.js';
+import { commitStep } from '../kit/waiting.js';
 
 const pollMs = 200;
 
@@ -21,7 +22,7 @@ export function removalOfRunning(sid: string, purge: boolean): Change {
       await client.preview(path, { purge }, timeoutMs);
       await client.change(ignore.path, ignore.body, timeoutMs);
       await untilIgnored(client, sid, timeoutMs);
-      return client.change(path, { purge }, timeoutMs);
+      return commitStep(client, { path, body: { purge } }, timeoutMs);
     },
   };
 }

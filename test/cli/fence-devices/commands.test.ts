@@ -12,6 +12,7 @@ import type { Committed } from '../../../src/control/changes/cluster-changes.js'
 import type { Mutation } from '../../../src/control/changes/table.js';
 import type { FenceDeviceStatus, NodeStatus, StatusReport } from '../../../src/status/report.js';
 import { FakeAgentControl, healthyReport } from '../../fixtures/agent/fake-agent-control.js';
+import { changeLeaderAt } from '../../fixtures/agent/leader-change.js';
 
 // A path in a socket address has at most 107 bytes.
 const directory = mkdtempSync(join(tmpdir(), 'holdfast-fence-'));
@@ -195,6 +196,7 @@ t.test('scan adds the BMC of every node with one password, and reports those tha
     added.push(body);
     return { index: 1, subject: 'node/1', warnings: [], comigrated: [] };
   });
+  changeLeaderAt(t, control, () => added.length === 1);
   const scan = (status: number, stdout: string) =>
     scanFence({
       ...{ ...options, dryRun: false, ssh: true },

@@ -12,6 +12,7 @@ import { output } from '../../../src/cli/kit/output.js';
 import type { Mutation } from '../../../src/control/changes/table.js';
 import type { FenceDeviceStatus, NodeStatus, StatusReport } from '../../../src/status/report.js';
 import { FakeAgentControl, healthyReport } from '../../fixtures/agent/fake-agent-control.js';
+import { changeLeaderAt } from '../../fixtures/agent/leader-change.js';
 import { LibvirtHosts } from '../../fixtures/host/libvirt-hosts.js';
 
 const host = '192.0.2.21';
@@ -90,6 +91,7 @@ t.test('a scan changes nothing, adds each device once, and skips a witness', asy
     lines: [...found, 'repeat this command with --add to add the fence devices'],
   });
   t.equal(hosts.read(host, '.ssh/authorized_keys'), null);
+  changeLeaderAt(t, control, () => control.added.length === 1);
   t.match(await scan(true), { code: 0, lines: [/node1\/1 was added$/, /node2\/1 was added$/, /fence validate --all/] });
   t.match(control.added[1]?.body, {
     node: 'node2',

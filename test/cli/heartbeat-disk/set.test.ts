@@ -4,6 +4,7 @@ import { createStatusServer } from '../../../src/api/status-server.js';
 import { setDisk } from '../../../src/cli/heartbeat-disk/set.js';
 import type { NodeHeartbeatDisk } from '../../../src/status/report.js';
 import { FakeAgentControl, healthyReport } from '../../fixtures/agent/fake-agent-control.js';
+import { changeLeaderAt } from '../../fixtures/agent/leader-change.js';
 import { withOutput } from '../../fixtures/agent/run-holdfast.js';
 import { diskDirectory } from '../../fixtures/host/heartbeat-disks.js';
 
@@ -37,6 +38,7 @@ async function run(
   await server.listen();
   t.teardown(() => server.close());
   await control.changes.mutate({ path: '/v1/options', name: '', body: { heartbeatDisk: '/old' } });
+  changeLeaderAt(t, control, () => control.options().heartbeatDisk === '/new');
   control.report = { ...healthyReport, pulseDisk: { nodes, isReachedByMajority } };
   control.told = { ...control.told, warnings };
   const read = control.status.bind(control);

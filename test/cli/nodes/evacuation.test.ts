@@ -16,6 +16,7 @@ import { type ErrorCode, HoldfastError } from '../../../src/core/errors.js';
 import type { ReplicaState } from '../../../src/core/state/drbd.js';
 import type { NodeStatus, StatusReport } from '../../../src/status/report.js';
 import { FakeAgentControl } from '../../fixtures/agent/fake-agent-control.js';
+import { changeLeaderAt } from '../../fixtures/agent/leader-change.js';
 import { withOutput } from '../../fixtures/agent/run-holdfast.js';
 import { checkingDrivers } from '../../fixtures/configuration.js';
 import { node, status } from '../../fixtures/doctor-facts.js';
@@ -195,6 +196,17 @@ for (const [kind, validate] of Object.entries(validations)) {
       t.not(control.steps.includes('reset'), hasStalled, `poll ${poll}`);
       control.isJoining = false;
       t.match(await ended, { exitCode: 0 }, `poll ${poll}`);
+    }
+  });
+}
+
+for (const [kind, validate] of Object.entries(validations)) {
+  t.test(`${kind} validate outlasts a change of the leader when the maintenance begins or ends`, async (t) => {
+    for (const stepsBefore of [0, 2]) {
+      const { control, socket } = await serve(t, 'current', 'current');
+      changeLeaderAt(t, control, () => control.steps.length === stepsBefore);
+      t.match(await withOutput(() => validate(socket, control)), { exitCode: 0 });
+      t.same(control.steps, ['evacuate', 'reset', 'return']);
     }
   });
 }

@@ -13,6 +13,7 @@ import {
   plainResource,
   someExplanation,
 } from '../../fixtures/agent/fake-agent-control.js';
+import { changeLeaderAt } from '../../fixtures/agent/leader-change.js';
 import { runHoldfast } from '../../fixtures/agent/run-holdfast.js';
 
 const directory = mkdtempSync(join(tmpdir(), 'holdfast-pve-'));
@@ -68,6 +69,7 @@ t.test('remove stops a resource if asked to, and where Proxmox VE has no such re
 t.test('holdfast remove leaves a resource running only if asked to', async (t) => {
   await run('add', 'unit:web.service');
   control.looks = 0;
+  changeLeaderAt(t, control, ({ path }) => path === '/v1/resources/{sid}/remove');
   const removed = await runHoldfast(['remove', 'unit:web.service', '--keep-running']);
   t.match(removed, { exitCode: 0, stdout: 'removed unit:web.service, without stopping it\n' });
   t.same(control.mutations.at(-1), {
