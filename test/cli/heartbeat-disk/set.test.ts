@@ -38,7 +38,7 @@ async function run(
   await server.listen();
   t.teardown(() => server.close());
   await control.changes.mutate({ path: '/v1/options', name: '', body: { heartbeatDisk: '/old' } });
-  changeLeaderAt(t, control, () => control.options().heartbeatDisk === '/new');
+  if (!isReachedByMajority) changeLeaderAt(t, control, () => control.options().heartbeatDisk === '/new');
   control.report = { ...healthyReport, pulseDisk: { nodes, isReachedByMajority } };
   control.told = { ...control.told, warnings };
   const read = control.status.bind(control);
