@@ -6,7 +6,7 @@ import { awaitsResync, maySwitchOff, type PowerOffAnswer, whyNeeded } from '../.
 import { type AgentClient, segment } from '../kit/agent-client.js';
 import { isReported, olderAgentSentence } from '../kit/older-agent.js';
 import { polled } from '../kit/polling.js';
-import { retried, unlessMade } from '../kit/waiting.js';
+import { commitStep, retried, unlessMade } from '../kit/waiting.js';
 
 interface Following {
   readonly waitMs: number;
@@ -81,25 +81,41 @@ export async function whenDispensable({ client, name, lookMs, say }: Validation)
   return last;
 }
 
+function maintenance(name: string, enabled: boolean) {
+  return { path: `/v1/nodes/${segment(name)}/maintenance`, body: { enabled } };
+}
+
+/** Returns false if someone else has begun it since the last status. It is then theirs to end. */
+async function beginMaintenance({ client, name, timeoutMs, say }: Validation): Promise<boolean> {
+  try {
+    await commitStep(client, maintenance(name, true), timeoutMs);
+  } catch (error) {
+    const code = error instanceof HoldfastError ? error.code : null;
+    if (code === 'HF_EXISTS') return false;
+    if (code !== 'HF_OUTCOME_UNKNOWN') throw error;
+    await retried(client, maintenance(name, true), timeoutMs).catch(unlessMade);
+  }
+  await say(`${name} is being evacuated: its resources move to other nodes`);
+  return true;
+}
+
+async function endMaintenance({ client, name, timeoutMs, say }: Validation): Promise<void> {
+  await retried(client, maintenance(name, false), timeoutMs).catch(unlessMade);
+  await say(`${name} accepts resources again`);
+}
+
 /**
  * Resets a node for a validation once it may be powered off, and keeps it in maintenance meanwhile.
  * @param reset learns whether the maintenance was begun for it
  */
 export async function whileEmpty<Result>(
   before: StatusReport,
-  { client, name, timeoutMs, lookMs, say, hasEndedMaintenance }: Validation,
+  validation: Validation,
   reset: (isEvacuated: boolean) => Promise<Result>,
 ): Promise<Result> {
+  const { client, name, lookMs, hasEndedMaintenance } = validation;
   const nodeIn = ({ nodes }: StatusReport) => nodes.find((node) => node.name === name);
-  const maintain = async (enabled: boolean): Promise<void> => {
-    const path = `/v1/nodes/${segment(name)}/maintenance`;
-    await retried(client, { path, body: { enabled } }, timeoutMs).catch(unlessMade);
-    await say(
-      `${name} ${enabled ? 'is being evacuated: its resources move to other nodes' : 'accepts resources again'}`,
-    );
-  };
-  const isOwn = nodeIn(before)?.maintenance !== true;
-  if (isOwn) await maintain(true);
+  const isOwn = nodeIn(before)?.maintenance !== true && (await beginMaintenance(validation));
   try {
     const awaitsVote = votePatience(name);
     // The watchdog stays armed for some seconds after the last resource.
@@ -112,6 +128,6 @@ export async function whileEmpty<Result>(
       throw new HoldfastError('HF_CONFLICT', `${name} is unreachable: bring it back first`);
     return await reset(isOwn);
   } finally {
-    if (isOwn && !hasEndedMaintenance?.()) await maintain(false);
+    if (isOwn && !hasEndedMaintenance?.()) await endMaintenance(validation);
   }
 }

@@ -38,6 +38,8 @@ class Cluster extends FakeAgentControl {
   laterMs = 0;
   /** The next requests for a reset fail with these. */
   refusals: ErrorCode[] = [];
+  /** The maintenance begins, but the request for it fails with this. */
+  beginsWith: ErrorCode | null = null;
 
   override status(): StatusReport {
     this.polls++;
@@ -65,6 +67,11 @@ class Cluster extends FakeAgentControl {
 
   override mutate(mutation: Mutation) {
     const isMaintenance = mutation.path === '/v1/nodes/{node}/maintenance';
+    if (isMaintenance && mutation.body.enabled && this.beginsWith !== null) {
+      if (this.steps.includes('evacuate')) throw new HoldfastError('HF_EXISTS', 'node2 is already in maintenance');
+      this.steps.push('evacuate');
+      throw new HoldfastError(this.beginsWith, 'the request has failed');
+    }
     const code = isMaintenance ? undefined : this.refusals.shift();
     if (code !== undefined) throw new HoldfastError(code, 'the view is changing');
     this.isJoining ||= this.stallsAt === (isMaintenance ? 'evacuate' : 'reset');
@@ -207,6 +214,18 @@ for (const [kind, validate] of Object.entries(validations)) {
       changeLeaderAt(t, control, () => control.steps.length === stepsBefore);
       t.match(await withOutput(() => validate(socket, control)), { exitCode: 0 });
       t.same(control.steps, ['evacuate', 'reset', 'return']);
+    }
+  });
+
+  t.test(`${kind} validate ends only the maintenance that it has begun`, async (t) => {
+    for (const [code, steps] of [
+      ['HF_EXISTS', ['evacuate', 'reset']],
+      ['HF_OUTCOME_UNKNOWN', ['evacuate', 'reset', 'return']],
+    ] as const) {
+      const { control, socket } = await serve(t, 'current', 'current');
+      control.beginsWith = code;
+      t.match(await withOutput(() => validate(socket, control)), { exitCode: 0 }, code);
+      t.same(control.steps, steps, code);
     }
   });
 }
