@@ -144,6 +144,8 @@ export async function failOverMany(contender: Contender, note: Note): Promise<vo
   await contender.untilIdle();
   await contender.untilDummiesOn(machines); // none may be left on another node
   const atMs = await contender.strike(node, 'power-off');
+  // Holdfast powers the node on again. A lab node boots in seconds, and would take back what has not started yet.
+  await contender.lab.run('cut', node);
   const lastMs = await contender.untilDummiesOn(machines.filter((each) => each !== node));
   note(contender, seconds(`${dummyNames.length} resources: fail over all`), (lastMs - atMs) / 1_000);
 }
