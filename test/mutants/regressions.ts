@@ -839,4 +839,10 @@ export const regressions: Readonly<Record<string, Regression>> = {
     code: '    this.hasAskedForPowerOff = true;',
     replacement: '',
   },
+  'fenced-in-lost-log': {
+    title: 'a trial times the fencing that it has caused, and not an earlier one in a log that was lost',
+    file: 'src/sim/fuzz/trials/node-loss.ts',
+    code: ' && atMs >= lostMs',
+    replacement: '',
+  },
 };

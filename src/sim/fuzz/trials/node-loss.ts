@@ -65,7 +65,8 @@ export async function tryLoss(stage: Stage, trial: Trial): Promise<void> {
   if (wrong !== null) alarm(wrong);
   const [said, real] = [report.interrupted ?? [], stopped].map((sids) => [...sids].sort().join(' ') || 'nothing');
   if (said !== real) alarm(`${real} was interrupted on the other nodes, and not ${said}`);
-  const declared = world.declarations.find(({ bootId }) => bootId === victim.bootId);
+  // A log that was lost since may have declared the same boot fenced before.
+  const declared = world.declarations.find(({ bootId, atMs }) => bootId === victim.bootId && atMs >= lostMs);
   const late =
     outcome === 'failover' &&
     whyUntimely(stage, report.verdict, declared && declared.atMs - lostMs, declared?.proof === 'found-off');
