@@ -9,12 +9,16 @@ export interface ProgramFile {
   readonly version: string;
 }
 
-/** Rejects with an error whose code is the name of an errno; `EISDIR` means that it is not a regular file. */
-export async function findProgram(path: string): Promise<ProgramFile> {
+/**
+ * Rejects with an error whose code is the name of an errno; `EISDIR` means that it is not a regular file.
+ * @param known an earlier result, whose permissions need no second check
+ */
+export async function findProgram(path: string, known?: ProgramFile): Promise<ProgramFile> {
   const found = await stat(path);
   if (!found.isFile()) throw Object.assign(new Error(`${path} is not a regular file`), { code: 'EISDIR' });
-  await access(path, constants.X_OK);
-  return { path, version: `${found.mtimeMs} ${found.size} ${found.ino} ${found.mode}` };
+  const version = `${found.mtimeMs} ${found.size} ${found.ino} ${found.mode}`;
+  if (version !== known?.version) await access(path, constants.X_OK);
+  return { path, version };
 }
 
 /** The size limit of each cache. The metadata of further programs is read again each time. */

@@ -229,7 +229,7 @@ export class OcfDriver implements ResourceDriver {
       const detail = `${operation} of ${name.full}: not run, because ${why}; this may require a reboot of the node`;
       return { outcome: 'unclear', detail };
     }
-    const file = await findAgent(this.#directories.ocfRoot, name);
+    const file = await findAgent(this.#directories.ocfRoot, name, this.#lastFound.get(name.full));
     const recurring = operation === 'monitor' && this.#running.has(definition.sid);
     // A deep monitor may write, so it must not touch a copy that was found on another node, or that is not running.
     const checkLevel = recurring && isAssigned(definition) ? levelOf(definition) : 0;

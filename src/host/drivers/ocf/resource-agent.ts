@@ -19,10 +19,10 @@ export interface AgentDirectories {
 }
 
 /** Finds the program of a resource agent. @throws HF_AGENT, which suggests the nearest name that exists */
-export async function findAgent(ocfRoot: string, name: AgentName): Promise<ProgramFile> {
+export async function findAgent(ocfRoot: string, name: AgentName, known?: ProgramFile): Promise<ProgramFile> {
   const path = join(ocfRoot, 'resource.d', name.provider, name.agent);
   try {
-    return await findProgram(path);
+    return await findProgram(path, known);
   } catch (error) {
     const code = errorCode(error);
     if (code === 'EISDIR') throw unusable(`${name.full} cannot be run: ${path} is not a regular file`);
