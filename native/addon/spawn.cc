@@ -97,11 +97,21 @@ Napi::Value Reap(const Napi::CallbackInfo& info) {
   return Napi::Number::New(info.Env(), WIFSIGNALED(status) ? -WTERMSIG(status) : WEXITSTATUS(status));
 }
 
+// closeIfEnded(fd): closes a program's stream if nothing is left to read and nobody can write to it. Never waits.
+Napi::Value CloseIfEnded(const Napi::CallbackInfo& info) {
+  const int fd = info[0].ToNumber().Int32Value();
+  char byte = 0;
+  const bool has_ended = recv(fd, &byte, 1, MSG_PEEK | MSG_DONTWAIT) == 0;
+  if (has_ended) close(fd);
+  return Napi::Boolean::New(info.Env(), has_ended);
+}
+
 }  // namespace
 
 void InitSpawn(Napi::Env env, Napi::Object exports) {
   exports["spawn"] = Napi::Function::New(env, Spawn, "spawn");
   exports["reap"] = Napi::Function::New(env, Reap, "reap");
+  exports["closeIfEnded"] = Napi::Function::New(env, CloseIfEnded, "closeIfEnded");
 }
 
 }  // namespace holdfast

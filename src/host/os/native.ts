@@ -183,6 +183,8 @@ export interface SpawnNative {
   ): Readonly<Record<'pid' | 'stdin' | 'stdout' | 'stderr', number>> | null;
   /** Returns the exit status of a child, the negated number of the signal that has killed it, or null while it runs. */
   reap(pid: number): number | null;
+  /** Closes a descriptor from `spawn` and returns true, if it has no data and no process can write to it any more. */
+  closeIfEnded(fd: number): boolean;
 }
 
 /** The part of the addon for corosync, implemented in native/addon/corosync/corosync.cc. */

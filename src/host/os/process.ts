@@ -45,6 +45,8 @@ export const lastingErrors: ReadonlySet<string> = new Set([
   'E2BIG',
 ]);
 
+/** A program that fills the kernel's buffer at once waits this long for its output to be read. */
+const unreadMs = 100;
 /** Time after the program's exit to wait for the end of its output, which a daemon may have inherited. */
 const drainMs = 50;
 /**
@@ -63,7 +65,7 @@ export const throttle = { afterBytes: 4 * 1024 * 1024, pauseMs: 20 } as const;
 export async function runProcess(request: ProcessRequest): Promise<ProcessEnd & ProcessOutput> {
   let child: Child;
   try {
-    child = withNormalPriority(() => startProgram(request));
+    child = withNormalPriority(() => startProgram(request, Math.min(unreadMs, request.timeoutMs / 10)));
   } catch (error) {
     return { kind: 'unstartable', code: errorCode(error), stdout: '', stderr: '', truncated: false };
   }
@@ -136,7 +138,8 @@ class Tail {
   /** Resolves when the stream ends or fails. */
   readonly ended: Promise<void>;
   truncated = false;
-  readonly #stream: Readable | null;
+  #stream: Readable | null = null;
+  #isClosed = false;
   readonly #keepBytes: number;
   #kept: Buffer = Buffer.alloc(0);
   #leftBytes: number;
@@ -144,16 +147,10 @@ class Tail {
   #fastBytes: number = throttle.afterBytes;
   #pause: NodeJS.Timeout | undefined;
 
-  constructor(stream: Readable | null, { keepBytes, maxBytes = Number.POSITIVE_INFINITY }: ProcessRequest) {
-    this.#stream = stream;
+  constructor(opened: Promise<Readable | null>, { keepBytes, maxBytes = Number.POSITIVE_INFINITY }: ProcessRequest) {
     this.#keepBytes = keepBytes;
     this.#leftBytes = maxBytes;
-    this.ended = new Promise((resolve) => {
-      if (stream === null) return resolve();
-      stream.on('data', (chunk: Buffer) => this.#push(chunk));
-      stream.on('error', () => resolve());
-      stream.on('close', () => resolve());
-    });
+    this.ended = opened.then((stream) => (stream === null ? undefined : this.#read(stream)));
   }
 
   text(): string {
@@ -168,8 +165,19 @@ class Tail {
   }
 
   close(): void {
+    this.#isClosed = true;
     clearTimeout(this.#pause);
     this.#stream?.destroy();
+  }
+
+  #read(stream: Readable): Promise<void> {
+    this.#stream = stream;
+    if (this.#isClosed) stream.destroy();
+    return new Promise((resolve) => {
+      stream.on('data', (chunk: Buffer) => this.#push(chunk));
+      stream.on('error', () => resolve());
+      stream.on('close', () => resolve());
+    });
   }
 
   #push(chunk: Buffer): void {

@@ -29,15 +29,20 @@ export type ChildEnd =
 /** It does not keep this process alive, but its streams do. */
 export interface Child {
   readonly pid: number | undefined;
-  readonly stdout: Readable | null;
-  readonly stderr: Readable | null;
+  /** These resolve when the program ends, or after `unreadMs`. Null if there is nothing to read. */
+  readonly stdout: Promise<Readable | null>;
+  readonly stderr: Promise<Readable | null>;
   /** Rejects if the program could not be started. */
   readonly ended: Promise<ChildEnd>;
 }
 
-/** @throws Node's error for some programs that cannot be started */
-export function startProgram(program: Program): Child {
-  const { stdin, ...child } = startWithAddon(program) ?? startWithNode(program);
+/**
+ * @param unreadMs how long its output may wait in the kernel. Most monitors end sooner and print nothing, so they need no
+ * streams, which cost more than the start.
+ * @throws Node's error for some programs that cannot be started
+ */
+export function startProgram(program: Program, unreadMs: number): Child {
+  const { stdin, ...child } = startWithAddon(program, unreadMs) ?? startWithNode(program);
   // A program need not read its input.
   stdin?.on('error', () => undefined).end(program.input);
   return child;
@@ -63,8 +68,8 @@ function startWithNode({ file, args, environment, input }: Program): Started {
   return {
     pid: child.pid,
     stdin: child.stdin ?? null,
-    stdout: child.stdout ?? null,
-    stderr: child.stderr ?? null,
+    stdout: Promise.resolve(child.stdout ?? null),
+    stderr: Promise.resolve(child.stderr ?? null),
     ended,
   };
 }
@@ -74,7 +79,7 @@ let addon: SpawnNative | null | undefined;
 /** The children of the addon that have not ended, by pid. Node waits only for its own. */
 const running = new Map<number, (end: ChildEnd) => void>();
 
-function startWithAddon({ file, args, environment, input }: Program): Started | null {
+function startWithAddon({ file, args, environment, input }: Program, unreadMs: number): Started | null {
   if (addon === undefined) addon = openAddon();
   const words = [file, ...args];
   const variables = Object.entries(environment).map(([name, value]) => `${name}=${value}`);
@@ -83,10 +88,15 @@ function startWithAddon({ file, args, environment, input }: Program): Started | 
   const path = file.includes('/') ? file : findInPath(file, environment.PATH);
   const child = path === undefined ? null : addon.spawn(path, words, variables, input !== undefined);
   if (child === null) return null;
-  const output = (fd: number) => new Socket({ fd, readable: true, writable: false });
   const stdin = input === undefined ? null : new Socket({ fd: child.stdin, readable: false, writable: true });
   // A program that has left its input unread may have passed it on to a daemon.
   const ended = new Promise<ChildEnd>((resolve) => running.set(child.pid, resolve)).finally(() => stdin?.destroy());
+  const isDue = new Promise<void>((resolve) => {
+    const timer = setTimeout(resolve, unreadMs);
+    void ended.then(() => resolve(clearTimeout(timer)));
+  });
+  const output = (fd: number) =>
+    isDue.then(() => (addon?.closeIfEnded(fd) ? null : new Socket({ fd, readable: true, writable: false })));
   return { pid: child.pid, stdin, stdout: output(child.stdout), stderr: output(child.stderr), ended };
 }
 

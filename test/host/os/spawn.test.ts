@@ -5,6 +5,7 @@ import { closeSync, openSync, readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import t from 'tap';
 import { type ProcessRequest, runProcess } from '../../../src/host/os/process.js';
+import { startProgram } from '../../../src/host/os/spawn.js';
 
 const limits = { environment: { PATH: '/usr/bin:/bin' }, timeoutMs: 20_000, killGraceMs: 1_000, keepBytes: 4_096 };
 const run = (file: string, args: readonly string[], more: Partial<ProcessRequest> = {}) =>
@@ -36,6 +37,23 @@ t.test('input, output and the end of a program are reported', async (t) => {
   t.match(await run('sh', ['-c', 'echo no >&2; exit 7']), { kind: 'exit', status: 7, stderr: /^no\n$/ });
   t.match(await run('sh', ['-c', 'kill -USR1 $$']), { kind: 'signal', signal: 'SIGUSR1' });
   t.match(await run('sleep', ['60'], { timeoutMs: 50 }), { kind: 'timeout', survivors: { length: 0 } });
+});
+
+t.test('output is read whenever it comes: beyond the buffer, late, or before a timeout', async (t) => {
+  const large = await run('sh', ['-c', 'head -c 2000000 /dev/zero; echo end'], { keepBytes: 4 });
+  t.match(large, { kind: 'exit', status: 0, stdout: /^end\n$/, truncated: true });
+  t.match(await run('sh', ['-c', 'sleep 0.3; echo late']), { kind: 'exit', stdout: /^late\n$/ });
+  t.match(await run('sh', ['-c', 'echo why; sleep 60'], { timeoutMs: 500 }), { kind: 'timeout', stdout: /^why\n$/ });
+});
+
+t.test('a stream is closed unread only if it is empty and has no writer', async (t) => {
+  const open = async (script: string) => {
+    const { stdout, stderr } = startProgram({ ...limits, file: 'sh', args: ['-c', script] }, 20_000);
+    return (await Promise.all([stdout, stderr])).map((stream) => stream?.destroy() !== undefined);
+  };
+  t.same(await open(':'), [false, false]);
+  t.same(await open('echo'), [true, false]);
+  t.same(await open('exec >/dev/null; sleep 3 &'), [false, true]);
 });
 
 t.test('programs that end together are all reported, and leave no descriptor open', async (t) => {
