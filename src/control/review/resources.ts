@@ -48,8 +48,9 @@ export async function reviewResources(scene: Scene): Promise<void> {
 /** New parameters stop a running resource, so they are refused if it is not going to start again. */
 async function reviewRestart(scene: Scene, known: ServiceRecord, prevented: Map<string, string[]>): Promise<string[]> {
   const { sid } = known;
+  if (!known.running || known.pendingChange) return [];
   const now = scene.after().services[sid];
-  if (!known.running || known.pendingChange || now?.pendingChange === undefined || !now.isRestarting) return [];
+  if (now?.pendingChange === undefined || !now.isRestarting) return [];
   const obstacle = obstacleToRestart(scene, now);
   if (obstacle !== null)
     throw new HoldfastError('HF_CONFLICT', `${sid} was not changed, because it would stay down: ${obstacle}`);
