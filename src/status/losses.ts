@@ -23,6 +23,11 @@ export type Losses = ReadonlyMap<number, Omit<NodeLoss, 'node'>>;
 const gapMs = 10_000;
 /** The pause of a large cluster whose state and members have not changed. Only the nodes' reports can differ then. */
 const idleGapMs = 60_000;
+/**
+ * A large cluster lets its log rest for this long first, but waits no longer than `idleGapMs`. In a burst of changes, a pass
+ * would compete with them for the CPU, and be outdated before it ends.
+ */
+const settleMs = 2_000;
 /** A cluster that is at most this large simulates all its nodes at once. A larger one takes one step per tick. */
 const atOnce = { services: 100, nodes: 8 } as const;
 /**
@@ -39,6 +44,8 @@ export class LossForecast {
   #dueMs = Number.NEGATIVE_INFINITY;
   /** The log index and the members with which the last stepwise pass began, and when its last node did. */
   #lastPass = { basis: '', atMs: 0 };
+  /** The log index and the members when a pass was last considered. */
+  #seenBasis = '';
 
   get losses(): Losses {
     return this.#losses;
@@ -79,12 +86,20 @@ export class LossForecast {
     const left = this.#waiting.filter((nodeId) => members.includes(nodeId));
     this.#waiting = left;
     const basis = left.length > 0 ? this.#lastPass.basis : `${input.index.logIndex} ${members}`;
-    if (left.length === 0 && basis === this.#lastPass.basis && nowMs < this.#lastPass.atMs + idleGapMs) return;
+    if (left.length === 0 && !this.#isPassDue(basis, nowMs)) return;
     this.#lastPass = { basis, atMs: nowMs };
     const [next, ...later] = left.length > 0 ? left : members;
     if (next !== undefined) this.#current = { nodeId: next, steps: lossSteps(input, next) };
     this.#waiting = later;
     if (later.length > 0) this.#dueMs = nowMs + input.index.order.length * pausePerServiceMs;
+  }
+
+  #isPassDue(basis: string, nowMs: number): boolean {
+    const isSettled = basis === this.#seenBasis;
+    this.#seenBasis = basis;
+    if (nowMs >= this.#lastPass.atMs + idleGapMs) return true;
+    if (!isSettled) this.#dueMs = nowMs + settleMs;
+    return isSettled && basis !== this.#lastPass.basis;
   }
 }
 

@@ -114,6 +114,25 @@ t.test('a large cluster in which nothing changes is simulated only once a minute
   t.ok(isRenewedWithin(20_000), 'a change does not wait for that');
 });
 
+t.test('a large cluster is not simulated during a burst of changes, unless that lasts for a minute', async (t) => {
+  const { world, node, forecast } = await forecastWith(['node1']);
+  const sids = Array.from({ length: 101 }, (_, i) => `vm:${100 + i}`);
+  await Promise.all([...sids.map((sid) => world.request('node1', add(sid))), world.runFor(30_000)]);
+  let added = 0;
+  const isRenewedWithin = async (seconds: number, isChanging: boolean): Promise<boolean> => {
+    const before = forecast.losses.get(3);
+    for (let step = 0; step < seconds * 4 && forecast.losses.get(3) === before; step++) {
+      const isDue = isChanging && step % 4 === 0;
+      await Promise.all([isDue && world.request('node1', add(`vm:${500 + added++}`)), world.runFor(250)]);
+      forecast.advance(node, world.nowMs);
+    }
+    return forecast.losses.get(3) !== before;
+  };
+  t.ok(await isRenewedWithin(20, false));
+  t.notOk(await isRenewedWithin(50, true));
+  t.ok(await isRenewedWithin(40, true));
+});
+
 t.test('no node is named if the loss would end the quorum', async (t) => {
   const { world, node, cluster } = await forecastWith(['node1', 'node2']);
   const report = () => finished(lossReport(managerInput(node, cluster, world.nowMs), 1)).resources;
