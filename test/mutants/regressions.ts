@@ -845,4 +845,10 @@ export const regressions: Readonly<Record<string, Regression>> = {
     code: ' && atMs >= lostMs',
     replacement: '',
   },
+  'recovery-waits-for-reserved-memory': {
+    title: 'a recovery may wait for memory that a higher priority has reserved, two places down a start order',
+    file: 'src/sim/invariants/eligibility.ts',
+    code: ' || isInLine(other)',
+    replacement: '',
+  },
 };

@@ -2,6 +2,7 @@
 
 import type { ClusterState, NodeRecord, ServiceRecord } from '../../core/state/cluster-state.js';
 import { tracksReplacements } from '../../core/state/needed-version.js';
+import { seeksNode } from '../../core/state/service-states.js';
 import { defaultCapacity } from '../world/resources.js';
 import { breachAt, isAt, type RulesInForce } from './rules/placement.js';
 
@@ -50,16 +51,12 @@ export function freeNodes(state: ClusterState, rules: RulesInForce, service: Ser
 /** True if the node's memory may be kept for a resource of no lower priority, which only waits until what starts before it is ready. */
 function mayBeReserved(state: ClusterState, service: ServiceRecord, nodeId: number): boolean {
   const all = Object.values(state.services);
-  const isNext = (each: ServiceRecord): boolean => {
-    const earlier = [...each.requires, ...each.after];
-    return (
-      each !== service &&
-      each.priority >= service.priority &&
-      each.state === 'request_start' &&
-      earlier.length > 0 &&
-      earlier.every((sid) => state.services[sid]?.running)
-    );
+  const isInLine = (each: ServiceRecord | undefined): boolean => {
+    if (each === undefined || each === service || !seeksNode(each.state)) return false;
+    const earlier = [...each.requires, ...each.after].map((sid) => state.services[sid]);
+    return earlier.length > 0 && earlier.every((other) => other?.running === true || isInLine(other));
   };
+  const isNext = (each: ServiceRecord): boolean => each.priority >= service.priority && isInLine(each);
   return (
     all.some(isNext) &&
     !fitsInMemory(
