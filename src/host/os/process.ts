@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import type { Readable } from 'node:stream';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type Child, type Program, startProgram } from './spawn.js';
+import { within } from './within.js';
 
 export interface ProcessRequest extends Program {
   readonly timeoutMs: number;
@@ -112,15 +113,6 @@ function trySetPriority(priority: number): void {
   } catch {
     // The sandbox forbids any change, and raising it needs CAP_SYS_NICE. Neither may keep a program from running.
   }
-}
-
-/** Resolves with undefined if `result` is late. */
-export function within<T>(limitMs: number, result: Promise<T>): Promise<T | undefined> {
-  return new Promise((resolve, reject) => {
-    // If the event loop was blocked, the timer fires before input is read. One more turn reads it.
-    const timer = setTimeout(() => setImmediate(resolve, undefined), limitMs);
-    result.finally(() => clearTimeout(timer)).then(resolve, reject);
-  });
 }
 
 /** Waits for the program to exit. Kills its group if it is killed or times out. */

@@ -13,6 +13,7 @@ import { constants } from 'node:os';
 import { resolve } from 'node:path';
 import type { Readable, Writable } from 'node:stream';
 import { loadNative, type SpawnNative } from './native.js';
+import { within } from './within.js';
 
 export interface Program {
   readonly file: string;
@@ -91,10 +92,7 @@ function startWithAddon({ file, args, environment, input }: Program, unreadMs: n
   const stdin = input === undefined ? null : new Socket({ fd: child.stdin, readable: false, writable: true });
   // A program that has left its input unread may have passed it on to a daemon.
   const ended = new Promise<ChildEnd>((resolve) => running.set(child.pid, resolve)).finally(() => stdin?.destroy());
-  const isDue = new Promise<void>((resolve) => {
-    const timer = setTimeout(resolve, unreadMs);
-    void ended.then(() => resolve(clearTimeout(timer)));
-  });
+  const isDue = within(unreadMs, ended);
   const output = (fd: number) =>
     isDue.then(() => (addon?.closeIfEnded(fd) ? null : new Socket({ fd, readable: true, writable: false })));
   return { pid: child.pid, stdin, stdout: output(child.stdout), stderr: output(child.stderr), ended };

@@ -6,7 +6,7 @@
 import { existsSync } from 'node:fs';
 import { problem } from '../../../core/problem.js';
 import type { Finding, ResourceDefinition } from '../../../ports/resource-driver.js';
-import { within } from '../../os/process.js';
+import { within } from '../../os/within.js';
 import { findBootStart } from '../systemd/boot-start.js';
 import type { Systemd, UnitState } from '../systemd/systemd.js';
 import { namesIn } from '../systemd/workload.js';

@@ -2,8 +2,9 @@
 
 import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
-import { type ProcessOutput, type ProcessRequest, throttle, within } from '../../os/process.js';
+import { type ProcessOutput, type ProcessRequest, throttle } from '../../os/process.js';
 import { programEnvironment } from '../../os/programs.js';
+import { within } from '../../os/within.js';
 import { quietProperty, serviceOptions } from './transient-services.js';
 
 /**
