@@ -225,10 +225,10 @@ export function markRunning(state: ClusterState, sid: string, uid: number): Appl
   const { nodeId, definition, tpm } = service;
   const isTracked = definition !== '' && nodeId !== null && tracksOwnership(state);
   const kept = without(service, service.pendingChange ? ['isToResume'] : ['isToResume', 'replaces']);
+  // A field that is added to a copy gives each record its own hidden class, so this one begins as a literal.
+  const marked: ServiceRecord = tracksReplacements(state) && !kept.hasRun ? { hasRun: true, ...kept } : kept;
   state.services[sid] = {
-    // A field that is added after the copy would give each record its own hidden class.
-    ...(tracksReplacements(state) && { hasRun: true }),
-    ...kept,
+    ...marked,
     running: true,
     failedStarts: 0,
     ...(isTracked && { lastRun: { nodeId, uid }, ...(tpm && { tpm: { ...tpm, nodeId } }) }),
