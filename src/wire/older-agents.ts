@@ -6,11 +6,8 @@
 
 import type { Entry, Message, Snapshot } from '../core/protocol/messages.js';
 import type { Command } from '../core/state/cluster-state.js';
-import { newerRows } from '../core/state/needed-version.js';
-import { clusterOptions, isDefault, resourceSettings, type Setting } from '../core/state/settings.js';
-
-const newSettings = newerRows<Setting>(resourceSettings);
-const newOptions = newerRows<Setting>(clusterOptions);
+import { newerOptions, newerSettings } from '../core/state/needed-version.js';
+import { isDefault, type Setting } from '../core/state/settings.js';
 
 export function forOlderAgents(message: Message): Message {
   switch (message.type) {
@@ -42,15 +39,15 @@ function ofCommand(command: Command): Command {
 }
 
 function ofPart<Part extends Command>(command: Part): Part {
-  return command.type === 'resource-add' ? withoutDefaults(command, newSettings) : command;
+  return command.type === 'resource-add' ? withoutDefaults(command, newerSettings) : command;
 }
 
 export function snapshotForOlderAgents(snapshot: Snapshot): Snapshot {
   const { state } = snapshot;
   const services = Object.fromEntries(
-    Object.entries(state.services).map(([sid, service]) => [sid, withoutDefaults(service, newSettings)]),
+    Object.entries(state.services).map(([sid, service]) => [sid, withoutDefaults(service, newerSettings)]),
   );
-  return { ...snapshot, state: { ...state, services, options: withoutDefaults(state.options, newOptions) } };
+  return { ...snapshot, state: { ...state, services, options: withoutDefaults(state.options, newerOptions) } };
 }
 
 function withoutDefaults<Values extends object>(values: Values, rows: readonly (readonly [string, Setting])[]): Values {

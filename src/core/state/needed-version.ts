@@ -14,6 +14,10 @@ import {
   type Setting,
 } from './settings.js';
 
+/** The settings and options that the first version lacks. */
+export const newerSettings = Object.entries(resourceSettings).filter(([, { since }]) => since > 1);
+export const newerOptions = Object.entries(clusterOptions).filter(([, { since }]) => since > 1);
+
 /** The version that introduced each command. */
 const commandsSince: Readonly<Record<Command['type'], number>> = {
   'resource-add': 1,
@@ -200,7 +204,7 @@ function needsOfFields(command: Command): Need[] {
         ...(command.mayBeRunning ? [{ version: ownershipSince, feature: 'adopting the guests of Proxmox VE' }] : []),
       ];
     case 'resource-set':
-      return newerRows(resourceSettings)
+      return newerSettings
         .filter(([name]) => Object.hasOwn(command.changes, name))
         .map(([, { since, flag }]): Need => ({ version: since, feature: `--${flag}` }))
         .concat(
@@ -208,7 +212,7 @@ function needsOfFields(command: Command): Need[] {
           command.edit === undefined ? [] : { version: ownershipSince, feature: 'tracking edits of definitions' },
         );
     case 'options-set':
-      return newerRows(clusterOptions)
+      return newerOptions
         .filter(([name]) => Object.hasOwn(command.changes, name))
         .map(([, { since, pveName }]): Need => ({ version: since, feature: `the option ${pveName}` }))
         .concat(
@@ -269,19 +273,9 @@ function needsOfValues({ probe, revision }: Partial<ResourceSettings>): Need[] {
 
 function needsOfSettings(command: Command & { type: 'resource-add' }): Need[] {
   // Settings at their defaults are not sent, see wire/older-agents.ts.
-  return newerRows(resourceSettings)
+  return newerSettings
     .filter(([name, row]) => !isDefault(row, Reflect.get(command, name)))
     .map(([, { since, flag }]) => ({ version: since, feature: `--${flag}` }));
-}
-
-/** Returns the rows of a table that the first version lacks. */
-export function newerRows<Row extends Setting>(table: Readonly<Record<string, Row>>): [string, Row][] {
-  const rows: [string, Row][] = [];
-  for (const name in table) {
-    const row = table[name];
-    if (row !== undefined && row.since > 1) rows.push([name, row]);
-  }
-  return rows;
 }
 
 /** A state without a recorded version has at most the features of version 2, so this list is complete for good. */
@@ -289,11 +283,10 @@ export function versionOfState({ clusterVersion, fenceDevices, options, nodes, s
   if (clusterVersion !== undefined) return clusterVersion;
   const differs = (values: object, rows: readonly [string, Setting][]): boolean =>
     rows.some(([name, row]) => !isDefault(row, Reflect.get(values, name)));
-  const settings = newerRows<Setting>(resourceSettings);
   const isSecond =
     fenceDevices !== undefined ||
-    differs(options, newerRows<Setting>(clusterOptions)) ||
+    differs(options, newerOptions) ||
     Object.values(nodes).some(({ power, isEnded }) => power !== undefined || isEnded !== undefined) ||
-    Object.values(services).some((service) => service.rescue !== undefined || differs(service, settings));
+    Object.values(services).some((service) => service.rescue !== undefined || differs(service, newerSettings));
   return isSecond ? 2 : 1;
 }
