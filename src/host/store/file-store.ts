@@ -99,7 +99,7 @@ export class FileStore implements Store {
       const snapshot = await this.#saveSnapshot(record.snapshot);
       const entries = record.entries.map(entryForOlderAgents);
       const version = versionOfRecord(record);
-      const text = (mark: string): string => wrap(JSON.stringify({ mark, ...record, entries, snapshot }), version);
+      const text = (mark: string): Buffer => wrap(JSON.stringify({ mark, ...record, entries, snapshot }), version);
       await writeDurably(join(this.#directory, 'log'), text);
       if (this.#snapshot?.name !== snapshot) await this.#removeOldSnapshots(snapshot);
       this.#snapshot = { value: record.snapshot, name: snapshot };
@@ -220,12 +220,13 @@ async function readIfThere(path: string): Promise<string | null> {
   }
 }
 
-function sha256(text: string): string {
-  return createHash('sha256').update(text, 'utf8').digest('hex');
+function sha256(content: string | Buffer): string {
+  return createHash('sha256').update(content).digest('hex');
 }
 
-function wrap(body: string, version: number): string {
-  return `holdfast-${formatOf(version)} ${Buffer.byteLength(body)} ${sha256(body)}\n${body}`;
+function wrap(json: string, version: number): Buffer {
+  const body = Buffer.from(json);
+  return Buffer.concat([Buffer.from(`holdfast-${formatOf(version)} ${body.length} ${sha256(body)}\n`), body]);
 }
 
 function unwrap(text: string, name: string): unknown {
