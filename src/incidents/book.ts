@@ -147,9 +147,17 @@ export class IncidentBook {
   readonly #derived: Records = {
     all: () => this.all(),
     open: () => this.open(),
-    lastWith: (sid) => this.all().findLast(({ services }) => services?.[sid] !== undefined) ?? null,
+    lastWith: (sid) => this.#lastWith(sid),
     put: (record) => this.put(this.#inSeries(record)),
   };
+
+  /** Each `holdfast start` calls this and adds a record, so `all` would have to sort every time. */
+  #lastWith(sid: string): IncidentRecord | null {
+    let last: IncidentRecord | null = null;
+    for (const { record } of this.#kept.values())
+      if (record.services?.[sid] !== undefined && (last === null || byTime(record, last) >= 0)) last = record;
+    return last;
+  }
 
   /** A record is a repeat or not from its start, unless more resources join it. */
   #inSeries(record: IncidentRecord): IncidentRecord {

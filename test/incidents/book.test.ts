@@ -149,6 +149,23 @@ t.test('a node that is lost again while a resource is still down is a new incide
   );
 });
 
+t.test('a retry reopens the newest incident of its resource', async (t) => {
+  const { book } = newBook();
+  const left = (sid: string) => ({ services: { [sid]: { state: 'left', node: null, atMs: nowMs } as const } });
+  // Gossip brings records in any order.
+  for (const record of [lost(2, left('vm:1')), lost(3, left('vm:1')), lost(4, left('vm:2')), lost(1, left('vm:1'))])
+    book.put(record);
+  const command = { type: 'resource-set', sid: 'vm:1', changes: { requested: 'started' } } as never;
+  book.follow({
+    entry: { index: 9, epoch: 1, origin: null, wallMs: nowMs, command },
+    ...{ text: '', state: { nodes: {}, services: {} } as never, nameOf: (nodeId) => `node${nodeId}` },
+  });
+  t.same(
+    book.open().map(({ id }) => id),
+    ['3'],
+  );
+});
+
 t.test('a restarted agent ends the faults that it no longer knows', async (t) => {
   const { book } = newBook();
   const fault = { status: 'problem', node: 'node1', title: 'node1 cannot write to its disk' } as const;
