@@ -572,7 +572,7 @@ export const regressions: Readonly<Record<string, Regression>> = {
   'failovers-overtake': {
     title: 'failovers are placed as forecast, in whichever order their probes end',
     file: 'src/core/manager/planner/planner.ts',
-    code: "intent.cause === 'failover' && awaitsOnlyItsTurn(resource, round)",
+    code: 'keepsNode && awaitsOnlyItsTurn(resource, round)',
     replacement: 'false',
   },
   'preview-awaits-health-check': {
@@ -850,5 +850,11 @@ export const regressions: Readonly<Record<string, Regression>> = {
     file: 'src/sim/invariants/eligibility.ts',
     code: ' || isInLine(other)',
     replacement: '',
+  },
+  'drain-overtakes-probed-start': {
+    title: 'a drain does not take the node of a start that is probed again',
+    file: 'src/core/manager/services/probes.ts',
+    code: 'antiAffinities.length === 0',
+    replacement: 'antiAffinities.length >= 0',
   },
 };

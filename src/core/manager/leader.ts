@@ -48,7 +48,7 @@ export class LeaderState {
   readonly recentFaults = new Map<string, { readonly fault: HealthFault; endedMs: number | null }>();
   /** The targets of each resource's failed live migrations, the latest last, with its `uid` and its time. */
   readonly failedTargets = new Map<string, { nodeIds: readonly number[]; uid: number; atMs: number }>();
-  /** The nodes of the failovers that await their probes or their turn to boot. */
+  /** The nodes of the starts that await their probes or their turn to boot. Only a failover's outlasts the round. */
   keptPlaces = new Map<string, NodeSelection>();
   /** Where the next round continues, if there are more evacuations than one round can try. */
   triedEvacuations = 0;

@@ -14,7 +14,7 @@ import { isWanted, movesLive } from '../input.js';
 import { limitsMemory } from '../memory/limit.js';
 import type { Round } from '../round.js';
 import { resumeAtDeparture } from '../services/pauses.js';
-import { reprobe } from '../services/probes.js';
+import { keepsNodeWhileProbed, reprobe } from '../services/probes.js';
 import { arrivalOn, evacuationOf, transition } from '../transitions.js';
 import { backOffLeftMs } from './back-off.js';
 import { type Cause, causes, type Intent, isIntent, queryOf, type Step } from './intents.js';
@@ -87,7 +87,8 @@ function planStart(intent: Intent, round: Round): Step {
   const { resource } = intent;
   const waits = whyStartWaits(resource, round);
   if (waits !== null) {
-    if (intent.cause === 'failover' && awaitsOnlyItsTurn(resource, round)) keepPlace(intent, round);
+    const keepsNode = intent.cause === 'failover' || keepsNodeWhileProbed(resource, round);
+    if (keepsNode && awaitsOnlyItsTurn(resource, round)) keepPlace(intent, round);
     return intent.otherwise?.(waits) ?? null;
   }
   const selection = keptPlace(intent, round) ?? selectStart(intent, round);
@@ -112,7 +113,7 @@ function planStart(intent: Intent, round: Round): Step {
   return transition(resource, 'request_start_balance', reason, { nodeId });
 }
 
-/** Probes and boots end in any order. The failovers that overtake this one leave it the node that the forecast has named. */
+/** Probes and boots end in any order. The starts and moves that overtake this one leave it the node that the forecast has named. */
 function keepPlace(intent: Intent, round: Round): void {
   const { sid } = intent.resource;
   const selection = keptPlace(intent, round) ?? selectStart(intent, round);

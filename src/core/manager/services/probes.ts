@@ -46,6 +46,15 @@ export function isKnownToBeStopped(resource: ServiceRecord, round: Round): boole
 }
 
 /**
+ * True if a start that awaits its probes keeps its node. Otherwise a less urgent resource that it is kept apart from could
+ * take the last one. A probe that hangs holds up the others for `probeWaitMs` at most.
+ */
+export function keepsNodeWhileProbed(resource: ServiceRecord, round: Round): boolean {
+  if (resource.state === 'relocate' || round.placement.setOf(resource.sid).antiAffinities.length === 0) return false;
+  return awaitedProbes(resource, round).length > 0 && !round.hasWaitedInView(resource, probeWaitMs);
+}
+
+/**
  * Returns the time since the wait for the resource's probes has ended; 0 while it lasts. Every round has to call this, so
  * that the leader sees that end.
  */

@@ -24,7 +24,7 @@ import { freezeLimitOf } from './freeze-limit.js';
 import { dropRequest, nextMove, objectionToRequest, requestedMove, whyRequestIsVoid } from './moves.js';
 import { noResume, resumeAtArrival } from './pauses.js';
 import { applyIfStopped } from './pending-change.js';
-import { awaitedProbes, isKnownToBeStopped, probeAgeMs, probeWaitMs, reprobe } from './probes.js';
+import { awaitedProbes, isKnownToBeStopped, keepsNodeWhileProbed, probeAgeMs, probeWaitMs, reprobe } from './probes.js';
 import { forgetIfGone } from './removals.js';
 import { interruptedRequirement } from './requirements.js';
 
@@ -102,7 +102,10 @@ function resume(resource: ServiceRecord, reason: string, changes?: Changes): Com
 function whileSeekingNode(resource: ServiceRecord, round: Round): Step {
   if (isToBeIgnored(resource)) return ignore(resource);
   if (!isWanted(resource)) return transition(resource, 'stopped', asRequested(resource));
-  if (round.state.disarm !== null || !isKnownToBeStopped(resource, round)) return keepTurn(resource, round);
+  if (round.state.disarm !== null || !isKnownToBeStopped(resource, round)) {
+    keepTurn(resource, round);
+    return keepsNodeWhileProbed(resource, round) ? startIntent(resource, round) : null;
+  }
   const remainsOn = round.remains.get(resource.sid);
   if (remainsOn !== undefined)
     return transition(resource, 'stopped', `parts of it are still running on ${round.nameOf(remainsOn)}`);
@@ -114,9 +117,8 @@ function whileSeekingNode(resource: ServiceRecord, round: Round): Step {
 }
 
 /** A VM that is probed again keeps its place under `maxBooting`. Otherwise each free place would have all others probed too. */
-function keepTurn(resource: ServiceRecord, round: Round): null {
+function keepTurn(resource: ServiceRecord, round: Round): void {
   if (resource.isProbing && round.ageInViewMs(resource) < probeWaitMs) round.noteBoot(resource.sid);
-  return null;
 }
 
 /** Returns the intent of a resource that waits for a node. */
