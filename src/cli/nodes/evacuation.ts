@@ -51,11 +51,21 @@ export interface Validation {
   readonly hasEndedMaintenance?: () => boolean;
 }
 
-/** Returns a test for whether this node is needed in place of an unusable vote, which may still settle. */
+/**
+ * Returns why a vote is unusable, if this node is needed in its place; null otherwise. The cluster refuses a power-off that
+ * ends its quorum even if no resource would suffer.
+ */
+function missingVote(report: StatusReport, name: string): string | null {
+  const endsQuorum = report.nodes.some((node) => node.name === name && node.quorumLeft === 'none');
+  if (!endsQuorum && whyNeeded(report, name) === null) return null;
+  return report.nodes.find(({ voteProblem }) => voteProblem)?.voteProblem?.text ?? null;
+}
+
+/** Returns a test for whether a missing vote may still settle. */
 function votePatience(name: string): (report: StatusReport) => boolean {
   let firstWallMs: number | undefined;
   return (report) => {
-    if (!report.nodes.some(({ voteProblem }) => voteProblem) || whyNeeded(report, name) === null) return false;
+    if (missingVote(report, name) === null) return false;
     firstWallMs ??= report.wallMs;
     return report.wallMs - firstWallMs < settleMs;
   };
@@ -72,7 +82,7 @@ export async function whenDispensable({ client, name, lookMs, say }: Validation)
   const awaitsVote = votePatience(name);
   const { last, isInterrupted } = await polled({ waitMs: emptyMs, lookMs }, read, async (report) => {
     if (!awaitsResync(report, name) && !awaitsVote(report)) return true;
-    if (!isSaid) await say(`${whyNeeded(report, name)}`);
+    if (!isSaid) await say(whyNeeded(report, name) ?? `the quorum needs ${name}, because ${missingVote(report, name)}`);
     isSaid = true;
     return false;
   });

@@ -36,6 +36,8 @@ class Cluster extends FakeAgentControl {
   /** Or with this poll. */
   stallsAtPoll = 0;
   laterMs = 0;
+  /** Changes each status. */
+  edit = (report: StatusReport): StatusReport => report;
   /** The next requests for a reset fail with these. */
   refusals: ErrorCode[] = [];
   /** The maintenance begins, but the request for it fails with this. */
@@ -62,7 +64,8 @@ class Cluster extends FakeAgentControl {
       { ...replica, node: 'node2', state: 'current' },
     ] as const;
     const drbd = [{ sid: 'ocf:web', names: ['r0'], replicas }];
-    return { ...status, nodes, drbd, wallMs: Date.now() + this.laterMs, local: { ...status.local, name: this.self } };
+    const local = { ...status.local, name: this.self };
+    return this.edit({ ...status, nodes, drbd, wallMs: Date.now() + this.laterMs, local });
   }
 
   override mutate(mutation: Mutation) {
@@ -226,6 +229,36 @@ for (const [kind, validate] of Object.entries(validations)) {
       control.beginsWith = code;
       t.match(await withOutput(() => validate(socket, control)), { exitCode: 0 }, code);
       t.same(control.steps, steps, code);
+    }
+  });
+}
+
+const withResourcesOn =
+  (name: string | null) =>
+  (report: StatusReport): StatusReport => ({
+    ...report,
+    nodes: report.nodes.map((each) => ({ ...each, services: Number(each.name === name && !each.maintenance) })),
+  });
+
+/** In these, the loss of quorum would harm no resource. */
+const harmless: Readonly<Record<string, Cluster['edit']>> = {
+  'has no resources': withResourcesOn(null),
+  'runs resources only on that node': withResourcesOn('node2'),
+  'is disarmed': (report) => ({ ...report, disarm: { mode: 'freeze', phase: 'disarmed' } }),
+};
+
+for (const [situation, edit] of Object.entries(harmless)) {
+  t.test(`fence validate waits for a vote also if the cluster ${situation}`, async (t) => {
+    for (const stallsAt of [null, 'evacuate', 'reset'] as const) {
+      const { control, socket, polledOften } = await serve(t, 'current', 'current');
+      Object.assign(control, { edit, stallsAt, isJoining: stallsAt === null });
+      const ended = withOutput(() => validations.fence(socket)).catch((error: Error) => error);
+      while (!control.isJoining) await sleep(5);
+      await Promise.race([polledOften().then(polledOften), ended]);
+      control.isJoining = false;
+      t.match(await ended, { exitCode: 0 });
+      if (stallsAt === null) t.match(await ended, { stdout: /the quorum needs node2, because node3 is still joining/ });
+      t.same(control.steps, ['evacuate', 'reset', 'return']);
     }
   });
 }
