@@ -223,7 +223,8 @@ function describeNode(command: Extract<Command, { type: `node-${string}` }>, nam
   }
 }
 
-function powerStep({ phase, testedLevel }: Command & { type: 'node-power' }): string {
+function powerStep({ phase, testedLevel, isCancelled }: Command & { type: 'node-power' }): string {
+  if (isCancelled) return 'is no longer being powered off: the validation of its fence devices is cancelled';
   const why = testedLevel === null ? 'so that its resources can start elsewhere' : 'to validate its fence devices';
   if (phase === 'off') return `is being powered off, ${why}`;
   return phase !== 'done' ? 'is being powered on again' : 'is no longer being powered off or on';

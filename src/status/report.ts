@@ -63,6 +63,8 @@ export interface NodeStatus {
   readonly takeoverInMs: number | null;
   /** Its fence devices are powering it off or on; null if not. */
   readonly power: 'off' | 'on' | null;
+  /** The last validation of its devices has no result, because another node or its vote was missing. Absent if not. */
+  readonly isValidationCancelled?: true;
   /** Number of resources that run there or may run there. */
   readonly services: number;
   /** Resources that cannot leave the node although it is being evacuated, each with the reason as a clause. */

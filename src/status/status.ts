@@ -264,6 +264,7 @@ function nodeStatus(input: ReportInput, cluster: ClusterPart, nodeId: number, st
     protocol: heartbeat ? protocolOf(heartbeat) : null,
     takeoverInMs: takeoverIn(input, cluster, nodeId),
     power: record?.power === undefined ? null : record.power.phase === 'off' ? 'off' : 'on',
+    ...(record?.isValidationCancelled && { isValidationCancelled: true }),
     services: services.filter((service) => service.nodeId === nodeId && mayRun(service.state)).length,
     staying: staying.get(nodeId) ?? [],
     empty: heartbeat?.lrm.empty ?? null,

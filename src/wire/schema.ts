@@ -313,6 +313,7 @@ export const commandSchema: z.ZodType<Command> = z.discriminatedUnion('type', [
     phase: z.enum([...powerPhases, 'done']),
     ...power,
     endsMaintenance: z.exactOptional(z.literal(true)),
+    isCancelled: z.exactOptional(z.literal(true)),
   }),
   z.strictObject({ type: z.literal('fence-devices-check') }),
   z.strictObject({
@@ -370,6 +371,7 @@ const nodeRecord = z.strictObject({
   hasFailedReading: z.exactOptional(z.literal(true)),
   vmUuid: z.exactOptional(shortText),
   power: z.exactOptional(z.strictObject({ ...power, phase: z.enum(powerPhases) })),
+  isValidationCancelled: z.exactOptional(z.literal(true)),
   crashes: z.exactOptional(count),
 });
 

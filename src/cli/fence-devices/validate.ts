@@ -74,8 +74,11 @@ async function confirm(names: string, how: string, more = ''): Promise<void> {
   await requireYes(`${names} will be POWER-CYCLED${how}, without a shutdown.${more} Continue?`);
 }
 
-/** A refusal that the status does not explain is final if it is repeated this often. */
+/** A refusal or a cancellation is final if it is repeated this often. */
 const conflictRetries = 2;
+
+type Outcome = 'tested' | 'cancelled';
+const whyCancelled = 'because another node or its vote was missing';
 
 class Validation {
   readonly #name: string;
@@ -100,9 +103,10 @@ class Validation {
     const levels = this.#levels(before);
     refuseUnready(before, this.#name);
     await this.#confirm(before);
-    return this.#drained(levels, async () => {
-      for (const level of levels) await this.#test(level);
+    await this.#drained(async () => {
+      for (const level of levels) await this.#repeated(() => this.#test(level));
     });
+    return this.#results(levels);
   }
 
   /** The other nodes complete the validation, so this returns only if it fails. One run can test only one level. */
@@ -110,18 +114,36 @@ class Validation {
     const before = await this.#client.get('/v1/status');
     const [level = 1, ...later] = this.#levels(before);
     refuseUnready(before, this.#name);
-    return this.#drained([level], async () => {
-      const next =
-        later.length === 0 ? "'holdfast fence list' shows the result" : 'repeat this command for the next level';
+    const next =
+      later.length === 0 ? "'holdfast fence list' shows the result" : 'repeat this command for the next level';
+    const test = async (isEvacuated: boolean): Promise<Outcome> => {
       await this.#say(`this command ends with ${this.#name}: when it is back, ${next}`);
-      await this.#test(level, !this.#nodeIn(before).maintenance);
-    });
+      return this.#test(level, isEvacuated);
+    };
+    // The request ends the maintenance, so each attempt needs its own evacuation.
+    await this.#repeated(() => this.#drained(test));
+    return this.#results([level]);
   }
 
-  /** Runs the tests while the node is empty, and reports on the devices of these levels. */
-  async #drained(levels: readonly number[], test: () => Promise<void>) {
+  async #drained<Result>(test: (isEvacuated: boolean) => Promise<Result>): Promise<Result> {
     const evacuation = this.#evacuation();
-    await whileEmpty(await whenDispensable(evacuation), evacuation, test);
+    this.#hasEndedMaintenance = false;
+    return whileEmpty(await whenDispensable(evacuation), evacuation, test);
+  }
+
+  /** A cancelled test says nothing about the devices, whatever an earlier one has found. @throws HF_CONFLICT */
+  async #repeated(test: () => Promise<Outcome>): Promise<void> {
+    for (let left = conflictRetries; (await test()) === 'cancelled'; left--) {
+      if (left === 0) {
+        const what = `the validation of ${this.#name} was cancelled ${conflictRetries + 1} times, ${whyCancelled}`;
+        throw new HoldfastError('HF_CONFLICT', `${what}: run 'holdfast doctor', fix what it finds, and try again`);
+      }
+      await whenDispensable(this.#evacuation());
+    }
+  }
+
+  /** Reports on the devices of these levels. */
+  async #results(levels: readonly number[]): Promise<FenceDeviceStatus[]> {
     const after = this.#devicesIn(await this.#client.get('/v1/status')).filter(({ level }) => levels.includes(level));
     for (const device of after) await this.#say(verdict(device));
     return after;
@@ -156,15 +178,16 @@ class Validation {
     await confirm(name, '', moved);
   }
 
-  async #test(level: number, endsMaintenance = false): Promise<void> {
+  async #test(level: number, endsMaintenance = false): Promise<Outcome> {
     await this.#request({ level, ...(endsMaintenance && { endsMaintenance }) });
     this.#hasEndedMaintenance = endsMaintenance;
     await this.#say(`${this.#name} is being powered off by its fence devices of level ${level}`);
-    const { power } = await this.#follow((node) => node.power !== 'off');
+    const { power, isValidationCancelled } = await this.#follow((node) => node.power !== 'off');
+    if (isValidationCancelled) await this.#say(`the power-off of ${this.#name} is cancelled, ${whyCancelled}`);
     // A device that does not answer has powered nothing off.
-    if (power === null) return;
-    await this.#say(`${this.#name} is being powered on again: waiting for it to boot`);
-    await this.#follow((node) => node.power === null);
+    else if (power !== null) await this.#say(`${this.#name} is being powered on again: waiting for it to boot`);
+    if (power !== null) await this.#follow((node) => node.power === null);
+    return isValidationCancelled ? 'cancelled' : 'tested';
   }
 
   /**

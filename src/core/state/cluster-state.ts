@@ -113,6 +113,8 @@ export interface NodeRecord {
   readonly vmUuid?: string;
   /** Absent unless fence devices are power-cycling it. */
   readonly power?: PowerCycle;
+  /** Its last power cycle was a validation that ended without a result. Absent if not, and before cluster version 5. */
+  readonly isValidationCancelled?: true;
   /**
    * How often it was lost without a clean shutdown since it was last stable (manager/services/crashes.ts). Absent if
    * never.
@@ -433,9 +435,9 @@ export type SingleCommand =
   | { readonly type: 'fence-devices-check' }
   /**
    * `endsMaintenance` begins the validation of the node on which the request was made, where no command is left to end
-   * it. The node takes no resources before the cycle is over anyway.
+   * it. The node takes no resources before the cycle is over anyway. `isCancelled` ends a validation without a result.
    */
-  | ({ readonly type: 'node-power'; readonly endsMaintenance?: true } & PowerStep)
+  | ({ readonly type: 'node-power'; readonly endsMaintenance?: true; readonly isCancelled?: true } & PowerStep)
   /** The node reported in this view that it runs nothing and will start nothing more in this boot. */
   | { readonly type: 'node-released'; readonly nodeId: number; readonly bootId: string }
   /** The node has armed its watchdog again, after the cluster was disarmed or the watchdog had gone. */

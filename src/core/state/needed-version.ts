@@ -165,6 +165,13 @@ export const resumeSince = 3;
 /** The version that introduced `endsMaintenance` in `node-power`. */
 export const ownValidationSince = 3;
 
+const cancellationNeed: Need = { version: 5, feature: 'the record of a cancelled validation' };
+
+/** True if `node-power` may have `isCancelled`. */
+export function recordsCancellations({ clusterVersion = 0 }: ClusterState): boolean {
+  return clusterVersion >= cancellationNeed.version;
+}
+
 /** The version that introduced the proof `found-off`. */
 export const foundOffSince = 4;
 
@@ -225,6 +232,7 @@ function needsOfFields(command: Command): Need[] {
     case 'batch':
       return [...command.parts.map(needOf), { version: commandsSince.batch, feature: "'holdfast apply'" }];
     case 'node-power':
+      if (command.isCancelled) return [cancellationNeed];
       if (command.endsMaintenance)
         return [{ version: ownValidationSince, feature: 'the validation of this node by itself' }];
       return [{ version: commandsSince[command.type], feature: 'fence devices' }];

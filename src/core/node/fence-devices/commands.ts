@@ -3,7 +3,11 @@
 import type { Command } from '../../state/cluster-state.js';
 import type { FenceDevice, PowerCycle, PowerStep } from '../../state/fence-devices.js';
 
-export function enterPhase(nodeId: number, { bootId, testedLevel }: PowerCycle, phase: PowerStep['phase']): Command {
+export function enterPhase(
+  nodeId: number,
+  { bootId, testedLevel }: PowerCycle,
+  phase: PowerStep['phase'],
+): Command & { type: 'node-power' } {
   return { type: 'node-power', nodeId, bootId, phase, testedLevel };
 }
 

@@ -96,13 +96,17 @@ export function markDevices(state: ClusterState, command: Command & { type: 'fen
 }
 
 export function stepPower(state: ClusterState, command: Command & { type: 'node-power' }): ApplyResult {
-  const { nodeId, bootId, phase, testedLevel, endsMaintenance } = command;
+  const { nodeId, bootId, phase, testedLevel, endsMaintenance, isCancelled } = command;
   const node = state.nodes[nodeId];
   if (node === undefined) return refuse('HF_NOT_FOUND', `there is no node with id ${nodeId}`);
-  const { power, ...rest } = node;
+  const { power, isValidationCancelled, ...rest } = node;
   if (phase !== 'off') {
     if (power?.bootId !== bootId) return refuse('HF_CONFLICT', `${node.name} is not being power-cycled`);
-    state.nodes[nodeId] = phase === 'done' ? rest : { ...rest, power: { bootId, phase, testedLevel } };
+    state.nodes[nodeId] = {
+      ...rest,
+      ...(phase !== 'done' && { power: { bootId, phase, testedLevel } }),
+      ...((isCancelled || isValidationCancelled) && { isValidationCancelled: true }),
+    };
     return done;
   }
   if (power !== undefined) return refuse('HF_BUSY', powerCycleInProgress(node.name));

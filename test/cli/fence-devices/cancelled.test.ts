@@ -1,0 +1,96 @@
+/** A validation that the cluster cancels has no result. The command says so, and tries again. */
+
+import t, { type Test } from 'tap';
+import {
+  type ValidateFenceOptions,
+  validateAllFences,
+  validateFence,
+} from '../../../src/cli/fence-devices/validate.js';
+import { HoldfastError } from '../../../src/core/errors.js';
+import { protocolVersion } from '../../../src/core/versions.js';
+import { recordWithDevices } from '../../../src/sim/fuzz/fence-device-faults.js';
+import type { SimPowerOff } from '../../../src/sim/world/fence-devices/bmcs.js';
+import type { World } from '../../../src/sim/world/world.js';
+import { withOutput } from '../../fixtures/agent/run-holdfast.js';
+import { checkingDrivers } from '../../fixtures/configuration.js';
+import { ServedCluster } from '../../fixtures/sim/served-cluster.js';
+
+type Fault = (world: World) => void;
+
+const fullDisk =
+  (nodeId: number): Fault =>
+  (world) => {
+    const { disk } = world.node(nodeId);
+    disk.full = true;
+    world.after(5_000, () => Object.assign(disk, { full: false }));
+  };
+
+const validateNode2 = (options: ValidateFenceOptions) => validateFence('node2', { ...options, level: 2 });
+
+/** The devices of level 2 are validated, so only a power-off shows that they were tested again. */
+async function start(t: Test, initial = recordWithDevices()) {
+  initial.snapshot.state.clusterVersion = protocolVersion;
+  const shots: string[] = [];
+  const observer = { shot: ({ target }: SimPowerOff) => void shots.push(target) };
+  const cluster = await ServedCluster.start(t, checkingDrivers, 1, { options: { initial, observer } });
+  await cluster.world.runFor(60_000);
+  Object.assign(cluster, { betweenRequestsMs: 1_000, stepMs: 50 });
+  const options = { socket: cluster.path('socket'), json: false, yes: true, timeoutMs: 60_000, lookMs: 5 };
+  const run = (command: (options: ValidateFenceOptions) => Promise<number>) =>
+    cluster.whileTimePasses(withOutput(() => command(options)).catch((error: Error) => error));
+  return { cluster, shots, run };
+}
+
+/** The fault strikes when the power-off is requested, after the checks of the request. */
+function strike({ world }: ServedCluster, fault: Fault, times: number): void {
+  const { agent } = world.node(1);
+  if (agent === null) throw new Error('no agent runs on node1');
+  const request = agent.request.bind(agent);
+  let left = times;
+  agent.request = (command, ...rest) => {
+    if (command.type === 'node-power' && left-- > 0) fault(world);
+    return request(command, ...rest);
+  };
+}
+
+for (const [whose, nodeId] of Object.entries({ 'another node': 3, 'the leader': 1 })) {
+  t.test(`the validation is repeated if ${whose} cannot store the log just before the power-off`, async (t) => {
+    const { cluster, shots, run } = await start(t);
+    strike(cluster, fullDisk(nodeId), 1);
+    const stdout = /is cancelled, because .*being powered off.*node2\/2 is validated/s;
+    t.match(await run(validateNode2), { exitCode: 0, stdout });
+    t.same([...new Set(shots)], ['node2']);
+    t.match(cluster.world.state.nodes[2], { maintenance: false, isValidationCancelled: undefined });
+  });
+}
+
+for (const [when, fault, message] of [
+  ['a vote fails each time', fullDisk(3), /cancelled 3 times/],
+  ["the leader's vote fails each time", fullDisk(1), /cancelled 3 times/],
+  ['the agent of another node dies', (world: World) => world.node(3).killAgent(), /node3 is unreachable/],
+] as const) {
+  t.test(`the validation fails if ${when}, although the device was validated before`, async (t) => {
+    const { cluster, shots, run } = await start(t);
+    strike(cluster, fault, Number.POSITIVE_INFINITY);
+    t.match(await run(validateNode2), { code: 'HF_CONFLICT', message });
+    t.same(shots, []);
+    t.match(cluster.world.state.nodes[2], { maintenance: false, power: undefined, isValidationCancelled: true });
+  });
+}
+
+t.test('a node that validates its own devices is evacuated for each attempt, and returns to service', async (t) => {
+  const initial = recordWithDevices();
+  const { state } = initial.snapshot;
+  const own = state.fenceDevices?.['node1/2'];
+  if (own === undefined) throw new Error('node1 has no device');
+  state.fenceDevices = { [own.id]: { ...own, machine: null } };
+  const { cluster, shots, run } = await start(t, initial);
+  const refusal = () => {
+    throw new HoldfastError('HF_BUSY', 'the third request is refused');
+  };
+  const faults = [fullDisk(3), fullDisk(3), refusal];
+  strike(cluster, (world) => faults.shift()?.(world), faults.length);
+  const ended = await run((options) => validateAllFences(options).catch(() => 1));
+  t.match(ended, { exitCode: 1, stdout: /(node1 is being evacuated.*is cancelled.*){2}evacuated/s });
+  t.same([shots, cluster.world.state.nodes[1]?.maintenance], [[], false]);
+});
