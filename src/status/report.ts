@@ -28,6 +28,8 @@ export interface NodeStatus {
    * longer in corosync's node list.
    */
   readonly state: 'online' | 'maintenance' | 'unknown' | 'released' | 'fence' | 'fenced' | 'gone';
+  /** The boot in which it was last online. Absent if it never was. */
+  readonly bootId?: string;
   /** It votes and stores the log, but runs no resources. Absent if not. */
   readonly isWitness?: true;
   /** It is `fenced`, but has stayed up for its unmanaged guests, and rejoins after a reboot. Absent if not. */
@@ -63,7 +65,7 @@ export interface NodeStatus {
   readonly takeoverInMs: number | null;
   /** Its fence devices are powering it off or on; null if not. */
   readonly power: 'off' | 'on' | null;
-  /** The last validation of its devices has no result, because another node or its vote was missing. Absent if not. */
+  /** The leader has cancelled a validation of its devices, and has begun no power-off of it since. Absent if not. */
   readonly isValidationCancelled?: true;
   /** Number of resources that run there or may run there. */
   readonly services: number;

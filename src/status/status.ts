@@ -245,6 +245,7 @@ function nodeStatus(input: ReportInput, cluster: ClusterPart, nodeId: number, st
     nodeId,
     name: nodeName(cluster.electorate, nodeId),
     state: nodeStateShown(record),
+    ...(record && { bootId: record.bootId }),
     ...(isWitness(cluster, nodeId) && { isWitness: true }),
     ...(votes !== 1 && { votes }),
     ...(awaitsReboot && { awaitsReboot }),

@@ -77,6 +77,9 @@ async function confirm(names: string, how: string, more = ''): Promise<void> {
 /** A refusal or a cancellation is final if it is repeated this often. */
 const conflictRetries = 2;
 
+/** A node whose disk has stalled, or whose agent has restarted, is unreachable until it has joined again. */
+const rejoinMs = 60_000;
+
 type Outcome = 'tested' | 'cancelled';
 const whyCancelled = 'because another node or its vote was missing';
 
@@ -133,13 +136,34 @@ class Validation {
 
   /** A cancelled test says nothing about the devices, whatever an earlier one has found. @throws HF_CONFLICT */
   async #repeated(test: () => Promise<Outcome>): Promise<void> {
+    const before = await this.#client.get('/v1/status');
     for (let left = conflictRetries; (await test()) === 'cancelled'; left--) {
+      await this.#refuseAfterOutage(before);
       if (left === 0) {
         const what = `the validation of ${this.#name} was cancelled ${conflictRetries + 1} times, ${whyCancelled}`;
         throw new HoldfastError('HF_CONFLICT', `${what}: run 'holdfast doctor', fix what it finds, and try again`);
       }
       await whenDispensable(this.#evacuation());
     }
+  }
+
+  /**
+   * A leader that was lost may have sent the power-off before its successor cancelled it. If a node went down, a miswired
+   * device may be the cause, and another attempt would kill that node again. @throws HF_CONFLICT
+   */
+  async #refuseAfterOutage(before: StatusReport): Promise<void> {
+    const wereUp = before.nodes.filter(isUp);
+    const upIn = ({ nodes }: StatusReport, { nodeId }: NodeStatus) =>
+      nodes.filter(isUp).find((node) => node.nodeId === nodeId);
+    const { last } = await polled(
+      { waitMs: rejoinMs, lookMs: this.#options.lookMs },
+      () => this.#client.get('/v1/status'),
+      async (report) => wereUp.every((node) => upIn(report, node)),
+    );
+    const down = wereUp.find((node) => upIn(last, node)?.bootId !== node.bootId);
+    if (down === undefined) return;
+    const remedy = `check that the devices of ${this.#name} control no other node, and try again when all nodes are up`;
+    throw new HoldfastError('HF_CONFLICT', `${down.name} went down, so the validation has no result: ${remedy}`);
   }
 
   /** Reports on the devices of these levels. */

@@ -113,7 +113,7 @@ export interface NodeRecord {
   readonly vmUuid?: string;
   /** Absent unless fence devices are power-cycling it. */
   readonly power?: PowerCycle;
-  /** Its last power cycle was a validation that ended without a result. Absent if not, and before cluster version 5. */
+  /** A validation was cancelled, and no power-off has begun since. Absent if not, and before cluster version 5. */
   readonly isValidationCancelled?: true;
   /**
    * How often it was lost without a clean shutdown since it was last stable (manager/services/crashes.ts). Absent if

@@ -28,11 +28,11 @@ const fullDisk =
 const validateNode2 = (options: ValidateFenceOptions) => validateFence('node2', { ...options, level: 2 });
 
 /** The devices of level 2 are validated, so only a power-off shows that they were tested again. */
-async function start(t: Test, initial = recordWithDevices()) {
+async function start(t: Test, initial = recordWithDevices(), on = 'node1') {
   initial.snapshot.state.clusterVersion = protocolVersion;
   const shots: string[] = [];
   const observer = { shot: ({ target }: SimPowerOff) => void shots.push(target) };
-  const cluster = await ServedCluster.start(t, checkingDrivers, 1, { options: { initial, observer } });
+  const cluster = await ServedCluster.start(t, checkingDrivers, 1, { on, options: { initial, observer } });
   await cluster.world.runFor(60_000);
   Object.assign(cluster, { betweenRequestsMs: 1_000, stepMs: 50 });
   const options = { socket: cluster.path('socket'), json: false, yes: true, timeoutMs: 60_000, lookMs: 5 };
@@ -53,30 +53,38 @@ function strike({ world }: ServedCluster, fault: Fault, times: number): void {
   };
 }
 
-for (const [whose, nodeId] of Object.entries({ 'another node': 3, 'the leader': 1 })) {
-  t.test(`the validation is repeated if ${whose} cannot store the log just before the power-off`, async (t) => {
+const faults: Readonly<Record<string, Fault>> = {
+  'another node cannot store the log': fullDisk(3),
+  'the leader cannot store the log': fullDisk(1),
+  'the agent of another node restarts': (world) => world.node(3).killAgent(20_000),
+};
+
+for (const [when, fault] of Object.entries(faults)) {
+  t.test(`the validation is repeated if ${when} just before the power-off`, async (t) => {
     const { cluster, shots, run } = await start(t);
-    strike(cluster, fullDisk(nodeId), 1);
+    strike(cluster, fault, 1);
     const stdout = /is cancelled, because .*being powered off.*node2\/2 is validated/s;
     t.match(await run(validateNode2), { exitCode: 0, stdout });
     t.same([...new Set(shots)], ['node2']);
     t.match(cluster.world.state.nodes[2], { maintenance: false, isValidationCancelled: undefined });
   });
-}
 
-for (const [when, fault, message] of [
-  ['a vote fails each time', fullDisk(3), /cancelled 3 times/],
-  ["the leader's vote fails each time", fullDisk(1), /cancelled 3 times/],
-  ['the agent of another node dies', (world: World) => world.node(3).killAgent(), /node3 is unreachable/],
-] as const) {
-  t.test(`the validation fails if ${when}, although the device was validated before`, async (t) => {
+  t.test(`the validation fails if ${when} each time, although the device was validated before`, async (t) => {
     const { cluster, shots, run } = await start(t);
     strike(cluster, fault, Number.POSITIVE_INFINITY);
-    t.match(await run(validateNode2), { code: 'HF_CONFLICT', message });
+    t.match(await run(validateNode2), { code: 'HF_CONFLICT', message: /cancelled 3 times/ });
     t.same(shots, []);
     t.match(cluster.world.state.nodes[2], { maintenance: false, power: undefined, isValidationCancelled: true });
   });
 }
+
+t.test('the validation is not repeated if the device has powered off the leader', async (t) => {
+  const { cluster, shots, run } = await start(t, recordWithDevices(), 'node3');
+  cluster.world.bmcs.behave('node2', { switches: 'node1' });
+  t.match(await run(validateNode2), { code: 'HF_CONFLICT', message: /node1 went down.*control no other node/ });
+  t.same(shots, ['node1']);
+  t.ok(cluster.world.node(1).up);
+});
 
 t.test('a node that validates its own devices is evacuated for each attempt, and returns to service', async (t) => {
   const initial = recordWithDevices();

@@ -52,7 +52,7 @@ export function raiseNode(state: ClusterState, command: Command & { type: 'node-
     unprotected: sameBoot && (old?.unprotected ?? false),
     ...(vmUuid !== undefined && { vmUuid }),
     ...(old?.power === undefined ? {} : { power: old.power }),
-    ...(old?.isValidationCancelled && { isValidationCancelled: true }),
+    ...(old?.isValidationCancelled && old.state !== 'gone' && { isValidationCancelled: true }),
     ...(old?.crashes !== undefined && old.state !== 'gone' && { crashes: old.crashes }),
   };
   if (old !== undefined && !sameBoot) forgetFailures(state, nodeId);
