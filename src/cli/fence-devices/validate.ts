@@ -256,7 +256,13 @@ class Validation {
 }
 
 /** Refuses now what the cluster would refuse only after the evacuation. @throws HF_CONFLICT */
-function refuseUnready({ nodes }: StatusReport, name: string): void {
+function refuseUnready({ nodes, disarm }: StatusReport, name: string): void {
+  if (disarm !== null) {
+    throw new HoldfastError(
+      'HF_CONFLICT',
+      `${name} cannot be powered off while the cluster is disarmed: run 'holdfast arm'`,
+    );
+  }
   const missing = nodes.find((node) => node.state !== 'gone' && !isUp(node));
   if (missing !== undefined) {
     throw new HoldfastError('HF_CONFLICT', `${missing.name} is unreachable: bring it back before you validate ${name}`);

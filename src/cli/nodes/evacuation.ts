@@ -58,7 +58,7 @@ export interface Validation {
 function missingVote(report: StatusReport, name: string): string | null {
   const endsQuorum = report.nodes.some((node) => node.name === name && node.quorumLeft === 'none');
   if (!endsQuorum && whyNeeded(report, name) === null) return null;
-  return report.nodes.find(({ voteProblem }) => voteProblem)?.voteProblem?.text ?? null;
+  return report.nodes.find((node) => node.name !== name && node.voteProblem)?.voteProblem?.text ?? null;
 }
 
 /** Returns a test for whether a missing vote may still settle. */

@@ -244,7 +244,6 @@ const withResourcesOn =
 const harmless: Readonly<Record<string, Cluster['edit']>> = {
   'has no resources': withResourcesOn(null),
   'runs resources only on that node': withResourcesOn('node2'),
-  'is disarmed': (report) => ({ ...report, disarm: { mode: 'freeze', phase: 'disarmed' } }),
 };
 
 for (const [situation, edit] of Object.entries(harmless)) {
@@ -262,6 +261,24 @@ for (const [situation, edit] of Object.entries(harmless)) {
     }
   });
 }
+
+t.test('fence validate refuses a disarmed cluster before it evacuates the node', async (t) => {
+  const { control, socket } = await serve(t, 'current', 'current');
+  control.edit = (report) => ({ ...report, disarm: { mode: 'freeze', phase: 'disarmed' } });
+  await t.rejects(validations.fence(socket), { code: 'HF_CONFLICT', message: /run 'holdfast arm'/ });
+  t.same(control.steps, []);
+});
+
+t.test("a validation names the vote that the node replaces, and not the node's own", async (t) => {
+  const { control, socket, polledOften } = await serve(t, 'current', 'current');
+  const joining = (each: NodeStatus) => (each.name === 'node2' ? { ...each, voteProblem: { text: 'its own' } } : each);
+  control.edit = (report) => withResourcesOn(null)({ ...report, nodes: report.nodes.map(joining) });
+  control.isJoining = true;
+  const ended = withOutput(() => validations.fence(socket));
+  await polledOften();
+  control.isJoining = false;
+  t.match(await ended, { stdout: /because node3 is still joining/ });
+});
 
 t.test('fence validate reports a refusal that is repeated', async (t) => {
   const { control, socket } = await serve(t, 'current', 'current');
