@@ -47,6 +47,20 @@ async function restart(reader: Reader, node: number, text: string): Promise<void
   await reader.lab.untilWhole();
 }
 
+/**
+ * Types a single change on node1 after its boot. An emulated node may still leave the view then, because a write takes it
+ * seconds. The command changes nothing and says to try again, which the reader does twice at most.
+ */
+async function changeAfterBoot(reader: Reader, text: string): Promise<void> {
+  for (let left = 2; ; left--) {
+    const { ended, screen } = reader.open(1, text);
+    const code = await ended;
+    if (code === exitCodes.done) return;
+    assert(left > 0 && screen().includes('[HF_NO_QUORUM]'), `'${text}' on node1 ended with ${code}:\n${screen()}`);
+    await reader.lab.untilWhole();
+  }
+}
+
 /** Each node has had this event of QEMU exactly once. */
 function assertOnce(lab: HostLab, event: 'WATCHDOG' | 'STOP'): void {
   for (const node of nodes) assert.equal(lab.events(node, event), 1, `the number of ${event} events of node${node}`);
@@ -80,7 +94,7 @@ async function validateAllWatchdogs(reader: Reader, text: string): Promise<void>
 async function setDisk(reader: Reader, text: string): Promise<void> {
   const [, name] = /disk set \/dev\/disk\/by-id\/(\S+)/.exec(await reader.type(1, 'holdfast disk')) ?? [];
   assert(name !== undefined, "'holdfast disk' does not recommend the LUN");
-  await reader.type(1, text.replace('NAME', name));
+  await changeAfterBoot(reader, text.replace('NAME', name));
 }
 
 async function validateAllFences(reader: Reader, text: string): Promise<void> {
@@ -96,7 +110,7 @@ async function setWebhook(reader: Reader, text: string): Promise<void> {
     `printf 'HTTP/1.0 204 No Content\\r\\n\\r\\n' >/run/answer
     systemd-run socat TCP-LISTEN:${webhookPort},fork 'SYSTEM:head -n 1 >>/run/requests; cat /run/answer; cat >/dev/null'`,
   );
-  await reader.type(1, text);
+  await changeAfterBoot(reader, text);
   await reader.lab.shell(storageServer, 'grep ^POST /run/requests');
 }
 
