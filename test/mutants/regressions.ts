@@ -524,8 +524,8 @@ export const regressions: Readonly<Record<string, Regression>> = {
   'storage-lost-unreported': {
     title: 'a running VM does not fail back to a node that has stopped reporting',
     file: 'src/core/manager/planner/nodes.ts',
-    code: 'report === undefined || isStale || ',
-    replacement: 'report === undefined || ',
+    code: ' && report.staleSupplies === undefined',
+    replacement: '',
   },
   'fault-outlasts-report': {
     title: 'a storage fault lasts until a report clears it, even for a VM that has to leave',
@@ -856,5 +856,11 @@ export const regressions: Readonly<Record<string, Regression>> = {
     file: 'src/core/manager/services/probes.ts',
     code: 'antiAffinities.length === 0',
     replacement: 'antiAffinities.length >= 0',
+  },
+  'failback-without-reports': {
+    title: 'a leader that has no reports yet moves no VM back to a node that has lost its storage',
+    file: 'src/core/manager/planner/nodes.ts',
+    code: ' || (nodeId !== null && !hasChecked(input.loads.get(nodeId)))',
+    replacement: '',
   },
 };

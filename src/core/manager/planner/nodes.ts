@@ -1,5 +1,6 @@
 /** Describes the cluster's nodes to placement: what the log and their reports say about each. */
 
+import type { LastReport } from '../../log/membership.js';
 import { migrationAddressIn } from '../../migration-network.js';
 import { typeOf } from '../../names.js';
 import type { NodeFault, PlacementNode, Replica, Unavailability } from '../../placement/context.js';
@@ -33,8 +34,12 @@ export function placementNodes(
   const isMonitored = [...lastKnown.values()].some(
     ({ supplies }) => supplies !== undefined && supplies.storage.length + supplies.bridges.length > 0,
   );
-  // After a restart of all agents, none reports storage that hangs, but a VM's definition shows that there may be some.
-  const mayNeedCheck = (sid: string): boolean => isMonitored || Boolean(input.state.services[sid]?.definition);
+  // A new leader may have no reports yet, and a restarted agent reports no storage that hangs. So only a complete report of
+  // its own node shows that a resource needs neither storage nor a network.
+  const mayNeedCheck = (sid: string): boolean => {
+    const { nodeId = null, definition } = input.state.services[sid] ?? {};
+    return isMonitored || Boolean(definition) || (nodeId !== null && !hasChecked(input.loads.get(nodeId)));
+  };
   return Object.values(input.state.nodes).map((record) => {
     const { nodeId, name } = record;
     const report = input.loads.get(nodeId);
@@ -42,7 +47,6 @@ export function placementNodes(
     // What cannot be migrated off a node that goes down is recovered like the resources of a failed one.
     const blockers = input.members.get(nodeId)?.lrm.leaving === false ? report?.migrationBlockers : undefined;
     const isStale = report?.staleSupplies !== undefined;
-    const isChecking = report === undefined || isStale || report.supplies?.isLooking === true;
     const concerning = (what: Obstacle['concerns']) =>
       new Map(report?.obstacles.flatMap(({ sid, text, concerns }) => (concerns === what ? [[sid, text]] : [])));
     return {
@@ -64,11 +68,16 @@ export function placementNodes(
       ),
       replicaOf: (sid) => replicaOn(nodeId, sid, input),
       faults: (isStale ? staleFaults(nodeId) : faults.get(nodeId)) ?? [],
-      isUnchecked: (sid) => isChecking && mayNeedCheck(sid),
+      isUnchecked: (sid) => !hasChecked(report) && mayNeedCheck(sid),
       instability: instabilityOf(record),
       unstoppableSid: mayReset ? null : stuckSid,
     };
   });
+}
+
+/** True if the report is current, and covers the storage and networks of all resources. */
+function hasChecked(report: LastReport | undefined): boolean {
+  return report !== undefined && report.staleSupplies === undefined && report.supplies?.isLooking !== true;
 }
 
 /** No VM can migrate to a node that has no address in the migration network. */
