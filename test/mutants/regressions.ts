@@ -863,4 +863,10 @@ export const regressions: Readonly<Record<string, Regression>> = {
     code: ' || (nodeId !== null && !hasChecked(input.loads.get(nodeId)))',
     replacement: '',
   },
+  'failed-stop-awaits-device': {
+    title: 'a resource that its isolated node cannot stop may wait for the quorum device, and then for the reset',
+    file: failover,
+    code: 'unstoppable: this.#unstopped.heldWithin(sid, promisedMs),',
+    replacement: '',
+  },
 };

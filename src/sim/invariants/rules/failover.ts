@@ -94,6 +94,8 @@ export class FailoverChecker {
   readonly #starting: Spans<string>;
   /** The resource is down, and its isolated node has yet to hand it over. */
   readonly #kept: Spans<string>;
+  /** Its stop has failed on an isolated node, whose lease is renewed over the disk while the view awaits the quorum device. */
+  readonly #unstopped: Spans<string>;
   /** The resource is down, and its isolated node is busy with another one that has to be released with it. */
   readonly #late: Spans<string>;
   /** That has not lasted for too long. */
@@ -137,6 +139,7 @@ export class FailoverChecker {
     this.#unprovable = new Spans(world);
     this.#starting = new Spans(world);
     this.#kept = new Spans(world);
+    this.#unstopped = new Spans(world);
     this.#unprobed = new Spans(world);
     this.#late = new Spans(world);
     this.#heldBack = new Spans(world);
@@ -226,6 +229,7 @@ export class FailoverChecker {
       this.#late.note(sid, patienceMs > 0);
       this.#heldBack.note(sid, patienceMs > 0 && !this.#late.hasHeld(sid, patienceMs));
       this.#unasked.note(sid, isDown && this.#awaitsIsolatedNode(service, group));
+      this.#unstopped.note(sid, isDown && this.#awaitsViewForReset(service, group));
       if (this.#down.hasHeld(sid)) this.#checkDown(service, rules());
       else this.#allowances.delete(sid);
       const isDegraded = isWanted && this.#isDegraded(service, group);
@@ -376,11 +380,19 @@ export class FailoverChecker {
       'hypervisor-refuses': owners.some((node) => this.#awaitsHypervisor(node, promisedMs)),
       'isolated-node-unasked': this.#unasked.heldWithin(sid, startMs + probeWaitMs + slotLifeMs),
       'late-hand-over': this.#heldBack.heldWithin(sid, promisedMs),
+      unstoppable: this.#unstopped.heldWithin(sid, promisedMs),
       'broken-owner': owners.some((node) => this.#broken.heldWithin(node.nodeId, promisedMs)),
       'sick-owner':
         (!isOverdue && (owners.some(isSick) || this.#kept.heldWithin(sid, startMs))) ||
         owners.some((node) => this.#hasNoWorker(node, sid)),
     });
+  }
+
+  /** True if only a reset of its isolated node can end it, and no view exists yet that could take over that node's resources. */
+  #awaitsViewForReset({ sid, nodeId }: ServiceRecord, group: Group): boolean {
+    if (nodeId === null || group.includes(nodeId) || !this.#conditions.needsDevice(group)) return false;
+    const isRenewed = this.#conditions.onDisk.hasHeld(nodeId) && this.#world.state.nodes[nodeId]?.state === 'online';
+    return isRenewed && this.#world.node(nodeId).hasFailedToStop(sid);
   }
 
   /** True if it awaits its first start, and an isolated node that is up has not said whether it runs there. */
