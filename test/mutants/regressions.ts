@@ -869,4 +869,10 @@ export const regressions: Readonly<Record<string, Regression>> = {
     code: 'unstoppable: this.#unstopped.heldWithin(sid, promisedMs),',
     replacement: '',
   },
+  'fenced-with-broken-driver': {
+    title: 'a fenced idle node spares its guests if a resource that it cannot probe was last seen stopped',
+    file: 'src/core/node/fenced-boot.ts',
+    code: "lastKnown !== 'stopped'",
+    replacement: 'lastKnown !== undefined',
+  },
 };

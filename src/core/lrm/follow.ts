@@ -137,6 +137,7 @@ function followResource(lrm: Lrm, resource: ServiceRecord, since: readonly Entry
   if (!isMine(lrm, resource)) forgetRun(lrm, known);
   if (known.record === resource) return;
   if (!sameResource(known.record, resource)) {
+    if (known.lastKnown === 'stopped') known.lastKnown = null;
     if (known.operationId === null) addResource(lrm, resource);
     else pollAgain(lrm, known);
     return;

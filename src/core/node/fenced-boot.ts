@@ -1,7 +1,7 @@
 /**
  * What a node does when it learns that its own boot was declared fenced. It starts nothing more in that boot.
  *
- * If it may be running a resource, it resets itself at once: the others may be running that too. If it proves that it runs
+ * If it may be running a resource, it resets itself at once: the others may be running that too. If its probes have found
  * nothing, a reset only serves to make it usable again, which is not worth the unmanaged guests that it would kill. Such a
  * node stays up, keeps voting, and asks for a reboot.
  */
@@ -58,8 +58,11 @@ function nextPhase({ node, cluster }: Turn, isOverdue: boolean): FencedBoot['pha
   // The node waits for no probe of a resource that its watchdog may be guarding, and for one of its own only to spare guests.
   const mayBeRunning = (sid: string): boolean => isCounting(watchdog) || (lrm.mine.has(sid) && guests === undefined);
   if ([...lrm.unknown].some(mayBeRunning)) return 'resetting';
-  if (lrm.unknown.size > 0 || lrm.index < node.log.record.commitIndex) return isOverdue ? 'resetting' : 'probing';
-  return guests === undefined && !isOverdue ? 'probing' : 'awaiting-reboot';
+  const isBehind = lrm.index < node.log.record.commitIndex;
+  if (!isOverdue) return lrm.unknown.size > 0 || isBehind || guests === undefined ? 'probing' : 'awaiting-reboot';
+  // A probe without a result is no evidence against a resource that was last seen stopped.
+  const isUnproved = (sid: string): boolean => lrm.resources.get(sid)?.lastKnown !== 'stopped';
+  return isBehind || [...lrm.unknown].some(isUnproved) ? 'resetting' : 'awaiting-reboot';
 }
 
 function announce({ cluster, effects }: Turn): void {
