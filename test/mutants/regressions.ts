@@ -875,4 +875,10 @@ export const regressions: Readonly<Record<string, Regression>> = {
     code: "lastKnown !== 'stopped'",
     replacement: 'lastKnown !== undefined',
   },
+  'fenced-and-never-probed': {
+    title: 'a fenced node may reset itself if every probe of its new agent has thrown until a moment ago',
+    file: 'src/sim/invariants/rules/resets.ts',
+    code: ' || hasThrown',
+    replacement: '',
+  },
 };

@@ -197,7 +197,7 @@ export class Checker {
   noteMessage(message: Message): void {
     this.#conditions.noteMessage(message);
     this.#decisions.noteMessage(message);
-    this.#resets.checkLeases();
+    this.#resets.checkFencedBoots();
     if (message.type === 'append') for (const { index } of message.entries) this.#sentMs.set(index, this.#world.nowMs);
     if (message.type === 'start-view') this.#epoch = Math.max(this.#epoch, message.epoch);
   }

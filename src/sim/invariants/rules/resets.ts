@@ -31,6 +31,9 @@ const unansweredMs = 120_000;
 /** A failed operation may keep a node from proving that it is idle for this long. */
 const unprovenMs = 300_000;
 
+/** A probe that has thrown is repeated, and answers, within this time. */
+const reprobedMs = 7_000;
+
 export class ResetChecker {
   readonly #world: World;
   readonly #conditions: Conditions;
@@ -42,6 +45,8 @@ export class ResetChecker {
   readonly #fencedIdle = new Set<string>();
   /** The boots that have outlived their fencing by waiting. */
   readonly #outliving = new Set<string>();
+  /** By boot, when its driver last threw while its agent had never got an answer about some resource. */
+  readonly #unprobedMs = new Map<string, number>();
 
   /** @param failedMs when an operation on each resource last went wrong */
   constructor(world: World, conditions: Conditions, verdict: Verdict, failedMs: ReadonlyMap<string, number>) {
@@ -66,12 +71,21 @@ export class ResetChecker {
     if (!Object.values(state.services).some(isUncovered)) this.#needlesslyFenced.add(bootId);
   }
 
+  /** Call this often: a fenced boot soon resets itself. */
+  checkFencedBoots(): void {
+    if (this.#outliving.size === 0) return;
+    this.#checkLeases();
+    for (const { bootId, agent, bugs } of this.#world.nodes) {
+      const resources = bugs.has('driver') ? [...(agent?.node.cluster?.lrm.resources.values() ?? [])] : [];
+      if (resources.some(({ lastKnown }) => lastKnown === null)) this.#unprobedMs.set(bootId, this.#world.nowMs);
+    }
+  }
+
   /**
    * A fenced boot gets no lease, or it could arm its watchdog and act on its old log. Alone with a quorum device, it cannot
-   * know of its fencing, so this holds only while it reaches all other nodes. Call this often: it soon resets itself.
+   * know of its fencing, so this holds only while it reaches all other nodes.
    */
-  checkLeases(): void {
-    if (this.#outliving.size === 0) return;
+  #checkLeases(): void {
     const { nodes, state } = this.#world;
     const { healthy, linked } = this.#conditions;
     for (const { nodeId, name, bootId, agent, clock, longestBoundMs } of nodes) {
@@ -114,10 +128,11 @@ export class ResetChecker {
   }
 
   /** A reset for its fencing alone only makes an idle node usable again, which is not worth its unmanaged guests. */
-  #checkFenced({ node, nodeId, bootId }: Reset): void {
+  #checkFenced({ node, nodeId, bootId, atMs }: Reset): void {
     // After a failed operation or an exception, it may be unable to prove that it is idle.
     const hasFailure = [...this.#failedMs.keys()].some((sid) => this.#hasJustFailed(sid));
-    if (!this.#fencedIdle.has(bootId) || hasFailure || this.#world.node(nodeId).hasBug) return;
+    const hasThrown = atMs - (this.#unprobedMs.get(bootId) ?? Number.NEGATIVE_INFINITY) < reprobedMs;
+    if (!this.#fencedIdle.has(bootId) || hasFailure || hasThrown || this.#world.node(nodeId).hasBug) return;
     this.#verdict.alarm(
       'reset-avoidable',
       `${node} was fenced while it ran nothing, and its reset kills unmanaged guests`,
