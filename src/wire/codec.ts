@@ -348,7 +348,14 @@ const heartbeat = z.object({
   stored: ack.nullable(),
   echoes: z.array(z.object({ nodeId: count, incarnation: shortText, seq: count })).max(maxGroupMembers),
   silences: z
-    .array(z.object({ nodeId: count, silenceMs: count, unheardMs: z.exactOptional(count) }))
+    .array(
+      z.object({
+        nodeId: count,
+        silenceMs: count,
+        acrossRingsMs: z.exactOptional(count),
+        unheardMs: z.exactOptional(count),
+      }),
+    )
     .max(maxGroupMembers),
   lrm: lrmReport,
   resetFor: z.exactOptional(z.array(sid).max(limits.selfResetsKept)),

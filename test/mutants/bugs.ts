@@ -336,15 +336,8 @@ export const bugs: Readonly<Record<string, Bug>> = {
   'takeover-by-one-clock': {
     flaw: 'One member that has waited for the takeover time is enough to declare a node fenced.',
     file: 'src/core/fencing/takeover.ts',
-    code: `
-  return meetsEveryQuorum(
-    electorate,
-    silent.map((report) => report.fromId),
-  );
-`,
-    replacement: `
-  return silent.length > 0;
-`,
+    code: 'meetsEveryQuorum(electorate, silentIds)',
+    replacement: 'silentIds.length > 0',
   },
   'unprotected-forgotten': {
     flaw: 'A node that was disarmed over running resources may be declared fenced by waiting.',

@@ -881,4 +881,10 @@ export const regressions: Readonly<Record<string, Regression>> = {
     code: ' || hasThrown',
     replacement: '',
   },
+  'takeover-across-rings': {
+    title: 'a node that returns does not restart the takeover wait of a quorum that needs no quorum device',
+    file: 'src/core/fencing/takeover.ts',
+    code: ' || isQuorum(electorate, apartIds)',
+    replacement: '',
+  },
 };

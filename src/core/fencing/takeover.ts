@@ -1,10 +1,12 @@
-import { deviceTimeoutMs, type Electorate, meetsEveryQuorum } from '../state/electorate.js';
+import { deviceTimeoutMs, type Electorate, isQuorum, meetsEveryQuorum } from '../state/electorate.js';
 import { takeoverMs } from './budget.js';
 
 /** A member's report of the time since its last grant to a node outside the view, by its own clock. */
 export interface SilenceReport {
   readonly fromId: number;
   readonly silenceMs: number;
+  /** With a quorum device: the silence since the node has left the sender's ring. Older agents do not send it. */
+  readonly acrossRingsMs?: number;
   /** Time since the report arrived. */
   readonly ageMs?: number;
   /** Time since it last heard the node on any path. Older agents do not send it. */
@@ -55,16 +57,24 @@ export function untilTakeoverMs(
   reports: readonly SilenceReport[],
   fenceBoundMs: number,
 ): number | null {
-  const longestFirst = reports.map((report) => report.silenceMs).sort((a, b) => b - a);
+  const longestFirst = reports
+    .flatMap(({ silenceMs, acrossRingsMs = 0 }) => [silenceMs, acrossRingsMs])
+    .sort((a, b) => b - a);
   const reached = longestFirst.find((silenceMs) => areEnoughSilent(electorate, reports, silenceMs));
   return reached === undefined ? null : Math.max(0, neededSilenceMs(electorate, fenceBoundMs) - reached);
 }
 
-/** Do the members that report at least this much silence intersect every possible quorum? */
+/**
+ * Do the members that report at least this much silence intersect every possible quorum?
+ *
+ * With a quorum device, `silenceMs` restarts with every ring, because the lost node may have had the device's vote in
+ * between. That does not matter if the members are a quorum without the device: one of them is then in every ring in
+ * which the lost node could get a lease. So `acrossRingsMs` counts for them, and other nodes may come and go meanwhile.
+ */
 function areEnoughSilent(electorate: Electorate, reports: readonly SilenceReport[], forMs: number): boolean {
-  const silent = reports.filter((report) => report.silenceMs >= forMs && !report.isDisregarded);
-  return meetsEveryQuorum(
-    electorate,
-    silent.map((report) => report.fromId),
-  );
+  const idsOf = (isSilent: (report: SilenceReport) => boolean): number[] =>
+    reports.filter((report) => isSilent(report) && !report.isDisregarded).map((report) => report.fromId);
+  const silentIds = idsOf(({ silenceMs }) => silenceMs >= forMs);
+  const apartIds = idsOf(({ silenceMs, acrossRingsMs = 0 }) => Math.max(silenceMs, acrossRingsMs) >= forMs);
+  return meetsEveryQuorum(electorate, silentIds) || isQuorum(electorate, apartIds);
 }

@@ -33,7 +33,7 @@ export interface QuorumHold {
   readonly confirmed: Map<number, number>;
   /**
    * For each node outside the ring, since when it has been in none of this node's rings while this node has held quorum
-   * without a gap. It cannot have had quorum itself during that time.
+   * without a gap. It may have had the device's vote between two rings: long enough for a lease, but not for a view.
    */
   readonly apartSinceMs: Map<number, number>;
 }

@@ -131,6 +131,19 @@ function silenceTowards({ grants, electorate, replica }: ClusterPart, nodeId: nu
 }
 
 /**
+ * Returns the silence since a node has left this node's ring. An agent that was frozen may have yet to learn of a ring in
+ * which that node has waived its echo. So the silence lies between two heartbeats, which corosync delivers in order: the
+ * last one of that node, which dates its last waiver, and the last one of this node that has come back.
+ */
+function silenceAcrossRings(cluster: ClusterPart, nodeId: number): { acrossRingsMs?: number } {
+  const { grants, electorate, replica, heartbeats } = cluster;
+  const leftMs = replica.hold.apartSinceMs.get(nodeId);
+  if (leftMs === undefined || !hasDevice(electorate)) return {};
+  const sinceMs = Math.max(leftMs, heartbeats.heardMs.get(nodeId) ?? 0);
+  return { acrossRingsMs: silenceMs(grants, nodeId, replica.hold.provedMs, sinceMs) };
+}
+
+/**
  * Returns the lost nodes that the leader may declare fenced once they have been silent for long enough. A node that is
  * proved dead, or that runs nothing, is not waited for, so it may be away for months at no cost to the others. If
  * waiting proves nothing, because it had no watchdog, only its fence devices can prove it dead.
@@ -187,6 +200,7 @@ function heartbeat(node: LocalNode, cluster: ClusterPart, load: NodeReport | nul
       nodeId,
       silenceMs: silenceTowards(cluster, nodeId, nowMs),
       unheardMs: withFenceDevices(node, cluster, nowMs, () => unheardMs(node, cluster, nodeId, nowMs), 0),
+      ...silenceAcrossRings(cluster, nodeId),
     })),
     lrm: lrmReport(node, cluster, nowMs),
     load,

@@ -239,9 +239,14 @@ export interface Heartbeat extends Versioned, Lineage, Activity {
   readonly echoes: readonly { readonly nodeId: number; readonly incarnation: string; readonly seq: number }[];
   /**
    * For each node outside the sender's view, the time since the sender's last grant to it (§2.4), and since the sender
-   * last heard it on any path (§2.7). Older agents do not send the latter.
+   * last heard it on any path (§2.7). fencing/takeover.ts describes the fields.
    */
-  readonly silences: readonly { readonly nodeId: number; readonly silenceMs: number; readonly unheardMs?: number }[];
+  readonly silences: readonly {
+    readonly nodeId: number;
+    readonly silenceMs: number;
+    readonly acrossRingsMs?: number;
+    readonly unheardMs?: number;
+  }[];
   readonly lrm: LrmReport;
   /**
    * The resources for which the sender's node has reset itself within a day, one for each reset. Absent if there are
