@@ -25,6 +25,12 @@ const fullDisk =
     world.after(5_000, () => Object.assign(disk, { full: false }));
   };
 
+/** Waits for the commit. A leader that heard of the agent's end before the request would refuse it, and not cancel it. */
+function restartAgent(world: World): void {
+  if (world.state.nodes[2]?.power === undefined) world.after(1, () => restartAgent(world));
+  else world.node(3).killAgent(20_000);
+}
+
 const validateNode2 = (options: ValidateFenceOptions) => validateFence('node2', { ...options, level: 2 });
 
 /** The devices of level 2 are validated, so only a power-off shows that they were tested again. */
@@ -56,7 +62,7 @@ function strike({ world }: ServedCluster, fault: Fault, times: number): void {
 const faults: Readonly<Record<string, Fault>> = {
   'another node cannot store the log': fullDisk(3),
   'the leader cannot store the log': fullDisk(1),
-  'the agent of another node restarts': (world) => world.node(3).killAgent(20_000),
+  'the agent of another node restarts': restartAgent,
 };
 
 for (const [when, fault] of Object.entries(faults)) {
