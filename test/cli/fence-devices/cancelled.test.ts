@@ -17,11 +17,13 @@ import { ServedCluster } from '../../fixtures/sim/served-cluster.js';
 
 type Fault = (world: World) => void;
 
+/** Node2 stores slowly, so that the news of the full disk always reaches the leader before the commit. */
 const fullDisk =
   (nodeId: number): Fault =>
   (world) => {
     const { disk } = world.node(nodeId);
     disk.full = true;
+    world.node(2).disk.delayMs = 400;
     world.after(5_000, () => Object.assign(disk, { full: false }));
   };
 
