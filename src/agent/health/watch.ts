@@ -264,15 +264,21 @@ export class HealthWatch {
     return JSON.stringify([failing.map((disk) => [disk, users?.get(disk)]), bridges, [...this.#paused]]);
   }
 
-  /** True until every storage and bridge has been probed once. */
+  /** True until every storage and bridge has been probed once, or has turned out not to be monitored. */
   #isProbing(nowMs: number): boolean {
     this.#firstProbeEndMs ??= nowMs + firstProbeMs;
-    if (nowMs >= this.#firstProbeEndMs) return false;
+    const leftMs = this.#firstProbeEndMs - nowMs;
+    if (leftMs <= 0) return false;
+    // A monitor that fails to start gets as long as storage that does not answer.
+    const hasRetried = firstProbeMs - leftMs >= silentAfterMs;
     const { storageWatch, guestNetworks } = this.#ports;
     const [disks, bridges] = [storageWatch?.conditions(), guestNetworks?.conditions()];
     const leftOut = new Set(storageWatch?.leftOut);
     const isDiskKnown = (disk: string): boolean =>
-      disks === undefined || leftOut.has(disk) || isTried(disks.get(disk), nowMs);
+      disks === undefined ||
+      leftOut.has(disk) ||
+      isTried(disks.get(disk), nowMs) ||
+      (hasRetried && lacksMonitor(disks.get(disk)));
     const isBridgeKnown = (name: string): boolean =>
       bridges?.some((each) => each.bridge === name && !this.#networks.hasJustBegun(each, nowMs)) ?? true;
     const isDone =
@@ -388,9 +394,10 @@ export class HealthWatch {
     const isNeeded = (disk: string): boolean =>
       users.get(disk)?.some((sid) => !this.#forbidden.has(sid) && (this.#awaitedMs.get(sid) ?? 0) <= this.#lastMs) ??
       false;
-    for (const [disk, { place, refusal, watchedMs, error }] of conditions) {
+    for (const [disk, condition] of conditions) {
       if (!isNeeded(disk)) continue;
-      if (watchedMs === null && error !== null) {
+      const { place, refusal, error } = condition;
+      if (lacksMonitor(condition)) {
         return problem(
           `the storage ${place} is not monitored on this node (${error})`,
           'install the package qemu-utils',
@@ -433,6 +440,11 @@ function isTried(condition: StorageCondition | undefined, nowMs: number): boolea
   const silentMs = silenceOf(condition, nowMs);
   if (silentMs === null) return isAbsent === true;
   return silentMs >= silentAfterMs || (answeredMs !== null && refusal === undefined);
+}
+
+/** True if the program that reads the storage could not be started, or has ended. */
+function lacksMonitor(condition: StorageCondition | undefined): boolean {
+  return condition?.watchedMs === null && condition.error !== null;
 }
 
 function works(condition: StorageCondition, nowMs: number): boolean {

@@ -158,6 +158,28 @@ t.test('unmonitored storage is reported', async (t) => {
   t.match(problem(), /is not monitored on this node \(qemu-io cannot be run\): install/);
 });
 
+t.test('VMs do not wait for the first probe of storage that cannot be monitored', async (t) => {
+  const unprobed = { place: '/srv/nas', watchedMs: null, answeredMs: null, error: null };
+  /** Returns when a new agent stops reporting that it is still probing. */
+  async function checkedAfterS(condition: StorageCondition): Promise<number> {
+    const { storage, bridges, advance, report } = world();
+    for (const disk of Object.values(supplies).flatMap(({ disks }) => disks)) storage.set(disk, condition);
+    for (const bridge of ['br0', 'br1'])
+      bridges.push({ bridge, exists: true, uplinks: [], heardMs: new Map(), isCarrierOnly: true });
+    for (let nowMs = 0; nowMs < 600_000; nowMs += 5_000) {
+      await advance(nowMs);
+      if (report(nowMs).supplies?.isLooking === undefined) return nowMs / 1_000;
+    }
+    return Number.POSITIVE_INFINITY;
+  }
+  t.equal(await checkedAfterS({ ...unprobed, watchedMs: 0, answeredMs: 0 }), 5, 'it answers');
+  t.equal(await checkedAfterS({ ...unprobed, error: 'connect ENOENT' }), 20, 'holdfast-probe is not running');
+  t.equal(await checkedAfterS({ ...unprobed, error: 'qemu-io cannot be run' }), 20, 'qemu-io is missing');
+  t.equal(await checkedAfterS({ ...unprobed, answeredMs: 0, error: 'connect closed' }), 20, 'the monitor has ended');
+  t.equal(await checkedAfterS({ ...unprobed, watchedMs: 0, refusal: 'permission denied' }), 20, 'it has no access');
+  t.equal(await checkedAfterS(unprobed), 120, 'a monitor that is still starting may yet find a fault');
+});
+
 t.test('a bridge that has lost its uplink is distinguished from a private one', async (t) => {
   const { bridges, advance, report } = world();
   const uplink = (hasCarrier: boolean) => [{ name: 'eth1', hasCarrier, linkUps: 0 }];
