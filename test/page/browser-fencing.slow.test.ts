@@ -26,6 +26,8 @@ t.test('the whole network fails without a heartbeat disk, and with one', async (
   await node(page, 'node3')
     .getByRole('button', { name: /^node3/ })
     .click();
+  // At 10×, the two clicks that save node3 would have three seconds.
+  await button(page, '1×').click();
   await button(page, 'The heartbeat disk fails on node3').click();
   await headline(page, /^The network between the nodes is down\. node3 self-fences in \d+ s$/);
   await button(page, 'The heartbeat disk works on node3').click();
