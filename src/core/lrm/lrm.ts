@@ -38,8 +38,8 @@ export interface Lrm {
   /** Resources that are assigned to this boot of the node, and may run here. */
   readonly mine: Map<string, ServiceRecord>;
   /**
-   * Those of them that may have something to do or to report. The others simply run, and are left alone until the first
-   * of their monitors is due, so that an event costs the same however many there are.
+   * Those of them that may have something to do or to report. The others simply run, and are left alone until their
+   * monitor is due, so that an event costs the same however many there are.
    */
   readonly awake: Set<string>;
   nextRoutine: { readonly standing: Standing; readonly atMs: number } | null;

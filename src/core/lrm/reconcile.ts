@@ -24,7 +24,7 @@ import {
 import { causeOf, failedRequirement, isBlocked, noteReadiness } from './order.js';
 import { admit, type DueOperation } from './queue.js';
 import { backOffAt, finish, giveUp, hasGivenUpStopping } from './request.js';
-import { rightsOf } from './standing.js';
+import { rightsOf, type Standing } from './standing.js';
 import { conditionOf, hasVanished, isActive, isRunning, isStopped, isWarmingUp } from './states.js';
 
 /**
@@ -47,11 +47,7 @@ export function reconcile(lrm: Lrm, permission: Permission, nowMs: number, effec
   const isIsolated = standing === 'isolated';
   const isHurried = isIsolated || isShutDown(state);
   let untilMs = Number.POSITIVE_INFINITY;
-  let routineMs = lrm.nextRoutine?.standing === standing ? lrm.nextRoutine.atMs : 0;
-  if (nowMs >= routineMs || isIsolated) {
-    routineMs = Number.POSITIVE_INFINITY;
-    for (const sid of lrm.mine.keys()) lrm.awake.add(sid);
-  }
+  let routineMs = wakeDue(lrm, standing, nowMs);
   const due: DueOperation[] = [];
   let isAnyBlocked = false;
   let isAnySkipped = false;
@@ -108,6 +104,21 @@ export function reconcile(lrm: Lrm, permission: Permission, nowMs: number, effec
   // The wait for another node also ends when that node leaves the view, or takes too long.
   if (isAnyBlocked) untilMs = Math.min(untilMs, nowMs + blockedGapMs);
   lrm.idle = { standing, untilMs, isHeldBack: isAnyBlocked || isAnySkipped || admitted.length < due.length };
+}
+
+/** Wakes the resources whose monitor is due, or all if the standing is new. Returns when the first of the others is due. */
+function wakeDue({ mine, awake, resources, nextRoutine }: Lrm, standing: Standing, nowMs: number): number {
+  const areAllDue = nextRoutine?.standing !== standing || standing === 'isolated';
+  if (!areAllDue && nowMs < nextRoutine.atMs) return nextRoutine.atMs;
+  let nextMs = Number.POSITIVE_INFINITY;
+  for (const sid of mine.keys()) {
+    const local = resources.get(sid);
+    if (local === undefined || awake.has(sid)) continue;
+    // A back-off may end before the next monitor is due.
+    if (areAllDue || nowMs >= local.nextMonitorMs || local.request.backOff !== null) awake.add(sid);
+    else nextMs = Math.min(nextMs, local.nextMonitorMs);
+  }
+  return Math.max(nextMs, nowMs + monitorGapMs);
 }
 
 function mustCancel(lrm: Lrm, local: LocalResource, resource: ServiceRecord, permission: Permission): boolean {

@@ -158,6 +158,30 @@ t.test('monitoring a healthy resource does not change the report to the leader',
   t.ok(isNew(() => finish('error', 'no memory', 22_300)));
 });
 
+t.test('a monitor that is due leaves the other resources alone, and each keeps its own interval', async (t) => {
+  const lrm = newLrm(1, 'b1');
+  const state = stateWith(true);
+  apply(state, add('ocf:b'), 4);
+  apply(state, serviceState(state, 'ocf:b', 'started', 1), 5);
+  for (const { sid, uid } of Object.values(state.services)) apply(state, { type: 'service-running', sid, uid }, 6);
+  follow(lrm, state, 6);
+  const monitored: string[] = [];
+  const visited = t.capture(lrm.awake, 'add', lrm.awake.add);
+  for (let nowMs = 0; nowMs <= 25_000; nowMs += 1_000) {
+    const effects: Effect[] = [];
+    visited();
+    reconcile(lrm, permission, nowMs, effects);
+    if (nowMs === 10_000) t.strictSame(new Set(visited.args().flat()), new Set(['ocf:a']));
+    for (const { operationId, service } of effects.filter((effect) => effect.type === 'operate')) {
+      const monitorIntervalMs = service.sid === 'ocf:a' ? 10_000 : 23_000;
+      monitored.push(`${service.sid} ${nowMs / 1_000}`);
+      onOutcome(lrm, { operationId, outcome: 'running', detail: '', monitorIntervalMs }, nowMs, []);
+    }
+    reconcile(lrm, permission, nowMs, []);
+  }
+  t.strictSame(monitored, ['ocf:a 0', 'ocf:b 0', 'ocf:a 10', 'ocf:a 20', 'ocf:b 23']);
+});
+
 t.test('a resource is monitored as soon as it has changed, but not more than once a second', async (t) => {
   const { lrm, tick, finish } = world(true);
   tick(0);
