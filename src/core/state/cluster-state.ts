@@ -52,7 +52,10 @@ export interface ClusterState {
 /** Returns a copy that commands can change. Both share the records, which never change. */
 export function copyState(state: ClusterState): ClusterState {
   const { nodes, services, groups, rules, ...others } = state;
-  return { nodes: { ...nodes }, services: { ...services }, groups: { ...groups }, rules: { ...rules }, ...others };
+  // With thousands of resources, a spread takes three times as long.
+  const copied: ClusterState['services'] = {};
+  for (const sid in services) copied[sid] = services[sid] as ServiceRecord;
+  return { nodes: { ...nodes }, services: copied, groups: { ...groups }, rules: { ...rules }, ...others };
 }
 
 /** Where notifications are sent. Null: none of that kind. */
