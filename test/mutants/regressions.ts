@@ -887,4 +887,16 @@ export const regressions: Readonly<Record<string, Regression>> = {
     code: ' || isQuorum(electorate, apartIds)',
     replacement: '',
   },
+  'hand-over-with-short-lease': {
+    title: 'a node with a short lease hands over in time for the grant that an incomplete withdrawal needs',
+    file: 'src/core/node/heartbeat-disk/isolation.ts',
+    code: 'Math.max(answerMs, ',
+    replacement: 'Math.max(0, ',
+  },
+  'hand-over-with-good-links': {
+    title: 'a node that hands over with a short lease uses the disk at every tick, although its links have recovered',
+    file: 'src/core/node/short-lease.ts',
+    code: "if (cluster.isolation.phase !== 'none') return isLeaseShort(cluster, nowMs);",
+    replacement: '',
+  },
 };

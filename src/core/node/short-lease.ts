@@ -27,6 +27,8 @@ export function awaitsEcho(cluster: ClusterPart, nowMs: number): boolean {
 export function reliesOnDisk(node: LocalNode, cluster: ClusterPart, nowMs: number): boolean {
   if (!hasHeartbeatDisk(node)) return false;
   if (doesPeerAwaitAnswer(cluster, nowMs)) return true;
+  // A node that hands over gets its grants only there, however good its links are.
+  if (cluster.isolation.phase !== 'none') return isLeaseShort(cluster, nowMs);
   const hears = (): boolean => hearsQuorum(cluster, nowMs, overdueMs);
   return isLeaseShort(cluster, nowMs) && !withFenceDevices(node, cluster, nowMs, hears, false);
 }

@@ -212,6 +212,11 @@ export const patience = 1 / 3;
  * disk (`isolated=keep`).
  */
 const longPatience = 1 / 2;
+/**
+ * However short the lease, a hand-over begins with this much of it left. It may be late or incomplete, and then needs a
+ * grant: the others read the slot within a second, and four writes at the pace of short-lease.ts carry their answer.
+ */
+const answerMs = 2_500;
 
 /** True if the other nodes have a view without this one, and too little of its lease is left to wait for rejoining. */
 function mustStop(node: LocalNode, cluster: ClusterPart, nowMs: number): boolean {
@@ -226,7 +231,7 @@ function mustStop(node: LocalNode, cluster: ClusterPart, nowMs: number): boolean
   if (isAwaited && node.log.committed.options.isolated === 'keep' && !isHolder(node, cluster, cluster.selfId))
     return true;
   if (!isEnforced(watchdog) && !isAwaited) return false;
-  return lease.deadlineMs - nowMs <= stopsWithLeftMs(node, cluster, others.leaderId, nowMs);
+  return lease.deadlineMs - nowMs <= Math.max(answerMs, stopsWithLeftMs(node, cluster, others.leaderId, nowMs));
 }
 
 /**
