@@ -899,4 +899,10 @@ export const regressions: Readonly<Record<string, Regression>> = {
     code: "if (cluster.isolation.phase !== 'none') return isLeaseShort(cluster, nowMs);",
     replacement: '',
   },
+  'restart-in-device-wait': {
+    title: 'the wait for the quorum device starts over if all agents restart before their view has begun',
+    file: 'src/sim/invariants/rules/decisions.ts',
+    code: ' || isWaitingAgain',
+    replacement: '',
+  },
 };

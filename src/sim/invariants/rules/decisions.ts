@@ -32,6 +32,7 @@ export class DecisionChecker {
   readonly #verdict: Verdict;
   #probesHealthy: boolean;
   #unpluggedMs = Number.NEGATIVE_INFINITY;
+  #committedMs = Number.NEGATIVE_INFINITY;
   #probes: { readonly atMs: number; readonly pleas: Pleas; isAnswered: boolean }[] = [];
 
   constructor(world: World, conditions: Conditions, verdict: Verdict) {
@@ -66,6 +67,7 @@ export class DecisionChecker {
   }
 
   noteCommit(): void {
+    this.#committedMs = this.#world.nowMs;
     const last = this.#probes.at(-1);
     if (last?.isAnswered !== false) return;
     const { nowMs, times, nodes } = this.#world;
@@ -94,7 +96,10 @@ export class DecisionChecker {
     for (const { nodeId } of inRing.slice(-2)) world.request(nodeId, probe).catch(() => undefined);
   }
 
-  /** A view that needs the quorum device begins only when the absent nodes must have lost its vote. A frozen agent is absent too. */
+  /**
+   * A view that needs the quorum device begins only when the absent nodes must have lost its vote. A frozen agent is absent too.
+   * A new agent cannot know whether the vote was lost before it started, so it waits again if that view has not begun.
+   */
   #waitsForDevice(group: Group): boolean {
     const world = this.#world;
     const { frozen } = this.#conditions;
@@ -102,7 +107,9 @@ export class DecisionChecker {
     const hasJustFrozen = world.nodes.some(({ nodeId }) => frozen.hasHeld(nodeId) && !frozen.hasHeld(nodeId, waitMs));
     const rings = group.flatMap((nodeId) => world.node(nodeId).corosync.ring ?? []);
     const formedMs = Math.max(0, ...rings.flatMap(({ freeMs, regatheredMs }) => [freeMs, regatheredMs]));
-    return this.#conditions.needsDevice(group) && (world.nowMs - formedMs < waitMs || hasJustFrozen);
+    const areAllNew = group.every((nodeId) => world.nowMs - world.node(nodeId).agentSinceMs < waitMs);
+    const isWaitingAgain = areAllNew && this.#committedMs < formedMs;
+    return this.#conditions.needsDevice(group) && (world.nowMs - formedMs < waitMs || hasJustFrozen || isWaitingAgain);
   }
 
   #checkProbes(): void {
