@@ -905,4 +905,10 @@ export const regressions: Readonly<Record<string, Regression>> = {
     code: ' || isWaitingAgain',
     replacement: '',
   },
+  'wait-for-delayed-move': {
+    title: 'a wait does not fail on a live migration that its preview has expected to fail',
+    file: 'src/status/verdicts/wait.ts',
+    code: ' || goal.isDelayed',
+    replacement: '',
+  },
 };

@@ -9,11 +9,11 @@ import { isOutdated, isReady } from '../running.js';
 
 /**
  * What a change should achieve for a resource. `requested`: whatever its requested state is. `kept`: the same, for one that
- * the change does not touch. `left`: it runs on another node than `node`.
+ * the change does not touch. `left`: it runs on another node than `node`. If that is delayed, attempts may fail first.
  */
 export type Goal =
   | { readonly kind: 'requested' | 'kept' | 'stopped' | 'removed' }
-  | { readonly kind: 'moved' | 'left'; readonly node: string };
+  | { readonly kind: 'moved' | 'left'; readonly node: string; readonly isDelayed?: true };
 
 export interface Outcome {
   readonly sid: string;
@@ -36,9 +36,12 @@ export interface Expectation {
 export function goalsOf(moves: readonly PreviewedMove[]): Map<string, Goal> {
   const own = moves.filter(({ isPending }) => !isPending);
   return new Map(
-    own.map(({ sid, how, from }): [string, Goal] => {
+    own.map(({ sid, how, from, isDelayed }): [string, Goal] => {
       if (how === 'stop') return [sid, { kind: 'stopped' }];
-      return [sid, from === null ? { kind: 'requested' } : { kind: 'left', node: from }];
+      return [
+        sid,
+        from === null ? { kind: 'requested' } : { kind: 'left', node: from, ...(isDelayed && { isDelayed }) },
+      ];
     }),
   );
 }
@@ -134,7 +137,9 @@ function judge(goal: Goal, { status, service, setback, wasWarmingUp }: Seen): Ju
       ? progressOf(service)
       : ['failed', `is on ${node}, not on ${goal.node}: ${setback.reason}`];
   if (goal.kind === 'left' && node === goal.node && runs)
-    return setback === undefined ? progressOf(service) : ['failed', `has stayed on ${node}: ${setback.reason}`];
+    return setback === undefined || goal.isDelayed
+      ? progressOf(service)
+      : ['failed', `has stayed on ${node}: ${setback.reason}`];
   return ['done', runs ? `is running on ${node}` : 'is stopped'];
 }
 

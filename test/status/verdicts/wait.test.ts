@@ -1,7 +1,8 @@
 import t from 'tap';
+import type { PreviewedMove } from '../../../src/core/explain/forecast.js';
 import type { ServiceStatus, StatusReport } from '../../../src/status/report.js';
 import { Arrivals } from '../../../src/status/verdicts/arrivals.js';
-import { type Goal, Wait } from '../../../src/status/verdicts/wait.js';
+import { type Goal, goalsOf, Wait } from '../../../src/status/verdicts/wait.js';
 import { healthyReport } from '../../fixtures/agent/fake-agent-control.js';
 
 const [web] = healthyReport.services;
@@ -30,6 +31,18 @@ t.test('a wait follows a node that is renamed meanwhile', async (t) => {
   t.equal(resultOf(moved, 'node1', swapped), 'done');
   t.equal(resultOf(moved, 'node2', swapped), 'pending', 'another node has taken the name');
   t.equal(resultOf(left, 'berlin', { node1: 'berlin' }), 'pending', 'it has not left');
+});
+
+t.test('a failed attempt fails a wait only if the preview has not announced the move as delayed', async (t) => {
+  const move = { sid: web.sid, from: 'node1', to: 'node2', how: 'relocate', reason: '' } as const;
+  const detail = { sid: web.sid, reason: 'its move failed', state: 'started', index: 2 };
+  const setback = { number: 1, type: 'service', bootMs: 0, wallMs: 0, level: 'warn', text: '', detail } as const;
+  const resultOf = (previewed: PreviewedMove, now: Partial<ServiceStatus>) =>
+    new Wait({ goals: goalsOf([previewed]), index: 1 }).judge([setback], report(now))[0]?.result;
+  const delayed = { ...move, isDelayed: true } as const;
+  t.equal(resultOf(move, { node: 'node1' }), 'failed');
+  t.equal(resultOf(delayed, { node: 'node1' }), 'pending');
+  t.equal(resultOf(delayed, { node: 'node2' }), 'done');
 });
 
 t.test('a crash fails a wait only if the resource has not been ready yet', async (t) => {
