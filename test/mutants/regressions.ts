@@ -911,4 +911,10 @@ export const regressions: Readonly<Record<string, Regression>> = {
     code: ' || goal.isDelayed',
     replacement: '',
   },
+  'new-vm-and-lost-network': {
+    title: 'a node that has lost a network reports at once that a new VM needs it',
+    file: 'src/agent/health/watch.ts',
+    code: 'if (state !== null && isLost(state)) lost.push(condition.bridge);',
+    replacement: '',
+  },
 };

@@ -99,7 +99,7 @@ export class HealthWatch {
   #advancedMs = Number.NEGATIVE_INFINITY;
   /** The `#outline` of the last report; null before the first one. */
   #reported: string | null = null;
-  #hasFailingDisk = false;
+  #hasFault = false;
   #comparedMs = Number.NEGATIVE_INFINITY;
 
   constructor(ports: HealthPorts) {
@@ -121,7 +121,7 @@ export class HealthWatch {
     if ((storageWatch ?? guestNetworks) === undefined) return;
     if (nowMs - this.#lastMs < gapMs) {
       // A new VM may be sent here at once, unless the others know that it needs what this node has lost.
-      if (this.#hasFailingDisk && !this.#isReading) this.#read(services, nowMs);
+      if (this.#hasFault && !this.#isReading) this.#read(services, nowMs);
       return;
     }
     this.#lastMs = nowMs;
@@ -254,14 +254,21 @@ export class HealthWatch {
     const failing = [...(storageWatch?.conditions() ?? [])].flatMap(([disk, condition]) =>
       works(condition, nowMs) ? [] : disk,
     );
+    const lost: string[] = [];
     const bridges = (guestNetworks?.conditions() ?? []).map((condition) => {
       const state = this.#networks.stateOf(condition, nowMs);
+      if (state !== null && isLost(state)) lost.push(condition.bridge);
       const isDue = state?.device !== undefined && state.downS >= subnetLastingS;
       return state && [condition.bridge, state.downS === 0, state.deafS === 0, isDue];
     });
-    this.#hasFailingDisk = failing.length > 0;
-    const users = this.#hasFailingDisk ? this.#usersBy('disks') : undefined;
-    return JSON.stringify([failing.map((disk) => [disk, users?.get(disk)]), bridges, [...this.#paused]]);
+    this.#hasFault = failing.length + lost.length > 0;
+    const faults = [this.#withUsers('disks', failing), this.#withUsers('bridges', lost)];
+    return JSON.stringify([faults, bridges, [...this.#paused]]);
+  }
+
+  #withUsers(kind: keyof HealthNeeds, names: readonly string[]): unknown[] {
+    const users = names.length > 0 ? this.#usersBy(kind) : undefined;
+    return names.map((name) => [name, users?.get(name)]);
   }
 
   /** True until every storage and bridge has been probed once, or has turned out not to be monitored. */
@@ -353,8 +360,7 @@ export class HealthWatch {
       const { bridge } = condition;
       const { downS, deafS, isSettling } = state;
       const isBad = Math.max(downS, isSettling ? 0 : (deafS ?? 0)) >= lastingS;
-      const isLost = downS > 0 || deafS !== 0;
-      return [{ bridge, ...state, ...this.#usersOf(bridge, isBad, isLost, nowMs, users.get(bridge) ?? []) }];
+      return [{ bridge, ...state, ...this.#usersOf(bridge, isBad, isLost(state), nowMs, users.get(bridge) ?? []) }];
     });
   }
 
@@ -366,16 +372,16 @@ export class HealthWatch {
   #usersOf(
     name: string,
     isBad: boolean,
-    isLost: boolean,
+    isFailing: boolean,
     nowMs: number,
     users: readonly string[],
   ): Pick<StorageHealth, 'sids' | 'isSuspect' | 'isUnused'> {
     if (isBad) this.#badMs.set(name, nowMs);
     const badMs = this.#badMs.get(name);
     const isSuspect = badMs !== undefined && nowMs - badMs < suspectMs;
-    if (!isLost && !isSuspect) return { sids: [] };
+    if (!isFailing && !isSuspect) return { sids: [] };
     const sids = [...new Set(users)];
-    if (!isLost) return { sids, isSuspect: true };
+    if (!isFailing) return { sids, isSuspect: true };
     return sids.every((sid) => this.#forbidden.has(sid)) ? { sids, isUnused: true } : { sids };
   }
 
@@ -459,4 +465,8 @@ function faultsFirst<Item extends StorageHealth | BridgeHealth>(supplies: readon
 
 function sorted(texts: readonly string[]): string[] {
   return [...new Set(texts)].sort(compareText);
+}
+
+function isLost({ downS, deafS }: Pick<BridgeHealth, 'downS' | 'deafS'>): boolean {
+  return downS > 0 || deafS !== 0;
 }
