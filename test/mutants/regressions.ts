@@ -917,4 +917,10 @@ export const regressions: Readonly<Record<string, Regression>> = {
     code: 'if (state !== null && isLost(state)) lost.push(condition.bridge);',
     replacement: '',
   },
+  'bad-link-and-longer-conf': {
+    title: 'the end of a bad link leaves whose corosync.conf lists a node that the others do not know',
+    file: 'src/core/node/pulses.ts',
+    code: ' || listsOthers',
+    replacement: '',
+  },
 };

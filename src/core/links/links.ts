@@ -47,8 +47,8 @@ export interface LinkReport {
    */
   readonly hasLease: boolean;
   /**
-   * Its store is lost, cannot be written or is of another cluster, or its corosync hangs, so its vote helps no view.
-   * Absent if not, and from older agents.
+   * Its store is lost, cannot be written or is of another cluster, or its corosync hangs or lists a node that the log
+   * lacks, so its vote may help no view. Absent if not, and from older agents.
    */
   readonly cannotVote?: true;
   /** Its votes in its own corosync.conf, while its log has other ones. Absent otherwise, and from older agents. */

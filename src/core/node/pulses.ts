@@ -32,7 +32,7 @@ import { sometimes } from '../marks.js';
 import { textsOf } from '../problem.js';
 import { contain } from '../protocol/bugs.js';
 import { type Effect, notice } from '../protocol/effects.js';
-import { nodeName, quorumValue, votesOf } from '../state/electorate.js';
+import { isVoter, nodeName, quorumValue, votesOf } from '../state/electorate.js';
 import { list } from '../text.js';
 import { grantFor, stuckMsOf } from './grants.js';
 import { hearLineage, hearRemoved } from './lineage.js';
@@ -135,7 +135,9 @@ export function linkReports(cluster: ClusterPart, nowMs: number): LinkReport[] {
       mayRestart: lrm.mine.size === 0 || lease.leaseMs >= restartTakesMs(budget.rideThroughMs),
     },
   };
-  if (isHung || !(replica.storing && replica.log.record.valid) || isStranger(cluster, own, nowMs))
+  // Its corosync then needs more votes for a quorum than those of the other nodes do.
+  const listsOthers = otherIds.some((nodeId) => !isVoter(cluster.electorate, nodeId));
+  if (isHung || listsOthers || !(replica.storing && replica.log.record.valid) || isStranger(cluster, own, nowMs))
     own.cannotVote = true;
   if (newVotes !== votesOf(cluster.electorate, [selfId])) own.newVotes = newVotes;
   return presentReports(links, own, nowMs);
