@@ -923,4 +923,10 @@ export const regressions: Readonly<Record<string, Regression>> = {
     code: ' || listsOthers',
     replacement: '',
   },
+  'late-hand-over-of-target': {
+    title: 'a VM whose source is dead does not wait for a target that is late in handing over another one',
+    file: 'src/core/manager/services/services.ts',
+    code: 'isHostDead && isTargetAbsent && ',
+    replacement: 'false && ',
+  },
 };

@@ -466,7 +466,7 @@ export type SingleCommand =
       readonly nodeId: number | null;
       readonly targetId: number | null;
       readonly memo: ServiceMemo;
-      /** The proof for `recovery` if its node is not proved dead: that node's withdrawal covers the resource (§2.6). */
+      /** The proof for `recovery` if its node or the target of its move is not proved dead: that node's withdrawal covers the resource (§2.6). */
       readonly isWithdrawn?: true;
       readonly reason: string;
     }

@@ -97,6 +97,23 @@ t.test('a resource leaves a lost node only after the node was declared fenced', 
   t.equal(state.services['ocf:a']?.bootId, 'b2');
 });
 
+t.test('a withdrawal releases an interrupted move only if its source is proved dead', async (t) => {
+  const state = emptyState();
+  let index = 0;
+  const run = (command: Command) => apply(state, command, ++index);
+  const recovery = (): Command => serviceState(state, 'vm:1', 'recovery', 1);
+  const withdrawn = () => ({ ...recovery(), isWithdrawn: true }) as const;
+  for (const command of [nodeUp(1), nodeUp(2), add('vm:1')]) run(command);
+  t.ok(run(serviceState(state, 'vm:1', 'started', 1)).ok);
+  t.ok(run(serviceState(state, 'vm:1', 'migrate', 1, 2)).ok);
+  for (const nodeId of [1, 2]) run({ type: 'node-state', nodeId, state: 'unknown' });
+  t.ok(run(serviceState(state, 'vm:1', 'fence', 1, 2)).ok);
+  t.notOk(run(withdrawn()).ok, 'one withdrawal does not speak for both nodes');
+  t.ok(run({ type: 'node-fenced', nodeId: 1, bootId: 'b1', proof: 'takeover' }).ok);
+  t.notOk(run(recovery()).ok, 'it may have arrived');
+  t.ok(run(withdrawn()).ok);
+});
+
 t.test('a command that was based on an older state is refused', async (t) => {
   const state = emptyState();
   apply(state, add('ocf:a'), 1);

@@ -72,18 +72,27 @@ function isLost(resource: ServiceRecord, round: Round): boolean {
   );
 }
 
-/**
- * True if its isolated node has stopped it, and what it requires or is kept together with there. The log shows those as
- * running until they are released, so it would start elsewhere without them.
- */
 function isWithdrawn(resource: ServiceRecord, round: Round): boolean {
+  return resource.targetBootId === null && hasWithdrawnFrom(resource, resource.nodeId, resource.bootId, round);
+}
+
+/**
+ * True if this isolated node has stopped the resource, and what it requires or is kept together with there. The log shows
+ * those as running until they are released, so it would start elsewhere without them.
+ */
+function hasWithdrawnFrom(
+  resource: ServiceRecord,
+  nodeId: number | null,
+  bootId: string | null,
+  round: Round,
+): boolean {
   const { input } = round;
-  const withdrawal = input.withdrawn.get(resource.nodeId ?? 0);
-  if (withdrawal?.bootId !== resource.bootId || input.usableVersion < partialReleaseSince) return false;
+  const withdrawal = input.withdrawn.get(nodeId ?? 0);
+  if (withdrawal?.bootId !== bootId || input.usableVersion < partialReleaseSince) return false;
   const isLeftThere = (other: ServiceRecord): boolean =>
-    other.bootId === resource.bootId && mayRun(other.state) && !covers(withdrawal, other);
+    other.bootId === bootId && mayRun(other.state) && !covers(withdrawal, other);
   if ([...round.membersOf(resource), ...allRequirementsOf(round.state, resource)].some(isLeftThere)) return false;
-  return resource.targetBootId === null && covers(withdrawal, resource);
+  return covers(withdrawal, resource);
 }
 
 function fence(resource: ServiceRecord, round: Round): Command {
@@ -388,7 +397,7 @@ function whileFencing(resource: ServiceRecord, round: Round): Command | null {
   return isBack ? resume(resource, `${node.name} came back before it was fenced`) : null;
 }
 
-function recover(resource: ServiceRecord, round: Round): Command {
+function recover(resource: ServiceRecord, round: Round): ReturnType<typeof transition> {
   return transition(resource, 'recovery', `${round.nameOf(resource.nodeId)} was fenced`);
 }
 
@@ -399,6 +408,10 @@ function recover(resource: ServiceRecord, round: Round): Command {
 function whileFencingBoth(resource: ServiceRecord, round: Round, isHostDead: boolean): Command | null {
   const { nodeId, targetId, targetBootId } = resource;
   const isTargetDead = provedDead(round.state, targetId, targetBootId);
+  // The target of a move withdraws only when nothing can arrive any more (node/heartbeat-disk/isolation.ts).
+  const isTargetAbsent = !isTargetDead && round.nodeOf(targetId)?.state !== 'online';
+  if (isHostDead && isTargetAbsent && hasWithdrawnFrom(resource, targetId, targetBootId, round))
+    return { ...recover(resource, round), isWithdrawn: true };
   const onHost = isHostDead ? 'stopped' : round.answerOfHost(resource)?.outcome;
   const onTarget = isTargetDead ? 'stopped' : round.answerOfTarget(resource)?.outcome;
   if (onTarget === 'running' && onHost === 'stopped') {

@@ -123,7 +123,7 @@ function breachOf(state: ClusterState, service: ServiceRecord, command: Move): s
 /**
  * A resource can be recovered when neither its node nor the target of its move can be running it. In `migrate` the node
  * has already answered that the resource has left. In `fence` a target that is online has answered that it never
- * arrived.
+ * arrived, and an isolated one may have withdrawn from it once the source was proved dead.
  */
 function breachOfRecovery(state: ClusterState, service: ServiceRecord, { isWithdrawn }: Move): string | null {
   const { sid, nodeId, bootId, targetId, targetBootId } = service;
@@ -131,7 +131,8 @@ function breachOfRecovery(state: ClusterState, service: ServiceRecord, { isWithd
   const targetAnswers = targetId !== null && state.nodes[targetId]?.state === 'online';
   const hasLeft = service.state === 'migrate' || (isWithdrawn && state.nodes[nodeId ?? 0]?.state !== 'online');
   if (!hasLeft && !provedDead(state, nodeId, bootId)) return `node ${nodeId} is not declared fenced`;
-  return targetDead || (targetAnswers && service.state === 'fence')
+  const hasTargetWithdrawn = isWithdrawn === true && provedDead(state, nodeId, bootId);
+  return targetDead || ((targetAnswers || hasTargetWithdrawn) && service.state === 'fence')
     ? null
     : `${sid} may be running on node ${targetId}`;
 }
