@@ -929,4 +929,10 @@ export const regressions: Readonly<Record<string, Regression>> = {
     code: 'isHostDead && isTargetAbsent && ',
     replacement: 'false && ',
   },
+  'forecast-of-split-set': {
+    title: 'a dry run foresees that a resource returns to the member of its set that cannot follow it',
+    file: 'src/core/explain/forecast.ts',
+    code: ' || this.failedMigrations.size > 0',
+    replacement: '',
+  },
 };

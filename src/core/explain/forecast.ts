@@ -114,12 +114,16 @@ export class Forecast {
     this.hasSettled = false;
   }
 
-  /** Also lets the manager's delays pass. A drain retries a failed migration several times before it restarts the VM. */
+  /**
+   * Also lets the manager's delays pass. It retries a failed migration several times before a drain restarts the VM, or a
+   * split set gathers on another node.
+   */
   *settle(): Generator<undefined, void> {
     const { members } = this.#present;
     const isDraining = nodesToEmpty({ members, state: this.state }).length > 0;
     yield* this.run();
-    for (let left = isDraining ? movesTriedBeforeStop.maintenance + members.size : 1; left > 0; left--) {
+    const retries = isDraining || this.failedMigrations.size > 0;
+    for (let left = retries ? movesTriedBeforeStop.maintenance + members.size : 1; left > 0; left--) {
       if (this.#index.pending.size === 0 && this.#leader.agenda?.awake.size === 0) return;
       this.#waitedMs += longestDelayMs;
       this.#loads = laterLoads(this.#present, this.state);
