@@ -27,7 +27,7 @@ const wholeWithdrawal: Omit<Regression, 'title'> = {
   replacement: "Object.values(state.services).filter((each) => isThere(each) || each.state !== 'ignored');",
   also: {
     file: 'src/core/manager/services/services.ts',
-    code: 'return resource.targetBootId === null && covers(withdrawal, resource);',
+    code: 'return covers(withdrawal, resource);',
     replacement: 'return false;',
   },
 };
@@ -566,8 +566,8 @@ export const regressions: Readonly<Record<string, Regression>> = {
   'new-vm-sent-to-lost-storage': {
     title: 'a VM that was just added is not sent to a node that has long lost its storage',
     file: 'src/agent/health/watch.ts',
-    code: 'this.#hasFailingDisk = failing.length > 0;',
-    replacement: 'this.#hasFailingDisk = false;',
+    code: 'this.#hasFault = failing.length + lost.length > 0;',
+    replacement: 'this.#hasFault = false;',
   },
   'failovers-overtake': {
     title: 'failovers are placed as forecast, in whichever order their probes end',
