@@ -896,7 +896,7 @@ export const regressions: Readonly<Record<string, Regression>> = {
   'hand-over-with-good-links': {
     title: 'a node that hands over with a short lease uses the disk at every tick, although its links have recovered',
     file: 'src/core/node/short-lease.ts',
-    code: "if (cluster.isolation.phase !== 'none') return isLeaseShort(cluster, nowMs);",
+    code: 'if (isIsolated(cluster)) return isLeaseShort(cluster, nowMs);',
     replacement: '',
   },
   'restart-in-device-wait': {

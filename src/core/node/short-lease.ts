@@ -7,6 +7,7 @@ import { isCounting } from '../fencing/watchdog-control.js';
 import { overdueMs } from '../links/links.js';
 import { withFenceDevices } from './fence-devices/contained.js';
 import { hearsQuorum } from './fence-devices/hearing.js';
+import { isIsolated } from './heartbeat-disk/isolation.js';
 import { type ClusterPart, hasHeartbeatDisk, type LocalNode } from './local-node.js';
 
 const shortMs = 10_000;
@@ -28,7 +29,7 @@ export function reliesOnDisk(node: LocalNode, cluster: ClusterPart, nowMs: numbe
   if (!hasHeartbeatDisk(node)) return false;
   if (doesPeerAwaitAnswer(cluster, nowMs)) return true;
   // A node that hands over gets its grants only there, however good its links are.
-  if (cluster.isolation.phase !== 'none') return isLeaseShort(cluster, nowMs);
+  if (isIsolated(cluster)) return isLeaseShort(cluster, nowMs);
   const hears = (): boolean => hearsQuorum(cluster, nowMs, overdueMs);
   return isLeaseShort(cluster, nowMs) && !withFenceDevices(node, cluster, nowMs, hears, false);
 }
