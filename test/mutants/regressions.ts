@@ -935,4 +935,10 @@ export const regressions: Readonly<Record<string, Regression>> = {
     code: ' || this.failedMigrations.size > 0',
     replacement: '',
   },
+  'removed-and-ignored': {
+    title: 'a resource that one batch removes and sets to ignored is left running',
+    file: 'src/sim/invariants/rules/workloads.ts',
+    code: "this.#world.state.services[old.sid]?.requested === 'ignored'",
+    replacement: 'false',
+  },
 };

@@ -119,6 +119,8 @@ export class WorkloadChecker {
       const isLeftAlone = isTracked && (old?.state === 'freeze' || old?.state === 'ignored');
       if (old === undefined || !(old.state === 'started' || isLeftAlone) || old.removing || old.requested === 'ignored')
         continue;
+      // The same batch has told Holdfast to leave it running.
+      if (this.#world.state.services[old.sid]?.requested === 'ignored') continue;
       if (this.#world.state.clusterVersion === undefined || !this.#placed.has(old.sid)) continue;
       // An older log cannot record them.
       const dependants = [...this.#placed.keys()].filter((sid) => before[sid]?.requires.includes(old.sid));
