@@ -941,4 +941,10 @@ export const regressions: Readonly<Record<string, Regression>> = {
     code: "this.#world.state.services[old.sid]?.requested === 'ignored'",
     replacement: 'false',
   },
+  'affinity-without-a-node': {
+    title: 'an affinity stays broken if the only node that its rules allow lacks the memory',
+    file: 'src/sim/fuzz/liveness.ts',
+    code: 'isAllowed(node) && ',
+    replacement: '',
+  },
 };

@@ -222,15 +222,12 @@ function scattered(state: ClusterState, rules: RulesInForce, pleasOf: (sid: stri
                 .includes(each.sid)),
         ),
       );
-    // A strict rule for one of them binds them all. If that leaves no node, no move can satisfy the rules.
+    // A strict rule for one of them binds them all.
     const isAllowed = ({ name }: NodeRecord): boolean =>
       resources.every((sid) => rules.allowed.get(sid)?.every((names) => names.has(name)) ?? true);
-    if (!Object.values(state.nodes).some(isAllowed)) return [];
-    if (
-      places.size <= 1 ||
-      !Object.values(state.nodes).some((node) => !rules.idleIds.includes(node.nodeId) && fitsOn(node))
-    )
-      return [];
+    const couldHostAll = (node: NodeRecord): boolean =>
+      !rules.idleIds.includes(node.nodeId) && isAllowed(node) && fitsOn(node);
+    if (places.size <= 1 || !Object.values(state.nodes).some(couldHostAll)) return [];
     return problem(`rule ${id} keeps ${resources.join(' ')} together, which run on nodes ${[...places].join(', ')}`, {
       ...resources.map(pleasOf).find((pleas) => excuseIn(pleas) !== undefined),
       'move-backs-off': running.some(({ failedMoves }) => failedMoves > 0),
