@@ -947,4 +947,10 @@ export const regressions: Readonly<Record<string, Regression>> = {
     code: 'isAllowed(node) && ',
     replacement: '',
   },
+  'failover-and-lower-reservation': {
+    title: 'a failover gets the memory that is reserved for a dependant of a lower priority',
+    file: 'src/core/manager/planner/planner.ts',
+    code: 'priorityOf(each) < priority',
+    replacement: 'priorityOf(each) < priority && false',
+  },
 };

@@ -271,6 +271,11 @@ export class PlacementContext {
     this.booked.set(sid, nodeId);
   }
 
+  /** Returns the node on which memory is reserved for the resource; null if there is none. */
+  bookedNodeOf(sid: string): number | null {
+    return this.booked.get(sid) ?? null;
+  }
+
   /** Takes a resource whose start is blocked out of the load of the node where it last ran. */
   expectNowhere(sid: string): void {
     this.change(sid, { expectedNodeId: null });

@@ -319,6 +319,22 @@ t.test('a dependant keeps its room while its requirement fails over', async (t) 
   t.equal(hostsOf(world, 'vm:app', 'ct:low'), '2 -');
 });
 
+t.test('a waiting dependant gives up its room only to a higher priority that fits nowhere else', async (t) => {
+  const urgent = onNode1({ ...sized('ct:high', 20), priority: 5 });
+  for (const [others, settings, hosts] of [
+    [full, {}, '- 2'],
+    [full, { stack: 'db' }, '- 2'],
+    [[...full.slice(0, 1), { ...sized('vm:b', 44), nodeId: 3 }], {}, '2 3'],
+  ] as const) {
+    const app = { ...add('vm:app', { requires: ['ocf:db'], memoryMiB: 20_480, ...settings }), nodeId: 2 };
+    const db = onNode1(add('ocf:db', settings));
+    const { world } = await clusterWith([...others, urgent, db, app], {}, 64);
+    world.node(1).powerOff();
+    await world.runFor(120_000);
+    t.equal(hostsOf(world, 'vm:app', 'ct:high'), hosts);
+  }
+});
+
 t.test('explain offers no node whose memory is reserved for a higher priority', async (t) => {
   const app = add('vm:app', { after: ['ocf:db'], memoryMiB: 20_480, priority: 5 });
   const others = [onNode1(sized('vm:big', 50)), ...full, add('ocf:db', { startDelayS: 300 })];

@@ -18,7 +18,7 @@ import { keepsNodeWhileProbed, reprobe } from '../services/probes.js';
 import { arrivalOn, evacuationOf, transition } from '../transitions.js';
 import { backOffLeftMs } from './back-off.js';
 import { type Cause, causes, type Intent, isIntent, queryOf, type Step } from './intents.js';
-import { reserveMemory } from './reservations.js';
+import { overrideReservations, reserveMemory } from './reservations.js';
 import { awaitsOnlyItsTurn, whyStartWaits } from './start-gate.js';
 
 const byUrgency: readonly Urgency[] = ['down', 'requested', 'must-leave', 'should-leave', 'joining', 'optional'];
@@ -54,7 +54,14 @@ export function plan(intents: readonly Intent[], round: Round, packing?: Packing
   });
   // The sort is stable, so equals keep the order in which they were given.
   ranked.sort((a, b) => a.urgency - b.urgency || b.priority - a.priority || a.waits - b.waits || b.size - a.size);
-  for (const { intent } of ranked) round.attempt(intent.resource.sid, () => carryOut(intent, round));
+  const holders = resources.filter(({ sid }) => placement.bookedNodeOf(sid) !== null);
+  for (const { intent, priority } of ranked) {
+    const lower = causes[intent.cause].kind === 'start' ? holders.filter((each) => priorityOf(each) < priority) : [];
+    round.attempt(intent.resource.sid, () => {
+      overrideReservations(intent.resource, lower, round);
+      carryOut(intent, round);
+    });
+  }
 }
 
 /** Returns the node that the planner would select for the intent now. It changes nothing. */

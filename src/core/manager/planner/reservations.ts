@@ -40,6 +40,18 @@ export function reserveMemory(resource: ServiceRecord, round: Round, isItsTurn: 
   if (isItsTurn) placement.expectNowhere(sid);
 }
 
+/**
+ * Cancels the reservations of lower priorities if only they keep the resource down. In their own turn, those reserve what
+ * is left.
+ */
+export function overrideReservations({ sid }: ServiceRecord, lower: readonly ServiceRecord[], round: Round): void {
+  const { placement } = round;
+  if (lower.length === 0 || nodeForStart(placement, sid) !== null) return;
+  const nodeIds = new Map(lower.map((each) => [each.sid, placement.bookedNodeOf(each.sid)]));
+  for (const each of nodeIds.keys()) placement.book(each, null);
+  if (nodeForStart(placement, sid) === null) for (const [each, nodeId] of nodeIds) placement.book(each, nodeId);
+}
+
 /** Makes the reservations that the planner makes before it gets to this resource. */
 export function reserveBefore(resource: ServiceRecord, round: Round): void {
   if (!limitsMemory(round.state) || !seeksNode(resource.state)) return;
