@@ -96,6 +96,8 @@ export class SimCorosync {
   client: CorosyncClient | null = null;
   /** The group members that were last reported to the client. */
   groupView: readonly GroupMember[] = [];
+  /** The nodes that came from another ring. CPG reports them as having left and joined, even if this node has not missed them. */
+  readonly #mergedIds = new Set<number>();
   /** Pid of the client whose join has come back through the ring; null: none. */
   joinedPid: number | null = null;
   outgoing: Item[] = [];
@@ -305,10 +307,11 @@ export class SimCorosync {
     const members = this.ring?.group() ?? [];
     const has = (list: readonly GroupMember[], one: GroupMember): boolean =>
       list.some(({ nodeId, pid }) => nodeId === one.nodeId && pid === one.pid);
-    const left = this.groupView.filter((one) => !has(members, one));
-    const joined = members.filter((one) => !has(this.groupView, one));
+    const kept = this.groupView.filter((one) => has(members, one) && !this.#mergedIds.has(one.nodeId));
+    this.#mergedIds.clear();
+    const left = this.groupView.filter((one) => !has(kept, one));
+    const joined = members.filter((one) => !has(kept, one));
     if (left.length === 0 && joined.length === 0) return;
-    const kept = this.groupView.filter((one) => has(members, one));
     // CPG first reports who has left, in an event of its own.
     if (left.length > 0) this.#report({ type: 'group', members: kept, joined: [], left });
     if (joined.length > 0) this.#report({ type: 'group', members, joined, left: [] });
@@ -316,8 +319,9 @@ export class SimCorosync {
   }
 
   /** Delivers everything that the old ring has ordered, before a new one forms. */
-  leaveRing(): void {
+  leaveRing(nextMembers: readonly SimCorosync[]): void {
     for (const late of this.#late) this.#deliverLate(late);
+    for (const { nodeId, ring } of nextMembers) if (ring !== this.ring) this.#mergedIds.add(nodeId);
   }
 
   /** CPG reports the new ring before it delivers anything in it. The quorum service may do so earlier or later. */

@@ -278,7 +278,7 @@ export class SimNetwork {
       old.whole = false;
     }
     // The new ring starts with the group of the old one, which is known only when everything was delivered.
-    for (const member of members) member.leaveRing();
+    for (const member of members) member.leaveRing(members);
     const freeMs = timeline.nowMs + syncMs;
     const ring = new Ring(++this.#ringSeq * 4, members, freeMs);
     ring.awaitsDevice = members.some(({ conf }) => conf.deviceVotes > 0);
