@@ -526,6 +526,9 @@ export class Agent {
     this.dispatch(event);
     // The first heartbeat in a view should carry the load, because the manager may place resources right after it.
     if (event.type === 'configuration') this.#publish(() => this.#reporter.periodic());
+    // If most agents are new to this one, it is this node that was away.
+    if (event.type === 'group' && event.joined.length * 2 >= event.members.length)
+      this.#publish(() => this.#reporter.afterRejoin());
   }
 
   /** The slots of voters are read even if corosync.conf no longer lists them (core/node/heartbeat-disk/exchange.ts). */

@@ -203,6 +203,14 @@ export class NodeReporter {
     return last === null || !this.#health.hasChanged(nowMs) ? null : { ...last, ...this.#health.report(nowMs) };
   }
 
+  /** Returns the last report with the current health of storage and networks, which have to be checked again. */
+  afterRejoin(): NodeReport | null {
+    const last = this.#node.cluster?.heartbeats.report ?? null;
+    const nowMs = this.#ports.clock.bootMs();
+    this.#health.noteRejoin(nowMs);
+    return last?.supplies === undefined ? null : { ...last, ...this.#health.report(nowMs) };
+  }
+
   /**
    * Returns null if there are no figures to report yet. A failure must not hold back the rest of the report, so the
    * last figures are repeated then. They keep their `sinceIndex`, which shows the manager that they are stale.

@@ -953,4 +953,10 @@ export const regressions: Readonly<Record<string, Regression>> = {
     code: 'priorityOf(each) < priority',
     replacement: 'priorityOf(each) < priority && false',
   },
+  'failback-after-pause': {
+    title: 'nothing fails back to a node that has resumed from a pause before it has checked its storage again',
+    file: 'src/agent/health/watch.ts',
+    code: 'this.#isRechecking(nowMs) || ',
+    replacement: '',
+  },
 };

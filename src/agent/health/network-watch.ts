@@ -65,6 +65,12 @@ export class NetworkWatch {
     return nowMs - (this.#histories.get(bridge)?.listeningSinceMs ?? nowMs) < listenMs;
   }
 
+  /** True if the last beacon came before that time, but not long enough ago for the silence to be reported. */
+  isUnheardSince(condition: BridgeCondition, sinceMs: number, nowMs: number): boolean {
+    const heardMs = lastHeardMs(condition);
+    return heardMs !== null && heardMs < sinceMs && nowMs - heardMs < silentAfterMs;
+  }
+
   /** Returns null if there is nothing to report. */
   stateOf(condition: BridgeCondition, nowMs: number): NetworkState | null {
     const history = this.#histories.get(condition.bridge);

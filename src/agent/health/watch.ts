@@ -12,7 +12,7 @@ import { type Problem, problem } from '../../core/problem.js';
 import type { BridgeHealth, HealthReport, StorageHealth } from '../../core/protocol/messages.js';
 import { type ClusterState, limits, type ServiceRecord } from '../../core/state/cluster-state.js';
 import { wholeSeconds } from '../../core/text.js';
-import type { BeaconIdentity, GuestNetworks } from '../../ports/guest-networks.js';
+import type { BeaconIdentity, BridgeCondition, GuestNetworks } from '../../ports/guest-networks.js';
 import type { HealthNeeds, OperationResult, ResourceDriver } from '../../ports/resource-driver.js';
 import type { StorageCondition, StorageWatch } from '../../ports/storage-watch.js';
 import { storageLimits } from '../../wire/codec.js';
@@ -94,6 +94,7 @@ export class HealthWatch {
   #watchesAll = false;
   /** When the first probe ends, or ended. Null before the first report. */
   #firstProbeEndMs: number | null = null;
+  #rejoinedMs = Number.NEGATIVE_INFINITY;
   #lastMs = Number.NEGATIVE_INFINITY;
   /** When `advance` last got to its end. */
   #advancedMs = Number.NEGATIVE_INFINITY;
@@ -222,6 +223,11 @@ export class HealthWatch {
     else if (outcome === 'running') this.#gone.delete(sid);
   }
 
+  /** The node may have been paused, with its clock: what worked a second ago by that clock may have failed long since. */
+  noteRejoin(nowMs: number): void {
+    this.#rejoinedMs = nowMs;
+  }
+
   /** Returns the health part of the load report. */
   report(nowMs: number): { readonly supplies?: HealthReport } {
     const { storageWatch, guestNetworks } = this.#ports;
@@ -232,7 +238,7 @@ export class HealthWatch {
     const [halted, paused] = [this.#pausedBy('storage'), this.#pausedBy('other')];
     const pauses = { ...(halted.length > 0 && { halted }), ...(paused.length > 0 && { paused }) };
     // While `advance` keeps throwing, the storage and networks of new definitions are missing from the report.
-    const isLooking = this.#isProbing(nowMs) || nowMs - this.#advancedMs > 3 * gapMs;
+    const isLooking = this.#isProbing(nowMs) || this.#isRechecking(nowMs) || nowMs - this.#advancedMs > 3 * gapMs;
     return { supplies: { storage, bridges, ...pauses, ...(isLooking && { isLooking: true }) } };
   }
 
@@ -263,7 +269,7 @@ export class HealthWatch {
     });
     this.#hasFault = failing.length + lost.length > 0;
     const faults = [this.#withUsers('disks', failing), this.#withUsers('bridges', lost)];
-    return JSON.stringify([faults, bridges, [...this.#paused]]);
+    return JSON.stringify([faults, bridges, [...this.#paused], this.#isRechecking(nowMs)]);
   }
 
   #withUsers(kind: keyof HealthNeeds, names: readonly string[]): unknown[] {
@@ -292,6 +298,19 @@ export class HealthWatch {
       this.#watchesAll && this.#needed('disks').every(isDiskKnown) && this.#needed('bridges').every(isBridgeKnown);
     if (isDone) this.#firstProbeEndMs = nowMs;
     return !isDone;
+  }
+
+  /** True while a storage or a network counts as healthy only because it was so before this node rejoined. */
+  #isRechecking(nowMs: number): boolean {
+    if (nowMs - this.#rejoinedMs >= silentAfterMs) return false;
+    const { storageWatch, guestNetworks } = this.#ports;
+    const isOld = (disk: StorageCondition): boolean => works(disk, nowMs) && (disk.answeredMs ?? 0) < this.#rejoinedMs;
+    const isUnheard = (bridge: BridgeCondition): boolean =>
+      this.#networks.isUnheardSince(bridge, this.#rejoinedMs, nowMs);
+    return (
+      [...(storageWatch?.conditions().values() ?? [])].some(isOld) ||
+      (guestNetworks?.conditions() ?? []).some(isUnheard)
+    );
   }
 
   #pausedBy(reason: Pause): string[] {

@@ -136,10 +136,16 @@ export class SimHealth {
 
   storageWatch({ nodeId, clock }: Viewer): StorageWatch {
     const beganMs = clock.bootMs();
+    /** The clock of a paused node stands still, so its agent cannot date a fault further back than its last good read. */
+    const goodMs = new Map<StorageName, number>();
     const condition = (place: StorageName): StorageCondition => {
       const { state, badSinceMs } = this.storage(nodeId, place);
       const nowMs = clock.bootMs();
-      const lastMs = badSinceMs === null ? nowMs : nowMs - (this.#timeline.nowMs - badSinceMs);
+      if (badSinceMs === null) goodMs.set(place, nowMs);
+      const lastMs = Math.max(
+        nowMs - (this.#timeline.nowMs - (badSinceMs ?? this.#timeline.nowMs)),
+        goodMs.get(place) ?? -1,
+      );
       // There were no reads before this agent started.
       const answeredMs = lastMs < beganMs ? null : lastMs;
       return { place, answeredMs, watchedMs: beganMs, error: state === 'fails' ? 'EIO' : null };

@@ -180,6 +180,33 @@ t.test('VMs do not wait for the first probe of storage that cannot be monitored'
   t.equal(await checkedAfterS(unprobed), 120, 'a monitor that is still starting may yet find a fault');
 });
 
+t.test('after a rejoin, storage and networks are unchecked until they have answered or count as faulty', async (t) => {
+  async function checkedAfterS(diskMs: number, beaconMs: number): Promise<number> {
+    const { watch, storage, bridges, advance, report } = world();
+    const answer = (answeredMs: number, heardMs: number): void => {
+      storage.set('/dev/vg/c', { place: 'vg', watchedMs: 0, answeredMs, error: null });
+      const uplinks = [{ name: 'eth1', hasCarrier: true, linkUps: 0 }];
+      bridges[0] = { bridge: 'br0', exists: true, uplinks, heardMs: new Map([[2, heardMs]]) };
+    };
+    report(0);
+    answer(199_000, 199_000);
+    await advance(200_000);
+    t.equal(report(200_000).supplies?.isLooking, undefined);
+    watch.noteRejoin(200_000);
+    t.equal(report(200_000).supplies?.isLooking, true);
+    for (let afterMs = 1_000; afterMs < 60_000; afterMs += 1_000) {
+      const nowMs = 200_000 + afterMs;
+      answer(afterMs >= diskMs ? nowMs : 199_000, afterMs >= beaconMs ? nowMs : 199_000);
+      await advance(nowMs);
+      if (watch.hasChanged(nowMs) && report(nowMs).supplies?.isLooking === undefined) return afterMs / 1_000;
+    }
+    return Number.POSITIVE_INFINITY;
+  }
+  t.equal(await checkedAfterS(7_000, 1_000), 7, 'both answer');
+  t.equal(await checkedAfterS(Number.POSITIVE_INFINITY, 1_000), 19, 'the storage hangs');
+  t.equal(await checkedAfterS(1_000, Number.POSITIVE_INFINITY), 4, 'the switch forwards nothing');
+});
+
 t.test('a bridge that has lost its uplink is distinguished from a private one', async (t) => {
   const { bridges, advance, report } = world();
   const uplink = (hasCarrier: boolean) => [{ name: 'eth1', hasCarrier, linkUps: 0 }];
