@@ -959,4 +959,10 @@ export const regressions: Readonly<Record<string, Regression>> = {
     code: 'this.#isRechecking(nowMs) || ',
     replacement: '',
   },
+  'released-source-of-move': {
+    title: 'the source of a migration is not reset after its hand-over, while the VM waits for the isolated target',
+    file: 'src/core/node/heartbeat-disk/grants.ts',
+    code: ' || node.log.committed.nodes[nodeId]?.releasedBootId === pulse.bootId',
+    replacement: '',
+  },
 };

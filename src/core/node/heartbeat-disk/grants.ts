@@ -13,7 +13,10 @@ import { isHolder } from '../members.js';
  * then, because no failover depends on the silence of this boot.
  */
 export function isReleasedArmed(node: LocalNode, cluster: ClusterPart, nodeId: number): boolean {
-  return cluster.disk.slots.get(nodeId)?.pulse.withdrawn?.isArmed === true && !isHolder(node, cluster, nodeId);
+  const pulse = cluster.disk.slots.get(nodeId)?.pulse;
+  if (pulse?.withdrawn?.isArmed !== true) return false;
+  // The log still lists the released source of a migration while it waits for the target.
+  return !isHolder(node, cluster, nodeId) || node.log.committed.nodes[nodeId]?.releasedBootId === pulse.bootId;
 }
 
 /** True if the node's slot says that it needs more time for its hand-over. */
