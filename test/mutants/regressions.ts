@@ -965,4 +965,10 @@ export const regressions: Readonly<Record<string, Regression>> = {
     code: ' || node.log.committed.nodes[nodeId]?.releasedBootId === pulse.bootId',
     replacement: '',
   },
+  'unable-probe-and-stale-log': {
+    title: 'a restarted agent does not withdraw from a VM that it cannot probe, and whose arrival its log lacks',
+    file: 'src/core/lrm/outcome.ts',
+    code: 'outcome.operationId < lrm.firstInformedId',
+    replacement: 'false',
+  },
 };

@@ -25,6 +25,11 @@ export interface Lrm {
   /** Every managed resource of the cluster, by id: any of them may be running on this node, wherever it is assigned. */
   readonly resources: Map<string, LocalResource>;
   nextOperationId: number;
+  /**
+   * The first operation that began after this agent had caught up. Before that, its log may lack a resource that an earlier
+   * agent was given.
+   */
+  firstInformedId: number;
   /** Operations in progress, by id. */
   readonly operations: Map<number, { readonly sid: string; readonly operation: Operation }>;
   /** The committed state that this node follows; null until there is one. */
@@ -125,6 +130,7 @@ export function newLrm(selfId: number, bootId: string): Lrm {
     isWitness: false,
     resources: new Map(),
     nextOperationId: 1,
+    firstInformedId: Number.POSITIVE_INFINITY,
     operations: new Map(),
     state: null,
     index: 0,
@@ -276,6 +282,26 @@ export function pollAgain(lrm: Lrm, local: LocalResource): void {
 export function probeAll(lrm: Lrm): void {
   for (const local of lrm.resources.values()) if (isStopped(local)) pollAgain(lrm, local);
   noteChange(lrm);
+}
+
+/** Like `probeAll`, but a probe that is in progress does not count either: a VM may have arrived since it began. */
+export function probeForArrivals(lrm: Lrm): void {
+  for (const { sid, operation } of lrm.operations.values()) {
+    const local = lrm.resources.get(sid);
+    if (local !== undefined && operation === 'monitor' && lrm.unknown.has(sid)) pollAgain(lrm, local);
+  }
+  probeAll(lrm);
+}
+
+/** The log now names everything that this boot may run, so it can stand in for a probe that this node is unable to run. */
+export function trustLog(lrm: Lrm): void {
+  lrm.firstInformedId = lrm.nextOperationId;
+  for (const sid of lrm.unknown) {
+    const request = lrm.resources.get(sid)?.request;
+    if (request?.backOff?.cause === 'no-answer') request.backOff = null;
+    wake(lrm, sid);
+  }
+  noteChange(lrm, false);
 }
 
 /** Probes the resources of the other nodes again. */

@@ -129,6 +129,8 @@ function interpret(result: Result): void {
   else if (operation === 'start' && outcome.outcome === 'unclear' && outcome.waitMs !== undefined)
     awaitStorage(result, outcome.waitMs, wasWaiting);
   else if (saysNothing(result)) holdUp(result);
+  else if (outcome.outcome === 'unable' && operation === 'monitor' && outcome.operationId < lrm.firstInformedId)
+    awaitLog(result);
   else {
     request.inconclusive = null;
     if (isVanishing(result) && resource?.state === 'started') afterVanishing(result);
@@ -226,6 +228,11 @@ function saysNothing({ lrm, local, operation, outcome: { outcome } }: Result): b
   if (outcome !== 'unable' || operation === 'start' || operation === 'migrate') return false;
   const isFirstProbe = operation === 'monitor' && conditionOf(local) === 'unknown';
   return !isFirstProbe || local.lastKnown === 'running' || local.lastKnown === 'broken' || mayBeHere(lrm, local.record);
+}
+
+/** A log that may be stale is no such evidence, so the resource stays unknown until `trustLog`. */
+function awaitLog(result: Result): void {
+  if (result.lrm.firstInformedId > result.lrm.nextOperationId) backOff(result, 'no-answer', heldUpRetryMs);
 }
 
 /** Nothing changes, and the operation is retried. The manager's request fails if that takes too long. */

@@ -8,7 +8,7 @@ import { committedAfter } from '../log/log.js';
 import { electorateOf, hasCaughtUp } from '../log/replica.js';
 import { handleDuplicates, hearOfDuplicates, type PeerReport } from '../lrm/duplicates.js';
 import { follow } from '../lrm/follow.js';
-import { forgetRuns, notePausedOnError, type Permission, probeForeign } from '../lrm/lrm.js';
+import { forgetRuns, notePausedOnError, type Permission, probeForeign, trustLog } from '../lrm/lrm.js';
 import { reconcile } from '../lrm/reconcile.js';
 import { allStopped, needsProtection } from '../lrm/report.js';
 import { sometimes } from '../marks.js';
@@ -103,6 +103,7 @@ export function act(turn: Turn): void {
   probeAfterAbsence(turn);
   const caughtUp = hasCaughtUp(replica) && !mayBeReset(cluster);
   if (caughtUp) {
+    if (!acting.hasKnownAll) trustLog(lrm);
     acting.hasKnownAll = true;
     acting.knownAllSinceMs ??= nowMs;
   }

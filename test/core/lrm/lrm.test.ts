@@ -2,7 +2,7 @@ import t from 'tap';
 import { handleDuplicates } from '../../../src/core/lrm/duplicates.js';
 import { follow } from '../../../src/core/lrm/follow.js';
 import type { LocalResource } from '../../../src/core/lrm/local-resource.js';
-import { type Lrm, newLrm, observe, type Permission } from '../../../src/core/lrm/lrm.js';
+import { type Lrm, newLrm, observe, type Permission, probeForArrivals, trustLog } from '../../../src/core/lrm/lrm.js';
 import { type OperationOutcome, onChanged, onOutcome } from '../../../src/core/lrm/outcome.js';
 import { reconcile } from '../../../src/core/lrm/reconcile.js';
 import {
@@ -61,6 +61,36 @@ function world(assigned: boolean) {
     onOutcome(lrm, { operationId: lrm.nextOperationId - 1, outcome, detail, monitorIntervalMs: 10_000 }, nowMs, []);
   return { lrm, state, tick, finish };
 }
+
+t.test('the log stands in for a probe that cannot run only once the agent has caught up', async (t) => {
+  const { lrm, tick, finish } = world(false);
+  tick(0);
+  finish('unable', 'its agent is not installed', 100);
+  t.strictSame([tick(200), lrm.unknown.size], [[], 1]);
+  t.strictSame(tick(5_100), ['monitor']);
+  trustLog(lrm);
+  finish('unable', 'its agent is not installed', 5_200);
+  t.strictSame([tick(5_200), lrm.unknown.size], [['monitor'], 1], 'that probe began with the stale log');
+  finish('unable', 'its agent is not installed', 5_300);
+  t.equal(lrm.unknown.size, 0);
+});
+
+t.test('an agent that has caught up repeats such a probe at once', async (t) => {
+  const { lrm, tick, finish } = world(false);
+  tick(0);
+  finish('unable', 'its agent is not installed', 100);
+  tick(200);
+  trustLog(lrm);
+  t.strictSame(tick(300), ['monitor']);
+});
+
+t.test('a probe that began before the last migration ended does not prove that no VM has arrived', async (t) => {
+  const { lrm, tick, finish } = world(false);
+  tick(0);
+  probeForArrivals(lrm);
+  finish('stopped', '', 100);
+  t.strictSame([lrm.unknown.size, tick(200)], [1, ['monitor']]);
+});
 
 t.test('a resource is left alone while its condition cannot be determined', async (t) => {
   const { lrm, tick, finish } = world(true);

@@ -23,7 +23,7 @@ import { type BadLink, badLinks, overdueMs } from '../../links/links.js';
 import { forcedIndexOf } from '../../log/log.js';
 import { hasCaughtUp } from '../../log/replica.js';
 import { cannotStop } from '../../lrm/local-resource.js';
-import { type Lrm, mayBeHere, probeAll } from '../../lrm/lrm.js';
+import { type Lrm, mayBeHere, probeAll, probeForArrivals } from '../../lrm/lrm.js';
 import { allStopped, isSomethingRunning } from '../../lrm/report.js';
 import { isUnanswered } from '../../lrm/request.js';
 import { sometimes } from '../../marks.js';
@@ -111,7 +111,7 @@ export function considerIsolation({ node, cluster, nowMs, effects }: Turn): void
     const mayBeTarget = lrm.incoming.length > 0 || !cluster.acting.hasKnownAll;
     if (!isolation.areMovesOver && mayBeTarget && isolation.others?.mayArrive === false) {
       isolation.areMovesOver = true;
-      probeAll(lrm);
+      probeForArrivals(lrm);
     }
     if (!hasStoppedAll(node, cluster)) {
       // The others need time to answer before the stops are forced, which may fail too.
