@@ -971,4 +971,10 @@ export const regressions: Readonly<Record<string, Regression>> = {
     code: 'outcome.operationId < lrm.firstInformedId',
     replacement: 'false',
   },
+  'isolated-and-view-lost': {
+    title: 'an isolated node gets leases as soon as too few agents are left for a view to which it could hand over',
+    file: 'src/core/node/heartbeat-disk/grants.ts',
+    code: 'lacksMember || ',
+    replacement: '',
+  },
 };

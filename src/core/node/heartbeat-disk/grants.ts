@@ -25,9 +25,11 @@ export function asksForTime({ disk }: ClusterPart, nodeId: number): boolean {
 }
 
 /** While this node sees no view that can commit, a node outside cannot hand over, so its lease must not expire. */
-export function isStalled({ replica, progress, lease }: ClusterPart): boolean {
+export function isStalled({ replica, progress, lease, peers }: ClusterPart): boolean {
   const isChanging = replica.view?.epoch !== replica.log.record.enteredEpoch;
-  return isChanging || !hasCaughtUp(replica) || progress.stalledMs > slowRenewalMs(lease);
+  // If too few agents are left for the next view, this one lingers without a leader.
+  const lacksMember = replica.view?.members.some(({ nodeId }) => !peers.has(nodeId)) === true;
+  return isChanging || lacksMember || !hasCaughtUp(replica) || progress.stalledMs > slowRenewalMs(lease);
 }
 
 /**
