@@ -7,7 +7,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { HoldfastError } from '../../core/errors.js';
 import { list } from '../../core/text.js';
 import { type ConfNode, portOf, withVersion } from '../../host/corosync/conf.js';
-import { linkSteps, linksIn, stepBetween } from '../../host/corosync/edits.js';
+import { linkSteps, linksIn, stepBetween, withoutPacing, withPacing } from '../../host/corosync/edits.js';
 import type { MemberState } from '../../host/corosync/member.js';
 import { decodeToken, type Installation } from '../../host/corosync/setup.js';
 import { parseSections } from '../../host/corosync/syntax.js';
@@ -103,8 +103,12 @@ export class Rollout {
 
   /** Gives all nodes this node's files, unless they have and use them. Returns whether that has changed anything. */
   async equalize(ended?: AbortSignal): Promise<boolean> {
-    const files = this.#loaded;
+    const { conf, key } = this.#loaded;
+    const files = { key, conf: withoutPacing(conf) };
     if (this.#surveyed.every((each) => isSameFiles(each.files, files)) && this.#lagging([]).length === 0) return false;
+    // Corosync does not tell which key it uses, and a change that was killed may have installed one without a reload.
+    if (files.conf.text !== conf.text || this.#surveyed.some((each) => !isSameKey(each.files, files)))
+      await this.#step({ key, conf: withPacing(conf) }, [], "giving all nodes this node's key", ended);
     await this.#step(files, [], "giving all nodes this node's files", ended);
     return true;
   }
@@ -116,7 +120,13 @@ export class Rollout {
 
   /** Returns the steps that `convergeOn` would take now. */
   stepsTo(target: Files): Step[] {
-    const start = this.#loaded;
+    if (isSameKey(target, this.#loaded)) return this.#confSteps(this.#loaded, target);
+    const files = { key: target.key, conf: withPacing(this.#loaded.conf) };
+    return [{ files, added: [], what: 'installing the key on all nodes' }, ...this.#confSteps(files, target)];
+  }
+
+  /** @param start has the links of the loaded files, and the key of `target` */
+  #confSteps(start: Files, target: Files): Step[] {
     const addressesOf = ({ conf }: Files): string => JSON.stringify(conf.nodes.map(({ addresses }) => addresses));
     const isRelinked = addressesOf(target) !== addressesOf(start) || this.#hasOtherLinks(target);
     const steps = isRelinked ? linkSteps(linksIn(start.conf), linksIn(target.conf), this.#workingLinks()) : [];

@@ -76,6 +76,31 @@ export function stepBetween(start: CorosyncConf, target: CorosyncConf, links: Li
   return parseConf(write(file, changes));
 }
 
+const pacingNote = "# Only while the key changes. 'holdfast cluster sync' removes this and the next line.";
+const pacingLines = new RegExp(`^[ \\t]*${pacingNote}\\r?\\n[ \\t]*window_size: 1\\r?\\n`, 'gm');
+
+/**
+ * Returns the file with which corosync can reload another key without splitting the ring.
+ *
+ * No node waits for the others: it uses the new key when its own first message after the reload is delivered, and forgets
+ * the old key with its second (exec/cfg.c). A node that is still reloading cannot read the first, falls behind, and is no
+ * longer understood. With one message per rotation of the token, the nodes take turns, so all have loaded the key before one
+ * uses it, and all use it before one forgets the old key.
+ */
+export function withPacing(conf: CorosyncConf): CorosyncConf {
+  const file = parseSections(withoutPacing(conf).text);
+  // Corosync uses the last setting, so one of the operator's can stay.
+  const totem = sectionsIn(file, 'totem').at(-1);
+  if (totem === undefined) return conf;
+  const { opening, closing } = totem;
+  const lines = [pacingNote, 'window_size: 1'].map((line) => `${indentOf(opening)}  ${line}${breakOf(opening)}`);
+  return { ...conf, text: write(file, new Map([[closing, lines.join('') + closing.text]])) };
+}
+
+export function withoutPacing(conf: CorosyncConf): CorosyncConf {
+  return { ...conf, text: conf.text.replace(pacingLines, '') };
+}
+
 export function freeLink(...all: readonly Links[]): number {
   const free = Array.from({ length: maxLinks }, (_, link) => link).find((link) =>
     all.every((links) => !links.has(link)),

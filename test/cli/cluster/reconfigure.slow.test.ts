@@ -25,13 +25,17 @@ async function running(t: Test) {
       ),
     ),
   ];
-  return { machines, files, quorum: () => [...new Set(quorum())] };
+  const keptQuorum = (step: string): void => {
+    const logs = Object.fromEntries(ids.map((id) => [`node${id}`, machines.corosyncLog(id)]));
+    t.strictSame([...new Set(quorum())], ['Yes'], `the quorum was never lost up to ${step}`, logs);
+  };
+  return { machines, files, keptQuorum, quorum: () => [...new Set(quorum())] };
 }
 
 t.jobs = 2;
 
 t.test('each command changes all nodes, and the quorum is never lost', { ...needsRoot }, async (t) => {
-  const { machines, files, quorum } = await running(t);
+  const { machines, files, keptQuorum } = await running(t);
   const key = machines.file(1, 'authkey');
   for (const command of [`set-address ${on(8)}`, `add-link ${on(9)}`, 'rename node2 beta', 'rotate-key']) {
     const before = files();
@@ -39,12 +43,38 @@ t.test('each command changes all nodes, and the quorum is never lost', { ...need
     t.strictSame(files(), before);
     t.match(await machines.cluster(1, command), { code: 0 }, command);
     t.equal(files().length, 1);
+    keptQuorum(command);
   }
   t.match(files()[0], /nodeid: 2\s+name: beta\s+ring0_addr: 10\.77\.8\.2\s+ring1_addr: 10\.77\.9\.2/);
   t.not(machines.file(3, 'authkey'), key);
   await machines.sh(2, 'systemctl restart corosync');
   t.match(await machines.sh(2, 'until holdfast cluster status; do sleep 1; done'), { out: /quorum OK \(\d of 3/ });
-  t.strictSame(quorum(), ['Yes']);
+  keptQuorum('the restart');
+});
+
+t.test('a node that reloads slowly stays in the ring while the key changes', { ...needsRoot }, async (t) => {
+  const { machines, keptQuorum } = await running(t);
+  const conf = () => machines.file(3, 'corosync.conf')?.replace(/config_version: \d+/, '');
+  const before = conf();
+  machines.slowReloads(3);
+  // Without the pacing, about two of three changes split the ring.
+  for (const round of [1, 2, 3]) {
+    t.match(await machines.cluster(1, 'rotate-key'), { code: 0 });
+    keptQuorum(`rotation ${round}`);
+  }
+  t.equal(conf(), before);
+
+  await machines.sh(1, 'head -c 256 /dev/urandom >/etc/corosync/authkey');
+  t.match(await machines.cluster(1, 'sync'), { code: 0, err: /this node's key/ });
+  keptQuorum('the sync of a new key');
+
+  // This node has no record of the change that was killed, so it cannot undo it.
+  const killed = `holdfast cluster rotate-key 2>/run/log & until grep -q 'installing the files' /run/log; do sleep 0.02; done; kill -9 $!; sleep 3`;
+  await machines.sh(1, killed);
+  t.match(await machines.cluster(2, 'sync'), { code: 0 });
+  t.equal(conf(), before);
+  t.match(await machines.sh(3, 'corosync-cmapctl runtime.config.totem.window_size'), { out: /= 50$/ });
+  keptQuorum('the sync after a kill');
 });
 
 t.test('an interface section goes and returns with its link', { ...needsRoot }, async (t) => {

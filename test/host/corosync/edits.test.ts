@@ -1,7 +1,15 @@
 import t from 'tap';
 import { parseConf } from '../../../src/host/corosync/conf.js';
 import { summaryOf } from '../../../src/host/corosync/conf-watch.js';
-import { type Links, linkSteps, linksIn, withLinks, withName } from '../../../src/host/corosync/edits.js';
+import {
+  type Links,
+  linkSteps,
+  linksIn,
+  withLinks,
+  withName,
+  withoutPacing,
+  withPacing,
+} from '../../../src/host/corosync/edits.js';
 
 const text = `# ours
 totem {
@@ -84,4 +92,14 @@ t.test('two files are the same unless a shared setting differs', async (t) => {
     t.equal(summaryOf(same).digest, digest);
   for (const other of [text.replace('2.2', '2.3'), text.replace('version: 2', 'version: 2\n\ttoken: 5000')])
     t.not(summaryOf(other).digest, digest);
+});
+
+t.test("the pacing overrides the operator's window, and goes without a trace", async (t) => {
+  const windowed = text.replace('totem {\n', '$&\twindow_size: 1\n\twindow_size: 300\n');
+  for (const original of [text, windowed, windowed.replaceAll('\n', '\r\n')]) {
+    const paced = withPacing(parseConf(original));
+    t.match(paced.text, /window_size: 1\r?\n}\r?\nlogging/);
+    t.equal(withPacing(paced).text, paced.text);
+    t.equal(withoutPacing(paced).text, original);
+  }
 });
