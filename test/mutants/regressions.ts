@@ -40,7 +40,7 @@ export const regressions: Readonly<Record<string, Regression>> = {
   'banned-set': {
     title: 'colocated resources may run apart if a strict rule bans one of them from every node',
     file: 'src/sim/fuzz/liveness.ts',
-    code: 'if (!Object.values(state.nodes).some(isAllowed)) return [];',
+    code: 'isAllowed(node) && ',
     replacement: '',
   },
   'slow-watchdog-leader': {
