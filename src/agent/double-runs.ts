@@ -77,7 +77,8 @@ export class DoubleRuns {
   #records: readonly IncidentRecord[] = [];
   #wasActive = false;
   #activeMs: number | null = null;
-  readonly #wasIdle: boolean;
+  /** Nothing was active when this agent started, and no VM has been migrated to it since. */
+  #wasIdle: boolean;
 
   /** @param wasIdle the previous agent of this boot has left nothing running */
   constructor(
@@ -87,7 +88,7 @@ export class DoubleRuns {
     events: Pick<EventLog, 'notice'>,
     wasIdle = false,
   ) {
-    this.#wasIdle = wasIdle;
+    this.#wasIdle = wasIdle || node.options.watchdog?.active !== true;
     this.#node = node;
     this.#book = book;
     this.#counts = counts;
@@ -108,6 +109,7 @@ export class DoubleRuns {
   follow(event: NodeEvent, effects: Effect[], nowMs: number): void {
     const { cluster, options } = this.#node;
     if (cluster === null) return;
+    if (cluster.lrm.incoming.length > 0) this.#wasIdle = false;
     if (options.protocol >= activitySince) this.#addActivity(cluster, effects, nowMs);
     if (this.#book === undefined) return;
     const heard = heardIn(event);

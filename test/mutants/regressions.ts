@@ -977,4 +977,10 @@ export const regressions: Readonly<Record<string, Regression>> = {
     code: 'lacksMember || ',
     replacement: '',
   },
+  'unprobed-and-newly-armed': {
+    title: 'a fenced node that arms its watchdog for a resource that it has yet to probe reports no double run',
+    file: 'src/agent/double-runs.ts',
+    code: ' || node.options.watchdog?.active !== true',
+    replacement: '',
+  },
 };
