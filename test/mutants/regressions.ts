@@ -983,4 +983,10 @@ export const regressions: Readonly<Record<string, Regression>> = {
     code: ' || node.options.watchdog?.active !== true',
     replacement: '',
   },
+  'file-applied-twice': {
+    title: 'a second apply of a file that renames a requirement keeps the stops in order',
+    file: 'src/control/configuration/plan-resource.ts',
+    code: '{ ...wanted, ...kept }',
+    replacement: 'wanted',
+  },
 };

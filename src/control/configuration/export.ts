@@ -175,9 +175,9 @@ export function resourceTable(state: ClusterState, service: ServiceRecord, drive
   const driver = drivers.get(typeOf(sid));
   // TPM state is not exported, so a new cluster has to take it from that node.
   const node = nodeWithDisks(state, service) ?? (service.tpm && state.nodes[service.tpm.nodeId]?.name);
-  // It keeps requiring a removed resource only until that has stopped.
-  const requires = service.requires.filter((each) => state.services[each]?.removal === undefined);
-  const after = service.after.filter((each) => state.services[each]?.removal === undefined);
+  const passing = orderOfRemovals(state, service);
+  const requires = service.requires.filter((each) => !passing.requires.includes(each));
+  const after = service.after.filter((each) => !passing.after.includes(each));
   const written = definition === '' ? undefined : driver?.vms?.format.write(literal(definition), hide);
   return {
     ...(agent !== '' && { agent }),
@@ -217,4 +217,13 @@ function nodeWithDisks({ nodes }: ClusterState, service: ServiceRecord): string 
   if (service.unsharedDisks === 'replicated') return undefined;
   const location = service.diskLocations?.find((each) => isPrivate(each, service));
   return location && nodes[location.nodeId]?.name;
+}
+
+/** Returns the dependencies on removed resources. They keep the stops in order, and a file neither shows nor changes them. */
+export function orderOfRemovals(
+  { services }: ClusterState,
+  { requires, after }: ServiceRecord,
+): Pick<ServiceRecord, 'requires' | 'after'> {
+  const isRemoved = (sid: string): boolean => services[sid]?.removal !== undefined;
+  return { requires: requires.filter(isRemoved), after: after.filter(isRemoved) };
 }

@@ -12,7 +12,7 @@ import { firstOwner, knownPlace, refuseChange, withDiskLocations } from '../chan
 import { withTpm, withTpmOn } from '../changes/tpm.js';
 import { agentNamed, driverOf } from '../drivers.js';
 import { KeyError } from './document.js';
-import { defaultsFor } from './export.js';
+import { defaultsFor, orderOfRemovals } from './export.js';
 import { secretMark, type WantedResource } from './read.js';
 
 export interface PlannedResource {
@@ -151,7 +151,11 @@ async function planChange(
   const { sid, agent, parameters, definition } = asConfigured(known);
   const requested = configuredState(known);
   const present: ResourceSettings = { ...settingsOf(known), agent, parameters, definition, requested };
-  const differing = Object.entries(wanted).filter(([name, value]) => !isSame(value, Reflect.get(present, name)));
+  const { requires, after } = orderOfRemovals(context.state, known);
+  const kept = { requires: [...wanted.requires, ...requires], after: [...wanted.after, ...after] };
+  const differing = Object.entries({ ...wanted, ...kept }).filter(
+    ([name, value]) => !isSame(value, Reflect.get(present, name)),
+  );
   const changes: Partial<ResourceSettings> = Object.fromEntries(differing);
   refuseChange(context, known, changes.requested);
   if (differing.length === 0) return null;
