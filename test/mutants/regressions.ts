@@ -66,6 +66,7 @@ export const regressions: Readonly<Record<string, Regression>> = {
     file: 'src/core/node/progress.ts',
     code: ' && !awaitsDeviceView(cluster)',
     replacement: '',
+    also: { file: 'src/core/node/heartbeat-disk/grants.ts', code: 'lacksMember || ', replacement: '' },
   },
   'unstoppable-refuge': {
     title: 'a VM without storage is evacuated to a node that cannot stop another one',
