@@ -990,4 +990,10 @@ export const regressions: Readonly<Record<string, Regression>> = {
     code: '{ ...wanted, ...kept }',
     replacement: 'wanted',
   },
+  'ignored-copy-and-power-off': {
+    title: 'an ignored VM that was started by hand on another node does not keep that node from being powered off',
+    file: 'src/sim/fuzz/trials/node-loss.ts',
+    code: " || (service.state === 'ignored' && service.nodeId !== victim.nodeId)",
+    replacement: '',
+  },
 };

@@ -107,8 +107,12 @@ export async function tryPowerOff(stage: Stage, trial: Trial): Promise<void> {
     if (world.nowMs >= untilMs || ask().maySwitchOff === false || !(await run.pass(1_000))) return;
   // A resource that is still on its way is stopped for that, and not for the power-off.
   const isAtRest = (sid: string): boolean => world.state.services[sid]?.state === 'started';
-  // What was started by hand and never added is unknown to every agent.
-  const managed = [...stage.watch().keys()].filter((sid) => sid in world.state.services);
+  // No agent probes what was never added, or is ignored. If it is started by hand, it is one of the unmanaged guests.
+  const isUnmanaged = (sid: string): boolean => {
+    const service = world.state.services[sid];
+    return service === undefined || (service.state === 'ignored' && service.nodeId !== victim.nodeId);
+  };
+  const managed = [...stage.watch().keys()].filter((sid) => !isUnmanaged(sid));
   const ran = managed.filter((sid) => victim.running.has(sid) || isAtRest(sid));
   const wasServing = world.drbd?.isServing() === true;
   const mayPause = frozenWithout(control.reports.status(), victim.name).length > 0;
