@@ -335,6 +335,16 @@ t.test('a waiting dependant gives up its room only to a higher priority that fit
   }
 });
 
+t.test('a higher priority cancels only the reservation that is in its way', async (t) => {
+  const app = (nodeId: number) => ({ ...add(`vm:app${nodeId}`, { requires: ['ocf:db'], memoryMiB: 20_480 }), nodeId });
+  const lost = [{ ...sized('ct:high', 20), priority: 5 }, sized('ct:peer', 20), add('ocf:db')].map(onNode1);
+  const others = [2, 3].map((nodeId) => ({ ...sized(`vm:${nodeId}`, 40), nodeId }));
+  const { world } = await clusterWith([...others, ...lost, app(2), app(3)], {}, 64);
+  world.node(1).powerOff();
+  await world.runFor(200_000);
+  t.equal(hostsOf(world, 'ct:high', 'ct:peer', 'vm:app2', 'vm:app3'), '2 - - 3');
+});
+
 t.test('explain offers no node whose memory is reserved for a higher priority', async (t) => {
   const app = add('vm:app', { after: ['ocf:db'], memoryMiB: 20_480, priority: 5 });
   const others = [onNode1(sized('vm:big', 50)), ...full, add('ocf:db', { startDelayS: 300 })];

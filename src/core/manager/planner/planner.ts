@@ -54,12 +54,13 @@ export function plan(intents: readonly Intent[], round: Round, packing?: Packing
   });
   // The sort is stable, so equals keep the order in which they were given.
   ranked.sort((a, b) => a.urgency - b.urgency || b.priority - a.priority || a.waits - b.waits || b.size - a.size);
-  const holders = resources.filter(({ sid }) => placement.bookedNodeOf(sid) !== null);
+  const holders = ranked.map(({ intent }) => intent.resource).filter(({ sid }) => placement.bookedNodeOf(sid) !== null);
   for (const { intent, priority } of ranked) {
     const lower = causes[intent.cause].kind === 'start' ? holders.filter((each) => priorityOf(each) < priority) : [];
     round.attempt(intent.resource.sid, () => {
-      overrideReservations(intent.resource, lower, round);
+      const overridden = overrideReservations(intent.resource, lower, round);
       carryOut(intent, round);
+      for (const holder of overridden) reserveMemory(holder, round, false);
     });
   }
 }

@@ -41,15 +41,21 @@ export function reserveMemory(resource: ServiceRecord, round: Round, isItsTurn: 
 }
 
 /**
- * Cancels the reservations of lower priorities if only they keep the resource down. In their own turn, those reserve what
- * is left.
+ * Cancels the reservations of lower priorities if only they keep the resource down. Returns their holders, which must reserve
+ * what is left as soon as the resource has had its turn.
  */
-export function overrideReservations({ sid }: ServiceRecord, lower: readonly ServiceRecord[], round: Round): void {
+export function overrideReservations(
+  { sid }: ServiceRecord,
+  lower: readonly ServiceRecord[],
+  round: Round,
+): readonly ServiceRecord[] {
   const { placement } = round;
-  if (lower.length === 0 || nodeForStart(placement, sid) !== null) return;
+  if (lower.length === 0 || nodeForStart(placement, sid) !== null) return [];
   const nodeIds = new Map(lower.map((each) => [each.sid, placement.bookedNodeOf(each.sid)]));
   for (const each of nodeIds.keys()) placement.book(each, null);
-  if (nodeForStart(placement, sid) === null) for (const [each, nodeId] of nodeIds) placement.book(each, nodeId);
+  if (nodeForStart(placement, sid) !== null) return lower;
+  for (const [each, nodeId] of nodeIds) placement.book(each, nodeId);
+  return [];
 }
 
 /** Makes the reservations that the planner makes before it gets to this resource. */
