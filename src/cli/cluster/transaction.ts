@@ -3,6 +3,7 @@
 import { HoldfastError } from '../../core/errors.js';
 import { list, plural } from '../../core/text.js';
 import { summaryOf } from '../../host/corosync/conf-watch.js';
+import { withoutPacing } from '../../host/corosync/edits.js';
 import { testConf } from '../../host/corosync/setup.js';
 import { withProgress } from '../kit/output.js';
 import { reachCluster } from './members.js';
@@ -78,7 +79,8 @@ export async function transact({ names, plan, check }: Change, isDryRun: boolean
     await synchronize();
   }
   const { conf, key } = await membership();
-  const next = plan({ conf, key });
+  // A key rotation on another node may have been killed.
+  const next = plan({ conf: withoutPacing(conf), key });
   const reached = await reach(null, names?.({ conf, key }));
   refuseUnsteady(reached);
   const { cluster, surveyed, own } = reached;
