@@ -49,6 +49,8 @@ export interface LocalResource {
   arrivesPaused: boolean;
   /** As the last operation has reported, see evidence.ts. */
   isProbeOverdue: boolean;
+  /** This node is unable to probe it, and its log may be stale, see `trustLog`. */
+  awaitsLog: boolean;
 }
 
 export function newLocalResource(record: ServiceRecord): LocalResource {
@@ -74,6 +76,7 @@ export function newLocalResource(record: ServiceRecord): LocalResource {
     endedUid: null,
     arrivesPaused: false,
     isProbeOverdue: false,
+    awaitsLog: false,
   };
 }
 

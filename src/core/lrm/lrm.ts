@@ -295,6 +295,7 @@ export function probeForArrivals(lrm: Lrm): void {
 
 /** The log now names everything that this boot may run, so it can stand in for a probe that this node is unable to run. */
 export function trustLog(lrm: Lrm): void {
+  if (lrm.firstInformedId <= lrm.nextOperationId) return;
   lrm.firstInformedId = lrm.nextOperationId;
   for (const sid of lrm.unknown) {
     const request = lrm.resources.get(sid)?.request;

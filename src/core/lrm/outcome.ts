@@ -79,6 +79,7 @@ export function onOutcome(lrm: Lrm, reported: OperationOutcome, nowMs: number, e
   local.operationId = null;
   local.progress = null;
   local.awaitsJob = false;
+  local.awaitsLog = false;
   local.isProbeOverdue = outcome.outcome === 'running' && outcome.isProbeOverdue === true;
   local.checkedMs = nowMs;
   local.nextMonitorMs =
@@ -232,6 +233,7 @@ function saysNothing({ lrm, local, operation, outcome: { outcome } }: Result): b
 
 /** A log that may be stale is no such evidence, so the resource stays unknown until `trustLog`. */
 function awaitLog(result: Result): void {
+  result.local.awaitsLog = true;
   if (result.lrm.firstInformedId > result.lrm.nextOperationId) backOff(result, 'no-answer', heldUpRetryMs);
 }
 

@@ -102,8 +102,9 @@ export function act(turn: Turn): void {
   follow(lrm, state, record.commitIndex, committedAfter(record, lrm.index));
   probeAfterAbsence(turn);
   const caughtUp = hasCaughtUp(replica) && !mayBeReset(cluster);
+  // A log that has the fencing of this boot also has everything that the boot was given.
+  if (caughtUp || watchdog.declaredFenced) trustLog(lrm);
   if (caughtUp) {
-    if (!acting.hasKnownAll) trustLog(lrm);
     acting.hasKnownAll = true;
     acting.knownAllSinceMs ??= nowMs;
   }

@@ -95,6 +95,36 @@ t.test('it survives a restart of its agent, and stops a second copy like any oth
   t.same([world.resets, [...world.node(3).running]], [[], []]);
 });
 
+function lackAgentOnNode3(world: World, sid: string): void {
+  const missing = { kind: 'fail', permanent: true, detail: 'its agent is not installed' } as const;
+  world.setBehaviour(sid, { fault: ({ nodeId }) => (nodeId === 3 ? missing : null) });
+}
+
+t.test('its restarted agent trusts the log for a resource that it is unable to probe', async (t) => {
+  const world = await fencedAfterHandOver(3, 2);
+  lackAgentOnNode3(world, 'ocf:x');
+  await request(world, add('ocf:x'));
+  await reconnect(world, 3);
+  world.node(3).endAgent(1_000);
+  await world.runFor(60_000);
+  t.same([world.node(3).agent?.node.cluster?.fencedBoot.phase, world.resets], ['awaiting-reboot', []]);
+});
+
+t.test('a restarted agent that is isolated asks for no time for probes that cannot run', async (t) => {
+  for (const [count, resets] of [
+    [8, 0],
+    [9, 1],
+  ] as const) {
+    const others = Array.from({ length: count }, (_, at) => ({ ...add(`ocf:${at}`), nodeId: 1 }));
+    const { world } = await clusterWith([{ ...add('vm:db'), nodeId: 3 }, ...others], { hasPulseDisk: true });
+    for (const { sid } of others) lackAgentOnNode3(world, sid);
+    world.node(3).endAgent(100);
+    world.networkOff(3);
+    t.ok(await within(world, 70, () => /^[12]$/.test(hostsOf(world, 'vm:db'))));
+    t.equal(world.resets.length, resets);
+  }
+});
+
 t.test('a guest that is added there starts on no other node, and causes no reset', async (t) => {
   const world = await fencedAfterHandOver(3, 2);
   await reconnect(world, 3);

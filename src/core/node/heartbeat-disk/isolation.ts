@@ -177,7 +177,7 @@ export function needsTime(node: LocalNode, cluster: ClusterPart, nowMs: number):
   if (nowMs >= late.forcedMs + forcedStopLeadMs(lease.leaseMs) && holdsBackFailover(node, cluster)) return false;
   return unstoppedIn(lrm).some((sid) => {
     const local = lrm.resources.get(sid);
-    if (local === undefined || cannotStop(local) || isUnanswered(local.request)) return false;
+    if (local === undefined || local.awaitsLog || cannotStop(local) || isUnanswered(local.request)) return false;
     return lrm.unknown.size > mostUnprobed || !isForeignProbe(node, lrm, sid);
   });
 }
