@@ -69,6 +69,7 @@ export class NodeReporter {
   #measurement: Measurement | null = null;
   #failures = 0;
   #recountedMs = Number.NEGATIVE_INFINITY;
+  #hasReportedStorage = false;
   /** The option `migration-network` at the last report. A migration waits for a report on a new one. */
   #network = '';
 
@@ -119,7 +120,7 @@ export class NodeReporter {
     const { loads, clock, incidents, pulseDisk, sharedStorage } = this.#ports;
     const { cluster } = this.#node;
     const nowMs = clock.bootMs();
-    if (loads === null || cluster === null || !this.#isDue(nowMs)) return null;
+    if (loads === null || cluster === null || !(this.#isDue(nowMs) || this.#hasFoundStorage(cluster))) return null;
     const measurement = this.#measure(loads, cluster, nowMs);
     if (measurement === null) return null;
     const fenceProblems = deviceProblems(cluster);
@@ -170,6 +171,13 @@ export class NodeReporter {
   #isDue(nowMs: number): boolean {
     const isFirstSecond = this.#ports.clock.wallMs() % intervalMs < 1_000;
     return nowMs - this.#attemptedMs >= (isFirstSecond ? intervalMs / 2 : intervalMs);
+  }
+
+  /** The first report may precede the first scan, and would show all shared storage as missing here until the next one. */
+  #hasFoundStorage({ heartbeats }: ClusterPart): boolean {
+    if (this.#hasReportedStorage || heartbeats.report?.storage?.shared.length !== 0) return false;
+    this.#hasReportedStorage = (this.#ports.sharedStorage?.().length ?? 0) > 0;
+    return this.#hasReportedStorage;
   }
 
   /** Returns the last report with the number of unmanaged guests if that has changed, and a reset depends on it. */
