@@ -1,7 +1,7 @@
 /** The versions of the protocol between agents, which covers their messages, the log and its stored form (§7). */
 
 /** The newest version that this agent speaks. It reads all earlier ones. */
-export const protocolVersion = 5;
+export const protocolVersion = 6;
 
 /**
  * Agents of earlier versions cannot read the command that records the cluster version. Below this one, the version of a
@@ -16,6 +16,7 @@ const releases: Readonly<Record<number, string>> = {
   3: '0.2.0',
   4: '0.3.0',
   5: '0.4.0',
+  6: '0.5.0',
 };
 
 /** Names the oldest Holdfast that speaks this version. */

@@ -21,7 +21,7 @@ Exits with 0 only if everything held.`;
 await runLab('nodes', async () => {
   const debian = readOptions('nodes', usage, { debian: { type: 'string' } }, (values) => debianVersion(values.debian));
   const packages = await step('the package is built, and one with a newer version', async () => {
-    return [await buildPackage('0.4.0'), await buildPackage('0.4.1')] as const;
+    return [await buildPackage('0.5.0'), await buildPackage('0.5.1')] as const;
   });
   const say = (sentence: string) => print(`nodes: ${sentence}`);
   const images = await prepareImages(say, { debian });

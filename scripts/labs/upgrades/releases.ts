@@ -17,6 +17,7 @@ export const releases = {
   '69f8d10b': { commit: '69f8d10bdc203e86805a49060e5fb431e58bc831', protocol: 2 },
   ed1af5eb: { commit: 'ed1af5eb9fe4ce3dafe0819febf468ac4b596e62', protocol: 3 },
   '75c6278a': { commit: '75c6278a9ab22bb8110cd3a39815f626e940f994', protocol: 4 },
+  '51e8bbae': { commit: '51e8bbae03bb02b2915b27e3bcbe64e672ebbfbd', protocol: 5 },
 } as const satisfies Readonly<Record<string, Release>>;
 
 export type ReleaseName = keyof typeof releases;
