@@ -8,7 +8,7 @@ import { ResourceIndex } from '../../src/core/manager/resource-index.js';
 import type { Entry, Heartbeat, LrmResult } from '../../src/core/protocol/messages.js';
 import { apply } from '../../src/core/state/apply/apply.js';
 import { type ClusterState, type Command, emptyState } from '../../src/core/state/cluster-state.js';
-import { type ResourceSettings, settingDefaults } from '../../src/core/state/settings.js';
+import { omittedSettings, type ResourceSettings } from '../../src/core/state/settings.js';
 import { protocolVersion } from '../../src/core/versions.js';
 import { World } from '../../src/sim/world/world.js';
 
@@ -17,7 +17,7 @@ export const settings: ResourceSettings = {
   parameters: {},
   definition: '',
   requested: 'started',
-  ...settingDefaults,
+  ...omittedSettings,
   cpus: 2,
   memoryMiB: 2_048,
 };

@@ -1,7 +1,10 @@
-/** Finds the driver and the resource agent of a resource that a client names. */
+/** Finds the driver, the defaults and the resource agent of a resource that a client names. */
 
 import { HoldfastError } from '../core/errors.js';
 import { typeOf } from '../core/names.js';
+import type { ClusterState, ServiceRecord } from '../core/state/cluster-state.js';
+import { defaultsDuringUpgrade } from '../core/state/defaults.js';
+import { type CommonSettings, settingDefaults } from '../core/state/settings.js';
 import type { ResourceDriver } from '../ports/resource-driver.js';
 import type { ChangeContext } from './changes/planned-change.js';
 
@@ -12,6 +15,22 @@ export function driverOf({ drivers }: Pick<ChangeContext, 'drivers'>, sid: strin
   throw new HoldfastError(
     'HF_ARGUMENT',
     `${sid} has the type '${typeOf(sid)}', which this node does not know: use one of ${types}`,
+  );
+}
+
+/**
+ * Returns what `add`, `--unset` and a file without the key give a resource of this driver.
+ * @param known the resource, if it is compared with a file
+ */
+export function defaultsFor(
+  driver: (Pick<ResourceDriver, 'defaults'> & { readonly vms?: unknown }) | undefined,
+  state: ClusterState,
+  known?: ServiceRecord,
+): CommonSettings {
+  return defaultsDuringUpgrade(
+    { ...settingDefaults, ...driver?.defaults },
+    state,
+    driver?.vms === undefined ? known : undefined,
   );
 }
 

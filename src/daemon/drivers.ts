@@ -4,6 +4,7 @@ import { dirname, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Logger } from 'pino';
 import type { LocalNode } from '../core/node/local-node.js';
+import { defaultsOf } from '../core/state/defaults.js';
 import { migrateUriOf } from '../core/state/settings.js';
 import type { Config } from '../host/config.js';
 import { HostDrbd } from '../host/drbd/drbd.js';
@@ -25,7 +26,6 @@ import { isService } from '../host/os/systemd-notify.js';
 import type { HostStartGuard } from '../host/start-guard.js';
 import type { Drbd } from '../ports/drbd.js';
 import type { ResourceDriver } from '../ports/resource-driver.js';
-import { proxmoxDefaultsOf } from '../proxmox/defaults.js';
 
 export interface HostServices {
   readonly bus: Bus;
@@ -91,7 +91,7 @@ export function createDrivers(
     ...guestDrivers,
   ].map(
     (driver): ResourceDriver =>
-      proxmox === null ? driver : Object.assign(driver, { defaults: proxmoxDefaultsOf(driver.type) }),
+      proxmox === null ? driver : Object.assign(driver, { defaults: defaultsOf(driver.type, true) }),
   );
   return new Map(drivers.map((driver) => [driver.type, withProbes(driver, run, undefined, warn)]));
 }

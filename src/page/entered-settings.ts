@@ -5,6 +5,7 @@ import type { ShownResource } from '../control/control.js';
 import { HoldfastError } from '../core/errors.js';
 import {
   allowedValues,
+  type CommonSettings,
   parseValue,
   type ResourceSetting,
   resourceSettings,
@@ -23,10 +24,9 @@ export function labelOf({ flag }: ResourceSetting): string {
 }
 
 /** Returns a value as its field shows it: empty if it is the default. */
-export function shownSetting(name: SettingName, configuration: ShownResource | null): string {
-  const row: ResourceSetting = resourceSettings[name];
-  const text = showValue(configuration === null ? row.default : configuration[name]);
-  return text === showValue(row.default) ? '' : text;
+export function shownSetting(name: SettingName, configuration: ShownResource | null, defaults: CommonSettings): string {
+  const text = showValue((configuration ?? defaults)[name]);
+  return text === showValue(defaults[name]) ? '' : text;
 }
 
 /** The touched fields, by the name of the setting or parameter. */
@@ -45,15 +45,19 @@ export interface EnteredChange {
  * @param before null for a new resource
  * @throws HF_ARGUMENT
  */
-export function changeFrom({ settings, parameters }: Entered, before: ShownResource | null): EnteredChange {
+export function changeFrom(
+  { settings, parameters }: Entered,
+  before: ShownResource | null,
+  defaults: CommonSettings,
+): EnteredChange {
   const options: Record<string, unknown> = {};
   const unset: string[] = [];
   for (const [name, row] of settingRows) {
     const text = settings.get(name)?.trim();
-    if (text === undefined || text === shownSetting(name, before)) continue;
+    if (text === undefined || text === shownSetting(name, before, defaults)) continue;
     // "No group" is the only value that a request cannot express.
-    if (text === '' && row.default === null) unset.push(name);
-    else options[name] = text === '' ? row.default : valueFrom(row, text);
+    if (text === '' && defaults[name] === null) unset.push(name);
+    else options[name] = text === '' ? defaults[name] : valueFrom(row, text);
   }
   const known = before?.parameters ?? {};
   const changed = [...parameters].filter(([name, text]) => text !== (known[name] ?? ''));

@@ -74,6 +74,7 @@ export function liveView(state: LiveState, silence: Silence | null = null): View
     ...facts,
     ...{ isAdmin, explanation, configuration },
     isShutDown: status.shutdown !== undefined,
+    isProxmox: status.proxmox !== undefined,
     shared: null,
     votes: { present: cluster.votes, expected: cluster.expectedVotes },
     log: events.slice(-mostEntries).map(logEntry),

@@ -70,6 +70,8 @@ export interface View extends Account {
   readonly starts: readonly Start[];
   readonly log: readonly LogEntry[];
   readonly options: ClusterOptions;
+  /** The nodes are hosts of Proxmox VE, where some settings have other defaults. */
+  readonly isProxmox?: boolean;
   /** The types of resources that can be added. */
   readonly types: readonly string[];
   readonly story: Story;

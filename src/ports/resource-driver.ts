@@ -396,6 +396,6 @@ export interface ResourceDriver {
   countOtherGuests?(managed: readonly ResourceDefinition[]): number;
   /** Lists the VMs or containers that this host has, except those that are managed under another name. Absent if it has neither. */
   listGuests?(): Promise<readonly HostGuest[]>;
-  /** The defaults that differ from the usual ones on this host. */
+  /** The defaults on this host, if they differ from the usual ones. */
   readonly defaults?: Partial<CommonSettings>;
 }

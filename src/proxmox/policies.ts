@@ -3,10 +3,10 @@
 import { freezeLimitOf } from '../core/manager/services/freeze-limit.js';
 import { type Problem, problem } from '../core/problem.js';
 import type { ClusterState, Command } from '../core/state/cluster-state.js';
+import { proxmoxDefaults } from '../core/state/defaults.js';
 import { type CommonSettings, defaultOptions, resourceSettings } from '../core/state/settings.js';
 import { list } from '../core/text.js';
 import { guestsIn } from './cluster-view.js';
-import { proxmoxDefaults } from './defaults.js';
 
 /** Until an upgrade is finished, the log cannot hold all of Proxmox VE's policies. */
 export function isUpgraded({ clusterVersion = 0 }: ClusterState): boolean {

@@ -7,7 +7,7 @@ import * as z from 'zod';
 import { HoldfastError } from '../core/errors.js';
 import { nodeNamePattern } from '../core/names.js';
 import type { Command } from '../core/state/cluster-state.js';
-import { settingDefaults } from '../core/state/settings.js';
+import { omittedSettings } from '../core/state/settings.js';
 import { commandSchema, count, sid } from '../wire/schema.js';
 import { FaultInjection } from './fault-injection.js';
 import type { Fault, TimedFault } from './faults.js';
@@ -127,7 +127,7 @@ const addEveryMs = 2_000;
 
 /** Returns a recording that begins with a cluster and some VMs, and has no other actions yet. */
 export function newRecording(seed: number, nodeCount = 3, vmCount = 6): Recording {
-  const resource = { agent: '', parameters: {}, definition: '', requested: 'started', ...settingDefaults } as const;
+  const resource = { agent: '', parameters: {}, definition: '', requested: 'started', ...omittedSettings } as const;
   const add = (i: number): Command => ({
     type: 'resource-add',
     sid: `vm:${101 + i}`,

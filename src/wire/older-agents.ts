@@ -1,13 +1,13 @@
 /**
  * Writes resources and options so that agents of earlier protocol versions can read them, in messages and in the store.
  * They refuse a setting that they do not know, and with it the whole log. So newer settings are omitted while they have
- * their defaults, and a reader that knows them restores the defaults (`storedSettings` in schema.ts).
+ * the value that an omission means, and a reader that knows them restores it (`storedSettings` in schema.ts).
  */
 
 import type { Entry, Message, Snapshot } from '../core/protocol/messages.js';
 import type { Command } from '../core/state/cluster-state.js';
 import { newerOptions, newerSettings } from '../core/state/needed-version.js';
-import { isDefault, type Setting } from '../core/state/settings.js';
+import { mayBeOmitted, type Setting } from '../core/state/settings.js';
 
 export function forOlderAgents(message: Message): Message {
   switch (message.type) {
@@ -39,19 +39,19 @@ function ofCommand(command: Command): Command {
 }
 
 function ofPart<Part extends Command>(command: Part): Part {
-  return command.type === 'resource-add' ? withoutDefaults(command, newerSettings) : command;
+  return command.type === 'resource-add' ? withoutUnused(command, newerSettings) : command;
 }
 
 export function snapshotForOlderAgents(snapshot: Snapshot): Snapshot {
   const { state } = snapshot;
   const services = Object.fromEntries(
-    Object.entries(state.services).map(([sid, service]) => [sid, withoutDefaults(service, newerSettings)]),
+    Object.entries(state.services).map(([sid, service]) => [sid, withoutUnused(service, newerSettings)]),
   );
-  return { ...snapshot, state: { ...state, services, options: withoutDefaults(state.options, newerOptions) } };
+  return { ...snapshot, state: { ...state, services, options: withoutUnused(state.options, newerOptions) } };
 }
 
-function withoutDefaults<Values extends object>(values: Values, rows: readonly (readonly [string, Setting])[]): Values {
+function withoutUnused<Values extends object>(values: Values, rows: readonly (readonly [string, Setting])[]): Values {
   const copy = { ...values };
-  for (const [name, row] of rows) if (isDefault(row, Reflect.get(copy, name))) Reflect.deleteProperty(copy, name);
+  for (const [name, row] of rows) if (mayBeOmitted(row, Reflect.get(copy, name))) Reflect.deleteProperty(copy, name);
   return copy;
 }

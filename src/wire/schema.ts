@@ -14,7 +14,7 @@ import type { Electorate, Votes } from '../core/state/electorate.js';
 import { maxHosts } from '../core/state/lineage.js';
 import { serviceStates } from '../core/state/service-states.js';
 import type { Setting, ValuesOf } from '../core/state/settings.js';
-import { clusterOptions, requestedStates, resourceSettings } from '../core/state/settings.js';
+import { clusterOptions, omittedValueOf, requestedStates, resourceSettings } from '../core/state/settings.js';
 import { firstRecordedVersion } from '../core/versions.js';
 
 export const count = z.int().nonnegative();
@@ -33,11 +33,11 @@ const serviceState = z.enum(serviceStates);
 
 /**
  * Returns one schema per row of a table of settings.
- * @param isStored an earlier version may have written this. It lacks the newest settings, which then have their defaults.
+ * @param isStored an earlier version may have written this. It lacks the newest settings.
  */
 function shapeOf<Table extends Readonly<Record<string, Setting>>>(table: Table, isStored = false) {
   type Shape = { [Name in keyof Table]: z.ZodType<ValuesOf<Table>[Name]> };
-  const schema = (row: Setting): z.ZodType => (isStored ? schemaOf(row).default(row.default) : schemaOf(row));
+  const schema = (row: Setting): z.ZodType => (isStored ? schemaOf(row).default(omittedValueOf(row)) : schemaOf(row));
   return Object.fromEntries(Object.entries(table).map(([name, row]) => [name, schema(row)])) as Shape;
 }
 

@@ -5,9 +5,11 @@ import t, { type Test } from 'tap';
 import { metricsText } from '../../src/api/metrics.js';
 import { routes } from '../../src/api/route-table.js';
 import { exitCodeOf, exitCodes } from '../../src/cli/kit/output.js';
+import { optionsTable } from '../../src/control/configuration/export.js';
 import { type ErrorCode, errorCodes } from '../../src/core/errors.js';
+import { defaultsOf } from '../../src/core/state/defaults.js';
 import { serviceStates } from '../../src/core/state/service-states.js';
-import { resourceSettings } from '../../src/core/state/settings.js';
+import { defaultOptions, resourceSettings, showValue } from '../../src/core/state/settings.js';
 import { parseConfig } from '../../src/host/config.js';
 import { optionNames } from '../../src/proxmox/formats/datacenter.js';
 import { rows } from '../../src/status/warnings/warnings.js';
@@ -150,6 +152,21 @@ t.test('holdfast(8) has the settings, cluster options, states and exit codes', a
   compare(t, 'node states', nodeStates, firstColumn(section('holdfast.8', 'NODE STATES')));
   const codes = captures(section('holdfast.8', 'EXIT STATUS'), /^\| (\d+) /gm);
   compare(t, 'exit codes', Object.values(exitCodes).map(String), codes);
+});
+
+t.test('holdfast(8) has the default of each setting and cluster option', async (t) => {
+  const lines = section('holdfast.8', 'SETTINGS').split('\n');
+  for (const [name, { flag }] of Object.entries(resourceSettings)) {
+    const line = lines.find((each) => each.startsWith('- ') && each.split(':')[0]?.includes(`\`--${flag}\``)) ?? '';
+    const numbers = / \(([\d, ]+)\)\.$/.exec(line)?.[1]?.split(', ') ?? [];
+    const word = (mark: string) => new RegExp(`\`(\\w+)\`[^\`]*\\(${mark}\\)`).exec(line)?.[1];
+    const usual = word('default') ?? numbers[flagsIn(line).indexOf(`--${flag}`)] ?? numbers[0] ?? '';
+    const actual = [false, true].map((isProxmox) => showValue(Reflect.get(defaultsOf('vm', isProxmox), name)));
+    t.same([usual, word('default on Proxmox VE') ?? usual], actual, flag);
+  }
+  const table = section('holdfast.8', 'CLUSTER OPTIONS');
+  for (const [name, value] of Object.entries(optionsTable(defaultOptions)).filter(([, each]) => each !== ''))
+    t.equal(new RegExp(`^\\| \`${name}\` +\\| (\\S+)`, 'm').exec(table)?.[1], showValue(value as string), name);
 });
 
 t.test('holdfast-troubleshooting(7) has each error code with its exit status', async (t) => {

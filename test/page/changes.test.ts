@@ -4,7 +4,7 @@ import t from 'tap';
 import type { Mutation } from '../../src/control/changes/table.js';
 import type { ShownResource } from '../../src/control/control.js';
 import type { Preview } from '../../src/core/explain/preview.js';
-import { resourceSettings } from '../../src/core/state/settings.js';
+import { resourceSettings, settingDefaults } from '../../src/core/state/settings.js';
 import { changeFrom, settingRows } from '../../src/page/entered-settings.js';
 import { requestOf } from '../../src/page/requests.js';
 import { isHarmless, moveText, quietChanges } from '../../src/page/text/consequences.js';
@@ -51,17 +51,20 @@ t.test('only what the user has touched and changed is sent', async (t) => {
     settings: new Map(Object.entries(settings)),
     parameters: new Map(Object.entries(parameters)),
   });
-  t.same(changeFrom(entered({}), before), { options: {}, unset: [] });
-  t.same(changeFrom(entered({ priority: '5', requires: 'ocf:ip' }, { user: 'a', password: '' }), before), {
-    ...{ options: {}, unset: [] },
-  });
-  t.same(changeFrom(entered({ priority: '', group: '', failback: '0' }), before), {
+  t.same(changeFrom(entered({}), before, settingDefaults), { options: {}, unset: [] });
+  t.same(
+    changeFrom(entered({ priority: '5', requires: 'ocf:ip' }, { user: 'a', password: '' }), before, settingDefaults),
+    {
+      ...{ options: {}, unset: [] },
+    },
+  );
+  t.same(changeFrom(entered({ priority: '', group: '', failback: '0' }), before, settingDefaults), {
     ...{ options: { priority: 0, failback: false }, unset: ['group'] },
   });
-  t.same(changeFrom(entered({}, { password: ' new ', port: '' }), before), {
+  t.same(changeFrom(entered({}, { password: ' new ', port: '' }), before, settingDefaults), {
     ...{ options: { parameters: { password: ' new ' } }, unset: ['port'] },
   });
-  t.throws(() => changeFrom(entered({ maxRestart: '1000' }), null), {
+  t.throws(() => changeFrom(entered({ maxRestart: '1000' }), null, settingDefaults), {
     ...{ code: 'HF_ARGUMENT', message: 'Max restart must be an integer from 0 to 100, not "1000"' },
   });
   t.same(

@@ -43,6 +43,23 @@ t.test('a receiver that knows the setting gets its default', async (t) => {
   });
 });
 
+t.test(
+  'an omitted unshared-disks means warn, as it does to earlier releases, although the default is refuse',
+  async (t) => {
+    t.notMatch(textOf(viewWith(add('vm:1', { unsharedDisks: 'warn' }))), /unsharedDisks/);
+    for (const unsharedDisks of ['warn', 'refuse'] as const) {
+      const [part = new Uint8Array()] = encode(viewWith(add('vm:1', { unsharedDisks })), 1, 1_000_000);
+      t.match(wireCodec.newDecoder().decode('a', part), {
+        message: {
+          snapshot: { state: { services: { 'vm:1': { unsharedDisks } } } },
+          entries: [{ command: { unsharedDisks } }],
+        },
+      });
+      t.equal(versionNeededBy(add('vm:1', { unsharedDisks })), unsharedDisks === 'warn' ? 1 : 3);
+    }
+  },
+);
+
 t.test('each command and state needs the version of the newest feature in it', async (t) => {
   t.equal(versionNeededBy(add('vm:1')), 1);
   const newer = { version: 2, feature: '--on-stop-failure' };

@@ -3,10 +3,10 @@
 import { type Drivers, type Exported, exportSteps } from '../../control/configuration/export.js';
 import { unhurried } from '../../control/unhurried.js';
 import { typeOf } from '../../core/names.js';
+import { defaultsOf } from '../../core/state/defaults.js';
 import { loadConfig } from '../../host/config.js';
 import { definitionFormat } from '../../host/drivers/libvirt/definitions/file-format.js';
 import { pathOfStored, storedState } from '../../host/store/offline.js';
-import { proxmoxDefaultsOf } from '../../proxmox/defaults.js';
 import { isProxmoxHost } from '../../proxmox/host.js';
 
 export interface StoredSource {
@@ -22,13 +22,12 @@ export async function exportStored({ store, from = 'store', config }: StoredSour
   // The store may be a copy from another host. Only libvirt's VMs have definitions, and those of Proxmox VE have none.
   const isLibvirt = Object.values(state.services).some(({ definition }) => definition !== '');
   const isProxmox = !isLibvirt && isProxmoxHost();
-  const common = (type: string) => (isProxmox ? { defaults: proxmoxDefaultsOf(type) } : {});
   const drivers: Drivers = new Map(
     Object.keys(state.services)
       .map(typeOf)
       .map((type) => [
         type,
-        isLibvirt && type === 'vm' ? { vms: { format: definitionFormat }, locateDisks: true } : common(type),
+        isLibvirt && type === 'vm' ? { vms: { format: definitionFormat } } : { defaults: defaultsOf(type, isProxmox) },
       ]),
   );
   return unhurried(exportSteps(state, drivers));

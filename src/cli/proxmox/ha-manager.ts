@@ -7,11 +7,11 @@ import type { ShownResource } from '../../control/control.js';
 import { HoldfastError } from '../../core/errors.js';
 import { sidRule } from '../../core/names.js';
 import type { Group } from '../../core/state/cluster-state.js';
-import { type ResourceSetting, resourceSettings, showValue } from '../../core/state/settings.js';
 import type { NodeStatus, ServiceStatus, StatusReport } from '../../status/report.js';
 import { AgentClient, type Change } from '../kit/agent-client.js';
 import { nodeList } from '../kit/format.js';
 import { printable } from '../kit/output.js';
+import { chosenSettings } from '../resources/chosen-settings.js';
 
 /** The resource types that Proxmox VE has. A number stands for one of them. */
 export function isGuest(sid: string): boolean {
@@ -44,12 +44,9 @@ function managerRecord(title: string, values: Readonly<Record<string, string>>):
 }
 
 /** A setting that Proxmox VE lacks has the name of its flag. */
-export function renderManagerResource(resource: ShownResource): string[] {
+export function renderManagerResource(resource: ShownResource, isProxmox = false): string[] {
   const { sid, state, agent, parameters } = resource;
-  const settings = Object.entries<ResourceSetting>(resourceSettings).flatMap(([name, row]) => {
-    const text = showValue(Reflect.get(resource, name) ?? row.default);
-    return text === showValue(row.default) ? [] : [[row.pveName ?? row.flag, text] as const];
-  });
+  const settings = chosenSettings(resource, isProxmox).map(([row, text]) => [row.pveName ?? row.flag, text]);
   const given = Object.entries(parameters).map(([name, value]) => [
     `param ${name}`,
     value ?? '(only root sees the value)',

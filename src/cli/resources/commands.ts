@@ -3,6 +3,7 @@
 import { type Command, Option } from 'commander';
 import { stackNamed } from '../../control/changes/stacks.js';
 import { HoldfastError } from '../../core/errors.js';
+import { defaultsOf } from '../../core/state/defaults.js';
 import {
   allowedValues,
   parseValue,
@@ -39,11 +40,14 @@ const requested = { kind: 'requested' } as const;
 
 /** Each setting, by its name in a request, with the flag that sets it. */
 const settingFlags = Object.entries<ResourceSetting>(resourceSettings).map(
-  ([name, row]) => [name, flagOf(row)] as const,
+  ([name, row]) => [name, flagOf(name, row)] as const,
 );
 
-function flagOf(row: ResourceSetting): Option {
-  const initial = showValue(row.default);
+function flagOf(name: string, row: ResourceSetting): Option {
+  const [usual, onProxmox] = [false, true].map((isProxmox) =>
+    showValue(Reflect.get(defaultsOf('vm', isProxmox), name)),
+  );
+  const initial = usual === onProxmox ? usual : `${usual}, on Proxmox VE ${onProxmox}`;
   const range = 'min' in row ? `${row.min} to ${row.max}, ` : '';
   const help = initial === '' ? row.help : `${row.help} (${range}default ${initial})`;
   if (row.type === 'boolean') return flag(row.flag, help);

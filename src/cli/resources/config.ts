@@ -2,19 +2,22 @@
 
 import type { ShownResource } from '../../control/control.js';
 import { HoldfastError } from '../../core/errors.js';
-import { type ResourceSetting, resourceSettings, showValue } from '../../core/state/settings.js';
+import { isProxmoxHost } from '../../proxmox/host.js';
 import type { CommonOptions } from '../kit/agent-client.js';
 import { ask, printAnswer } from '../kit/answers.js';
 import { section, word } from '../kit/format.js';
 import { type ExitCode, exitCodes, printable } from '../kit/output.js';
 import { renderManagerResource } from '../proxmox/ha-manager.js';
+import { chosenSettings } from './chosen-settings.js';
 
 export async function config(
   sid: string | undefined,
   type: string | undefined,
   { socket, json, asHaManager }: CommonOptions & { readonly asHaManager?: boolean },
 ): Promise<ExitCode> {
-  const render = asHaManager ? renderManagerResource : renderResource;
+  const isProxmox = isProxmoxHost();
+  const render = (resource: ShownResource) =>
+    (asHaManager ? renderManagerResource : renderResource)(resource, isProxmox);
   if (sid !== undefined) {
     const resource = await ask(socket, '/v1/resources/{sid}', { name: sid });
     await printAnswer(resource, json, () => render(resource));
@@ -39,13 +42,8 @@ export async function definition(sid: string | undefined, { socket, json }: Comm
 }
 
 /** Omits settings that have their default value. */
-export function renderResource(resource: ShownResource): readonly string[] {
-  const settings = Object.entries<ResourceSetting>(resourceSettings).map(([name, row]) => {
-    // An older agent lacks the newer settings.
-    if (!(name in resource)) return [];
-    const text = showValue(Reflect.get(resource, name));
-    return text === showValue(row.default) ? [] : [`${row.flag} ${word(text)}`];
-  });
+export function renderResource(resource: ShownResource, isProxmox = false): readonly string[] {
+  const settings = chosenSettings(resource, isProxmox).map(([{ flag }, text]) => `${flag} ${word(text)}`);
   return section(resource.sid, [
     ...(resource.agent === '' ? [] : [`agent ${word(resource.agent)}`]),
     ...Object.entries(resource.parameters).map(([name, value]) =>
@@ -54,6 +52,6 @@ export function renderResource(resource: ShownResource): readonly string[] {
         : `param ${printable(name)}=${word(value)}`,
     ),
     `state ${resource.state}`,
-    ...settings.flat(),
+    ...settings,
   ]);
 }

@@ -8,8 +8,8 @@ import { type Command, limits, type NodeRecord, type ServiceRecord } from '../..
 import { dependsOnOthers, isPrivate, type LocatedDisks } from '../../core/state/disk-locations.js';
 import { tracksOwnership } from '../../core/state/needed-version.js';
 import { asConfigured } from '../../core/state/pending-change.js';
-import { type RequestedState, type ResourceSettings, settingDefaults } from '../../core/state/settings.js';
-import { agentNamed, driverOf } from '../drivers.js';
+import type { CommonSettings, RequestedState, ResourceSettings } from '../../core/state/settings.js';
+import { agentNamed, defaultsFor, driverOf } from '../drivers.js';
 import { fixFindings, fixFlaw } from '../fixes.js';
 import { serviceNamed, settingOf, typedName } from '../known-names.js';
 import { knownNode } from '../known-nodes.js';
@@ -18,12 +18,6 @@ import type { ResourceAdd, ResourceOptions, ResourceSet } from './bodies.js';
 import { type ChangeContext, type PlannedChange, planned } from './planned-change.js';
 import { movedFor, stackedRequires } from './stacks.js';
 import { withTpm } from './tpm.js';
-
-/** The settings that can be reset to their defaults, by the names that users type. */
-const unsettable: Readonly<Record<string, Partial<ResourceSettings>>> = {
-  ...Object.fromEntries(Object.entries(settingDefaults).map(([name, value]) => [name, { [name]: value }])),
-  state: { requested: 'started' },
-};
 
 export async function planAdd(
   context: ChangeContext,
@@ -53,8 +47,7 @@ export async function planAdd(
   const nodeId = place ?? replicaId ?? firstOwner(context, { definition, requested });
   const given = { ...rest, ...dependenciesOf(context, options) };
   const settings = {
-    ...settingDefaults,
-    ...driver.defaults,
+    ...defaultsFor(driver, context.state),
     ...found,
     ...given,
     ...stackedRequires(context.state, sid, given),
@@ -69,7 +62,7 @@ export async function planAdd(
   if (wish.isReal && fixes.length > 0) await context.checks.of(command);
   const { warnings, ...kept } = await fixFlaw(driver, resource, wish);
   const tpm = await withTpm(context, driver, { ...command, ...kept });
-  const { added, unshared } = await withDiskLocations(context, tpm.added, options);
+  const { added, unshared } = await withDiskLocations(context, tpm.added);
   const all = [...fixes, ...unshared, ...warnings, ...tpm.warnings, ...verdict.warnings];
   return { ...planned(sid, added, all), found: verdict.found };
 }
@@ -102,20 +95,18 @@ export function firstOwner(
 export async function withDiskLocations(
   { checks, state, selfId }: ChangeContext,
   command: Command & { type: 'resource-add' },
-  { unsharedDisks = 'refuse' }: Pick<ResourceOptions, 'unsharedDisks'>,
 ): Promise<{ readonly added: typeof command; readonly unshared: readonly string[] }> {
   const located = await checks.locateDisks(command);
   if (located === null) return { added: command, unshared: [] };
   if (!tracksOwnership(state)) return { added: command, unshared: sharingRemarks(command, located) };
-  const guarded = { ...command, unsharedDisks };
-  const unshared = sharingRemarks(guarded, located);
+  const unshared = sharingRemarks(command, located);
   const other = command.nodeId === selfId ? undefined : state.nodes[command.nodeId ?? 0];
-  if (other !== undefined) return { added: withPresumedDisks(guarded, located, other), unshared };
-  if (selfId === null) return { added: guarded, unshared };
+  if (other !== undefined) return { added: withPresumedDisks(command, located, other), unshared };
+  if (selfId === null) return { added: command, unshared };
   const diskLocations = firstRecord(located, { nodeId: selfId, node: state.nodes[selfId]?.name ?? `node ${selfId}` });
   // The manager may place it before the other nodes have reported that they cannot run it.
-  const isBound = unsharedDisks !== 'replicated' && diskLocations.some((each) => isPrivate(each, guarded));
-  return { added: { ...guarded, diskLocations, nodeId: isBound ? selfId : command.nodeId }, unshared };
+  const isBound = command.unsharedDisks !== 'replicated' && diskLocations.some((each) => isPrivate(each, command));
+  return { added: { ...command, diskLocations, nodeId: isBound ? selfId : command.nodeId }, unshared };
 }
 
 /**
@@ -145,7 +136,11 @@ export async function planSet(
   refuseChange(context, known, options.state);
   const agent = options.agent && (await agentNamed(driverOf(context, sid), options.agent));
   const merged = { ...known.parameters, ...options.parameters };
-  const { parametersToUnset, defaults } = split(unset, merged, context.drivers.get(typeOf(sid))?.defaults);
+  const { parametersToUnset, defaults } = split(
+    unset,
+    merged,
+    defaultsFor(context.drivers.get(typeOf(sid)), context.state),
+  );
   const kept = Object.entries(merged).filter(([name]) => !parametersToUnset.includes(name));
   if (options.agent !== undefined || options.parameters !== undefined || parametersToUnset.length > 0) {
     await driverOf(context, sid).validate({
@@ -227,8 +222,12 @@ function dependenciesOf(
 function split(
   unset: readonly string[],
   parameters: Readonly<Record<string, string>>,
-  hostDefaults: Partial<ResourceSettings> = {},
+  all: CommonSettings,
 ): { parametersToUnset: string[]; defaults: Partial<ResourceSettings> } {
+  const unsettable: Readonly<Record<string, Partial<ResourceSettings>>> = {
+    ...Object.fromEntries(Object.entries(all).map(([name, value]) => [name, { [name]: value }])),
+    state: { requested: 'started' },
+  };
   const parametersToUnset: string[] = [];
   let defaults: Partial<ResourceSettings> = {};
   for (const name of unset) {
@@ -241,8 +240,7 @@ function split(
         unknownName(name, [...Object.keys(parameters), ...Object.keys(unsettable)]),
       );
   }
-  const differing = Object.entries(hostDefaults).filter(([setting]) => Object.hasOwn(defaults, setting));
-  return { parametersToUnset, defaults: { ...defaults, ...Object.fromEntries(differing) } };
+  return { parametersToUnset, defaults };
 }
 
 export function unknownName(name: string, known: readonly string[]): string {

@@ -27,18 +27,17 @@ import {
   publicProbe,
   type ResourceSetting,
   resourceSettings,
-  settingDefaults,
   splitList,
 } from '../../core/state/settings.js';
 import type { DefinedVms, ResourceDriver } from '../../ports/resource-driver.js';
 import { shownGroup, shownRule } from '../changes/policies.js';
+import { defaultsFor } from '../drivers.js';
 import { type ConfigurationDocument, documentFormat, type Table, type Value } from './document.js';
 import { type Hide, literal, SecretCollector, type Secrets } from './references.js';
 
-/** What an export needs to know of a driver. It only asks whether there is a `locateDisks`. */
+/** What an export needs to know of a driver. */
 type DriverTraits = Pick<ResourceDriver, 'defaults'> & {
   readonly vms?: Pick<DefinedVms, 'format'>;
-  readonly locateDisks?: unknown;
 };
 
 export type Drivers = ReadonlyMap<string, DriverTraits>;
@@ -163,12 +162,6 @@ export function ruleTable(stored: Rule): Table {
   };
 }
 
-/** Returns the settings that `holdfast add` gives a resource of this type. */
-export function defaultsFor(driver: DriverTraits | undefined): CommonSettings {
-  const defaults = { ...settingDefaults, ...driver?.defaults };
-  return driver?.locateDisks === undefined ? defaults : { ...defaults, unsharedDisks: 'refuse' };
-}
-
 export function resourceTable(state: ClusterState, service: ServiceRecord, drivers: Drivers, hide: Hide): Table {
   const { sid, agent, parameters, definition, revision, secretParameters } = asConfigured(service);
   const requested = configuredState(service);
@@ -183,7 +176,7 @@ export function resourceTable(state: ClusterState, service: ServiceRecord, drive
     ...(agent !== '' && { agent }),
     ...(requested !== 'started' && { state: requested }),
     ...(node !== undefined && { node }),
-    ...settingsTable({ ...service, requires, after }, defaultsFor(driver), hide),
+    ...settingsTable({ ...service, requires, after }, defaultsFor(driver, state, service), hide),
     ...(Object.keys(parameters).length > 0 && {
       parameters: parametersTable(parameters, splitList(secretParameters), hide),
     }),

@@ -10,9 +10,9 @@ import type { DefinitionFormat, FoundResource, ResourceDriver } from '../../port
 import type { ChangeContext } from '../changes/planned-change.js';
 import { firstOwner, knownPlace, refuseChange, withDiskLocations } from '../changes/resources.js';
 import { withTpm, withTpmOn } from '../changes/tpm.js';
-import { agentNamed, driverOf } from '../drivers.js';
+import { agentNamed, defaultsFor, driverOf } from '../drivers.js';
 import { KeyError } from './document.js';
-import { defaultsFor, orderOfRemovals } from './export.js';
+import { orderOfRemovals } from './export.js';
 import { secretMark, type WantedResource } from './read.js';
 
 export interface PlannedResource {
@@ -48,7 +48,7 @@ export async function planResource(
   const agent = await agents.fullName(driver, wanted.agent);
   const { summary, ...found } = await definitionOf(driver, wanted, known);
   const settings = {
-    ...defaultsFor(driver),
+    ...defaultsFor(driver, context.state, known),
     definition: '',
     ...found,
     ...wanted.settings,
@@ -138,7 +138,7 @@ async function planAddition(
   // An export names the node with the newest TPM state, which then stores it. This node may have an old one.
   const isOfOtherNode = definition !== undefined && nodeId !== null && nodeId !== context.selfId;
   const tpm = isOfOtherNode ? withTpmOn(context, driver, command, nodeId) : await withTpm(context, driver, command);
-  const { added, unshared } = await withDiskLocations(context, tpm.added, settings);
+  const { added, unshared } = await withDiskLocations(context, tpm.added);
   const flaws = flaw === null ? [] : [`${flaw.text}: run 'holdfast check --fix ${sid}' on its node`];
   return { part: added, warnings: [...unshared, ...flaws, ...tpm.warnings] };
 }

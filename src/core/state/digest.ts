@@ -1,7 +1,7 @@
 /** A checksum of the replicated state. It detects accidents, not attacks, and does not depend on the order of keys. */
 
 import type { ClusterState } from './cluster-state.js';
-import { clusterOptions, resourceSettings, type Setting } from './settings.js';
+import { clusterOptions, mayBeOmitted, resourceSettings, type Setting } from './settings.js';
 
 /** Agents compare checksums from protocol version 4 on, and know no option or setting that is newer than they are. */
 const laterOptions = laterRows(clusterOptions);
@@ -29,7 +29,7 @@ export function digestOf({ services, options, ...rest }: ClusterState): number {
 
 /** A later row can be set only when all agents know it. Until then, it must not change the checksum. */
 function withoutUnused(values: object, rows: readonly [string, Setting][]): object {
-  const unused = rows.filter(([name, row]) => Reflect.get(values, name) === row.default);
+  const unused = rows.filter(([name, row]) => mayBeOmitted(row, Reflect.get(values, name)));
   return { ...values, ...Object.fromEntries(unused.map(([name]) => [name, undefined])) };
 }
 

@@ -8,7 +8,7 @@ import { isHypervisor } from './fence-devices.js';
 import {
   clusterOptions,
   guestAgentProbe,
-  isDefault,
+  mayBeOmitted,
   type ResourceSettings,
   resourceSettings,
   type Setting,
@@ -280,9 +280,9 @@ function needsOfValues({ probe, revision }: Partial<ResourceSettings>): Need[] {
 }
 
 function needsOfSettings(command: Command & { type: 'resource-add' }): Need[] {
-  // Settings at their defaults are not sent, see wire/older-agents.ts.
+  // Unused settings are not sent, see wire/older-agents.ts.
   return newerSettings
-    .filter(([name, row]) => !isDefault(row, Reflect.get(command, name)))
+    .filter(([name, row]) => !mayBeOmitted(row, Reflect.get(command, name)))
     .map(([, { since, flag }]) => ({ version: since, feature: `--${flag}` }));
 }
 
@@ -290,7 +290,7 @@ function needsOfSettings(command: Command & { type: 'resource-add' }): Need[] {
 export function versionOfState({ clusterVersion, fenceDevices, options, nodes, services }: ClusterState): number {
   if (clusterVersion !== undefined) return clusterVersion;
   const differs = (values: object, rows: readonly [string, Setting][]): boolean =>
-    rows.some(([name, row]) => !isDefault(row, Reflect.get(values, name)));
+    rows.some(([name, row]) => !mayBeOmitted(row, Reflect.get(values, name)));
   const isSecond =
     fenceDevices !== undefined ||
     differs(options, newerOptions) ||

@@ -24,8 +24,10 @@ interface Values {
 }
 
 export type Setting = Kind & {
-  /** The protocol version that introduced it (§7). Older agents refuse it, so it is not sent while it has its default. */
+  /** The protocol version that introduced it (§7). Older agents refuse it, so it is not sent while it is unused. */
   readonly since: number;
+  /** What a log means by omitting it, if that is not the default. It can never change, or old logs would read differently. */
+  readonly omittedMeans?: string | number;
 };
 
 type Kind =
@@ -299,15 +301,13 @@ export const resourceSettings = {
     help: 'if it cannot migrate live off a node in maintenance: stop it and start it elsewhere, or keep trying',
     since: 4,
   },
-  /**
-   * `add` chooses `refuse` for a VM. The default is for VMs from earlier versions, which may rely on such a failover.
-   */
   unsharedDisks: {
     type: 'choice',
     words: ['warn', 'refuse', 'replicated'],
-    default: 'warn',
+    default: 'refuse',
+    omittedMeans: 'warn',
     flag: 'unshared-disks',
-    help: "if another node has a different file under the path of a VM's disk: warn, refuse to start it there (new VMs), or trust it as replicated",
+    help: 'if a node is not known to have its data: refuse to start it there, only warn, or trust the copy as replicated',
     since: 3,
   },
   secretParameters: {
@@ -485,20 +485,28 @@ export interface ResourceSettings extends CommonSettings {
   readonly requested: RequestedState;
 }
 
-export const settingDefaults: CommonSettings = defaultsOf(resourceSettings);
-export const defaultOptions: ClusterOptions = defaultsOf(clusterOptions);
+/** On Proxmox VE some differ: see `defaultsOf` in defaults.ts. */
+export const settingDefaults: CommonSettings = valuesOf(resourceSettings, (row) => row.default);
+export const defaultOptions: ClusterOptions = valuesOf(clusterOptions, (row) => row.default);
+/** The settings of a resource whose log entry names none. A cluster of any version accepts them. */
+export const omittedSettings: CommonSettings = valuesOf(resourceSettings, omittedValueOf);
 
 /** Returns the URI for a migration from a node. @param own the one in its holdfast.conf, which overrides the cluster's */
 export function migrateUriOf(own: string | null, { migrateUri }: Partial<ClusterOptions>): string {
   return own ?? (migrateUri || 'qemu+ssh://{node}/system');
 }
 
-export function isDefault(row: Setting, value: unknown): boolean {
-  return row.type === 'resources' ? Array.isArray(value) && value.length === 0 : value === row.default;
+export function omittedValueOf(row: Setting): Values[Setting['type']] {
+  return row.omittedMeans ?? row.default;
 }
 
-function defaultsOf<Table extends Readonly<Record<string, Setting>>>(table: Table): ValuesOf<Table> {
-  return Object.fromEntries(Object.entries(table).map(([name, row]) => [name, row.default])) as ValuesOf<Table>;
+/** True if the log need not name the setting to give it this value. */
+export function mayBeOmitted(row: Setting, value: unknown): boolean {
+  return row.type === 'resources' ? Array.isArray(value) && value.length === 0 : value === omittedValueOf(row);
+}
+
+function valuesOf<Table extends Readonly<Record<string, Setting>>>(table: Table, pick: (row: Setting) => unknown) {
+  return Object.fromEntries(Object.entries(table).map(([name, row]) => [name, pick(row)])) as ValuesOf<Table>;
 }
 
 /** Returns the settings of the table, without the other fields of the object. */

@@ -4,7 +4,7 @@
  */
 
 import type { Command, Group, NodePriority, Rule } from '../../core/state/cluster-state.js';
-import { type ClusterOptions, type ResourceSettings, settingDefaults } from '../../core/state/settings.js';
+import { type ClusterOptions, omittedSettings, type ResourceSettings } from '../../core/state/settings.js';
 import type { Fault } from '../faults.js';
 import type { SimNodeOptions } from '../world/options.js';
 import type { Random } from '../world/time.js';
@@ -133,7 +133,7 @@ function requested(random: Random): ResourceSettings['requested'] {
 export function addition(sid: string, draft: Draft): Command {
   const { random } = draft;
   const settings: ResourceSettings = {
-    ...settingDefaults,
+    ...omittedSettings,
     agent: 'sim',
     parameters: {},
     definition: '',

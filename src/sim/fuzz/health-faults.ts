@@ -4,7 +4,7 @@
  */
 
 import type { Rule } from '../../core/state/cluster-state.js';
-import { settingDefaults } from '../../core/state/settings.js';
+import { omittedSettings } from '../../core/state/settings.js';
 import type { Fault, TimedFault } from '../faults.js';
 import { storages } from '../world/health.js';
 import { Random } from '../world/time.js';
@@ -99,7 +99,7 @@ function crowdedNode(random: Random, { nodes }: FuzzPlan, atMs: number): TimedFa
   const others = nodes.flatMap(({ nodeId }) => (nodeId === node ? [] : nodeId));
   const off: Fault[] = others.length > 1 && random.chance(0.6) ? [{ kind: 'power-off', nodes: others.slice(-1) }] : [];
   const settings = {
-    ...settingDefaults,
+    ...omittedSettings,
     agent: 'sim',
     parameters: {},
     definition: '',

@@ -4,7 +4,7 @@
  */
 
 import type { Command } from '../../core/state/cluster-state.js';
-import { settingDefaults } from '../../core/state/settings.js';
+import { omittedSettings } from '../../core/state/settings.js';
 import { protocolVersion } from '../../core/versions.js';
 import { type Fault, type ProtocolStep, protocolSteps, type TimedFault } from '../faults.js';
 import type { Random } from '../world/time.js';
@@ -17,7 +17,7 @@ import { replicaFault } from './replica-faults.js';
 import { rareWorkloadOutages, workloadOutages } from './workload-outages.js';
 
 /** The settings of a resource that an outage adds. */
-const settings = { agent: 'sim', parameters: {}, definition: '', requested: 'started', ...settingDefaults } as const;
+const settings = { agent: 'sim', parameters: {}, definition: '', requested: 'started', ...omittedSettings } as const;
 
 /** The roles in one outage. With fewer than three nodes, one node plays several. */
 interface Scene {

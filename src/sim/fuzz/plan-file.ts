@@ -2,7 +2,7 @@
 
 import { z } from 'zod';
 import { HoldfastError } from '../../core/errors.js';
-import { settingDefaults } from '../../core/state/settings.js';
+import { omittedSettings } from '../../core/state/settings.js';
 import type { FuzzPlan } from './plan.js';
 
 const dayMs = 86_400_000;
@@ -55,7 +55,7 @@ function notAPlan(file: string, why: string): HoldfastError {
 /** A stored plan lacks the settings that were introduced after it was written. */
 function withNewSettings(_key: string, value: unknown): unknown {
   const isAddition = typeof value === 'object' && value !== null && Reflect.get(value, 'type') === 'resource-add';
-  return isAddition ? { ...value, ...settingDefaults, ...value } : value;
+  return isAddition ? { ...value, ...omittedSettings, ...value } : value;
 }
 
 function jsonIn(text: string): unknown {

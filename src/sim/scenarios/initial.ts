@@ -5,7 +5,7 @@
 
 import type { ClusterState, Command, ServiceRecord } from '../../core/state/cluster-state.js';
 import type { ServiceLoad } from '../../core/state/load.js';
-import { type RequestedState, type ResourceSettings, settingDefaults } from '../../core/state/settings.js';
+import { omittedSettings, type RequestedState, type ResourceSettings } from '../../core/state/settings.js';
 import { requestedState } from './commands.js';
 
 /** A resource as service_config describes it. */
@@ -136,7 +136,7 @@ function settingsOf(sid: string, requested: RequestedState, load: ServiceLoad | 
     parameters: {},
     definition: '',
     requested,
-    ...settingDefaults,
+    ...omittedSettings,
     cpus: load?.maxCpus ?? 0,
     memoryMiB: load === null ? 0 : Math.round(load.maxMemoryBytes / bytesPerMiB),
   };

@@ -6,7 +6,7 @@ import { apply } from '../../core/state/apply/apply.js';
 import { type Command, emptyState } from '../../core/state/cluster-state.js';
 import type { Electorate } from '../../core/state/electorate.js';
 import { lineageSince } from '../../core/state/needed-version.js';
-import { settingDefaults } from '../../core/state/settings.js';
+import { omittedSettings } from '../../core/state/settings.js';
 
 export interface ForeignStore {
   /** The length of its log, and the number of its views. */
@@ -27,7 +27,7 @@ export function foreignRecord(
 ): DurableRecord {
   const alone = { nodes: [{ nodeId: solitaryId, name: 'debian', votes: 1 }], expectedVotes: 1 };
   const electorate = isSolitary ? alone : listed;
-  const settings = { agent: 'sim', parameters: {}, definition: '', requested: 'started', ...settingDefaults } as const;
+  const settings = { agent: 'sim', parameters: {}, definition: '', requested: 'started', ...omittedSettings } as const;
   const commands: Command[] = [
     { type: 'electorate', electorate },
     {

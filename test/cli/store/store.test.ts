@@ -13,13 +13,9 @@ import { ServedCluster } from '../../fixtures/sim/served-cluster.js';
 
 const released = (path: string): string =>
   fileURLToPath(new URL(`../../../../test/fixtures/releases/${path}`, import.meta.url));
-/** As libvirt's, the driver of VMs locates disks. That changes a default. */
-const drivers = checkingDrivers.map((driver) =>
-  driver.type === 'vm' ? { ...driver, locateDisks: () => Promise.reject(new Error('unused')) } : driver,
-);
 
 t.test('a store and an archive export the same bytes as the agent', async (t) => {
-  const cluster = await ServedCluster.start(t, drivers);
+  const cluster = await ServedCluster.start(t, checkingDrivers);
   t.has(await cluster.holdfast('apply', '--yes', cluster.write('all.toml', everything)), { exitCode: 0 });
   await cluster.world.runFor(30_000);
   const record = cluster.world.node(1).agent?.node.log.record ?? blankRecord(false);
@@ -82,7 +78,7 @@ t.test('what is empty, missing or damaged is refused, and still listed', async (
 });
 
 t.test('a host with the store of another cluster may join after the remedy', async (t) => {
-  const cluster = await ServedCluster.start(t, drivers);
+  const cluster = await ServedCluster.start(t, checkingDrivers);
   const directory = cluster.path('state');
   mkdirSync(directory);
   await t.resolves(refuseOtherStore(null, directory));

@@ -10,6 +10,7 @@ import {
   limits,
   refuse,
 } from '../cluster-state.js';
+import { hasSafeDefaults } from '../defaults.js';
 import { carriesVmState, managesWorkloads, storesRevisions, tracksReplacements } from '../needed-version.js';
 import type { ClusterOptions } from '../settings.js';
 import { refuseTooLarge, sizeOfGroup, sizeOfRule } from '../settings-size.js';
@@ -121,6 +122,7 @@ export function optionsInEffect(state: ClusterState): ClusterOptions {
 export function raiseVersion(state: ClusterState, version: number, clusterId?: string): ApplyResult {
   state.options = optionsInEffect(state);
   const wasTracked = tracksReplacements(state);
+  const hadSafeDefaults = hasSafeDefaults(state);
   const [hadRevisions, hadVmState] = [storesRevisions(state), carriesVmState(state)];
   state.clusterVersion = Math.max(state.clusterVersion ?? 0, version);
   // Where the log shows that no edit was made, a size that differs from the definition is the operator's.
@@ -131,6 +133,10 @@ export function raiseVersion(state: ClusterState, version: number, clusterId?: s
   if (!wasTracked && tracksReplacements(state))
     for (const service of Object.values(state.services).filter(seemsToHaveRun))
       state.services[service.sid] = { hasRun: true, ...service };
+  // The state does not show whether `warn` was inherited or chosen, and a wrong guess would lose data.
+  if (!hadSafeDefaults && hasSafeDefaults(state))
+    for (const service of Object.values(state.services))
+      if (service.unsharedDisks === 'warn') state.services[service.sid] = { ...service, unsharedDisks: 'refuse' };
   if (clusterId !== undefined) state.clusterId ??= clusterId;
   return done;
 }

@@ -2,6 +2,7 @@
 
 import { useEffect, useMemo, useState } from 'preact/hooks';
 import type { AgentDescription } from '../../../control/control.js';
+import { defaultsOf } from '../../../core/state/defaults.js';
 import { changeFrom } from '../../entered-settings.js';
 import type { View } from '../../view.js';
 import { type Connection, get } from '../host.js';
@@ -29,6 +30,7 @@ export function AddForm({ view, propose, connection }: AddFormProps) {
   const [problem, setProblem] = useState('');
   const touched = useMemo(() => new Touched(), []);
   const description = useDescription(agent, connection);
+  const defaults = defaultsOf(type, view.isProxmox === true);
   const chooseAgent = (name: string): void => {
     // Another agent may give the same name another meaning.
     touched.parameters.clear();
@@ -38,7 +40,7 @@ export function AddForm({ view, propose, connection }: AddFormProps) {
     const name = fieldOf(form, 'name');
     const node = fieldOf(form, 'node');
     try {
-      const { options } = changeFrom(touched, null);
+      const { options } = changeFrom(touched, null, defaults);
       setProblem('');
       propose(
         {
@@ -88,7 +90,7 @@ export function AddForm({ view, propose, connection }: AddFormProps) {
       <NodeField nodes={view.nodes} any="any node" />
       <details>
         <summary>More settings</summary>
-        <SettingFields groups={view.groups} configuration={null} />
+        <SettingFields groups={view.groups} configuration={null} defaults={defaults} />
         {view.isLive && (
           <label class="check">
             <input type="checkbox" name="fix" /> Fix what prevents it, such as autostart at boot

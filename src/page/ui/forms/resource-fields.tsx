@@ -2,7 +2,7 @@
 
 import type { ComponentChildren } from 'preact';
 import type { AgentDescription, ShownResource } from '../../../control/control.js';
-import { type ResourceSetting, showValue } from '../../../core/state/settings.js';
+import { type CommonSettings, type ResourceSetting, showValue } from '../../../core/state/settings.js';
 import { type Entered, labelOf, settingRows, shownSetting } from '../../entered-settings.js';
 import type { View } from '../../view.js';
 
@@ -33,9 +33,10 @@ interface SettingProps {
   readonly groups: View['groups'];
   /** The current settings; null for a new resource. */
   readonly configuration: ShownResource | null;
+  readonly defaults: CommonSettings;
 }
 
-export function SettingFields({ groups, configuration }: SettingProps) {
+export function SettingFields({ groups, configuration, defaults }: SettingProps) {
   return (
     <>
       {settingRows.map(([name, row]) => (
@@ -43,7 +44,8 @@ export function SettingFields({ groups, configuration }: SettingProps) {
           <SettingField
             name={`setting.${name}`}
             row={row}
-            value={shownSetting(name, configuration)}
+            value={shownSetting(name, configuration, defaults)}
+            usual={showValue(defaults[name])}
             groups={groups.map((group) => group.name)}
           />
         </Field>
@@ -74,11 +76,13 @@ interface SettingFieldProps {
   readonly row: ResourceSetting;
   /** Empty if it is the default. */
   readonly value: string;
+  /** The default. */
+  readonly usual: string;
   readonly groups: readonly string[];
 }
 
-function SettingField({ name, row, value, groups }: SettingFieldProps) {
-  const initial = row.type === 'boolean' ? yesOrNo(showValue(row.default)) : showValue(row.default);
+function SettingField({ name, row, value, usual, groups }: SettingFieldProps) {
+  const initial = row.type === 'boolean' ? yesOrNo(usual) : usual;
   const common = { name, id: name, 'aria-describedby': `${name}.help` };
   const choices = row.type === 'choice' ? row.words : row.type === 'boolean' ? ['1', '0'] : groups;
   if (row.type === 'choice' || row.type === 'boolean' || row.type === 'group') {
@@ -86,7 +90,7 @@ function SettingField({ name, row, value, groups }: SettingFieldProps) {
       <select {...common}>
         <option value="">{initial === '' ? 'none' : `${initial} (default)`}</option>
         {choices
-          .filter((choice) => choice !== showValue(row.default))
+          .filter((choice) => choice !== usual)
           .map((choice) => (
             <option key={choice} value={choice} selected={choice === value}>
               {row.type === 'boolean' ? yesOrNo(choice) : choice}

@@ -3,6 +3,7 @@
 import { useMemo, useState } from 'preact/hooks';
 import type { ShownResource } from '../../../control/control.js';
 import { typeOf } from '../../../core/names.js';
+import { defaultsOf } from '../../../core/state/defaults.js';
 import { changeFrom, labelOf, settingRows, shownSetting } from '../../entered-settings.js';
 import type { ServiceView, View } from '../../view.js';
 import { Described, useDescription } from '../forms/add-form.js';
@@ -62,7 +63,7 @@ export function ServicePanel({ view, sid, propose, connection, close, send }: Se
       {propose !== null && service.requested !== 'ignored' && <RareChanges service={service} propose={propose} />}
       {configuration !== null &&
         (propose === null ? (
-          <Settings configuration={configuration} />
+          <Settings view={view} configuration={configuration} />
         ) : (
           <details>
             <summary>Settings{configuration.agent === '' ? '' : ' and parameters'}</summary>
@@ -247,9 +248,10 @@ function SettingsForm({ view, configuration: current, propose, connection }: Set
   const [saves, setSaves] = useState(0);
   const touched = useMemo(() => new Touched(), []);
   const description = useDescription(configuration.agent, connection);
+  const defaults = defaultsOf(typeOf(configuration.sid), view.isProxmox === true);
   const save = (): void => {
     try {
-      const { options, unset } = changeFrom(touched, configuration);
+      const { options, unset } = changeFrom(touched, configuration, defaults);
       const isSame = Object.keys(options).length === 0 && unset.length === 0;
       setProblem(isSame ? 'Nothing was changed.' : '');
       if (isSame) return;
@@ -273,7 +275,7 @@ function SettingsForm({ view, configuration: current, propose, connection }: Set
           <Described description={description} values={configuration.parameters} />
         </>
       )}
-      <SettingFields groups={view.groups} configuration={configuration} />
+      <SettingFields groups={view.groups} configuration={configuration} defaults={defaults} />
       {problem !== '' && <p class="notable">{problem}</p>}
       <button type="submit">Save</button>
     </form>
@@ -281,9 +283,10 @@ function SettingsForm({ view, configuration: current, propose, connection }: Set
 }
 
 /** The settings that are not the default, for a read-only page. */
-function Settings({ configuration }: { configuration: ShownResource }) {
+function Settings({ view, configuration }: { view: View; configuration: ShownResource }) {
+  const defaults = defaultsOf(typeOf(configuration.sid), view.isProxmox === true);
   const rows = settingRows
-    .map(([name, row]) => [labelOf(row), shownSetting(name, configuration)] as const)
+    .map(([name, row]) => [labelOf(row), shownSetting(name, configuration, defaults)] as const)
     .filter(([, text]) => text !== '');
   const agent = configuration.agent === '' ? [] : ([['Agent', configuration.agent]] as const);
   if (rows.length + agent.length === 0) return null;

@@ -1,7 +1,7 @@
 /** What an episode is, and the words in which episodes are written. */
 
 import type { Command, Rule } from '../../../core/state/cluster-state.js';
-import { type ClusterOptions, type ResourceSettings, settingDefaults } from '../../../core/state/settings.js';
+import { type ClusterOptions, omittedSettings, type ResourceSettings } from '../../../core/state/settings.js';
 import type { Fault, TimedFault } from '../../faults.js';
 import type { Random } from '../../world/time.js';
 import type { FuzzPlan } from '../plan.js';
@@ -60,7 +60,7 @@ export function set(scene: Scene, sid: string, changes: Partial<ResourceSettings
 }
 
 export function add(scene: Scene, sid: string, nodeId: number | null, changes: Partial<ResourceSettings> = {}): Fault {
-  const settings = { agent: 'sim', parameters: {}, definition: '', requested: 'started', ...settingDefaults } as const;
+  const settings = { agent: 'sim', parameters: {}, definition: '', requested: 'started', ...omittedSettings } as const;
   return ask(scene, { type: 'resource-add', sid, nodeId, ...settings, ...changes });
 }
 

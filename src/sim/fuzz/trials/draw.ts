@@ -1,7 +1,7 @@
 /** Draws the trials of a random run: once the cluster has settled, a user asks Holdfast what would happen, and then does it. */
 
 import type { Command } from '../../../core/state/cluster-state.js';
-import { settingDefaults } from '../../../core/state/settings.js';
+import { omittedSettings } from '../../../core/state/settings.js';
 import type { Fault } from '../../faults.js';
 import type { Traits } from '../../world/resources.js';
 import { Random } from '../../world/time.js';
@@ -66,7 +66,7 @@ export function withTrials<Plan extends Cluster>(plan: Plan): Plan & { readonly 
 
 export function addition(sid: string, settings: object = {}): Command {
   const own = { agent: 'sim', parameters: {}, definition: '', requested: 'started' } as const;
-  return { type: 'resource-add', sid, nodeId: null, ...settingDefaults, ...own, ...settings };
+  return { type: 'resource-add', sid, nodeId: null, ...omittedSettings, ...own, ...settings };
 }
 
 function someLayout({ nodes }: Cluster, sids: readonly string[], random: Random): Command[] {

@@ -1,0 +1,44 @@
+/** The settings that a resource has unless the operator chooses others. Whatever gives or shows a default asks here. */
+
+import type { ClusterState, ServiceRecord } from './cluster-state.js';
+import { type CommonSettings, omittedSettings, resourceSettings, settingDefaults } from './settings.js';
+
+/**
+ * Proxmox VE stops no VM for maintenance, and resets no node for a failed stop. Its hosts run more than Holdfast can see,
+ * such as the daemons of Ceph.
+ */
+export const proxmoxDefaults = {
+  onStopFailure: 'error',
+  onMigrateFailure: 'wait',
+} as const satisfies Partial<CommonSettings>;
+
+/** @param isProxmox the nodes are hosts of Proxmox VE */
+export function defaultsOf(type: string, isProxmox: boolean): CommonSettings {
+  if (!isProxmox) return settingDefaults;
+  // Only its guests migrate live.
+  const isGuest = type === 'vm' || type === 'ct';
+  return { ...settingDefaults, ...(isGuest ? proxmoxDefaults : { onStopFailure: proxmoxDefaults.onStopFailure }) };
+}
+
+/** From this cluster version on, a resource has `unshared-disks warn` only if the operator has chosen that. */
+export const safeDefaultsSince = 6;
+
+export function hasSafeDefaults({ clusterVersion = 0 }: ClusterState): boolean {
+  return clusterVersion >= safeDefaultsSince;
+}
+
+/**
+ * Returns the defaults for a cluster whose upgrade may not be finished. They differ in a value that the end of the
+ * upgrade corrects, and that an export therefore must not present as the operator's choice.
+ * @param unaffected an existing resource of a type to which earlier releases did not apply `unshared-disks`
+ */
+export function defaultsDuringUpgrade(
+  defaults: CommonSettings,
+  state: ClusterState,
+  unaffected?: ServiceRecord,
+): CommonSettings {
+  const { unsharedDisks } = omittedSettings;
+  const isUnsupported = (state.clusterVersion ?? 0) < resourceSettings.unsharedDisks.since;
+  const isInherited = !hasSafeDefaults(state) && unaffected?.unsharedDisks === unsharedDisks;
+  return isUnsupported || isInherited ? { ...defaults, unsharedDisks } : defaults;
+}

@@ -1,0 +1,129 @@
+/** Each setting has one default: in `add`, `--unset`, `apply`, `export`, `config`, the help and on the page. */
+
+import t, { type Test } from 'tap';
+import { renderResource } from '../../src/cli/resources/config.js';
+import { defaultsOf } from '../../src/core/state/defaults.js';
+import { type CommonSettings, resourceSettings, settingsOf, showValue } from '../../src/core/state/settings.js';
+import { protocolVersion } from '../../src/core/versions.js';
+import { changeFrom, settingRows, shownSetting } from '../../src/page/entered-settings.js';
+import { runHoldfast } from '../fixtures/agent/run-holdfast.js';
+import { checkingDrivers } from '../fixtures/configuration.js';
+import { add } from '../fixtures/core/add-resource.js';
+import { ServedCluster } from '../fixtures/sim/served-cluster.js';
+import { install } from '../fixtures/sim/upgrades.js';
+
+/** A value other than the default for each setting whose row does not list its values. */
+const others: Partial<Record<keyof CommonSettings, string>> = {
+  group: 'front',
+  requires: 'ocf:base',
+  after: 'ocf:base',
+  probe: 'tcp:192.0.2.1:80',
+};
+
+function otherValue(name: keyof CommonSettings, defaults: CommonSettings): string {
+  const row = resourceSettings[name];
+  if (row.type === 'choice') return row.words.find((word) => word !== defaults[name]) ?? '';
+  if (row.type === 'boolean') return showValue(!defaults[name]);
+  return others[name] ?? ('max' in row ? String(Number(defaults[name]) + 1) : 'other');
+}
+
+function commandsOf(t: Test, cluster: ServedCluster) {
+  const run = async (...args: string[]): Promise<string> => {
+    const { exitCode, stdout, stderr } = await cluster.holdfast(...args);
+    t.equal(exitCode, 0, `${args.join(' ')} ${stderr}`);
+    await cluster.world.runFor(1_000);
+    return stdout;
+  };
+  const settings = (sid: string): CommonSettings => {
+    const resource = cluster.world.state.services[sid];
+    if (resource === undefined) throw new Error(`there is no ${sid}`);
+    return settingsOf(resource);
+  };
+  return { run, settings };
+}
+
+for (const isProxmox of [false, true]) {
+  t.test(`every way to a default gives what add gave${isProxmox ? ', on Proxmox VE' : ''}`, async (t) => {
+    const drivers = checkingDrivers.map((driver) => ({ ...driver, defaults: defaultsOf(driver.type, isProxmox) }));
+    const cluster = await ServedCluster.start(t, isProxmox ? drivers : checkingDrivers);
+    const { run, settings } = commandsOf(t, cluster);
+    const sid = 'ocf:a';
+    await run('groupadd', 'front', '--nodes', 'node1');
+    for (const each of ['ocf:base', sid]) await run('add', each, '--agent', 'Dummy', '--state', 'stopped');
+    const added = settings(sid);
+    const defaults = defaultsOf('ocf', isProxmox);
+    t.strictSame(added, defaults);
+    t.equal(added.unsharedDisks, 'refuse');
+    const exported = await run('export');
+    t.match(exported, /\[resources\."ocf:a"\]\nagent = .*\nstate = "stopped"\n\n/, 'the export has no setting');
+
+    const flags = settingRows.map(([name, { flag }]) => `--${flag}=${otherValue(name, defaults)}`);
+    await run('set', sid, ...flags);
+    const changed = JSON.parse(await run('config', sid, '--json'));
+    for (const [name, { flag }] of settingRows) {
+      t.notSame(changed[name], added[name], `--${flag} is changed`);
+      t.match(renderResource(changed, isProxmox).join('\n'), `${flag} `, 'and config shows it');
+      t.not(shownSetting(name, changed, defaults), '', 'as does the page');
+    }
+    await run('set', sid, ...settingRows.flatMap(([, { flag }]) => ['--unset', flag]));
+    t.strictSame(settings(sid), added, '--unset');
+    const reset = JSON.parse(await run('config', sid, '--json'));
+    t.strictSame(renderResource(reset, isProxmox), renderResource({ ...reset, ...defaults }, isProxmox));
+    t.equal(renderResource(reset, isProxmox).filter(Boolean).length, 3, 'config has only the name, agent and state');
+
+    await run('set', sid, ...flags);
+    await run('apply', '--yes', cluster.write('cluster.toml', exported));
+    t.strictSame(settings(sid), added, 'a file without the keys');
+
+    const emptied = { settings: new Map(settingRows.map(([name]) => [name, ''])), parameters: new Map() };
+    const { options, unset } = changeFrom(emptied, changed, defaults);
+    t.strictSame({ ...options, group: null }, added, 'empty fields on the page');
+    t.equal(unset.length, 1);
+  });
+}
+
+t.test('the help has each default', async (t) => {
+  const help = (await runHoldfast(['add', '--help'])).stdout.replace(/\s+/g, ' ');
+  for (const [name, { flag }] of settingRows) {
+    const [usual = '', onProxmox] = [false, true].map((isProxmox) => showValue(defaultsOf('vm', isProxmox)[name]));
+    const [, shown = ''] =
+      /default ([^()]*)\)/.exec(help.split(new RegExp(` --${flag}[ ,]`))[1]?.split(' --')[0] ?? '') ?? [];
+    t.equal(shown, usual === onProxmox ? usual : `${usual}, on Proxmox VE ${onProxmox}`, flag);
+  }
+});
+
+t.test('a cluster below version 3 gets what it can store', async (t) => {
+  const cluster = await ServedCluster.start(t, checkingDrivers, 1, { nodeOptions: { protocol: 2 } });
+  const { run, settings } = commandsOf(t, cluster);
+  await run('add', 'ocf:a', '--agent', 'Dummy');
+  t.equal(settings('ocf:a').unsharedDisks, 'warn');
+});
+
+t.test('the end of the upgrade from 0.4.0 turns warn into refuse, and an export does not bring it back', async (t) => {
+  const nodes = [protocolVersion, 5, 5].map((protocol, i) => ({ nodeId: i + 1, name: `node${i + 1}`, protocol }));
+  const cluster = await ServedCluster.start(t, checkingDrivers, 1, { options: { nodes } });
+  const { world } = cluster;
+  const { run, settings } = commandsOf(t, cluster);
+  const stopped = { agent: 'ocf:test:Dummy', requested: 'stopped' } as const;
+  for (const command of [add('ocf:old', stopped), add('ocf:copied', { ...stopped, unsharedDisks: 'replicated' })])
+    void world.node(1).agent?.request(command);
+  await run('add', 'ocf:new', '--agent', 'Dummy');
+  const values = () => ['ocf:old', 'ocf:copied', 'ocf:new'].map((sid) => settings(sid).unsharedDisks);
+  t.same(values(), ['warn', 'replicated', 'refuse']);
+  const file = cluster.write('cluster.toml', await run('export'));
+  await run('apply', '--yes', file);
+  t.same(values(), ['warn', 'replicated', 'refuse'], 'the export describes the cluster');
+
+  for (const nodeId of [2, 3]) await install(world, nodeId, protocolVersion);
+  t.same(values(), ['warn', 'replicated', 'refuse'], 'nothing changes while a downgrade is possible');
+  await run('upgrade', 'finish');
+  t.same(values(), ['refuse', 'replicated', 'refuse']);
+  await run('apply', '--yes', file);
+  t.same(values(), ['refuse', 'replicated', 'refuse']);
+
+  await run('set', 'ocf:old', '--unshared-disks', 'warn');
+  t.match(await run('export'), 'unshared-disks = "warn"');
+  void world.node(1).agent?.request({ type: 'cluster-version', version: protocolVersion });
+  await world.runFor(2_000);
+  t.equal(settings('ocf:old').unsharedDisks, 'warn', 'a choice after the upgrade stays');
+});
