@@ -22,7 +22,7 @@ export const releases = {
 
 export type ReleaseName = keyof typeof releases;
 
-export const lastRelease: ReleaseName = '75c6278a';
+export const lastRelease: ReleaseName = '51e8bbae';
 
 /** Returns a directory that `scripts/lab install` accepts. */
 export function buildOf(name: ReleaseName, say: Say): Promise<string> {

@@ -3,7 +3,7 @@
  * are measured alike. If something that it reads moves, look in the new place only: releases are recorded once.
  */
 
-import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import type { Command } from 'commander';
@@ -156,16 +156,16 @@ async function settings(built: string): Promise<Entry[]> {
   ];
 }
 
-/** An event is a literal in notify/, or comes from the table of warnings, which 75c6278a lacks. */
+/** An event is a literal in notify/, or comes from the table of warnings. */
 async function events(built: string): Promise<Entry[]> {
   // The source, because the output of a deleted file may still be there.
   const folder = join(built, '../../src/notify');
   const text = readdirSync(folder).map((file) => readFileSync(join(folder, file), 'utf8'));
   const literals = text.join('').match(/(?<=\bevent: ')[a-z-]+/g) ?? [];
-  const file = 'status/warnings/warnings.js';
-  const { rows = [] } = existsSync(join(built, file))
-    ? await load<Partial<typeof import('../../../src/status/warnings/warnings.js')>>(built, file)
-    : {};
+  const { rows } = await load<typeof import('../../../src/status/warnings/warnings.js')>(
+    built,
+    'status/warnings/warnings.js',
+  );
   const ofWarnings = rows.flatMap(([code, { notify }]) => (typeof notify === 'string' ? [] : (notify.event ?? code)));
   return [['notification events', [...literals, ...ofWarnings]]];
 }

@@ -41,7 +41,7 @@ t.test('the stores of all releases are exported', async (t) => {
   const exported = (release: string) => runHoldfast(['export', '--store', released(`${release}/store`)]);
   for (const release of ['380e5c8', '69f8d10b'])
     t.match(await exported(release), { exitCode: 0, stdout: /comment = "last"/ });
-  for (const release of ['ed1af5eb', '75c6278a'])
+  for (const release of ['ed1af5eb', '75c6278a', '51e8bbae'])
     t.equal((await exported(release)).stdout, readFileSync(released(`${release}/export.toml`), 'utf8'));
 });
 

@@ -4,9 +4,11 @@ import { createHash } from 'node:crypto';
 import { cp, readdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import t, { type Test } from 'tap';
+import { type ReleaseName, releases } from '../../../scripts/labs/upgrades/releases.js';
 import { blankRecord } from '../../../src/core/log/log.js';
 import { apply } from '../../../src/core/state/apply/apply.js';
 import { digestOf } from '../../../src/core/state/digest.js';
+import { clusterOptions, omittedValueOf, resourceSettings, type Setting } from '../../../src/core/state/settings.js';
 import { FileStore } from '../../../src/host/store/file-store.js';
 
 async function opened(t: Test, release: string) {
@@ -57,24 +59,55 @@ t.test('a store of ed1af5eb opens whole, in format 3', async (t) => {
   t.has(await opened(t, 'ed1af5eb'), { clusterVersion: 3, services: { 'ocf:db': { requires: ['ocf:fs'] } } });
 });
 
-t.test(
-  'a store of 75c6278a adds up to the state that this release had, with DRBD, a TPM and a pending removal',
-  async (t) => {
-    const written = await readFile(
-      new URL('../../../../test/fixtures/releases/75c6278a/state.json', import.meta.url),
-      'utf8',
-    );
-    const state = await opened(t, '75c6278a');
-    const released = JSON.parse(written);
-    const options = { ...released.options, migrationNetwork: '', migrationMiBPerS: 0, mutedWarnings: '' };
-    const services = Object.fromEntries(
-      Object.entries<object>(released.services).map(([sid, each]) => [sid, { ...each, checkLevel: '0' }]),
-    );
-    t.strictSame(JSON.parse(JSON.stringify(state)), { ...released, options, services });
-    t.equal(digestOf(state), digestOf(released), 'so both releases agree on its checksum');
-    t.has(state.services, { 'vm:1': { drbd: {} }, 'vm:2': { tpm: {} }, 'ocf:old': { removing: true } });
-  },
-);
+/** Returns the state of a store, once it is known to be the one that its release had, with the newer settings unused. */
+async function asReleased(t: Test, release: ReleaseName) {
+  const file = new URL(`../../../../test/fixtures/releases/${release}/state.json`, import.meta.url);
+  const released = JSON.parse(await readFile(file, 'utf8'));
+  const unused = (table: Readonly<Record<string, Setting>>) => {
+    const newer = Object.entries(table).filter(([, { since }]) => since > releases[release].protocol);
+    return Object.fromEntries(newer.map(([name, row]) => [name, omittedValueOf(row)]));
+  };
+  const options = { ...released.options, ...unused(clusterOptions) };
+  const services = Object.fromEntries(
+    Object.entries<object>(released.services).map(([sid, each]) => [sid, { ...each, ...unused(resourceSettings) }]),
+  );
+  const state = await opened(t, release);
+  t.strictSame(JSON.parse(JSON.stringify(state)), { ...released, options, services });
+  t.equal(digestOf(state), digestOf(released), 'so both releases agree on its checksum');
+  return state;
+}
+
+t.test('a store of 75c6278a adds up to its state, with DRBD, a TPM and a pending removal', async (t) => {
+  const { services } = await asReleased(t, '75c6278a');
+  t.has(services, { 'vm:1': { drbd: {} }, 'vm:2': { tpm: {} }, 'ocf:old': { removing: true } });
+});
+
+t.test('a store of 51e8bbae adds up to its state, with disk locations, a seed and a hypervisor', async (t) => {
+  const state = await asReleased(t, '51e8bbae');
+  t.equal(digestOf(state), 1_431_689_178, 'the checksum that this release computed');
+  t.match(state, {
+    clusterVersion: 5,
+    options: { migrationNetwork: '198.51.100.0/24', mutedWarnings: 'no-failover-target,vm:inherited' },
+    fenceDevices: { 'node1/1': { agent: 'libvirt' } },
+    services: {
+      'vm:1': { definition: /<holdfast:seed /, diskLocations: [{ kind: 'network' }] },
+      'vm:raid': { diskLocations: [{ kind: 'unknown' }] },
+      'ocf:fs': { checkLevel: '20' },
+      'ocf:db': { secretParameters: 'login,dsn', parameters: { port: '5433' } },
+    },
+  });
+});
+
+t.test('cluster version 6 leaves no resource of 51e8bbae with unshared-disks warn', async (t) => {
+  const state = await opened(t, '51e8bbae');
+  const having = (value: string) =>
+    Object.values(state.services).flatMap(({ sid, unsharedDisks }) => (unsharedDisks === value ? sid : []));
+  const [warned, refused] = [having('warn'), having('refuse')];
+  t.same(warned.toSorted(), ['ct:cache', 'ct:shop', 'ocf:db', 'ocf:fs', 'ocf:spare', 'vm:chosen', 'vm:inherited']);
+  apply(state, { type: 'cluster-version', version: 6 }, 1_000);
+  t.same(having('refuse').toSorted(), [...warned, ...refused].toSorted());
+  t.same(having('replicated'), ['vm:copied']);
+});
 
 t.test('the first save drops the defaults of version 2 from a snapshot, so that 380e5c8 can read it', async (t) => {
   const directory = t.testdir();
