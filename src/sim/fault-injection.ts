@@ -360,11 +360,11 @@ export class FaultInjection {
 
   // ---- nodes ----
 
-  /** Only agents of this version tell logs apart, and only once their own has a node. */
+  /** Only agents from version 5 on tell logs apart, and only once their own has a node. */
   #swapStore(node: SimNode, foreign: ForeignStore | null): void {
     const { nodes, state } = this.#world;
     const canTell = ({ protocol, stored }: SimNode): boolean =>
-      protocol === protocolVersion && (stored === null || Object.keys(openLog(stored).committed.nodes).length > 0);
+      protocol >= 5 && (stored === null || Object.keys(openLog(stored).committed.nodes).length > 0);
     if (state.electorate === undefined || !this.#mayLoseStore(node) || (foreign !== null && !nodes.every(canTell)))
       return;
     const wasUp = node.up;

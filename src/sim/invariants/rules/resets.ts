@@ -4,7 +4,6 @@ import { isHeld } from '../../../core/fencing/lease.js';
 import type { Entry } from '../../../core/protocol/messages.js';
 import type { ServiceRecord } from '../../../core/state/cluster-state.js';
 import { partialReleaseSince } from '../../../core/state/needed-version.js';
-import { protocolVersion } from '../../../core/versions.js';
 import type { SimNode } from '../../world/node.js';
 import type { Reset } from '../../world/options.js';
 import type { World } from '../../world/world.js';
@@ -63,7 +62,7 @@ export class ResetChecker {
     const { state } = this.#world;
     const node = this.#world.nodes.find((each) => each.bootId === bootId);
     if (node?.up && !node.isDelayed) this.#outliving.add(bootId);
-    if (node?.up && !node.isWatchdogArmed && node.loads.haveGuestsRun && node.protocol === protocolVersion)
+    if (node?.up && !node.isWatchdogArmed && node.loads.haveGuestsRun && node.protocol >= 5)
       this.#fencedIdle.add(bootId);
     if (node === undefined || this.#diskQuorumWith(nodeId) === undefined) return;
     const isUncovered = ({ sid, nodeId: hostId, targetId, addedIndex }: ServiceRecord): boolean =>
