@@ -60,6 +60,10 @@ export const node = z.string({ error: nodeRule }).regex(nodeNamePattern, { error
 export const agent = z.string({ error: agentRule }).regex(agentPattern, { error: agentRule });
 export const parameterName = z.string({ error: parameterRule }).regex(parameterNamePattern, { error: parameterRule });
 
+export const nameToUnset = z
+  .string({ error: parameterRule })
+  .regex(new RegExp(`^((setting|param)\\.)?${parameterNamePattern.source.slice(1)}`), { error: parameterRule });
+
 export const parameters = z
   .record(parameterName, text, {
     error: (issue) => (issue.code === 'invalid_key' ? parameterRule : 'must be an object with strings as values'),

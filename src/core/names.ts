@@ -21,6 +21,9 @@ export function typeOf(sid: string): string {
 /** A parameter of a resource agent. */
 export const parameterNamePattern = /^[A-Za-z_][A-Za-z0-9_-]{0,63}$/;
 
+/** They say what a name in `--unset` means. No name of a parameter or setting contains a dot. */
+export const unsetPrefixes = { setting: 'setting.', parameter: 'param.' } as const;
+
 /**
  * A node, as corosync.conf names it: any text without whitespace. A node without a name there is called by its address,
  * such as `fd77::2`. A node that is no longer listed is called `node id 3`.

@@ -3,6 +3,7 @@
 import type { ResourceOptions } from '../control/changes/bodies.js';
 import type { ShownResource } from '../control/control.js';
 import { HoldfastError } from '../core/errors.js';
+import { unsetPrefixes } from '../core/names.js';
 import {
   allowedValues,
   type CommonSettings,
@@ -56,15 +57,24 @@ export function changeFrom(
     const text = settings.get(name)?.trim();
     if (text === undefined || text === shownSetting(name, before, defaults)) continue;
     // "No group" is the only value that a request cannot express.
-    if (text === '' && defaults[name] === null) unset.push(name);
+    if (text === '' && defaults[name] === null) unset.push(unsetPrefixes.setting + name);
     else options[name] = text === '' ? defaults[name] : valueFrom(row, text);
   }
   const known = before?.parameters ?? {};
   const changed = [...parameters].filter(([name, text]) => text !== (known[name] ?? ''));
   const given = changed.filter(([, text]) => text !== '');
   if (given.length > 0) options.parameters = Object.fromEntries(given);
-  for (const [name, text] of changed) if (text === '' && Object.hasOwn(known, name)) unset.push(name);
+  for (const [name, text] of changed)
+    if (text === '' && Object.hasOwn(known, name)) unset.push(unsetPrefixes.parameter + name);
   return { options, unset };
+}
+
+/** Returns a resource as it is once the change has been made. */
+export function withChange(before: ShownResource, { options, unset }: EnteredChange): ShownResource {
+  const all = Object.entries({ ...before.parameters, ...options.parameters });
+  const parameters = Object.fromEntries(all.filter(([name]) => !unset.includes(unsetPrefixes.parameter + name)));
+  const group = unset.includes(`${unsetPrefixes.setting}group`) ? { group: null } : {};
+  return { ...before, ...options, ...group, parameters };
 }
 
 function valueFrom(row: ResourceSetting, text: string): unknown {

@@ -5,7 +5,7 @@ import type { Mutation } from '../../src/control/changes/table.js';
 import type { ShownResource } from '../../src/control/control.js';
 import type { Preview } from '../../src/core/explain/preview.js';
 import { resourceSettings, settingDefaults } from '../../src/core/state/settings.js';
-import { changeFrom, settingRows } from '../../src/page/entered-settings.js';
+import { changeFrom, settingRows, withChange } from '../../src/page/entered-settings.js';
 import { requestOf } from '../../src/page/requests.js';
 import { isHarmless, moveText, quietChanges } from '../../src/page/text/consequences.js';
 import { everything, found } from '../../src/page/text/resources.js';
@@ -59,11 +59,16 @@ t.test('only what the user has touched and changed is sent', async (t) => {
     },
   );
   t.same(changeFrom(entered({ priority: '', group: '', failback: '0' }), before, settingDefaults), {
-    ...{ options: { priority: 0, failback: false }, unset: ['group'] },
+    ...{ options: { priority: 0, failback: false }, unset: ['setting.group'] },
   });
   t.same(changeFrom(entered({}, { password: ' new ', port: '' }), before, settingDefaults), {
-    ...{ options: { parameters: { password: ' new ' } }, unset: ['port'] },
+    ...{ options: { parameters: { password: ' new ' } }, unset: ['param.port'] },
   });
+  const both = { ...before, parameters: { group: 'dba' } };
+  const after = (...fields: Parameters<typeof entered>) =>
+    withChange(both, changeFrom(entered(...fields), both, settingDefaults));
+  t.strictSame(after({ group: '' }), { ...both, group: null }, 'a parameter may have the name of a setting');
+  t.strictSame(after({}, { group: '' }), { ...both, parameters: {} });
   t.throws(() => changeFrom(entered({ maxRestart: '1000' }), null, settingDefaults), {
     ...{ code: 'HF_ARGUMENT', message: 'Max restart must be an integer from 0 to 100, not "1000"' },
   });

@@ -10,6 +10,7 @@ import {
   identifier,
   level,
   list,
+  nameToUnset,
   node,
   nodes,
   optionalShapeOf,
@@ -39,8 +40,8 @@ export const resourceAdd = z.strictObject({
 });
 export const resourceSet = z.strictObject({
   ...resourceFields,
-  /** Parameters to remove and settings to reset. Settings may be spelt as on the command line: `max-restart`. */
-  unset: list(parameterName, limits.parameters + Object.keys(resourceFields).length).default([]),
+  /** Parameters to remove and settings to reset. Settings may be spelt as on the command line: `max-restart`. A name that is both needs the prefix `setting.` or `param.`. */
+  unset: list(nameToUnset, limits.parameters + Object.keys(resourceFields).length).default([]),
 });
 
 const unset = list(parameterName, 16).default([]);

@@ -6,7 +6,7 @@ import type { Group, NodePriority, Rule } from '../../core/state/cluster-state.j
 import { groupNamed, ruleNamed, serviceNamed, settingOf } from '../known-names.js';
 import type { GroupAdd, GroupOptions, GroupSet, RuleAdd, RuleOptions, RuleSet } from './bodies.js';
 import { type ChangeContext, type PlannedChange, planned } from './planned-change.js';
-import { unknownName } from './resources.js';
+import { unknownName } from './unset.js';
 
 const groupDefaults = { restricted: false, nofailback: false, comment: '' } as const;
 

@@ -2,22 +2,23 @@
 
 import { firstRecord, sharingRemarks } from '../../agent/health/shared-disks.js';
 import { HoldfastError } from '../../core/errors.js';
-import { nearestName, typeOf } from '../../core/names.js';
+import { typeOf } from '../../core/names.js';
 import { beingRemoved, refuseAddition } from '../../core/state/apply/resources.js';
 import { type Command, limits, type NodeRecord, type ServiceRecord } from '../../core/state/cluster-state.js';
 import { dependsOnOthers, isPrivate, type LocatedDisks } from '../../core/state/disk-locations.js';
 import { tracksOwnership } from '../../core/state/needed-version.js';
 import { asConfigured } from '../../core/state/pending-change.js';
-import type { CommonSettings, RequestedState, ResourceSettings } from '../../core/state/settings.js';
+import type { RequestedState, ResourceSettings } from '../../core/state/settings.js';
 import { agentNamed, defaultsFor, driverOf } from '../drivers.js';
 import { fixFindings, fixFlaw } from '../fixes.js';
-import { serviceNamed, settingOf, typedName } from '../known-names.js';
+import { serviceNamed } from '../known-names.js';
 import { knownNode } from '../known-nodes.js';
 import { review } from '../review/review.js';
 import type { ResourceAdd, ResourceOptions, ResourceSet } from './bodies.js';
 import { type ChangeContext, type PlannedChange, planned } from './planned-change.js';
 import { movedFor, stackedRequires } from './stacks.js';
 import { withTpm } from './tpm.js';
+import { resolveUnset } from './unset.js';
 
 export async function planAdd(
   context: ChangeContext,
@@ -136,11 +137,8 @@ export async function planSet(
   refuseChange(context, known, options.state);
   const agent = options.agent && (await agentNamed(driverOf(context, sid), options.agent));
   const merged = { ...known.parameters, ...options.parameters };
-  const { parametersToUnset, defaults } = split(
-    unset,
-    merged,
-    defaultsFor(context.drivers.get(typeOf(sid)), context.state),
-  );
+  const defaults = defaultsFor(context.drivers.get(typeOf(sid)), context.state);
+  const { parameters: parametersToUnset, settings: reset } = resolveUnset(sid, unset, merged, defaults);
   const kept = Object.entries(merged).filter(([name]) => !parametersToUnset.includes(name));
   if (options.agent !== undefined || options.parameters !== undefined || parametersToUnset.length > 0) {
     await driverOf(context, sid).validate({
@@ -153,7 +151,7 @@ export async function planSet(
   const { state, agent: _typed, ...rest } = options;
   const requested = state === undefined ? {} : { requested: state };
   const named = agent === undefined ? {} : { agent };
-  const given = { ...defaults, ...rest, ...named, ...requested, ...dependenciesOf(context, options) };
+  const given = { ...reset, ...rest, ...named, ...requested, ...dependenciesOf(context, options) };
   const changes = { ...given, ...stackedRequires(context.state, sid, given) };
   return planned(sid, { type: 'resource-set', sid, changes, unset: parametersToUnset });
 }
@@ -216,35 +214,4 @@ function dependenciesOf(
     ...(requires === undefined ? {} : { requires: full(requires) }),
     ...(after === undefined ? {} : { after: full(after) }),
   };
-}
-
-/** Separates the parameters to remove from the options to reset to their defaults. */
-function split(
-  unset: readonly string[],
-  parameters: Readonly<Record<string, string>>,
-  all: CommonSettings,
-): { parametersToUnset: string[]; defaults: Partial<ResourceSettings> } {
-  const unsettable: Readonly<Record<string, Partial<ResourceSettings>>> = {
-    ...Object.fromEntries(Object.entries(all).map(([name, value]) => [name, { [name]: value }])),
-    state: { requested: 'started' },
-  };
-  const parametersToUnset: string[] = [];
-  let defaults: Partial<ResourceSettings> = {};
-  for (const name of unset) {
-    const setting = settingOf(name);
-    if (Object.hasOwn(parameters, name)) parametersToUnset.push(name);
-    else if (Object.hasOwn(unsettable, setting)) defaults = { ...defaults, ...unsettable[setting] };
-    else
-      throw new HoldfastError(
-        'HF_ARGUMENT',
-        unknownName(name, [...Object.keys(parameters), ...Object.keys(unsettable)]),
-      );
-  }
-  return { parametersToUnset, defaults };
-}
-
-export function unknownName(name: string, known: readonly string[]): string {
-  const typed = known.map(typedName);
-  const near = nearestName(name, typed);
-  return `cannot unset '${name}': ${near === undefined ? `only ${typed.join(', ')} can be unset` : `did you mean '${near}'?`}`;
 }

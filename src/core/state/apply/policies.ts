@@ -1,5 +1,6 @@
 /** Commands about groups, rules, options and notification channels, and the commands that disarm and arm the cluster. */
 
+import { unsetPrefixes } from '../../names.js';
 import { isShutDown, startFirst } from '../cluster-shutdown.js';
 import {
   type ApplyResult,
@@ -12,6 +13,7 @@ import {
 } from '../cluster-state.js';
 import { hasSafeDefaults } from '../defaults.js';
 import { carriesVmState, managesWorkloads, storesRevisions, tracksReplacements } from '../needed-version.js';
+import { asConfigured } from '../pending-change.js';
 import type { ClusterOptions } from '../settings.js';
 import { refuseTooLarge, sizeOfGroup, sizeOfRule } from '../settings-size.js';
 import { seemsToHaveRun } from '../workloads.js';
@@ -40,7 +42,9 @@ export function removeGroup(state: ClusterState, name: string): ApplyResult {
   if (state.groups[name] === undefined) return noSuchGroup(name);
   const user = Object.values(state.services).find((service) => service.group === name);
   if (user !== undefined) {
-    return refuse('HF_CONFLICT', `${user.sid} is in group ${name}: run 'holdfast set ${user.sid} --unset group' first`);
+    const prefix = Object.hasOwn(asConfigured(user).parameters, 'group') ? unsetPrefixes.setting : '';
+    const remedy = `run 'holdfast set ${user.sid} --unset ${prefix}group' first`;
+    return refuse('HF_CONFLICT', `${user.sid} is in group ${name}: ${remedy}`);
   }
   delete state.groups[name];
   return done;

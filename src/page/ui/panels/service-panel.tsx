@@ -4,7 +4,7 @@ import { useMemo, useState } from 'preact/hooks';
 import type { ShownResource } from '../../../control/control.js';
 import { typeOf } from '../../../core/names.js';
 import { defaultsOf } from '../../../core/state/defaults.js';
-import { changeFrom, labelOf, settingRows, shownSetting } from '../../entered-settings.js';
+import { changeFrom, labelOf, settingRows, shownSetting, withChange } from '../../entered-settings.js';
 import type { ServiceView, View } from '../../view.js';
 import { Described, useDescription } from '../forms/add-form.js';
 import type { Propose } from '../forms/changes.js';
@@ -256,10 +256,7 @@ function SettingsForm({ view, configuration: current, propose, connection }: Set
       setProblem(isSame ? 'Nothing was changed.' : '');
       if (isSame) return;
       propose({ path: '/v1/resources/{sid}', name: configuration.sid, body: { ...options, unset } }, () => {
-        const parameters = { ...configuration.parameters, ...options.parameters };
-        for (const name of unset) delete parameters[name];
-        const group = unset.includes('group') ? { group: null } : {};
-        setConfiguration({ ...configuration, ...options, ...group, parameters });
+        setConfiguration(withChange(configuration, { options, unset }));
         touched.clear();
         setSaves((count) => count + 1);
       });
