@@ -24,7 +24,7 @@ export interface Endpoint {
   readonly port: number;
 }
 
-/** The disk has the settings of `holdfast check --fix`. Without `acksTo`, the VM has no serial port. */
+/** The disk has the settings that Holdfast starts a VM with. Without `acksTo`, the VM has no serial port. */
 export function writerXml({ name, type, source }: Pick<Volume, 'name' | 'type' | 'source'>, acksTo?: Endpoint): string {
   const serial =
     acksTo && `<serial type='udp'><source mode='connect' host='${acksTo.address}' service='${acksTo.port}'/></serial>`;

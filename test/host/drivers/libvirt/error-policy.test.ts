@@ -2,6 +2,7 @@ import t from 'tap';
 import {
   disksWithoutPolicy,
   policyFlawOf,
+  startXmlsOf,
   withPolicy,
 } from '../../../../src/host/drivers/libvirt/disks/error-policy.js';
 import { readDomain } from '../../../../src/host/drivers/libvirt/domain.js';
@@ -20,7 +21,6 @@ t.test('a writable disk needs a policy, unless one was chosen explicitly', async
     ['the default', disk("<driver name='qemu' type='qcow2'/>")],
     ['no driver', disk('')],
     ['a driver without attributes', disk('<driver/>')],
-    ['the default in words', disk("<driver error_policy='enospace'/>")],
     ['a policy for reads alone', disk("<driver rerror_policy='stop'/>")],
     ['a disk on the network', disk('<driver/>', target('vda'), "type='network' device='disk'")],
     ['a volume', disk('<driver/>', target('vda'), "type='volume'")],
@@ -29,7 +29,8 @@ t.test('a writable disk needs a policy, unless one was chosen explicitly', async
   ];
   for (const [what, definition] of needed) {
     t.same(disksWithoutPolicy(definition), ['vda'], what);
-    t.same(disksWithoutPolicy(withPolicy(definition)), [], `${what}, fixed`);
+    for (const xml of [withPolicy(definition), ...startXmlsOf(definition)]) t.match(xml, " error_policy='stop'", what);
+    t.equal(policyFlawOf(definition), null, 'its start takes care of that');
   }
   const others: readonly (readonly [what: string, definition: string])[] = [
     ['it waits', disk("<driver cache='none' error_policy='stop'/>")],
@@ -44,7 +45,7 @@ t.test('a writable disk needs a policy, unless one was chosen explicitly', async
   ];
   for (const [what, definition] of others) {
     t.same(disksWithoutPolicy(definition), [], what);
-    t.equal(withPolicy(definition), definition, what);
+    t.same([withPolicy(definition), ...startXmlsOf(definition)], [definition, definition], what);
   }
 });
 
@@ -115,11 +116,13 @@ t.test('a disk that pauses the VM must bypass the page cache, or the VM could ne
   t.equal(withPolicy(disk('')), disk(` cache='none'${both}`));
   t.equal(withPolicy(disk(" cache='writeback'", 'block')), disk(` cache='none'${both}`, 'block'));
   t.equal(withPolicy(disk(" cache='writethrough'")), disk(` cache='directsync'${both}`));
-  t.match(
-    policyFlawOf(disk(both)),
-    /paused permanently, because the host caches its disk vda/,
-    'an earlier --fix did this',
-  );
+  t.same(startXmlsOf(disk('')), [disk(` cache='none'${both}`), disk(both)]);
+  t.same(startXmlsOf(disk(both)), [disk(`${both} cache='none'`), disk(both)], 'an earlier --fix did this');
+  const [cached, full] = [disk(" cache='writeback'"), disk(" error_policy='enospace'")];
+  t.same(startXmlsOf(cached), [disk(` cache='writeback'${both}`)], 'a start keeps what the operator has chosen');
+  t.same(startXmlsOf(full), [full]);
+  t.match(policyFlawOf(cached), /paused permanently, because the host caches its disk vda/);
+  t.match(policyFlawOf(full), /its disk vda would pass the errors to the guest/);
   t.equal(withPolicy(disk(both)), disk(`${both} cache='none'`));
   const sound = [
     ...['none', 'directsync', 'unsafe'].map((mode) => disk(` cache='${mode}'${stop}`)),

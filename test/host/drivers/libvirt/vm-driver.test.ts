@@ -639,6 +639,48 @@ const withDisk = (driver: string, cpus = 4) =>
   full.replace('<vcpu>4', `<vcpu>${cpus}`).replace('</domain>', `<devices>${diskWith(driver)}</devices></domain>`);
 const waiting = "<driver cache='none' error_policy='stop' rerror_policy='stop'/>";
 
+const passing = "<driver error_policy='enospace'/>";
+
+t.test('a VM without an error policy is started so that it pauses, and its definition stays as it is', async (t) => {
+  const { libvirt, driver } = await start(t);
+  const machine = { ...vm, definition: withDisk('<driver/>') };
+  const domain = libvirt.define(machine.definition);
+  const advice = async () => (await driver.check(machine)).filter(({ text }) => /error policy/.test(text));
+  libvirt.run(domain, domain.definition);
+  t.match(await advice(), [{ text: /its disk vda would pass .*'holdfast restart vm:100'/, isAdvisory: true }]);
+  await driver.run('stop', machine);
+  t.match(await driver.run('start', machine), { outcome: 'running', definition: undefined });
+  t.same([domain.live, domain.definition], [withDisk(waiting), machine.definition]);
+  t.same(await advice(), []);
+  t.equal((await driver.run('monitor', machine)).definition, undefined, 'that is no edit');
+});
+
+t.test('that run has what libvirt has added to the definition', async (t) => {
+  const { libvirt, driver } = await start(t);
+  await driver.run('start', { ...vm, definition: withDisk('<driver/>').replace('<clock/>', '') });
+  t.match(libvirt.domains.get('100')?.live, /error_policy='stop'.*<clock\/>/s);
+});
+
+t.test('on storage without O_DIRECT it starts with the page cache, and still pauses', async (t) => {
+  const warnings: string[] = [];
+  const { libvirt, driver } = await start(t, 5_000, { warn: (text) => void warnings.push(text) });
+  libvirt.lacksDirectIo = true;
+  const file = `${t.testdir({ 'a.img': 'x' })}/a.img`;
+  const onFile = (element: string) => withDisk(element).replace('/a.img', file);
+  t.match(await driver.run('start', { ...vm, definition: onFile('<driver/>') }), { outcome: 'running' });
+  t.equal(libvirt.domains.get('100')?.live, onFile(waiting.replace(" cache='none'", '')));
+  t.match(warnings, [/^vm:100 did not start with cache='none' \(.*O_DIRECT/]);
+});
+
+t.test('such a VM resumes from saved memory only where it has last run, and leaves none behind', async (t) => {
+  for (const place of ['here', 'elsewhere'] as const) {
+    const { libvirt, driver } = await start(t);
+    const domain = Object.assign(libvirt.define(withDisk('<driver/>')), { isSaved: true, state: domainStates.saved });
+    await driver.run('start', { ...vm, definition: domain.definition, place });
+    t.same([libvirt.calls.includes('Restore 100'), domain.isSaved], [place === 'here', false], place);
+  }
+});
+
 t.test('a VM whose disks pass errors to the guest is fixed where it runs', async (t) => {
   const { libvirt, driver, newDriver } = await start(t, 5_000, { root: t.testdir() });
   const uefi = (driver: string, cpus = 4) =>
@@ -647,14 +689,14 @@ t.test('a VM whose disks pass errors to the guest is fixed where it runs', async
     ...vm,
     definition: joinDefinition({ xml, state: { variables: 'QUJD' } }),
   });
-  const domain = libvirt.define(uefi('<driver/>'));
+  const domain = libvirt.define(uefi(passing));
   domain.state = domainStates.running;
-  const before = stored(uefi('<driver/>'));
+  const before = stored(uefi(passing));
   await driver.run('monitor', before);
   const flaw = driver.vms.flawOf(before);
   if (flaw === null) return t.fail();
   t.match(flaw.text, /^if its storage fails, its disk vda would pass the errors to the guest/);
-  domain.definition = `${uefi('<driver/>', 8)}\n`;
+  domain.definition = `${uefi(passing, 8)}\n`;
   const after = stored(uefi(waiting, 8));
   t.equal(await flaw.fix(), after.definition, 'it keeps its UEFI variables, and what an operator has just changed');
   t.equal(domain.definition, `${uefi(waiting, 8)}\n`);
@@ -667,20 +709,20 @@ t.test('a VM whose disks pass errors to the guest is fixed where it runs', async
 
 t.test('a stopped VM is fixed in its newest definition', async (t) => {
   const { libvirt, driver, newDriver } = await start(t);
-  const machine = { ...vm, definition: withDisk('<driver/>', 8) };
+  const machine = { ...vm, definition: withDisk(passing, 8) };
   const newest = withDisk(waiting, 8);
   t.equal(await driver.vms.flawOf(machine)?.fix(), newest, 'libvirt here does not know it');
-  const domain = libvirt.define(withDisk('<driver/>', 2));
+  const domain = libvirt.define(withDisk(passing, 2));
   t.equal(await driver.vms.flawOf(machine)?.fix(), newest, 'it has run here long ago');
   for (const each of [newDriver(), driver]) {
-    domain.definition = withDisk('<driver/>', 2);
+    domain.definition = withDisk(passing, 2);
     t.match(await each.run('start', { ...vm, definition: newest }), { outcome: 'running', definition: undefined });
     t.equal(domain.definition, newest);
     await each.run('stop', { ...vm, definition: newest });
   }
   await driver.run('start', machine);
   await driver.run('stop', machine);
-  domain.definition = withDisk('<driver/>', 16);
+  domain.definition = withDisk(passing, 16);
   t.equal(await driver.vms.flawOf(machine)?.fix(), withDisk(waiting, 16), 'an operator has changed it here since');
   t.equal(domain.definition, withDisk(waiting, 16));
 });

@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { problem } from '../../../../core/problem.js';
 import type { Finding, ResourceDefinition } from '../../../../ports/resource-driver.js';
 import { parseVm, type Vm } from '../definitions/definition.js';
+import { runningWithoutPolicy } from '../disks/error-policy.js';
 import { isMissing } from '../errors.js';
 import type { VmHost } from '../vm-host.js';
 import { missingMedia } from './media.js';
@@ -35,6 +36,8 @@ export async function checkVm(host: VmHost, resource: ResourceDefinition): Promi
     ...(await missingMedia(host, vm)),
   );
   if (path === null) return missing;
+  const unprotected = state === 'off' ? null : runningWithoutPolicy(sid, await host.libvirt.liveXmlOf(path));
+  if (unprotected !== null) missing.push({ ...unprotected, prevents: false, isAdvisory: true });
   if (place === 'being-added' && state === 'off' && (await host.libvirt.hasSavedState(path))) {
     const remedy = `run 'virsh start ${domain.name}' if it has not run elsewhere since, and otherwise 'virsh managedsave-remove ${domain.name}'`;
     missing.push({

@@ -1,13 +1,14 @@
 /**
  * The error policy of disks, which decides what happens to a VM whose storage fails (formatdomain.html).
  *
- * By default, only a full disk pauses the VM. The guest sees all other errors, and then often stops writing until it is
+ * With QEMU's default, only a full disk pauses the VM. The guest sees all other errors, and then often stops writing until it is
  * rebooted. With the policy `stop`, the VM waits for its storage and loses no write.
  *
  * That needs a disk that bypasses the page cache. The kernel may drop cached pages that it could not write, so after
  * one failed flush, QEMU fails all later ones on a cached disk (block/file-posix.c), and the VM can never resume.
  */
 
+import { type Problem, problem } from '../../../../core/problem.js';
 import { list, plural } from '../../../../core/text.js';
 import { parseXml, type XmlElement } from '../../../os/xml.js';
 import { edited } from '../definitions/definition.js';
@@ -27,21 +28,56 @@ const directModes: ReadonlyMap<string, string> = new Map([
   ['writethrough', 'directsync'],
 ]);
 
-/** Returns the names, such as `vda`, of the disks that pass errors to the guest only because that is the default. */
-export function disksWithoutPolicy(definition: string): string[] {
-  return disksIn(definition).filter(lacksPolicy).map(nameOf);
+/**
+ * Returns the XML with which a VM is started, the best first. Whatever its definition leaves open is chosen so that it
+ * pauses when its storage fails. The second is for storage on which QEMU cannot bypass the page cache.
+ */
+export function startXmlsOf(definition: string): string[] {
+  const xmlWith = (mayBypass: boolean) =>
+    withAttributes(definition, (disk) => {
+      // Even `enospace` is the operator's choice.
+      if (settingOf(disk, 'error_policy') === 'enospace') return [];
+      const isOpen = mayBypass && (settingOf(disk, 'cache') ?? 'default') === 'default';
+      return [...(isOpen ? cacheFor(disk) : []), ...policyFor(disk)];
+    });
+  return [...new Set([xmlWith(true), xmlWith(false)])];
 }
 
-/** Describes the effects of a storage failure that `withPolicy` would prevent; null if there is nothing to fix. */
+/** Returns the names, such as `vda`, of the disks that have no error policy, and would get one at a start. */
+export function disksWithoutPolicy(xml: string): string[] {
+  return disksIn(xml)
+    .filter((disk) => settingOf(disk, 'error_policy') === undefined)
+    .map(nameOf);
+}
+
+/** Describes a running VM that was started without the policy; null if it has one. QEMU cannot change it meanwhile. */
+export function runningWithoutPolicy(sid: string, liveXml: string): Problem | null {
+  const disks = disksWithoutPolicy(liveXml);
+  if (disks.length === 0) return null;
+  return problem(
+    `it runs without an error policy, so if its storage fails, ${passesErrors(disks)}`,
+    `run 'holdfast restart ${sid}' when convenient; a reboot of the guest is not enough`,
+  );
+}
+
+/** Describes the effects of a storage failure that the definition asks for, and `withPolicy` would prevent; null if there are none. */
 export function policyFlawOf(definition: string): string | null {
-  const named = (disks: readonly string[]) => `${plural(disks.length, 'its disk')} ${list(disks)}`;
-  const unprotected = disksWithoutPolicy(definition);
-  const cached = disksIn(definition).filter((disk) => !lacksPolicy(disk) && directModeFor(disk) !== undefined);
+  const disks = disksIn(startXmlsOf(definition)[0] ?? definition);
+  const unprotected = disks.filter(lacksPolicy).map(nameOf);
+  const cached = disks.filter((disk) => !lacksPolicy(disk) && directModeFor(disk) !== undefined);
   const effects = [
-    unprotected.length > 0 && `${named(unprotected)} would pass the errors to the guest instead of pausing the VM`,
+    unprotected.length > 0 && passesErrors(unprotected),
     cached.length > 0 && `it may stay paused permanently, because the host caches ${named(cached.map(nameOf))}`,
   ].filter((effect) => effect !== false);
   return effects.length === 0 ? null : `if its storage fails, ${effects.join(', and ')}`;
+}
+
+function passesErrors(disks: readonly string[]): string {
+  return `${named(disks)} would pass the errors to the guest instead of pausing the VM`;
+}
+
+function named(disks: readonly string[]): string {
+  return `${plural(disks.length, 'its disk')} ${list(disks)}`;
 }
 
 /**
@@ -49,15 +85,27 @@ export function policyFlawOf(definition: string): string | null {
  * preserved.
  */
 export function withPolicy(definition: string): string {
+  return withAttributes(definition, (disk) => [...cacheFor(disk), ...policyFor(disk)]);
+}
+
+type Attribute = readonly [name: string, value: string];
+
+function cacheFor(disk: XmlElement): Attribute[] {
+  const mode = directModeFor(disk);
+  return mode === undefined ? [] : [['cache', mode]];
+}
+
+function policyFor(disk: XmlElement): Attribute[] {
+  if (!lacksPolicy(disk)) return [];
+  const names = settingOf(disk, 'rerror_policy') === undefined ? ['error_policy', 'rerror_policy'] : ['error_policy'];
+  return names.map((name) => [name, 'stop']);
+}
+
+/** Sets attributes of each disk's `<driver>`. */
+function withAttributes(definition: string, attributesFor: (disk: XmlElement) => readonly Attribute[]): string {
   const edits = disksIn(definition).flatMap((disk) => {
     const driver = childOf(disk, 'driver');
-    const wanted = new Map<string, string>();
-    const cache = directModeFor(disk);
-    if (cache !== undefined) wanted.set('cache', cache);
-    if (lacksPolicy(disk)) {
-      wanted.set('error_policy', 'stop');
-      if (!driver?.attributes.has('rerror_policy')) wanted.set('rerror_policy', 'stop');
-    }
+    const wanted = new Map(attributesFor(disk));
     if (wanted.size === 0) return [];
     const added = [...wanted].map(([name, value]) => ` ${name}='${value}'`).join('');
     if (driver === undefined) return { from: disk.place.tagTo, to: disk.place.tagTo, by: `<driver${added}/>` };
@@ -80,7 +128,7 @@ function disksIn(definition: string): XmlElement[] {
   });
 }
 
-/** `enospace` is the default, spelled out. */
+/** `enospace` is QEMU's default, spelled out. */
 function lacksPolicy(disk: XmlElement): boolean {
   return (settingOf(disk, 'error_policy') ?? 'enospace') === 'enospace';
 }

@@ -8,6 +8,7 @@ import type { Vm } from '../definitions/definition.js';
 import { withXml } from '../definitions/definition.js';
 import { withoutMedia } from '../definitions/media.js';
 import { changeOf } from '../definitions/ownership.js';
+import { startXmlsOf } from '../disks/error-policy.js';
 import { readDomain } from '../domain.js';
 import { classifyStatus, vanished } from '../domain-states.js';
 import { isRefusal, offBy, pausedBy } from '../libvirt.js';
@@ -51,9 +52,9 @@ export async function start(
   host.seenRunning.delete(target.resource.sid);
   await host.lastWrites.forget(target.domain.uuid);
   host.onPrepared(target.resource.sid);
-  const liveXml = emptyDrives.length > 0 ? withoutMedia(xml, emptyDrives) : null;
+  const liveXmls = await liveXmlsOf(host, target, path, emptyDrives);
   await host.queuedStarts.add(domain.uuid);
-  const refusal = await launch(host, target, path, liveXml, endMs).catch(async (error: unknown) => {
+  const refusal = await launch(host, target, path, liveXmls, endMs).catch(async (error: unknown) => {
     // The call may have timed out, which does not remove it from libvirt's queue.
     await host.queuedStarts.add(domain.uuid);
     throw error;
@@ -63,7 +64,8 @@ export async function start(
   await host.runs.set(target.resource.sid, true);
   host.answers.forget(target.resource.sid);
   const result = await afterStart(host, path, endMs);
-  await reportDroppedMedia(host, liveXml === null ? target : withXml(target, liveXml), path).catch(() => undefined);
+  const expected = emptyDrives.length === 0 ? target : withXml(target, withoutMedia(xml, emptyDrives));
+  await reportDroppedMedia(host, expected, path).catch(() => undefined);
   return { ...result, ...changeOf(vm.cluster, { xml, state }) };
 }
 
@@ -89,36 +91,70 @@ async function afterStart(host: VmHost, path: string, endMs: number | null): Pro
 
 /**
  * Starts a stopped VM. Returns the reason for a failure, or null.
- *
- * Saved memory matches the disks only if the VM has not run elsewhere since. That is certain only if it is being
- * restarted on its node.
- * @param liveXml replaces its definition for this run
  */
 async function launch(
   host: VmHost,
   vm: Vm,
   path: string,
-  liveXml: string | null,
+  [best, cached]: readonly string[],
   endMs: number | null,
 ): Promise<DriverOutcome | null> {
-  const { resource, domain } = vm;
+  let refusal = await tryStart(host, vm, path, best ?? null, endMs);
+  if (refusal === null) return null;
+  const why = await host.preflight.hindranceOf(vm.domain).catch(() => null);
+  if (why !== null) return unable(`${why} (${refusal.reason})`);
+  // Only QEMU can tell whether it can bypass the page cache for all images, and only its message says that it could not.
+  if (cached !== undefined) {
+    const cause = `${vm.resource.sid} did not start with cache='none' (${refusal.reason})`;
+    refusal = await tryStart(host, vm, path, cached, endMs);
+    if (refusal === null) {
+      host.warn(`${cause}, and now uses the host's page cache: after a storage failure, it may need a restart`);
+      return null;
+    }
+  }
+  await host.answers.noteRefusedStart(vm, refusal.reason);
+  return { outcome: 'error', detail: refusal.message };
+}
+
+/**
+ * Returns the XML for this run, the best first; none if libvirt's definition is used as it is.
+ *
+ * Saved memory matches the disks only if the VM has not run elsewhere since. That is certain only if it is being
+ * restarted on its node.
+ */
+async function liveXmlsOf({ libvirt }: VmHost, { resource }: Vm, path: string, emptyDrives: readonly string[]) {
+  // The cluster's XML may lack what libvirt has chosen for the definition, such as MAC addresses.
+  const defined = await libvirt.definitionOf(path, false);
+  const xmls = startXmlsOf(withoutMedia(defined, emptyDrives));
+  if (xmls[0] === defined) return [];
+  if (!(await libvirt.hasSavedState(path))) return xmls;
+  if (resource.place === 'here' && emptyDrives.length === 0) return [];
+  // A start from XML leaves it behind, and a later one would resume from it.
+  await libvirt.removeSavedState(path);
+  return xmls;
+}
+
+/** Returns libvirt's refusal, or null. @param liveXml replaces its definition for this run */
+async function tryStart(
+  { libvirt }: VmHost,
+  { resource }: Vm,
+  path: string,
+  liveXml: string | null,
+  endMs: number | null,
+) {
   for (let isRepeated = false; ; isRepeated = true) {
     const leftMs = endMs === null ? undefined : endMs - performance.now();
     try {
       await (liveXml === null
-        ? host.libvirt.start(path, resource.place === 'here', leftMs)
-        : host.libvirt.startWith(liveXml, leftMs));
+        ? libvirt.start(path, resource.place === 'here', leftMs)
+        : libvirt.startWith(liveXml, leftMs));
       return null;
     } catch (error) {
       if (!isRefusal(error)) throw error;
-      const { state, reason } = await host.libvirt.statusOf(path);
+      const { state, reason } = await libvirt.statusOf(path);
       if (state !== 'off') return null;
       // libvirtd may have died during the call. A second refusal comes from a daemon that answers.
-      if (!isRepeated && reason !== offBy.failure) continue;
-      const why = await host.preflight.hindranceOf(domain).catch(() => null);
-      if (why !== null) return unable(`${why} (${error.reason})`);
-      await host.answers.noteRefusedStart(vm, error.reason);
-      return { outcome: 'error', detail: error.message };
+      if (isRepeated || reason === offBy.failure) return error;
     }
   }
 }
