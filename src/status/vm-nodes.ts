@@ -19,6 +19,10 @@ export function vmWarning(input: ReportInput): Problem | false {
   const needsWatchdog = meaningOf(presentProtection(input)).kind !== 'not-needed';
   if (!needsWatchdog || watchdog?.kind !== 'kernel' || hypervisor === null) return false;
   if (hypervisorsOf(node.log.committed, node.cluster?.selfId ?? 0, node.options.bootId).length > 0) return false;
+  return unfencedVm(hypervisor);
+}
+
+export function unfencedVm(hypervisor: string): Problem {
   return problem(
     `this node is a VM (${hypervisor}), so its resources may run twice if it is paused or saved`,
     "run 'holdfast fence scan --add --libvirt HOST' or '--proxmox-ve HOST', then 'holdfast fence validate --all'",

@@ -5,6 +5,7 @@ import { isIP } from 'node:net';
 import { text as readAll } from 'node:stream/consumers';
 import { HoldfastError } from '../../core/errors.js';
 import { loggedNodeNamePattern } from '../../core/names.js';
+import { withoutRemedy } from '../../core/problem.js';
 import { splitList } from '../../core/state/settings.js';
 import { counted, list } from '../../core/text.js';
 import { firstRecordedVersion } from '../../core/versions.js';
@@ -31,7 +32,9 @@ import {
   readClusterFiles,
   refuseProxmox,
 } from '../../host/corosync/setup.js';
+import { hypervisorOf } from '../../host/os/machine.js';
 import type { NodeStatus, StatusReport } from '../../status/report.js';
+import { unfencedVm } from '../../status/vm-nodes.js';
 import { AgentClient, type CommonOptions } from '../kit/agent-client.js';
 import {
   type ExitCode,
@@ -96,7 +99,16 @@ export async function createCluster(
     if (options.ssh) await joinAll(next, self);
   });
   await report(next, self, options, `created the cluster ${name}`);
+  const advice = adviceForVm(self, hypervisorOf());
+  if (advice !== null) warn(advice);
   return exitCodes.done;
+}
+
+/** Only its hypervisor can fence a paused VM, and no default can know how to reach that. A witness is never fenced. */
+export function adviceForVm({ isWitness }: Pick<ConfNode, 'isWitness'>, hypervisor: string | null): string | null {
+  if (hypervisor === null || isWitness === true) return null;
+  const vm = unfencedVm(hypervisor);
+  return `${withoutRemedy(vm)}: once all nodes have joined, ${vm.remedy}`;
 }
 
 export async function addNode(typed: string, isWitness: boolean, options: SetupOptions): Promise<ExitCode> {

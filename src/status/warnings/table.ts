@@ -63,7 +63,7 @@ export const warningTable = {
   'no-watchdog': { about: 'watchdog', level: 'problem', find: watchdog.warningFor('UNPROTECTED (no watchdog)'), notify: notices.unprotected },
   'watchdog-unproved': { about: 'watchdog', level: 'problem', find: watchdog.warningFor('UNPROTECTED (unvalidated)', 'UNPROTECTED (emulated)'), notify: lastingOnNode('relies on a watchdog that is not known to reset it') },
   'watchdog-weak': { about: 'watchdog', level: 'warning', find: watchdog.warningFor('protected', 'protected (not by hardware)', 'protected (hardware not validated)'), notify: lastingOnNode('is not fully protected by its watchdog') },
-  'node-is-vm': { about: 'watchdog', level: 'note', find: vmWarning, notify: 'it is advice' },
+  'node-is-vm': { about: 'watchdog', level: 'warning', find: vmWarning, notify: lastingOnNode('is a VM that its hypervisor does not fence') },
 
   'corosync-unreachable': { about: 'corosync', level: 'problem', find: quorum.notConnected, notify: notices.noQuorum },
   'corosync-key-differs': { about: 'corosync', level: 'problem', find: inCluster((cluster, { otherKeyIds = [] }) => keyWarning(cluster, otherKeyIds)), notify: lasting('The nodes have different corosync keys') },
