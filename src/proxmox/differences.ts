@@ -1,7 +1,7 @@
 /** Lists what Holdfast does differently from Proxmox VE's HA manager, for this cluster's own guests and options. */
 
 import { type Problem, problem } from '../core/problem.js';
-import { defaultOptions } from '../core/state/settings.js';
+import { freezeLimitOf, isFreezeLimitChosen } from '../core/state/freeze-limit.js';
 import { list } from '../core/text.js';
 import type { ClusterView } from './cluster-view.js';
 import type { Guest, Snapshot } from './files/snapshot.js';
@@ -21,7 +21,7 @@ export function differences(view: ClusterView, files: Snapshot): Problem[] {
   const lacksNode = (guest: Guest): boolean =>
     localVolumes(guest).length > 0 && files.nodes.some((node) => missingData(guest, node) !== null);
   // A take-over turns the default limit off.
-  const isLimitKept = files.isTakenOver || options.freezeLimitS !== defaultOptions.freezeLimitS;
+  const isLimitKept = files.isTakenOver || isFreezeLimitChosen(state);
   const ofOptions = [
     options.retryErrors && problem('a guest in error is retried', "'holdfast options retry-errors=0' turns that off"),
     options.uselessNodes !== 'tell' &&
@@ -34,7 +34,7 @@ export function differences(view: ClusterView, files: Snapshot): Problem[] {
     Object.keys(fenceDevices).length > 0 && problem('a lost node is powered off by its fence devices'),
   ];
   return [
-    ...policiesInForce(isLimitKept ? state : { ...state, options: { ...options, freezeLimitS: 0 } }),
+    ...policiesInForce(state, isLimitKept ? freezeLimitOf(state) : null),
     ...about(
       lacksNode,
       'no migration or failover goes to a node without the local volumes',

@@ -1,10 +1,10 @@
 /** Holdfast's policies that are more aggressive than Proxmox VE's. They are off until the operator turns them on. */
 
-import { freezeLimitOf } from '../core/manager/services/freeze-limit.js';
 import { type Problem, problem } from '../core/problem.js';
 import type { ClusterState, Command } from '../core/state/cluster-state.js';
 import { proxmoxDefaults } from '../core/state/defaults.js';
-import { type CommonSettings, defaultOptions, resourceSettings } from '../core/state/settings.js';
+import { freezeLimitOf, isFreezeLimitChosen } from '../core/state/freeze-limit.js';
+import { type CommonSettings, resourceSettings } from '../core/state/settings.js';
 import { list } from '../core/text.js';
 import { guestsIn } from './cluster-view.js';
 
@@ -25,16 +25,14 @@ export function keepPolicies(state: ClusterState): Command[] {
   const differing = guestsIn(state).filter((guest) =>
     Object.entries(changes).some(([name, value]) => Reflect.get(guest, name) !== value),
   );
-  const hasDefaultLimit = state.options.freezeLimitS === defaultOptions.freezeLimitS;
   return [
     ...differing.map(({ sid }): Command => ({ type: 'resource-set', sid, changes, unset: [] })),
-    ...(hasDefaultLimit ? [{ type: 'options-set', changes: { freezeLimitS: 0 } } as const] : []),
+    ...(isFreezeLimitChosen(state) ? [] : [{ type: 'options-set', changes: { freezeLimitS: 0 } } as const]),
   ];
 }
 
 /** Names the policies that are on, each with what turns it off. */
-export function policiesInForce(state: ClusterState): Problem[] {
-  const limitS = freezeLimitOf(state.options);
+export function policiesInForce(state: ClusterState, limitS = freezeLimitOf(state)): Problem[] {
   const having = (name: keyof typeof proxmoxDefaults, effect: string): Problem[] => {
     const sids = guestsIn(state).flatMap((guest) => (guest[name] === proxmoxDefaults[name] ? [] : guest.sid));
     const remedy = `'holdfast set SID --${resourceSettings[name].flag} ${proxmoxDefaults[name]}' turns that off`;

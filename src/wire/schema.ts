@@ -461,6 +461,7 @@ export const snapshotSchema: z.ZodType<Snapshot> = z.strictObject({
     clusterVersion: z.exactOptional(clusterVersion),
     clusterId,
     forcedIndex,
+    isFreezeLimitSet: z.exactOptional(z.literal(true)),
     groups: recordOf(identifier, group, limits.groups, ({ name }) => name),
     rules: recordOf(identifier, rule, limits.rules, ({ id }) => id),
     fenceDevices: z.exactOptional(

@@ -14,6 +14,7 @@ import {
   noChannels,
 } from '../../core/state/cluster-state.js';
 import { firstCycle } from '../../core/state/dependencies.js';
+import { isFreezeLimitChosen, unsetFreezeLimitOf } from '../../core/state/freeze-limit.js';
 import { defaultOptions } from '../../core/state/settings.js';
 import type { FenceAdd } from '../changes/bodies.js';
 import { fencedNode } from '../changes/fence-devices.js';
@@ -89,9 +90,16 @@ export class Plan {
   }
 
   #planSettings(wanted: Wanted): void {
-    const { options, channels: present = noChannels } = this.#context.state;
+    const { state } = this.#context;
+    const { channels: present = noChannels } = state;
     const { prune } = this.#options;
-    const all = Object.entries({ ...(prune && defaultOptions), ...wanted.options });
+    const base = prune ? defaultOptions : state.options;
+    const unsetLimit = {
+      freezeLimitS: unsetFreezeLimitOf(state, wanted.options.shutdownPolicy ?? base.shutdownPolicy),
+    };
+    // A limit that was never set changes with the policy, so the file's is compared with what it would become.
+    const options = { ...state.options, ...(!isFreezeLimitChosen(state) && unsetLimit) };
+    const all = Object.entries({ ...(prune && { ...defaultOptions, ...unsetLimit }), ...wanted.options });
     const changes = Object.fromEntries(all.filter(([name, value]) => value !== Reflect.get(options, name)));
     if (Object.keys(changes).length > 0) this.#add(['options'], { type: 'options-set', changes });
     const channels = { ...(prune ? noChannels : present), ...wanted.channels };

@@ -17,7 +17,6 @@ import {
 import { Round } from '../manager/round.js';
 import { whyNotFound } from '../manager/services/adoption.js';
 import { awaitsItsNode } from '../manager/services/cluster-start.js';
-import { freezeLimitOf } from '../manager/services/freeze-limit.js';
 import { nextMove } from '../manager/services/moves.js';
 import { isKnownToBeStopped } from '../manager/services/probes.js';
 import { startIntent } from '../manager/services/services.js';
@@ -31,6 +30,7 @@ import type { HeldService } from '../protocol/messages.js';
 import { isShutDown, shutDownReason } from '../state/cluster-shutdown.js';
 import { isFenced, type ServiceRecord } from '../state/cluster-state.js';
 import { hypervisorsOf } from '../state/fence-devices.js';
+import { freezeLimitOf } from '../state/freeze-limit.js';
 import { mayRun, type ServiceState, seeksNode } from '../state/service-states.js';
 import { counted, list, plural } from '../text.js';
 import { sentenceOn, whyBlocked } from './blocked.js';
@@ -299,7 +299,7 @@ function whyNotReset(resource: ServiceRecord, round: Round): string | null {
 function whyFrozen(resource: ServiceRecord, round: Round): string {
   const { state } = round;
   if (state.disarm !== null) return `the cluster is ${state.disarm.phase}`;
-  const limit = freezeLimitOf(state.options);
+  const limit = freezeLimitOf(state);
   const expected = `${round.nameOf(resource.nodeId)} is expected back`;
   return limit === null ? expected : `${expected} within ${limit} s; after that, it fails over`;
 }

@@ -28,6 +28,8 @@ export interface ClusterState {
   clusterId?: string;
   /** The log index at which quorum was last forced, see log/forced-quorum.ts. Absent if it never was. */
   forcedIndex?: number;
+  /** `freeze-limit` no longer follows the shutdown policy, see freeze-limit.ts. Absent before cluster version 6. */
+  isFreezeLimitSet?: true;
   readonly groups: Record<string, Group>;
   readonly rules: Record<string, Rule>;
   /** By id. Absent if there are none. */

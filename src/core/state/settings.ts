@@ -373,7 +373,7 @@ export const clusterOptions = {
     pveName: 'shutdown_policy',
     since: 1,
   },
-  /** Seconds that a frozen resource waits for its node before it fails over; 0 for no limit. */
+  /** Seconds that a frozen resource waits for its node before it fails over; 0 for no limit. See freeze-limit.ts. */
   freezeLimitS: { type: 'integer', min: 0, max: 7 * 86_400, default: 600, pveName: 'freeze-limit', since: 1 },
   /** Concurrent operations on a node, for each resource type. */
   maxWorkers: { type: 'integer', min: 1, max: 64, default: 4, pveName: 'max_workers', since: 1 },

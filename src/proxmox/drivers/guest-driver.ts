@@ -6,10 +6,10 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
 import { HoldfastError } from '../../core/errors.js';
-import { freezeLimitOf } from '../../core/manager/services/freeze-limit.js';
 import type { MigrationBlocker } from '../../core/migration-blocker.js';
 import { typeOf } from '../../core/names.js';
 import { problem } from '../../core/problem.js';
+import { freezeLimitOf } from '../../core/state/freeze-limit.js';
 import { carryOut, forcedOff, running, stopped, unclear } from '../../host/drivers/outcomes.js';
 import { controlGroupUsage } from '../../host/drivers/systemd/control-group.js';
 import type {
@@ -306,7 +306,7 @@ export class GuestDriver implements ResourceDriver {
     const service = view?.state.services[sid];
     if (!view?.isShuttingDown || guest === undefined || service?.requested !== 'started' || !isReplicated(guest))
       return null;
-    if (service.state === 'freeze' && freezeLimitOf(view.state.options) === null) return null;
+    if (service.state === 'freeze' && freezeLimitOf(view.state) === null) return null;
     const others = view.hosts.filter((host) => host.name !== guest.node && isManaging(host) && !host.isLeaving);
     return others.find(({ name }) => missingData(guest, name) === null)?.name ?? null;
   }

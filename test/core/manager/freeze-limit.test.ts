@@ -1,14 +1,17 @@
 import t from 'tap';
+import { protocolVersion } from '../../../src/core/versions.js';
 import { clusterWithService } from '../../fixtures/sim/simulated-cluster.js';
 
 t.test('with the policy freeze, a resource waits for its node without a limit, unless one is set', async (t) => {
-  for (const [shutdownPolicy, freezeLimitS, moves] of [
-    ['freeze', 600, false],
-    ['freeze', 300, true],
-    ['conditional', 600, true],
+  for (const [changes, protocol, moves] of [
+    [{ shutdownPolicy: 'freeze' }, protocolVersion, false],
+    [{ shutdownPolicy: 'freeze', freezeLimitS: 600 }, protocolVersion, true],
+    [{ shutdownPolicy: 'freeze', freezeLimitS: 600 }, 5, false],
+    [{ shutdownPolicy: 'freeze', freezeLimitS: 300 }, protocolVersion, true],
+    [{ shutdownPolicy: 'conditional' }, protocolVersion, true],
   ] as const) {
-    const { world, host, others } = await clusterWithService({ seed: 3, nodes: 3 });
-    const changed = world.request('node1', { type: 'options-set', changes: { shutdownPolicy, freezeLimitS } });
+    const { world, host, others } = await clusterWithService({ seed: 3, nodes: 3, nodeOptions: { protocol } });
+    const changed = world.request('node1', { type: 'options-set', changes });
     await world.runFor(1_000);
     await changed;
     host.shutDown('reboot', 10_000_000);
@@ -16,7 +19,7 @@ t.test('with the policy freeze, a resource waits for its node without a limit, u
     t.equal(
       world.where('vm:1').some((node) => others.includes(node)),
       moves,
-      `${shutdownPolicy} ${freezeLimitS}`,
+      `${JSON.stringify(changes)} at version ${protocol}`,
     );
     t.same(world.violations, []);
   }

@@ -4,6 +4,7 @@ import type { Heartbeat } from '../../protocol/messages.js';
 import { shutDownReason } from '../../state/cluster-shutdown.js';
 import { type Command, isCalledBack, provedDead, type ServiceRecord } from '../../state/cluster-state.js';
 import { allRequirementsOf, lacksOnlyIgnored } from '../../state/dependencies.js';
+import { freezeLimitOf } from '../../state/freeze-limit.js';
 import { forcedStopSince, hasStartGate, managesWorkloads, partialReleaseSince } from '../../state/needed-version.js';
 import { mayRun, type ServiceState, seeksNode } from '../../state/service-states.js';
 import { covers } from '../../state/withdrawal.js';
@@ -20,7 +21,6 @@ import { afterVanishing, awaitArrival, vanishedFrom, vanishingOf } from './adopt
 import { awaitsItsNode } from './cluster-start.js';
 import { leaveAfterCrashes } from './crashes.js';
 import { afterFailedStart, whileInError } from './failures.js';
-import { freezeLimitOf } from './freeze-limit.js';
 import { dropRequest, nextMove, objectionToRequest, requestedMove, whyRequestIsVoid } from './moves.js';
 import { noResume, resumeAtArrival } from './pauses.js';
 import { applyIfStopped } from './pending-change.js';
@@ -465,7 +465,7 @@ function whileFrozen(resource: ServiceRecord, round: Round): Command | null {
   const heartbeat = round.input.members.get(nodeId ?? 0);
   if (heartbeat === undefined) {
     if (resource.removing && isDead) return transition(resource, 'recovery', `${name} runs nothing`);
-    const limitS = freezeLimitOf(round.state.options);
+    const limitS = freezeLimitOf(round.state);
     // The timer runs without a limit too, because one may be set later.
     const frozenMs = round.ageMs(resource);
     if (limitS === null || frozenMs < limitS * 1_000 || node?.unprotected) return null;

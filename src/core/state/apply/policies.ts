@@ -12,6 +12,7 @@ import {
   refuse,
 } from '../cluster-state.js';
 import { hasSafeDefaults } from '../defaults.js';
+import { isFreezeLimitChosen, settleFreezeLimit } from '../freeze-limit.js';
 import { carriesVmState, managesWorkloads, storesRevisions, tracksReplacements } from '../needed-version.js';
 import { asConfigured } from '../pending-change.js';
 import type { ClusterOptions } from '../settings.js';
@@ -78,6 +79,7 @@ export function removeRule(state: ClusterState, id: string): ApplyResult {
 
 export function setOptions(state: ClusterState, changes: Partial<ClusterOptions>): ApplyResult {
   state.options = { ...state.options, ...changes };
+  settleFreezeLimit(state, changes.freezeLimitS !== undefined || isFreezeLimitChosen(state));
   return done;
 }
 
@@ -126,7 +128,7 @@ export function optionsInEffect(state: ClusterState): ClusterOptions {
 export function raiseVersion(state: ClusterState, version: number, clusterId?: string): ApplyResult {
   state.options = optionsInEffect(state);
   const wasTracked = tracksReplacements(state);
-  const hadSafeDefaults = hasSafeDefaults(state);
+  const [hadSafeDefaults, wasLimitChosen] = [hasSafeDefaults(state), isFreezeLimitChosen(state)];
   const [hadRevisions, hadVmState] = [storesRevisions(state), carriesVmState(state)];
   state.clusterVersion = Math.max(state.clusterVersion ?? 0, version);
   // Where the log shows that no edit was made, a size that differs from the definition is the operator's.
@@ -141,6 +143,7 @@ export function raiseVersion(state: ClusterState, version: number, clusterId?: s
   if (!hadSafeDefaults && hasSafeDefaults(state))
     for (const service of Object.values(state.services))
       if (service.unsharedDisks === 'warn') state.services[service.sid] = { ...service, unsharedDisks: 'refuse' };
+  settleFreezeLimit(state, wasLimitChosen);
   if (clusterId !== undefined) state.clusterId ??= clusterId;
   return done;
 }
