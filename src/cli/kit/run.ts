@@ -24,7 +24,7 @@ Exit codes:
   5    holdfastd does not answer on its socket
   6    permission denied: changes need root or the admin group
   7    a check found only warnings, as doctor may
-  130  simulate --fuzz or maintenance enable --wait was interrupted`;
+  130  simulate --fuzz, or the wait of a maintenance or cluster command, was interrupted`;
 
 type AddCommands = (program: Command, finish: Finish) => void;
 

@@ -142,7 +142,7 @@ export function addRuleCommands(program: Command, finish: Finish): void {
 }
 
 export function addOptionsCommand(program: Command, finish: Finish): void {
-  changing(program, 'options [name=value...]', 'show or change the cluster options, named as in datacenter.cfg').action(
+  changing(program, 'options [name=value...]', 'show or change the cluster options, which holdfast(8) lists').action(
     async (pairs: readonly string[], _options, command: Command) => {
       const commands = await import('../cluster/options.js');
       if (pairs.length === 0) finish(await commands.options(common(command)));
