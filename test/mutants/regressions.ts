@@ -984,6 +984,12 @@ export const regressions: Readonly<Record<string, Regression>> = {
     code: ' || node.options.watchdog?.active !== true',
     replacement: '',
   },
+  'error-before-drbd-record': {
+    title: 'a resource that has failed to start for lack of a DRBD record is retried as soon as there is one',
+    file: 'src/core/manager/services/failures.ts',
+    code: ' && !isUnrecorded',
+    replacement: '',
+  },
   'file-applied-twice': {
     title: 'a second apply of a file that renames a requirement keeps the stops in order',
     file: 'src/control/configuration/plan-resource.ts',

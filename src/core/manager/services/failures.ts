@@ -142,13 +142,16 @@ function isDueAgain(resource: ServiceRecord, failedMs: number, round: Round): bo
 }
 
 /** True if its node has reported a reason for the failed start, such as a stale replica, and no longer does. */
-function isCauseGone({ sid, uid, nodeId }: ServiceRecord, { placement, input: { leader, nowMs } }: Round): boolean {
+function isCauseGone({ sid, uid, nodeId, drbd }: ServiceRecord, { placement, input }: Round): boolean {
+  const { leader, loads, nowMs } = input;
   const node = placement.node(nodeId);
   if (node === null || node.isUnchecked(sid)) return false;
   const hasFault = node.faults.some(({ phase, sids }) => phase !== 'past' && sids.has(sid));
   const isStale = (node.replicaOf?.(sid)?.state ?? 'current') !== 'current';
+  const isUnrecorded = drbd === undefined && loads.get(node.nodeId)?.drbd?.some((each) => each.sid === sid) === true;
   const subject = `cause for ${sid}`;
-  if (!hasFault && !isStale && !node.obstacles.has(sid)) return leader.lasting.peekMs(subject, uid, nowMs) !== null;
+  if (!hasFault && !isStale && !isUnrecorded && !node.obstacles.has(sid))
+    return leader.lasting.peekMs(subject, uid, nowMs) !== null;
   leader.lasting.ageMs(subject, uid, nowMs);
   return false;
 }
