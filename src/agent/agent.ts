@@ -15,6 +15,7 @@ import type { Effect } from '../core/protocol/effects.js';
 import type { ConfSummary, Message, NodeReport, ProxmoxReport, SharedStorage } from '../core/protocol/messages.js';
 import { newRequestId } from '../core/protocol/origin.js';
 import type { Command } from '../core/state/cluster-state.js';
+import { siteOf } from '../core/state/data-evidence.js';
 import { nodeName } from '../core/state/electorate.js';
 import type { IncidentBook } from '../incidents/book.js';
 import type { Clock } from '../ports/clock.js';
@@ -39,10 +40,11 @@ import type { Tasks } from '../status/tasks.js';
 import { type MessageCodec, type MessageDecoder, wireCodec } from '../wire/codec.js';
 import { type ArchivePorts, ArchiveReports } from './archive-reports.js';
 import { Checks } from './checks.js';
+import { Arrivals } from './data/arrivals.js';
 import { Definitions } from './definitions.js';
 import { type DoubleRunBook, DoubleRuns } from './double-runs.js';
 import { AgentDrbd } from './drbd/drbd.js';
-import { afterDriverBug, operate, ShutdownPreparation, WatchdogCommands } from './effects.js';
+import { afterDriverBug, type Circumstances, operate, ShutdownPreparation, WatchdogCommands } from './effects.js';
 import { type AgentLog, EventLog } from './event-log.js';
 import type { Forwarding } from './forwarding.js';
 import { HealthWatch } from './health/watch.js';
@@ -142,6 +144,7 @@ export class Agent {
   readonly checks: Checks;
   readonly drbd: AgentDrbd | undefined;
   readonly #definitions: Definitions;
+  readonly #arrivals: Arrivals;
   readonly #forecast = new LossForecast();
   readonly supplies: HealthWatch;
   readonly counts = new EventCounts();
@@ -166,7 +169,8 @@ export class Agent {
     this.#events = new EventLog(this.node, ports, this.counts);
     this.#doubleRuns = new DoubleRuns(this.node, ports.incidents, this.counts, this.#events, wasIdle);
     this.#archiveReports = new ArchiveReports(this.node, ports, (notice) => this.#events.notice(notice));
-    this.#startRulings = ports.startGuard && new StartRulings(ports.startGuard);
+    this.#startRulings =
+      ports.startGuard && new StartRulings(ports.startGuard, (sid) => this.checks.dataRefusalOf(sid));
     const request = (command: Command): Promise<number> => this.request(command);
     this.drbd = ports.drbd && new AgentDrbd(this.node, { ...ports, drbd: ports.drbd }, request);
     this.checks = new Checks(ports.drivers, request, this.drbd);
@@ -179,7 +183,12 @@ export class Agent {
       warn: (sid, text) => ports.log.warn({ sid }, text),
     });
     this.supplies = new HealthWatch(ports);
-    this.#reporter = new NodeReporter(this.node, ports, this.checks, this.supplies, this.drbd?.recorder);
+    this.#arrivals = new Arrivals(this.node, ports, (service, isRefused) => {
+      this.#publish(() => this.#reporter.periodic());
+      if (isRefused) this.checks.of(service).catch(() => undefined);
+    });
+    const reported = { drbd: this.drbd?.recorder, arrivals: this.#arrivals };
+    this.#reporter = new NodeReporter(this.node, ports, this.checks, this.supplies, reported);
     this.#report('history', () => this.#events.replay());
     const { watchdog } = ports;
     this.#watchdogCommands = watchdog && new WatchdogCommands(watchdog, this.node, listener);
@@ -431,6 +440,7 @@ export class Agent {
     if (this.#connected && cluster !== null && !isIdleWitness(cluster)) {
       this.#report('checks', () => this.checks.advance(log.committed, cluster.selfId, this.#ports.clock.bootMs()));
       this.#report('definitions', () => this.#definitions.tick());
+      this.#followArrivals();
       this.#report('drbd', () =>
         this.drbd?.recorder
           .advance(this.#ports.clock.bootMs())
@@ -446,6 +456,10 @@ export class Agent {
       );
       this.#publish(() => this.#reporter.afterHealthChange());
     }
+  }
+
+  #followArrivals(): void {
+    if (this.#arrivals.hasWork) this.#report('checks', () => this.#arrivals.follow());
   }
 
   #advanceForecast(): void {
@@ -650,6 +664,7 @@ export class Agent {
 
   #applied({ entry, result, touched }: Effect & { type: 'applied' }): void {
     this.#report('history', () => this.#events.logCommand(entry, result, touched));
+    this.#followArrivals();
     if (entry.origin?.nodeId !== this.node.cluster?.selfId || entry.origin === null) return;
     const { requestId } = entry.origin;
     if (result.ok) this.#requests.resolve(requestId, entry.index);
@@ -659,13 +674,15 @@ export class Agent {
   #operate(effect: Effect & { type: 'operate' }): void {
     const { operationId, operation, service } = effect;
     const resource = this.#definitions.resourceOf(service);
-    const watch = operation === 'migrate' ? this.#watchMove(operationId) : undefined;
+    const site = siteOf(this.node.log.committed, this.node.cluster?.selfId ?? 0);
+    const move = operation === 'migrate' ? this.#beginMove(effect) : undefined;
     // The promise settles after the other effects of this step have been executed, as the core requires.
-    operate(this.#ports.drivers, effect, resource, this.#events.nodeName(effect.targetId), watch, this.drbd)
+    operate(this.#ports.drivers, effect, resource, { site, move, drbd: this.drbd })
       .finally(() => this.#moves.delete(operationId))
       .then(({ definition, summary = '', paused, ...outcome }) => {
         this.#report('operations', () => {
           this.supplies.noteResult(service.sid, { outcome: outcome.outcome, ...(paused && { paused }) });
+          if (operation === 'start' && outcome.outcome === 'unable') this.checks.recheckDisksOf(service);
           this.counts.onOperated(operation, outcome.outcome, resource.place === 'here');
         });
         // This comes first: as soon as the manager knows the outcome, another node may start the resource.
@@ -689,13 +706,14 @@ export class Agent {
       });
   }
 
-  #watchMove(operationId: number): MoveWatch {
+  #beginMove({ operationId, targetId }: Effect & { type: 'operate' }): Circumstances['move'] {
     const move = new AbortController();
     this.#moves.set(operationId, move);
-    return {
+    const watch: MoveWatch = {
       cancelled: move.signal,
       onProgress: (detail, isWaiting = false) => this.dispatch({ type: 'progress', operationId, detail, isWaiting }),
     };
+    return { targetName: this.#events.nodeName(targetId), watch, arrivals: this.#arrivals };
   }
 }
 

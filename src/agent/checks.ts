@@ -9,18 +9,20 @@ import { typeOf } from '../core/names.js';
 import { withoutRemedy } from '../core/problem.js';
 import type { Obstacle } from '../core/protocol/messages.js';
 import { type ClusterState, type Command, limits, type ServiceRecord } from '../core/state/cluster-state.js';
+import { type DataSite, siteOf } from '../core/state/data-evidence.js';
 import { dependsOnOthers, type LocatedDisks } from '../core/state/disk-locations.js';
 import { tracksOwnership } from '../core/state/needed-version.js';
 import {
   type Finding,
   type Guests,
+  hasDisks,
   type Place,
   type ResourceDefinition,
   type ResourceDriver,
   runsTwice,
 } from '../ports/resource-driver.js';
+import { isRecorder, nextRecord, sharingFindings } from './data/record.js';
 import type { AgentDrbd } from './drbd/drbd.js';
-import { nextRecord, sharingFindings } from './health/shared-disks.js';
 
 /** The interval between two checks, so that a thousand resources cost next to nothing. */
 const gapMs = 1_000;
@@ -50,7 +52,11 @@ export class Checks {
   #known = 0;
   /** Resources with disks, as they were when their last check began. */
   readonly #checked = new Map<string, ServiceRecord>();
-  #selfId: number | null = null;
+  /** The resources with disks that were ignored at some time since this node last recorded them. */
+  readonly #unmanaged = new Set<string>();
+  readonly #urgent = new Set<string>();
+  /** Null until the cluster is known. */
+  #site: DataSite | null = null;
   #services: ClusterState['services'] = {};
   readonly #guests: readonly Guests[];
   #blockers: { readonly lists: readonly unknown[]; readonly all?: readonly MigrationBlocker[] | undefined } = {
@@ -76,7 +82,10 @@ export class Checks {
   /** Starts the next check if it is due. */
   advance(state: ClusterState, selfId: number, nowMs: number): void {
     const { services } = state;
-    this.#selfId = selfId;
+    const site = siteOf(state, selfId);
+    // The record can hold more now.
+    if (this.#site?.isUpgrading && !site.isUpgrading) this.#recheckDisks();
+    this.#site = site;
     this.#services = services;
     const sinceMs = nowMs - this.#lastMs;
     if (sinceMs < gapMs) return;
@@ -96,16 +105,18 @@ export class Checks {
       this.#waiting = [true, false].flatMap((isKnown) => checked.filter((sid) => this.#found.has(sid) === isKnown));
       for (const sid of this.#found.keys()) if (services[sid] === undefined) this.#found.delete(sid);
       for (const sid of this.#checked.keys()) if (services[sid] === undefined) this.#checked.delete(sid);
+      for (const sids of [this.#unmanaged, this.#urgent])
+        for (const sid of sids) if (services[sid] === undefined) sids.delete(sid);
     }
     const sid = this.#nextChanged(state) ?? this.#nextObstacle(nowMs) ?? this.#nextInRound(nowMs);
     const service = sid === undefined ? undefined : services[sid];
     if (service === undefined) return;
     this.#isChecking = true;
-    if (driverOf(this.#drivers, service.sid)?.locateDisks !== undefined) this.#checked.set(service.sid, service);
-    const isRecorder = service.nodeId === selfId && tracksOwnership(state);
-    this.#check({ ...service, place: this.#placeOf(service) }, isRecorder)
+    if (typeOf(service.sid) === 'vm' || hasDisks(driverOf(this.#drivers, service.sid), service))
+      this.#checked.set(service.sid, service);
+    this.#check({ ...service, place: this.#placeOf(service) })
       .then(({ located }) => {
-        if (isRecorder && located !== null) this.#record(service, located, state, selfId);
+        if (located !== null && tracksOwnership(state)) this.#record(service, located, site);
       })
       // The check is inconclusive for now, so the last result stands.
       .catch(() => undefined)
@@ -121,6 +132,8 @@ export class Checks {
   #nextChanged({ services }: ClusterState): string | undefined {
     for (const [sid, before] of this.#checked) {
       const now = services[sid];
+      if (now?.state === 'ignored') this.#unmanaged.add(sid);
+      if (now !== undefined && this.#urgent.delete(sid)) return sid;
       if (now === undefined || now === before) continue;
       const hasStarted = now.running && now.state === 'started' && (!before.running || before.uid !== now.uid);
       const isRedefined = now.definition !== before.definition || now.unsharedDisks !== before.unsharedDisks;
@@ -129,11 +142,20 @@ export class Checks {
     return undefined;
   }
 
+  #recheckDisks(): void {
+    for (const service of this.#checked.values()) this.recheckDisksOf(service);
+  }
+
+  /** Its next check does not wait for the round, because its last one is known to be outdated. */
+  recheckDisksOf(service: ServiceRecord): void {
+    if (hasDisks(driverOf(this.#drivers, service.sid), service)) this.#urgent.add(service.sid);
+  }
+
   /** A resource that is starting or moving may be on either node, so only one that simply runs has a place. */
   #placeOf(service: ServiceRecord | undefined): Place {
     if (service === undefined) return 'being-added';
     if (!service.running || service.state !== 'started') return 'nowhere';
-    return service.nodeId === this.#selfId ? 'here' : 'elsewhere';
+    return service.nodeId === this.#site?.nodeId ? 'here' : 'elsewhere';
   }
 
   /** A resource that has no result yet does not wait for the end of a rest. */
@@ -147,13 +169,19 @@ export class Checks {
     return sid;
   }
 
-  #record(service: ServiceRecord, located: LocatedDisks, { nodes }: ClusterState, nodeId: number): void {
-    const diskLocations = nextRecord(service, located, { nodeId, node: nodes[nodeId]?.name ?? `node ${nodeId}` });
-    if (diskLocations === null) return;
+  #record(service: ServiceRecord, located: LocatedDisks, site: DataSite): void {
+    const { sid, uid, state, diskLocations: before } = service;
+    // An operator may have accepted other data during the check.
+    if (this.#services[sid]?.diskLocations !== before) return;
+    const diskLocations = isRecorder(service, site.nodeId)
+      ? nextRecord(service, located, site, this.#unmanaged.has(sid))
+      : null;
+    if (diskLocations === null) {
+      if (service.running && state === 'started') this.#unmanaged.delete(sid);
+      return;
+    }
     // If the cluster does not commit it, the next check retries.
-    this.#request({ type: 'service-disks-located', sid: service.sid, expectUid: service.uid, diskLocations }).catch(
-      () => undefined,
-    );
+    this.#request({ type: 'service-disks-located', sid, expectUid: uid, diskLocations }).catch(() => undefined);
   }
 
   /**
@@ -169,24 +197,31 @@ export class Checks {
 
   /** Checks one resource now. Rejects with a HoldfastError if the check is inconclusive. */
   async of(resource: ResourceDefinition): Promise<readonly Finding[]> {
-    return (await this.#check({ place: this.#placeOf(this.#services[resource.sid]), ...resource }, false)).found;
+    return (await this.#check({ place: this.#placeOf(this.#services[resource.sid]), ...resource })).found;
   }
 
   /**
-   * Finds the storage behind the disks of a resource; null if its type has none. Rejects with a HoldfastError if that
+   * Finds the storage behind the disks of a resource; null if it has none. Rejects with a HoldfastError if that
    * cannot be determined.
    */
   async locateDisks(resource: ResourceDefinition): Promise<LocatedDisks | null> {
-    return (await driverOf(this.#drivers, resource.sid)?.locateDisks?.(resource).catch(unanswered)) ?? null;
+    const driver = driverOf(this.#drivers, resource.sid);
+    return (await (hasDisks(driver, resource) ? driver?.locateDisks?.(resource).catch(unanswered) : null)) ?? null;
   }
 
-  async #check(resource: ResourceDefinition, isRecorder: boolean) {
+  /** Returns why this node does not have the resource's data, according to the last check. */
+  dataRefusalOf(sid: string): string | undefined {
+    return this.#found.get(sid)?.find(({ isAboutData, prevents }) => isAboutData && prevents)?.text;
+  }
+
+  async #check(resource: ResourceDefinition) {
     // These come first, because they explain a missing disk.
     const ofDrbd = this.#drbd?.uses(resource) ? await this.#drbd.findingsOn(resource) : [];
     const ofDriver = (await driverOf(this.#drivers, resource.sid)?.check?.(resource).catch(unanswered)) ?? [];
     const own = [...ofDrbd, ...ofDriver];
-    const located = isRecorder || resource.diskLocations !== undefined ? await this.locateDisks(resource) : null;
-    const found = located === null ? own : [...own, ...sharingFindings(resource, located, this.#selfId)];
+    const isLocated = resource.place !== 'being-added' && hasDisks(driverOf(this.#drivers, resource.sid), resource);
+    const located = isLocated ? await this.locateDisks(resource) : null;
+    const found = located && this.#site ? [...own, ...sharingFindings(resource, located, this.#site)] : own;
     const textsOf = (all: readonly Finding[] = []): string => all.map(({ text }) => text).join();
     this.#hasNews ||= textsOf(found) !== textsOf(this.#found.get(resource.sid));
     this.#found.delete(resource.sid);
@@ -206,7 +241,7 @@ export class Checks {
   migrationRefusals({ services }: ClusterState): readonly MigrationRefusal[] | undefined {
     for (const sid of this.#refusals.keys()) if (!this.#found.has(sid)) this.#refusals.delete(sid);
     const own = [...this.#refusals.values()]
-      .filter(({ sid }) => services[sid]?.nodeId === this.#selfId && services[sid].requested === 'started')
+      .filter(({ sid }) => services[sid]?.requested === 'started' && services[sid].nodeId === this.#site?.nodeId)
       .slice(0, limits.obstacles);
     const last = this.#ownRefusals;
     if (own.length !== last.length || own.some((each, at) => each !== last[at])) this.#ownRefusals = own;
@@ -239,7 +274,7 @@ export class Checks {
       const findings: readonly Finding[] =
         shared === null ? own : [...own, { ...shared, prevents: true, isFinal: true }];
       for (const finding of findings) {
-        const { text, remedy, prevents, isFinal, concerns } = finding;
+        const { text, remedy, prevents, isFinal, concerns, isAboutData } = finding;
         if (finding.preventsMigration || (prevents && !isFinal && dependsOnOthers(service))) continue;
         // It may have arrived since the check.
         if (runsHere(service) && (prevents || concerns !== undefined || finding === runsTwice)) continue;
@@ -249,6 +284,7 @@ export class Checks {
           text: text.slice(0, limits.obstacleText),
           prevents,
           ...(concerns && { concerns }),
+          ...(isAboutData && { isAboutData }),
           ...(isMarked && { remedyAt: text.length - remedy.length }),
         });
       }

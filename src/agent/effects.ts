@@ -10,8 +10,11 @@ import type { LocalNode, NodeEvent } from '../core/node/local-node.js';
 import { runsNothing } from '../core/node/shutdown/shutdown.js';
 import { effectiveMsOf, longestLeaseMs } from '../core/node/times.js';
 import type { Effect } from '../core/protocol/effects.js';
+import type { DataSite } from '../core/state/data-evidence.js';
 import type { MoveWatch, OperationResult, ResourceDefinition, ResourceDriver } from '../ports/resource-driver.js';
 import type { Watchdog } from '../ports/watchdog.js';
+import type { Arrivals } from './data/arrivals.js';
+import { startOnOwnData } from './data/starts.js';
 import type { AgentDrbd } from './drbd/drbd.js';
 
 // ---- resources ----
@@ -21,6 +24,16 @@ const defaultIntervalMs = 10_000;
 /** The monitor interval of a resource for which this node has no driver. */
 const driverlessIntervalMs = 60_000;
 
+/** What an operation needs besides its driver. */
+export interface Circumstances {
+  readonly site: DataSite;
+  /** Only for a migration. */
+  readonly move?:
+    | { readonly targetName: string; readonly watch: MoveWatch; readonly arrivals: Pick<Arrivals, 'migrate'> }
+    | undefined;
+  readonly drbd?: AgentDrbd | undefined;
+}
+
 /**
  * Runs an operation through the driver of the resource's type. A failure is part of the outcome; the promise rejects
  * only on a bug.
@@ -29,9 +42,7 @@ export async function operate(
   drivers: ReadonlyMap<string, ResourceDriver>,
   effect: Effect & { type: 'operate' },
   resource: ResourceDefinition,
-  targetName: string,
-  watch: MoveWatch | undefined,
-  drbd?: AgentDrbd,
+  circumstances: Circumstances,
 ): Promise<OperationOutcome & Pick<OperationResult, 'definition' | 'summary' | 'paused'>> {
   const { operationId, isToResume, sparesJob } = effect;
   const isAsDescribed = resource.isToResume === isToResume && !sparesJob;
@@ -42,7 +53,8 @@ export async function operate(
     const detail = `this node has no driver for resources of type '${type}'`;
     return { operationId, outcome: 'unable', detail, monitorIntervalMs: driverlessIntervalMs };
   }
-  const run = (): Promise<OperationResult> => drive(driver, effect, service, targetName, watch);
+  const run = (): Promise<OperationResult> => drive(driver, effect, service, circumstances);
+  const { drbd } = circumstances;
   const ended = drbd === undefined || effect.operation === 'migrate' ? run() : drbd.run(effect.operation, service, run);
   const interval = driver.monitorIntervalMs(service).catch(() => defaultIntervalMs);
   const { durationMs: _, definition, ...result } = await ended;
@@ -66,14 +78,17 @@ export function afterDriverBug({ operationId, operation }: Effect & { type: 'ope
 
 function drive(
   driver: ResourceDriver,
-  { operation, timeoutMs }: Effect & { type: 'operate' },
-  service: ResourceDefinition,
-  targetName: string,
-  watch: MoveWatch | undefined,
+  { operation, timeoutMs, service }: Effect & { type: 'operate' },
+  resource: ResourceDefinition,
+  { site, move }: Circumstances,
 ): Promise<OperationResult> {
-  if (operation !== 'migrate') return driver.run(operation, service, timeoutMs ?? undefined);
-  if (driver.migrate !== undefined) return driver.migrate(service, targetName, watch);
-  throw new AssertionError(`${service.sid} should be migrated, but its driver does not support that`);
+  if (operation === 'start') return startOnOwnData(driver, resource, site, timeoutMs ?? undefined);
+  if (operation !== 'migrate') return driver.run(operation, resource, timeoutMs ?? undefined);
+  const migrate = driver.migrate?.bind(driver);
+  if (migrate === undefined || move === undefined)
+    throw new AssertionError(`${service.sid} should be migrated, but its driver does not support that`);
+  const { arrivals, targetName, watch } = move;
+  return arrivals.migrate(service, targetName, watch, (given) => migrate(resource, targetName, given));
 }
 
 // ---- the watchdog ----

@@ -12,6 +12,7 @@ import type { HeartbeatDisk } from '../ports/heartbeat-disk.js';
 import type { LoadMeter } from '../ports/load-meter.js';
 import { storageReport } from '../status/heartbeat-disk/report.js';
 import type { Checks } from './checks.js';
+import type { Arrivals } from './data/arrivals.js';
 import type { DrbdRecorder } from './drbd/record.js';
 import type { Forwarding } from './forwarding.js';
 import type { HealthWatch } from './health/watch.js';
@@ -33,6 +34,12 @@ export interface ReportPorts {
   /** Returns an address of this node in the network, other than the floating ones; null if it has none. */
   readonly addressIn?: (network: string, floating: readonly string[]) => string | null;
   readonly log: { warn(detail: object, text: string): void };
+}
+
+/** The parts of the agent that keep their own field of the report. */
+interface ReportParts {
+  readonly drbd?: DrbdRecorder | undefined;
+  readonly arrivals?: Arrivals;
 }
 
 /** The part of the report that comes from the load meter. */
@@ -62,7 +69,7 @@ export class NodeReporter {
   readonly #ports: ReportPorts;
   readonly #checks: Checks;
   readonly #health: HealthWatch;
-  readonly #drbd: DrbdRecorder | undefined;
+  readonly #parts: ReportParts;
   #attemptedMs = Number.NEGATIVE_INFINITY;
   /** The commit index at the last measurement, where the next measured period begins. */
   #measuredIndex: number;
@@ -73,8 +80,8 @@ export class NodeReporter {
   /** The option `migration-network` at the last report. A migration waits for a report on a new one. */
   #network = '';
 
-  constructor(node: LocalNode, ports: ReportPorts, checks: Checks, supplies: HealthWatch, drbd?: DrbdRecorder) {
-    this.#drbd = drbd;
+  constructor(node: LocalNode, ports: ReportPorts, checks: Checks, supplies: HealthWatch, parts: ReportParts = {}) {
+    this.#parts = parts;
     this.#node = node;
     this.#ports = ports;
     this.#checks = checks;
@@ -93,16 +100,17 @@ export class NodeReporter {
     if (!base) return null;
     const migrationBlockers = this.#checks.migrationBlockers();
     const migrationRefusals = this.#checks.migrationRefusals(this.#node.log.committed);
-    const drbd = this.#drbd?.reports;
+    const [drbd, arrivals] = [this.#parts.drbd?.reports, this.#parts.arrivals?.report];
     const isSame = base.host === host && base.inquiry === inquiry && base.forwarding === forwarding;
     const hasSameMoves = base.migrationBlockers === migrationBlockers && base.migrationRefusals === migrationRefusals;
-    if (isSame && hasSameMoves && base.drbd === drbd) return due;
+    if (isSame && hasSameMoves && base.drbd === drbd && base.arrivals === arrivals) return due;
     const {
       inquiry: _inquiry,
       forwarding: _forwarding,
       migrationBlockers: _blockers,
       migrationRefusals: _refusals,
       drbd: _drbd,
+      arrivals: _arrivals,
       ...rest
     } = base;
     return {
@@ -113,6 +121,7 @@ export class NodeReporter {
       ...(migrationBlockers && { migrationBlockers }),
       ...(migrationRefusals && { migrationRefusals }),
       ...(drbd && { drbd }),
+      ...(arrivals && { arrivals }),
     };
   }
 

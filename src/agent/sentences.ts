@@ -2,6 +2,7 @@
 
 import { proofWords } from '../core/fencing/proofs.js';
 import type { Command } from '../core/state/cluster-state.js';
+import { isPresumed } from '../core/state/disk-locations.js';
 import type { Votes } from '../core/state/electorate.js';
 import type { ServiceState } from '../core/state/service-states.js';
 import { type ClusterOption, clusterOptions } from '../core/state/settings.js';
@@ -147,6 +148,9 @@ function describeService(command: Extract<Command, { type: `service-${string}` }
     case 'service-drbd-changed':
       return describeReplicas(command, name);
     case 'service-disks-located': {
+      const [first] = command.diskLocations;
+      if (first !== undefined && command.diskLocations.every(isPresumed))
+        return `${command.sid} uses the data that ${first.node} has`;
       const places = command.diskLocations.map(({ storage, node }) => `${storage} (seen by ${node})`);
       return `the disks of ${command.sid} are on ${list([...new Set(places)]) || 'no storage with a path'}`;
     }

@@ -15,6 +15,7 @@ import { isEnding } from '../core/node/shutdown/shutdown.js';
 import type { Effect } from '../core/protocol/effects.js';
 import type { ClusterState, ServiceRecord } from '../core/state/cluster-state.js';
 import { volumePolicyOf } from '../core/state/disk-locations.js';
+import { needsDataEvidence } from '../core/state/needed-version.js';
 import { seeksNode } from '../core/state/service-states.js';
 import type { StartGuard, StartRuling } from '../ports/start-guard.js';
 
@@ -26,6 +27,7 @@ const repeatMs = 10_000;
 
 export class StartRulings {
   readonly #guard: StartGuard;
+  readonly #dataRefusalOf: (sid: string) => string | undefined;
   /** By sid. With thousands of resources, making all of them again after each commit would take most of the CPU time. */
   readonly #rulings = new Map<string, StartRuling>();
   /** This node's resources that are not allowed, and those of other nodes that are not refused. */
@@ -34,8 +36,10 @@ export class StartRulings {
   #basis: { state: ClusterState; index: number; idle: Lrm['idle']; isGivingUp: boolean } | null = null;
   #repeatAtMs = 0;
 
-  constructor(guard: StartGuard) {
+  /** @param dataRefusalOf returns why this node does not have the data of a resource, as far as it knows */
+  constructor(guard: StartGuard, dataRefusalOf: (sid: string) => string | undefined = () => undefined) {
     this.#guard = guard;
+    this.#dataRefusalOf = dataRefusalOf;
   }
 
   /**
@@ -103,7 +107,11 @@ export class StartRulings {
     const verdict = verdictOf(node, service);
     const refusal = refusalOf(service, committed, node.options.bootId);
     const volumes = service.definition !== '' && { volumes: volumePolicyOf(service) };
-    this.#rulings.set(sid, { sid, definition: service.definition, verdict, refusal, ...volumes });
+    // Holdfast's own migration has a fresher answer (data/arrivals.ts).
+    const isAsked = service.targetBootId === node.options.bootId && needsDataEvidence(committed);
+    const cause = service.unsharedDisks === 'refuse' && !isAsked ? this.#dataRefusalOf(sid) : undefined;
+    const arrival = cause !== undefined && { arrivalRefusal: `${sid} cannot migrate here, because ${cause}` };
+    this.#rulings.set(sid, { sid, definition: service.definition, verdict, refusal, ...volumes, ...arrival });
     if (verdict !== (node.cluster && isMine(node.cluster.lrm, service) ? 'allow' : 'refuse')) this.#unsettled.add(sid);
   }
 }

@@ -4,6 +4,7 @@ import type { Command } from 'commander';
 import { addForceQuorum, addSetupCommands, armChange, disarmChange, disarmMode } from './cluster/commands.js';
 import { addUpgradeCommands } from './cluster/upgrade.js';
 import { addConfigurationCommands } from './configuration/commands.js';
+import { addDataCommands } from './data/commands.js';
 import { addDoctor } from './doctor/commands.js';
 import { addDrbdCommands } from './drbd/commands.js';
 import { addFenceCommands } from './fence-devices/commands.js';
@@ -53,6 +54,7 @@ export function addClusterCommands(program: Command, finish: Finish): void {
   if (!isHaManager(program)) addForceQuorum(program, finish);
   if (!isHaManager(program)) addFenceCommands(program, finish);
   addDiskCommands(program, finish);
+  if (!isHaManager(program)) addDataCommands(program, finish);
   if (!isHaManager(program)) addDrbdCommands(program, finish);
   addNotifyCommands(program, finish);
   if (!isHaManager(program)) addMuteCommands(program, finish);

@@ -1,6 +1,6 @@
 /** `holdfast check`: checks which nodes can run a resource, and fixes its findings on this node on request. */
 
-import { sharingRemarks } from '../agent/health/shared-disks.js';
+import { sharingRemarks } from '../agent/data/record.js';
 import { HoldfastError } from '../core/errors.js';
 import { isExpectedToFail } from '../core/explain/obstacles.js';
 import { isUsable } from '../core/fencing/watchdog-control.js';

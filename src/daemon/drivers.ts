@@ -24,6 +24,7 @@ import { UnitDriver } from '../host/drivers/systemd/unit-driver.js';
 import { type CommandRunner, runChild } from '../host/os/process.js';
 import { isService } from '../host/os/systemd-notify.js';
 import type { HostStartGuard } from '../host/start-guard.js';
+import { Storage } from '../host/storage/storage.js';
 import type { Drbd } from '../ports/drbd.js';
 import type { ResourceDriver } from '../ports/resource-driver.js';
 
@@ -63,7 +64,8 @@ export function createDrivers(
 ): ReadonlyMap<string, ResourceDriver> {
   const committed = () => node().log.committed;
   const warn = (text: string) => log.warn({}, text);
-  const units = { notesDirectory: operationsDirectory, resources: () => Object.values(committed().services) };
+  const storage = new Storage(run);
+  const units = { storage, notesDirectory: operationsDirectory, resources: () => Object.values(committed().services) };
   const unchangedVms = new UnchangedVms(bus);
   const guestDrivers = proxmox?.drivers ?? [
     new ContainerDriver(systemd, bus, units),
@@ -74,6 +76,7 @@ export function createDrivers(
       run,
       notesDirectory: operationsDirectory,
       stateDirectory: join(stateDir, 'definitions'),
+      digestsFile: join(stateDir, 'digests.json'),
       warn,
       findControlGroup: (pid) => systemd.controlGroupOf(pid),
       onPrepared: (sid) => guard.allowPrepared(sid),
@@ -83,6 +86,7 @@ export function createDrivers(
     new OcfDriver({
       ocfRoot,
       systemd,
+      storage,
       ...(services && { operations: new MonitorServices(services, operationsDirectory) }),
       onLeftover: warn,
     }),

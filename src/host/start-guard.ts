@@ -29,6 +29,7 @@ function keyOf({ sid, definition }: Pick<StartRuling, 'sid' | 'definition'>): st
 export class HostStartGuard implements StartGuard {
   readonly #refused: string;
   readonly #migrated: string;
+  readonly #withoutData: string;
   readonly #listFile: string;
   readonly #onProblem: (text: string) => void;
   readonly #problems = new Map<string, string>();
@@ -38,6 +39,8 @@ export class HostStartGuard implements StartGuard {
   #preparing = new Map<string, string>();
   /** The refusals that this agent has written, by key. */
   #written = new Map<string, string>();
+  /** Null until this agent has cleared the directory. */
+  #writtenArrivals: ReadonlyMap<string, string> | null = null;
   #wantedList = '';
   #storedList: string | null = null;
   #storing: Promise<void> | null = null;
@@ -45,6 +48,7 @@ export class HostStartGuard implements StartGuard {
   constructor({ runtimeDirectory, stateDirectory, onProblem }: HostStartGuardOptions) {
     this.#refused = join(runtimeDirectory, 'start-guard', 'refused');
     this.#migrated = join(runtimeDirectory, 'start-guard', 'migrated');
+    this.#withoutData = join(runtimeDirectory, 'start-guard', 'without-data');
     this.#listFile = join(stateDirectory, 'start-guard');
     this.#onProblem = onProblem;
   }
@@ -66,6 +70,7 @@ export class HostStartGuard implements StartGuard {
       if (ruling.verdict === 'prepare') this.#preparing.set(ruling.sid, key);
     }
     this.#attempt(this.#refused, () => this.#writeRefusals(byKey));
+    this.#attempt(this.#withoutData, () => this.#writeArrivalRefusals(byKey));
     this.#wantedList = [...byKey]
       .map(([key, { sid, volumes }]) => `${key} ${sid}${volumes === undefined ? '' : ` ${volumes}`}\n`)
       .join('');
@@ -114,6 +119,22 @@ export class HostStartGuard implements StartGuard {
     // Even an incomplete directory has to replace the list, which refuses the agent's own starts.
     if (isFirst) renameSync(directory, this.#refused);
     if (fault !== null) throw fault;
+  }
+
+  #writeArrivalRefusals(rulings: ReadonlyMap<string, StartRuling>): void {
+    const wanted = new Map(
+      [...rulings].flatMap(([key, { arrivalRefusal }]) => (arrivalRefusal ? [[key, arrivalRefusal]] : [])),
+    );
+    const before = this.#writtenArrivals;
+    this.#writtenArrivals = null;
+    if (before === null) rmSync(this.#withoutData, { recursive: true, force: true });
+    for (const key of before?.keys() ?? []) if (!wanted.has(key)) rmSync(join(this.#withoutData, key), { force: true });
+    for (const [key, refusal] of wanted) {
+      if (before?.get(key) === refusal) continue;
+      mkdirSync(this.#withoutData, { recursive: true });
+      writeFileSync(join(this.#withoutData, key), `${refusal}\n`);
+    }
+    this.#writtenArrivals = wanted;
   }
 
   async #storeList(): Promise<void> {

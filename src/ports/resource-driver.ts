@@ -5,12 +5,15 @@ import type { MigrationBlocker } from '../core/migration-blocker.js';
 import type { Problem } from '../core/problem.js';
 import { problem } from '../core/problem.js';
 import type { HostGuest, Obstacle, Sighting, VmOutline } from '../core/protocol/messages.js';
-import type { LocatedDisks, RecordedLocation } from '../core/state/disk-locations.js';
+import type { DataSite } from '../core/state/data-evidence.js';
+import type { DiskOwner, LocatedDisks } from '../core/state/disk-locations.js';
 import type { CommonSettings } from '../core/state/settings.js';
 import type { TpmState } from '../core/state/tpm.js';
 
 /** A resource with its settings, which are absent while it is being added. */
-export interface ResourceDefinition extends Partial<CommonSettings> {
+export interface ResourceDefinition
+  extends Partial<CommonSettings>,
+    Pick<DiskOwner, 'diskLocations' | 'hasRun' | 'lastRun'> {
   /** `type:name`, for instance `ocf:web`. */
   readonly sid: string;
   /** The OCF resource agent, such as `ocf:heartbeat:IPaddr2`; empty for types that need none. */
@@ -20,7 +23,8 @@ export interface ResourceDefinition extends Partial<CommonSettings> {
   readonly definition: string;
   /** The node to which the cluster assigns it. During a start, that is this one. */
   readonly nodeId?: number | null;
-  readonly diskLocations?: readonly RecordedLocation[];
+  /** This node, for a start that has to compare the disks. See `comparesDisksAtStart`. */
+  readonly site?: DataSite;
   readonly tpm?: TpmState;
   /** Default: `nowhere`. */
   readonly place?: Place;
@@ -194,7 +198,7 @@ export interface AgentDescription {
 }
 
 /** An obstacle to running a resource on this node. */
-export interface Finding extends Problem, Pick<Obstacle, 'prevents' | 'concerns'> {
+export interface Finding extends Problem, Pick<Obstacle, 'prevents' | 'concerns' | 'isAboutData'> {
   /** Fixes it. Absent if an operator has to. */
   readonly fix?: () => Promise<void>;
   /** No resource that it depends on can remove the cause. */
@@ -337,6 +341,10 @@ export interface Guests {
   migrationBlockers(): readonly MigrationBlocker[];
 }
 
+export function hasDisks(driver: ResourceDriver | undefined, resource: ResourceDefinition): boolean {
+  return driver?.locateDisks !== undefined && driver.hasDisks?.(resource) !== false;
+}
+
 export interface ResourceDriver {
   /** The part of a sid before the colon. */
   readonly type: string;
@@ -357,10 +365,17 @@ export interface ResourceDriver {
    */
   remarks?(definition: ResourceDefinition): Promise<readonly string[]>;
   /**
-   * Finds the storage behind the paths of its disks on this node. Rejects if the storage does not respond. Absent if
-   * the type has no disks.
+   * Finds the storage behind all that it writes to or builds on. Rejects if the storage does not respond. Absent if the
+   * type has no disks.
    */
   locateDisks?(definition: ResourceDefinition): Promise<LocatedDisks>;
+  /** For a type of which only some resources have disks. Must not block, and is called often. */
+  hasDisks?(definition: ResourceDefinition): boolean;
+  /**
+   * Its disks may be unreadable until the lock of a failed node has expired. So its start waits for that, and then asks
+   * `dataRefusal` itself. For any other type, the agent asks before the start.
+   */
+  readonly comparesDisksAtStart?: true;
   /** Returns the subnet of a floating IP address, whose link is then monitored; null for any other resource. Called often. */
   subnetOf?(definition: ResourceDefinition): string | null;
   /** Returns the DRBD devices that it opens, which the agent then promotes. Must not block, and is called often. */

@@ -16,6 +16,8 @@ export interface StartRuling {
   readonly verdict: 'allow' | 'keep' | 'prepare' | 'refuse';
   /** For the refused caller: the cause, and after the last colon the remedy. */
   readonly refusal: string;
+  /** Why a VM must not be migrated to this node by hand. Absent if it may be. */
+  readonly arrivalRefusal?: string;
   /** Only for a VM. An `ignored` one is not guarded, but must not start on a stale mapping either. Default: `keep`. */
   readonly volumes?: VolumePolicy | 'ignored';
 }

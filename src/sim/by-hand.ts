@@ -1,6 +1,8 @@
 /** What happens to resources behind Holdfast's back. */
 
 import { reprobesSince } from '../core/state/needed-version.js';
+import { lacksData } from './invariants/rules/data.js';
+import type { DiskPlace } from './world/disk-locations.js';
 import type { SimNode } from './world/node.js';
 import type { World } from './world/world.js';
 
@@ -11,6 +13,7 @@ import type { World } from './world/world.js';
 export function startByHand(world: World, node: SimNode, sid: string): void {
   if (!isLeftAlone(world, sid) || !isQuiet(world, node, sid)) return;
   for (const other of world.nodes) if (other !== node) other.setRunning(sid, false);
+  world.resources.disks.startedByHand.add(sid);
   node.setRunning(sid, true);
 }
 
@@ -32,6 +35,21 @@ export function vanish(world: World, target: SimNode | null, sid: string): void 
   target?.setRunning(sid, true);
 }
 
+/**
+ * Gives a node other storage under the path of a disk. No comparison can see what changes in the seconds between it and
+ * the start, so that is left out.
+ */
+export function swapDisk(world: World, sid: string, nodeId: number, place: DiskPlace): void {
+  const { state, diskLocations = [] } = world.state.services[sid] ?? {};
+  const isBusy = [...world.resources.pending].some((each) => each.sid === sid && each.operation !== 'monitor');
+  const isRecorded = diskLocations.length > 0 && diskLocations.every((each) => each.nodeId === nodeId);
+  const hasJustStarted = world.where(sid).some((node) => node.nodeId === nodeId) && !isRecorded;
+  if (isBusy || hasJustStarted || state === 'migrate') return;
+  world.resources.disks.set(sid, nodeId, place);
+  // A start may be refused, and its back-off outlasts the cause.
+  world.resources.refused.add(sid);
+}
+
 export function die(world: World, sid: string, isRebooting: boolean): void {
   for (const node of world.where(sid).filter(({ isPaused }) => !isPaused)) {
     if (isRebooting) world.resources.traces.set(`${node.bootId}/${sid}`, 'rebooting');
@@ -50,6 +68,8 @@ function ownerOf(world: World, target: SimNode | null, sid: string): SimNode | n
   const { state, running, bootId } = world.state.services[sid] ?? {};
   if (owner === undefined || others.length > 0 || owner === target || sid === world.drbd?.sid) return null;
   if (target !== null && world.resources.isUnfit(sid, target.nodeId)) return null;
+  // The start guard refuses that.
+  if (target !== null && lacksData(world.state, world.resources.disks, sid, target.nodeId)) return null;
   const isSettled = state === 'started' && running && bootId === owner.bootId && !owner.writesUntilMs.has(sid);
   return isSettled && isQuiet(world, target ?? owner, sid) ? owner : null;
 }

@@ -7,7 +7,7 @@ import { bytesPerMiB } from '../core/state/load.js';
 import { hasBoundedProbeWait } from '../core/state/probes.js';
 import { tpmClaimUidOf } from '../core/state/tpm.js';
 import { protocolVersion } from '../core/versions.js';
-import { die, leaveParts, startByHand, startSecondCopy, vanish } from './by-hand.js';
+import { die, leaveParts, startByHand, startSecondCopy, swapDisk, vanish } from './by-hand.js';
 import { bmcBehaviours, diskBehaviours, type Fault, nodesIn, type ResourceFaultKind } from './faults.js';
 import { matesOf } from './invariants/eligibility.js';
 import { divergedGroup } from './invariants/invariants.js';
@@ -162,7 +162,7 @@ export class FaultInjection {
         setLoad(world, fault);
         break;
       case 'disk-location':
-        world.resources.disks.set(fault.sid, fault.on, fault.place);
+        swapDisk(world, fault.sid, fault.on, fault.place);
         break;
       case 'tpm':
         this.#storeTpm(world.node(fault.on), fault.sid, fault.data);
@@ -573,6 +573,7 @@ export class FaultInjection {
    */
   putRight(sids: Iterable<string>, deviceVotes: number): void {
     const world = this.#world;
+    world.resources.disks.repair();
     if (!keepsUnfit(world)) world.resources.unfit.length = 0;
     world.setNetworkOptions({ lossRate: 0, skewMs: [0, 0], orderMs: [0.2, 3] });
     for (const fault of this.#cleanUps.splice(0)) this.inject(fault);

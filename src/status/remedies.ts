@@ -1,6 +1,7 @@
 /** Marks the remedy in the sentences that other agents send as plain text. Nothing else may be parsed. */
 
 import { type Problem, problem } from '../core/problem.js';
+import type { Obstacle } from '../core/protocol/messages.js';
 
 /**
  * For display only, and only for sources whose sentences end with a remedy after a colon. A colon in parentheses belongs
@@ -14,4 +15,8 @@ export function withMarkedRemedy(sentence: string): Problem {
     if (depth === 0 && sentence.startsWith(': ', at)) return problem(sentence.slice(0, at), sentence.slice(at + 2));
   }
   return problem(sentence);
+}
+
+export function problemIn({ text, remedyAt }: Obstacle): Problem {
+  return remedyAt ? { text, remedy: text.slice(remedyAt) } : withMarkedRemedy(text);
 }

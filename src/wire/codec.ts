@@ -276,9 +276,15 @@ const nodeReport = z.object({
         remedyAt: z.exactOptional(z.int().min(0).max(limits.obstacleText)),
         prevents: z.boolean(),
         concerns: z.exactOptional(z.enum(['migration', 'start', 'refusal'])),
+        isAboutData: z.exactOptional(z.literal(true)),
       }),
     )
     .max(limits.obstacles),
+  arrivals: z.exactOptional(
+    z
+      .array(z.object({ sid, uid: count, refusal: z.string().max(limits.obstacleText).nullable() }))
+      .max(limits.obstacles),
+  ),
   migrationBlockers: z.exactOptional(z.array(migrationBlocker).max(limits.obstacles)),
   migrationRefusals: z.exactOptional(z.array(migrationRefusal).max(limits.obstacles)),
   drbd: z.exactOptional(

@@ -78,6 +78,8 @@ const diskLocations = z
       storage: longText,
       id: longText,
       inode: shortText,
+      backends: z.exactOptional(z.array(shortText).max(limits.backends)),
+      content: z.exactOptional(z.strictObject({ digest: shortText, inode: shortText })),
       nodeId: count,
       node: shortText,
     }),

@@ -27,8 +27,7 @@ t.test('only the owner according to the log may change the definition of a resou
         new Map([['vm', driver]]),
         effect,
         { ...service, place: isElsewhere ? 'elsewhere' : 'here' },
-        '',
-        undefined,
+        { site: { nodeId: 1, node: 'node1', isUpgrading: false } },
       )
     ).definition;
   t.equal(await definitionIf(false), 'local');

@@ -131,6 +131,19 @@ t.test('a permission survives the agent, but not the boot', async (t) => {
   t.ok(host.start());
 });
 
+t.test("an incoming migration is refused while this node lacks the VM's data", async (t) => {
+  const host = new Host(t);
+  const arrive = (): string | null => host.call('migrate') ?? host.start();
+  await host.enforce({ ...web('refuse'), arrivalRefusal: 'its disk is not shared: share it' });
+  t.match(arrive(), /^its disk is not shared: share it/);
+  await host.enforce(web('refuse'));
+  t.equal(arrive(), null);
+  await host.enforce({ ...web('refuse'), arrivalRefusal: 'outdated' });
+  host.restartAgent();
+  await host.enforce(web('refuse'));
+  t.equal(arrive(), null, 'the refusal of an earlier agent is removed');
+});
+
 t.test('an incoming migration passes, and nothing that only follows one', async (t) => {
   const host = new Host(t);
   await host.enforce(web('refuse'));

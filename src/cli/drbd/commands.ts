@@ -9,8 +9,10 @@ export function addDrbdCommands(program: Command, finish: Finish): void {
   changing(drbd, 'accept <sid> <node>', 'use the replica on that node although it may be stale')
     .option('--yes', 'I accept that data may be lost')
     .action(async (sid: string, node: string, { yes }, command: Command) => {
-      const { acceptReplica } = await import('./accept.js');
-      finish(await acceptReplica(sid, node, yes === true, changeOptions(command)));
+      const { acceptLoss } = await import('../kit/accept-loss.js');
+      const done = (name: string): string => `the replica of ${name} on ${node} is now the current one`;
+      const wording = { question: `Use the replica on ${node}?`, done };
+      finish(await acceptLoss({ sid, node, verb: 'accept-replica', ...wording }, yes === true, changeOptions(command)));
     });
   drbd
     .command('fence-peer <name>')

@@ -1,12 +1,9 @@
 /** Checks requested changes to resources, as far as this node can, and turns them into commands. */
 
-import { firstRecord, sharingRemarks } from '../../agent/health/shared-disks.js';
 import { HoldfastError } from '../../core/errors.js';
 import { typeOf } from '../../core/names.js';
 import { beingRemoved, refuseAddition } from '../../core/state/apply/resources.js';
-import { type Command, limits, type NodeRecord, type ServiceRecord } from '../../core/state/cluster-state.js';
-import { dependsOnOthers, isPrivate, type LocatedDisks } from '../../core/state/disk-locations.js';
-import { tracksOwnership } from '../../core/state/needed-version.js';
+import type { ServiceRecord } from '../../core/state/cluster-state.js';
 import { asConfigured } from '../../core/state/pending-change.js';
 import type { RequestedState, ResourceSettings } from '../../core/state/settings.js';
 import { agentNamed, defaultsFor, driverOf } from '../drivers.js';
@@ -15,6 +12,7 @@ import { serviceNamed } from '../known-names.js';
 import { knownNode } from '../known-nodes.js';
 import { review } from '../review/review.js';
 import type { ResourceAdd, ResourceOptions, ResourceSet } from './bodies.js';
+import { withDiskLocations } from './data.js';
 import { type ChangeContext, type PlannedChange, planned } from './planned-change.js';
 import { movedFor, stackedRequires } from './stacks.js';
 import { withTpm } from './tpm.js';
@@ -90,41 +88,6 @@ export function firstOwner(
   { definition, requested }: Pick<ResourceSettings, 'definition' | 'requested'>,
 ): number | null {
   return definition !== '' && requested !== 'started' ? selfId : null;
-}
-
-/** Records where the data of a new VM is: on this node's disks, unless it is added for another node. */
-export async function withDiskLocations(
-  { checks, state, selfId }: ChangeContext,
-  command: Command & { type: 'resource-add' },
-): Promise<{ readonly added: typeof command; readonly unshared: readonly string[] }> {
-  const located = await checks.locateDisks(command);
-  if (located === null) return { added: command, unshared: [] };
-  if (!tracksOwnership(state)) return { added: command, unshared: sharingRemarks(command, located) };
-  const unshared = sharingRemarks(command, located);
-  const other = command.nodeId === selfId ? undefined : state.nodes[command.nodeId ?? 0];
-  if (other !== undefined) return { added: withPresumedDisks(command, located, other), unshared };
-  if (selfId === null) return { added: command, unshared };
-  const diskLocations = firstRecord(located, { nodeId: selfId, node: state.nodes[selfId]?.name ?? `node ${selfId}` });
-  // The manager may place it before the other nodes have reported that they cannot run it.
-  const isBound = command.unsharedDisks !== 'replicated' && diskLocations.some((each) => isPrivate(each, command));
-  return { added: { ...command, diskLocations, nodeId: isBound ? selfId : command.nodeId }, unshared };
-}
-
-/**
- * The other node may be down, so the record cannot wait for it: any other node would start the VM from an old copy. It
- * corrects the record when it has the VM.
- */
-function withPresumedDisks(
-  command: Command & { type: 'resource-add' },
-  located: LocatedDisks,
-  { nodeId, name }: NodeRecord,
-): typeof command {
-  const presumed = { kind: 'root', storage: 'its own storage', id: '', inode: '', nodeId, node: name } as const;
-  const diskLocations = [...located]
-    .filter(([, found]) => (found === null ? !dependsOnOthers(command) : isPrivate(found, command)))
-    .slice(0, limits.diskLocations)
-    .map(([path]) => ({ path, ...presumed }));
-  return diskLocations.length === 0 ? command : { ...command, diskLocations };
 }
 
 export async function planSet(

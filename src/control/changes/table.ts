@@ -15,6 +15,7 @@ import { type BodySchema, parseBody } from '../parse-body.js';
 import { planRetry } from '../retry.js';
 import { fenceAdd, fenceSet, groupAdd, groupSet, resourceAdd, resourceSet, ruleAdd, ruleSet } from './bodies.js';
 import { planClusterShutdown, planClusterStart } from './cluster-shutdown.js';
+import { planAcceptData, refuseUnconfirmedData } from './data.js';
 import { planAcceptReplica, refuseUnconfirmedLoss } from './drbd.js';
 import { planFenceAdd, planFenceRemove, planFenceSet, planFenceValidate } from './fence-devices.js';
 import { planForcedQuorum } from './forced-quorum.js';
@@ -127,6 +128,13 @@ const rows = {
     body: z.strictObject({ node, confirmed: boolean.default(false) }),
     check: (sid, { confirmed }) => refuseUnconfirmedLoss(sid, confirmed),
     plan: (context, sid, body) => planAcceptReplica(context, sid, body.node),
+  }),
+  '/v1/resources/{sid}/accept-data': row({
+    description: 'uses what {node} has under the paths of its disks: {node, confirmed}',
+    subject: 'sid',
+    body: z.strictObject({ node, confirmed: boolean.default(false) }),
+    check: (sid, { confirmed }) => refuseUnconfirmedData(sid, confirmed),
+    plan: (context, sid, body) => planAcceptData(context, sid, body.node),
   }),
   '/v1/groups': row({
     description: 'adds a group: {name, nodes, restricted, nofailback, comment}',

@@ -284,6 +284,8 @@ export interface NodeReport {
    * other all the same. Absent if there are none, and before protocol 5.
    */
   readonly migrationRefusals?: readonly MigrationRefusal[];
+  /** Absent while no VM is migrating to the node, see agent/data/arrivals.ts. */
+  readonly arrivals?: readonly ArrivalAnswer[];
   /** Absent if the node has no replica that Holdfast promotes. */
   readonly drbd?: readonly DrbdReport[];
   /** For the agents only (src/incidents/book.ts). Older ones do not send it. */
@@ -309,6 +311,15 @@ export interface NodeReport {
   readonly conf?: ConfSummary;
   /** Absent unless the option `migration-network` is set, and on Proxmox VE hosts. */
   readonly migration?: MigrationAddress;
+}
+
+/** Whether the target of a live migration has the VM's data. */
+export interface ArrivalAnswer {
+  readonly sid: string;
+  /** That of the migration. */
+  readonly uid: number;
+  /** The cause with its remedy; null if the VM may come. */
+  readonly refusal: string | null;
 }
 
 export interface ConfSummary {
@@ -517,6 +528,8 @@ export interface IncidentGossip {
 /** An obstacle to running a resource on a node. */
 export interface Obstacle {
   readonly sid: string;
+  /** The node is not known to have the resource's data. */
+  readonly isAboutData?: true;
   /** The cause and the remedy, to follow "because": `its disk /srv/a is missing: mount it`. */
   readonly text: string;
   /** Where the remedy begins in `text`. Absent if it is not marked, as by released agents. */

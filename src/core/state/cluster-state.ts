@@ -220,7 +220,7 @@ export interface ServiceRecord extends ResourceSettings, ServiceMemo {
   readonly drbd?: DrbdRecord;
   /**
    * The node that ran it last, and the `uid` of that run. An edit of its definition that another node made before then is
-   * stale. Absent if it has no definition, or has not run since cluster version 3.
+   * stale. Absent if it has not run since cluster version 3, and before version 6 if it has no definition.
    */
   readonly lastRun?: { readonly nodeId: number; readonly uid: number };
   /** Log index at which an operator last replaced its definition. Older edits are stale too. Absent if never. */
@@ -635,6 +635,8 @@ export const limits = {
   tpmState: 65_536,
   /** Disks of one resource whose location is recorded. */
   diskLocations: 256,
+  /** Disks below one of them that are recorded. */
+  backends: 16,
   /** Resources whose DRBD replicas a node reports. Others cannot start there. */
   drbdReports: 1_024,
   /** DRBD resources of one VM. */

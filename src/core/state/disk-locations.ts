@@ -1,6 +1,6 @@
 /**
- * Where a VM's data is. The same path on two nodes need not be the same disk, so the log records what is behind each
- * path on the node that has the data. Any other node compares that with what it finds, even if the first one is dead.
+ * Where a resource's data is. The same path need not be the same disk on two nodes, or on one node after a reboot. So the log
+ * records what is behind each path, and a node compares that with what it finds. data-evidence.ts draws the conclusions.
  */
 
 import type { CommonSettings } from './settings.js';
@@ -19,7 +19,7 @@ export const storageKinds = ['root', 'local', 'bound', 'network', 'device', 'unk
  * under the same name.
  */
 export interface DiskLocation {
-  /** As the definition names it: a path, or `POOL/VOLUME`. A directory that the VM shares ends with a slash. */
+  /** As the definition names it: a path, or `POOL/VOLUME`. A directory ends with a slash. */
   readonly path: string;
   readonly kind: (typeof storageKinds)[number];
   /** For display, to follow "it is on": `nas:/vms`. */
@@ -28,8 +28,24 @@ export interface DiskLocation {
   readonly id: string;
   /**
    * The inode of the directory, if its server and all clients see the same number. For a logical volume whose mapping
-   * the node cannot refresh, the UUID in that mapping. Otherwise empty.
+   * the node cannot refresh, the UUID in that mapping. For storage without an `id`, how it is attached, which only the same
+   * node can compare. Otherwise empty.
    */
+  readonly inode: string;
+  /**
+   * The ids of what it is built on: the disks below a volume, an array or a file system, or the address of a file server.
+   * Cloned nodes have the same `id` for their own volumes. An empty one stands for a disk without an id. Absent if
+   * there are none, and before cluster version 6.
+   */
+  readonly backends?: readonly string[];
+  /** Only for a backing file of which each node has its own copy. Absent before cluster version 6. */
+  readonly content?: FileContent;
+}
+
+export interface FileContent {
+  /** SHA-256; empty while the file is being read. */
+  readonly digest: string;
+  /** Of the file. A new download has another one, while a VM that commits an overlay keeps it. */
   readonly inode: string;
 }
 
@@ -42,9 +58,12 @@ export interface RecordedLocation extends DiskLocation {
 export interface DiskOwner extends Partial<Pick<CommonSettings, 'unsharedDisks' | 'requires' | 'after'>> {
   readonly sid: string;
   readonly diskLocations?: readonly RecordedLocation[];
+  readonly hasRun?: true;
+  readonly lastRun?: { readonly nodeId: number };
 }
 
-export type Sameness = 'same' | 'different' | 'unknown';
+/** `unread`: this node is still reading its copy of a backing file. */
+export type Sameness = 'same' | 'different' | 'unknown' | 'unread';
 
 /**
  * Such a resource may later find on a node what is missing there now, for instance a file system that another resource
@@ -55,8 +74,17 @@ export function dependsOnOthers({ requires = [], after = [] }: Pick<DiskOwner, '
 }
 
 /** True if no other node can have this storage, unless this one exports it. */
-export function isPrivate({ kind }: DiskLocation, owner: DiskOwner): boolean {
-  return kind === 'root' || (kind === 'local' && !dependsOnOthers(owner));
+export function isPrivate({ kind, content }: DiskLocation, owner: DiskOwner): boolean {
+  return content === undefined && (kind === 'root' || (kind === 'local' && !dependsOnOthers(owner)));
+}
+
+/** Returns an entry that stands for whatever this node has under the path. The node replaces it with what it finds. */
+export function presumedOn(nodeId: number, node: string, path: string): RecordedLocation {
+  return { path, kind: 'root', storage: 'its own storage', id: '', inode: '', nodeId, node };
+}
+
+export function isPresumed({ kind, inode }: DiskLocation): boolean {
+  return kind === 'root' && inode === '';
 }
 
 /**
@@ -68,7 +96,7 @@ export function isPrivate({ kind }: DiskLocation, owner: DiskOwner): boolean {
 export type VolumePolicy = 'release' | 'keep' | 'local';
 
 export function volumePolicyOf(owner: DiskOwner): VolumePolicy {
-  const diskLocations = (owner.diskLocations ?? []).filter((location) => !isDirectory(location));
+  const diskLocations = (owner.diskLocations ?? []).filter((each) => !isDirectory(each) && !each.content);
   if (diskLocations.length === 0 || dependsOnOthers(owner)) return 'keep';
   if (diskLocations.every((location) => isPrivate(location, owner))) return 'local';
   return diskLocations.some(({ kind }) => kind === 'local') ? 'keep' : 'release';
@@ -81,79 +109,68 @@ export function compareLocations(
   nodeId: number | null,
   owner: DiskOwner,
 ): Sameness {
-  if (recorded.nodeId === nodeId) return hasLostItsMount(recorded, found) ? 'different' : 'same';
-  const pair = [recorded, found];
-  const has = (kind: DiskLocation['kind']): boolean => pair.some((each) => each.kind === kind);
-  if (has('unknown')) return 'unknown';
-  const mayBeSame = recorded.inode === found.inode || pair.some(({ inode }) => inode === '');
-  if (has('network')) {
-    if (recorded.id === found.id) return 'same';
-    if (has('device')) return 'different';
-    // A server can have several names, and a node can be the server.
-    return mayBeSame ? 'unknown' : 'different';
+  if (recorded.content?.digest && found.content) {
+    if (found.content.digest === '') return 'unread';
+    return recorded.content.digest === found.content.digest ? 'same' : 'different';
   }
+  if (recorded.nodeId === nodeId) return compareOnItsNode(recorded, found);
+  const pair = [recorded, found];
+  if (pair.some(({ kind }) => kind === 'unknown') || (recorded.content && found.content)) return 'unknown';
+  if (pair.some(({ kind }) => kind === 'network')) return compareExports(recorded, found);
   // Nodes that were cloned from one image have the same ids for these.
-  if (pair.some((each) => isPrivate(each, owner))) return 'different';
-  const [scheme, otherScheme] = pair.map(({ id }) => id.split(':', 1)[0]);
-  if (scheme === '' || scheme !== otherScheme) return 'unknown';
-  return recorded.id === found.id && mayBeSame ? 'same' : 'different';
+  if (pair.some((each) => isPrivate(each, owner) || each.kind === 'root')) return 'different';
+  const sameness = compareIds(recorded, found);
+  if (sameness !== 'same') return sameness;
+  return mayHaveSameInode(recorded, found) ? compareBackends(recorded, found) : 'different';
 }
 
-/** A node may move its own disks to other storage, but a file below an empty mount point is a leftover. */
-function hasLostItsMount(recorded: DiskLocation, found: DiskLocation): boolean {
+/** A node knows its own disks, even those that it cannot name to another node. */
+function compareOnItsNode(recorded: DiskLocation, found: DiskLocation): Sameness {
+  if (recorded.id === '' && recorded.inode === '') return hasLostItsMount(recorded, found) ? 'different' : 'same';
+  const pair = [recorded, found];
+  if (pair.some(({ kind }) => kind === 'root')) return recorded.kind === found.kind ? 'same' : 'different';
+  if (recorded.id === '' && found.id === '') return recorded.inode === found.inode ? 'same' : 'different';
+  return pair.some(({ kind }) => kind === 'network') ? compareExports(recorded, found) : compareIds(recorded, found);
+}
+
+/** At least one of them is a network file system. */
+function compareExports(recorded: DiskLocation, found: DiskLocation): Sameness {
+  if (recorded.id === found.id || shareBackend(recorded, found)) return 'same';
+  if (recorded.kind === 'device' || found.kind === 'device') return 'different';
+  // A server can have several addresses, and a node can be the server.
+  return mayHaveSameInode(recorded, found) ? 'unknown' : 'different';
+}
+
+function compareIds({ id }: DiskLocation, { id: other }: DiskLocation): Sameness {
+  const [scheme, otherScheme] = [id, other].map((each) => each.split(':', 1)[0]);
+  if (scheme === '' || scheme !== otherScheme) return 'unknown';
+  return id === other ? 'same' : 'different';
+}
+
+/** One disk in common is enough, because a volume may have been extended since. */
+function compareBackends(recorded: DiskLocation, found: DiskLocation): Sameness {
+  if (shareBackend(recorded, found)) return 'same';
+  if (recorded.backends?.includes('') || found.backends?.includes('')) return 'unknown';
+  return recorded.backends && found.backends ? 'different' : 'same';
+}
+
+function shareBackend({ backends = [] }: DiskLocation, { backends: others = [] }: DiskLocation): boolean {
+  return backends.some((id) => id !== '' && others.includes(id));
+}
+
+function mayHaveSameInode({ inode }: DiskLocation, { inode: other }: DiskLocation): boolean {
+  return inode === other || inode === '' || other === '';
+}
+
+/** A file below an empty mount point is a leftover. */
+export function hasLostItsMount(recorded: DiskLocation, found: DiskLocation): boolean {
   if (found.kind === 'root') return recorded.kind !== 'root';
   return found.kind === 'local' && recorded.kind === 'network';
 }
 
-/** By path, what a node has found for each disk that a VM writes to, or has written to. Null: there is nothing under that path. */
+/** By path, what a node has found for all that a resource writes to or builds on. Null: there is nothing under that path. */
 export type LocatedDisks = ReadonlyMap<string, DiskLocation | null>;
 
-/** A disk that a node is not known to share with the node that has the data. */
-export interface DiskMismatch {
-  readonly recorded: RecordedLocation;
-  readonly found: DiskLocation | null;
-  readonly sameness: Exclude<Sameness, 'same'>;
-}
-
-export function mismatchesOf(owner: DiskOwner, located: LocatedDisks, nodeId: number | null): DiskMismatch[] {
-  if (owner.unsharedDisks === 'replicated') return [];
-  return (owner.diskLocations ?? []).flatMap((recorded): DiskMismatch[] => {
-    const found = located.get(recorded.path);
-    // The definition no longer has this disk.
-    if (found === undefined) return [];
-    if (found === null) {
-      return recorded.nodeId !== nodeId && isPrivate(recorded, owner)
-        ? [{ recorded, found, sameness: 'different' }]
-        : [];
-    }
-    const sameness = compareLocations(recorded, found, nodeId, owner);
-    return sameness === 'same' ? [] : [{ recorded, found, sameness }];
-  });
-}
-
-function isDirectory({ path }: DiskLocation): boolean {
+export function isDirectory({ path }: Pick<DiskLocation, 'path'>): boolean {
   return path.endsWith('/');
-}
-
-export function wordsForDisk(location: DiskLocation): string {
-  return `its ${isDirectory(location) ? 'directory' : 'disk'} ${location.path}`;
-}
-
-/** Says what differs, as a clause about the VM. */
-export function wordsForMismatch({ recorded, found, sameness }: DiskMismatch): string {
-  const { node, storage } = recorded;
-  const where = `${node} has it on ${storage}${found === null ? '' : `, and here it is on ${found.storage}`}`;
-  if (sameness === 'unknown') return `it is unknown whether ${wordsForDisk(recorded)} is shared (${where})`;
-  return `${wordsForDisk(recorded)} is not shared (${where})`;
-}
-
-export function remedyForUnshared(sid: string): string {
-  return `put it on shared storage that all nodes mount, or, if the copies are kept in sync, run 'holdfast set ${sid} --unshared-disks replicated'`;
-}
-
-/** Returns why a node must not start the VM from the disks that it has, with the remedy; null if it may. */
-export function unsharedDiskRefusal(owner: DiskOwner, located: LocatedDisks, nodeId: number | null): string | null {
-  if (owner.unsharedDisks !== 'refuse') return null;
-  const mismatch = mismatchesOf(owner, located, nodeId).find(({ sameness }) => sameness === 'different');
-  return mismatch === undefined ? null : `${wordsForMismatch(mismatch)}: ${remedyForUnshared(owner.sid)}`;
 }

@@ -4,6 +4,7 @@
  */
 
 import type { ClusterState, Command } from './cluster-state.js';
+import type { DiskLocation } from './disk-locations.js';
 import { isHypervisor } from './fence-devices.js';
 import {
   clusterOptions,
@@ -135,6 +136,13 @@ export function knowsVmNodes({ clusterVersion = 0 }: ClusterState): boolean {
   return clusterVersion >= hypervisorNeed.version;
 }
 
+const evidenceNeed: Need = { version: 6, feature: 'the evidence for the data of a resource' };
+
+/** True if a start needs evidence for its data. Every resource then has `lastRun`, and its locations may have all fields. */
+export function needsDataEvidence({ clusterVersion = 0 }: ClusterState): boolean {
+  return clusterVersion >= evidenceNeed.version;
+}
+
 /** The version that introduced `isProbing` in a `ServiceRecord`. */
 export const reprobesSince = commandsSince['service-probe'];
 
@@ -206,7 +214,7 @@ function needsOfFields(command: Command): Need[] {
       return [
         ...needsOfSettings(command),
         ...needsOfValues(command),
-        ...(command.diskLocations === undefined ? [] : [diskLocationsNeed]),
+        ...(command.diskLocations === undefined ? [] : [diskLocationsNeed, ...needsOfLocations(command.diskLocations)]),
         ...(command.tpm === undefined ? [] : [tpmNeed]),
         ...(command.mayBeRunning ? [{ version: ownershipSince, feature: 'adopting the guests of Proxmox VE' }] : []),
       ];
@@ -227,6 +235,8 @@ function needsOfFields(command: Command): Need[] {
             ? { version: pingsSince, feature: `a fence-silence below ${shortestSilenceS} s` }
             : [],
         );
+    case 'service-disks-located':
+      return needsOfLocations(command.diskLocations);
     case 'channels-set':
       return [{ version: commandsSince[command.type], feature: 'cluster-wide notification channels' }];
     case 'batch':
@@ -270,6 +280,10 @@ function needsOfFields(command: Command): Need[] {
     default:
       return [];
   }
+}
+
+function needsOfLocations(locations: readonly DiskLocation[]): Need[] {
+  return locations.some(({ backends, content }) => backends ?? content) ? [evidenceNeed] : [];
 }
 
 function needsOfValues({ probe, revision }: Partial<ResourceSettings>): Need[] {

@@ -3,8 +3,10 @@
  * never hangs.
  */
 
+import { existsSync } from 'node:fs';
 import { readdir, realpath } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
+import { sortedUnique } from '../../core/names.js';
 import type { DiskLocation } from '../../core/state/disk-locations.js';
 import { readAttribute } from '../os/files.js';
 
@@ -22,8 +24,48 @@ export async function identifyDevice(number: string, root = '/'): Promise<Omit<D
   if (folder === null) return { kind: 'unknown', storage: `the device ${number}`, id: '', inode: '' };
   const id = await idOf(folder, root);
   const name = (await readAttribute(folder, 'dm/name')) ?? basename(folder);
-  const [, , inode = ''] = lvmUuids.exec((await readAttribute(folder, 'dm/uuid')) ?? '') ?? [];
-  return { ...describeDevice(name, id, await isLocal(folder)), inode };
+  const [, , volumeUuid = ''] = lvmUuids.exec((await readAttribute(folder, 'dm/uuid')) ?? '') ?? [];
+  const inode = id === '' ? await attachmentOf(folder) : volumeUuid;
+  const isStacked = (await slavesOf(await wholeDiskOf(folder))).length > 0;
+  const isOwn = id.startsWith('loop:') || (await isLocal(folder));
+  return { ...describeDevice(name, id, isOwn), inode, ...(isStacked && (await backendsOf([number], root))) };
+}
+
+/** Returns the disks below these devices, see `DiskLocation`. @param numbers as in `8:16` */
+export async function backendsOf(numbers: readonly string[], root: string): Promise<Pick<DiskLocation, 'backends'>> {
+  const folders = await Promise.all(
+    numbers.map((number) => realpath(join(root, 'sys/dev/block', number)).catch(() => [])),
+  );
+  const ids = await Promise.all(folders.flat().map((folder) => diskIdsOf(folder, root)));
+  const backends = sortedUnique(ids.flat());
+  return backends.length === 0 ? {} : { backends };
+}
+
+async function diskIdsOf(partitionOrDisk: string, root: string): Promise<string[]> {
+  const folder = await wholeDiskOf(partitionOrDisk);
+  // The disk below DRBD is local, but its data is not.
+  if (basename(folder).startsWith('drbd')) return ['drbd'];
+  const [id, slaves] = [await idOf(folder, root), await slavesOf(folder)];
+  const below = (await Promise.all(slaves.map((slave) => diskIdsOf(slave, root)))).flat();
+  // Its paths come and go, and another node may use one of them directly.
+  if (id.startsWith('multipath:')) return [id, ...below.filter((each) => each !== '')];
+  return slaves.length === 0 ? [id] : below;
+}
+
+async function wholeDiskOf(folder: string): Promise<string> {
+  return (await readAttribute(folder, 'partition')) ? dirname(folder) : folder;
+}
+
+async function slavesOf(folder: string): Promise<string[]> {
+  const names = await readdir(join(folder, 'slaves')).catch(() => []);
+  return (await Promise.all(names.map((name) => realpath(join(folder, 'slaves', name)).catch(() => [])))).flat();
+}
+
+/** Returns what stays the same if the kernel finds the disks in another order: the PCI slot, the SCSI unit and the partition. */
+async function attachmentOf(folder: string): Promise<string> {
+  const slot = folder.match(/(?<=\/)[\da-f]{4}:[\da-f]{2}:[\da-f]{2}\.\d(?=\/)/g)?.at(-1);
+  const [, unit] = /\/\d+:(\d+:\d+:\d+)\/block\//.exec(folder) ?? [];
+  return slot === undefined ? '' : [slot, unit, await readAttribute(folder, 'partition')].filter(Boolean).join(' ');
 }
 
 export function describeDevice(name: string, id: string, isLocal: boolean): Omit<DiskLocation, 'path' | 'inode'> {
@@ -65,6 +107,15 @@ async function idOf(folder: string, root: string): Promise<string> {
     const names = await Promise.all(['pool', 'pool_ns', 'name'].map((name) => readAttribute(image, name)));
     return `rbd:${names.filter((name) => name).join('/')}`;
   }
+  const array = await readAttribute(folder, 'md/uuid');
+  if (array) return /^[0-]+$/.test(array) ? '' : `md:${array}`;
+  const file = await readAttribute(folder, 'loop/backing_file');
+  // The nodes may be containers, whose host has given all of them this device. The kernel never uses a `diskseq` twice.
+  if (file && existsSync(join(root, 'run/systemd/container')))
+    return `bound:${await readAttribute(folder, 'diskseq')} ${file}`;
+  if (file) return `loop:${file}`;
+  const serial = basename(folder).startsWith('vd') && (await readAttribute(folder, 'serial'));
+  if (serial) return `virtio:${serial}`;
   const wwid = (await readAttribute(folder, 'wwid')) || (await readAttribute(folder, 'device/wwid'));
   return wwid ? `wwid:${wwid}` : '';
 }

@@ -2,6 +2,7 @@
 
 import { type CommandRunner, runChild } from '../os/process.js';
 import { DiskReads } from './disk-reads.js';
+import { FileDigests } from './file-digests.js';
 import { Inspections } from './inspections.js';
 import { DrbdKind } from './kinds/drbd.js';
 import { FileKind } from './kinds/file.js';
@@ -20,11 +21,16 @@ export class Storage {
   readonly #host: StorageHost;
   readonly #kinds: readonly StorageKind[];
   readonly #files: FileKind;
+  readonly digests: FileDigests;
 
-  /** @param root see `StorageHost` */
-  constructor(run: CommandRunner = runChild, root = '/') {
+  /**
+   * @param root see `StorageHost`
+   * @param digestsFile see `FileDigests`
+   */
+  constructor(run: CommandRunner = runChild, root = '/', digestsFile: string | null = null) {
     this.#host = { run, root, inspections: new Inspections(run), reads: new DiskReads(run) };
     this.#kinds = kinds.map((Kind) => new Kind(this.#host));
+    this.digests = new FileDigests(this.#host.inspections, digestsFile);
     this.#files = new FileKind(this.#host);
   }
 

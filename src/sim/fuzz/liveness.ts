@@ -33,6 +33,7 @@ import {
   without,
 } from '../invariants/eligibility.js';
 import { excuseIn, type Pleas } from '../invariants/excuses.js';
+import { lacksData } from '../invariants/rules/data.js';
 import { breachAt, isAt, type RulesInForce, rulesInForce } from '../invariants/rules/placement.js';
 import { checkStatus } from '../invariants/rules/status.js';
 import type { Verdict } from '../invariants/verdict.js';
@@ -140,6 +141,12 @@ export class Settling {
     if (isShutDown(state)) commands.push({ type: 'cluster-start', nodeWaitS: 0 });
     for (const { nodeId, maintenance } of Object.values(state.nodes)) {
       if (maintenance) commands.push({ type: 'node-maintenance', nodeId, enabled: false });
+    }
+    for (const sid of this.#world.resources.disks.sids) {
+      const { unsharedDisks, removing } = state.services[sid] ?? {};
+      const isBarred = ({ nodeId }: SimNode): boolean => lacksData(state, this.#world.resources.disks, sid, nodeId);
+      if (unsharedDisks === 'refuse' && !removing && this.#world.nodes.some(isBarred))
+        commands.push({ type: 'resource-set', sid, changes: { unsharedDisks: 'replicated' }, unset: [] });
     }
     const { verdict, ask } = this.#input;
     for (const { corosync, aside } of this.#world.nodes) {

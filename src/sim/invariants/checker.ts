@@ -13,6 +13,7 @@ import type { Pleas } from './excuses.js';
 import type { Rule, Violation } from './invariants.js';
 import type { Lies } from './lies.js';
 import { deviceMs, newViewMs } from './promises.js';
+import { DataChecker } from './rules/data.js';
 import { DecisionChecker } from './rules/decisions.js';
 import { DoubleRunChecker } from './rules/double-runs.js';
 import { EvacuationChecker } from './rules/evacuations.js';
@@ -62,6 +63,7 @@ export class Checker {
   readonly #doubleRuns: DoubleRunChecker;
   readonly #stops: StopChecker;
   readonly #targets: TargetChecker;
+  readonly #data: DataChecker;
   /** The rules in force, and the entries after which they were derived. */
   #known: { readonly key: string; readonly rules: RulesInForce } | null = null;
   /** All resources before the newest entry. */
@@ -100,6 +102,7 @@ export class Checker {
     this.#failover = new FailoverChecker(world, conditions, verdict, failedMs);
     this.#evacuations = new EvacuationChecker(world, verdict);
     this.#doubleRuns = new DoubleRunChecker(world, conditions, verdict, incidents, (sid) => this.pleasOf(sid));
+    this.#data = new DataChecker(world, verdict, (sid) => this.pleasOf(sid));
     this.#targets = new TargetChecker(world, conditions, verdict);
     this.#stops = new StopChecker(world, conditions, verdict, failedMs, (sid) => this.pleasOf(sid));
   }
@@ -173,6 +176,7 @@ export class Checker {
     this.#noteProof(entry);
     this.#doubleRuns.noteCommit(entry);
     this.power.noteCommit(entry);
+    this.#data.noteCommit(entry);
     this.#resets.noteCommit(entry);
     this.#unseen.noteCommit(entry, before);
     if (command.type === 'service-state' && Object.keys(state.rules).length > 0)
@@ -211,6 +215,7 @@ export class Checker {
     const { sid, nodeId, runs } = change;
     this.workloads.noteTruth(change);
     this.#doubleRuns.noteTruth(change);
+    this.#data.noteTruth(change);
     if (runs) return;
     this.#stops.sample(this.#rules);
     this.#endedMs.set(`${sid}/${nodeId}`, this.#world.nowMs);

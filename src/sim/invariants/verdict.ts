@@ -8,6 +8,8 @@ const fuzzRules = [
   'rule-broken',
   /** A resource was sent to a node that has long known that it cannot run it. */
   'unfit-target',
+  /** A resource was started on other data than its last run has left, or migrated there. */
+  'wrong-data',
   /** A resource was started without what it requires, or that was stopped while it ran. */
   'order-broken',
   /** A healthy resource was stopped without a cause. */

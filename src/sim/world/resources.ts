@@ -187,7 +187,8 @@ export class SimResources {
     if (operation === 'migrate' && (refusesMigration || unmigratableToId === targetId))
       return { kind: 'fail', detail: refusal };
     const isBlocked = operation === 'migrate' && this.blockingId(sid) === nodeId;
-    if (isBlocked || this.isUnfit(sid, operation === 'start' && !runs ? nodeId : targetId)) {
+    const hostId = operation === 'start' && !runs ? nodeId : targetId;
+    if (isBlocked || this.isUnfit(sid, hostId) || this.disks.isMissing(sid, hostId)) {
       this.refused.add(sid);
       return { kind: 'fail', permanent: true, detail: missingDevice };
     }
@@ -325,7 +326,14 @@ class SimDriver implements ResourceDriver {
       const asSource = { text: refusal, prevents: false, isAdvisory: true, preventsMigration: true } as const;
       return [...(unmigratableToId === nodeId ? [asTarget] : []), ...(refusesMigration ? [asSource] : [])];
     };
-    if (type === 'vm') this.locateDisks = async (vm) => resources.disks.locate(vm, nodeId);
+    this.locateDisks = async (resource) => {
+      world.settle();
+      return resources.disks.locate(resource, nodeId);
+    };
+  }
+
+  hasDisks(resource: ResourceDefinition): boolean {
+    return this.#world.resources.disks.locate(resource, this.#world.nodeId).size > 0;
   }
 
   async validate(): Promise<void> {}

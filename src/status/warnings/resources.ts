@@ -11,7 +11,7 @@ import type { Obstacle } from '../../core/protocol/messages.js';
 import { nodeName } from '../../core/state/electorate.js';
 import { counted } from '../../core/text.js';
 import type { ReportInput } from '../input.js';
-import { withMarkedRemedy } from '../remedies.js';
+import { problemIn } from '../remedies.js';
 import type { Found } from './found.js';
 
 export function removalWarnings({ log: { committed } }: LocalNode): Found[] {
@@ -51,7 +51,7 @@ export function overdueWarnings(cluster: ClusterPart): Found[] {
 export function findingsOfChecks({ peers, electorate }: ClusterPart): Found[] {
   return [...peers.values()].flatMap(({ nodeId, load }) =>
     (load?.obstacles ?? [])
-      .filter(({ prevents, concerns }) => !prevents && concerns === undefined)
+      .filter(({ prevents, concerns, isAboutData }) => !prevents && concerns === undefined && !isAboutData)
       .map((each) => foundOn(nodeName(electorate, nodeId), each)),
   );
 }
@@ -68,7 +68,6 @@ export function refusalWarnings({ peers, electorate }: ClusterPart): Found[] {
   });
 }
 
-function foundOn(node: string, { sid, text, remedyAt }: Obstacle): Found {
-  const found = remedyAt ? { text, remedy: text.slice(remedyAt) } : withMarkedRemedy(text);
-  return { ...prefixed(`${sid} on ${node}: `, found), subjects: [sid] };
+function foundOn(node: string, obstacle: Obstacle): Found {
+  return { ...prefixed(`${obstacle.sid} on ${node}: `, problemIn(obstacle)), subjects: [obstacle.sid] };
 }

@@ -11,6 +11,7 @@ import { prefixed, problem } from '../../core/problem.js';
 import { blockedIn, blockedWarnings } from '../blocked.js';
 import { shutdownWarnings } from '../cluster-shutdown.js';
 import { confWarning, keyWarning } from '../corosync-files.js';
+import { dataWarnings } from '../data.js';
 import { drbdStatus, drbdWarnings } from '../drbd.js';
 import { duplicateWarnings } from '../duplicates.js';
 import { currentBoundRisks, whyBoundLags } from '../fence-bound.js';
@@ -104,6 +105,7 @@ export const warningTable = {
   'vm-paused': { about: 'services', level: 'problem', find: inCluster((cluster, { node, nowMs }) => ioErrorWarnings(node.log.committed, cluster, nowMs)), notify: notices.paused },
   'drbd-down': { about: 'services', level: 'problem', find: drbd(true), limit: inStatus, notify: notices.drbdDown },
   'drbd-degraded': { about: 'services', level: 'warning', find: drbd(false), limit: inStatus, notify: notices.drbdDegraded },
+  'data-unproved': { about: 'services', level: 'warning', find: inCluster((cluster, { node }) => dataWarnings(node.log.committed, cluster)), limit: inCheck, notify: lasting('Some nodes are not known to have the data of a resource') },
   'storage-unmonitored': { about: 'services', level: 'warning', find: ({ unwatched }) => unwatched && { ...unwatched, isLocal: true }, notify: lastingOnNode('does not monitor all VM storage') },
   'monitors-overdue': { about: 'services', level: 'warning', find: inCluster(resources.overdueWarnings), notify: lastingOnNode('detects crashes late') },
   'migration-refused': { about: 'moves', level: 'warning', find: inCluster(resources.refusalWarnings), limit: inCheck, notify: noLoss },

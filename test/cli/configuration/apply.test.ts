@@ -4,7 +4,7 @@ import { readFileSync } from 'node:fs';
 import { PassThrough } from 'node:stream';
 import t, { type Test } from 'tap';
 import { terminal } from '../../../src/cli/kit/question.js';
-import { unsharedDiskRefusal } from '../../../src/core/state/disk-locations.js';
+import { dataRefusal, siteOf } from '../../../src/core/state/data-evidence.js';
 import { unindented } from '../../../src/host/drivers/libvirt/definitions/definition.js';
 import { checkingDrivers, domainXml, everything, planted } from '../../fixtures/configuration.js';
 import { add } from '../../fixtures/core/add-resource.js';
@@ -217,17 +217,14 @@ t.test('a VM with a local disk is not started from a copy while its node is down
   await world.runFor(30_000);
   const file = cluster.write('c.toml', `${newVm('a')}\nnode = "node3"\nstate = "stopped"\nunshared-disks = "refuse"`);
   t.match(await cluster.holdfast('apply', '--yes', file), { exitCode: 0 });
-  const vm = world.state.services['vm:a'] ?? { sid: '' };
-  t.match(unsharedDiskRefusal(vm, located, 1), /is not shared \(node3 has it/);
-  t.equal(unsharedDiskRefusal(vm, located, 3), null);
+  const refusalOn = (nodeId: number, sid: string): string | null =>
+    dataRefusal(world.state.services[sid] ?? { sid }, located, siteOf(world.state, nodeId))?.text ?? null;
+  t.match(refusalOn(1, 'vm:a'), /is not shared \(node3 has it/);
+  t.equal(refusalOn(3, 'vm:a'), null);
   t.match((await cluster.holdfast('export')).stdout, /^node = "node3"$/m);
 
   t.match(await cluster.holdfast('add', 'vm:b', '--node', 'node3', '--state', 'stopped'), { exitCode: 0 });
-  t.match(
-    unsharedDiskRefusal(world.state.services['vm:b'] ?? { sid: '' }, located, 1),
-    /node3 has it/,
-    "as with 'add'",
-  );
+  t.match(refusalOn(1, 'vm:b'), /node3 has it/, "as with 'add'");
 });
 
 t.test('a password in migrate-uri is refused, and not repeated', async (t) => {

@@ -2,7 +2,7 @@ import { spawnSync } from 'node:child_process';
 import { cpSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import t, { type Test } from 'tap';
-import { firstRecord } from '../../../src/agent/health/shared-disks.js';
+import { firstRecord } from '../../../src/agent/data/record.js';
 import { type CommandRunner, runProcess } from '../../../src/host/os/process.js';
 import { packageFile } from '../../../src/host/package-files.js';
 import { HostStartGuard } from '../../../src/host/start-guard.js';
@@ -10,6 +10,7 @@ import { BlockStacks } from '../../../src/host/storage/block-stack.js';
 import { Storage } from '../../../src/host/storage/storage.js';
 import { parseMappedName } from '../../../src/host/storage/volume-groups.js';
 import type { StartRuling } from '../../../src/ports/start-guard.js';
+import { siteNumber } from '../../fixtures/core/data-site.js';
 import { FakeLvm, type FakeVolume } from '../../fixtures/host/fake-lvm.js';
 import { exitWith, noAnswer, nodeWithVm, vmWith } from '../../fixtures/host/storage-host.js';
 
@@ -41,7 +42,7 @@ t.test('an inactive volume passes the check, is activated for a start, and deact
   t.has((await driver.locateDisks(vm)).get('/dev/vms/db'), { kind: 'device', id: `lvm:${'g'.repeat(32)} vms-db` });
   t.match(await driver.run('start', vm), { outcome: 'running' });
   t.same(lvm.mapping, first);
-  const diskLocations = firstRecord(await driver.locateDisks(vm), { nodeId: 1, node: 'node1' });
+  const diskLocations = firstRecord(await driver.locateDisks(vm), siteNumber(1));
   await driver.run('stop', { ...vm, diskLocations, requires: ['ocf:vg'] });
   t.same(lvm.mapping, first, 'another resource may have activated it');
   await driver.run('stop', { ...vm, diskLocations });
@@ -52,13 +53,27 @@ for (const [what, changed] of Object.entries({ 'created again': restored, moved:
   t.test(`a volume that another node has ${what} gets a fresh mapping, and counts as the same disk`, async (t) => {
     const lvm = lvmWith(t, first, first);
     const { driver, vm } = await node(t, lvm);
-    const diskLocations = firstRecord(await driver.locateDisks(vm), { nodeId: 1, node: 'node1' });
+    const diskLocations = firstRecord(await driver.locateDisks(vm), siteNumber(1));
     lvm.setMetadata(changed);
-    const elsewhere = { ...vm, diskLocations, unsharedDisks: 'refuse', nodeId: 2 } as const;
+    const elsewhere = { ...vm, diskLocations, unsharedDisks: 'refuse', site: siteNumber(2) } as const;
     t.match(await (await node(t, lvm)).driver.run('start', elsewhere), { outcome: 'running' });
     t.same(lvm.mapping, changed);
   });
 }
+
+t.test('a volume of a cloned node is another disk, although LVM has the same UUIDs for it', async (t) => {
+  const lvm = lvmWith(t, first, first);
+  const { driver, vm } = await node(t, lvm);
+  const diskLocations = firstRecord(await driver.locateDisks(vm), siteNumber(1));
+  const elsewhere = { ...vm, diskLocations, unsharedDisks: 'refuse', site: siteNumber(2) } as const;
+  for (const [wwid, detail] of [
+    ['naa.600b', /is on other storage/],
+    ['', /unknown whether/],
+  ] as const) {
+    lvm.write('sys/dev/block/8:16/device/wwid', wwid);
+    t.match(await driver.run('start', elsewhere), { outcome: 'unable', detail });
+  }
+});
 
 for (const [what, metadata] of Object.entries({
   removed: null,
@@ -92,16 +107,19 @@ for (const [metadata, text] of obstacles) {
 t.test('a thin volume on a LUN is named, and starts on no second node', async (t) => {
   const { driver, vm } = await node(t, lvmWith(t, thin, thin));
   t.match(await driver.remarks(vm), [/its thin pool is corrupted if two nodes activate it/]);
-  const diskLocations = firstRecord(await driver.locateDisks(vm), { nodeId: 1, node: 'node1' });
+  const diskLocations = firstRecord(await driver.locateDisks(vm), siteNumber(1));
   const guarded = { ...vm, diskLocations, unsharedDisks: 'refuse' } as const;
-  t.match(await driver.run('start', { ...guarded, nodeId: 2 }), { outcome: 'unable', detail: /only one node/ });
-  t.match(await driver.run('start', { ...guarded, nodeId: 1 }), { outcome: 'running' });
+  t.match(await driver.run('start', { ...guarded, site: siteNumber(2) }), {
+    outcome: 'unable',
+    detail: /only one node/,
+  });
+  t.match(await driver.run('start', { ...guarded, site: siteNumber(1) }), { outcome: 'running' });
 });
 
 t.test('a volume on a local disk stays active', async (t) => {
   const lvm = lvmWith(t, first, first, 'pci0/ata1/host0');
   const { driver, vm } = await node(t, lvm);
-  const diskLocations = firstRecord(await driver.locateDisks(vm), { nodeId: 1, node: 'node1' });
+  const diskLocations = firstRecord(await driver.locateDisks(vm), siteNumber(1));
   await driver.run('start', vm);
   await driver.run('stop', { ...vm, diskLocations });
   t.same(lvm.mapping, first);

@@ -10,10 +10,17 @@ import {
   done,
   limits,
   refuse,
+  type ServiceRecord,
 } from '../cluster-state.js';
 import { hasSafeDefaults } from '../defaults.js';
 import { isFreezeLimitChosen, settleFreezeLimit } from '../freeze-limit.js';
-import { carriesVmState, managesWorkloads, storesRevisions, tracksReplacements } from '../needed-version.js';
+import {
+  carriesVmState,
+  managesWorkloads,
+  needsDataEvidence,
+  storesRevisions,
+  tracksReplacements,
+} from '../needed-version.js';
 import { asConfigured } from '../pending-change.js';
 import type { ClusterOptions } from '../settings.js';
 import { refuseTooLarge, sizeOfGroup, sizeOfRule } from '../settings-size.js';
@@ -128,6 +135,7 @@ export function optionsInEffect(state: ClusterState): ClusterOptions {
 export function raiseVersion(state: ClusterState, version: number, clusterId?: string): ApplyResult {
   state.options = optionsInEffect(state);
   const wasTracked = tracksReplacements(state);
+  const neededEvidence = needsDataEvidence(state);
   const [hadSafeDefaults, wasLimitChosen] = [hasSafeDefaults(state), isFreezeLimitChosen(state)];
   const [hadRevisions, hadVmState] = [storesRevisions(state), carriesVmState(state)];
   state.clusterVersion = Math.max(state.clusterVersion ?? 0, version);
@@ -144,6 +152,19 @@ export function raiseVersion(state: ClusterState, version: number, clusterId?: s
     for (const service of Object.values(state.services))
       if (service.unsharedDisks === 'warn') state.services[service.sid] = { ...service, unsharedDisks: 'refuse' };
   settleFreezeLimit(state, wasLimitChosen);
+  if (!neededEvidence && needsDataEvidence(state))
+    for (const service of Object.values(state.services)) state.services[service.sid] = withLastRun(service);
   if (clusterId !== undefined) state.clusterId ??= clusterId;
   return done;
+}
+
+/**
+ * Earlier versions tracked only VMs. Any other resource has last run on its node, and an older agent may have started it there
+ * without correcting the record of its data.
+ */
+function withLastRun(service: ServiceRecord): ServiceRecord {
+  const { definition, hasRun, nodeId, diskLocations, ...rest } = service;
+  if (definition !== '' || !hasRun || nodeId === null) return service;
+  const own = diskLocations?.filter((each) => each.nodeId === nodeId);
+  return { ...rest, definition, hasRun, nodeId, lastRun: { nodeId, uid: 0 }, ...(own && { diskLocations: own }) };
 }

@@ -41,6 +41,7 @@ const monitorIntervalMs = 10_000;
 
 export class VmDriver implements ResourceDriver {
   readonly type = 'vm';
+  readonly comparesDisksAtStart = true;
   readonly vms: ReturnType<typeof definedVms>;
   readonly guests: Guests = {
     healthNeedsOf: ({ definition }) => healthNeedsOf(definition, this.#host.requirements, this.#host.root),

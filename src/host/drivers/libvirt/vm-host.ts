@@ -33,6 +33,8 @@ export interface VmDriverOptions {
   readonly run?: CommandRunner;
   /** For what this node remembers of definitions, and those that it has removed. Default: only this agent remembers. */
   readonly stateDirectory?: string;
+  /** For the digests of backing files. Default: only this agent knows them. */
+  readonly digestsFile?: string;
   /** Reports to the operator what was done to a definition. */
   readonly warn?: (text: string) => void;
   /** Called just before a VM is launched, once libvirt has the correct definition. */
@@ -85,7 +87,7 @@ export function createVmHost(libvirt: Libvirt, options: VmDriverOptions, onState
   const { nowMs = () => performance.now(), warn = () => undefined, onPrepared = () => undefined } = options;
   const times: VmTimes = { ...defaultTimes, ...options.times };
   const requirements = new Requirements(run, root);
-  const disks = new VmDisks(new Storage(run, root), requirements, root, nowMs);
+  const disks = new VmDisks(new Storage(run, root, options.digestsFile), requirements, root, nowMs);
   const runs = new RunNotes(notesDirectory);
   const [files, virsh] = [new HostFiles(run, root), new Virsh(runVirsh)];
   return {

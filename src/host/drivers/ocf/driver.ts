@@ -5,6 +5,7 @@
 
 import { mkdir } from 'node:fs/promises';
 import { HoldfastError } from '../../../core/errors.js';
+import type { LocatedDisks } from '../../../core/state/disk-locations.js';
 import { monitorIntervalOf } from '../../../core/state/settings.js';
 import type {
   AgentDescription,
@@ -29,10 +30,12 @@ import {
 import { KeptDescriptions, type ProgramFile } from '../../os/program-file.js';
 import { agentMessage } from '../../os/program-message.js';
 import { XmlError } from '../../os/xml.js';
+import { Storage } from '../../storage/storage.js';
 import { DBusError } from '../dbus/messages.js';
 import type { Systemd } from '../systemd/systemd.js';
 import { findBootUnit } from './boot-units.js';
 import { type AgentName, checkDefinition, checkParameters, parseAgentName } from './definition.js';
+import { locateFileSystem, mountedPathOf } from './file-system.js';
 import { subnetOf } from './floating-ip.js';
 import { ChildOperations, maxTimeoutMs, type Operations } from './leftovers.js';
 import { type AgentMetaData, findAction, maxMetaDataBytes, parseMetaData } from './metadata.js';
@@ -59,6 +62,8 @@ export interface OcfDriverOptions {
   readonly killGraceMs?: number;
   /** Default: child processes. */
   readonly operations?: Operations;
+  /** Default: one that runs its programs as child processes. */
+  readonly storage?: Storage;
   /** Without it, checks do not look for units that start the same daemon. */
   readonly systemd?: Systemd;
   /** Receives a message about each child process of an earlier holdfastd that is still running. */
@@ -87,6 +92,7 @@ export class OcfDriver implements ResourceDriver {
   readonly #killGraceMs: number;
   readonly #operations: Operations;
   readonly #systemd: Systemd | undefined;
+  readonly #storage: Storage;
   readonly #metaData = new KeptDescriptions<AgentMetaData>();
   /** By the full name of an agent. */
   readonly #lastFound = new Map<string, ProgramFile>();
@@ -101,6 +107,7 @@ export class OcfDriver implements ResourceDriver {
     this.#metaDataTimeoutMs = options.metaDataTimeoutMs ?? 10_000;
     this.#killGraceMs = options.killGraceMs ?? 5000;
     this.#systemd = options.systemd;
+    this.#storage = options.storage ?? new Storage();
     const report = options.onLeftover ?? (() => undefined);
     this.#operations = options.operations ?? new ChildOperations(this.#directories.ocfRoot, this.#killGraceMs, report);
   }
@@ -138,6 +145,14 @@ export class OcfDriver implements ResourceDriver {
       if (!(error instanceof HoldfastError)) throw error;
       return [{ text: error.message, prevents: true }];
     }
+  }
+
+  hasDisks(definition: ResourceDefinition): boolean {
+    return mountedPathOf(definition) !== null;
+  }
+
+  locateDisks(definition: ResourceDefinition): Promise<LocatedDisks> {
+    return locateFileSystem(this.#storage, definition);
   }
 
   async remarks(definition: ResourceDefinition): Promise<readonly string[]> {

@@ -1,16 +1,20 @@
 /** Runs systemd-nspawn containers, each through its unit `systemd-nspawn@NAME.service`. */
 
+import * as z from 'zod';
 import { HoldfastError } from '../../../core/errors.js';
 import type { HostGuest } from '../../../core/protocol/messages.js';
+import type { LocatedDisks } from '../../../core/state/disk-locations.js';
 import type { ResourceDefinition } from '../../../ports/resource-driver.js';
 import type { Bus } from '../dbus/bus.js';
-import { DBusError } from '../dbus/messages.js';
+import { busErrors, DBusError } from '../dbus/messages.js';
 import { nameOf } from '../outcomes.js';
 import { runningContainers } from '../running-guests.js';
 import type { Systemd, UnitState } from './systemd.js';
+import { locateContainer } from './unit-data.js';
 import { UnitDriver, type UnitDriverOptions } from './unit-driver.js';
 
 const machined = 'org.freedesktop.machine1';
+const noSuchImage = `${machined}.NoSuchImage`;
 const answerMs = 5_000;
 /** SIGRTMIN+3, which systemd-nspawn sends to a container's init to request a shutdown. */
 const shutDownSignal = 37;
@@ -23,13 +27,20 @@ const nameRule = /^ct:(?=.{1,64}$)[A-Za-z0-9]+(?:-+[A-Za-z0-9]+)*(?:\.[A-Za-z0-9
  */
 const unitNameRule = /^ct:(?!.*\.\.)[A-Za-z0-9](?:[A-Za-z0-9_.-]{0,62}[A-Za-z0-9])?$/;
 
+export interface ContainerDriverOptions extends UnitDriverOptions {
+  /** Prefix of /etc and /run, for tests. */
+  readonly root?: string;
+}
+
 export class ContainerDriver extends UnitDriver {
   override readonly type = 'ct';
   readonly #bus: Bus;
+  readonly #root: string;
 
-  constructor(systemd: Systemd, bus: Bus, options: UnitDriverOptions = {}) {
+  constructor(systemd: Systemd, bus: Bus, options: ContainerDriverOptions = {}) {
     super(systemd, options);
     this.#bus = bus;
+    this.#root = options.root ?? '/';
   }
 
   countOtherGuests(managed: readonly ResourceDefinition[]): number {
@@ -52,6 +63,33 @@ export class ContainerDriver extends UnitDriver {
     await super.validate(definition);
   }
 
+  override hasDisks(): boolean {
+    return true;
+  }
+
+  override async locateDisks({ sid }: ResourceDefinition): Promise<LocatedDisks> {
+    return locateContainer(this.storage, nameOf(sid), await this.#imagePathOf(nameOf(sid)), this.#root);
+  }
+
+  /** Returns null if there is no such image, or systemd-machined is missing. */
+  async #imagePathOf(name: string): Promise<string | null> {
+    try {
+      const [path] = z.tuple([z.string()]).parse(await this.#call('GetImage', 's', name));
+      const request = { destination: machined, path, interface: 'org.freedesktop.DBus.Properties', member: 'Get' };
+      const answer = await this.#bus.call({
+        ...request,
+        signature: 'ss',
+        body: [`${machined}.Image`, 'Path'],
+        timeoutMs: answerMs,
+      });
+      return z.string().parse(answer[0]);
+    } catch (error) {
+      const isAbsent = error instanceof DBusError && [noSuchImage, busErrors.serviceUnknown].includes(error.errorName);
+      if (isAbsent) return null;
+      throw error;
+    }
+  }
+
   protected override unitOf({ sid, agent, parameters }: ResourceDefinition): string {
     const refuse = (sentence: string) => new HoldfastError('HF_ARGUMENT', `${sid} ${sentence}`);
     if (!unitNameRule.test(sid)) throw misnamed(sid);
@@ -68,7 +106,7 @@ export class ContainerDriver extends UnitDriver {
     try {
       await this.#call('GetImage', 's', name);
     } catch (error) {
-      if (error instanceof DBusError && error.errorName === `${machined}.NoSuchImage`) {
+      if (error instanceof DBusError && error.errorName === noSuchImage) {
         return `there is no container ${name}: put it in /var/lib/machines/${name}`;
       }
       // systemd-machined may be missing. The start will show whether that matters.

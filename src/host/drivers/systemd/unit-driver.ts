@@ -11,6 +11,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { HoldfastError } from '../../../core/errors.js';
 import { problem } from '../../../core/problem.js';
+import type { LocatedDisks } from '../../../core/state/disk-locations.js';
 import type { Workloads } from '../../../ports/resource-driver.js';
 import {
   type DriverOutcome,
@@ -22,6 +23,7 @@ import {
   runsTwice,
   type UsageReader,
 } from '../../../ports/resource-driver.js';
+import { Storage } from '../../storage/storage.js';
 import { DBusError } from '../dbus/messages.js';
 import { carryOut, forcedOff, nameOf, running, stopped, unable, unclear } from '../outcomes.js';
 import { sinceBootMs, TimeNotes } from '../time-notes.js';
@@ -29,6 +31,7 @@ import { findBootStart } from './boot-start.js';
 import { controlGroupUsage } from './control-group.js';
 import { type Part, partsOf } from './parts.js';
 import { isSilence, type Systemd, type UnitState } from './systemd.js';
+import { locateMount } from './unit-data.js';
 import { namesIn, whyStopFailed, workloadOf, workloadRemarks } from './workload.js';
 
 /** Times that tests shorten, milliseconds. */
@@ -52,6 +55,8 @@ export interface UnitDriverOptions {
   readonly notesDirectory?: string;
   /** Returns the configured resources. A unit that is one of them is no part of another: Holdfast follows it by itself. */
   readonly resources?: () => readonly ResourceDefinition[];
+  /** Default: one that runs its programs as child processes. */
+  readonly storage?: Storage;
   readonly times?: Partial<UnitTimes>;
 }
 
@@ -106,6 +111,7 @@ export class UnitDriver implements ResourceDriver {
   };
   protected readonly systemd: Systemd;
   protected readonly controlGroups: string;
+  protected readonly storage: Storage;
   readonly #systemdDirectory: string;
   readonly #times: UnitTimes;
   readonly #resources: () => readonly ResourceDefinition[];
@@ -123,6 +129,7 @@ export class UnitDriver implements ResourceDriver {
 
   constructor(systemd: Systemd, options: UnitDriverOptions = {}) {
     this.systemd = systemd;
+    this.storage = options.storage ?? new Storage();
     this.#systemdDirectory = options.systemdDirectory ?? '/run/systemd/system';
     this.controlGroups = options.controlGroups ?? '/sys/fs/cgroup';
     this.#times = { ...defaultTimes, ...options.times };
@@ -154,6 +161,14 @@ export class UnitDriver implements ResourceDriver {
       start.remedy,
     );
     return [...twice, { ...atBoot, prevents: false, ...(start.fix === undefined ? {} : { fix: start.fix }) }];
+  }
+
+  hasDisks({ sid, parameters }: ResourceDefinition): boolean {
+    return (parameters.unit ?? sid).endsWith('.mount') && existsSync(this.#systemdDirectory);
+  }
+
+  async locateDisks(definition: ResourceDefinition): Promise<LocatedDisks> {
+    return locateMount(this.systemd, this.storage, this.unitOf(definition));
   }
 
   async #overlapsOf(definition: ResourceDefinition): Promise<readonly string[]> {

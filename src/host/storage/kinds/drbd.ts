@@ -17,7 +17,7 @@ export class DrbdKind implements StorageKind {
   }
 
   async volumeOf(path: InspectedPath): Promise<Volume | null> {
-    const isDrbd = path.type === 'device' && path.number.startsWith(`${major}:`) && path.name.startsWith('/dev/drbd');
+    const isDrbd = path.type === 'device' && path.number.startsWith(`${major}:`);
     return isDrbd ? new DrbdVolume(path, this.#host) : null;
   }
 
@@ -31,7 +31,12 @@ export class DrbdKind implements StorageKind {
 class DrbdVolume extends PathVolume {
   /** The path is all that nodes can compare: they know their peer from DRBD. */
   async identify(): Promise<Identity> {
-    return { kind: 'device', storage: 'DRBD', id: `drbd:${this.label}`, inode: '' };
+    return {
+      kind: 'device',
+      storage: 'DRBD',
+      id: `drbd:${this.label.startsWith('/dev/drbd') ? this.label : this.path.real}`,
+      inode: '',
+    };
   }
 
   override async probe(): Promise<ProbeResult> {

@@ -2,9 +2,11 @@
 
 import { existsSync } from 'node:fs';
 import { dirname, join, relative } from 'node:path';
+import { backendsOf } from '../../health/device-identity.js';
 import type { Question } from '../../health/storage-monitor.js';
 import { idOfMount } from '../../heartbeat-disk/shared-storage.js';
 import { isReadOnly, type Mount } from '../../os/mounts.js';
+import { BlockStacks } from '../block-stack.js';
 import { PathVolume } from '../path-volume.js';
 import type { InspectedPath } from '../paths.js';
 import type { Identity, Monitoring, StorageHost, StorageKind, Volume, WatchedDisk } from '../volume.js';
@@ -59,12 +61,12 @@ export class FileVolume extends PathVolume {
     const unknown = { kind: 'unknown', storage: `a file system of type ${mount?.type}`, id: '', inode: '' } as const;
     // If the file itself is mounted, its directory says nothing about it.
     if (mount === undefined || mount.point === real) return { ...unknown, storage: 'a mount of its own' };
-    const { type, point, number, source } = mount;
+    const { type, point, number } = mount;
     if (networkTypes.includes(type)) {
       const id = `export:${join(idOfMount(mount), relative(point, dirname(real)), '.')}`;
-      return { kind: 'network', storage: source, id, inode: withSharedInodes.includes(type) ? inode : '' };
+      return identifyExport(mount, id, withSharedInodes.includes(type) ? inode : '');
     }
-    if (!localTypes.includes(type)) return unknown;
+    if (!localTypes.includes(type)) return { ...unknown, inode: `${type} ${point}` };
     if (isOnRoot) return { kind: 'root', storage: 'the root file system', id: '', inode };
     const storage = `the local ${type} file system ${point}`;
     // Both are preserved when another node mounts the file system. A copy has a different birth time.
@@ -72,6 +74,18 @@ export class FileVolume extends PathVolume {
     if (existsSync(join(this.host.root, 'run/systemd/container'))) {
       return { kind: 'bound', storage, id: `bound:${number} ${directory}`, inode };
     }
-    return { kind: 'local', storage, id: Number(birth) > 0 ? `directory:${directory}` : '', inode };
+    const id = Number(birth) > 0 ? `directory:${directory}` : '';
+    // Btrfs makes up its device number.
+    const device = type === 'btrfs' ? await new BlockStacks(this.host.root).attributeOf(mount.source, 'dev') : number;
+    return { kind: 'local', storage, id, inode, ...(await backendsOf([device ?? number], this.host.root)) };
   }
+}
+
+/** NFS and SMB show the address of their server, which nodes may know by different names. */
+function identifyExport({ type, source, options }: Mount, id: string, inode: string): Identity {
+  const address = options.find((option) => option.startsWith('addr='))?.slice('addr='.length);
+  if (address === undefined) return { kind: 'network', storage: source, id, inode };
+  if (/^(127\.|::1$)/.test(address)) return { kind: 'unknown', storage: `its own ${type} server`, id, inode };
+  const directory = id.replace(/^export:(\/[^/]*|.*?:(?=\/))/, '');
+  return { kind: 'network', storage: source, id, inode, backends: [`server:${address}:${directory}`] };
 }

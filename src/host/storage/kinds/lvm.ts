@@ -8,7 +8,7 @@ import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { type Problem, problem } from '../../../core/problem.js';
 import type { Finding } from '../../../ports/resource-driver.js';
-import { describeDevice, identifyDevice, logicalVolumeId } from '../../health/device-identity.js';
+import { backendsOf, describeDevice, identifyDevice, logicalVolumeId } from '../../health/device-identity.js';
 import type { Answer, Question } from '../../health/storage-monitor.js';
 import { packageFile } from '../../package-files.js';
 import { BlockStacks } from '../block-stack.js';
@@ -155,8 +155,16 @@ class LvmVolume extends PathVolume {
     const { groupUuid, mappedName } = volume;
     const id = logicalVolumeId(groupUuid, mappedName);
     const type = exclusiveTypeOf(volume);
-    if (type === null) return { ...describeDevice(mappedName, id, await this.#isLocal(volume)), inode: '' };
-    return { kind: 'local', storage: `a ${type}, which only one node can use`, id, inode: '' };
+    const numbers = await Promise.all(volume.devices.map((device) => this.#stacks.attributeOf(device, 'dev')));
+    const below = {
+      inode: '',
+      ...(await backendsOf(
+        numbers.filter((number) => number !== undefined),
+        this.host.root,
+      )),
+    };
+    if (type === null) return { ...describeDevice(mappedName, id, await this.#isLocal(volume)), ...below };
+    return { kind: 'local', storage: `a ${type}, which only one node can use`, id, ...below };
   }
 
   override async check(isWritten: boolean): Promise<readonly Finding[]> {

@@ -2,7 +2,6 @@
 
 import { isBatchPart } from '../../../core/state/cluster-state.js';
 import type { Fault, TimedFault } from '../../faults.js';
-import { type DiskPlace, diskPlaces } from '../../world/disk-locations.js';
 import { commandOn, draftFor } from '../commands.js';
 import { add, anyNode, ask, at, maintain, migrate, mishap, oneOf, type Scene, set, setOptions } from './scene.js';
 
@@ -108,22 +107,6 @@ export function tpm(scene: Scene): TimedFault[] {
     ...writes(5_000),
     ...at(6_000, migrate(scene, sid, other)),
     ...writes(random.int(6_000, 14_000)),
-  ];
-}
-
-/** The same path leads to different storage on some nodes, and changes on the VM's own. */
-export function unsharedDisks(scene: Scene): TimedFault[] {
-  const { random, nodeIds, node, other } = scene;
-  const sid = 'vm:322';
-  const anyPlace = (): DiskPlace => random.pick(Object.keys(diskPlaces) as DiskPlace[]) ?? 'nfs';
-  const usual = oneOf(random, 'nfs', 'lun', 'root', 'local');
-  const locate = (on: number, place: DiskPlace): Fault => ({ kind: 'disk-location', on, sid, place });
-  return [
-    ...at(0, ...nodeIds.map((on) => locate(on, on === node || random.chance(0.3) ? usual : anyPlace()))),
-    ...at(0, add(scene, sid, node, { definition: '<domain><disk/></domain>' })),
-    ...at(8_000, locate(node, anyPlace())),
-    ...at(random.int(8_000, 12_000), migrate(scene, sid, other)),
-    ...(random.chance(0.3) ? at(15_000, set(scene, sid, { unsharedDisks: 'replicated' })) : []),
   ];
 }
 

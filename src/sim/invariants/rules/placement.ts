@@ -16,6 +16,7 @@ import type {
 import { currentIdsOf } from '../../../core/state/drbd.js';
 import { mayRun, seeksNode } from '../../../core/state/service-states.js';
 import type { World } from '../../world/world.js';
+import { lacksData } from './data.js';
 
 export interface RulesInForce {
   /** For each resource, the node names that each of its strict node-affinity rules allows. */
@@ -53,6 +54,7 @@ export function rulesInForce(
     isUnfit: (sid, nodeId) =>
       world?.resources.isUnfit(sid, nodeId) === true ||
       lacksReplica(state, world?.drbd, sid, nodeId) ||
+      lacksData(state, world?.resources.disks, sid, nodeId) ||
       (world?.resources.blockingId(sid) ?? nodeId) !== nodeId,
     idleIds: [...(world?.witnessIds ?? []), ...voteless.map(({ nodeId }) => nodeId)],
     allowed,

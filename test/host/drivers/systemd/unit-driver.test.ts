@@ -1,4 +1,4 @@
-import { readdirSync } from 'node:fs';
+import { readdirSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
 import t, { type Test } from 'tap';
@@ -387,6 +387,44 @@ t.test('a check finds units that are missing or masked, and fixes those that sta
 
 const web = resource('ct:web');
 const webUnit = 'systemd-nspawn@web.service';
+
+t.test('the data of a container is its root and what it binds, and that of a mount unit is its source', async (t) => {
+  const { server, fake, systemd } = await start(t);
+  const root = t.testdir({
+    web: {},
+    uploads: {},
+    'web.raw': '',
+    etc: { systemd: { nspawn: {} } },
+  });
+  const bus = new Bus({ socketPath: server.socketPath });
+  t.teardown(() => bus.close());
+  const containers = new ContainerDriver(systemd, bus, { root });
+  const found = async (driver: UnitDriver, definition: ResourceDefinition) =>
+    [...(await driver.locateDisks(definition))].map(([path, location]) => [path.replace(root, ''), location !== null]);
+  t.same(await found(containers, web), [['/var/lib/machines/web/', false]]);
+  fake.images.add('web');
+  fake.imagePath = `${root}/web.raw`;
+  t.same(await found(containers, web), [['/web.raw', true]]);
+  fake.imagePath = `${root}/web`;
+  const binds = `[Files]\r\nBind = ${root}/uploads:/srv\r\nBind=/dev/fuse\n#Bind=/old\nBindReadOnly=/usr\n`;
+  writeFileSync(`${root}/etc/systemd/nspawn/web.nspawn`, binds);
+  t.same(await found(containers, web), [
+    ['/web/', true],
+    ['/uploads/', true],
+  ]);
+
+  const [units, mount] = [new UnitDriver(systemd, { systemdDirectory: tmpdir() }), resource('unit:srv.mount')];
+  t.same([units.hasDisks(mount), units.hasDisks(nginx)], [true, false]);
+  fake.add('srv.mount', {
+    properties: { FragmentPath: ['s', `${root}/unit`], DropInPaths: ['as', [`${root}/drop-in`]] },
+  });
+  writeFileSync(`${root}/unit`, '[Mount]\nWhat=tmpfs\n');
+  t.same(await found(units, mount), [['srv.mount', false]]);
+  for (const source of [`${root}/uploads`, 'nas:/srv']) {
+    writeFileSync(`${root}/drop-in`, `[Mount]\nWhat=${source}\n`);
+    t.same(await found(units, mount), [['srv.mount', true]]);
+  }
+});
 
 t.test('a container starts and stops', async (t) => {
   const { fake, containers } = await start(t);

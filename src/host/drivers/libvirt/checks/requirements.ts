@@ -36,7 +36,8 @@ export class Requirements {
       files: [file],
       problem: `its disk ${file} is missing: ${file.startsWith('/dev/') ? poolRemedy : 'mount or create it'}`,
     }));
-    const backing = (await this.#backingFiles(domain)).map((file) => ({
+    const chain = [...(await this.filesOf(domain.backingFiles)), ...(await this.unlistedBackingFiles(domain))];
+    const backing = chain.map((file) => ({
       files: [file],
       problem: `the backing file ${file} of its disk is missing: mount or copy it`,
     }));
@@ -58,9 +59,10 @@ export class Requirements {
     ];
   }
 
-  async #backingFiles({ images, backingFiles }: Domain): Promise<string[]> {
+  /** Returns the backing files that only the headers of its images name. Rejects if the disks do not answer. */
+  async unlistedBackingFiles({ images }: Domain): Promise<string[]> {
     const ends = await this.filesOf(images.flatMap(({ openEnd, isOptional }) => (isOptional ? [] : (openEnd ?? []))));
-    return [...(await this.filesOf(backingFiles)), ...(await backingFilesOf(ends, this.#inspections))];
+    return backingFilesOf(ends, this.#inspections);
   }
 
   /** Returns the files and block devices of those disks that have one. */

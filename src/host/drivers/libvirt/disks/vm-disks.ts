@@ -1,18 +1,23 @@
 /** Asks the storage behind all disks of a VM. What differs between kinds of storage is in host/storage. */
 
 import type { Problem } from '../../../../core/problem.js';
-import { limits } from '../../../../core/state/cluster-state.js';
-import { type LocatedDisks, unsharedDiskRefusal, volumePolicyOf } from '../../../../core/state/disk-locations.js';
+import {
+  type DataRefusal,
+  dataRefusal,
+  pendingDataMs,
+  unlocatedRefusal,
+} from '../../../../core/state/data-evidence.js';
+import { type LocatedDisks, volumePolicyOf } from '../../../../core/state/disk-locations.js';
 import type { Finding, ResourceDefinition } from '../../../../ports/resource-driver.js';
-import { isPlainPath } from '../../../storage/inspections.js';
 import type { Storage } from '../../../storage/storage.js';
 import type { Volume } from '../../../storage/volume.js';
 import type { Requirements } from '../checks/requirements.js';
 import { unsafeMigration } from '../checks/unsafe-migration.js';
-import type { Disk, Domain, Image } from '../domain.js';
+import type { Domain, Image } from '../domain.js';
 import { mayUse } from '../qemu-process.js';
 import { type LockWait, LockWaits } from './lock-waits.js';
 import { networkSourceOf } from './network-sources.js';
+import { pathOf, VmData } from './vm-data.js';
 
 /**
  * Why a VM must not start, with the remedy; what it waits for; or the drives whose optional media do not answer, and are
@@ -27,6 +32,7 @@ type Opened = Used & { readonly volume: Volume };
 export class VmDisks {
   readonly #storage: Storage;
   readonly #requirements: Requirements;
+  readonly #data: VmData;
   readonly #lockWaits: LockWaits;
   readonly #root: string;
   /** The volumes of a check, for the `locate` that follows it. Finding them again would double its processes. */
@@ -36,6 +42,7 @@ export class VmDisks {
   constructor(storage: Storage, requirements: Requirements, root: string, nowMs = () => performance.now()) {
     this.#storage = storage;
     this.#requirements = requirements;
+    this.#data = new VmData(storage, requirements, root);
     this.#lockWaits = new LockWaits(nowMs);
     this.#root = root;
   }
@@ -50,8 +57,7 @@ export class VmDisks {
   ): Promise<{ readonly findings: Finding[]; readonly onDemand: string[]; readonly unsafe: Problem | null }> {
     const opened = await this.#open(domain, ({ isOptional }) => !isOptional);
     const findings = await Promise.all(opened.map(({ volume, isWritten }) => volume.check(isWritten)));
-    const hasAll = domain.images.every(({ isWritten, isOptional }) => !isWritten || !isOptional);
-    if (resource !== undefined && hasAll) this.#checked.set(resource, opened);
+    if (resource !== undefined) this.#checked.set(resource, opened);
     const onDemand = opened.filter(({ volume, pool }) => volume.isActivatedOnDemand && pool === null);
     const mounts = new Map(
       opened.flatMap(({ volume: { label, mount }, isWritten }) =>
@@ -71,7 +77,7 @@ export class VmDisks {
 
   /** Rejects if the storage does not answer. */
   async locate(resource: ResourceDefinition, domain: Domain): Promise<LocatedDisks> {
-    const opened = this.#checked.get(resource) ?? (await this.#open(domain, (used) => isCompared(used, resource)));
+    const opened = this.#checked.get(resource) ?? [];
     this.#checked.delete(resource);
     return this.#locate(resource, domain, opened);
   }
@@ -82,29 +88,20 @@ export class VmDisks {
     return found?.kind === 'root' || found?.kind === 'local';
   }
 
-  /** Shared directories are compared like disks, but nothing else is done with them. */
-  async #locate(resource: ResourceDefinition, domain: Domain, opened: readonly Opened[]): Promise<LocatedDisks> {
-    const fit = (text: string) => text.slice(0, limits.text);
-    const entryOf = async (path: string, volume: Volume | undefined) => {
-      const found = volume && isPlainPath(volume.label) && path.length <= limits.text ? await volume.identify() : null;
-      return [path, found && { path, ...found, storage: fit(found.storage), id: fit(found.id) }] as const;
-    };
-    const compared = usedBy(domain)
-      .filter((used) => isCompared(used, resource))
-      .map(pathOf);
-    return new Map(
-      await Promise.all([
-        ...compared.map((path) => entryOf(path, opened.find((each) => pathOf(each) === path)?.volume)),
-        ...domain.directories.map(async (path) => entryOf(path, await this.#storage.volumeOf(path))),
-      ]),
-    );
+  #locate(resource: ResourceDefinition, domain: Domain, opened: readonly Opened[]): Promise<LocatedDisks> {
+    return this.#data.locate(resource, domain, new Map(opened.map((each) => [pathOf(each), each.volume])));
   }
 
-  async #unsharedDisk(resource: ResourceDefinition, domain: Domain, opened: readonly Opened[]): Promise<string | null> {
-    if (resource.unsharedDisks !== 'refuse' || !resource.diskLocations?.length) return null;
+  async #dataRefusal(
+    resource: ResourceDefinition,
+    domain: Domain,
+    opened: readonly Opened[],
+  ): Promise<DataRefusal | null> {
+    const { site } = resource;
+    if (site === undefined) return null;
     return this.#locate(resource, domain, opened).then(
-      (located) => unsharedDiskRefusal(resource, located, resource.nodeId ?? null),
-      ({ message }: Error) => `cannot check whether this node has its disks (${message}): check the storage`,
+      (located) => dataRefusal(resource, located, site),
+      (error: Error) => unlocatedRefusal(resource, error),
     );
   }
 
@@ -122,8 +119,10 @@ export class VmDisks {
     if (wait !== null) return wait;
     // libvirt would hang on them, and stop answering for the other VMs.
     const needed = hanging.find(({ drive, isOptional }) => drive === null || !isOptional);
-    const refusal = needed ? wordsForHanging(needed, domain) : await this.#unsharedDisk(resource, domain, opened);
-    if (refusal !== null) return { refusal };
+    if (needed) return { refusal: wordsForHanging(needed, domain) };
+    const refusal = await this.#dataRefusal(resource, domain, opened);
+    if (refusal?.isPending) return { waitMs: pendingDataMs, detail: refusal.text };
+    if (refusal !== null) return { refusal: refusal.text };
     for (const { volume, isExclusive } of opened.filter((each) => !hanging.includes(each))) {
       const failure = await volume.acquire?.(isExclusive);
       if (!failure) continue;
@@ -215,19 +214,6 @@ async function filterAsync<Item>(items: readonly Item[], test: (item: Item) => P
 
 async function hangs({ volume }: Opened): Promise<boolean> {
   return (await volume.probe()) === 'hangs';
-}
-
-/**
- * True for the disks that a VM writes to, and for the backing files that it wrote to before a snapshot. Other backing
- * files are templates, of which each node may have its own copy.
- */
-function isCompared(used: Used, { diskLocations = [] }: ResourceDefinition): boolean {
-  return used.file !== null && (used.isWritten || diskLocations.some(({ path }) => path === pathOf(used)));
-}
-
-/** A pool may have a different directory on each node, or be inactive, so a volume is identified by its name. */
-function pathOf({ pool, file }: Disk): string {
-  return pool === null ? (file ?? '') : `${pool}/${file}`;
 }
 
 function wordsForHanging({ volume: { label: path }, drive }: Opened, { name }: Domain): string {

@@ -10,6 +10,7 @@ import { apply } from '../../../src/core/state/apply/apply.js';
 import { type Command, emptyState, type ServiceRecord } from '../../../src/core/state/cluster-state.js';
 import type { DiskLocation } from '../../../src/core/state/disk-locations.js';
 import { versionNeededBy } from '../../../src/core/state/needed-version.js';
+import { protocolVersion } from '../../../src/core/versions.js';
 import type { ResourceDriver } from '../../../src/ports/resource-driver.js';
 import { commandSchema } from '../../../src/wire/schema.js';
 import { noFenceDevices } from '../../fixtures/agent/no-fence-devices.js';
@@ -19,7 +20,15 @@ const sid = 'vm:books';
 const path = '/images/books.img';
 const onRoot: DiskLocation = { path, kind: 'root', storage: 'the root file system', id: '', inode: '7' };
 const onNas: DiskLocation = { path, kind: 'network', storage: 'nas:/vms', id: 'export:nas:/vms', inode: '9' };
-const onDrbd: DiskLocation = { path, kind: 'unknown', storage: 'the device drbd0', id: '', inode: '' };
+const inSlot = (inode: string): DiskLocation => ({ path, kind: 'unknown', storage: 'the device vdb', id: '', inode });
+const onSan = (id: string): DiskLocation => ({
+  path,
+  kind: 'device',
+  storage: `LUN ${id}`,
+  id: `wwid:${id}`,
+  inode: '',
+});
+const copy = (digest: string, inode = digest): DiskLocation => ({ ...onRoot, content: { digest, inode } });
 const onLun: DiskLocation = { path, kind: 'local', storage: 'xfs', id: 'directory:128 1.5', inode: '128' };
 
 class Cluster {
@@ -30,7 +39,7 @@ class Cluster {
   #nowMs = 0;
   index = 0;
 
-  constructor(disks: readonly (DiskLocation | null)[], version = 3) {
+  constructor(disks: readonly (DiskLocation | null)[], version = protocolVersion) {
     this.disks = disks;
     if (version > 2) this.commit({ type: 'cluster-version', version });
     for (const nodeId of [1, 2]) {
@@ -75,7 +84,11 @@ class Cluster {
   }
 
   runOn(nodeId: number): void {
-    this.change({ state: 'started', running: true, nodeId });
+    this.change({ state: 'started', running: true, nodeId, hasRun: true, lastRun: { nodeId, uid: this.index } });
+  }
+
+  stop(): void {
+    this.change({ state: 'stopped', running: false });
   }
 
   /** Lets the checks run, and returns what each node reports. */
@@ -118,37 +131,131 @@ t.test('a new VM with a local disk stays on the node that has its data', async (
   t.same(await cluster.reports(), ['', '']);
 });
 
-t.test('the record follows the data', async (t) => {
+t.test('the record follows a VM that is seen running on other storage', async (t) => {
   const cluster = new Cluster([onRoot, onRoot]);
   await cluster.add();
   await cluster.reports();
   cluster.runOn(2);
   t.match(await cluster.reports(), [/^no: .*node2 has it/, nothing], 'it was migrated with its storage');
+  cluster.change({ state: 'ignored', running: false });
+  await cluster.reports();
   cluster.disks = [onNas, onNas];
-  t.same(await cluster.reports(70), ['', ''], 'the disk was moved to shared storage');
+  cluster.runOn(2);
+  t.same(await cluster.reports(), ['', ''], 'it was moved to shared storage while it was ignored');
   cluster.runOn(1);
+  await cluster.reports();
   const { index } = cluster;
   await cluster.reports(130);
-  t.equal(cluster.index, index, 'a move on shared storage writes nothing');
+  t.equal(cluster.index, index, 'nothing is written while nothing changes');
   cluster.change({ state: 'stopped', running: false, nodeId: 2 });
   cluster.disks = [onNas, onRoot];
-  t.match(await cluster.reports(70), [nothing, /^no: .*on nas:\/vms, and here it is on the root/], 'a lost mount');
+  t.match(await cluster.reports(70), [nothing, /^no: .*on nas:\/vms, and node2 on the root/], 'a lost mount');
 });
 
-t.test('a VM of an earlier version gets a warning, and can still fail over', async (t) => {
+t.test('the node that has made the record is compared like any other', async (t) => {
+  const swaps = [
+    [onSan('a'), onSan('b')],
+    [onNas, onRoot],
+    [onRoot, onNas],
+    [inSlot('05.0'), inSlot('06.0')],
+    [copy('a'), copy('b')],
+  ] as const;
+  for (const [own, other] of swaps) {
+    const cluster = new Cluster([own, own]);
+    await cluster.add();
+    cluster.runOn(1);
+    await cluster.reports();
+    const { diskLocations } = cluster.state.services[sid] ?? {};
+    cluster.disks = [other, own];
+    t.match(await cluster.reports(70), [
+      /^warning: .*has changed.*would not start here again.*data accept vm:books node1/,
+    ]);
+    cluster.stop();
+    t.match(await cluster.reports(70), [
+      /^no: its .* \/images\/books.img has changed.*'holdfast data accept vm:books node1'$/,
+    ]);
+    t.same(cluster.state.services[sid]?.diskLocations, diskLocations, 'it is still on its own data');
+  }
+});
+
+t.test('copies of a backing file are compared by their content', async (t) => {
+  const cluster = new Cluster([copy('a', '1'), copy('a', '2')]);
+  t.equal(await cluster.add(), '');
+  cluster.runOn(1);
+  t.same(await cluster.reports(), ['', '']);
+  cluster.disks = [copy('a', '1'), copy('', '3')];
+  t.match(await cluster.reports(70), [nothing, /^no: node2 is still reading/]);
+  cluster.disks = [copy('', '1'), copy('a', '2')];
+  t.match(await cluster.reports(70), [nothing, /^no: node1 has not finished reading/], 'the VM commits an overlay');
+  cluster.disks = [copy('b', '1'), copy('a', '2')];
+  t.match(await cluster.reports(70), [nothing, /^no: its backing file .* differs from that on node1: copy it/]);
+});
+
+t.test('only its last node can say where a disk without a record is', async (t) => {
+  const cluster = new Cluster([null, onSan('b')]);
+  await cluster.add();
+  cluster.runOn(1);
+  cluster.change({ running: false, nodeId: 2 });
+  t.match(await cluster.reports(70), [nothing, /^no: its last node has not recorded .*data accept vm:books node2/]);
+  cluster.disks = [onSan('a'), onSan('b')];
+  t.match(await cluster.reports(130), [nothing, /^no: .*node1 has it on LUN a, and node2 on LUN b/]);
+});
+
+t.test('a VM of an earlier version is named during the upgrade, and protected after it', async (t) => {
   const cluster = new Cluster([onRoot, onRoot], 2);
   t.match(await cluster.add(), /not shared .*another node would start it from any file of that name/);
   cluster.runOn(1);
   t.same(await cluster.reports(), ['', '']);
-  cluster.commit({ type: 'cluster-version', version: 3 });
-  t.match(await cluster.reports(70), [nothing, /^warning: .* is not shared .*--unshared-disks refuse/]);
+  cluster.commit({ type: 'cluster-version', version: 5 });
+  t.match(await cluster.reports(70), [nothing, /^warning: .* is not shared .*once the upgrade is finished/]);
+  cluster.commit({ type: 'cluster-version', version: 6 });
+  t.match(await cluster.reports(), [nothing, barred]);
 });
 
-t.test('what cannot be determined is reported as unknown', async (t) => {
-  const cluster = new Cluster([onDrbd, onDrbd]);
-  t.match(await cluster.add(), /^it is unknown whether its disk .* is shared/);
-  t.match(await cluster.reports(), [nothing, /^warning: it is unknown whether .*--unshared-disks replicated/]);
-  t.equal(await new Cluster([onDrbd, onDrbd]).add({ unsharedDisks: 'replicated' }), '');
+t.test('what older agents cannot read is recorded right after the upgrade', async (t) => {
+  const cloned = (disk: string): DiskLocation => ({ ...onSan('vg'), backends: [disk] });
+  for (const disks of [
+    [cloned('wwid:1'), cloned('wwid:2')],
+    [copy('a'), copy('b')],
+  ]) {
+    const cluster = new Cluster(disks, 5);
+    await cluster.add();
+    cluster.runOn(1);
+    t.same(await cluster.reports(), ['', '']);
+    cluster.commit({ type: 'cluster-version', version: 6 });
+    t.match(await cluster.reports(), [nothing, /^no: /]);
+  }
+});
+
+t.test('a disk without an identity keeps its VM on its node', async (t) => {
+  const disks = [inSlot('05.0'), inSlot('05.0')];
+  for (const options of [{}, { requires: ['ocf:fs'] }]) {
+    const cluster = new Cluster(disks);
+    t.match(await cluster.add(options), /^it is unknown whether its disk .* is shared .*so it cannot fail over/);
+    t.equal(cluster.state.services[sid]?.nodeId, 1);
+    t.match(await cluster.reports(), [nothing, /^no: it is unknown whether .*--unshared-disks replicated/]);
+  }
+  t.equal(await new Cluster(disks).add({ unsharedDisks: 'replicated' }), '');
+  const upgrading = new Cluster(disks, 5);
+  await upgrading.add();
+  t.match(await upgrading.reports(), [nothing, /^warning: it is unknown whether .*once the upgrade is finished/]);
+});
+
+t.test('the upgrade keeps only that record of a container which its last node has made', async (t) => {
+  for (const [nodeId, kept] of [
+    [1, 1],
+    [2, 0],
+  ] as const) {
+    const cluster = new Cluster([onRoot, onRoot], 5);
+    await cluster.add();
+    cluster.change({ state: 'stopped', hasRun: true, nodeId });
+    cluster.commit({ type: 'cluster-version', version: 6 });
+    t.has(cluster.state.services[sid], { lastRun: { nodeId }, diskLocations: { length: kept } });
+    t.match(
+      (await cluster.reports()).map((text) => text !== ''),
+      [nodeId === 2, nodeId === 1],
+    );
+  }
 });
 
 t.test('shared storage, and storage that another resource activates, raise no alarm', async (t) => {
@@ -156,7 +263,7 @@ t.test('shared storage, and storage that another resource activates, raise no al
     [[onNas, onNas], {}],
     [[onLun, null], { requires: ['ocf:fs'] }],
     [[onLun, onRoot], { requires: ['ocf:fs'] }],
-    [[onDrbd, onDrbd], { requires: ['ocf:fs'] }],
+    [[onSan('a'), onSan('a')], {}],
   ] as const;
   for (const [disks, options] of cases) {
     const cluster = new Cluster(disks);

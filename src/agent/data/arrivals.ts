@@ -1,0 +1,112 @@
+/**
+ * Holds back a live migration until its target has shown that it has the VM's data. The target learns of the migration from
+ * the log, looks at its storage, and answers in its report.
+ */
+
+import { typeOf } from '../../core/names.js';
+import type { LocalNode } from '../../core/node/local-node.js';
+import type { ArrivalAnswer } from '../../core/protocol/messages.js';
+import { limits, type ServiceRecord } from '../../core/state/cluster-state.js';
+import { siteOf } from '../../core/state/data-evidence.js';
+import { needsDataEvidence } from '../../core/state/needed-version.js';
+import type { Clock } from '../../ports/clock.js';
+import type { MoveWatch, OperationResult, ResourceDriver } from '../../ports/resource-driver.js';
+import { needsEvidence, refusalHere } from './starts.js';
+
+/** Storage counts as hung after 10 s, and the answer then travels with a heartbeat. */
+const answerMs = 30_000;
+const pollMs = 200;
+const silence = `it has not confirmed within ${answerMs / 1_000} s that it has the VM's data: check its agent and its storage`;
+
+export class Arrivals {
+  readonly #node: LocalNode;
+  readonly #drivers: ReadonlyMap<string, ResourceDriver>;
+  readonly #clock: Clock;
+  readonly #onAnswer: (service: ServiceRecord, isRefused: boolean) => void;
+  /** By the `sid` and `uid` of a migration to this node; null while the answer is being worked out. */
+  readonly #answers = new Map<string, ArrivalAnswer | null>();
+  #report: readonly ArrivalAnswer[] | undefined;
+
+  constructor(
+    node: LocalNode,
+    { drivers, clock }: { readonly drivers: ReadonlyMap<string, ResourceDriver>; readonly clock: Clock },
+    onAnswer: (service: ServiceRecord, isRefused: boolean) => void,
+  ) {
+    this.#node = node;
+    this.#drivers = drivers;
+    this.#clock = clock;
+    this.#onAnswer = onAnswer;
+  }
+
+  /** This node's part of the report, which is the same object until it changes. */
+  get report(): readonly ArrivalAnswer[] | undefined {
+    return this.#report;
+  }
+
+  get hasWork(): boolean {
+    return this.#answers.size > 0 || (this.#node.cluster?.lrm.incoming.length ?? 0) > 0;
+  }
+
+  /** As a target, answers for each migration to this node. */
+  follow(): void {
+    const { cluster, log } = this.#node;
+    if (cluster === null) return;
+    const incoming = new Map(cluster.lrm.incoming.map((service) => [`${service.sid} ${service.uid}`, service]));
+    for (const key of this.#answers.keys()) if (!incoming.has(key) && this.#answers.delete(key)) this.#renew();
+    for (const [key, service] of incoming) {
+      const driver = this.#driverToAsk(service);
+      if (driver === null || this.#answers.has(key)) continue;
+      this.#answers.set(key, null);
+      const { sid, uid } = service;
+      void refusalHere(driver, service, siteOf(log.committed, cluster.selfId)).then((refusal) => {
+        if (!this.#answers.has(key)) return;
+        this.#answers.set(key, { sid, uid, refusal: refusal?.text.slice(0, limits.obstacleText) ?? null });
+        this.#renew();
+        this.#onAnswer(service, refusal !== null);
+      });
+    }
+  }
+
+  /** As the source, begins the migration once the target has agreed. */
+  migrate(
+    service: ServiceRecord,
+    targetName: string,
+    watch: MoveWatch,
+    begin: (watch: MoveWatch) => Promise<OperationResult>,
+  ): Promise<OperationResult> {
+    if (this.#driverToAsk(service) === null) return begin(watch);
+    const refuse = async (cause: string): Promise<OperationResult> => {
+      // Only the driver can tell where the VM is, and it reports that for a cancelled migration.
+      const result = await begin({ ...watch, cancelled: AbortSignal.abort() });
+      return result.outcome === 'running'
+        ? { ...result, detail: `${targetName} cannot take it, because ${cause}` }
+        : result;
+    };
+    const endMs = this.#clock.bootMs() + answerMs;
+    const attempt = async (): Promise<OperationResult> => {
+      const refusal = this.#answerOfTarget(service)?.refusal;
+      const now = this.#node.log.committed.services[service.sid];
+      const isWaived = now !== undefined && now.unsharedDisks !== 'refuse';
+      if (refusal === null || isWaived || watch.cancelled.aborted) return begin(watch);
+      if (refusal !== undefined || this.#clock.bootMs() >= endMs) return refuse(refusal ?? silence);
+      return new Promise((resolve) => this.#clock.after(pollMs, () => resolve(attempt())));
+    };
+    return attempt();
+  }
+
+  /** Returns null if the migration needs no answer. Older agents give none. */
+  #driverToAsk(service: ServiceRecord): ResourceDriver | null {
+    const driver = this.#drivers.get(typeOf(service.sid));
+    return driver && needsDataEvidence(this.#node.log.committed) && needsEvidence(driver, service) ? driver : null;
+  }
+
+  #answerOfTarget({ sid, uid, targetId }: ServiceRecord): ArrivalAnswer | undefined {
+    const answers = this.#node.cluster?.peers.get(targetId ?? 0)?.load?.arrivals;
+    return answers?.find((each) => each.sid === sid && each.uid === uid);
+  }
+
+  #renew(): void {
+    const answers = [...this.#answers.values()].filter((answer) => answer !== null).slice(0, limits.obstacles);
+    this.#report = answers.length === 0 ? undefined : answers;
+  }
+}

@@ -1,0 +1,152 @@
+/**
+ * Maintains the record of where a resource's data is (core/state/disk-locations.ts), and reports the data that a node is not
+ * known to have.
+ */
+
+import { limits, type ServiceRecord } from '../../core/state/cluster-state.js';
+import {
+  type DataDoubt,
+  type DataSite,
+  doubtsAbout,
+  isBarring,
+  mayVouch,
+  problemOf,
+  remedyForUnknown,
+  remedyForUnshared,
+  wordsForDisk,
+} from '../../core/state/data-evidence.js';
+import { hashOf } from '../../core/state/digest.js';
+import {
+  compareLocations,
+  type DiskLocation,
+  type DiskOwner,
+  dependsOnOthers,
+  hasLostItsMount,
+  isPresumed,
+  isPrivate,
+  type LocatedDisks,
+  type RecordedLocation,
+} from '../../core/state/disk-locations.js';
+import type { Finding, ResourceDefinition } from '../../ports/resource-driver.js';
+
+/** Returns a finding for the first path under which this node is not known to have the resource's data. */
+export function sharingFindings(resource: ResourceDefinition, located: LocatedDisks, site: DataSite): Finding[] {
+  const findings = doubtsAbout(resource, located, site).flatMap((doubt) => findingOn(doubt, resource, site) ?? []);
+  // A long chain of snapshots would repeat one cause for each of its files.
+  const first = findings.find(({ prevents }) => prevents) ?? findings[0];
+  return first === undefined ? [] : [{ ...first, isAboutData: true }];
+}
+
+function findingOn(doubt: DataDoubt, resource: ResourceDefinition, site: DataSite): Finding | null {
+  const warning = (effect: string): Finding => ({ ...problemOf(doubt, resource, site, effect), prevents: false });
+  const isBarred = isBarring(doubt, resource, site);
+  // The record is about to follow it here.
+  if (resource.place === 'here' && (doubt.recorded?.nodeId !== site.nodeId || doubt.kind === 'unread')) return null;
+  if (resource.place === 'here') return isBarred ? warning(', so it would not start here again') : null;
+  if (mayClearUp(doubt, resource)) return null;
+  if (isBarred) return { ...problemOf(doubt, resource, site), prevents: true, isFinal: true };
+  // A missing disk is reported by the driver.
+  if (doubt.found === null || doubt.kind === 'unread') return null;
+  return warning(
+    site.isUpgrading
+      ? ', so it will not start here once the upgrade is finished'
+      : ', but it would start here anyway because of --unshared-disks warn',
+  );
+}
+
+/** True if another resource may activate the right storage before the start, which then compares again. */
+function mayClearUp({ recorded, found }: DataDoubt, resource: DiskOwner): boolean {
+  if (!dependsOnOthers(resource)) return false;
+  if (recorded === undefined) return true;
+  const isActive = found !== null && recorded.kind === 'device' && found.kind === 'device';
+  return !(recorded.kind === 'root' || lacksIdentity(recorded) || isActive);
+}
+
+/** True if no other node can show that it has the same storage. */
+function lacksIdentity({ kind, backends, content }: DiskLocation): boolean {
+  return content === undefined && (kind === 'unknown' || backends?.every((id) => id === '') === true);
+}
+
+/** Returns what this node alone can determine about the data of a resource that is being added. */
+export function sharingRemarks(owner: DiskOwner, located: LocatedDisks): string[] {
+  if (owner.unsharedDisks === 'replicated') return [];
+  const effect =
+    owner.unsharedDisks === 'refuse'
+      ? 'so it cannot fail over'
+      : 'so another node would start it from any file of that name';
+  const remarks = present(located).flatMap((location) => {
+    const [disk, where] = [wordsForDisk(location), `(it is on ${location.storage}), ${effect}`];
+    if (isPrivate(location, owner)) return `${disk} is not shared ${where}: ${remedyForUnshared(owner.sid)}`;
+    if (!lacksIdentity(location)) return [];
+    return `it is unknown whether ${disk} is shared ${where}: ${remedyForUnknown(owner.sid)}`;
+  });
+  return remarks.slice(0, maxRemarks);
+}
+
+const maxRemarks = 3;
+
+/** True if only this node can start a resource that has this location. */
+export function bindsToNode(location: DiskLocation, owner: DiskOwner): boolean {
+  return isPrivate(location, owner) || lacksIdentity(location);
+}
+
+/** Returns the record for a resource whose data is on this node. */
+export function firstRecord(located: LocatedDisks, site: DataSite): RecordedLocation[] {
+  return present(located)
+    .flatMap((location) => entryOf(location, site) ?? [])
+    .slice(0, limits.diskLocations);
+}
+
+/** Returns null if the log cannot hold it yet. */
+function entryOf(location: DiskLocation, { nodeId, node, isUpgrading }: DataSite): RecordedLocation | null {
+  if (!isUpgrading) return { ...location, nodeId, node };
+  const { backends: _, content, ...rest } = location;
+  return content === undefined ? { ...rest, nodeId, node } : null;
+}
+
+/** True if this node may have something to add to the record. */
+export function isRecorder(service: ServiceRecord, nodeId: number): boolean {
+  if (service.nodeId === nodeId) return true;
+  const isNamed = service.lastRun?.nodeId === nodeId || service.diskLocations?.some((each) => each.nodeId === nodeId);
+  return isNamed === true && !service.running;
+}
+
+/**
+ * Returns the record that the resource should have; null if it is up to date. Its assignment to a node proves nothing about
+ * its data, so an entry changes to other storage only while the resource is seen running there.
+ * @param wasUnmanaged it may have been started by hand since this node last looked
+ */
+export function nextRecord(
+  service: ServiceRecord,
+  located: LocatedDisks,
+  site: DataSite,
+  wasUnmanaged: boolean,
+): RecordedLocation[] | null {
+  const before = service.diskLocations ?? [];
+  const runsHere = service.nodeId === site.nodeId && service.state === 'started' && service.running;
+  const isTakenOver = (recorded: RecordedLocation, found: DiskLocation): boolean => {
+    const sameness = compareLocations(recorded, found, site.nodeId, service);
+    if (recorded.nodeId !== site.nodeId) return runsHere && sameness !== 'unread';
+    if (sameness === 'same') return true;
+    // It has started on the recorded storage, and keeps that open whatever happens to the path.
+    const wasCompared = service.unsharedDisks === 'refuse' && !wasUnmanaged;
+    const isCommitted = recorded.content !== undefined && recorded.content.inode === found.content?.inode;
+    const isLeftover = hasLostItsMount(recorded, found) && service.unsharedDisks !== 'replicated';
+    return runsHere && (isCommitted || !(wasCompared || isLeftover));
+  };
+  const entries = [...located].flatMap(([path, found]) => {
+    const recorded = before.find((each) => each.path === path);
+    if (found === null) return recorded === undefined || (runsHere && isPresumed(recorded)) ? [] : recorded;
+    const isOwn = recorded === undefined ? runsHere || mayVouch(service, site) : isTakenOver(recorded, found);
+    return (isOwn ? entryOf(found, site) : null) ?? recorded ?? [];
+  });
+  // The backing files of a missing disk cannot be listed.
+  const isComplete = runsHere || (mayVouch(service, site) && present(located).length === located.size);
+  const unlisted = isComplete ? [] : before.filter(({ path }) => !located.has(path));
+  const record = [...entries, ...unlisted].slice(0, limits.diskLocations);
+  return hashOf(record) === hashOf(before) ? null : record;
+}
+
+function present(located: LocatedDisks): DiskLocation[] {
+  return [...located.values()].filter((location) => location !== null);
+}

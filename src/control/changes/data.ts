@@ -1,0 +1,68 @@
+/** Records where the data of a new resource is, and lets an operator say that a node has the right data. */
+
+import { bindsToNode, firstRecord, sharingRemarks } from '../../agent/data/record.js';
+import { HoldfastError } from '../../core/errors.js';
+import { type Command, limits } from '../../core/state/cluster-state.js';
+import { siteOf } from '../../core/state/data-evidence.js';
+import { dependsOnOthers, presumedOn } from '../../core/state/disk-locations.js';
+import { tracksOwnership } from '../../core/state/needed-version.js';
+import { list } from '../../core/text.js';
+import { serviceNamed } from '../known-names.js';
+import { knownNode } from '../known-nodes.js';
+import { type ChangeContext, type PlannedChange, planned } from './planned-change.js';
+
+type Addition = Command & { type: 'resource-add' };
+
+/** The data is on this node's storage, unless the resource is added for another node. */
+export async function withDiskLocations(
+  { checks, state, selfId }: ChangeContext,
+  command: Addition,
+): Promise<{ readonly added: Addition; readonly unshared: readonly string[] }> {
+  const located = await checks.locateDisks(command);
+  if (located === null) return { added: command, unshared: [] };
+  const unshared = sharingRemarks(command, located);
+  if (!tracksOwnership(state) || selfId === null) return { added: command, unshared };
+  const own = firstRecord(located, siteOf(state, selfId));
+  const other = command.nodeId === selfId ? undefined : state.nodes[command.nodeId ?? 0];
+  if (other === undefined) {
+    // The manager may place it before the other nodes have reported that they cannot run it.
+    const isBound = command.unsharedDisks !== 'replicated' && own.some((each) => bindsToNode(each, command));
+    return { added: { ...command, diskLocations: own, nodeId: isBound ? selfId : command.nodeId }, unshared };
+  }
+  // That node may be down, so the record cannot wait for it: any other one would start the resource from its own copy.
+  const diskLocations = [...located].flatMap(([path, found]) => {
+    const isShared = found === null ? dependsOnOthers(command) : found.kind === 'network';
+    return isShared ? own.filter((each) => each.path === path) : presumedOn(other.nodeId, other.name, path);
+  });
+  return { added: { ...command, diskLocations: diskLocations.slice(0, limits.diskLocations) }, unshared };
+}
+
+export function refuseUnconfirmedData(sid: string, isConfirmed: boolean): void {
+  if (isConfirmed) return;
+  const text = `accepting other data for ${sid} may lose its newest writes: send "confirmed": true, at first in a dry run`;
+  throw new HoldfastError('HF_ARGUMENT', text);
+}
+
+export async function planAcceptData(context: ChangeContext, name: string, node: string): Promise<PlannedChange> {
+  const { state, checks, isWitness } = context;
+  const service = serviceNamed(state, name);
+  const { sid, uid, diskLocations: before = [] } = service;
+  const { nodeId, name: host } = knownNode(state, node);
+  const refuse = (text: string) => new HoldfastError('HF_CONFLICT', `nothing was changed, because ${text}`);
+  if (isWitness(nodeId)) throw refuse(`${host} is a witness, and runs no resources: choose another node`);
+  if (service.running && service.nodeId !== nodeId) {
+    const owner = state.nodes[service.nodeId ?? 0]?.name;
+    throw refuse(`${sid} is running on ${owner}, and still writes to its data there: run 'holdfast stop ${sid}' first`);
+  }
+  // This node only supplies the paths, so its own storage may well be broken.
+  const located = await checks.locateDisks(service).catch(() => null);
+  const paths = [...new Set([...before.map(({ path }) => path), ...(located?.keys() ?? [])])];
+  if (paths.length === 0) throw refuse(`${sid} has no data that Holdfast compares: see 'holdfast check ${sid}'`);
+  const diskLocations = paths.slice(0, limits.diskLocations).map((path) => presumedOn(nodeId, host, path));
+  const places = list([...new Set(before.map((each) => `${each.storage} of ${each.node}`))]);
+  const loss = `${sid} will use whatever ${host} has under ${list(paths)}`;
+  const warning = places === '' ? loss : `${loss}. Anything newer on ${places} is left behind`;
+  const delay =
+    service.state === 'error' ? [`${sid} is in error: to start it at once, run 'holdfast retry ${sid}'`] : [];
+  return planned(sid, { type: 'service-disks-located', sid, expectUid: uid, diskLocations }, [warning, ...delay]);
+}

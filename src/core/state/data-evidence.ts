@@ -1,0 +1,158 @@
+/**
+ * The data rule (§2.9): a resource starts on a node, or migrates to it, only with evidence that it finds its own data there.
+ * Starts, migrations, checks and the status all get their answer from `doubtsAbout`.
+ */
+
+import { type Problem, problem } from '../problem.js';
+import type { ClusterState } from './cluster-state.js';
+import {
+  compareLocations,
+  type DiskLocation,
+  type DiskOwner,
+  isDirectory,
+  isPresumed,
+  isPrivate,
+  type LocatedDisks,
+  type RecordedLocation,
+  type Sameness,
+} from './disk-locations.js';
+import { needsDataEvidence } from './needed-version.js';
+
+/** The node that has looked for the data. */
+export interface DataSite {
+  readonly nodeId: number;
+  readonly node: string;
+  /** Older agents record too little. Until the upgrade is finished, only storage that is known to differ is refused. */
+  readonly isUpgrading: boolean;
+}
+
+export function siteOf(state: ClusterState, nodeId: number): DataSite {
+  return { nodeId, node: state.nodes[nodeId]?.name ?? `node ${nodeId}`, isUpgrading: !needsDataEvidence(state) };
+}
+
+/** A path under which a node is not known to have the resource's data. */
+export type DataDoubt =
+  | {
+      readonly kind: Exclude<Sameness, 'same'>;
+      readonly recorded: RecordedLocation;
+      readonly found: DiskLocation | null;
+    }
+  | { readonly kind: 'unrecorded'; readonly recorded?: undefined; readonly found: DiskLocation };
+
+export function doubtsAbout(owner: DiskOwner, located: LocatedDisks, site: DataSite): DataDoubt[] {
+  if (owner.unsharedDisks === 'replicated') return [];
+  const record = new Map(owner.diskLocations?.map((entry) => [entry.path, entry]));
+  return [...located].flatMap(([path, found]): DataDoubt | [] => {
+    const recorded = record.get(path);
+    if (recorded === undefined) {
+      const isKnown = found === null || mayVouch(owner, site) || isBesideRecorded(found, owner, site);
+      return isKnown ? [] : { kind: 'unrecorded', found };
+    }
+    // The driver reports a missing disk, but it would advise mounting one that no other node can have.
+    if (found === null)
+      return recorded.nodeId !== site.nodeId && isPrivate(recorded, owner)
+        ? { kind: 'different', recorded, found }
+        : [];
+    const kind = compareLocations(recorded, found, site.nodeId, owner);
+    return kind === 'same' ? [] : { kind, recorded, found };
+  });
+}
+
+/** True if what this node has under a path without a record is the resource's data. An assignment alone proves nothing. */
+export function mayVouch({ hasRun, lastRun, diskLocations = [] }: DiskOwner, site: DataSite): boolean {
+  const isChosen = diskLocations.some((entry) => entry.nodeId === site.nodeId && isPresumed(entry));
+  return hasRun !== true || lastRun?.nodeId === site.nodeId || isChosen || site.isUpgrading;
+}
+
+/** A node may fail right after a snapshot, before it has recorded the new overlay. */
+function isBesideRecorded(found: DiskLocation, owner: DiskOwner, { nodeId }: DataSite): boolean {
+  const isSameDirectory = (entry: RecordedLocation): boolean =>
+    entry.id === found.id && compareLocations(entry, found, nodeId, owner) === 'same';
+  return found.id !== '' && (owner.diskLocations ?? []).some(isSameDirectory);
+}
+
+/** True if the doubt keeps the resource off the node. */
+export function isBarring({ kind }: DataDoubt, { unsharedDisks }: DiskOwner, { isUpgrading }: DataSite): boolean {
+  return unsharedDisks === 'refuse' && (kind === 'different' || !isUpgrading);
+}
+
+export interface DataRefusal extends Problem {
+  /** The node is about to have the evidence, or to know better. */
+  readonly isPending: boolean;
+}
+
+/** A start that waits for pending evidence asks again after this time. */
+export const pendingDataMs = 2_000;
+
+/** Returns why the resource must not start on this node or migrate to it; null if it may. */
+export function dataRefusal(owner: DiskOwner, located: LocatedDisks, site: DataSite): DataRefusal | null {
+  const barring = doubtsAbout(owner, located, site).filter((doubt) => isBarring(doubt, owner, site));
+  const doubt = barring.find(({ kind }) => kind !== 'unread') ?? barring[0];
+  return doubt === undefined ? null : { ...problemOf(doubt, owner, site), isPending: doubt.kind === 'unread' };
+}
+
+/** Storage that does not answer is no evidence. Returns null if the resource needs none. */
+export function unlocatedRefusal({ unsharedDisks }: DiskOwner, { message }: Error): DataRefusal | null {
+  if (unsharedDisks !== 'refuse') return null;
+  return {
+    ...problem(`cannot check whether this node has its data (${message})`, 'check the storage'),
+    isPending: false,
+  };
+}
+
+// ---- words ----
+
+export function wordsForDisk(location: Pick<DiskLocation, 'path' | 'content'>): string {
+  const what = location.content ? 'backing file' : isDirectory(location) ? 'directory' : 'disk';
+  return `its ${what} ${location.path}`;
+}
+
+export function trustCommand(sid: string): string {
+  return `'holdfast set ${sid} --unshared-disks replicated'`;
+}
+
+export function remedyForUnshared(sid: string): string {
+  return `put it on shared storage, or, if any node's copy will do, run ${trustCommand(sid)}`;
+}
+
+export function remedyForUnknown(sid: string): string {
+  return `if all nodes have the same data there, run ${trustCommand(sid)}`;
+}
+
+/**
+ * Names the path and the command that settles the doubt, as a clause about the resource.
+ * @param effect what follows from it, such as `, so it would…`
+ */
+export function problemOf(doubt: DataDoubt, owner: DiskOwner, site: DataSite, effect = ''): Problem {
+  const [cause, remedy] = wordsFor(doubt, owner, site);
+  return problem(`${cause}${effect}`, remedy);
+}
+
+function wordsFor(doubt: DataDoubt, owner: DiskOwner, site: DataSite): readonly [cause: string, remedy: string] {
+  const accept = `if ${site.node} has the right data, run 'holdfast data accept ${owner.sid} ${site.node}'`;
+  if (doubt.kind === 'unrecorded')
+    return [
+      `its last node has not recorded where ${wordsForDisk(doubt.found)} is`,
+      `wait for that node, or, ${accept}`,
+    ];
+  const { kind, recorded, found } = doubt;
+  const disk = wordsForDisk(recorded);
+  const isOwn = recorded.nodeId === site.nodeId;
+  if (kind === 'unread') return [`${site.node} is still reading ${disk} to compare it`, 'wait for that'];
+  if (recorded.content && found?.content) {
+    if (kind === 'unknown')
+      return [`${recorded.node} has not finished reading ${disk}`, `wait for that, or, ${accept}`];
+    return isOwn
+      ? [`${disk} has changed since the VM started on it`, `restore that file, or, ${accept}`]
+      : [`${disk} differs from that on ${recorded.node}`, `copy it from ${recorded.node}`];
+  }
+  if (isOwn && found !== null)
+    return [
+      `${disk} has changed (it was on ${recorded.storage}, and is now on ${found.storage})`,
+      `restore that, or, ${accept}`,
+    ];
+  const where = `${recorded.node} has it on ${recorded.storage}${found === null ? '' : `, and ${site.node} on ${found.storage}`}`;
+  if (kind === 'unknown') return [`it is unknown whether ${disk} is shared (${where})`, remedyForUnknown(owner.sid)];
+  if (isPrivate(recorded, owner)) return [`${disk} is not shared (${where})`, remedyForUnshared(owner.sid)];
+  return [`${disk} is on other storage (${where})`, `connect ${site.node} to the right storage, or, ${accept}`];
+}

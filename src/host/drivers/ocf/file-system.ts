@@ -1,0 +1,16 @@
+/** Finds the storage behind a resource of the agent `Filesystem`, for the comparison with the cluster's record. */
+
+import type { LocatedDisks } from '../../../core/state/disk-locations.js';
+import type { ResourceDefinition } from '../../../ports/resource-driver.js';
+import { entryOf, identifyMountSource, pathOfMountSource } from '../../storage/locations.js';
+import type { Storage } from '../../storage/storage.js';
+
+/** Returns null for any other resource, and for a network file system, whose parameter names the same server on all nodes. */
+export function mountedPathOf({ agent, parameters }: ResourceDefinition): string | null {
+  return agent.endsWith(':Filesystem') ? pathOfMountSource(parameters.device ?? '') : null;
+}
+
+export async function locateFileSystem(storage: Storage, resource: ResourceDefinition): Promise<LocatedDisks> {
+  const path = mountedPathOf(resource);
+  return new Map(path === null ? [] : [entryOf(path, await identifyMountSource(storage, path))]);
+}
