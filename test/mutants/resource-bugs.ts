@@ -376,6 +376,36 @@ export const resourceBugs: Readonly<Record<string, Bug>> = {
     replacement:
       "const found = kind === 'storage' && phase === 'lasting' ? undefined : faultOf(node, member.sid, phase, kind);",
   },
+  'local-copy-trusted': {
+    flaw: 'A file on the root file system counts as the same on every node.',
+    file: 'src/core/state/disk-locations.ts',
+    code: "if (pair.some((each) => isPrivate(each, owner) || each.kind === 'root')) return 'different';",
+    replacement: "if (pair.some((each) => isPrivate(each, owner) || each.kind === 'root')) return 'same';",
+  },
+  'base-image-unread': {
+    flaw: 'A backing file only has to exist.',
+    file: 'src/core/state/disk-locations.ts',
+    code: "return recorded.content.digest === found.content.digest ? 'same' : 'different';",
+    replacement: "return 'same';",
+  },
+  'own-storage-trusted': {
+    flaw: 'The node that has made the record is not compared with it.',
+    file: 'src/core/state/disk-locations.ts',
+    code: 'return compareOnItsNode(recorded, found);',
+    replacement: "return 'same';",
+  },
+  'unidentified-disk-trusted': {
+    flaw: 'Only storage that is known to differ is refused.',
+    file: 'src/core/state/data-evidence.ts',
+    code: "(kind === 'different' || !isUpgrading)",
+    replacement: "kind === 'different'",
+  },
+  'migration-target-unasked': {
+    flaw: 'A live migration relies on the last periodic check of its target.',
+    file: 'src/agent/data/arrivals.ts',
+    code: 'if (refusal === null || isWaived || watch.cancelled.aborted) return begin(watch);',
+    replacement: 'if (refusal !== undefined || isWaived || watch.cancelled.aborted) return begin(watch);',
+  },
   'drbd-record-ignored': {
     flaw: 'A DRBD replica counts as current although the log does not list it.',
     file: 'src/core/state/drbd.ts',

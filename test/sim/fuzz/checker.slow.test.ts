@@ -195,3 +195,18 @@ t.test('memory is checked again once overcommit is off', async (t) => {
     t.equal(await run(0), rule);
   }
 });
+
+t.test('a resource has to start on the data that its last run has left', async (t) => {
+  const startsElsewhere = async (unsharedDisks: 'refuse' | 'replicated'): Promise<string | undefined> => {
+    const { world, ask, inject, run } = await checked(3, { hasChecks: true });
+    for (const on of [1, 2, 3]) inject({ kind: 'disk-location', on, sid: 'ct:2', place: 'lun' });
+    ask({ ...add('ct:2'), nodeId: 2, unsharedDisks });
+    await run(30);
+    // No agent can tell, because every node still reports the same LUN.
+    world.resources.disks.dataOn = (_, nodeId) => `the LUN of node${nodeId}`;
+    inject({ kind: 'power-off', nodes: [2] });
+    return run(90);
+  };
+  t.equal(await startsElsewhere('refuse'), 'wrong-data');
+  t.equal(await startsElsewhere('replicated'), undefined, 'unless the operator has waived that');
+});
