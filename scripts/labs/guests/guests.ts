@@ -45,7 +45,9 @@ export class Guests {
     await lab.addVm('beat');
     const guests = new Guests(lab);
     try {
-      for (const sid of sids) await lab.change(1, '/v1/resources', { sid });
+      // Each node has its own copy of the container.
+      for (const sid of sids)
+        await lab.change(1, '/v1/resources', { sid, ...(sid === 'ct:beat' && { unsharedDisks: 'replicated' }) });
       await guests.untilRunning(sids);
       await work(guests);
       for (const sid of sids) await guests.request(sid, 'remove');

@@ -21,7 +21,7 @@ const commands: readonly (readonly [node: number, command: string])[] = [
   [1, 'add vm:shared --max-restart 3 --node node1'],
   [2, 'add vm:local'],
   [1, 'add vm:diskless'],
-  [1, 'add ct:kept --group front'],
+  [1, 'add ct:kept --group front --unshared-disks replicated'],
   [1, 'add unit:kept.service --after vm:shared'],
   [1, `add ocf:base --agent ocf:heartbeat:Dummy fake=${secret} --secret-params fake --stack pair`],
   [1, 'add ocf:top --agent ocf:heartbeat:Dummy --stack pair --probe command:/bin/true'],

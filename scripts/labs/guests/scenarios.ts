@@ -111,7 +111,11 @@ const resources: readonly Resource[] = [
     proof: ['pgrep', '--full', 'exclusive hold /shared db'],
   },
   { sid: 'unit:web.service', options: [], proof: ['systemctl', 'is-active', 'web.service'] },
-  { sid: 'ct:small', options: [], proof: ['systemctl', 'is-active', 'systemd-nspawn@small.service'] },
+  {
+    sid: 'ct:small',
+    options: ['--unshared-disks', 'replicated'],
+    proof: ['systemctl', 'is-active', 'systemd-nspawn@small.service'],
+  },
   // Only the first node has its definition.
   { sid: 'vm:tiny', options: [], proof: ['sh', '-c', 'virsh domstate tiny | grep -q running'] },
 ];
