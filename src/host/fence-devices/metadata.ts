@@ -1,6 +1,6 @@
 /** Reads the metadata of a fence agent: the parameters that it knows. */
 
-import { parseXml, type XmlElement, XmlError } from '../os/xml.js';
+import { parseAgentXml, type XmlElement, XmlError } from '../os/xml.js';
 
 export interface AgentParameter {
   /** `string`, `integer`, `boolean`, `second`, `select`, or any other text. */
@@ -19,7 +19,7 @@ export interface AgentMetaData {
 
 /** @throws XmlError */
 export function parseMetaData(source: string): AgentMetaData {
-  const root = parseXml(source);
+  const root = parseAgentXml(source);
   if (root.name !== 'resource-agent') throw new XmlError(`the root element is <${root.name}>, not <resource-agent>`);
   const elements = root.children.filter(({ name }) => name === 'parameters').flatMap(({ children }) => children);
   const newNames = new Map<string, string>();

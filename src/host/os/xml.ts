@@ -1,20 +1,18 @@
-/**
- * A strict parser for the part of XML that resource agents use in their meta-data, and libvirt in its definitions:
- * elements, text, quoted attributes, comments, CDATA, a DOCTYPE without entity definitions, and the predefined and numeric
- * entities.
- */
+/** Reads XML into elements that know their place in the source, so that an edit can leave all other text as it is. */
+
+import { XmlElement as ParsedElement, XmlError as ParseError, parseXml as parse, XmlText } from '@rgrove/parse-xml';
 
 export interface XmlElement {
   readonly name: string;
   readonly attributes: ReadonlyMap<string, string>;
   readonly children: readonly XmlElement[];
-  /** The text directly in the element, without CDATA, and with entities as they are written. */
+  /** The text directly in the element, decoded. */
   readonly text: string;
   /** Where the element begins in the document, where its start tag ends, and where the element ends. */
   readonly place: { readonly from: number; readonly tagTo: number; readonly to: number };
 }
 
-/** The document is malformed or too large. The message says what is wrong and on which line. */
+/** The document is malformed. The message says what is wrong and on which line. */
 export class XmlError extends Error {
   override readonly name = 'XmlError';
 
@@ -24,113 +22,60 @@ export class XmlError extends Error {
   }
 }
 
-const maxDepth = 16;
-const maxElements = 10_000;
-
-const nameRule = '[A-Za-z_][\\w.:-]*';
-/** Matches one token. Every alternative takes linear time. */
-const token = new RegExp(
-  [
-    '<\\?[^]*?\\?>',
-    '<!--[^]*?-->',
-    '<!\\[CDATA\\[[^]*?\\]\\]>',
-    '<!DOCTYPE\\s[^[\\]<>]*>',
-    `</(?<close>${nameRule})\\s*>`,
-    `<(?<open>${nameRule})(?<attributes>(?:\\s+${nameRule}\\s*=\\s*(?:"[^"<]*"|'[^'<]*'))*)\\s*(?<empty>/?)>`,
-    '(?<text>[^<]+)',
-  ].join('|'),
-  'y',
-);
-
-interface OpenElement extends XmlElement {
-  readonly attributes: Map<string, string>;
-  readonly children: OpenElement[];
-  text: string;
-  place: { from: number; tagTo: number; to: number };
-}
+/** Twice what libvirt's own parser allows. Callers walk the elements recursively, so there has to be a limit. */
+const maxDepth = 512;
+const tooDeep = `elements are nested more than ${maxDepth} levels deep`;
+/** The library gives no offset for the end of a start tag. An attribute may contain `>`. */
+const startTag = /[^>"']*(?:(?:"[^"]*"|'[^']*')[^>"']*)*>/y;
 
 /** Parses one document. The caller limits its size. @throws XmlError */
 export function parseXml(source: string): XmlElement {
-  const document: OpenElement = {
-    name: '',
-    attributes: new Map(),
-    children: [],
-    text: '',
-    place: { from: 0, tagTo: 0, to: 0 },
-  };
-  const open = [document];
-  let elements = 0;
-  const tokens = new RegExp(token);
-  for (let at = 0; at < source.length; at = tokens.lastIndex) {
-    const fail = (what: string) =>
-      new XmlError(`${what} on line ${source.slice(0, at).split('\n').length}`, { cause: what });
-    tokens.lastIndex = at;
-    const found = tokens.exec(source)?.groups;
-    const parent = open.at(-1);
-    if (found === undefined || parent === undefined) throw fail('malformed markup');
-    if (found.text !== undefined && parent === document && found.text.trim() !== '') {
-      throw fail('text outside the root element');
-    }
-    // Some resource agents have a bare '&' in their descriptions, so entities are not checked here.
-    if (found.text !== undefined) parent.text += found.text;
-    if (found.close !== undefined) {
-      if (found.close !== parent.name) throw fail(`</${found.close}> has no matching start tag`);
-      parent.place.to = tokens.lastIndex;
-      open.pop();
-    }
-    if (found.open === undefined) continue;
-    if (++elements > maxElements || open.length > maxDepth) throw fail('too many or too deeply nested elements');
-    if (parent === document && document.children.length > 0) throw fail('more than one root element');
-    const element = {
-      name: found.open,
-      attributes: parseAttributes(found.attributes ?? '', fail),
-      children: [],
-      text: '',
-      place: { from: at, tagTo: tokens.lastIndex, to: tokens.lastIndex },
-    };
-    parent.children.push(element);
-    if (found.empty === '') open.push(element);
+  try {
+    const { root } = parse(source, { includeOffsets: true });
+    if (root === null) throw new XmlError('there is no element');
+    return elementOf(root, source, 1);
+  } catch (error) {
+    // The library is recursive too, and has no limit.
+    if (error instanceof RangeError) throw new XmlError(tooDeep);
+    if (!(error instanceof ParseError)) throw error;
+    // The rest of its message quotes the source, which may contain a password.
+    const cause = error.message.replace(/ \(line \d.*/s, '').replace(/^./, (first) => first.toLowerCase());
+    throw new XmlError(`${cause} on line ${error.line}`, { cause });
   }
-  const [root] = document.children;
-  if (root === undefined) throw new XmlError('there is no element');
-  if (open.length > 1) throw new XmlError(`<${open.at(-1)?.name}> is never closed`);
-  return root;
 }
 
-function parseAttributes(source: string, fail: (what: string) => XmlError): Map<string, string> {
-  const attributes = new Map<string, string>();
-  for (const [, name = '', double, single = ''] of source.matchAll(/([\w.:-]+)\s*=\s*(?:"([^"]*)"|'([^']*)')/g)) {
-    if (attributes.has(name)) throw fail(`attribute ${name} is given twice`);
-    attributes.set(name, decodeEntities(double ?? single, fail));
+function elementOf(
+  { name, attributes, children, start, end }: ParsedElement,
+  source: string,
+  depth: number,
+): XmlElement {
+  if (depth > maxDepth) throw new XmlError(tooDeep);
+  startTag.lastIndex = start;
+  startTag.test(source);
+  // In a document with an emoji, the library gives the end of the source as Infinity.
+  const place = { from: start, tagTo: startTag.lastIndex, to: Math.min(end, source.length) };
+  const elements: XmlElement[] = [];
+  let text = '';
+  for (const child of children) {
+    if (child instanceof ParsedElement) elements.push(elementOf(child, source, depth + 1));
+    else if (child instanceof XmlText) text += child.text;
   }
-  return attributes;
+  return { name, attributes: new Map(Object.entries(attributes)), children: elements, text, place };
 }
 
-/** Returns the text of an element for display, on one line. An unknown entity is left as it is. */
+const handWritten = /(<!\[CDATA\[.*?(?:\]\]>|$))|<!--.*?(?:-->|$)|(&)(?!(?:lt|gt|amp|quot|apos|#\d+|#x[\da-fA-F]+);)/gs;
+
+/**
+ * Parses the meta-data that a resource agent or fence agent prints. Those are written by hand, and some begin with an empty
+ * line, or have a bare `&` in a description or `--` in a comment. Places in the result do not refer to `source`.
+ * @throws XmlError
+ */
+export function parseAgentXml(source: string): XmlElement {
+  const repair = (_: string, cdata?: string, ampersand?: string): string => cdata ?? (ampersand ? '&amp;' : '');
+  return parseXml(source.replace(handWritten, repair).trimStart());
+}
+
+/** Returns the text of an element for display, on one line. */
 export function plainText({ text }: XmlElement): string {
-  const decoded = text.replace(/&[^;&\s]{1,10};/g, (entity) => {
-    try {
-      return decodeEntities(entity, (what) => new XmlError(what));
-    } catch {
-      return entity;
-    }
-  });
-  return decoded.replace(/[\s\p{C}]+/gu, ' ').trim();
-}
-
-const predefined: Readonly<Record<string, string>> = { lt: '<', gt: '>', amp: '&', quot: '"', apos: "'" };
-
-function decodeEntities(value: string, fail: (what: string) => XmlError): string {
-  return value.replace(/&([^;&]{0,10};)?/g, (whole, body: string | undefined) => {
-    const name = body?.slice(0, -1) ?? '';
-    const [, hex, decimal] = /^#(?:x([0-9a-fA-F]{1,6})|([0-9]{1,7}))$/.exec(name) ?? [];
-    const code = hex !== undefined ? Number.parseInt(hex, 16) : Number(decimal);
-    const text = Object.hasOwn(predefined, name)
-      ? predefined[name]
-      : code > 0 && code <= 0x10ffff
-        ? String.fromCodePoint(code)
-        : undefined;
-    if (text === undefined) throw fail(`unknown entity ${whole.slice(0, 12)}`);
-    return text;
-  });
+  return text.replace(/[\s\p{C}]+/gu, ' ').trim();
 }

@@ -3,8 +3,8 @@
 import { isIP } from 'node:net';
 import { dirname } from 'node:path';
 import { HoldfastError } from '../../../core/errors.js';
-import { limits } from '../../../core/state/cluster-state.js';
 import { parseXml, plainText, type XmlElement, XmlError } from '../../os/xml.js';
+import { bytesOf } from './units.js';
 
 export interface Domain {
   readonly uuid: string;
@@ -12,6 +12,7 @@ export interface Domain {
   /** A short description for operators; empty if it has none. */
   readonly title: string;
   readonly cpus: number;
+  /** 0 if it has no size that libvirt would accept. */
   readonly memoryMiB: number;
   /** Its writable disks, excluding removable media. */
   readonly disks: readonly Disk[];
@@ -96,24 +97,6 @@ export interface Hardware {
   readonly cpu: { readonly model: string; readonly xml: string } | null;
 }
 
-/** Bytes per unit, for the memory units that libvirt accepts. The default is KiB. */
-const unitBytes: Readonly<Record<string, number>> = {
-  b: 1,
-  bytes: 1,
-  KB: 1e3,
-  k: 1024,
-  KiB: 1024,
-  MB: 1e6,
-  M: 1024 ** 2,
-  MiB: 1024 ** 2,
-  GB: 1e9,
-  G: 1024 ** 3,
-  GiB: 1024 ** 3,
-  TB: 1e12,
-  T: 1024 ** 4,
-  TiB: 1024 ** 4,
-};
-
 /** Where libvirt keeps UEFI variables, unless the definition names another place. */
 const variablesDirectory = '/var/lib/libvirt/qemu/nvram';
 /** Where libvirt records which of its networks and storage pools are active. */
@@ -123,7 +106,6 @@ export const activePools = '/run/libvirt/storage';
 /** @throws HF_ARGUMENT if this is not a VM definition as libvirt writes it */
 export function readDomain(definition: string): Domain {
   const refuse = (what: string) => new HoldfastError('HF_ARGUMENT', `the VM definition cannot be used: ${what}`);
-  if (definition.length > limits.definition) throw refuse(`it is longer than ${limits.definition} characters`);
   let root: XmlElement;
   try {
     root = parseXml(definition);
@@ -131,13 +113,9 @@ export function readDomain(definition: string): Domain {
     if (error instanceof XmlError) throw refuse(error.message);
     throw error;
   }
-  const uuid = textOf(root, 'uuid');
+  const uuid = uuidIn(root);
   const { name, title } = namesIn(root);
-  if (root.name !== 'domain' || name === '' || !/^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/.test(uuid)) {
-    throw refuse('it has no name or no UUID');
-  }
-  const memory = childOf(root, 'memory');
-  const bytes = Number(memory?.text) * (unitBytes[memory?.attributes.get('unit') ?? 'KiB'] ?? Number.NaN);
+  if (root.name !== 'domain' || name === '' || uuid === null) throw refuse('it has no name or no UUID');
   const devices = devicesOf(root);
   const firmware = readFirmware(root, name);
   return {
@@ -145,7 +123,7 @@ export function readDomain(definition: string): Domain {
     name,
     title,
     cpus: Number(textOf(root, 'vcpu')) || 1,
-    memoryMiB: Number.isFinite(bytes) ? Math.ceil(bytes / 1024 ** 2) : 0,
+    memoryMiB: Math.ceil(memoryBytesOf(root, devices) / 1024 ** 2) || 0,
     disks: devices.filter(isWritableDisk).map(readDisk),
     images: devices.filter(({ name }) => name === 'disk').map((disk) => readImage(disk, devices)),
     directories: devices.flatMap(writtenDirectoryOf),
@@ -181,6 +159,23 @@ const maxTitle = 200;
 export function namesIn(root: XmlElement): Pick<Domain, 'name' | 'title'> {
   const title = childOf(root, 'title');
   return { name: textOf(root, 'name'), title: title === undefined ? '' : plainText(title).trim().slice(0, maxTitle) };
+}
+
+/** Returns the UUID as libvirt prints it; null if there is none. libvirt reads capitals too, and needs no hyphens. */
+export function uuidIn(root: XmlElement): string | null {
+  const digits = textOf(root, 'uuid').replace(/[- ]/g, '').toLowerCase();
+  return /^[0-9a-f]{32}$/.test(digits) ? digits.replace(/^(.{8})(.{4})(.{4})(.{4})/, '$1-$2-$3-$4-') : null;
+}
+
+/** If the VM has NUMA cells, libvirt ignores `<memory>`, and adds up those and the memory modules. */
+function memoryBytesOf(root: XmlElement, devices: readonly XmlElement[]): number {
+  const sizeOf = (element: XmlElement | undefined): number => bytesOf(element?.text, attributeOf(element, 'unit'));
+  const cells = childOf(childOf(root, 'cpu'), 'numa')?.children.filter(({ name }) => name === 'cell') ?? [];
+  if (cells.length === 0) return sizeOf(childOf(root, 'memory'));
+  return [
+    ...cells.map((cell) => bytesOf(attributeOf(cell, 'memory'), attributeOf(cell, 'unit'))),
+    ...devices.filter(({ name }) => name === 'memory').map((each) => sizeOf(childOf(childOf(each, 'target'), 'size'))),
+  ].reduce((sum, bytes) => sum + bytes);
 }
 
 function textOf(element: XmlElement | undefined, name: string): string {
@@ -311,8 +306,7 @@ function readTuning(root: XmlElement): Tuning {
   const setsOf = (elements: readonly (XmlElement | undefined)[], name: string) =>
     elements.map((element) => attributeOf(element, name)).filter((set) => set !== '');
   const pages = childOf(childOf(root, 'memoryBacking'), 'hugepages')?.children;
-  const sizeKiB = (page: XmlElement) =>
-    (Number(attributeOf(page, 'size')) * (unitBytes[attributeOf(page, 'unit') || 'KiB'] ?? Number.NaN)) / 1024;
+  const sizeKiB = (page: XmlElement) => Math.ceil(bytesOf(attributeOf(page, 'size'), attributeOf(page, 'unit')) / 1024);
   return {
     cpuSets: setsOf([childOf(root, 'vcpu'), ...(childOf(root, 'cputune')?.children ?? [])], 'cpuset'),
     numaSets: setsOf(childOf(root, 'numatune')?.children ?? [], 'nodeset'),

@@ -9,7 +9,7 @@ import { parseXml, type XmlElement } from '../../os/xml.js';
 import { BlockStacks } from '../../storage/block-stack.js';
 import type { Requirements } from './checks/requirements.js';
 import { networkSourceOf } from './disks/network-sources.js';
-import { activeNetworks, childOf, devicesOf } from './domain.js';
+import { activeNetworks, childOf, devicesOf, uuidIn } from './domain.js';
 import { attribute, childrenOf, readXml } from './elements.js';
 
 /** Either the names under which it is monitored, or a clause that says why it is not. */
@@ -62,7 +62,7 @@ async function missingUplink([name = '']: readonly string[], root: string): Prom
 async function coverageOf(definition: string, requirements: Requirements, root: string) {
   const domain = parseXml(definition);
   const devices = devicesOf(domain);
-  const uuid = childOf(domain, 'uuid')?.text.trim() ?? '';
+  const uuid = uuidIn(domain) ?? '';
   // A VM does not depend on a CD-ROM or a floppy while it runs.
   const disks = devices
     .filter((each) => each.name === 'disk' && !['cdrom', 'floppy'].includes(each.attributes.get('device') ?? ''))

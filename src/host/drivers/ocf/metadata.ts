@@ -1,6 +1,6 @@
 /** Reads the meta-data of an OCF resource agent: its parameters, and the times that it recommends for its actions. */
 
-import { parseXml, plainText, type XmlElement, XmlError } from '../../os/xml.js';
+import { parseAgentXml, plainText, type XmlElement, XmlError } from '../../os/xml.js';
 
 /** The parts of an agent's meta-data that Holdfast uses. */
 export interface AgentMetaData {
@@ -45,7 +45,7 @@ const maxTimeMs = 3_600_000;
 
 /** @throws XmlError */
 export function parseMetaData(source: string): AgentMetaData {
-  const root = parseXml(source);
+  const root = parseAgentXml(source);
   if (root.name !== 'resource-agent') throw new XmlError(`the root element is <${root.name}>, not <resource-agent>`);
   const parameters = new Map<string, AgentParameter>();
   for (const element of grandchildren(root, 'parameters', 'parameter')) {

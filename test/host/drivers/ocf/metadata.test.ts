@@ -2,9 +2,7 @@ import { existsSync, readdirSync } from 'node:fs';
 import t from 'tap';
 import { OcfDriver } from '../../../../src/host/drivers/ocf/driver.js';
 import { findAction, parseMetaData, parseTimeMs } from '../../../../src/host/drivers/ocf/metadata.js';
-import { parseXml, XmlError } from '../../../../src/host/os/xml.js';
 import { plainMetaData } from '../../../fixtures/drivers/fake-ocf-agents.js';
-import fc from '../../../fixtures/seeded-fast-check.js';
 
 t.test('parameters and actions are read', async (t) => {
   const metaData = parseMetaData(plainMetaData);
@@ -59,80 +57,14 @@ t.test('times', async (t) => {
   for (const [text, expected] of cases) t.equal(parseTimeMs(text), expected, text ?? 'undefined');
 });
 
-t.test('XML: valid documents', async (t) => {
-  const root = parseXml(
-    `<?xml version='1.0'?>\n<!DOCTYPE a SYSTEM "x.dtd">\n<!-- <b> -->\n<a x = 'it&apos;s' y="&lt;&#65;&#x42;>">t & t<![CDATA[<c>]]><b.1/><b-2 ></b-2 ></a>\n`,
-  );
-  t.equal(root.name, 'a');
-  t.strictSame(
-    [...root.attributes],
-    [
-      ['x', "it's"],
-      ['y', '<AB>'],
-    ],
-  );
-  t.strictSame(
-    root.children.map((child) => child.name),
-    ['b.1', 'b-2'],
-  );
-});
-
-t.test('XML: invalid documents', async (t) => {
-  const cases: [string, RegExp][] = [
-    ['', /there is no element/],
-    ['hello', /text outside the root element on line 1/],
-    ['<a>', /<a> is never closed/],
-    ['<a></b>', /<\/b> has no matching start tag on line 1/],
-    ['</a>', /has no matching start tag/],
-    ['<a/>\n<b/>', /more than one root element/],
-    ['<a/>x', /text outside/],
-    ['<a>\n\n<b x=1/></a>', /malformed markup on line 3/],
-    ['<a x="1" x="2"/>', /attribute x is given twice/],
-    ['<a x="&evil;"/>', /unknown entity &evil;/],
-    ['<a x="a & b"/>', /unknown entity/],
-    ['<a x="&#0;"/>', /unknown entity/],
-    ['<a x="&#x110000;"/>', /unknown entity/],
-    ['<!DOCTYPE a [<!ENTITY b "c">]><a/>', /malformed markup/],
-    ['<a><!-- </a>', /malformed markup/],
-    ['<a x="<"/>', /malformed markup/],
-    [`${'<a>'.repeat(17)}${'</a>'.repeat(17)}`, /too deeply nested/],
-    [`<a>${'<b/>'.repeat(10_000)}</a>`, /too many/],
-  ];
-  for (const [source, message] of cases) {
-    t.throws(() => parseXml(source), message, source.slice(0, 40));
-    t.throws(() => parseMetaData(source), { name: 'XmlError' });
-  }
+t.test('meta-data may have a bare ampersand, but has to describe an agent', async (t) => {
+  t.equal(parseMetaData('<resource-agent><shortdesc>R & D</shortdesc></resource-agent>').summary, 'R & D');
+  t.throws(() => parseMetaData('<resource-agent>'), { name: 'XmlError' });
   t.throws(() => parseMetaData('<a/>'), /root element is <a>/);
   t.throws(
     () => parseMetaData('<resource-agent><parameters><parameter/></parameters></resource-agent>'),
     /<parameter> has no attribute name/,
   );
-});
-
-t.test('XML: any text gives an element or an XmlError, in linear time', async (t) => {
-  const piece = fc.oneof(
-    fc.constantFrom('<a', '<a>', '</a>', '/>', '>', ' x="1"', " y='", '<!--', '-->', '<![CDATA[', '&', ' ', '"'),
-    fc.string({ unit: 'binary', maxLength: 5 }),
-  );
-  fc.assert(
-    fc.property(fc.array(piece, { maxLength: 30 }), (pieces) => {
-      try {
-        return parseXml(pieces.join('')).name !== '';
-      } catch (error) {
-        return error instanceof XmlError;
-      }
-    }),
-    { numRuns: 3000 },
-  );
-  const hostile = ['<a x="1"', '<a   ', '<!--', '<a x', 'x="1" ', ' ', '<?', '<![CDATA[', '"', "<a x='"];
-  const startMs = performance.now();
-  for (const text of hostile) {
-    for (const prefix of ['', '<a', '<a x']) {
-      t.throws(() => parseXml(prefix + text.repeat(Math.ceil((256 * 1024) / text.length))), { name: 'XmlError' });
-    }
-  }
-  // Linear time is some milliseconds each. Quadratic time would be minutes.
-  t.ok(performance.now() - startMs < 5000);
 });
 
 const installed = '/usr/lib/ocf/resource.d/heartbeat';

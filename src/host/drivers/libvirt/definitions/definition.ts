@@ -1,3 +1,4 @@
+import { HoldfastError } from '../../../../core/errors.js';
 import { limits } from '../../../../core/state/cluster-state.js';
 import type { Custody, ResourceDefinition } from '../../../../ports/resource-driver.js';
 import { parseXml, type XmlElement } from '../../../os/xml.js';
@@ -106,6 +107,13 @@ export function joinDefinition({ xml, state }: ClusterDefinition): string {
   const { variables, ...others } = state;
   const fits = variables === undefined || (variables.length <= mostVariables && joined.length <= limits.definition);
   return fits ? joined : joinDefinition({ xml, state: others });
+}
+
+/** Returns a definition that an operator gives to the cluster. @throws HF_ARGUMENT if it does not fit */
+export function fitting(definition: string): string {
+  if (definition.length <= limits.definition) return definition;
+  const remedy = 'shorten its description or metadata, or merge snapshots';
+  throw new HoldfastError('HF_ARGUMENT', `the VM definition is longer than ${limits.definition} characters: ${remedy}`);
 }
 
 export function parseVm(resource: ResourceDefinition): Vm {

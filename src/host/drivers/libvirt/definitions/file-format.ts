@@ -5,7 +5,7 @@ import { containsSecret } from '../../../../core/secrets.js';
 import type { DefinitionFormat } from '../../../../ports/resource-driver.js';
 import { XmlError } from '../../../os/xml.js';
 import { readDomain } from '../domain.js';
-import { indented, joinDefinition, splitDefinition, withXml } from './definition.js';
+import { fitting, indented, joinDefinition, splitDefinition, withXml } from './definition.js';
 import { describeChange, isCompletion, outlineOf, replacedDisk } from './differences.js';
 import { digestOf } from './ledger.js';
 
@@ -30,8 +30,12 @@ export const definitionFormat: DefinitionFormat = {
   },
 
   read({ text, variables }, current) {
-    const xml = storedXml(text);
+    const xml = fitting(storedXml(text));
     const { uuid, cpus, memoryMiB } = readDomain(xml);
+    if (memoryMiB === 0) {
+      const remedy = "give a whole number and one of libvirt's units, such as <memory unit='MiB'>2048</memory>";
+      throw new HoldfastError('HF_ARGUMENT', `the VM definition has no valid size for its memory: ${remedy}`);
+    }
     if (current === null) {
       if (variables !== null && !/^[\w+/=]+$/.test(variables))
         throw new HoldfastError('HF_ARGUMENT', 'its uefi-variables are damaged: restore them, or remove the key');
@@ -42,7 +46,7 @@ export const definitionFormat: DefinitionFormat = {
     if (before.xml === xml) return { definition: current, cpus, memoryMiB };
     refuseOtherData(readDomain(current).uuid === uuid ? replacedDisk(before.xml, xml) : 'UUID');
     const after = withXml({ domain: readDomain(current), cluster: before }, xml).cluster;
-    return { definition: joinDefinition(after), cpus, memoryMiB, summary: describeChange(before, after) };
+    return { definition: fitting(joinDefinition(after)), cpus, memoryMiB, summary: describeChange(before, after) };
   },
 };
 

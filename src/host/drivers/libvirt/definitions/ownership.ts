@@ -41,6 +41,7 @@ import { Archive } from './archive.js';
 import {
   type ClusterDefinition,
   custodyOf,
+  fitting,
   indented,
   joinDefinition,
   parseVm,
@@ -236,7 +237,7 @@ export class Ownership implements DefinitionKeeper {
   async forAddition(sid: string, path: string): Promise<string> {
     const raw = await this.#libvirt.definitionOf(path);
     readDomain(raw);
-    const { xml } = splitDefinition(raw);
+    const xml = fitting(splitDefinition(raw).xml);
     const vm = parseVm({ sid, agent: '', parameters: {}, definition: xml });
     const { state, lineages } = await this.state.find(await this.#copyOf(vm, path));
     this.#noteAddition(sid, raw, xml, lineages);
