@@ -7,7 +7,7 @@
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Connection } from './connection.js';
-import { busErrors, DBusError, type Message, type Method, theBus } from './messages.js';
+import { busErrors, DBusError, type Message, type Method, theBus, UnreadableReply } from './messages.js';
 
 export interface BusOptions {
   /** Default `/run/dbus/system_bus_socket`. */
@@ -221,7 +221,7 @@ export class Bus {
       else pending.reject(new DBusError(message.errorName, String(values[0] ?? ''), call));
     } catch (error) {
       const reason = `its reply cannot be decoded: ${(error as Error).message}`;
-      pending.reject(new DBusError(busErrors.limitsExceeded, reason, call));
+      pending.reject(new UnreadableReply(busErrors.limitsExceeded, reason, call));
     }
     const lane = this.#laneOf(call.destination);
     lane.unanswered--;

@@ -64,6 +64,9 @@ export class DBusError extends HoldfastError {
   }
 }
 
+/** The service has answered, but its reply is too long or malformed. Another call would get the same. */
+export class UnreadableReply extends DBusError {}
+
 export type MessageType = 'call' | 'reply' | 'error' | 'signal';
 const messageTypes: readonly (MessageType | undefined)[] = [undefined, 'call', 'reply', 'error', 'signal'];
 

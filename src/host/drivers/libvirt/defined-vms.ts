@@ -12,7 +12,7 @@ import { validateReplacement } from './definitions/replacement.js';
 import { findSightings } from './definitions/sightings.js';
 import { policyFlawOf, withPolicy } from './disks/error-policy.js';
 import { namesIn } from './domain.js';
-import { isMissing, noLibvirt } from './errors.js';
+import { isMissing, isUnreadable, noLibvirt } from './errors.js';
 import { hasGuestAgentChannel, noChannel, pingGuestAgent } from './guest-agent.js';
 import { pathUuid } from './libvirt.js';
 import type { VmHost } from './vm-host.js';
@@ -56,7 +56,7 @@ export async function listVms(host: VmHost): Promise<HostGuest[]> {
     const uuid = pathUuid(path) ?? '';
     if (definitions.sidOf(uuid) !== undefined) continue;
     try {
-      const { name, title } = namesIn(parseXml(await libvirt.liveXmlOf(path)));
+      const { name, title } = await namesOf(host, path);
       guests.push({ sid: `vm:${name}`, title, isRunning: (await libvirt.statusOf(path)).state !== 'off' });
     } catch (error) {
       // It may have been undefined meanwhile.
@@ -64,6 +64,16 @@ export async function listVms(host: VmHost): Promise<HostGuest[]> {
     }
   }
   return guests;
+}
+
+/** A VM whose XML cannot be read must not hide the others. It may be running, so it is listed too. */
+async function namesOf({ libvirt }: VmHost, path: string): Promise<ReturnType<typeof namesIn>> {
+  try {
+    return namesIn(parseXml(await libvirt.liveXmlOf(path)));
+  } catch (error) {
+    if (!isUnreadable(error)) throw error;
+    return { name: await libvirt.nameOf(path), title: '(its definition cannot be read)' };
+  }
 }
 
 async function find(host: VmHost, sid: string): Promise<FoundResource> {

@@ -2,7 +2,8 @@
 
 import { HoldfastError } from '../../../core/errors.js';
 import type { DriverOutcome } from '../../../ports/resource-driver.js';
-import { busErrors, DBusError } from '../dbus/messages.js';
+import { XmlError } from '../../os/xml.js';
+import { busErrors, DBusError, UnreadableReply } from '../dbus/messages.js';
 import { unable, unclear } from '../outcomes.js';
 import { isRefusal, isSilence } from './libvirt.js';
 
@@ -10,6 +11,11 @@ export const noLibvirt = 'this node has no libvirt-dbus: install the package';
 
 export function isMissing(error: unknown): error is DBusError {
   return error instanceof DBusError && error.errorName === busErrors.serviceUnknown;
+}
+
+/** True if libvirt has returned a VM's XML, but that cannot be read. */
+export function isUnreadable(error: unknown): error is Error {
+  return error instanceof XmlError || error instanceof UnreadableReply;
 }
 
 /** An invalid definition fails on every attempt. An unanswered call may succeed later. */

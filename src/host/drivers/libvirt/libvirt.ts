@@ -171,6 +171,10 @@ export class Libvirt {
     await this.#call(domainMethod(path, 'Undefine', 'u', undefineFlags | (hasTpm ? keepTpm : 0)));
   }
 
+  async nameOf(path: string): Promise<string> {
+    return String((await this.#ask(property(path, 'Name', 'Get', 'ss')))[0]);
+  }
+
   /** False for a transient VM, which libvirt forgets when it ends. */
   async isPersistent(path: string): Promise<boolean> {
     return (await this.#ask(property(path, 'Persistent', 'Get', 'ss')))[0] === true;

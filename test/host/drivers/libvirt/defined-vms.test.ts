@@ -13,6 +13,18 @@ t.test('a VM is listed with its title, and with whether it runs', async (t) => {
   t.match(await driver.listGuests(), [{ isRunning: true }]);
 });
 
+t.test('a VM whose XML cannot be read is named, and hides no other', async (t) => {
+  const root = t.testdir({ run: { libvirt: { 'libvirt-sock': '' } } });
+  const { driver, libvirt, vm } = await nodeWithVm(t, { root }, vmWith());
+  libvirt.define(vm.definition);
+  const other = vm.definition.replace('<name>web', '<name>odd').replace(/<uuid>./, '<uuid>f');
+  libvirt.define(other).definition = other.replace('</name>', '</name><metadata>');
+  t.match(await driver.listGuests(), [
+    { sid: 'vm:web', title: /^$/ },
+    { sid: 'vm:odd', title: /cannot be read/ },
+  ]);
+});
+
 t.test('without libvirt, the guests are unknown if a VM is still running', async (t) => {
   const root = t.testdir({ run: { libvirt: { qemu: { 'web.xml': '' } } } });
   await t.rejects((await nodeWithVm(t, { root }, vmWith())).driver.listGuests(), { code: 'HF_DBUS' });
