@@ -1,17 +1,24 @@
 /**
  * Keeps each definition on its owner through the drivers, whether or not the resource runs, and submits the edits that
  * they find to the log. A resource is synced when its record changes, when its driver asks for it, and slowly in the
- * background.
+ * background. What cannot be stored is reported to the log instead, which keeps the VM on this node (core/state/unstored.ts).
  */
 
 import { hasCaughtUp } from '../core/log/replica.js';
 import { typeOf } from '../core/names.js';
 import type { LocalNode } from '../core/node/local-node.js';
 import { type Command, isCalledBack, isToBeKilled, limits, type ServiceRecord } from '../core/state/cluster-state.js';
-import { carriesVmState, storesRevisions, storesTpm, tracksOwnership } from '../core/state/needed-version.js';
+import {
+  carriesVmState,
+  recordsUnstored,
+  storesRevisions,
+  storesTpm,
+  tracksOwnership,
+} from '../core/state/needed-version.js';
 import { mayRun } from '../core/state/service-states.js';
-import { hasRoomForTpm, roomForDefinition } from '../core/state/settings-size.js';
+import { hasRoomForTpm, refuseTooLarge, roomForDefinition } from '../core/state/settings-size.js';
 import { type TpmState, tpmClaimUidOf, tpmSourceOf } from '../core/state/tpm.js';
+import { isDefinition, newestDefinitionOn, type UnstoredPart } from '../core/state/unstored.js';
 import type { Clock } from '../ports/clock.js';
 import type {
   Custody,
@@ -59,15 +66,19 @@ function describe(service: ServiceRecord, bootId: string): ResourceDefinition {
 }
 
 function custodyOf({ cluster, log }: LocalNode, service: ServiceRecord): Custody {
-  const { state, nodeId, targetId, targetBootId, lastRun, definedIndex = 0 } = service;
+  const { state, nodeId, targetId, targetBootId, lastRun, unstored, definedIndex = 0 } = service;
   const selfId = cluster?.selfId;
   const isMigrating = targetBootId !== null && (nodeId === selfId || targetId === selfId);
   const isUnsettled = cluster === null || !hasCaughtUp(cluster.replica) || isMigrating;
   const isUnowned = nodeId === null || state === 'ignored';
   // While another node may be starting it without the edit, it is not known which version will win.
   const isHeld = mayRun(state) && state !== 'error';
+  // The node with the newest definition has to keep it, wherever a stopped VM is assigned.
+  const ownerId = newestDefinitionOn(service) ?? nodeId;
+  const status = unstored?.isAccepted ? 'accepted' : ownerId === selfId ? 'here' : 'elsewhere';
   return {
-    role: isUnsettled ? 'unsettled' : isUnowned ? 'unowned' : nodeId === selfId ? 'owner' : 'other',
+    ...(unstored && isDefinition(unstored) && { unstoredEdit: { digest: unstored.digest, status } }),
+    role: isUnsettled ? 'unsettled' : isUnowned ? 'unowned' : ownerId === selfId ? 'owner' : 'other',
     index: log.record.commitIndex,
     ranElsewhereIndex: lastRun === undefined || lastRun.nodeId === selfId ? 0 : lastRun.uid,
     definedIndex,
@@ -181,7 +192,9 @@ export class Definitions {
     const { sid } = service;
     if (change.definition === this.#proposed.get(sid)) return;
     this.#put(service, change).catch(({ message }: Error) => {
-      this.#options.warn(sid, `the changed definition of ${sid} is not stored yet: ${message}`);
+      // Once the log knows, `status` says so.
+      if (service.unstored === undefined || !isDefinition(service.unstored))
+        this.#options.warn(sid, `the changed definition of ${sid} is not stored yet: ${message}`);
       this.#syncWithin(this.#followed.get(sid), retryMs);
     });
   }
@@ -192,22 +205,44 @@ export class Definitions {
     const { committed } = node.log;
     const known = committed.services[sid] ?? service;
     const isStored = definition === known.definition && !this.#proposed.has(sid);
+    const format = drivers.get(typeOf(sid))?.vms?.format;
+    const fail = (cause: UnstoredPart['cause'], error: Error): never => {
+      const digest = format?.editIn(known.definition, definition) ?? null;
+      if (digest !== null) this.#report(service, { cause, digest });
+      throw error;
+    };
+    // These are known without asking the leader, so the report reaches it before the outcome of a stop does.
     if (definition.length > limits.definition)
-      throw new Error(
-        `it is longer than ${limits.definition} characters, so a failover would start the old one: shorten it`,
-      );
+      fail('length', new Error(`it is longer than ${limits.definition} characters: shorten it`));
+    const tooLarge = refuseTooLarge(committed, known.definition.length, definition.length);
+    if (tooLarge?.ok === false) fail('room', new Error(tooLarge.message));
     const expectUid = service.nodeId === node.cluster?.selfId ? null : service.uid;
     const edit = tracksOwnership(committed) ? { edit: { summary, expectUid } } : {};
-    const format = drivers.get(typeOf(sid))?.vms?.format;
     const size =
       format &&
       sizeChangeOf(known, format.sizeOf(known.definition), format.sizeOf(definition), this.#proposed.has(sid));
     if (isStored && Object.keys(size ?? {}).length === 0) return;
     const changes = { definition, ...size, ...this.#revisionAfter(service, definition) };
     this.#proposed.set(sid, definition);
-    await request({ type: 'resource-set', sid, changes, unset: [], ...edit }).finally(() => {
-      if (this.#proposed.get(sid) === definition) this.#proposed.delete(sid);
-    });
+    await request({ type: 'resource-set', sid, changes, unset: [], ...edit })
+      .finally(() => {
+        if (this.#proposed.get(sid) === definition) this.#proposed.delete(sid);
+      })
+      .catch((error: Error) => fail('uncommitted', error));
+  }
+
+  /** Tells the log what only this node has of a VM, unless it knows. Null: nothing. */
+  #report({ sid, uid }: ServiceRecord, part: UnstoredPart | null): void {
+    const { node, request } = this.#options;
+    const { committed } = node.log;
+    const nodeId = node.cluster?.selfId;
+    const recorded = committed.services[sid]?.unstored;
+    const own = recorded?.nodeId === nodeId ? recorded : undefined;
+    const isKnown = own?.cause === part?.cause && own?.digest === part?.digest;
+    if (isKnown || nodeId === undefined || !recordsUnstored(committed)) return;
+    request({ type: 'service-unstored', sid, expectUid: uid, nodeId, part }).catch(() =>
+      this.#syncWithin(this.#followed.get(sid), retryMs),
+    );
   }
 
   #revisionAfter({ sid, definition: before }: ServiceRecord, definition: string): { readonly revision?: string } {
@@ -246,13 +281,16 @@ export class Definitions {
     followed.dueMs = clock.bootMs() + backgroundMs;
     try {
       const resource = this.resourceOf(service);
-      const { change, againMs, changesFindings } = (await this.#keepers.get(typeOf(service.sid))?.sync(resource)) ?? {};
+      const { change, unstored, againMs, changesFindings } =
+        (await this.#keepers.get(typeOf(service.sid))?.sync(resource)) ?? {};
       followed.failures = 0;
       if (againMs !== undefined) this.#syncWithin(followed, againMs);
       // A change that was found under an older record is found again under the new one.
       const isDue = isToResize(service) && service.nodeId === node.cluster?.selfId;
       const wanted = change ?? (isDue ? { definition: service.definition, summary: 'its size was read again' } : null);
-      if (wanted !== null && node.log.committed.services[service.sid] === service) this.store(service, wanted);
+      const isCurrent = node.log.committed.services[service.sid] === service;
+      if (wanted !== null && isCurrent) this.store(service, wanted);
+      if (unstored !== undefined && isCurrent) this.#report(service, unstored);
       if (changesFindings) void check(resource).catch(() => undefined);
     } catch (error) {
       // A single failure is often a race with virsh. A node without libvirt fails every time, which `check` reports.

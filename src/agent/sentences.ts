@@ -6,6 +6,7 @@ import { isPresumed } from '../core/state/disk-locations.js';
 import type { Votes } from '../core/state/electorate.js';
 import type { ServiceState } from '../core/state/service-states.js';
 import { type ClusterOption, clusterOptions } from '../core/state/settings.js';
+import { unstoredCauses } from '../core/state/unstored.js';
 import { counted, list } from '../core/text.js';
 
 type Name = (nodeId: number | null) => string;
@@ -79,9 +80,12 @@ export function describe(command: Command, name: Name): string {
     case 'service-rescue-expired':
     case 'service-disks-located':
     case 'service-tpm-changed':
+    case 'service-unstored':
     case 'service-drbd-changed':
     case 'service-forget':
       return describeService(command, name);
+    case 'resource-accept-older':
+      return `other nodes may start ${command.sid} without what the cluster could not store`;
     case 'fence-device-set':
       return `the fence device ${command.device.id} was ${command.mode === 'add' ? 'added' : 'changed'} (${command.device.agent})`;
     case 'fence-device-remove':
@@ -145,6 +149,10 @@ function describeService(command: Extract<Command, { type: `service-${string}` }
       return `Holdfast may move ${command.sid} again: its evacuation was more than an hour ago`;
     case 'service-tpm-changed':
       return `the TPM state of ${command.sid} was stored`;
+    case 'service-unstored':
+      return command.part === null
+        ? `${name(command.nodeId)} no longer has anything of ${command.sid} that the cluster lacks`
+        : `only ${name(command.nodeId)} has the newest ${unstoredCauses[command.part.cause].part} of ${command.sid}`;
     case 'service-drbd-changed':
       return describeReplicas(command, name);
     case 'service-disks-located': {

@@ -9,6 +9,7 @@ import { nameOfChoice } from '../core/placement/rules.js';
 import { textsOf } from '../core/problem.js';
 import type { ClusterState, ServiceRecord } from '../core/state/cluster-state.js';
 import { mayRun } from '../core/state/service-states.js';
+import { newestDefinitionOn, unstoredProblem } from '../core/state/unstored.js';
 import type { Finding, ResourceDefinition, ResourceDriver } from '../ports/resource-driver.js';
 import type { Protection } from '../ports/watchdog.js';
 import { type ControlledAgent, isWitnessNode, lacksOf, obstaclesOf, refuseIfClosed } from './controlled-agent.js';
@@ -67,7 +68,14 @@ export async function checkResource(
   const self = { node: nodes[cluster?.selfId ?? 0]?.name ?? 'this node', isFresh: true };
   const lacks = lacksOf(agent, cluster?.selfId ?? 0, sid);
   const refusals = ownRefusals(agent);
-  const forbidding = (nodeId: number): Objection[] => ruleRefusals(agent, sid, nodeId);
+  const unstored = known?.unstored && unstoredProblem(log.committed, sid, known.unstored);
+  if (unstored !== undefined) warnings.push(unstored.text);
+  const forbidding = (nodeId: number): Objection[] => [
+    ...ruleRefusals(agent, sid, nodeId),
+    ...((newestDefinitionOn(known) ?? nodeId) === nodeId
+      ? []
+      : [{ text: 'it lacks the newest definition', prevents: true }]),
+  ];
   const own = await agent.checks.of(resource).then(
     (findings) => {
       warnings.push(...textsOf(findings.filter(({ preventsMigration }) => preventsMigration)));

@@ -9,6 +9,7 @@ import type { DataSite } from '../core/state/data-evidence.js';
 import type { DiskOwner, LocatedDisks } from '../core/state/disk-locations.js';
 import type { CommonSettings } from '../core/state/settings.js';
 import type { TpmState } from '../core/state/tpm.js';
+import type { UnstoredPart } from '../core/state/unstored.js';
 
 /** A resource with its settings, which are absent while it is being added. */
 export interface ResourceDefinition
@@ -40,8 +41,8 @@ export interface ResourceDefinition
    */
   readonly isStoppedForStorage?: boolean;
   /**
-   * It is being stopped only for a move. If it has a job such as a backup, the stop must leave it alone, with the outcome
-   * `running` and `hasJob`: the manager may have decided before it knew of the job.
+   * It is being stopped only for a move. If it has a job such as a backup, or an edit that cannot be stored, the stop must
+   * leave it alone, with the outcome `running` and `hasJob`: the manager may have decided before it knew of that.
    */
   readonly sparesJob?: true;
 }
@@ -78,6 +79,11 @@ export interface Custody {
   readonly definedIndex?: number;
   /** What happens to an edit that this node made as the owner, and could not store in time. */
   readonly lateEdit: 'store' | 'wait' | 'discard';
+  /**
+   * The log records an edit that the cluster could not store. `here` and `elsewhere` say which node has it. With `accepted`,
+   * any node may start the VM without it.
+   */
+  readonly unstoredEdit?: { readonly digest: string; readonly status: 'here' | 'elsewhere' | 'accepted' };
   /** This node has the newest TPM state, see `tpmSourceOf`. */
   readonly isTpmSource?: boolean;
   /** See `tpmClaimUidOf`. */
@@ -124,6 +130,11 @@ export interface DefinitionStore {
 
 export interface DefinitionSync {
   readonly change?: DefinitionChange;
+  /**
+   * What this node has that the cluster cannot store; null if nothing. Absent if that is unknown, or if `change` has an edit,
+   * for which the attempt to store it decides.
+   */
+  readonly unstored?: UnstoredPart | null;
   /** The sync has to be repeated after this time. */
   readonly againMs?: number;
   /** `check` may find something else now. */
@@ -161,6 +172,8 @@ export interface DefinitionFormat {
   identityOf(definition: string): string;
   /** Returns a short digest of `after`, which reveals no secret; null unless an operator has made the difference. */
   revisionAfter(before: string, after: string): string | null;
+  /** Returns a digest of the edit that has led to `after`; null if only the VM's other state differs. */
+  editIn(before: string, after: string): string | null;
   outlineOf(definition: string): Omit<VmOutline, 'sid'>;
   sizeOf(definition: string): Omit<FoundResource, 'definition'>;
   /** @param hide returns the text that stands for a secret */

@@ -164,6 +164,12 @@ export class FaultInjection {
       case 'disk-location':
         swapDisk(world, fault.sid, fault.on, fault.place);
         break;
+      case 'edit-definition': {
+        const [host] = world.where(fault.sid);
+        if (host !== undefined && !host.isPaused)
+          world.resources.definitions?.edit(fault.sid, [host.nodeId], fault.isTooLong);
+        break;
+      }
       case 'tpm':
         this.#storeTpm(world.node(fault.on), fault.sid, fault.data);
         break;
@@ -595,6 +601,7 @@ export class FaultInjection {
     world.heal();
     world.quorumDevice.putRight();
     world.drbd?.putRight();
+    world.resources.definitions?.putRight();
   }
 
   /** True if an agent has had a reason to leave further copies to the operator. */

@@ -138,6 +138,8 @@ export type Fault =
   | { readonly kind: 'load'; readonly sid: string; readonly cpus: number; readonly memoryShare: number }
   /** What the node finds behind the path of the VM's disk. */
   | { readonly kind: 'disk-location'; readonly on: number; readonly sid: string; readonly place: DiskPlace }
+  /** A user edits the VM's definition on the node that runs it. */
+  | { readonly kind: 'edit-definition'; readonly sid: string; readonly isTooLong: boolean }
   /** The node has a new state of the VM's TPM, whether or not the VM runs there. Empty: it is too large to store. */
   | { readonly kind: 'tpm'; readonly on: number; readonly sid: string; readonly data: string }
   | {

@@ -52,6 +52,8 @@ export function describeFault(fault: Fault): string {
       return `${fault.sid} uses ${fault.cpus} cores and ${Math.round(fault.memoryShare * 100)} % of its memory`;
     case 'disk-location':
       return `the disk of ${fault.sid} on node${fault.on}: ${fault.place}`;
+    case 'edit-definition':
+      return `the definition of ${fault.sid} is edited${fault.isTooLong ? ', and too long to store' : ''}`;
     case 'tpm':
       return `node${fault.on} has a new TPM state of ${fault.sid}`;
     case 'bad-entry':

@@ -15,6 +15,7 @@ import { maxHosts } from '../core/state/lineage.js';
 import { serviceStates } from '../core/state/service-states.js';
 import type { Setting, ValuesOf } from '../core/state/settings.js';
 import { clusterOptions, omittedValueOf, requestedStates, resourceSettings } from '../core/state/settings.js';
+import { type UnstoredPart, unstoredCauses } from '../core/state/unstored.js';
 import { firstRecordedVersion } from '../core/versions.js';
 
 export const count = z.int().nonnegative();
@@ -90,6 +91,10 @@ const tpm = z.strictObject({
   data: z.string().max(limits.tpmState),
   isOutdated: z.exactOptional(z.literal(true)),
   nodeId: count,
+});
+const unstoredPart = z.strictObject({
+  cause: z.enum(Object.keys(unstoredCauses) as UnstoredPart['cause'][]),
+  digest: shortText,
 });
 const drbdNames = z.array(shortText).max(limits.drbdNames);
 const drbdClaim = z.discriminatedUnion('kind', [
@@ -343,6 +348,14 @@ export const commandSchema: z.ZodType<Command> = z.discriminatedUnion('type', [
   z.strictObject({ type: z.literal('service-rescue-expired'), sid, expectUid: count }),
   z.strictObject({ type: z.literal('service-disks-located'), sid, expectUid: count, diskLocations }),
   z.strictObject({ type: z.literal('service-tpm-changed'), sid, tpm, claimUid: count.nullable() }),
+  z.strictObject({
+    type: z.literal('service-unstored'),
+    sid,
+    expectUid: count,
+    nodeId: count,
+    part: unstoredPart.nullable(),
+  }),
+  z.strictObject({ type: z.literal('resource-accept-older'), sid, digest: shortText }),
   z.strictObject({ type: z.literal('service-drbd-changed'), sid, nodeId: count, claim: drbdClaim }),
   z.strictObject({ type: z.literal('service-forget'), sid, expectUid: count }),
 ]);
@@ -396,6 +409,7 @@ const serviceRecord = z.strictObject({
   addedIndex: count,
   lastRun: z.exactOptional(z.strictObject({ nodeId: count, uid: count })),
   tpm: z.exactOptional(tpm),
+  unstored: z.exactOptional(unstoredPart.extend({ nodeId: count, isAccepted: z.exactOptional(z.literal(true)) })),
   definedIndex: z.exactOptional(count),
   revision,
   isInterrupted: z.exactOptional(z.literal(true)),

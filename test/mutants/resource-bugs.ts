@@ -9,6 +9,18 @@ export const resourceBugs: Readonly<Record<string, Bug>> = {
     code: 'if (hasBoundedProbeWait(resource) && round.hasWaitedInView(resource, probeWaitMs)) return [];',
     replacement: 'if (round.ageInViewMs(resource) >= probeWaitMs) return [];',
   },
+  'older-definition-starts': {
+    flaw: 'Placement ignores that only one node has the newest definition of a VM.',
+    file: 'src/core/placement/filters.ts',
+    code: 'return missing?.isDefinition ? because(',
+    replacement: 'return false ? because(',
+  },
+  'unstored-edit-unreported': {
+    flaw: 'An agent does not tell the log of an edit that cannot be stored.',
+    file: 'src/agent/definitions.ts',
+    code: 'if (digest !== null) this.#report(service, { cause, digest });',
+    replacement: '',
+  },
   'drbd-handler-uncommitted': {
     flaw: "DRBD's handler does not wait for its commit.",
     file: 'src/agent/drbd/record.ts',

@@ -320,6 +320,11 @@ const examples: { readonly [T in Command['type']]: readonly Omit<Extract<Command
   'service-tpm-changed': [
     { sid: 'vm:100', tpm: { id: 'a/tpm2/tpm2-00.permall', data: 'AAAA', nodeId: 2 }, claimUid: 3 },
   ],
+  'service-unstored': [
+    { sid: 'vm:100', expectUid: 3, nodeId: 2, part: { cause: 'length', digest: 'a' } },
+    { sid: 'vm:100', expectUid: 3, nodeId: 2, part: null },
+  ],
+  'resource-accept-older': [{ sid: 'vm:100', digest: 'a' }],
   'service-drbd-changed': [
     { sid: 'vm:100', nodeId: 1, claim: { kind: 'alone', names: ['r0'] } },
     {

@@ -18,6 +18,7 @@ import { knownNode, nameById } from '../known-nodes.js';
 import { type ChangeContext, type PlannedChange, planned, ruleInput } from './planned-change.js';
 import { movedFor } from './stacks.js';
 import { tpmWarnings } from './tpm.js';
+import { refuseColdMove } from './unstored.js';
 
 export function planMaintenance(context: ChangeContext, node: string, enabled: boolean): PlannedChange {
   const { nodeId, name, maintenance } = knownNode(context.state, node);
@@ -111,7 +112,12 @@ export function planMove(context: ChangeContext, sid: string, node: string, kind
   refuseTarget(context, service, target);
   const set = compileRules(ruleInput(context.state, context.nodeNames)).sets.get(service.sid);
   refuseRestart(context, service, kind, set);
-  for (const each of set?.sids ?? [service.sid]) refuseAbort(context, each, kind);
+  for (const each of set?.sids ?? [service.sid]) {
+    refuseAbort(context, each, kind);
+    const member = context.state.services[each];
+    if (member?.running && (kind === 'relocate' || !migratesLive(context, member)))
+      refuseColdMove(context, member, target.nodeId);
+  }
   // A stopped resource takes only the stopped members of its set along.
   const follows = (other: string): boolean =>
     service.state !== 'stopped' || context.state.services[other]?.state === 'stopped';

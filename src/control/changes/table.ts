@@ -25,6 +25,7 @@ import { type PlannedChange, planned, type RowContext } from './planned-change.j
 import { planGroupAdd, planGroupRemove, planGroupSet, planRuleAdd, planRuleRemove, planRuleSet } from './policies.js';
 import { planAdd, planRemove, planRestart, planSet, planStop } from './resources.js';
 import { refuseUnmanagedGuests } from './unmanaged-guests.js';
+import { planAcceptOlder, refuseUnconfirmedOlder } from './unstored.js';
 import { planFinishUpgrade } from './upgrade.js';
 
 /** `name` is the part of the path in braces, or empty if there is none. */
@@ -135,6 +136,13 @@ const rows = {
     body: z.strictObject({ node, confirmed: boolean.default(false) }),
     check: (sid, { confirmed }) => refuseUnconfirmedData(sid, confirmed),
     plan: (context, sid, body) => planAcceptData(context, sid, body.node),
+  }),
+  '/v1/resources/{sid}/accept-older': row({
+    description: 'lets other nodes start it without what the cluster could not store: {confirmed}',
+    subject: 'sid',
+    body: z.strictObject({ confirmed: boolean.default(false) }),
+    check: (sid, { confirmed }) => refuseUnconfirmedOlder(sid, confirmed),
+    plan: (context, sid) => planAcceptOlder(context, sid),
   }),
   '/v1/groups': row({
     description: 'adds a group: {name, nodes, restricted, nofailback, comment}',

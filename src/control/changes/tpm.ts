@@ -36,7 +36,7 @@ export function withTpmOn(context: ChangeContext, driver: ResourceDriver, comman
   return { added, warnings: [unstored(context)] };
 }
 
-/** For a move that is not live. */
+/** For a move that is not live. Once the log knows that the state does not fit, unstored.ts refuses such a move instead. */
 export function tpmWarnings(context: ChangeContext, service: ServiceRecord, targetId: number): string[] {
   const driver = context.drivers.get(typeOf(service.sid));
   const isLost = tpmSourceOf(service) !== targetId && driver?.vms?.definitions.tpm?.isUnstored(service);

@@ -9,7 +9,7 @@ export type Outcome =
   /**
    * It was seen running. `awaitsProbe`: it has a health probe, which has not succeeded yet and still has time to.
    * `isProbeOverdue`: that time is over, so its dependants no longer wait.
-   * `hasJob`: a stop for a move has not begun, because it would abort a user's job.
+   * `hasJob`: a stop for a move has not begun, because it would abort a user's job or leave an edit behind.
    */
   | { readonly outcome: 'running'; readonly awaitsProbe?: true; readonly isProbeOverdue?: true; readonly hasJob?: true }
   /**

@@ -44,6 +44,8 @@ export interface PlacementNode {
   readonly migrationBlockers?: ReadonlyMap<string, Omit<MigrationBlocker, 'sid'>> | undefined;
   /** Returns its DRBD replica of a resource: null if it has none, and undefined if the resource needs none. */
   readonly replicaOf?: (sid: string) => Replica | null | undefined;
+  /** Returns what only another node has of a VM, because the cluster could not store it; null if nothing. */
+  readonly missingPartOf?: (sid: string) => MissingPart | null;
   readonly faults: readonly NodeFault[];
   /** True if it has yet to check the storage and networks that the resource may need. */
   readonly isUnchecked: (sid: string) => boolean;
@@ -57,6 +59,13 @@ export interface Replica {
   readonly state: ReplicaState;
   readonly resyncPercent: number | null;
   readonly names: readonly string[];
+}
+
+export interface MissingPart {
+  /** False: it is state that a live migration carries along, such as that of its TPM. */
+  readonly isDefinition: boolean;
+  readonly reason: string;
+  readonly remedy: string;
 }
 
 export interface Unavailability {

@@ -54,10 +54,12 @@ export const filters = {
   // The report may be a second old. The driver refuses a request itself.
   'migration-blocker': { scope: 'member', forbidsUpTo: 'down', test: migrationBlocker },
   replica: { scope: 'member', ...always, isCertain: true, test: replica },
+  'older-definition': { scope: 'member', ...always, isCertain: true, test: olderDefinition },
   preflight: { scope: 'newcomer', ...always, test: preflight },
   storage: { scope: 'member', ...always, test: fault('storage', 'lasting') },
   network: { scope: 'member', forbidsUpTo: 'down', test: fault('network', 'lasting') },
   memory: { scope: 'set', ...always, test: memoryLimit },
+  'older-state': { scope: 'member', forbidsUpTo: 'must-leave', refusesRequest: true, test: olderState },
   'pending-reset': { scope: 'member', forbidsUpTo: 'must-leave', test: pendingReset },
   'undated-network-fault': { scope: 'newcomer', forbidsUpTo: 'must-leave', test: fault('network', 'undated') },
   'failed-start': { scope: 'newcomer', forbidsUpTo: 'optional', test: failedStart },
@@ -175,6 +177,16 @@ function replica(situation: Situation, { name, replicaOf }: PlacementNode, membe
   const whose = member === situation.asker ? 'its DRBD replica' : `the DRBD replica of ${member.sid}`;
   const words = wordsForReplica(found.state, found.resyncPercent);
   return because(`${whose} on ${name} ${words}`, remedyForReplica(found.state, name, found.names));
+}
+
+function olderDefinition(_: Situation, { missingPartOf }: PlacementNode, { sid }: PlacedResource): Reason | null {
+  const missing = missingPartOf?.(sid);
+  return missing?.isDefinition ? because(missing.reason, missing.remedy) : null;
+}
+
+function olderState({ query }: Situation, { missingPartOf }: PlacementNode, { sid }: PlacedResource): Reason | null {
+  const missing = query.kind === 'start' || query.isOffline ? missingPartOf?.(sid) : null;
+  return missing?.isDefinition === false ? because(missing.reason, missing.remedy) : null;
 }
 
 function preflight(situation: Situation, { name, obstacles }: PlacementNode, member: PlacedResource): Reason | null {

@@ -13,6 +13,7 @@ import type { DeviceSettings, FenceDevice, PowerCycle, PowerStep } from './fence
 import { mayRun, needsFencing, type ServiceState } from './service-states.js';
 import { type ClusterOptions, defaultOptions, type RequestedState, type ResourceSettings } from './settings.js';
 import type { StoredTpm } from './tpm.js';
+import type { Unstored, UnstoredPart } from './unstored.js';
 
 /** Plain data that survives a JSON round trip. Commands replace the records in it and never change one in place. */
 export interface ClusterState {
@@ -232,6 +233,8 @@ export interface ServiceRecord extends ResourceSettings, ServiceMemo {
   readonly mayBeResized?: true;
   /** A secret. Absent until a node is known to have it. */
   readonly tpm?: StoredTpm;
+  /** Absent unless a node has a newer definition or state than the cluster could store. */
+  readonly unstored?: Unstored;
   /**
    * Holdfast has stopped it although it should run, and no operator has asked for anything since. So the log knows where
    * it ran, and its restart does not wait for probes for ever. Absent if not.
@@ -505,6 +508,16 @@ export type SingleCommand =
       readonly tpm: StoredTpm;
       readonly claimUid: number | null;
     }
+  /** The node has a part of the VM that the cluster could not store; null: it no longer has. */
+  | {
+      readonly type: 'service-unstored';
+      readonly sid: string;
+      readonly expectUid: number;
+      readonly nodeId: number;
+      readonly part: UnstoredPart | null;
+    }
+  /** Other nodes may start the VM without the unstored part that has this digest. */
+  | { readonly type: 'resource-accept-older'; readonly sid: string; readonly digest: string }
   | { readonly type: 'service-drbd-changed'; readonly sid: string; readonly nodeId: number; readonly claim: DrbdClaim }
   | { readonly type: 'service-forget'; readonly sid: string; readonly expectUid: number };
 

@@ -71,6 +71,8 @@ const commandsSince: Readonly<Record<Command['type'], number>> = {
   'service-change-applied': 5,
   'node-suspended': 5,
   'node-reading': 5,
+  'service-unstored': 6,
+  'resource-accept-older': 6,
 };
 
 export const forcedQuorumSince = commandsSince['quorum-forced'];
@@ -127,6 +129,11 @@ export function defersChanges({ clusterVersion = 0 }: ClusterState): boolean {
 /** True if the definition of a VM may hold its snapshots, checkpoints and seed, and a `ServiceRecord` `mayBeResized`. */
 export function carriesVmState({ clusterVersion = 0 }: ClusterState): boolean {
   return clusterVersion >= 5;
+}
+
+/** True if a `ServiceRecord` may have `unstored`. */
+export function recordsUnstored({ clusterVersion = 0 }: ClusterState): boolean {
+  return clusterVersion >= commandsSince['service-unstored'];
 }
 
 const hypervisorNeed: Need = { version: commandsSince['node-suspended'], feature: 'fencing through a hypervisor' };

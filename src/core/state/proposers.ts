@@ -16,6 +16,7 @@ const proposers: Readonly<Record<Exclude<Command['type'], 'node-fenced' | 'node-
   'resource-stop': 'user',
   'resource-restart': 'user',
   'resource-move': 'user',
+  'resource-accept-older': 'user',
   'group-set': 'user',
   'group-remove': 'user',
   'rule-set': 'user',
@@ -32,6 +33,7 @@ const proposers: Readonly<Record<Exclude<Command['type'], 'node-fenced' | 'node-
   // The resource's node requests this, as it does for a changed definition.
   'service-disks-located': 'user',
   'service-tpm-changed': 'user',
+  'service-unstored': 'user',
   'service-drbd-changed': 'user',
   // It begins a view, and is never ordered in one.
   'quorum-forced': 'user',

@@ -47,6 +47,7 @@ const changes: Readonly<Record<ChangePath, (scene: Scene) => Drawn>> = {
     body: { node, confirmed: true },
   }),
   '/v1/resources/{sid}/accept-data': ({ sid, node }) => ({ name: sid, body: { node, confirmed: true } }),
+  '/v1/resources/{sid}/accept-older': ({ sid }) => ({ name: sid, body: { confirmed: true } }),
   '/v1/groups': (scene) => ({ body: { name: group(scene), nodes: someNodes(scene) } }),
   '/v1/groups/{group}': (scene) => ({ name: group(scene), body: { restricted: scene.random.chance(0.5) } }),
   '/v1/groups/{group}/remove': (scene) => ({ name: group(scene) }),

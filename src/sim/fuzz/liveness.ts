@@ -20,6 +20,7 @@ import { currentIdsOf } from '../../core/state/drbd.js';
 import { sameVotes } from '../../core/state/electorate.js';
 import { renamesNodes } from '../../core/state/needed-version.js';
 import { mayRun } from '../../core/state/service-states.js';
+import { newestDefinitionOn } from '../../core/state/unstored.js';
 import { protocolVersion } from '../../core/versions.js';
 import {
   couldTake,
@@ -206,7 +207,7 @@ function unsettled(world: World, pleasOf: (sid: string) => Pleas): Problem[] {
     );
   });
   return [
-    ...[...ofNodes(world), ...ofReplicas(world)].map((text) => problem(text)),
+    ...[...ofNodes(world), ...ofReplicas(world), ...ofDefinitions(world)].map((text) => problem(text)),
     ...services,
     ...scattered(state, rules, pleasOf),
   ];
@@ -266,6 +267,12 @@ function ofNodes(world: World): string[] {
     else if (agent.node.log.record.commitIndex < world.invariants.committedIndex) problems.push(`${name} lags behind`);
   }
   return problems;
+}
+
+/** The repair has shortened every definition. */
+function ofDefinitions({ state }: World): string[] {
+  const kept = Object.values(state.services).filter((service) => newestDefinitionOn(service) !== null);
+  return kept.map(({ sid }) => `the definition of ${sid} is not stored`);
 }
 
 function ofReplicas({ drbd, state }: World): string[] {

@@ -113,6 +113,7 @@ class FuzzRun {
       hasChecks:
         Object.values(plan.trials?.traits ?? {}).some((each) => each.refusesMigration || each.unmigratableToId) ||
         plan.faults.some(({ fault }) => fault.kind === 'disk-location' || (fault.kind === 'unfit' && fault.isReported)),
+      hasEdits: plan.faults.some(({ fault }) => fault.kind === 'edit-definition'),
       drbd: plan.drbd,
       monitorsHealth: plan.hasSupplies ?? false,
       ...(plan.hasFenceDevices ? { initial: recordWithDevices(plan.hasHypervisors) } : {}),

@@ -22,6 +22,7 @@ import { withReplicaFaults } from './replica-faults.js';
 import { withTrials } from './trials/draw.js';
 import { withBackups, withMigrationBlockers, withUnfitNodes } from './unfit-nodes.js';
 import { withUnmanagedGuests } from './unmanaged-guests.js';
+import { withUnstoredDefinition } from './unstored-definitions.js';
 import { withVmNodes } from './vm-nodes.js';
 import { type Workload, withWorkloads } from './workloads.js';
 
@@ -79,6 +80,7 @@ export function swarmPlan(seed: number, mix: FuzzMix = {}): FuzzPlan {
     plan = withUnmanagedGuests(
       withBackups(withMigrationBlockers(withUnfitNodes(withAdministration(withEpisodes(plan))))),
     );
+  if (outage?.isAlone !== true && !drawn.hasOlderAgents) plan = withUnstoredDefinition(plan);
   return withTrials(afterBoot(withConstants(withWatcher(withWorkloads(plan, mix.workload)))));
 }
 

@@ -15,6 +15,7 @@ import type { Lies } from './lies.js';
 import { deviceMs, newViewMs } from './promises.js';
 import { DataChecker } from './rules/data.js';
 import { DecisionChecker } from './rules/decisions.js';
+import { DefinitionChecker } from './rules/definitions.js';
 import { DoubleRunChecker } from './rules/double-runs.js';
 import { EvacuationChecker } from './rules/evacuations.js';
 import { FailoverChecker } from './rules/failover.js';
@@ -58,6 +59,7 @@ export class Checker {
   readonly #placement: PlacementChecker;
   readonly #resets: ResetChecker;
   readonly #decisions: DecisionChecker;
+  readonly #definitions: DefinitionChecker;
   readonly #failover: FailoverChecker;
   readonly #evacuations: EvacuationChecker;
   readonly #doubleRuns: DoubleRunChecker;
@@ -99,6 +101,7 @@ export class Checker {
     );
     this.#resets = new ResetChecker(world, conditions, verdict, failedMs);
     this.#decisions = new DecisionChecker(world, conditions, verdict);
+    this.#definitions = new DefinitionChecker(world, conditions, verdict);
     this.#failover = new FailoverChecker(world, conditions, verdict, failedMs);
     this.#evacuations = new EvacuationChecker(world, verdict);
     this.#doubleRuns = new DoubleRunChecker(world, conditions, verdict, incidents, (sid) => this.pleasOf(sid));
@@ -115,6 +118,7 @@ export class Checker {
     this.#evacuations.sample();
     this.#targets.sample();
     this.#stops.sample(this.#rules);
+    this.#definitions.sample();
     this.#decisions.check();
     this.#failover.check();
     this.#doubleRuns.check();
@@ -174,6 +178,7 @@ export class Checker {
     this.#decisions.noteCommit();
     if (!result.ok) return;
     this.#noteProof(entry);
+    this.#definitions.noteCommit(entry);
     this.#doubleRuns.noteCommit(entry);
     this.power.noteCommit(entry);
     this.#data.noteCommit(entry);
@@ -213,6 +218,7 @@ export class Checker {
 
   noteTruth(change: TruthChange): void {
     const { sid, nodeId, runs } = change;
+    this.#definitions.noteTruth(change);
     this.workloads.noteTruth(change);
     this.#doubleRuns.noteTruth(change);
     this.#data.noteTruth(change);

@@ -53,6 +53,8 @@ export interface WorldOptions {
   readonly monitorsHealth?: boolean;
   /** The drivers have preflight checks. Default false. */
   readonly hasChecks?: boolean;
+  /** The driver for VMs follows edits of their definitions. Default false. */
+  readonly hasEdits?: boolean;
   readonly codec?: Partial<{
     /** One message in this many is really encoded. Default 64. */
     readonly wireEvery: number;

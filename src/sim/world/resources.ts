@@ -12,6 +12,7 @@ import type {
   ResourceOperation,
 } from '../../ports/resource-driver.js';
 import { type Guests, isAssigned, type Workloads } from '../../ports/resource-driver.js';
+import { SimDefinitions } from './definitions.js';
 import { SimDiskLocations } from './disk-locations.js';
 import { drbdDevice, type SimDrbd } from './drbd.js';
 import { healthNeedsOf, isFloatingIp, needsStorageAndNetwork, type SimHealth, storageOf, subnet } from './health.js';
@@ -99,8 +100,15 @@ export class SimResources {
   readonly disks = new SimDiskLocations();
   /** The drivers have preflight checks, which cost time. */
   readonly hasChecks: boolean;
+  /** Null unless the drivers follow edits of definitions. */
+  readonly definitions: SimDefinitions | null;
 
-  constructor(configured: (sid: string) => Partial<ResourceBehaviour> = () => ({}), hasChecks = false) {
+  constructor(
+    configured: (sid: string) => Partial<ResourceBehaviour> = () => ({}),
+    hasChecks = false,
+    hasEdits = false,
+  ) {
+    this.definitions = hasEdits ? new SimDefinitions() : null;
     this.hasChecks = hasChecks;
     this.#configured = configured;
   }
@@ -289,6 +297,7 @@ export function migratesLive(type: string): boolean {
 class SimDriver implements ResourceDriver {
   readonly type: string;
   readonly check?: NonNullable<ResourceDriver['check']>;
+  readonly vms?: NonNullable<ResourceDriver['vms']>;
   readonly locateDisks?: NonNullable<ResourceDriver['locateDisks']>;
   /** Like a resource agent whose parameters are all unique. */
   readonly workloads: Workloads = {
@@ -312,6 +321,7 @@ class SimDriver implements ResourceDriver {
     this.type = type;
     this.#world = world;
     const { resources, nodeId } = world;
+    if (type === 'vm' && resources.definitions) this.vms = resources.definitions.driverFor(nodeId, world.settle);
     if (!resources.hasChecks) return;
     this.check = async ({ sid }) => {
       // Otherwise the check would seem slow, and the agent would rest after it.

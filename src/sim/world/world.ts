@@ -72,7 +72,7 @@ export class World {
     this.#options = options;
     this.seed = options.seed;
     this.random = new Random(options.seed);
-    this.resources = new SimResources(options.resources, options.hasChecks);
+    this.resources = new SimResources(options.resources, options.hasChecks, options.hasEdits);
     this.#times = {
       tokenMs: options.tokenMs ?? 1_000,
       consensusMs: options.consensusMs ?? 1_200,

@@ -9,6 +9,7 @@ import { memberIds, reportOf } from '../../core/node/members.js';
 import { prefixed, problem } from '../../core/problem.js';
 import type { Obstacle } from '../../core/protocol/messages.js';
 import { nodeName } from '../../core/state/electorate.js';
+import { unstoredProblem } from '../../core/state/unstored.js';
 import { counted } from '../../core/text.js';
 import type { ReportInput } from '../input.js';
 import { problemIn } from '../remedies.js';
@@ -19,6 +20,13 @@ export function removalWarnings({ log: { committed } }: LocalNode): Found[] {
     if (!removing || !stopFailed) return [];
     const text = `${sid} was removed, but may still be running on ${committed.nodes[nodeId ?? 0]?.name}, which cannot stop it`;
     return { ...problem(text, confirmRemoval(sid)), subjects: [sid] };
+  });
+}
+
+export function unstoredWarnings({ log: { committed } }: LocalNode): Found[] {
+  return Object.values(committed.services).flatMap(({ sid, unstored }) => {
+    if (unstored === undefined) return [];
+    return { ...unstoredProblem(committed, sid, unstored), subjects: [sid] };
   });
 }
 

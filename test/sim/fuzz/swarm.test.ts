@@ -72,6 +72,7 @@ t.test('every pair of features is drawn together', async (t) => {
     'busy nodes': /"ct:301"/,
     'OCF resources': /"ocf:201"/,
     'unfit nodes': /"kind":"unfit"/,
+    'unstored definitions': /"kind":"edit-definition"/,
     apply: /"kind":"apply"/,
     'cluster shutdown': /cluster\/shutdown/,
     'max-booting': /"maxBooting":[1-9]/,

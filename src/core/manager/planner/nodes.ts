@@ -3,11 +3,12 @@
 import type { LastReport } from '../../log/membership.js';
 import { migrationAddressIn } from '../../migration-network.js';
 import { typeOf } from '../../names.js';
-import type { NodeFault, PlacementNode, Replica, Unavailability } from '../../placement/context.js';
+import type { MissingPart, NodeFault, PlacementNode, Replica, Unavailability } from '../../placement/context.js';
 import type { NodeReport, Obstacle } from '../../protocol/messages.js';
 import type { NodeRecord, ServiceRecord } from '../../state/cluster-state.js';
 import { currentIdsOf, replicaStateOf } from '../../state/drbd.js';
 import { votesOf } from '../../state/electorate.js';
+import { isDefinition, unacceptedOf, wordsForUnstored } from '../../state/unstored.js';
 import { type HealthFault, healthFaults, isLasting, recentHealthFaults, wordsForLack } from '../health/faults.js';
 import { type ManagerInput, presentLoads } from '../input.js';
 import { poolsOf } from '../memory/huge-pages.js';
@@ -67,6 +68,7 @@ export function placementNodes(
         report?.migrationRefusals?.flatMap((each) => (each.targets ? [] : [[each.sid, each]])),
       ),
       replicaOf: (sid) => replicaOn(nodeId, sid, input),
+      missingPartOf: (sid) => missingOn(nodeId, sid, input),
       faults: (isStale ? staleFaults(nodeId) : faults.get(nodeId)) ?? [],
       isUnchecked: (sid) => !hasChecked(report) && mayNeedCheck(sid),
       instability: instabilityOf(record),
@@ -95,6 +97,12 @@ function replicaOn(nodeId: number, sid: string, { state, loads }: ManagerInput):
   if (report === undefined && !service.drbd.nodeIds.includes(nodeId)) return null;
   const found = replicaStateOf(service.drbd, currentIdsOf(state, service), nodeId, report);
   return { state: found, resyncPercent: report?.resyncPercent ?? null, names: report?.names ?? [] };
+}
+
+function missingOn(nodeId: number, sid: string, { state }: ManagerInput): MissingPart | null {
+  const unstored = unacceptedOf(state.services[sid]);
+  if (unstored === undefined || unstored.nodeId === nodeId) return null;
+  return { isDefinition: isDefinition(unstored), ...wordsForUnstored(state, sid, unstored) };
 }
 
 function phaseOf(fault: HealthFault): NodeFault['phase'] {

@@ -10,6 +10,7 @@ import type { Urgency } from '../../placement/query.js';
 import type { Command, ServiceRecord } from '../../state/cluster-state.js';
 import { allRequirementsOf, prioritiesOf, waitsFor } from '../../state/dependencies.js';
 import { seeksNode } from '../../state/service-states.js';
+import { unacceptedOf } from '../../state/unstored.js';
 import { isWanted, movesLive } from '../input.js';
 import { limitsMemory } from '../memory/limit.js';
 import type { Round } from '../round.js';
@@ -155,12 +156,15 @@ export function selectStart(intent: Intent, round: Round): NodeSelection {
   return { ...selection, reason: selection.nodeId === null ? `${beside}, but ${selection.reason}` : beside };
 }
 
-/** A blocker that ends by itself is worth waiting for. */
+/** What cannot leave its node starts there, even in maintenance. A blocker that ends by itself is worth waiting for. */
 function confined(intent: Intent, { placement }: Round): Intent {
   const { sid } = intent.resource;
+  if (intent.targetId !== undefined) return intent;
+  const newest = placement.node(unacceptedOf(intent.resource)?.nodeId ?? null);
+  if (newest?.unavailable?.kind === 'maintenance') return { ...intent, targetId: newest.nodeId, isConfined: true };
   const host = placement.blockingNode(sid);
   const isLasting = host?.migrationBlockers?.get(sid)?.remedy !== undefined;
-  return isLasting && intent.targetId === undefined ? { ...intent, targetId: host.nodeId, isConfined: true } : intent;
+  return isLasting ? { ...intent, targetId: host.nodeId, isConfined: true } : intent;
 }
 
 /** Returns the command that has the node start the resource, or adopt it. */
@@ -188,6 +192,9 @@ function planMove(intent: Intent, round: Round): Step {
   const hasGivenUpMigrating =
     intent.cause === 'drain' && resource.failedMoves > 0 && ![...movers.values()].includes(true);
   if (hasGivenUpMigrating && !intent.isOffline) return { ...intent, isOffline: true, relocates: () => true };
+  // Only now is it known who would be stopped. The filters then keep a VM where its newest state is, unless its node fails it.
+  const losesState = [...movers].some(([member, isLive]) => !isLive && unacceptedOf(member) !== undefined);
+  if (losesState && !intent.isOffline && intent.cause !== 'evacuation') return { ...intent, isOffline: true };
   const lost = movers.has(resource) ? null : round.lostRequirement(resource);
   if (lost !== null) return intent.otherwise?.(lost) ?? null;
   // A set that is larger than the limit moves when nothing else does.
@@ -245,7 +252,8 @@ function moversOf(intent: Intent, targetId: number, round: Round): Map<ServiceRe
 
 /** True if the resource is stopped once it has failed to migrate live. A node that is about to go down cannot wait. */
 export function mayBeRelocated(resource: ServiceRecord, round: Round): boolean {
-  return resource.onMigrateFailure === 'wait' ? round.isNodeLeaving(resource) : round.isDrained(resource);
+  const waits = resource.onMigrateFailure === 'wait' || unacceptedOf(resource) !== undefined;
+  return waits ? round.isNodeLeaving(resource) : round.isDrained(resource);
 }
 
 /** True if it has to leave its node, and its migrate timeout is over. */

@@ -56,6 +56,7 @@ import {
   recordTpm,
   requestProbes,
 } from './services.js';
+import { acceptOlder, noteUnstored } from './unstored.js';
 
 export function apply(state: ClusterState, command: Command, index: number): ApplyResult {
   // A removal also changes the resources that name the removed one.
@@ -198,6 +199,10 @@ function dispatch(state: ClusterState, command: Command, index: number): ApplyRe
       return expireEvacuation(state, command.sid, command.expectUid);
     case 'service-tpm-changed':
       return recordTpm(state, command);
+    case 'service-unstored':
+      return noteUnstored(state, command);
+    case 'resource-accept-older':
+      return acceptOlder(state, command);
     case 'service-drbd-changed':
       return changeReplicas(state, command, index);
     case 'service-disks-located':

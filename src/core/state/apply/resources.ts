@@ -9,6 +9,7 @@ import { asConfigured, type Identity, isSameIdentity, stoppedForChange } from '.
 import { mayRun } from '../service-states.js';
 import { type ResourceSettings, settingDefaults } from '../settings.js';
 import { hasRoomForTpm, refuseTooLarge, sizeOfResource, totalsOf } from '../settings-size.js';
+import { newestDefinitionOn, unstoredCauses, wordsForUnstored } from '../unstored.js';
 import { mayBeActive } from '../workloads.js';
 import { noSuchNode } from './nodes.js';
 import { noSuchGroup } from './policies.js';
@@ -56,6 +57,7 @@ type Flag =
   | 'hasRun'
   | 'mayBeResized'
   | 'replaces'
+  | 'unstored'
   | 'drbd';
 
 /** Copies the record only if it has such a field. V8 gives each such copy its own hidden class, which slows down every round. */
@@ -192,6 +194,9 @@ export function changedResource(
   if (service === undefined) return noSuchResource(sid);
   if (service.uid !== (edit?.expectUid ?? service.uid))
     return refuse('HF_CONFLICT', `${sid} has changed in the meantime`);
+  // An operator's definition is based on the stored one, and its node would discard the newer one for it.
+  const newer = changes.definition !== undefined && edit === undefined ? whyNotNewest(state, service) : null;
+  if (newer !== null) return refuse('HF_CONFLICT', `the definition of ${sid} cannot be replaced, because ${newer}`);
   const { agent, parameters, ...settings } = changes;
   const changesIdentity = agent !== undefined || parameters !== undefined || unset.length > 0;
   const isDeferred = changesIdentity && hasToStopFirst(state, service);
@@ -216,6 +221,14 @@ export function changedResource(
   if (!changesIdentity) return stoppedForChange(changed);
   const identity = { agent: agent ?? configured.agent, parameters: Object.fromEntries(kept) };
   return isDeferred ? withPendingChange(changed, identity) : withIdentity(changed, identity, index);
+}
+
+/** Returns a clause with a remedy if one node has a newer definition than the cluster; otherwise null. */
+function whyNotNewest(state: ClusterState, service: ServiceRecord): string | null {
+  const { sid, unstored } = service;
+  if (unstored === undefined || newestDefinitionOn(service) === null) return null;
+  const { reason, remedy } = wordsForUnstored(state, sid, unstored);
+  return `${reason}: ${remedy}`;
 }
 
 /** With another agent or other parameters it is a different resource, which may already be running somewhere. */
@@ -351,6 +364,9 @@ function whyNoRestart(state: ClusterState, service: ServiceRecord): string | nul
   if (requested !== 'started') return `it is ${requested}: run 'holdfast start ${sid}'`;
   if (service.state === 'error') return `it is in error: run 'holdfast retry ${sid}'`;
   if (service.state !== 'started') return `its state is ${service.state}: wait until it is running`;
+  // Its disks could not be checked, so it would not start again.
+  if (service.unstored?.cause === 'unreadable')
+    return `its definition cannot be read: ${unstoredCauses.unreadable.remedy}`;
   // Without its requirement, it could not be started again.
   const lost = lostRequirement(state, service);
   return lost === null ? null : `${lost}: start that first`;

@@ -27,6 +27,7 @@ import { isTransition, mayRun, seeksNode } from '../service-states.js';
 import { hasRoomForTpm, refuseTooLarge, sizeOfResource } from '../settings-size.js';
 import { tpmClaimUidOf, tpmSourceOf } from '../tpm.js';
 import { noSuchResource, restarted, withIdentity, without } from './resources.js';
+import { afterRunOn } from './unstored.js';
 
 type Move = Command & { type: 'service-state' };
 
@@ -230,7 +231,7 @@ export function markRunning(state: ClusterState, sid: string, uid: number): Appl
   // A field that is added to a copy gives each record its own hidden class, so this one begins as a literal.
   const marked: ServiceRecord = tracksReplacements(state) && !kept.hasRun ? { hasRun: true, ...kept } : kept;
   state.services[sid] = {
-    ...marked,
+    ...afterRunOn(marked, nodeId),
     running: true,
     failedStarts: 0,
     ...(isTracked && { lastRun: { nodeId, uid }, ...(tpm && { tpm: { ...tpm, nodeId } }) }),

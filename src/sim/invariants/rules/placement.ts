@@ -15,6 +15,7 @@ import type {
 } from '../../../core/state/cluster-state.js';
 import { currentIdsOf } from '../../../core/state/drbd.js';
 import { mayRun, seeksNode } from '../../../core/state/service-states.js';
+import { newestDefinitionOn } from '../../../core/state/unstored.js';
 import type { World } from '../../world/world.js';
 import { lacksData } from './data.js';
 
@@ -55,6 +56,7 @@ export function rulesInForce(
       world?.resources.isUnfit(sid, nodeId) === true ||
       lacksReplica(state, world?.drbd, sid, nodeId) ||
       lacksData(state, world?.resources.disks, sid, nodeId) ||
+      (newestDefinitionOn(state.services[sid]) ?? nodeId) !== nodeId ||
       (world?.resources.blockingId(sid) ?? nodeId) !== nodeId,
     idleIds: [...(world?.witnessIds ?? []), ...voteless.map(({ nodeId }) => nodeId)],
     allowed,

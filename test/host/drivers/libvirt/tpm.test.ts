@@ -339,7 +339,7 @@ t.test('an idle TPM costs nothing, and a busy one does not flood the log', async
   t.equal(cluster.index - index, 20);
 });
 
-t.test('a state that is too large is reported once, and by a move', async (t) => {
+t.test('a state that is too large is reported once, and keeps the VM from being relocated', async (t) => {
   const { cluster, a, b, first } = await start(t);
   const warningsOf = (kind: 'migrate' | 'relocate') => planMove(a.context, sid, 'node2', kind).warnings.join();
   t.notMatch(warningsOf('relocate'), /TPM/);
@@ -352,8 +352,15 @@ t.test('a state that is too large is reported once, and by a move', async (t) =>
   t.match(a.driver.vms.definitions.tpm.findings(sid), [{ text: /too large/, prevents: false }]);
   t.match(warningsOf('relocate'), /TPM state is not stored/);
   t.notMatch(warningsOf('migrate'), /TPM/);
+  const unstored = async () => (await a.driver.vms.definitions.sync(a.resource)).unstored ?? null;
+  const report = async () =>
+    cluster.commit({ type: 'service-unstored', sid, expectUid: 0, nodeId: 1, part: await unstored() });
+  await report();
+  t.throws(() => warningsOf('relocate'), { code: 'HF_CONFLICT', message: /only node1 has the newest TPM state/ });
+  t.notMatch(warningsOf('migrate'), /TPM/);
   a.fileSystem = 'nfs';
   await a.stop();
+  await report();
   t.same(
     [a.driver.vms.definitions.tpm.findings(sid), warningsOf('relocate')],
     [[], ''],

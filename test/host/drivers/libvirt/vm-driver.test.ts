@@ -261,7 +261,9 @@ t.test('a VM is added by its name', async (t) => {
   const { libvirt, driver } = await start(t);
   libvirt.define(definition);
   t.same(await driver.vms.find('vm:100'), { definition: full, cpus: 4, memoryMiB: 2048 });
-  libvirt.define(definition.replace('100', 'odd').replace('<uuid>1', '<uuid>f').replace('<memory', '<unclosed><memory'));
+  libvirt.define(
+    definition.replace('100', 'odd').replace('<uuid>1', '<uuid>f').replace('<memory', '<unclosed><memory'),
+  );
   await t.rejects(driver.vms.find('vm:odd'), { code: 'HF_ARGUMENT' });
   await t.rejects(driver.vms.find('vm:db'), {
     code: 'HF_NOT_FOUND',

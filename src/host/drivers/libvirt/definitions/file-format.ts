@@ -17,6 +17,11 @@ export const definitionFormat: DefinitionFormat = {
     return was === is || isCompletion(was, is) ? null : digestOf(is).slice(0, 12);
   },
 
+  editIn(before, after) {
+    const { xml } = splitDefinition(after);
+    return xml === splitDefinition(before).xml ? null : digestOf(xml);
+  },
+
   outlineOf,
 
   sizeOf(definition) {

@@ -11,12 +11,15 @@
  * | `foreign`                  | stored if it runs, since it has come with the VM; | reported unless it was here before  |
  * |                            | otherwise `stale`                                 | this node knew the VM; removed      |
  *
+ * An owner that the log knows to have an unstored edit never gets the cluster's definition, which is older.
+ *
  * While a VM is ignored, each node stores edits as the owner would, and changes nothing.
  *
  * A copy is a domain with the VM's UUID, or one that this node itself has defined for it. No other domain is ever changed.
  */
 
 import { HoldfastError } from '../../../../core/errors.js';
+import type { UnstoredPart } from '../../../../core/state/unstored.js';
 import type {
   Custody,
   DefinitionKeeper,
@@ -28,6 +31,7 @@ import type {
 import { nameOf } from '../../outcomes.js';
 import { type Domain, readDomain } from '../domain.js';
 import { DomainEvents } from '../domain-events.js';
+import { isUnreadable } from '../errors.js';
 import { isPathOf, isRefusal, type Libvirt, pausedBy } from '../libvirt.js';
 import { hasBlockJob } from '../qemu-process.js';
 import type { RunNotes } from '../run-notes.js';
@@ -72,7 +76,7 @@ export interface OwnershipOptions {
 }
 
 /** The result of a sync. */
-export interface Tracked extends Omit<DefinitionSync, 'change'> {
+export interface Tracked extends Omit<DefinitionSync, 'change' | 'unstored'> {
   /** The newest record of the VM, which may be newer than the caller's. */
   readonly vm: Vm;
   /** The XML that the cluster should have. */
@@ -81,6 +85,8 @@ export interface Tracked extends Omit<DefinitionSync, 'change'> {
   readonly path: string | null;
   /** What was changed here before another node became the owner, and may still be stored. */
   readonly lateState?: StoredState;
+  /** The copy here has been read, and matches the cluster's XML. */
+  readonly isCurrent?: boolean;
 }
 
 /**
@@ -101,6 +107,8 @@ const pollMs = 5_000;
 const syncAttempts = 3;
 /** An addition is committed within this time. */
 const additionMs = 120_000;
+
+export const unreadable: UnstoredPart = { cause: 'unreadable', digest: 'unreadable' };
 
 /** The copy has changed since it was classified, so the sync must start over. */
 class ConcurrentEdit extends Error {}
@@ -189,7 +197,20 @@ export class Ownership implements DefinitionKeeper {
   }
 
   async sync(resource: ResourceDefinition): Promise<DefinitionSync> {
-    const { vm, xml, path, lateState, ...sync } = await this.track(this.parse(resource), 'follow');
+    const vm = this.parse(resource);
+    try {
+      return await this.#sync(vm);
+    } catch (error) {
+      // A copy that was readable once has been edited since.
+      const isOwn = ['owner', 'unowned'].includes(custodyOf(resource).role);
+      if (isUnreadable(error) && isOwn && (await this.#hadCopy(vm))) return { unstored: unreadable };
+      throw error;
+    }
+  }
+
+  async #sync(given: Vm): Promise<DefinitionSync> {
+    const { resource } = given;
+    const { vm, xml, path, lateState, isCurrent, ...sync } = await this.track(given, 'follow');
     const { role } = custodyOf(vm.resource);
     const hasCleared = path !== null && role !== 'unowned' && (await this.#clearAutostart(vm, path));
     const found = JSON.stringify(this.state.findings(resource.sid));
@@ -205,6 +226,7 @@ export class Ownership implements DefinitionKeeper {
       ...sync,
       ...((hasNews || (path !== null && vm.domain.name !== nameOf(resource.sid))) && { changesFindings: true }),
       ...(change !== null && { change }),
+      ...(isCurrent && { unstored: this.state.unstoredOf(vm) }),
     };
   }
 
@@ -288,6 +310,8 @@ export class Ownership implements DefinitionKeeper {
   track(given: Vm, purpose: Purpose): Promise<Tracked> {
     return this.#inTurn(given, async (vm) => {
       const custody = custodyOf(vm.resource);
+      if (purpose === 'start' && custody.unstoredEdit?.status === 'elsewhere')
+        throw new HoldfastError('HF_CONFLICT', "another node has a newer definition of it: see 'holdfast status'");
       // Only the owner is asked to start, stop or migrate it, which it may do without a view.
       const isOwner = purpose === 'start' || (purpose === 'leave' && custody.role !== 'other');
       for (let attempt = 1; ; attempt++) {
@@ -393,6 +417,7 @@ export class Ownership implements DefinitionKeeper {
       // The operator has re-created it here, probably on the same disks. The old definition must never start again.
       return { ...(await this.#accept(vm, namesake.copy, 'edited', custody)), path: namesake.copy.path };
     }
+    if (custody.unstoredEdit?.status === 'here') return withoutItsEdit(vm, purpose);
     if (namesake?.verdict === 'outdated' && custody.role === 'owner')
       return { path: await this.#define(vm, cluster.xml, custody, namesake.copy) };
     if (purpose === 'start') return { path: await this.#define(vm, cluster.xml, custody, null) };
@@ -416,9 +441,10 @@ export class Ownership implements DefinitionKeeper {
       const accepted = await this.#accept(vm, copy, verdict, custody);
       // The cluster's form differs from libvirt's if it makes an installation medium optional.
       if (purpose === 'start' && copy.xml !== unindented(copy.raw)) await this.#define(vm, accepted.xml, custody, copy);
-      return accepted;
+      return { ...accepted, isCurrent: verdict === 'current' };
     }
     if (custody.role === 'unowned') return {};
+    if (custody.unstoredEdit?.status === 'here') return withoutItsEdit(vm, purpose);
     if (verdict !== 'outdated') {
       await this.#archive.keepEdit(resource.sid, copy.raw).catch((error: Error) => {
         // A full disk must not prevent a failover.
@@ -568,6 +594,9 @@ export class Ownership implements DefinitionKeeper {
 
   async #classify({ resource, cluster }: Vm, copy: Copy, custody: Custody): Promise<Verdict> {
     const verdict = verdictOn(copy, (await this.#ledger.get(resource.sid))?.baseline ?? null, custody);
+    // The log's record outlasts the ledger.
+    const { status, digest } = custody.unstoredEdit ?? {};
+    if (verdict !== 'current' && status === 'here' && digest === copy.storable) return 'edited';
     if (verdict !== 'foreign') return verdict;
     // Released versions stored the non-migratable form.
     return splitDefinition(await this.#libvirt.definitionOf(copy.path, false)).xml === cluster.xml
@@ -611,6 +640,13 @@ export class Ownership implements DefinitionKeeper {
     this.#graceEndsMs.set(sid, endMs);
     return Math.ceil(endMs - this.#options.nowMs());
   }
+}
+
+/** The log says that only this node has the VM's newest definition, but libvirt here has none, or another one. */
+function withoutItsEdit({ resource: { sid } }: Vm, purpose: Purpose): Partial<Tracked> {
+  if (purpose !== 'start') return {};
+  const remedy = `restore it with 'virsh define', or run 'holdfast accept-older ${sid}'`;
+  throw new HoldfastError('HF_CONFLICT', `its newest definition was only on this node, and is gone: ${remedy}`);
 }
 
 function hasTpm(xml: string): boolean {

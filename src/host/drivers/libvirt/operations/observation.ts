@@ -39,7 +39,7 @@ export async function unpause(host: VmHost, path: string, { state }: DomainStatu
   if (state === 'suspended') await host.libvirt.wake(path).catch(unlessRefused);
 }
 
-/** The result of a monitor or a stop does not depend on the definition. The agent's own sync reports a failure. */
+/** The result of a monitor or a stop does not depend on the definition. The agent's own sync tells the log of one that cannot be read. */
 export function trackIfPossible(
   host: VmHost,
   vm: Vm,

@@ -3,22 +3,28 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { DriverOutcome } from '../../../../ports/resource-driver.js';
 import { forcedOff, stopped } from '../../outcomes.js';
-import { type Vm, withXml } from '../definitions/definition.js';
-import { changeOf } from '../definitions/ownership.js';
+import { custodyOf, type Vm, withXml } from '../definitions/definition.js';
+import { digestOf } from '../definitions/ledger.js';
+import { changeOf, unreadable } from '../definitions/ownership.js';
 import { orderlyEnds, stallOf } from '../domain-states.js';
-import { unlessRefused } from '../errors.js';
+import { isUnreadable, unlessRefused } from '../errors.js';
 import { offBy } from '../libvirt.js';
 import type { VmHost } from '../vm-host.js';
 import { afterEnd, makePersistent, trackIfPossible, unpause } from './observation.js';
 
 /** A VM that was powered off disappears within this time, unless its process hangs in the kernel. */
 const destroyedMs = 30_000;
+/** A move waits no longer for the commit of an edit, because an isolated node must stop its VMs before its lease ends. */
+const commitMs = 3_000;
 
 /** Another node may start it as soon as the result is known, so the result carries the last edits. */
 export async function stopCleanly(host: VmHost, given: Vm, path: string, killFromMs: number): Promise<DriverOutcome> {
   if (given.resource.place === 'elsewhere') return stop(host, given, path, killFromMs);
   await makePersistent(host, given, path);
   const hasExecuted = (await host.libvirt.statusOf(path)).state === 'running';
+  const obstacle = given.resource.sparesJob && hasExecuted ? await whyEditStays(host, given) : null;
+  if (obstacle !== null)
+    return { outcome: 'running', hasJob: true, detail: `its definition is not stored: ${obstacle}` };
   const result = await stop(host, given, path, killFromMs);
   if (result.outcome !== 'stopped' || result.hasVanished) return result;
   const { vm, xml } = await trackIfPossible(host, given, 'leave');
@@ -26,6 +32,25 @@ export async function stopCleanly(host: VmHost, given: Vm, path: string, killFro
   const state = await host.definitions.state.follow({ vm: edited, path, isOff: true, hasExecuted }, 'leave');
   const end = result.wasForced ? forcedOff(result.detail) : stopped(result.detail);
   return { ...end, ...changeOf(vm.cluster, { xml, state }) };
+}
+
+/**
+ * Stores the last edit before the VM is stopped for a move. Returns why that has failed; null if the move may go ahead. The
+ * log may not know of the edit yet, and below cluster version 6 it cannot.
+ */
+async function whyEditStays({ definitions }: VmHost, given: Vm): Promise<string | null> {
+  const { status, digest } = custodyOf(given.resource).unstoredEdit ?? {};
+  const accepted = status === 'accepted' ? digest : null;
+  const tracked = await definitions.track(given, 'leave').catch((error: Error) => error);
+  if (tracked instanceof Error) return isUnreadable(tracked) && accepted === unreadable.digest ? null : tracked.message;
+  const { vm, xml } = tracked;
+  const change = changeOf(vm.cluster, withXml(vm, xml).cluster);
+  if (change === null || accepted === digestOf(xml)) return null;
+  const stored = definitions.state.commit(vm.resource.sid, change).then(
+    () => null,
+    ({ message }: Error) => message,
+  );
+  return Promise.race([stored, sleep(commitMs, 'the cluster has not answered in time', { ref: false })]);
 }
 
 export async function stop(host: VmHost, vm: Vm, path: string, killFromMs: number): Promise<DriverOutcome> {

@@ -35,6 +35,7 @@ interface Pass {
   readonly proposed?: string;
   readonly finding?: Finding | null;
   readonly hasFailed?: true;
+  readonly lacksRoom?: boolean | undefined;
 }
 
 /** A change can follow another before the first is committed, but not so many. */
@@ -75,7 +76,8 @@ export class StoredPart implements Follower {
     } catch (error) {
       // Only what QEMU needs may hold up a failover.
       if (moment === 'start' && this.#kind.home === 'file-of-run') throw error;
-      this.#passes.set(sid, { basis, dueMs: nowMs + retryMs, finding: last?.finding ?? null, hasFailed: true });
+      const { finding = null, lacksRoom } = last ?? {};
+      this.#passes.set(sid, { basis, dueMs: nowMs + retryMs, finding, lacksRoom, hasFailed: true });
       return undefined;
     }
   }
@@ -89,6 +91,11 @@ export class StoredPart implements Follower {
   isComplete(sid: string): boolean {
     const { finding, hasFailed } = this.#passes.get(sid) ?? {};
     return !finding && !hasFailed;
+  }
+
+  /** True if this node has a newer state than the cluster has room for. */
+  lacksRoom(sid: string): boolean {
+    return this.#passes.get(sid)?.lacksRoom === true;
   }
 
   release({ resource }: Vm): void {
@@ -182,7 +189,7 @@ export class StoredPart implements Follower {
     const change = await fitting(local, (vm.cluster.state[this.#name]?.length ?? 0) + Math.max(0, roomLeft()));
     if (change === undefined) {
       const text = `the cluster has no room for its ${stateNames[this.#name]}, so ${this.#kind.ifTooLarge}`;
-      return { change, finding: { text, prevents: false, isAdvisory: true } as const };
+      return { change, lacksRoom: true, finding: { text, prevents: false, isAdvisory: true } as const };
     }
     const agreed = (await this.#lineageOf(vm))?.agreed ?? digestOrNone(stored);
     await this.#note(vm, agreed, [digestOrNone(stored), digestOrNone(local)]);

@@ -106,6 +106,12 @@ export class TpmTracker implements Follower, TpmKeeper {
     return id !== null && !isCurrent(resource, id) && !this.#followed.get(resource.sid)?.seen?.isShared;
   }
 
+  /** True if only this node has the newest state, because the cluster has no room for it. */
+  lacksRoom(vm: Vm): boolean {
+    const { sid, tpm } = vm.resource;
+    return isSource(vm) && tpm?.id === vm.domain.tpmId && tpm.isOutdated === true && !this.isShared(sid);
+  }
+
   isShared(sid: string): boolean {
     return this.#followed.get(sid)?.seen?.isShared === true;
   }

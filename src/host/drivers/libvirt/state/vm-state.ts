@@ -1,6 +1,7 @@
 /** Calls the rows of table.ts for one VM at a time, and gathers what they want to have stored in its definition. */
 
 import { limits } from '../../../../core/state/cluster-state.js';
+import type { UnstoredPart } from '../../../../core/state/unstored.js';
 import type { DefinitionChange, DefinitionStore, Finding } from '../../../../ports/resource-driver.js';
 import { joinDefinition, mostVariables, type StateKind, type StoredState, type Vm } from '../definitions/definition.js';
 import type { LedgerEntry } from '../definitions/ledger.js';
@@ -83,6 +84,14 @@ export class VmState {
     const { snapshots, checkpoints } = this.#rows;
     const copy = { vm, path, isOff: false, hasExecuted: true };
     await this.#gather(vm, { snapshots, checkpoints }, (row) => row.rewrite(copy, path).then(() => undefined));
+  }
+
+  /** Returns the state that the guest needs to boot, and for which the cluster has no room; null if there is none. */
+  unstoredOf(vm: Vm): UnstoredPart | null {
+    const { tpm, variables } = this.#rows;
+    const cause = tpm.lacksRoom(vm) ? 'tpm' : variables.lacksRoom(vm.resource.sid) ? 'variables' : null;
+    // The guest keeps changing it, so an acceptance has to cover all versions.
+    return cause && { cause, digest: cause };
   }
 
   /** True if the cluster has all snapshots that the last pass has found. */
