@@ -25,11 +25,11 @@ function worldWith(cause: UnstoredPart['cause']): ManagerWorld {
   return world;
 }
 
-/** Returns the states that the VM passes in half an hour, each with its node. */
+/** Returns the states that the VM passes in an hour, each with its node. */
 function statesAfter(world: ManagerWorld, ...commands: readonly Command[]): string[] {
   world.run(...commands);
   const states = new Set<string>();
-  for (let round = 0; round < 60; round++) {
+  for (let round = 0; round < 120; round++) {
     world.round();
     world.nowMs += 30_000;
     states.add(world.places().join().replace(`${sid} `, ''));
