@@ -72,7 +72,10 @@ const handWritten = /(<!\[CDATA\[.*?(?:\]\]>|$))|<!--.*?(?:-->|$)|(&)(?!(?:lt|gt
  */
 export function parseAgentXml(source: string): XmlElement {
   const repair = (_: string, cdata?: string, ampersand?: string): string => cdata ?? (ampersand ? '&amp;' : '');
-  return parseXml(source.replace(handWritten, repair).trimStart());
+  const repaired = source.replace(handWritten, repair).trimStart();
+  // The repair turns a reference to such an entity into plain text, which is not what its author meant.
+  if (repaired.includes('<!ENTITY')) throw new XmlError('it defines entities');
+  return parseXml(repaired);
 }
 
 /** Returns the text of an element for display, on one line. */

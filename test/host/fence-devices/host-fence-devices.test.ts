@@ -196,7 +196,7 @@ t.test('what keeps an agent from being called', async (t) => {
   fake.program('fence_imm', 'exit 0', 0o644);
   t.match(await ask('fence_imm', 'off'), { problem: /fence_imm cannot be run on this node \(EACCES\): run/ });
   fake.program('fence_imm', 'echo oops');
-  t.match(await ask('fence_imm', 'off'), { problem: /does not list its parameters \(text outside the root/ });
+  t.match(await ask('fence_imm', 'off'), { problem: /does not list its parameters \(root element is missing/ });
   fake.program('fence_imm', 'exec sleep 60');
   t.match(await ask('fence_imm', 'off'), { problem: /has not listed its parameters within 10 s: check the load/ });
   fake.program('fence_imm', 'exit 2');

@@ -319,8 +319,8 @@ t.test('with unusable meta-data validate explains the problem, and run uses defa
   const meta = (name: string, body: string) =>
     fake.script(name, `#!/bin/sh\nif [ "$1" = meta-data ]; then ${body}; fi\nexit 0\n`);
   const cases: [string, string, RegExp][] = [
-    ['garbage', 'echo hello', /\(text outside the root element on line 1\): fix or replace .*\/garbage$/],
-    ['empty', ':', /\(there is no element\):/],
+    ['garbage', 'echo hello', /\(root element is missing or invalid on line 1\): fix or replace .*\/garbage$/],
+    ['empty', ':', /\(root element is missing or invalid on line 1\):/],
     [
       'failing',
       'echo "ocf-exit-reason:no python" >&2; exit 5',
@@ -331,7 +331,7 @@ t.test('with unusable meta-data validate explains the problem, and run uses defa
     [
       'bomb',
       'echo "<!DOCTYPE a [<!ENTITY b SYSTEM \\"file:///etc/passwd\\">]><a x=\\"&b;\\"/>"',
-      /\(malformed markup on line 1\):/,
+      /\(it defines entities\):/,
     ],
     ['hanging', 'sleep 300 & echo $$ $! >"$OCF_ROOT/hanging"; wait', /\(timed out after 1 s and was killed\):/],
   ];
