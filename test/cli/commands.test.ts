@@ -907,6 +907,28 @@ t.test('watch exits with an error when the agent stops', async (t) => {
   t.match(await watch, { exitCode: 5, stderr: /closed the event stream/ });
 });
 
+t.test('watch --json escapes characters that could mislead a reader', async (t) => {
+  const path = join(directory, 'watched.sock');
+  const watched = new FakeAgentControl();
+  const second = createStatusServer({ socketPath: path, control: watched, clientCredentials: () => client, log });
+  await second.listen();
+  const watch = run(['watch', '--json', '--socket', path]);
+  while (watched.listeners === 0) await sleep(10);
+  watched.emit({
+    number: 1,
+    type: 'node',
+    level: 'info',
+    wallMs: 0,
+    bootMs: 0,
+    text: 'a\u009b\u2028\u202e',
+    detail: {},
+  });
+  // The server sends events in a later turn.
+  await sleep(100);
+  await second.close();
+  t.match((await watch).stdout, '"text":"a\\u009b\\u2028\\u202e"');
+});
+
 /** Leaves behind the socket of a killed process. */
 function leaveSocket(path: string): void {
   const listen = `require('node:net').createServer().listen(${JSON.stringify(path)}, () => process.kill(process.pid, 'SIGKILL'))`;

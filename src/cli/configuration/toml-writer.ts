@@ -8,6 +8,7 @@ import {
   type Table,
   type Value,
 } from '../../control/configuration/document.js';
+import { withEscapedControls } from '../kit/output.js';
 import { announcement, heading, lastLine } from './truncation.js';
 
 /** @param marksEnd false until the upgrade is finished, so that old and new nodes export the same bytes */
@@ -46,10 +47,10 @@ function isNested(value: Value): value is Readonly<Record<string, string>> {
 
 export function valueText(value: Value): string {
   if (Array.isArray(value)) return `[${value.map(scalarText).join(', ')}]`;
-  const isBlock = typeof value === 'string' && value.endsWith('\n') && !/'''|[^\P{C}\n\t]/u.test(value);
+  const isBlock = typeof value === 'string' && value.endsWith('\n') && !/'''|[^\P{C}\n\t]|[\p{Zl}\p{Zp}]/u.test(value);
   return isBlock ? `'''\n${value}'''` : scalarText(value);
 }
 
 function scalarText(value: Value): string {
-  return stringify({ v: value }).slice('v = '.length).trimEnd();
+  return withEscapedControls(stringify({ v: value }).slice('v = '.length).trimEnd());
 }

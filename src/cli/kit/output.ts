@@ -72,6 +72,11 @@ export function printable(text: string): string {
   });
 }
 
+/** The same for JSON and the quoted strings of TOML, whose writers escape only ASCII controls. The value stays the same. */
+export function withEscapedControls(written: string): string {
+  return written.replace(controls, (character) => (character === '\n' ? character : unicodeEscape(character)));
+}
+
 function unicodeEscape(character: string): string {
   return `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`;
 }
@@ -109,8 +114,7 @@ function cannotWrite(cause: string): HoldfastError {
 
 /** Escapes the control characters that JSON allows in a text, which changes no value. */
 export function printJson(value: unknown): Promise<boolean> {
-  const escaped = (character: string) => (character === '\n' ? character : unicodeEscape(character));
-  return print(JSON.stringify(value, null, 2).replace(controls, escaped));
+  return print(withEscapedControls(JSON.stringify(value, null, 2)));
 }
 
 /** Prints a warning on standard error, so that it does not get mixed up with the result. */

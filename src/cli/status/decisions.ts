@@ -6,7 +6,16 @@ import { localTime } from '../../host/os/local-time.js';
 import type { AgentEvent } from '../../status/report.js';
 import { AgentClient, type CommonOptions } from '../kit/agent-client.js';
 import { show } from '../kit/answers.js';
-import { type ExitCode, exitCodes, type Paint, paintFor, print, printable, warn } from '../kit/output.js';
+import {
+  type ExitCode,
+  exitCodes,
+  type Paint,
+  paintFor,
+  print,
+  printable,
+  warn,
+  withEscapedControls,
+} from '../kit/output.js';
 
 export interface DecisionFilter {
   readonly limit: number;
@@ -38,7 +47,7 @@ export async function watch({ socket, json }: CommonOptions): Promise<ExitCode> 
   process.once('SIGINT', () => ending.abort()).once('SIGTERM', () => ending.abort());
   const paint = paintFor();
   for await (const event of new AgentClient(socket).events(ending.signal)) {
-    if (!(await print(json ? JSON.stringify(event) : renderEvent(event, paint)))) break;
+    if (!(await print(json ? withEscapedControls(JSON.stringify(event)) : renderEvent(event, paint)))) break;
   }
   return exitCodes.done;
 }
