@@ -1,6 +1,7 @@
 import { type FileHandle, open } from 'node:fs/promises';
 import { HoldfastError } from '../../core/errors.js';
 import { limits } from '../../core/state/cluster-state.js';
+import { warn } from './output.js';
 
 /** The longest value, with a byte order mark and a line ending. */
 const maxBytes = limits.text + 5;
@@ -39,6 +40,9 @@ async function readValue(name: string, path: string): Promise<string> {
   if (text === undefined) throw refuse('it is not UTF-8 text; save it as UTF-8');
   // More likely, the program that should have written the value has failed.
   if (text === '') throw refuse(`it is empty; for an empty value, write ${name}=`);
+  // It is kept, because it may belong to a password. The lines of a key or a script may end as they like.
+  if (/\s$/.test(text) && !text.trim().includes('\n'))
+    warn(`the value of ${name} ends with white space, which is kept: remove it from ${path} unless it belongs there`);
   return text;
 }
 

@@ -2,6 +2,7 @@ import { execFileSync } from 'node:child_process';
 import { join } from 'node:path';
 import t from 'tap';
 import { readParameters } from '../../../src/cli/kit/parameters.js';
+import { withOutput } from '../../fixtures/agent/run-holdfast.js';
 
 t.test('a value is read from a file verbatim, without the final line ending', async (t) => {
   const files = {
@@ -15,6 +16,15 @@ t.test('a value is read from a file verbatim, without the final line ending', as
   const pairs = Object.keys(files).map((name) => `p=${join(path, name)}`);
   t.same(await readParameters(pairs), ['p=p=ss @wörd ', 'p=secret', 'p=first\nsecond\n', 'p=x', 'p=y']);
   t.same(await readParameters(), []);
+});
+
+t.test('white space at the end of a password is warned of', async (t) => {
+  const files = { space: 's3cret \n', line: 's3cret\n\n', cr: 's3cret\r', plain: 's3cret\r\n', key: 'a\nb\n\n' };
+  const path = t.testdir(files);
+  const pairs = Object.keys(files).map((name) => `${name}=${join(path, name)}`);
+  const { stderr } = await withOutput(async () => (await readParameters(pairs)).length);
+  t.strictSame(stderr.match(/\w+(?= ends with white space)/g), ['space', 'line', 'cr']);
+  t.notMatch(stderr, 's3cret');
 });
 
 t.test('a value can come from standard input or from another program', async (t) => {
