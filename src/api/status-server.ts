@@ -21,6 +21,7 @@ import {
   SlicedConnection,
 } from './socket.js';
 import { Turns } from './turns.js';
+import { unprivilegedHeader } from './unprivileged.js';
 import { packageVersion, versionHeader } from './version.js';
 
 /** The part of a pino logger that the server needs. */
@@ -173,7 +174,10 @@ class HttpStatusServer implements StatusServer {
       client.response = null;
       if (client.ending) request.socket.destroySoon();
     });
-    const asker = { mayChange: () => this.#mayChange(client), user: () => this.#userOf(client) };
+    const asker = {
+      mayChange: () => !(unprivilegedHeader in request.headers) && this.#mayChange(client),
+      user: () => this.#userOf(client),
+    };
     serve(this.#context, request, response, asker).catch((error: unknown) => {
       sendError(response, error);
       if (!(error instanceof HoldfastError)) this.#reportBug(error);

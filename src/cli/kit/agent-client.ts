@@ -6,6 +6,7 @@ import { connect } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Acts, ChangeAnswer, Reads } from '../../api/answers.js';
 import { matchPath } from '../../api/paths.js';
+import { unprivilegedHeader } from '../../api/unprivileged.js';
 import { versionHeader } from '../../api/version.js';
 import { type ErrorCode, errorCodes, HoldfastError } from '../../core/errors.js';
 import type { Preview } from '../../core/explain/preview.js';
@@ -136,6 +137,7 @@ export class AgentClient {
   readonly #socketPath: string;
   readonly #remark: (text: string) => void;
   readonly #remarked = new Set<string>();
+  #isUnprivileged = false;
 
   /** @param remark receives each warning about the answers once, such as that they may be out of date */
   constructor(socketPath: string, remark: (text: string) => void = () => undefined) {
@@ -146,6 +148,15 @@ export class AgentClient {
     }
     this.#socketPath = socketPath;
     this.#remark = remark;
+  }
+
+  /**
+   * From now on, the agent answers as it would answer any local user.
+   * @throws HF_CONFLICT if the agent is too old for that
+   */
+  async dropPrivileges(): Promise<void> {
+    this.#isUnprivileged = true;
+    if ((await this.get('/v1/access')).isAdmin) throw unsupportedByAgent();
   }
 
   get<Path extends keyof Reads>(path: Path, place?: Place, timeoutMs = readMs): Promise<Reads[Path]> {
@@ -263,6 +274,7 @@ export class AgentClient {
     const headers = {
       host: 'holdfast',
       connection: 'close',
+      ...(this.#isUnprivileged && { [unprivilegedHeader]: '1' }),
       ...(payload === undefined
         ? {}
         : { 'content-type': 'application/json', 'content-length': Buffer.byteLength(payload) }),

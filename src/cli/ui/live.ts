@@ -1,9 +1,6 @@
 /** `holdfast ui`: passes the page's requests to the agent, as far as they are allowed. */
 
 import type { PageRequest } from '../../api/page-server.js';
-import { matchPath } from '../../api/paths.js';
-import { withoutValues } from '../../api/shown-resource.js';
-import type { ShownResource } from '../../control/control.js';
 import { HoldfastError } from '../../core/errors.js';
 import { needOf } from '../../page/requests.js';
 import { AgentClient } from '../kit/agent-client.js';
@@ -26,6 +23,8 @@ export async function serveLive({ socket, allowChanges, ...options }: LiveOption
   const agent = new AgentClient(socket);
   // Without an agent, or with one that reports less than the page needs, the command should fail immediately.
   await agent.get('/v1/access');
+  // The agent shows root the values of parameters, also in its messages, and any of them may be a password.
+  if (!allowChanges) await agent.dropPrivileges();
   const known = new Map<string, { readonly atMs: number; readonly answer: Promise<unknown> }>();
   const read = (path: string): Promise<unknown> => {
     const nowMs = performance.now();
@@ -45,10 +44,7 @@ export async function serveLive({ socket, allowChanges, ...options }: LiveOption
         known.clear(),
       );
     }
-    const found = await read(full);
-    // Parameter values may be passwords, and a read-only page does not need them.
-    const isHidden = !allowChanges && matchPath('/v1/resources/{sid}', path) !== null;
-    return isHidden ? withoutValues(found as ShownResource) : found;
+    return read(full);
   };
   const intro = `The page shows this cluster${allowChanges ? ', and can change it' : ". To change it too, add '--allow-changes'"}:`;
   return serve(options, intro, {
