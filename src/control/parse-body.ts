@@ -8,6 +8,9 @@ import { parameterRule } from './fields.js';
 /** The schema must be an object, so that an error can suggest the nearest known field. */
 export type BodySchema<Body> = z.ZodObject & z.ZodType<Body>;
 
+/** The fields that can hold a secret. Every local user can read the others in the status. */
+const secretFields = ['webhook', 'command', 'migrateUri', 'parameters', 'probe'];
+
 /** @throws HF_ARGUMENT */
 export function parseBody<Body>(schema: BodySchema<Body>, body: unknown): Body {
   const result = schema.safeParse(body);
@@ -35,8 +38,8 @@ function sentenceOf(issue: z.core.$ZodIssue, known: readonly string[], body: unk
   if (issue.code === 'unrecognized_keys') return `${where} has an unknown field ${quoted(issue.keys[0])}`;
   const given = issue.path.reduce<unknown>((value, key) => Reflect.get(Object(value), key), body);
   if (given === undefined) return `${where} is missing: it ${issue.message}`;
-  // Lists and objects are too long to repeat, and notification channels and URIs may be secrets.
-  const isShown = typeof given !== 'object' && !['webhook', 'command', 'migrateUri'].includes(first ?? '');
+  // Lists and objects are too long to repeat, and errors end up in the logs of scripts.
+  const isShown = typeof given !== 'object' && !secretFields.includes(first ?? '');
   return `${where} ${issue.message}${!isShown ? '' : `, not ${JSON.stringify(given).slice(0, 80)}`}`;
 }
 

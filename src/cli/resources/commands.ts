@@ -58,7 +58,9 @@ function flagOf(name: string, row: ResourceSetting): Option {
     // A list may be given in parts.
     if (Array.isArray(value) && Array.isArray(earlier)) return [...earlier, ...value];
     if (value !== null) return value;
-    throw new HoldfastError('HF_ARGUMENT', `--${row.flag} must be ${allowedValues(row)}, not "${text}"`);
+    // A probe may contain a password.
+    const given = row.flag === 'probe' ? '' : `, not "${text}"`;
+    throw new HoldfastError('HF_ARGUMENT', `--${row.flag} must be ${allowedValues(row)}${given}`);
   });
 }
 
