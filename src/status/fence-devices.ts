@@ -8,7 +8,7 @@ import { deviceProblems } from '../core/node/fence-devices/checks.js';
 import { requiredSilenceMs } from '../core/node/fence-devices/hearing.js';
 import type { ClusterPart, LocalNode } from '../core/node/local-node.js';
 import { problem } from '../core/problem.js';
-import { isSecret } from '../core/secrets.js';
+import { isDeviceSecret } from '../core/secrets.js';
 import type { NodeRecord } from '../core/state/cluster-state.js';
 import { hasDevice, nodeName } from '../core/state/electorate.js';
 import { type FenceDevice, machineOf, provingLevels } from '../core/state/fence-devices.js';
@@ -45,7 +45,7 @@ function verdictOn({ machine, problem }: FenceDevice, bootId: string): Pick<Fenc
 
 function shownParameters({ parameters }: FenceDevice): Record<string, string | null> {
   return Object.fromEntries(
-    Object.entries(parameters).map(([name, value]) => [name, isSecret(name, value) ? null : value]),
+    Object.entries(parameters).map(([name, value]) => [name, isDeviceSecret(name, value) ? null : value]),
   );
 }
 

@@ -2,7 +2,7 @@
 
 import { stringify, parse as tomlOf } from 'smol-toml';
 import { HoldfastError } from '../../core/errors.js';
-import { containsSecret } from '../../core/secrets.js';
+import { containsSecret, isSecret } from '../../core/secrets.js';
 import { parseConfig } from '../../host/config.js';
 import { readPart } from '../../host/os/files.js';
 import { runProgram } from '../../host/os/programs.js';
@@ -28,7 +28,12 @@ export async function holdfastConf(path: string): Promise<Redacted> {
     if (Array.isArray(value)) {
       const hidesArguments = isHidden || containsSecret(value.join(' '));
       const isName = (word: unknown, at: number) => (at === 0 && isValid) || /^(-[a-z]|--[a-z-]+)$/.test(`${word}`);
-      return value.map((word, at) => (isName(word, at) ? word : hidden(word, hidesArguments)));
+      return value.map((word, at) => {
+        if (isName(word, at)) return word;
+        // A plain word is most likely one such as `corosync`, which the other files need.
+        if (!hidesArguments && /^[a-z.-]+$/.test(`${word}`)) return redacted;
+        return hidden(word, hidesArguments || isSecret('', `${word}`));
+      });
     }
     if (typeof value === 'object' && value !== null && !(value instanceof Date)) {
       const entries = Object.entries(value).map(([key, each]) => [key, hidden(each, isHidden || key === 'notify')]);

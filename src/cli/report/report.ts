@@ -6,11 +6,20 @@ import { packageVersion } from '../../api/version.js';
 import type { Exported } from '../../control/configuration/export.js';
 import { HoldfastError } from '../../core/errors.js';
 import { isSecret } from '../../core/secrets.js';
-import { splitList } from '../../core/state/settings.js';
+import { secretMarksOf } from '../../core/state/settings.js';
 import { defaultConfigFile, loadConfigOrDefaults } from '../../host/config.js';
 import { configurationText } from '../configuration/toml-writer.js';
 import { AgentClient } from '../kit/agent-client.js';
-import { type ExitCode, exitCodes, output, print, printable, printJson, warn } from '../kit/output.js';
+import {
+  type ExitCode,
+  exitCodes,
+  output,
+  print,
+  printable,
+  printJson,
+  warn,
+  withEscapedControls,
+} from '../kit/output.js';
 import { archiveOf } from './archive.js';
 import { corosyncConf, holdfastConf, journalOf, packageVersions, type Redacted } from './host-files.js';
 import { redacted, Scrubber } from './scrubber.js';
@@ -101,7 +110,16 @@ async function collect(options: ReportOptions, run: Run): Promise<Collected> {
   const exported = await attempt('configuration.toml', client.get('/v1/configuration', {}, exportMs));
   const known = exported ? Promise.resolve(Object.values(exported.secrets)) : secretsOfResources(client);
   const secrets = await attempt('the status and the history', known);
-  const scrubber = new Scrubber([...(secrets ?? []), ...Object.values(confs).flatMap((conf) => conf?.secrets ?? [])]);
+  // Root gets the values of parameters in the agent's messages, so those need the list of secrets.
+  const status = secrets && (await attempt('status.json', client.get('/v1/status')));
+  const scrubber = new Scrubber(
+    [...(secrets ?? []), ...Object.values(confs).flatMap((conf) => conf?.secrets ?? [])],
+    [
+      ...(status?.nodes.map(({ name }) => name) ?? []),
+      ...(status?.services.map(({ sid }) => sid) ?? []),
+      ...Object.values(exported?.configuration.resources ?? {}).map(({ agent }) => String(agent)),
+    ],
+  );
 
   const files = new Map<string, string>();
   const add = async (name: string, get: Promise<string>): Promise<void> => {
@@ -116,11 +134,10 @@ async function collect(options: ReportOptions, run: Run): Promise<Collected> {
       'configuration.toml',
       `${configurationText(scrubber.value(withoutValues(exported, options.withParameters === true)))}\n`,
     );
-  // The agent shows root the values of parameters in its messages, so these need the list of secrets.
   if (secrets !== null) {
     await add('status.txt', command('status', '--verbose'));
-    const status = await attempt('status.json', client.get('/v1/status'));
-    if (status !== null) files.set('status.json', `${JSON.stringify(scrubber.value(status), null, 2)}\n`);
+    if (status !== null)
+      files.set('status.json', `${withEscapedControls(JSON.stringify(scrubber.value(status), null, 2))}\n`);
     await add('timing.txt', command('timing'));
     await add('incidents.txt', command('incidents', '--since', '52w'));
     await add('decisions.txt', command('decisions', '--limit', '1000'));
@@ -142,15 +159,15 @@ async function collect(options: ReportOptions, run: Run): Promise<Collected> {
 /** For an agent that is too old or too busy to export. No agent shows the passwords of fence devices or channels. */
 async function secretsOfResources(client: AgentClient): Promise<string[]> {
   const { resources } = await client.get('/v1/resources');
-  return resources.flatMap(({ parameters, probe, secretParameters = '' }) => [
+  return resources.flatMap(({ parameters, probe, ...settings }) => [
     ...Object.entries(parameters).flatMap(([name, value]) =>
-      value !== null && (splitList(secretParameters).includes(name) || isSecret(name, value)) ? [value] : [],
+      value !== null && isSecret(name, value, secretMarksOf(settings)) ? [value] : [],
     ),
     probe.replace(/^command:\S*\s*|^[^?]*\??/, ''),
   ]);
 }
 
-/** A guest may keep anything in its UEFI variables, and a parameter may be a secret without looking like one. */
+/** Even the harmless values are left out unless they are asked for. An older agent exports UEFI variables in place. */
 function withoutValues({ configuration }: Exported, keepsParameters: boolean): Exported['configuration'] {
   const resources = JSON.stringify(configuration.resources, (key, value) => {
     if (key !== 'parameters' || keepsParameters) return key === 'uefi-variables' ? redacted : value;

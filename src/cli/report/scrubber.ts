@@ -3,7 +3,7 @@
  * whatever looks like one. The second catches secrets that have been changed since, and those of other programs.
  */
 
-import { isSecret } from '../../core/secrets.js';
+import { isSecretName } from '../../core/secrets.js';
 import { secretsIn } from '../../host/os/program-message.js';
 import { printable } from '../kit/output.js';
 
@@ -13,6 +13,7 @@ export const redacted = '[redacted]';
 const notSecret = /^(.{0,2}|true|false|yes|off|none|null|auto)$/is;
 /** A shorter secret is removed only where it is a whole word. */
 const longCharacters = 6;
+const maxNameCharacters = 128;
 
 const forms: readonly (readonly [RegExp, string])[] = [
   // A join token, which contains corosync's key.
@@ -29,8 +30,11 @@ const assignments = /(?<![\w.-])(?:[\w.-]{1,64}(?: ?= ?)|--[\w-]{1,64} (?!-))(?=
 export class Scrubber {
   /** By their first characters, so that thousands of secrets cost little more than one. Longest first. */
   readonly #known = new Map<string, string[]>();
+  readonly #names: ReadonlySet<string>;
 
-  constructor(secrets: Iterable<string>) {
+  /** @param names of nodes, resources and agents. They are public, and stay even if a parameter repeats a part of one. */
+  constructor(secrets: Iterable<string>, names: Iterable<string> = []) {
+    this.#names = new Set(names);
     const parts = [...secrets].flatMap((secret) => [secret, ...secretsIn(secret)]);
     const all = new Set(parts.filter((part) => !notSecret.test(part)).flatMap(spellingsOf));
     for (const secret of [...all].sort((a, b) => b.length - a.length)) {
@@ -55,9 +59,16 @@ export class Scrubber {
     const ranges: Range[] = [];
     for (let at = 0; at < text.length && this.#known.size > 0; at++) {
       const found = this.#known.get(text.slice(at, at + 3))?.find((secret) => isAt(text, at, secret));
-      if (found !== undefined) ranges.push([at, at + found.length]);
+      if (found !== undefined && !this.#isInName(text, at, at + found.length)) ranges.push([at, at + found.length]);
     }
     return without(text, ranges);
+  }
+
+  #isInName(text: string, start: number, end: number): boolean {
+    const before = /[\w.:@-]*$/.exec(text.slice(Math.max(0, start - maxNameCharacters), start))?.[0] ?? '';
+    const after = /^[\w.:@-]*/.exec(text.slice(end, end + maxNameCharacters))?.[0] ?? '';
+    // A name may be followed by the punctuation of its sentence.
+    return this.#names.has(before + text.slice(start, end) + after.replace(/[.:]+$/, ''));
   }
 }
 
@@ -83,7 +94,7 @@ function withoutAssigned(text: string): string {
   const ranges = [...text.matchAll(assignments)].flatMap(({ 0: name, 1: value = '', index }): Range[] => {
     const isKept = notSecret.test(value) || /^\\?["']?\$\{secret:/.test(value);
     const start = index + name.length;
-    return !isKept && isSecret(name.replace(/^-+|[ =]+$/g, ''), '') ? [[start, start + value.length]] : [];
+    return !isKept && isSecretName(name.replace(/^-+|[ =]+$/g, '')) ? [[start, start + value.length]] : [];
   });
   return without(text, ranges);
 }

@@ -4,7 +4,7 @@
  */
 
 import { compareText, typeOf } from '../../core/names.js';
-import { isSecret } from '../../core/secrets.js';
+import { isDeviceSecret, isSecret } from '../../core/secrets.js';
 import { optionsInEffect } from '../../core/state/apply/policies.js';
 import type {
   Channels,
@@ -27,7 +27,7 @@ import {
   publicProbe,
   type ResourceSetting,
   resourceSettings,
-  splitList,
+  secretMarksOf,
 } from '../../core/state/settings.js';
 import type { DefinedVms, ResourceDriver } from '../../ports/resource-driver.js';
 import { shownGroup, shownRule } from '../changes/policies.js';
@@ -121,15 +121,15 @@ export function deviceTable({ nodes }: ClusterState, device: FenceDevice, hide: 
     ...(node !== undefined && !id.startsWith(`${node}/`) && { node }),
     agent,
     level,
-    parameters: parametersTable(parameters, [], hide),
+    parameters: parametersTable(parameters, isDeviceSecret, hide),
   };
 }
 
-function parametersTable(parameters: ServiceRecord['parameters'], marked: readonly string[], hide: Hide) {
-  const entries = sorted(parameters).map(([name, value]): [string, string] => {
-    const isHidden = value !== '' && (marked.includes(name) || isSecret(name, value));
-    return [name, isHidden ? hide(name, literal(value)) : literal(value)];
-  });
+function parametersTable(parameters: ServiceRecord['parameters'], isHidden: typeof isDeviceSecret, hide: Hide) {
+  const entries = sorted(parameters).map(([name, value]): [string, string] => [
+    name,
+    isHidden(name, value) ? hide(name, literal(value)) : literal(value),
+  ]);
   return Object.fromEntries(entries);
 }
 
@@ -163,7 +163,8 @@ export function ruleTable(stored: Rule): Table {
 }
 
 export function resourceTable(state: ClusterState, service: ServiceRecord, drivers: Drivers, hide: Hide): Table {
-  const { sid, agent, parameters, definition, revision, secretParameters } = asConfigured(service);
+  const { sid, agent, parameters, definition, revision } = asConfigured(service);
+  const marks = secretMarksOf(service);
   const requested = configuredState(service);
   const driver = drivers.get(typeOf(sid));
   // TPM state is not exported, so a new cluster has to take it from that node.
@@ -178,10 +179,11 @@ export function resourceTable(state: ClusterState, service: ServiceRecord, drive
     ...(node !== undefined && { node }),
     ...settingsTable({ ...service, requires, after }, defaultsFor(driver, state, service), hide),
     ...(Object.keys(parameters).length > 0 && {
-      parameters: parametersTable(parameters, splitList(secretParameters), hide),
+      parameters: parametersTable(parameters, (name, value) => isSecret(name, value, marks), hide),
     }),
     ...(written && revision && { revision }),
-    ...(written?.variables && { 'uefi-variables': written.variables }),
+    // A guest may keep anything in them.
+    ...(written?.variables && { 'uefi-variables': hide('uefi-variables', written.variables) }),
     ...(written && { definition: written.text }),
   };
 }

@@ -3,7 +3,7 @@
 import * as z from 'zod';
 import { HoldfastError } from '../../core/errors.js';
 import { sidPattern, sidRule, sortedUnique } from '../../core/names.js';
-import { isSecret } from '../../core/secrets.js';
+import { isDeviceSecret, isSecret } from '../../core/secrets.js';
 import { type Channels, limits } from '../../core/state/cluster-state.js';
 import {
   type ClusterOption,
@@ -13,7 +13,7 @@ import {
   type RequestedState,
   type ResourceSetting,
   resourceSettings,
-  splitList,
+  secretMarksOf,
 } from '../../core/state/settings.js';
 import type { FenceAdd, GroupAdd, RuleAdd } from '../changes/bodies.js';
 import * as fields from '../fields.js';
@@ -133,7 +133,7 @@ function readDevice(id: string, table: unknown, resolve: Resolve): FenceAdd {
   checkName('fence device', id, fields.pathNames.device.schema);
   const reader = new TableReader(id, table, ['node', 'agent', 'level', 'parameters'], resolve);
   const { values: parameters, referenced } = reader.parameters();
-  const shown = referenced.find((name) => !isSecret(name, parameters[name] ?? ''));
+  const shown = referenced.find((name) => parameters[name] && !isDeviceSecret(name, parameters[name]));
   if (shown !== undefined) {
     const text = `${shown} cannot be a secret, because the status shows it to every local user: write its value here`;
     throw new KeyError(['parameters', shown], 'HF_ARGUMENT', text);
@@ -223,15 +223,16 @@ function readResource(sid: string, table: unknown, resolve: Resolve): WantedReso
   );
   const { values: parameters, referenced } = reader.parameters();
   // What was a secret in this document must not appear in the next export.
-  const unrecognized = referenced.filter((name) => !isSecret(name, parameters[name] ?? ''));
-  const marked = splitList(settings.secretParameters ?? '');
-  const unmarked = sortedUnique(unrecognized.filter((name) => !marked.includes(name)));
+  const marks = secretMarksOf(settings);
+  const unmarked = sortedUnique(
+    referenced.filter((name) => parameters[name] && !isSecret(name, parameters[name], marks)),
+  );
   return {
     sid,
     agent: reader.optional('agent', 'text', fields.agent) ?? '',
     parameters,
     requested: reader.optional('state', 'text', fields.state) ?? 'started',
-    settings: { ...settings, secretParameters: [...marked, ...unmarked].join(',') },
+    settings: { ...settings, secretParameters: [...marks.secret, ...unmarked].join(',') },
     node: reader.optional('node', 'text', fields.node),
     definition: reader.optional('definition', 'text', longText),
     markedDefinition: reader.marked('definition', secretMark),

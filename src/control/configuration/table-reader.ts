@@ -48,6 +48,7 @@ const secretKeys: Readonly<Record<string, SecretKey>> = {
     remedy: 'make the whole URL the secret, although its host is always shown',
   },
   definition: { publicPart: () => [] },
+  'uefi-variables': { publicPart: () => [] },
 };
 
 /** All methods throw only HoldfastError. Their messages never quote a value, because it may be a secret. */

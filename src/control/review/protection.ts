@@ -1,9 +1,10 @@
 /** Says what protection a command removes. */
 
+import { isSecret } from '../../core/secrets.js';
 import type { ClusterState, SingleCommand } from '../../core/state/cluster-state.js';
 import { noChannels } from '../../core/state/cluster-state.js';
 import { asConfigured } from '../../core/state/pending-change.js';
-import { splitList } from '../../core/state/settings.js';
+import { secretMarksOf } from '../../core/state/settings.js';
 import { list } from '../../core/text.js';
 
 /** Returns null if it removes none. */
@@ -26,13 +27,12 @@ export function lostProtection(state: ClusterState, command: SingleCommand): str
       const { sid, changes } = command;
       const known = state.services[sid];
       if (known === undefined) return null;
-      const { requested, probe, secretParameters, parameters } = asConfigured(known);
-      const marked = splitList(changes.secretParameters ?? secretParameters);
-      const exposed = splitList(secretParameters).filter(
-        (name) => name in parameters && !marked.includes(name) && !command.unset.includes(name),
+      const { requested, probe, parameters } = asConfigured(known);
+      const [before, after] = [secretMarksOf(known), secretMarksOf({ ...known, ...changes })];
+      const exposed = Object.entries(parameters).flatMap(([name, value]) =>
+        !command.unset.includes(name) && isSecret(name, value, before) && !isSecret(name, value, after) ? name : [],
       );
-      if (exposed.length > 0)
-        return `'holdfast export' may now print ${list(exposed)} of ${sid}, which was marked as secret`;
+      if (exposed.length > 0) return `'holdfast export' may now print ${list(exposed)} of ${sid}, which was a secret`;
       if (changes.requested === 'ignored' && requested === 'started')
         return `${sid} is no longer monitored or recovered while it is ignored`;
       return changes.probe === '' && probe !== ''

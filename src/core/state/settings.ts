@@ -6,6 +6,8 @@
  * row here, then write the code that uses it.
  */
 
+import type { SecretMarks } from '../secrets.js';
+
 /** The values that a setting can have, by the type in its row. */
 interface Values {
   integer: number;
@@ -75,6 +77,11 @@ export type ClusterOption = Setting & {
   readonly spellings?: Readonly<Record<string, string>>;
   /** Operators type and read it in multiples of this. */
   readonly unit?: number;
+};
+
+const parameterNames = {
+  pattern: /^[A-Za-z_][\w-]*(,[A-Za-z_][\w-]*)*$/,
+  rule: 'names of parameters, separated by commas',
 };
 
 /** The settings that every resource has, whatever its type. */
@@ -313,10 +320,18 @@ export const resourceSettings = {
   secretParameters: {
     type: 'text',
     default: '',
-    syntax: { pattern: /^[A-Za-z_][\w-]*(,[A-Za-z_][\w-]*)*$/, rule: 'names of parameters, separated by commas' },
+    syntax: parameterNames,
     flag: 'secret-params',
-    help: "parameters that 'export' and 'report' treat as secrets, besides those that look like one",
+    help: "parameters that 'export' and 'report' treat as secrets, even if they are addresses, numbers or paths",
     since: 3,
+  },
+  publicParameters: {
+    type: 'text',
+    default: '',
+    syntax: parameterNames,
+    flag: 'public-params',
+    help: "parameters that 'export' prints although they are free text, which counts as a secret",
+    since: 6,
   },
   comment: {
     type: 'text',
@@ -602,6 +617,11 @@ export function parseBoolean(text: string): boolean | null {
 /** Splits a list at commas, semicolons and whitespace, as Proxmox VE does. */
 export function splitList(text: string): string[] {
   return text.split(/[,;\s]+/).filter((item) => item !== '');
+}
+
+/** An older agent's answer lacks the newer setting. */
+export function secretMarksOf(settings: Partial<CommonSettings>): SecretMarks {
+  return { secret: splitList(settings.secretParameters ?? ''), public: splitList(settings.publicParameters ?? '') };
 }
 
 // ---- probes ----

@@ -1,5 +1,7 @@
 /** Finds the line of a program's output that explains its exit, with possible passwords redacted. */
 
+import { isSecret, isSecretName } from '../../core/secrets.js';
+
 const maxMessageLength = 300;
 
 /** In the formats of ocf-shellfuncs and of fence agents. */
@@ -37,8 +39,9 @@ function withoutValues(text: string, parameters: Readonly<Record<string, string>
 }
 
 /**
- * Returns the parts of a value that a message might echo: a line, what follows a `=` or `-p`, the password of a URL, or
- * a word of a script. Plain words and paths of a script are left out, because a message without them would explain nothing.
+ * Returns the parts of a value that a message might echo: a line, what follows `=`, `-p` or `--password`, the password
+ * of a URL or a login, or a word of a script. Plain words and paths of a script are left out, because a message without
+ * them would explain nothing.
  */
 export function secretsIn(value: string): string[] {
   // Mount options, for instance, are a comma-separated list.
@@ -47,10 +50,21 @@ export function secretsIn(value: string): string[] {
   const passwords = [...value.matchAll(/:\/\/[^\s/@:]*:([^\s@]+)@|(?:^|\s)-[pP](\S+)/g)].map(
     ([, url, option]) => url ?? option ?? '',
   );
-  const odd = words.filter((word) => word.length >= minWordLength && !plainWord.test(word));
-  return [...value.split('\n').map((line) => line.trim()), ...assigned, ...passwords, ...odd].filter(
-    (secret) => secret.length >= minSecretLength,
+  // An agent may take a login such as app:PASSWORD@tcp(db)/shop or app/PASSWORD@db apart.
+  const logins = [...value.matchAll(/(?<=[\w.-][:/%])[^\s:/@]+(?=@)/g)].map(([password]) => password);
+  const pieces = words.flatMap((word) => (isSecret('', word) ? word.split(/[:/@=?%#]/) : []));
+  const afterOptions = [...value.matchAll(/(?:^|\s)(-[\w-]+)\s+(?=["']?([^\s"']+))/g)].flatMap(
+    ([, option = '', word = '']) => (isSecretName(option) ? word : []),
   );
+  const odd = [...words, ...pieces].filter((word) => word.length >= minWordLength && !plainWord.test(word));
+  return [
+    ...value.split('\n').map((line) => line.trim()),
+    ...assigned,
+    ...passwords,
+    ...logins,
+    ...afterOptions,
+    ...odd,
+  ].filter((secret) => secret.length >= minSecretLength);
 }
 
 /**

@@ -2,8 +2,8 @@
 
 import type { ResourceOptions, RuleOptions } from '../../control/changes/bodies.js';
 import type { Mutation } from '../../control/changes/table.js';
-import { containsSecret, isSecret } from '../../core/secrets.js';
-import { showOption, showValue } from '../../core/state/settings.js';
+import { isSecret } from '../../core/secrets.js';
+import { publicProbe, showOption, showValue } from '../../core/state/settings.js';
 import { shellQuoted } from '../../core/text.js';
 import { nodesText } from '../../status/policies.js';
 import { optionRows } from '../entered-options.js';
@@ -98,7 +98,7 @@ function resourceWords(options: ResourceOptions): string[] {
   const { agent, state, parameters = {}, probe = '' } = options;
   const settings = Object.fromEntries(settingRows.map(([name, { flag }]) => [flag, options[name]]));
   return [
-    ...flags({ agent, state, ...settings, ...(containsSecret(probe) && { probe: 'PROBE' }) }),
+    ...flags({ agent, state, ...settings, ...(publicProbe(probe) !== probe && { probe: 'PROBE' }) }),
     ...Object.entries(parameters).flatMap(([name, value]) =>
       isSecret(name, value) ? ['--from', `${name}=FILE`] : ['--param', `${name}=${value}`],
     ),

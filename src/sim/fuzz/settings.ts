@@ -24,6 +24,7 @@ const settingValues: Values & Partial<Record<keyof typeof resourceSettings, read
   monitorIntervalS: [0, 5],
   startDelayS: [0, 2],
   secretParameters: ['size'],
+  publicParameters: ['size'],
 };
 
 const optionValues: Values & Partial<Record<keyof typeof clusterOptions, readonly unknown[]>> = {

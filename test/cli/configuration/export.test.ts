@@ -49,7 +49,7 @@ t.test('a new cluster is restored from the export and its secrets, and exports t
 t.test('no secret is in an export, a log line or a decision', async (t) => {
   const cluster = await fullCluster(t);
   const exported = await cluster.holdfast('export');
-  t.match(exported.stderr, /this omits 17 secrets/);
+  t.match(exported.stderr, /this omits 18 secrets/);
   t.match(exported.stdout, /^parameters\.port = "5432"$/m);
   t.match(exported.stdout, /^ {4}<graphics type='vnc' passwd='\$\{secret:vm:web\/passwd\}'\/>$/m);
   t.notMatch(exported.stdout, planted);
@@ -98,4 +98,16 @@ t.test('a parameter that was given as a reference stays one, and the secrets fil
     { exitCode: 2, stdout: /^$/ },
     'another kind of file is not overwritten',
   );
+});
+
+t.test('characters that could mislead a reader are escaped, and read back', async (t) => {
+  const cluster = await ServedCluster.start(t, checkingDrivers);
+  const comments = ['a\u009bb\u2028c\u202ed', 'a\u2029b\n'];
+  for (const [at, comment] of comments.entries())
+    await cluster.holdfast('add', `ocf:r${at}`, '--agent', 'Dummy', '--comment', comment);
+  const { stdout } = await cluster.holdfast('export');
+  t.match(stdout, 'comment = "a\\u009bb\\u2028c\\u202ed"');
+  t.match(stdout, 'comment = "a\\u2029b\\n"');
+  const applied = await cluster.holdfast('--json', 'apply', '--yes', cluster.write('c.toml', stdout));
+  t.match(JSON.parse(applied.stdout), { changed: false });
 });

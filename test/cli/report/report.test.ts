@@ -20,6 +20,7 @@ const holdfastConf = `# webhook = "https://192.0.2.9/${planted}-comment"
 stateDir = "STATE"
 [corosync]
 stop = ["/usr/bin/stop", "--password", "${planted}-stop"]
+start = ["/usr/bin/start", "corosync", "app:${planted}-start@db"]
 [notify]
 command = ["/usr/bin/page", "--to", "${planted}-confarg"]
 webhook = "https://192.0.2.9/${planted}-confhook"
@@ -80,7 +81,7 @@ t.test('no secret reaches the log or the archive', async (t) => {
   t.notMatch([...details, ...cluster.log].join('\n'), planted);
 
   // Other programs log what they like.
-  const own = ['marked', 'bmc', 'kg', 'pager', 'url', 'cifs', 'vnc', 'confarg', 'stop', 'key'];
+  const own = ['marked', 'bmc', 'kg', 'pager', 'url', 'cifs', 'vnc', 'confarg', 'stop', 'start', 'key'];
   const foreign = [
     ...own.map((name) => `agent: cannot use ${planted}-${name}`),
     JSON.stringify({ msg: cluster.world.state.services['ocf:db']?.parameters }),
