@@ -13,6 +13,7 @@ import type { ResourceAdd } from './changes/bodies.js';
 import type { HostAccess } from './changes/planned-change.js';
 import { type ControlledAgent, clusterOf, managerInputOf } from './controlled-agent.js';
 import { knownNode } from './known-nodes.js';
+import { reviewForwarded } from './review/secrets.js';
 
 export interface UnmanagedGuest extends HostGuest {
   readonly node: string;
@@ -105,6 +106,7 @@ export class Guests {
 
   async #forward<Answer>(node: string, body: ResourceAdd, request: Parameters<Guests['add']>[1]): Promise<Answer> {
     this.#refuseSilent(node, body.sid);
+    reviewForwarded(this.#agent.node, body);
     const sent = { kind: 'add', node, body: JSON.stringify({ ...body, source: node }), ...request } as const;
     const [{ answer = null } = {}] = await this.#hosts.forward(sent);
     if (answer instanceof HoldfastError) throw new HoldfastError(answer.code, `on ${node}: ${answer.message}`);

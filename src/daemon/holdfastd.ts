@@ -25,6 +25,7 @@ import { type Config, defaultConfigFile, loadConfig, type UsableConfig } from '.
 import { createCorosyncCluster } from '../host/corosync/cluster.js';
 import { watchConf } from '../host/corosync/conf-watch.js';
 import { PulseSocket } from '../host/corosync/pulse-socket.js';
+import { SealedCodec } from '../host/corosync/sealed-codec.js';
 import { HostCorosyncService } from '../host/corosync/service.js';
 import { HostFenceDevices } from '../host/fence-devices/host-fence-devices.js';
 import { HostGuestNetworks } from '../host/health/guest-networks.js';
@@ -68,6 +69,7 @@ import type { ResourceDriver } from '../ports/resource-driver.js';
 import type { Store } from '../ports/store.js';
 import { ResetFiles, ResetHistory, type ThisBoot } from '../resets/history.js';
 import { type BootNotes, NotesWriter } from '../resets/notes.js';
+import { needsSealing } from '../status/encryption.js';
 import { resourceFaults } from '../status/resource-faults.js';
 import { keeperWeaknesses, protectionWarning } from '../status/warnings/watchdog.js';
 import { connectHost, createDrivers } from './drivers.js';
@@ -195,12 +197,13 @@ async function main(argv: readonly string[]): Promise<void> {
       notes.look();
     });
   };
-  const agent = new Agent(
+  const agent: Agent = new Agent(
     options,
     record,
     {
       clock,
       cluster: createCorosyncCluster({ native }),
+      codec: new SealedCodec(() => needsSealing(agent.node)),
       pulses,
       pulseDisk: createHeartbeatDisk(config, clock, log),
       corosync,

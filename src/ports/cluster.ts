@@ -37,6 +37,8 @@ export interface ClusterConfiguration {
   readonly consensusMs: number;
   /** The enabled votequorum options, such as `two_node` or `auto_tie_breaker`. */
   readonly quorumOptions: readonly string[];
+  /** Whether corosync signs its messages (`hash`), or also encrypts them (`cipher`). Usually absent in the simulator. */
+  readonly crypto?: 'none' | 'hash' | 'cipher';
   /** Absent in the simulator. */
   readonly network?: ClusterNetwork;
 }

@@ -287,6 +287,7 @@ export interface Warning extends Problem {
     | 'agent'
     | 'corosync'
     | 'disk'
+    | 'encryption'
     | 'fence-devices'
     | 'links'
     | 'moves'

@@ -441,11 +441,18 @@ export interface MessageDecoder {
 }
 
 export function encode(value: Message, number: number, maxPartBytes: number): Uint8Array[] {
-  return encodeText(JSON.stringify(forOlderAgents(value)), number, maxPartBytes);
+  return encodeText(textOf(value), number, maxPartBytes);
+}
+
+export function textOf(value: Message): string {
+  return JSON.stringify(forOlderAgents(value));
 }
 
 export function encodeText(text: string, number: number, maxPartBytes: number): Uint8Array[] {
-  const body = encoder.encode(text);
+  return split(encoder.encode(text), number, maxPartBytes);
+}
+
+export function split(body: Uint8Array, number: number, maxPartBytes: number): Uint8Array[] {
   const room = maxPartBytes - headerBytes;
   const parts = Math.max(1, Math.ceil(body.length / room));
   return Array.from({ length: parts }, (_, part) => {
@@ -468,12 +475,19 @@ interface PartialMessage {
 
 export type Decoded =
   | { readonly type: 'message'; readonly message: Message }
+  /** More parts follow, or the message is not meant for this agent. */
   | { readonly type: 'incomplete' }
   /** `detail` says what is wrong with the message. */
   | { readonly type: 'refused'; readonly detail: string };
 
 export class Decoder implements MessageDecoder {
   readonly #partials = new Map<string, PartialMessage>();
+  readonly #read: (body: Uint8Array, sender: string) => Decoded;
+
+  /** @param read receives each message once all its parts have arrived */
+  constructor(read: (body: Uint8Array, sender: string) => Decoded = parse) {
+    this.#read = read;
+  }
 
   decode(sender: string, data: Uint8Array): Decoded {
     if (data.length < headerBytes) return refused('it is shorter than a header');
@@ -483,7 +497,7 @@ export class Decoder implements MessageDecoder {
       return refused(`it has wire version ${version}, and this agent speaks version ${wireVersion}`);
     const [part, parts, number] = [header.getUint32(4), header.getUint32(8), header.getUint32(12)];
     const body = data.subarray(headerBytes);
-    if (parts === 1 && part === 0) return parse(body);
+    if (parts === 1 && part === 0) return this.#read(body, sender);
     return this.#add(sender, part, parts, number, body);
   }
 
@@ -515,7 +529,7 @@ export class Decoder implements MessageDecoder {
       whole.set(each, at);
       at += each.length;
     }
-    return parse(whole);
+    return this.#read(whole, sender);
   }
 }
 
@@ -523,11 +537,11 @@ export const wireCodec: MessageCodec = { encode, newDecoder: () => new Decoder()
 
 const compiledHeartbeat = compiled(heartbeat);
 
-function refused(detail: string): Decoded {
+export function refused(detail: string): Decoded {
   return { type: 'refused', detail };
 }
 
-function parse(body: Uint8Array): Decoded {
+export function parse(body: Uint8Array): Decoded {
   let value: unknown;
   try {
     value = JSON.parse(decoder.decode(body));

@@ -3,9 +3,9 @@
 import t, { type Test } from 'tap';
 import type { HostAccess } from '../../src/control/changes/planned-change.js';
 import { HoldfastError } from '../../src/core/errors.js';
-import type { HostGuest } from '../../src/core/protocol/messages.js';
+import type { ForwardedRequest, HostGuest } from '../../src/core/protocol/messages.js';
 import type { ResourceDriver } from '../../src/ports/resource-driver.js';
-import { checkingDrivers, domainXml } from '../fixtures/configuration.js';
+import { checkingDrivers, domainXml, planted } from '../fixtures/configuration.js';
 import { fakeVms } from '../fixtures/drivers/fake-vms.js';
 import { ServedCluster } from '../fixtures/sim/served-cluster.js';
 import { controlOf } from '../fixtures/sim/simulated-status.js';
@@ -26,10 +26,12 @@ async function start(t: Test, guests: Readonly<Record<string, readonly HostGuest
     },
   });
   const silent = new Set<string>();
+  const forwarded: ForwardedRequest[] = [];
   const hosts: HostAccess = {
     askHosts: async () => [],
     tryChannels: async () => [],
     forward: (request) => {
+      forwarded.push(request);
       const asked = cluster.world.nodes.filter(({ name }) => request.kind !== 'add' || request.node === name);
       return Promise.all(
         asked.map(async (node) => {
@@ -42,7 +44,7 @@ async function start(t: Test, guests: Readonly<Record<string, readonly HostGuest
   };
   const cluster: ServedCluster = await ServedCluster.start(t, [driverOf('node1')], 1, { hosts });
   const sourceOf = (sid: string) => /file='\/(node\d)/.exec(cluster.world.state.services[sid]?.definition ?? '')?.[1];
-  return { cluster, silent, sourceOf };
+  return { cluster, silent, sourceOf, forwarded };
 }
 
 t.test(
@@ -101,4 +103,17 @@ t.test('no stopped copy is chosen while the guests of a node are unknown', async
   t.match(await cluster.holdfast('add', 'vm:web'), { exitCode: 3, stderr: /guests of node3 are unknown.*--source/ });
   t.equal(sourceOf('vm:web'), undefined);
   t.match(await cluster.holdfast('add', 'vm:none'), { exitCode: 1, stderr: /guests of node3 are unknown, and no vm/ });
+});
+
+t.test('a secret is not passed to another node while others on the network could get it', async (t) => {
+  const { cluster, sourceOf, forwarded } = await start(t, { node2: [guest('web')] });
+  cluster.world.configure({ crypto: 'none' });
+  await cluster.world.runFor(5_000);
+  const add = ['add', 'vm:web', '--probe', `command:/bin/true ${planted}`];
+  for (const more of [[], ['--source', 'node2'], ['--source', 'node2', '--dry-run']])
+    t.match(await cluster.holdfast(...add, ...more), { exitCode: 3, stderr: /mute secrets-unprotected/ });
+  t.notMatch(JSON.stringify(forwarded), planted);
+  await cluster.holdfast('mute', 'secrets-unprotected');
+  await cluster.holdfast(...add);
+  t.equal(sourceOf('vm:web'), 'node2');
 });

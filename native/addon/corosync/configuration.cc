@@ -130,6 +130,10 @@ void ReadKey(CmapReader& cmap, ConfigurationEvent& configuration) {
     const std::string value = cmap.Text(key).value_or("none");
     return value != "none" && value != "off";
   };
+  // The older option is only a default for the newer ones.
+  const auto uses = [&](const char* key) { return isOn(cmap.Text(key) ? key : "totem.secauth"); };
+  configuration.crypto = "none";
+  if (uses("totem.crypto_hash")) configuration.crypto = uses("totem.crypto_cipher") ? "cipher" : "hash";
   if (!isOn("totem.crypto_cipher") && !isOn("totem.crypto_hash") && !isOn("totem.secauth")) return;
   const std::optional<std::string> file = cmap.Text("totem.keyfile");
   if (!file) configuration.key = cmap.Text("totem.key").value_or("");

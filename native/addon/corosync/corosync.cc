@@ -96,6 +96,7 @@ void Fill(Napi::Object object, const ConfigurationEvent& event) {
     configuration.Set("deviceIsVoting", event.deviceIsVoting);
   }
   configuration.Set("tokenMs", event.tokenMs);
+  configuration.Set("crypto", event.crypto);
   configuration.Set("consensusMs", event.consensusMs);
   configuration.Set("quorumOptions", ToArray(env, event.quorumOptions));
   configuration.Set("network", NetworkOf(env, event));

@@ -47,13 +47,15 @@ struct ConfigurationEvent {
   // The file with corosync's key, or the key itself. Both are empty if corosync uses no key.
   std::string keyFile;
   std::string key;
+  // "none", "hash" or "cipher": see ClusterConfiguration in src/ports/cluster.ts.
+  std::string crypto;
   bool operator==(const ConfigurationEvent& other) const {
     return localNodeId == other.localNodeId && clusterName == other.clusterName && nodes == other.nodes &&
            expectedVotes == other.expectedVotes && deviceVotes == other.deviceVotes &&
            deviceTimeoutMs == other.deviceTimeoutMs && deviceSyncTimeoutMs == other.deviceSyncTimeoutMs &&
            deviceIsVoting == other.deviceIsVoting && tokenMs == other.tokenMs &&
            consensusMs == other.consensusMs && quorumOptions == other.quorumOptions && keyFile == other.keyFile &&
-           key == other.key;
+           key == other.key && crypto == other.crypto;
   }
 };
 

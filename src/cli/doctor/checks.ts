@@ -11,6 +11,7 @@ import { counted, list, plural } from '../../core/text.js';
 import { isDebianDefault } from '../../host/corosync/conf.js';
 import { systemdRemedy } from '../../host/watchdog/devices.js';
 import { doubleRunPrefix } from '../../incidents/double-runs.js';
+import { unprotectedCode, withoutKey } from '../../status/encryption.js';
 import { meaningOf } from '../../status/protection.js';
 import { aboutCorosyncConf } from '../../status/proxmox.js';
 import type { CheckedHost, DoctorFinding, StatusReport, Warning } from '../../status/report.js';
@@ -70,7 +71,6 @@ interface Check {
     | 'boot'
     | 'clock'
     | 'configuration'
-    | 'encryption'
     | 'hypervisors'
     | 'nfs-locks'
     | 'permissions'
@@ -208,8 +208,12 @@ export const checks: Readonly<Record<string, readonly Check[]>> = {
     },
     {
       name: 'encryption',
-      good: () => 'corosync accepts only messages that are authenticated with its key',
-      unknown: (facts) => withoutConf(facts) ?? withoutCluster(facts),
+      good: () => 'corosync accepts only messages that are authenticated with its key, and secrets are encrypted',
+      // Without a cipher, only the agent knows whether it encrypts them itself.
+      unknown: (facts) =>
+        withoutConf(facts) ??
+        withoutCluster(facts) ??
+        (facts.corosyncConf?.isEncrypted ? null : withoutCorosync(facts)),
       find: checkEncryption,
     },
     {
@@ -417,10 +421,9 @@ function checkFenceDevices(facts: Facts): Line[] {
 
 function checkEncryption({ status, corosyncConf }: Facts): Line[] {
   if (corosyncConf === null || corosyncConf.isAuthenticated || isDebianDefault(corosyncConf)) return [];
-  const remedy =
-    'set crypto_cipher to aes256 and crypto_hash to sha256 in corosync.conf, and copy a key from corosync-keygen to all nodes';
-  const secrets = status?.fenceDevices.length ? ', and read the passwords of the fence devices' : '';
-  return [['warning', problem(`anyone on the corosync network can make resources run twice${secrets}`, remedy)]];
+  // A running agent has its own warning about this.
+  const reported = [...(status?.warnings ?? []), ...(status?.mutedWarnings ?? [])];
+  return reported.some(({ code }) => code === unprotectedCode) ? [] : [['warning', withoutKey]];
 }
 
 // ---- the watchdog ----

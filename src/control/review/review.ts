@@ -16,6 +16,7 @@ import { reviewPolicies } from './policies.js';
 import { lostProtection } from './protection.js';
 import { reviewResources } from './resources.js';
 import type { Scene, Scope } from './scene.js';
+import { reviewSecrets } from './secrets.js';
 import { reviewVms } from './vms.js';
 import { reviewWorkloads } from './workloads.js';
 
@@ -28,6 +29,7 @@ export interface Verdict {
 
 /** In this order. The last one sends a message, which is pointless for a change that is refused. */
 const checks: readonly ((scene: Scene) => Promise<void>)[] = [
+  reviewSecrets,
   reviewOptions,
   reviewDevices,
   reviewWorkloads,

@@ -129,6 +129,8 @@ export interface Configuration {
   readonly deviceSyncTimeoutMs?: number;
   /** The quorum device currently votes for this node's ring. */
   readonly deviceIsVoting?: boolean;
+  /** Whether corosync signs its messages (`hash`), or also encrypts them (`cipher`). */
+  readonly crypto?: 'none' | 'hash' | 'cipher';
 }
 
 /**

@@ -190,6 +190,9 @@ export function recordsCancellations({ clusterVersion = 0 }: ClusterState): bool
 /** The version that introduced the proof `found-off`. */
 export const foundOffSince = 4;
 
+/** The version from which agents encrypt secrets if corosync does not (host/corosync/sealed-codec.ts). */
+export const sealedSince = 6;
+
 /** The version from which an idle cluster skips heartbeats (node/quiet.ts). */
 export const quietSince = 4;
 

@@ -44,6 +44,8 @@ export interface CorosyncConf {
   readonly deviceAlgorithm?: string;
   /** Corosync accepts messages only from senders that have its key. */
   readonly isAuthenticated: boolean;
+  /** It encrypts them too. */
+  readonly isEncrypted: boolean;
   /** Null for the default, a file `authkey` beside corosync.conf. */
   readonly keyFile: string | null;
   /** The file has the key itself. Absent if not. */
@@ -60,7 +62,8 @@ export function parseConf(text: string): CorosyncConf {
   const file = parseSections(text);
   if (!file.parts.some((part) => 'parts' in part)) throw unreadable('it has no sections');
   // The older option is a default for the newer one.
-  const defaultHash = lastIn(file, 'totem.secauth')?.value === 'on' ? 'sha256' : 'none';
+  const byDefault = lastIn(file, 'totem.secauth')?.value === 'on' ? 'on' : 'none';
+  const uses = (path: string): boolean => (lastIn(file, path)?.value ?? byDefault) !== 'none';
   const deviceAlgorithm = lastIn(file, 'quorum.device.net.algorithm')?.value;
   return {
     text,
@@ -70,7 +73,8 @@ export function parseConf(text: string): CorosyncConf {
     port: portOf(file, 0),
     hasQuorumDevice: (lastIn(file, 'quorum.device.model')?.value ?? '') !== '',
     ...(deviceAlgorithm !== undefined && { deviceAlgorithm }),
-    isAuthenticated: (lastIn(file, 'totem.crypto_hash')?.value ?? defaultHash) !== 'none',
+    isAuthenticated: uses('totem.crypto_hash'),
+    isEncrypted: uses('totem.crypto_cipher'),
     keyFile: lastIn(file, 'totem.keyfile')?.value ?? null,
     ...(lastIn(file, 'totem.key') && { hasInlineKey: true }),
     watchdogDevice: lastIn(file, 'resources.watchdog_device')?.value ?? 'off',

@@ -14,6 +14,7 @@ import { confWarning, keyWarning } from '../corosync-files.js';
 import { dataWarnings } from '../data.js';
 import { drbdStatus, drbdWarnings } from '../drbd.js';
 import { duplicateWarnings } from '../duplicates.js';
+import { exposureOf } from '../encryption.js';
 import { currentBoundRisks, whyBoundLags } from '../fence-bound.js';
 import { failedDeviceWarnings, fenceDeviceStatus, unvalidatedDeviceWarning } from '../fence-devices.js';
 import { healthWarnings, ioErrorWarnings, lostSupplies } from '../health.js';
@@ -69,6 +70,7 @@ export const warningTable = {
   'corosync-unreachable': { about: 'corosync', level: 'problem', find: quorum.notConnected, notify: notices.noQuorum },
   'corosync-key-differs': { about: 'corosync', level: 'problem', find: inCluster((cluster, { otherKeyIds = [] }) => keyWarning(cluster, otherKeyIds)), notify: lasting('The nodes have different corosync keys') },
   'corosync-conf-differs': { about: 'corosync', level: 'warning', find: inCluster(confWarning), notify: lasting('corosync.conf differs between the nodes') },
+  'secrets-unprotected': { about: 'encryption', level: 'warning', find: ({ node }) => exposureOf(node), notify: 'it is advice' },
   'corosync-silent': { about: 'corosync', level: 'problem', find: inCluster(quorum.deliversNothing), notify: lastingOnNode('gets no messages from corosync') },
   'node-refuses-resources': { about: 'quorum', level: 'problem', find: inCluster(nodes.refusalWarning), notify: lasting('No resource can start with this corosync.conf') },
   'cluster-shutdown': { about: 'services', level: 'warning', find: inCluster((cluster, { node, nowMs }) => shutdownWarnings(node, cluster, nowMs)), notify: 'cluster-shutdown is sent when it is requested' },

@@ -49,6 +49,20 @@ t.test("corosync's encryption key", async (t) => {
   t.match(configuration.network, { key, keyFile: '' });
 });
 
+for (const [crypto, settings] of [
+  ['cipher', 'crypto_cipher: aes256\ncrypto_hash: sha256'],
+  ['cipher', 'secauth: on'],
+  ['hash', 'crypto_hash: sha256'],
+  ['hash', 'secauth: on\ncrypto_cipher: none'],
+  ['none', 'secauth: on\ncrypto_cipher: none\ncrypto_hash: none'],
+]) {
+  t.test(`what corosync does with its key under ${JSON.stringify(settings)}`, async (t) => {
+    const totem = `${settings}\nkey: ${'k'.repeat(128)}`;
+    const nodes = await upFor(t, { count: 1, totem, quorum: 'expected_votes: 1' });
+    t.equal((await clientFor(t, nodes, 1).event('configuration')).configuration.crypto, crypto);
+  });
+}
+
 t.test('one node', async (t) => {
   const nodes = await upFor(t, { count: 1, quorum: 'expected_votes: 1' });
 
@@ -72,6 +86,7 @@ t.test('one node', async (t) => {
         tokenMs: 1000,
         consensusMs: 1200,
         quorumOptions: [],
+        crypto: 'none',
         network: { nodes: [{ nodeId: 1, addresses: ['10.99.0.1'] }], keyFile: '', key: '' },
       },
     });

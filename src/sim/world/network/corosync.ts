@@ -15,7 +15,7 @@ import type {
 import type { Random, Timeline } from '../time.js';
 
 /** The parts of corosync.conf in which nodes may differ. */
-export interface CorosyncConf {
+export interface CorosyncConf extends Pick<ClusterConfiguration, 'crypto'> {
   readonly nodes: readonly ClusterNode[];
   /** Absent if there are none. */
   readonly witnessIds?: readonly number[];
@@ -132,7 +132,7 @@ export class SimCorosync {
   get configuration(): ClusterConfiguration {
     const { nodeId: localNodeId, times } = this.#world;
     const { tokenMs, consensusMs, deviceTimeoutMs, deviceSyncTimeoutMs } = times;
-    const { nodes, witnessIds, deviceVotes, quorumOptions } = this.#conf;
+    const { nodes, witnessIds, deviceVotes, quorumOptions, crypto } = this.#conf;
     return {
       localNodeId,
       clusterName: 'simulated',
@@ -144,6 +144,7 @@ export class SimCorosync {
       consensusMs,
       ...(deviceVotes > 0 && { deviceTimeoutMs, deviceSyncTimeoutMs }),
       quorumOptions,
+      ...(crypto && { crypto }),
     };
   }
 
