@@ -172,13 +172,14 @@ t.test('unset options are reset to their defaults, and unset parameters are remo
   t.equal(driver.validated.length, before);
 });
 
-t.test('a parameter with the name of an option is unset first', async (t) => {
+t.test('a parameter with the name of an option needs a prefix, for as long as it exists', async (t) => {
   const { control, change } = await controlled();
   await change(add('ocf:web', { state: 'stopped', comment: 'kept', parameters: { comment: 'gone' } }));
-  await change(set('ocf:web', {}, ['comment']));
+  await t.rejects(change(set('ocf:web', {}, ['comment'])), { code: 'HF_ARGUMENT' });
+  await change(set('ocf:web', {}, ['param.comment']));
   t.match(control.resources(), [{ comment: 'kept', parameters: {} }]);
   await change(set('ocf:web', { memoryMiB: 7, maxRestart: 7, parameters: { memory: 'gone' } }));
-  await change(set('ocf:web', {}, ['memory', 'max-restart']));
+  await change(set('ocf:web', {}, ['param.memory', 'max-restart']));
   t.match(control.resources(), [{ memoryMiB: 7, maxRestart: 1, parameters: {} }]);
   await change(set('ocf:web', {}, ['memory']));
   t.match(control.resources(), [{ memoryMiB: 0 }]);
