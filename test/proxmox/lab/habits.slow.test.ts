@@ -23,6 +23,9 @@ t.test('a VM on node3', needsRoot, async (t) => {
     await pve.write('ha/holdfast', 'Holdfast manages the guests while this file exists: see holdfast-proxmox(7).\n');
     await lab.untilWarning(/policies that Proxmox VE does not have/);
     await lab.holdfast(1, 'proxmox', 'take-over');
+    t.equal((await lab.status(1))?.options.freezeLimitS, 600, 'a limit that the operator has set stays');
+    t.notMatch((await lab.holdfast(1, 'proxmox', 'check')).out, /WARNING|maintenance restarts/);
+    await lab.holdfast(1, 'options', 'freeze-limit=0');
     t.notMatch((await lab.holdfast(1, 'proxmox', 'check')).out, /WARNING|600 s|maintenance restarts/);
   });
 
