@@ -214,7 +214,7 @@ t.test('nothing is sealed while an older agent may take part, so new secrets wai
   t.match(packets.join('\n'), '"ip":"192.0.2.7"');
   const ended = await cluster.holdfast('add', 'ocf:db', '--agent', 'Dummy', `fake=${planted}`);
   t.match(ended, refused);
-  t.match(ended.stderr, 'holdfast upgrade finish');
+  t.equal(ended.stderr.match(/holdfast upgrade finish/g)?.length, 1);
 
   // The socket ends with node1's first agent.
   const { world } = cluster;

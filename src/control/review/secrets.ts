@@ -41,9 +41,9 @@ function unacceptedExposure(node: LocalNode, mutes: string): Problem | null {
   return isAccepted ? null : exposureOf(node);
 }
 
-function refusal(what: string, { text, remedy }: Problem): HoldfastError {
+function refusal(what: string, { text }: Problem): HoldfastError {
   const alternative = `or accept the risk with 'holdfast mute ${unprotectedCode}'`;
-  return new HoldfastError('HF_CONFLICT', `${what} may be a secret, and ${text}: ${remedy}; ${alternative}`);
+  return new HoldfastError('HF_CONFLICT', `${what} may be a secret, and ${text}; ${alternative}`);
 }
 
 function newSecretIn(part: BatchPart, state: ClusterState): string | undefined {
