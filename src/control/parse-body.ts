@@ -3,6 +3,7 @@
 import type { z } from 'zod';
 import { HoldfastError } from '../core/errors.js';
 import { nearestName } from '../core/names.js';
+import { isPlainProbe } from '../core/secrets.js';
 import { parameterRule } from './fields.js';
 
 /** The schema must be an object, so that an error can suggest the nearest known field. */
@@ -39,7 +40,9 @@ function sentenceOf(issue: z.core.$ZodIssue, known: readonly string[], body: unk
   const given = issue.path.reduce<unknown>((value, key) => Reflect.get(Object(value), key), body);
   if (given === undefined) return `${where} is missing: it ${issue.message}`;
   // Lists and objects are too long to repeat, and errors end up in the logs of scripts.
-  const isShown = typeof given !== 'object' && !secretFields.includes(first ?? '');
+  const isHarmless =
+    first === 'probe' && typeof given === 'string' ? isPlainProbe(given) : !secretFields.includes(first ?? '');
+  const isShown = typeof given !== 'object' && isHarmless;
   return `${where} ${issue.message}${!isShown ? '' : `, not ${JSON.stringify(given).slice(0, 80)}`}`;
 }
 

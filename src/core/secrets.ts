@@ -72,6 +72,11 @@ export function isDeviceSecret(name: string, value: string): boolean {
   return isSecret(name, value, containsSecret(value) ? unmarked : { secret: [], public: publicDeviceParameters });
 }
 
+/** True if an error may repeat this malformed probe: it has no login, query or arguments. */
+export function isPlainProbe(text: string): boolean {
+  return /^(tcp:|https?:\/\/)[\w.:/[\]-]*$/.test(text);
+}
+
 /** True if the name alone makes any value a secret. */
 export function isSecretName(name: string): boolean {
   return secretName.test(name);

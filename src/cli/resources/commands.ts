@@ -3,6 +3,7 @@
 import { type Command, Option } from 'commander';
 import { stackNamed } from '../../control/changes/stacks.js';
 import { HoldfastError } from '../../core/errors.js';
+import { isPlainProbe } from '../../core/secrets.js';
 import { defaultsOf } from '../../core/state/defaults.js';
 import {
   allowedValues,
@@ -58,8 +59,7 @@ function flagOf(name: string, row: ResourceSetting): Option {
     // A list may be given in parts.
     if (Array.isArray(value) && Array.isArray(earlier)) return [...earlier, ...value];
     if (value !== null) return value;
-    // A probe may contain a password.
-    const given = row.flag === 'probe' ? '' : `, not "${text}"`;
+    const given = row.flag === 'probe' && !isPlainProbe(text) ? '' : `, not "${text}"`;
     throw new HoldfastError('HF_ARGUMENT', `--${row.flag} must be ${allowedValues(row)}${given}`);
   });
 }
