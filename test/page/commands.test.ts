@@ -19,7 +19,11 @@ const name = 'ocf:web';
 const resources = [name, 'vm:db'];
 const type = 'node-affinity';
 const mutations: readonly Mutation[] = [
-  { path: '/v1/resources', name: '', body: { sid: name, agent: 'ocf:a:B', parameters: { ip: 'a b' }, node: 'node1' } },
+  {
+    path: '/v1/resources',
+    name: '',
+    body: { sid: name, agent: 'ocf:a:B', parameters: { ip: '::1 ::2' }, node: 'node1' },
+  },
   { path: '/v1/resources', name: '', body: { sid: 'vm:db', source: 'node2', state: 'stopped', fix: true, group: 'g' } },
   { path: '/v1/resources/{sid}', name, body: { comment, failback: false, requires: ['vm:db'], unset: ['group'] } },
   { path: '/v1/resources/{sid}', name, body: { state: 'started', unset: [] } },

@@ -2,7 +2,7 @@
 
 import type { ResourceOptions, RuleOptions } from '../../control/changes/bodies.js';
 import type { Mutation } from '../../control/changes/table.js';
-import { isSecret } from '../../core/secrets.js';
+import { containsSecret, isSecret } from '../../core/secrets.js';
 import { publicProbe, showOption, showValue } from '../../core/state/settings.js';
 import { shellQuoted } from '../../core/text.js';
 import { nodesText } from '../../status/policies.js';
@@ -97,8 +97,9 @@ function flags(given: Readonly<Record<string, Value | undefined>>): string[] {
 function resourceWords(options: ResourceOptions): string[] {
   const { agent, state, parameters = {}, probe = '' } = options;
   const settings = Object.fromEntries(settingRows.map(([name, { flag }]) => [flag, options[name]]));
+  const hidesProbe = containsSecret(probe) || publicProbe(probe) !== probe;
   return [
-    ...flags({ agent, state, ...settings, ...(publicProbe(probe) !== probe && { probe: 'PROBE' }) }),
+    ...flags({ agent, state, ...settings, ...(hidesProbe && { probe: 'PROBE' }) }),
     ...Object.entries(parameters).flatMap(([name, value]) =>
       isSecret(name, value) ? ['--from', `${name}=FILE`] : ['--param', `${name}=${value}`],
     ),
