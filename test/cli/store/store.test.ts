@@ -41,8 +41,12 @@ t.test('the stores of all releases are exported', async (t) => {
   const exported = (release: string) => runHoldfast(['export', '--store', released(`${release}/store`)]);
   for (const release of ['380e5c8', '69f8d10b'])
     t.match(await exported(release), { exitCode: 0, stdout: /comment = "last"/ });
-  for (const release of ['ed1af5eb', '75c6278a', '51e8bbae'])
-    t.equal((await exported(release)).stdout, readFileSync(released(`${release}/export.toml`), 'utf8'));
+  for (const release of ['ed1af5eb', '75c6278a', '51e8bbae']) {
+    // Those releases printed UEFI variables in place.
+    const written = readFileSync(released(`${release}/export.toml`), 'utf8');
+    const hidden = written.replace('"G2kA+I2UqI0="', `"\${secret:vm:web/uefi-variables}"`);
+    t.equal((await exported(release)).stdout, hidden);
+  }
 });
 
 t.test('the archives and the history of 75c6278a are listed and exported', async (t) => {
