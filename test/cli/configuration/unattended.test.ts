@@ -146,7 +146,7 @@ t.test('a secret is refused wherever users could read it', async (t) => {
     resource('a', `probe = "http://192.0.2.1/${x}"`),
     `[groups.g]\nnodes = "node1"\ncomment = "${x}"`,
     `[options]\nmigrate-uri = "qemu+ssh://${x}@{node}/system"`,
-    vm(domainXml().replace('<vcpu>', `<description>${x}</description><vcpu>`)),
+    vm(domainXml().replace('<vcpu>', `<title>${x}</title><vcpu>`)),
   ]) {
     const { exitCode, stdout, stderr } = await apply(text, '--secrets', secrets);
     t.equal(exitCode, 2, text);

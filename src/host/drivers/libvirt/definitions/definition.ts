@@ -41,7 +41,7 @@ function namespaceOf(kind: StateKind): string {
 export const mostVariables = 40_960;
 
 /** A span of text and its replacement. */
-interface Edit {
+export interface Edit {
   readonly from: number;
   readonly to: number;
   readonly by: string;

@@ -1,19 +1,19 @@
 /** The definition of a VM in an exported configuration: indented XML without secrets, and the UEFI variables apart. */
 
 import { HoldfastError } from '../../../../core/errors.js';
-import { containsSecret } from '../../../../core/secrets.js';
 import type { DefinitionFormat } from '../../../../ports/resource-driver.js';
 import { XmlError } from '../../../os/xml.js';
 import { readDomain } from '../domain.js';
 import { fitting, indented, joinDefinition, splitDefinition, withXml } from './definition.js';
 import { describeChange, isCompletion, outlineOf, replacedDisk } from './differences.js';
 import { digestOf } from './ledger.js';
+import { withoutCredentials, withoutSecrets } from './secrets.js';
 
 export const definitionFormat: DefinitionFormat = {
   identityOf: (definition) => `UUID ${readDomain(definition).uuid}`,
 
   revisionAfter(before, after) {
-    const [was = '', is = ''] = [before, after].map((each) => withoutSecrets(splitDefinition(each).xml, () => ''));
+    const [was = '', is = ''] = [before, after].map((each) => withoutCredentials(splitDefinition(each).xml));
     return was === is || isCompletion(was, is) ? null : digestOf(is).slice(0, 12);
   },
 
@@ -72,23 +72,4 @@ function refuseOtherData(what: string | null): void {
     'HF_CONFLICT',
     `the definition in the file has another ${what} than the VM has now: ${remedy}`,
   );
-}
-
-/** Cookies, OEM strings and fw_cfg entries carry credentials. So may anything that is passed through to QEMU. */
-const secretElement = /^<(cookie\b|entry>|entry name=.opt\/)/;
-const values = /(<([\w:.-]+)[^<>]*>)([^<]*)/g;
-const attributes = /([\w:.-]+)=(["'])(.*?)\2/gs;
-
-function withoutSecrets(xml: string, hide: (name: string, secret: string) => string): string {
-  return xml.replace(values, (_whole, tag: string, element: string, text: string) => {
-    const shownTag = tag.replace(attributes, (pair, name: string, quote: string, value: string) => {
-      const isPassedThrough =
-        element === 'qemu:env' ? name === 'value' : element === 'qemu:arg' && /secret|passw/i.test(value);
-      const isHidden = name === 'passwd' || name === 'query' || isPassedThrough || containsSecret(value);
-      return isHidden && value !== '' ? `${name}=${quote}${hide(name, value)}${quote}` : pair;
-    });
-    const isHidden =
-      text.trim() !== '' && (secretElement.test(tag) || containsSecret(`${element}=`) || containsSecret(text));
-    return shownTag + (isHidden ? hide(element, text) : text);
-  });
 }
