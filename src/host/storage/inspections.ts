@@ -42,12 +42,9 @@ export class Inspections {
   }
 }
 
-/**
- * False for a name that the definition escapes with entities, or that would split a program's output into several
- * lines.
- */
+/** False for a name that is no absolute path, or that would split a program's output into several lines. */
 export function isPlainPath(path: string): boolean {
-  return path.startsWith('/') && !/[&\n]/.test(path);
+  return path.startsWith('/') && !path.includes('\n');
 }
 
 /** Returns the last message of a program, to be shown and never parsed. */
