@@ -6,7 +6,7 @@ import { add } from '../fixtures/core/add-resource.js';
 import { ServedCluster } from '../fixtures/sim/served-cluster.js';
 
 const sid = 'vm:1';
-const remedy = /only node2 has the newest definition of vm:1.*'holdfast accept-older vm:1'/s;
+const remedy = /only node2 has the newest definition of vm:1.*'holdfast data accept-older vm:1'/s;
 
 /** The VM runs on node2, and commands are given on node1. */
 async function start(t: Test, variant: Parameters<typeof ServedCluster.start>[3] = {}) {
@@ -63,14 +63,14 @@ t.test('it does not fail over, and starts again when its node is back', async (t
 
 t.test('an operator can accept the older definition, but not for later edits', async (t) => {
   const { world, holdfast, edit, whereAfter } = await start(t);
-  t.match(await holdfast('accept-older', sid, '--yes'), { stderr: /nothing to accept.*HF_CONFLICT/s });
+  t.match(await holdfast('data', 'accept-older', sid, '--yes'), { stderr: /nothing to accept.*HF_CONFLICT/s });
   await edit(true);
-  t.match(await holdfast('accept-older', sid), { exitCode: 2, stderr: /loses all writes since.*add --yes/s });
-  t.match(await holdfast('accept-older', sid, '--yes'), { exitCode: 0 });
+  t.match(await holdfast('data', 'accept-older', sid), { exitCode: 2, stderr: /loses all writes since.*add --yes/s });
+  t.match(await holdfast('data', 'accept-older', sid, '--yes'), { exitCode: 0 });
   await edit(true);
   world.node(2).powerOff();
   t.equal(await whereAfter(120), '');
-  await holdfast('accept-older', sid, '--yes');
+  await holdfast('data', 'accept-older', sid, '--yes');
   t.match(await whereAfter(20), /node[13]/);
   t.equal(world.state.services[sid]?.unstored, undefined);
 });

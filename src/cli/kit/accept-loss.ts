@@ -8,10 +8,10 @@ import { canAsk, requireYes } from './question.js';
 
 export interface Acceptance {
   readonly sid: string;
-  /** The node whose data is accepted. */
-  readonly node: string;
+  /** The node whose data is accepted, if the route takes one. */
+  readonly node?: string;
   /** The last part of the route. */
-  readonly verb: 'accept-replica' | 'accept-data';
+  readonly verb: 'accept-replica' | 'accept-data' | 'accept-older';
   readonly question: string;
   readonly done: (name: string) => string;
 }

@@ -15,7 +15,6 @@ import {
 } from '../../core/state/settings.js';
 import { type Change, type CommonOptions, resourcePath } from '../kit/agent-client.js';
 import {
-  changeOptions,
   changing,
   collect,
   common,
@@ -227,7 +226,6 @@ function addStateCommands(program: Command, finish: Finish): void {
     });
   }
   addRetryCommand(program, finish);
-  addAcceptOlderCommand(program, finish);
   addStopCommand(program, finish);
   addRestartCommand(program, finish);
 }
@@ -245,16 +243,6 @@ function addRestartCommand(program: Command, finish: Finish): void {
       finish(await runSeveral(command, { names: [sids].flat(), verb: 'Restart', changeOf, isMove: true }));
     },
   );
-}
-
-function addAcceptOlderCommand(program: Command, finish: Finish): void {
-  if (isHaManager(program)) return;
-  changing(program, 'accept-older <sid>', 'let other nodes start a VM from an older definition')
-    .option('--yes', 'I accept that data may be lost')
-    .action(async (sid: string, { yes }, command: Command) => {
-      const { acceptOlder } = await import('./accept-older.js');
-      finish(await acceptOlder(sid, yes === true, changeOptions(command)));
-    });
 }
 
 function addRetryCommand(program: Command, finish: Finish): void {

@@ -66,7 +66,7 @@ export function wordsForUnstored(
   const node = nodes[nodeId]?.name ?? `node ${nodeId}`;
   return {
     reason: `only ${node} has the newest ${part} of ${sid}, which the cluster cannot store (${why})`,
-    remedy: `${remedy}, or run 'holdfast accept-older ${sid}'`,
+    remedy: `${remedy}, or run 'holdfast data accept-older ${sid}'`,
   };
 }
 

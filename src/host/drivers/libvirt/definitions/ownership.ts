@@ -645,7 +645,7 @@ export class Ownership implements DefinitionKeeper {
 /** The log says that only this node has the VM's newest definition, but libvirt here has none, or another one. */
 function withoutItsEdit({ resource: { sid } }: Vm, purpose: Purpose): Partial<Tracked> {
   if (purpose !== 'start') return {};
-  const remedy = `restore it with 'virsh define', or run 'holdfast accept-older ${sid}'`;
+  const remedy = `restore it with 'virsh define', or run 'holdfast data accept-older ${sid}'`;
   throw new HoldfastError('HF_CONFLICT', `its newest definition was only on this node, and is gone: ${remedy}`);
 }
 
