@@ -20,6 +20,10 @@ const places = {
   'an argument of QEMU':
     "<qemu:commandline><qemu:arg value='-smbios'/><qemu:arg value='type=11,value=hunter2'/></qemu:commandline>",
   'the environment of QEMU': "<qemu:commandline><qemu:env name='A' value='hunter2'/></qemu:commandline>",
+  'a property of a device': "<qemu:override><qemu:property name='user' type='string' value='hunter2'/></qemu:override>",
+  'the arguments of a boot loader': '<bootloader_args>hunter2</bootloader_args>',
+  'a seed in the serial number':
+    "<sysinfo><system><entry name='serial'>ds=nocloud;s=https://192.0.2.1/hunter2/</entry></system></sysinfo>",
   'an OEM string': '<sysinfo><oemStrings><entry>hunter2</entry></oemStrings></sysinfo>',
   'a fw_cfg entry': "<sysinfo><entry name='opt/com.example/a'>hunter2</entry></sysinfo>",
   'a console password': '<devices><graphics passwd = "hunter2"/></devices>',

@@ -1,6 +1,6 @@
 /** The parts of a VM's XML that are secrets: the places that libvirt has for credentials, and those that take any text. */
 
-import { containsSecret } from '../../../../core/secrets.js';
+import { containsSecret, isSecret } from '../../../../core/secrets.js';
 import { parseXml, type XmlElement } from '../../../os/xml.js';
 import { type Edit, edited } from './definition.js';
 
@@ -8,7 +8,7 @@ import { type Edit, edited } from './definition.js';
 type Hide = (name: string, secret: string) => string;
 
 /** Notes, command lines and what other programs keep in a definition. */
-const freeText = new Set(['description', 'cmdline', 'initarg', 'initenv', 'metadata', 'argument']);
+const freeText = new Set(['description', 'cmdline', 'bootloader_args', 'initarg', 'initenv', 'metadata', 'argument']);
 const attributes = /([\w:.-]+)(\s*=\s*)(["'])(.*?)\3/gs;
 
 export function withoutSecrets(xml: string, hide: Hide): string {
@@ -32,8 +32,9 @@ export function withoutCredentials(xml: string): string {
 function hasSecretContent({ name, attributes, children, text }: XmlElement): boolean {
   // virt-install names the guest's operating system there.
   if (name === 'metadata') return text.trim() !== '' || children.some((each) => each.name !== 'libosinfo:libosinfo');
-  // An OEM string has no name. The other entries with a fixed name describe the hardware.
-  const isPassedToGuest = name === 'entry' && (attributes.get('name') ?? 'opt/').startsWith('opt/');
+  // An OEM string has no name. The other entries describe the hardware, but cloud-init takes its seed's URL from the serial.
+  const isPassedToGuest =
+    name === 'entry' && ((attributes.get('name') ?? 'opt/').startsWith('opt/') || /=|:\/\//.test(text));
   if (freeText.has(name) || name === 'cookie' || isPassedToGuest) return true;
   return children.length === 0 && (containsSecret(`${name}=`) || containsSecret(text));
 }
@@ -49,6 +50,7 @@ function shownTag(element: string, tag: string, hide: Hide): string {
 function secretNameOf(element: string, name: string, value: string): string | null {
   if (name === 'passwd' || name === 'query' || containsSecret(value)) return name;
   if (element === 'qemu:env' && name === 'value') return name;
+  if (element === 'qemu:property' && name === 'value') return isSecret(name, value) ? 'argument' : null;
   if (element !== 'qemu:arg') return null;
   if (/secret|passw/i.test(value)) return name;
   return /^--?[a-z_-]+$/.test(value) ? null : 'argument';
