@@ -13,10 +13,12 @@ import {
   problemOf,
   remedyForUnknown,
   remedyForUnshared,
+  unboundOf,
   wordsForDisk,
 } from '../../core/state/data-evidence.js';
 import { hashOf } from '../../core/state/digest.js';
 import {
+  awaitsMount,
   compareLocations,
   type DiskLocation,
   type DiskOwner,
@@ -46,7 +48,7 @@ function findingOn(doubt: DataDoubt, resource: ResourceDefinition, site: DataSit
   if (mayClearUp(doubt, resource)) return null;
   if (isBarred) return { ...problemOf(doubt, resource, site), prevents: true, isFinal: true };
   // A missing disk is reported by the driver.
-  if (doubt.found === null || doubt.kind === 'unread') return null;
+  if ((doubt.found === null && doubt.kind === 'different') || doubt.kind === 'unread') return null;
   return warning(
     site.isUpgrading
       ? ', so it will not start here once the upgrade is finished'
@@ -55,8 +57,8 @@ function findingOn(doubt: DataDoubt, resource: ResourceDefinition, site: DataSit
 }
 
 /** True if another resource may activate the right storage before the start, which then compares again. */
-function mayClearUp({ recorded, found }: DataDoubt, resource: DiskOwner): boolean {
-  if (!dependsOnOthers(resource)) return false;
+function mayClearUp({ kind, recorded, found }: DataDoubt, resource: DiskOwner): boolean {
+  if (!dependsOnOthers(resource) || kind === 'unbound') return false;
   if (recorded === undefined) return true;
   const isActive = found !== null && recorded.kind === 'device' && found.kind === 'device';
   return !(recorded.kind === 'root' || lacksIdentity(recorded) || isActive);
@@ -74,7 +76,7 @@ export function sharingRemarks(owner: DiskOwner, located: LocatedDisks): string[
     owner.unsharedDisks === 'refuse'
       ? 'so it cannot fail over'
       : 'so another node would start it from any file of that name';
-  const remarks = present(located).flatMap((location) => {
+  const remarks = dataIn(located, owner).flatMap((location) => {
     const [disk, where] = [wordsForDisk(location), `(it is on ${location.storage}), ${effect}`];
     if (isPrivate(location, owner)) return `${disk} is not shared ${where}: ${remedyForUnshared(owner.sid)}`;
     if (!lacksIdentity(location)) return [];
@@ -91,14 +93,15 @@ export function bindsToNode(location: DiskLocation, owner: DiskOwner): boolean {
 }
 
 /** Returns the record for a resource whose data is on this node. */
-export function firstRecord(located: LocatedDisks, site: DataSite): RecordedLocation[] {
-  return present(located)
+export function firstRecord(owner: DiskOwner, located: LocatedDisks, site: DataSite): RecordedLocation[] {
+  return dataIn(located, owner)
     .flatMap((location) => entryOf(location, site) ?? [])
     .slice(0, limits.diskLocations);
 }
 
 /** Returns null if the log cannot hold it yet. */
-function entryOf(location: DiskLocation, { nodeId, node, isUpgrading }: DataSite): RecordedLocation | null {
+function entryOf({ isEmpty: _isEmpty, ...location }: DiskLocation, site: DataSite): RecordedLocation | null {
+  const { nodeId, node, isUpgrading } = site;
   if (!isUpgrading) return { ...location, nodeId, node };
   const { backends: _, content, ...rest } = location;
   return content === undefined ? { ...rest, nodeId, node } : null;
@@ -127,24 +130,34 @@ export function nextRecord(
   const isTakenOver = (recorded: RecordedLocation, found: DiskLocation): boolean => {
     const sameness = compareLocations(recorded, found, site.nodeId, service);
     if (recorded.nodeId !== site.nodeId) return runsHere && sameness !== 'unread';
-    if (sameness === 'same') return true;
+    // The operator's choice also holds for a file system that is mounted only for the start.
+    if (sameness === 'same')
+      return runsHere || !(isPresumed(recorded) && found.kind === 'root' && dependsOnOthers(service));
     // It has started on the recorded storage, and keeps that open whatever happens to the path.
     const wasCompared = service.unsharedDisks === 'refuse' && !wasUnmanaged;
     const isCommitted = recorded.content !== undefined && recorded.content.inode === found.content?.inode;
     const isLeftover = hasLostItsMount(recorded, found) && service.unsharedDisks !== 'replicated';
-    return runsHere && (isCommitted || !(wasCompared || isLeftover));
+    // As after pvmove: the volume that it has open is on other disks now.
+    const isMoved = recorded.id !== '' && recorded.id === found.id && recorded.content === undefined;
+    return runsHere && (isCommitted || isMoved || !(wasCompared || isLeftover));
   };
   const entries = [...located].flatMap(([path, found]) => {
     const recorded = before.find((each) => each.path === path);
     if (found === null) return recorded === undefined || (runsHere && isPresumed(recorded)) ? [] : recorded;
+    if (!runsHere && awaitsMount(found, service)) return recorded ?? [];
     const isOwn = recorded === undefined ? runsHere || mayVouch(service, site) : isTakenOver(recorded, found);
     return (isOwn ? entryOf(found, site) : null) ?? recorded ?? [];
   });
   // The backing files of a missing disk cannot be listed.
   const isComplete = runsHere || (mayVouch(service, site) && present(located).length === located.size);
-  const unlisted = isComplete ? [] : before.filter(({ path }) => !located.has(path));
+  const lacking = new Set(runsHere ? [] : unboundOf(service, located, site));
+  const unlisted = before.filter((entry) => !located.has(entry.path) && (!isComplete || lacking.has(entry)));
   const record = [...entries, ...unlisted].slice(0, limits.diskLocations);
   return hashOf(record) === hashOf(before) ? null : record;
+}
+
+function dataIn(located: LocatedDisks, owner: DiskOwner): DiskLocation[] {
+  return present(located).filter((location) => !awaitsMount(location, owner));
 }
 
 function present(located: LocatedDisks): DiskLocation[] {

@@ -4,7 +4,7 @@ import { bindsToNode, firstRecord, sharingRemarks } from '../../agent/data/recor
 import { HoldfastError } from '../../core/errors.js';
 import { type Command, limits } from '../../core/state/cluster-state.js';
 import { siteOf } from '../../core/state/data-evidence.js';
-import { dependsOnOthers, presumedOn } from '../../core/state/disk-locations.js';
+import { awaitsMount, dependsOnOthers, presumedOn } from '../../core/state/disk-locations.js';
 import { tracksOwnership } from '../../core/state/needed-version.js';
 import { list } from '../../core/text.js';
 import { serviceNamed } from '../known-names.js';
@@ -22,7 +22,7 @@ export async function withDiskLocations(
   if (located === null) return { added: command, unshared: [] };
   const unshared = sharingRemarks(command, located);
   if (!tracksOwnership(state) || selfId === null) return { added: command, unshared };
-  const own = firstRecord(located, siteOf(state, selfId));
+  const own = firstRecord(command, located, siteOf(state, selfId));
   const other = command.nodeId === selfId ? undefined : state.nodes[command.nodeId ?? 0];
   if (other === undefined) {
     // The manager may place it before the other nodes have reported that they cannot run it.
@@ -31,7 +31,8 @@ export async function withDiskLocations(
   }
   // That node may be down, so the record cannot wait for it: any other one would start the resource from its own copy.
   const diskLocations = [...located].flatMap(([path, found]) => {
-    const isShared = found === null ? dependsOnOthers(command) : found.kind === 'network';
+    const isShared =
+      found === null || awaitsMount(found, command) ? dependsOnOthers(command) : found.kind === 'network';
     return isShared ? own.filter((each) => each.path === path) : presumedOn(other.nodeId, other.name, path);
   });
   return { added: { ...command, diskLocations: diskLocations.slice(0, limits.diskLocations) }, unshared };

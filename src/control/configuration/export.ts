@@ -3,6 +3,7 @@
  * does not change when resources move.
  */
 
+import { bindsToNode } from '../../agent/data/record.js';
 import { compareText, typeOf } from '../../core/names.js';
 import { isDeviceSecret, isSecret } from '../../core/secrets.js';
 import { optionsInEffect } from '../../core/state/apply/policies.js';
@@ -15,7 +16,6 @@ import type {
   ServiceRecord,
 } from '../../core/state/cluster-state.js';
 import { configuredState } from '../../core/state/cluster-state.js';
-import { isPrivate } from '../../core/state/disk-locations.js';
 import type { FenceDevice } from '../../core/state/fence-devices.js';
 import { storesRevisions } from '../../core/state/needed-version.js';
 import { asConfigured } from '../../core/state/pending-change.js';
@@ -210,7 +210,7 @@ function probeText(probe: string, hide: Hide): string {
 /** A new cluster must know which node has the data of a VM with local disks. Another may have an old copy of them. */
 function nodeWithDisks({ nodes }: ClusterState, service: ServiceRecord): string | undefined {
   if (service.unsharedDisks === 'replicated') return undefined;
-  const location = service.diskLocations?.find((each) => isPrivate(each, service));
+  const location = service.diskLocations?.find((each) => bindsToNode(each, service));
   return location && nodes[location.nodeId]?.name;
 }
 

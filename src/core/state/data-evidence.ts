@@ -3,7 +3,9 @@
  * Starts, migrations, checks and the status all get their answer from `doubtsAbout`.
  */
 
+import { typeOf } from '../names.js';
 import { type Problem, problem } from '../problem.js';
+import { list } from '../text.js';
 import type { ClusterState } from './cluster-state.js';
 import {
   compareLocations,
@@ -37,31 +39,52 @@ export type DataDoubt =
       readonly recorded: RecordedLocation;
       readonly found: DiskLocation | null;
     }
+  /** `missing`: the directory does not exist there. `unbound`: the container's settings there do not name it. */
+  | { readonly kind: 'missing' | 'unbound'; readonly recorded: RecordedLocation; readonly found: null }
   | { readonly kind: 'unrecorded'; readonly recorded?: undefined; readonly found: DiskLocation };
 
 export function doubtsAbout(owner: DiskOwner, located: LocatedDisks, site: DataSite): DataDoubt[] {
   if (owner.unsharedDisks === 'replicated') return [];
   const record = new Map(owner.diskLocations?.map((entry) => [entry.path, entry]));
-  return [...located].flatMap(([path, found]): DataDoubt | [] => {
+  const unbound = unboundOf(owner, located, site).map(
+    (recorded) => ({ kind: 'unbound', recorded, found: null }) as const,
+  );
+  const doubts = [...located].flatMap(([path, found]): DataDoubt | [] => {
     const recorded = record.get(path);
     if (recorded === undefined) {
       const isKnown = found === null || mayVouch(owner, site) || isBesideRecorded(found, owner, site);
       return isKnown ? [] : { kind: 'unrecorded', found };
     }
-    // The driver reports a missing disk, but it would advise mounting one that no other node can have.
-    if (found === null)
-      return recorded.nodeId !== site.nodeId && isPrivate(recorded, owner)
-        ? { kind: 'different', recorded, found }
-        : [];
+    if (found === null) {
+      // The driver reports a missing disk, but it would advise mounting one that no other node can have.
+      if (recorded.nodeId !== site.nodeId && isPrivate(recorded, owner)) return { kind: 'different', recorded, found };
+      // A missing directory may simply be created, as libvirt does for a TPM.
+      return isDirectory(recorded) && !isPresumed(recorded) ? { kind: 'missing', recorded, found } : [];
+    }
     const kind = compareLocations(recorded, found, site.nodeId, owner);
     return kind === 'same' ? [] : { kind, recorded, found };
   });
+  return [...doubts, ...unbound];
+}
+
+/**
+ * Returns the recorded paths that this node would not give to a container. Each node has its own settings for one, and
+ * only the node that has run it or recorded it may drop a path from them.
+ */
+export function unboundOf(owner: DiskOwner, located: LocatedDisks, { nodeId }: DataSite): RecordedLocation[] {
+  if (typeOf(owner.sid) !== 'ct') return [];
+  // A missing file is listed like a directory.
+  const isListed = (path: string): boolean => located.has(path) || located.has(`${path}/`);
+  const mayDrop = (entry: RecordedLocation): boolean => entry.nodeId === nodeId || owner.lastRun?.nodeId === nodeId;
+  return (owner.diskLocations ?? []).filter((entry) => !isListed(entry.path) && !mayDrop(entry));
 }
 
 /** True if what this node has under a path without a record is the resource's data. An assignment alone proves nothing. */
 export function mayVouch({ hasRun, lastRun, diskLocations = [] }: DiskOwner, site: DataSite): boolean {
   const isChosen = diskLocations.some((entry) => entry.nodeId === site.nodeId && isPresumed(entry));
-  return hasRun !== true || lastRun?.nodeId === site.nodeId || isChosen || site.isUpgrading;
+  // New parameters clear `hasRun`, but may be only another name for the same data.
+  const isLast = lastRun === undefined ? hasRun !== true : lastRun.nodeId === site.nodeId;
+  return isLast || isChosen || site.isUpgrading;
 }
 
 /** A node may fail right after a snapshot, before it has recorded the new overlay. */
@@ -139,6 +162,15 @@ function wordsFor(doubt: DataDoubt, owner: DiskOwner, site: DataSite): readonly 
   const disk = wordsForDisk(recorded);
   const isOwn = recorded.nodeId === site.nodeId;
   if (kind === 'unread') return [`${site.node} is still reading ${disk} to compare it`, 'wait for that'];
+  if (kind === 'unbound')
+    return [
+      `${site.node} would start it without ${disk}`,
+      `give it the same image and .nspawn file as on ${recorded.node}, or, ${accept}`,
+    ];
+  if (kind === 'missing')
+    return [`${disk} is missing on ${site.node} (it was on ${recorded.storage})`, `mount or restore it, or, ${accept}`];
+  if (isPresumed(recorded))
+    return [`${recorded.node} has yet to record where ${disk} is`, `wait for that node, or, ${accept}`];
   if (recorded.content && found?.content) {
     if (kind === 'unknown')
       return [`${recorded.node} has not finished reading ${disk}`, `wait for that, or, ${accept}`];
@@ -146,12 +178,17 @@ function wordsFor(doubt: DataDoubt, owner: DiskOwner, site: DataSite): readonly 
       ? [`${disk} has changed since the VM started on it`, `restore that file, or, ${accept}`]
       : [`${disk} differs from that on ${recorded.node}`, `copy it from ${recorded.node}`];
   }
+  // A clone differs only in what it is built on.
+  const storageOf = ({ storage, backends = [] }: DiskLocation): string =>
+    recorded.storage === found?.storage && backends.some(Boolean)
+      ? `${storage} over ${list(backends.filter(Boolean))}`
+      : storage;
   if (isOwn && found !== null)
     return [
-      `${disk} has changed (it was on ${recorded.storage}, and is now on ${found.storage})`,
+      `${disk} has changed (it was on ${storageOf(recorded)}, and is now on ${storageOf(found)})`,
       `restore that, or, ${accept}`,
     ];
-  const where = `${recorded.node} has it on ${recorded.storage}${found === null ? '' : `, and ${site.node} on ${found.storage}`}`;
+  const where = `${recorded.node} has it on ${storageOf(recorded)}${found === null ? '' : `, and ${site.node} on ${storageOf(found)}`}`;
   if (kind === 'unknown') return [`it is unknown whether ${disk} is shared (${where})`, remedyForUnknown(owner.sid)];
   if (isPrivate(recorded, owner)) return [`${disk} is not shared (${where})`, remedyForUnshared(owner.sid)];
   return [`${disk} is on other storage (${where})`, `connect ${site.node} to the right storage, or, ${accept}`];

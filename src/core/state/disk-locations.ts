@@ -40,6 +40,8 @@ export interface DiskLocation {
   readonly backends?: readonly string[];
   /** Only for a backing file of which each node has its own copy. Absent before cluster version 6. */
   readonly content?: FileContent;
+  /** An empty directory on the root file system. This is not recorded. */
+  readonly isEmpty?: true;
 }
 
 export interface FileContent {
@@ -49,7 +51,7 @@ export interface FileContent {
   readonly inode: string;
 }
 
-export interface RecordedLocation extends DiskLocation {
+export interface RecordedLocation extends Omit<DiskLocation, 'isEmpty'> {
   readonly nodeId: number;
   readonly node: string;
 }
@@ -76,6 +78,11 @@ export function dependsOnOthers({ requires = [], after = [] }: Pick<DiskOwner, '
 /** True if no other node can have this storage, unless this one exports it. */
 export function isPrivate({ kind, content }: DiskLocation, owner: DiskOwner): boolean {
   return content === undefined && (kind === 'root' || (kind === 'local' && !dependsOnOthers(owner)));
+}
+
+/** True if it is probably only the mount point on which another resource will provide the data. */
+export function awaitsMount({ isEmpty }: DiskLocation, owner: DiskOwner): boolean {
+  return isEmpty === true && dependsOnOthers(owner);
 }
 
 /** Returns an entry that stands for whatever this node has under the path. The node replaces it with what it finds. */
@@ -130,7 +137,9 @@ function compareOnItsNode(recorded: DiskLocation, found: DiskLocation): Sameness
   const pair = [recorded, found];
   if (pair.some(({ kind }) => kind === 'root')) return recorded.kind === found.kind ? 'same' : 'different';
   if (recorded.id === '' && found.id === '') return recorded.inode === found.inode ? 'same' : 'different';
-  return pair.some(({ kind }) => kind === 'network') ? compareExports(recorded, found) : compareIds(recorded, found);
+  if (pair.some(({ kind }) => kind === 'network')) return compareExports(recorded, found);
+  // A snapshot or clone of a LUN has the volumes of the original, with their ids.
+  return compareBackends(recorded, found) === 'different' ? 'different' : compareIds(recorded, found);
 }
 
 /** At least one of them is a network file system. */

@@ -16,6 +16,8 @@ export interface InspectedPath {
   /** Of its directory. */
   readonly inode: string;
   readonly birth: string;
+  /** Only for a name that ends with a slash. */
+  readonly isEmpty: boolean;
   readonly mount: Mount | undefined;
   readonly isOnRoot: boolean;
 }
@@ -27,19 +29,28 @@ const fileTypes = new Map<number, InspectedPath['type']>([
 
 /**
  * Prints two records: the real path, and its mode and device number with the inode and the birth time of its directory.
- * A name that ends with a slash is a directory, which stands for itself.
+ * A name that ends with a slash is a directory, which stands for itself, and may be `empty`.
  * Both are empty if it cannot be found. The mount table comes last, because the agent sees only that of its sandbox.
  */
 const script = `case $1 in */) itself=/.;; esac
 if real=$(realpath -e -- "$1")$itself && own=$(stat -c '%f %t %T' -- "$real") && above=$(stat -c '%i %.9W' -- "\${real%/*}/")
-then printf '%s\\0%s\\0' "$real" "$own $above"
+then printf '%s\\0%s\\0' "$real" "$own $above\${itself:+ $(find "$real" -maxdepth 0 -empty -printf empty)}"
 else printf '\\0\\0'
 fi
 cat "$0"`;
 
 /** Never rejects. @param root prefix of /proc, for tests */
 export async function inspectPath(name: string, inspections: Inspections, root: string): Promise<InspectedPath> {
-  const blank = { name, real: name, number: '', inode: '', birth: '', mount: undefined, isOnRoot: false };
+  const blank = {
+    name,
+    real: name,
+    number: '',
+    inode: '',
+    birth: '',
+    isEmpty: false,
+    mount: undefined,
+    isOnRoot: false,
+  };
   if (!isPlainPath(name)) return { ...blank, type: 'unknown' };
   const program = ['sh', '-c', script, join(root, 'proc/self/mountinfo')];
   const end = await inspections.run('check:locations', program, [name]).catch((error: Error) => error);
@@ -51,10 +62,10 @@ export async function inspectPath(name: string, inspections: Inspections, root: 
   if (real === '') return { ...blank, type: 'missing' };
   const words = facts.split(' ');
   const [mode = 0, major, minor] = words.map((digits) => Number.parseInt(digits, 16));
-  const [inode = '', birth = ''] = words.slice(3);
+  const [inode = '', birth = '', content] = words.slice(3);
   const mounts = parseMounts(table);
   const mount = mountOf(real, mounts);
   const type = fileTypes.get(mode & constants.S_IFMT) ?? 'other';
   const isOnRoot = mount?.number === mountOf('/', mounts)?.number;
-  return { name, real, type, number: `${major}:${minor}`, inode, birth, mount, isOnRoot };
+  return { name, real, type, number: `${major}:${minor}`, inode, birth, isEmpty: content === 'empty', mount, isOnRoot };
 }

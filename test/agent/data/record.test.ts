@@ -28,6 +28,7 @@ const onSan = (id: string): DiskLocation => ({
   id: `wwid:${id}`,
   inode: '',
 });
+const volumeOn = (lun: string): DiskLocation => ({ ...onSan('x'), id: 'lvm:x', backends: [`wwid:${lun}`] });
 const copy = (digest: string, inode = digest): DiskLocation => ({ ...onRoot, content: { digest, inode } });
 const onLun: DiskLocation = { path, kind: 'local', storage: 'xfs', id: 'directory:128 1.5', inode: '128' };
 
@@ -279,4 +280,16 @@ t.test('a node that has lost the VM in the meantime records nothing', async (t) 
   const expectUid = cluster.index;
   cluster.runOn(2);
   t.throws(() => cluster.commit({ type: 'service-disks-located', sid, expectUid, diskLocations: [] }), /has changed/);
+});
+
+t.test('the record follows a volume that is moved to another LUN under a running VM, but no clone', async (t) => {
+  const cluster = new Cluster([volumeOn('a'), volumeOn('a')]);
+  await cluster.add();
+  cluster.runOn(1);
+  await cluster.reports();
+  cluster.disks = [volumeOn('b'), volumeOn('b')];
+  t.same(await cluster.reports(140), ['', '']);
+  cluster.stop();
+  cluster.disks = [volumeOn('clone'), volumeOn('b')];
+  t.match(await cluster.reports(70), [/^no: .*has changed .* over wwid:b, and is now .* over wwid:clone/, nothing]);
 });

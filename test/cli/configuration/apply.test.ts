@@ -219,12 +219,12 @@ t.test('a VM with a local disk is not started from a copy while its node is down
   t.match(await cluster.holdfast('apply', '--yes', file), { exitCode: 0 });
   const refusalOn = (nodeId: number, sid: string): string | null =>
     dataRefusal(world.state.services[sid] ?? { sid }, located, siteOf(world.state, nodeId))?.text ?? null;
-  t.match(refusalOn(1, 'vm:a'), /is not shared \(node3 has it/);
+  t.match(refusalOn(1, 'vm:a'), /node3 has yet to record where its disk/);
   t.equal(refusalOn(3, 'vm:a'), null);
   t.match((await cluster.holdfast('export')).stdout, /^node = "node3"$/m);
 
   t.match(await cluster.holdfast('add', 'vm:b', '--node', 'node3', '--state', 'stopped'), { exitCode: 0 });
-  t.match(refusalOn(1, 'vm:b'), /node3 has it/, "as with 'add'");
+  t.match(refusalOn(1, 'vm:b'), /node3 has yet to record/, "as with 'add'");
 });
 
 t.test('a password in migrate-uri is refused, and not repeated', async (t) => {

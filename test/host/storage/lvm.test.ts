@@ -42,7 +42,7 @@ t.test('an inactive volume passes the check, is activated for a start, and deact
   t.has((await driver.locateDisks(vm)).get('/dev/vms/db'), { kind: 'device', id: `lvm:${'g'.repeat(32)} vms-db` });
   t.match(await driver.run('start', vm), { outcome: 'running' });
   t.same(lvm.mapping, first);
-  const diskLocations = firstRecord(await driver.locateDisks(vm), siteNumber(1));
+  const diskLocations = firstRecord(vm, await driver.locateDisks(vm), siteNumber(1));
   await driver.run('stop', { ...vm, diskLocations, requires: ['ocf:vg'] });
   t.same(lvm.mapping, first, 'another resource may have activated it');
   await driver.run('stop', { ...vm, diskLocations });
@@ -53,7 +53,7 @@ for (const [what, changed] of Object.entries({ 'created again': restored, moved:
   t.test(`a volume that another node has ${what} gets a fresh mapping, and counts as the same disk`, async (t) => {
     const lvm = lvmWith(t, first, first);
     const { driver, vm } = await node(t, lvm);
-    const diskLocations = firstRecord(await driver.locateDisks(vm), siteNumber(1));
+    const diskLocations = firstRecord(vm, await driver.locateDisks(vm), siteNumber(1));
     lvm.setMetadata(changed);
     const elsewhere = { ...vm, diskLocations, unsharedDisks: 'refuse', site: siteNumber(2) } as const;
     t.match(await (await node(t, lvm)).driver.run('start', elsewhere), { outcome: 'running' });
@@ -64,7 +64,7 @@ for (const [what, changed] of Object.entries({ 'created again': restored, moved:
 t.test('a volume of a cloned node is another disk, although LVM has the same UUIDs for it', async (t) => {
   const lvm = lvmWith(t, first, first);
   const { driver, vm } = await node(t, lvm);
-  const diskLocations = firstRecord(await driver.locateDisks(vm), siteNumber(1));
+  const diskLocations = firstRecord(vm, await driver.locateDisks(vm), siteNumber(1));
   const elsewhere = { ...vm, diskLocations, unsharedDisks: 'refuse', site: siteNumber(2) } as const;
   for (const [wwid, detail] of [
     ['naa.600b', /is on other storage/],
@@ -107,7 +107,7 @@ for (const [metadata, text] of obstacles) {
 t.test('a thin volume on a LUN is named, and starts on no second node', async (t) => {
   const { driver, vm } = await node(t, lvmWith(t, thin, thin));
   t.match(await driver.remarks(vm), [/its thin pool is corrupted if two nodes activate it/]);
-  const diskLocations = firstRecord(await driver.locateDisks(vm), siteNumber(1));
+  const diskLocations = firstRecord(vm, await driver.locateDisks(vm), siteNumber(1));
   const guarded = { ...vm, diskLocations, unsharedDisks: 'refuse' } as const;
   t.match(await driver.run('start', { ...guarded, site: siteNumber(2) }), {
     outcome: 'unable',
@@ -119,7 +119,7 @@ t.test('a thin volume on a LUN is named, and starts on no second node', async (t
 t.test('a volume on a local disk stays active', async (t) => {
   const lvm = lvmWith(t, first, first, 'pci0/ata1/host0');
   const { driver, vm } = await node(t, lvm);
-  const diskLocations = firstRecord(await driver.locateDisks(vm), siteNumber(1));
+  const diskLocations = firstRecord(vm, await driver.locateDisks(vm), siteNumber(1));
   await driver.run('start', vm);
   await driver.run('stop', { ...vm, diskLocations });
   t.same(lvm.mapping, first);

@@ -54,7 +54,7 @@ export class FileVolume extends PathVolume {
   }
 
   async identify(): Promise<Identity | null> {
-    const { real, inode, birth, mount, isOnRoot } = this.path;
+    const { real, inode, birth, mount, isOnRoot, isEmpty } = this.path;
     if (this.path.type === 'missing') return null;
     if (this.path.type === 'hangs') throw new Error(`the disk ${this.label} does not answer`);
     if (this.path.type === 'unknown') throw new Error('its disks cannot be located');
@@ -67,7 +67,7 @@ export class FileVolume extends PathVolume {
       return identifyExport(mount, id, withSharedInodes.includes(type) ? inode : '');
     }
     if (!localTypes.includes(type)) return { ...unknown, inode: `${type} ${point}` };
-    if (isOnRoot) return { kind: 'root', storage: 'the root file system', id: '', inode };
+    if (isOnRoot) return { kind: 'root', storage: 'the root file system', id: '', inode, ...(isEmpty && { isEmpty }) };
     const storage = `the local ${type} file system ${point}`;
     // Both are preserved when another node mounts the file system. A copy has a different birth time.
     const directory = `${inode} ${birth}`;

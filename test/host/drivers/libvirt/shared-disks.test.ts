@@ -151,7 +151,7 @@ t.test('no other node starts a VM from its own file of that name', async (t) => 
   const root = t.testdir({ 'vm.img': '' });
   mount(root, '', null);
   const { libvirt, driver, vm } = await node(t, root, disk(`${root}/vm.img`));
-  const diskLocations = firstRecord(await driver.locateDisks(vm), siteNumber(1));
+  const diskLocations = firstRecord(vm, await driver.locateDisks(vm), siteNumber(1));
   const guarded = { ...vm, diskLocations, unsharedDisks: 'refuse' } as const;
   t.match(await driver.run('start', { ...guarded, site: siteNumber(2) }), {
     outcome: 'unable',
@@ -180,7 +180,7 @@ t.test('the record follows a disk into a snapshot, and a volume whose pool is in
   const below = (name: string, more = '') => `<backingStore><source file='${root}/${name}'/>${more}</backingStore>`;
   const volume = "<disk type='volume'><source pool='p' volume='v'/></disk>";
   const before = await node(t, root, disk(`${root}/base.img`, below('template.img')));
-  const diskLocations = firstRecord(await before.driver.locateDisks(before.vm), siteNumber(1));
+  const diskLocations = firstRecord(before.vm, await before.driver.locateDisks(before.vm), siteNumber(1));
   const { driver, vm } = await node(
     t,
     root,
@@ -218,7 +218,7 @@ t.test('a VM starts only on an equal copy of its base image, whether the definit
       return located;
     };
     download('monday');
-    const diskLocations = firstRecord(await read(), siteNumber(1));
+    const diskLocations = firstRecord(vm, await read(), siteNumber(1));
     const startOn = async (nodeId: number) => {
       await read();
       return driver.run('start', { ...vm, diskLocations, unsharedDisks: 'refuse', site: siteNumber(nodeId) });
@@ -263,7 +263,7 @@ t.test('all that a VM writes to is compared, also without a path', async (t) => 
   for (const [devices, os, expected] of cases) {
     const { driver, vm } = await node(t, root, devices, undefined, os);
     const located = await driver.locateDisks(vm);
-    const owner = { ...vm, unsharedDisks: 'refuse', diskLocations: firstRecord(located, siteNumber(1)) } as const;
+    const owner = { ...vm, unsharedDisks: 'refuse', diskLocations: firstRecord(vm, located, siteNumber(1)) } as const;
     t.match(dataRefusal(owner, located, siteNumber(2))?.text ?? null, expected, devices + os);
     t.equal(dataRefusal(owner, located, siteNumber(1)), null);
   }

@@ -8,6 +8,9 @@ import { findBootStart } from '../../../../src/host/drivers/systemd/boot-start.j
 import { ContainerDriver } from '../../../../src/host/drivers/systemd/container-driver.js';
 import { Systemd } from '../../../../src/host/drivers/systemd/systemd.js';
 import { UnitDriver } from '../../../../src/host/drivers/systemd/unit-driver.js';
+import { runChild } from '../../../../src/host/os/process.js';
+import { Inspections } from '../../../../src/host/storage/inspections.js';
+import { inspectPath } from '../../../../src/host/storage/paths.js';
 import type { ResourceDefinition } from '../../../../src/ports/resource-driver.js';
 import { commands, FakeSystemd, type FakeUnit } from '../../../fixtures/drivers/fake-systemd.js';
 import { PrivateBus } from '../../../fixtures/drivers/private-bus.js';
@@ -412,6 +415,10 @@ t.test('the data of a container is its root and what it binds, and that of a mou
     ['/web/', true],
     ['/uploads/', true],
   ]);
+  writeFileSync(`${root}/web/init`, '');
+  const isEmpty = async (name: string) =>
+    (await inspectPath(`${root}/${name}/`, new Inspections(runChild), '/')).isEmpty;
+  t.same([await isEmpty('web'), await isEmpty('uploads')], [false, true]);
 
   const [units, mount] = [new UnitDriver(systemd, { systemdDirectory: tmpdir() }), resource('unit:srv.mount')];
   t.same([units.hasDisks(mount), units.hasDisks(nginx)], [true, false]);
