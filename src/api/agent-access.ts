@@ -15,6 +15,10 @@ export const serverLimits = {
   servedOfOthers: 104,
   /** How many one such user may hold, so that no user can lock out the others. */
   servedOfOne: 64,
+  /** How many of them may be event streams. These stay open, and must leave room for other requests. */
+  streams: 88,
+  /** With this many streams, only privileged clients may open more. */
+  streamsOfOthers: 72,
   /** Further connections, which get a "try again later". Any beyond these are closed without an answer. */
   refusals: 16,
   /** Changes and previews in progress. */
@@ -115,8 +119,8 @@ function subjectOf(mutation: Mutation): string {
 export const eventLimits = { backlogBytes: 262_144, keepAliveMs: 15_000 } as const;
 
 export interface EventStream {
-  /** Answers `response` with all events from now on. */
-  attach(response: ServerResponse): void;
+  /** Answers `response` with all events from now on. @throws HF_BUSY */
+  attach(response: ServerResponse, isPrivileged: boolean): void;
   close(): void;
 }
 
@@ -164,7 +168,11 @@ export function createEventStream(
   }
 
   return {
-    attach(response) {
+    attach(response, isPrivileged) {
+      if (clients.size >= (isPrivileged ? serverLimits.streams : serverLimits.streamsOfOthers)) {
+        const cause = `nothing was done, because ${clients.size} event streams are already open`;
+        throw new HoldfastError('HF_BUSY', `${cause}: close some, or try again later`);
+      }
       if (stop === null) start();
       clients.add(response);
       response.once('close', () => detach(response));

@@ -8,6 +8,9 @@ import { packageVersion, versionHeader } from './version.js';
 /** The longest body of a change, in bytes. A rule for `limits.members` resources fits. */
 const maxBodyBytes = 131_072;
 
+/** No valid body has more than 6 levels. Thousands would overflow the stack of any code that copies or prints it. */
+const maxDepth = 32;
+
 const httpStatusOf: Readonly<Record<ErrorCode, number>> = {
   HF_ARGUMENT: 400,
   HF_AGENT: 400,
@@ -53,12 +56,27 @@ export async function readJson(request: IncomingMessage, limitBytes: number = ma
   if (type !== 'application/json') {
     throw new HttpRefusal(415, 'the body must be JSON: send it with the header "content-type: application/json"');
   }
+  if (depthOf(bytes) > maxDepth)
+    throw new HoldfastError('HF_ARGUMENT', `the request body is nested more than ${maxDepth} levels deep: flatten it`);
   try {
     return JSON.parse(new TextDecoder('utf-8', { fatal: true }).decode(bytes));
   } catch (error) {
     const cause = error instanceof Error ? error.message : String(error);
     throw new HoldfastError('HF_ARGUMENT', `the request body is not valid JSON: ${cause}`);
   }
+}
+
+/** Returns how deeply the lists and objects of a JSON text are nested. */
+function depthOf(json: Buffer): number {
+  let [depth, deepest, isInString] = [0, 0, false];
+  for (let at = 0; at < json.length; at++) {
+    const character = String.fromCharCode(json[at] ?? 0);
+    if (character === '"') isInString = !isInString;
+    else if (isInString) at += Number(character === '\\');
+    else if (character === '[' || character === '{') deepest = Math.max(deepest, ++depth);
+    else if (character === ']' || character === '}') depth--;
+  }
+  return deepest;
 }
 
 async function readBytes(request: IncomingMessage, limitBytes: number): Promise<Buffer> {

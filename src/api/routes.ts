@@ -177,7 +177,7 @@ export async function serve(
   }
   if ('events' in route) {
     if (method === 'HEAD') response.writeHead(200, { 'content-type': 'text/event-stream' }).end();
-    else context.events.attach(response);
+    else context.events.attach(response, asker.mayChange());
     return;
   }
   if ('read' in route) {

@@ -551,7 +551,7 @@ t.test('malformed requests', async (t) => {
     [raw('[]'), 400, /must be a JSON object/],
     [raw('null'), 400, /must be a JSON object/],
     [raw('{"sid": '), 400, /is not valid JSON/],
-    [raw(`${'['.repeat(60_000)}${']'.repeat(60_000)}`), 400, /must be a JSON object/],
+    [raw(`${'['.repeat(60_000)}${']'.repeat(60_000)}`), 400, /nested more than 32 levels/],
     [raw(Buffer.from([0x22, 0xff, 0x22])), 400, /is not valid JSON/],
     [raw('sid=ocf:web', 'application/x-www-form-urlencoded'), 415, /content-type: application\/json/],
     [raw('x'.repeat(131_073)), 413, /longer than 131072 bytes/],
@@ -735,8 +735,8 @@ t.test('the backlog of event subscribers is limited', async (t) => {
   const jobs: (() => void)[] = [];
   const stream = createEventStream(control, (job) => void jobs.push(job), limits as never);
   const [slow, quick, third] = [new Listener(), new Listener(), new Listener()];
-  stream.attach(slow as never);
-  stream.attach(quick as never);
+  stream.attach(slow as never, true);
+  stream.attach(quick as never, true);
   t.equal(control.listeners, 1, 'one subscription for all');
   for (let sent = 0; sent < 10; sent += 1) {
     quick.writableLength = 0;
@@ -753,7 +753,7 @@ t.test('the backlog of event subscribers is limited', async (t) => {
     await sleep(5);
     jobs.pop()?.();
   }
-  stream.attach(third as never);
+  stream.attach(third as never, true);
   stream.close();
   t.ok(quick.destroyed && third.destroyed);
   t.equal(control.listeners, 0);
@@ -794,6 +794,39 @@ t.test('a client that half-closes its socket with unread events does not crash t
   }
   t.equal((await ask(fixture, 'GET', '/v1/status')).status, 200);
   socket.destroy();
+});
+
+t.test('event streams cannot take the last connections, and other users cannot take the last streams', async (t) => {
+  const fixture = await serve(t);
+  const sockets: Socket[] = [];
+  const open = async (uid: number, count: number): Promise<number> => {
+    fixture.client = { pid: 0, uid, gid: uid };
+    let accepted = 0;
+    for (let left = count; left > 0; left--) {
+      const socket = createConnection(fixture.socketPath);
+      socket.write('GET /v1/events HTTP/1.1\r\nconnection: close\r\n\r\n');
+      const answer = String(await new Promise((resolve) => socket.once('data', resolve)));
+      if (answer.startsWith('HTTP/1.1 200')) accepted++;
+      sockets.push(socket);
+    }
+    return accepted;
+  };
+  t.equal((await open(1000, 60)) + (await open(1001, 20)), serverLimits.streamsOfOthers);
+  t.equal(await open(0, 50), serverLimits.streams - serverLimits.streamsOfOthers);
+  t.match(await ask(fixture, 'GET', '/v1/events'), { status: 503, body: { error: { code: 'HF_BUSY' } } });
+  t.equal((await ask(fixture, 'GET', '/v1/status')).status, 200);
+  for (const socket of sockets) socket.destroy();
+});
+
+t.test('a body that is nested too deeply is refused, and brackets in strings do not count', async (t) => {
+  const fixture = await serve(t);
+  const nested = `{"configuration":{"rules":{"r":{"resources":${'['.repeat(60_000)}${']'.repeat(60_000)}}}}}`;
+  t.match(await ask(fixture, 'POST', '/v1/configuration/preview', { raw: nested }), {
+    status: 400,
+    body: { error: { code: 'HF_ARGUMENT', message: /nested more than 32 levels/ } },
+  });
+  const comment = `\\"${'['.repeat(100)}`;
+  t.equal((await ask(fixture, 'POST', '/v1/resources', { body: { sid: 'vm:1', comment } })).status, 200);
 });
 
 t.test('connections are limited, and other users cannot lock root out', async (t) => {

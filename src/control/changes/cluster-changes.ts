@@ -8,8 +8,7 @@ import { attendanceOf } from '../../core/node/attendance.js';
 import { livesOutside } from '../../core/node/heartbeat-disk/exchange.js';
 import type { Problem } from '../../core/problem.js';
 import type { ForwardedRequest } from '../../core/protocol/messages.js';
-import { tryOut } from '../../core/state/apply/apply.js';
-import type { ClusterState, Command } from '../../core/state/cluster-state.js';
+import type { ClusterState } from '../../core/state/cluster-state.js';
 import type { ResourceDriver } from '../../ports/resource-driver.js';
 import { warningsAfter } from '../../status/blocked.js';
 import {
@@ -26,6 +25,7 @@ import { finishRetry } from '../retry.js';
 import { interruptions } from '../review/interruptions.js';
 import { review } from '../review/review.js';
 import { unhurried } from '../unhurried.js';
+import { Draft } from './draft.js';
 import { forcedQuorumPlan } from './forced-quorum.js';
 import { type HostAccess, noHosts, type PlannedChange, type RowContext } from './planned-change.js';
 import { type ChangePath, changeTable, type Mutation, parseMutation } from './table.js';
@@ -111,13 +111,13 @@ export class ClusterChanges {
   /** Checks a change that is about to be made, and returns its command. */
   async plan(mutation: Mutation): Promise<PlannedChange> {
     if (mutation.path !== '/v1/force-quorum') refuseIfClosed(this.#agent);
-    return this.#plan(mutation, this.#state, true);
+    return this.#plan(mutation, this.contextFor(this.#state, true));
   }
 
   /** Returns the effect of a change, without making it. Rejects if the change would be refused. */
   async preview(mutation: Mutation): Promise<Preview> {
     if (mutation.path === '/v1/force-quorum') {
-      await this.#plan(mutation, this.#state);
+      await this.#plan(mutation, this.contextFor(this.#state));
       const { risks: warnings } = forcedQuorumPlan(
         this.#agent.node,
         clusterOf(this.#agent),
@@ -164,11 +164,11 @@ export class ClusterChanges {
     refuseIfClosed(this.#agent);
     const accepted: PlannedChange[] = [];
     const refusals: Refusal[] = [];
-    let state = this.#state;
+    const draft = new Draft(this.#state);
     for (const [at, mutation] of mutations.entries()) {
       try {
-        const change = await this.#plan(mutation, state);
-        if (!change.unchanged) state = stateAfter(state, change.command);
+        const change = await this.#plan(mutation, { ...this.contextFor(draft.state), draft });
+        if (!change.unchanged) draft.accept(change.command);
         accepted.push(change);
       } catch (error) {
         if (!(error instanceof HoldfastError)) throw error;
@@ -184,12 +184,10 @@ export class ClusterChanges {
   /** Real changes and dry runs share this planning, so both are refused with the same error. */
   async #plan<Path extends ChangePath>(
     { path, name, body }: Mutation<Path>,
-    state: ClusterState,
-    isReal = false,
+    context: RowContext,
   ): Promise<PlannedChange> {
-    const context = this.contextFor(state, isReal);
     const { isForced = false, ...change } = await changeTable[path].plan(context, name, body);
-    const refusal = this.vetoOf(change, state) ?? this.#agent.whyTooNew(change.command);
+    const refusal = this.vetoOf(change, context.state) ?? this.#agent.whyTooNew(change.command);
     if (refusal !== null) throw new HoldfastError('HF_CONFLICT', refusal);
     // An addition has been reviewed before anything was fixed for it.
     if (change.unchanged || change.command.type === 'resource-add') return change;
@@ -227,13 +225,6 @@ export class ClusterChanges {
       isReal,
     };
   }
-}
-
-/** @throws the refusal of the command */
-function stateAfter(state: ClusterState, command: Command): ClusterState {
-  const { result, after } = tryOut(state, command);
-  if (!result.ok) throw new HoldfastError(result.code, result.message);
-  return after;
 }
 
 function distinct(warnings: readonly string[]): string[] {

@@ -110,7 +110,9 @@ export function planMove(context: ChangeContext, sid: string, node: string, kind
   if (isRepeated && (order?.nodeId ?? service.targetId ?? service.nodeId) === target.nodeId)
     return { ...planned(service.sid, command), unchanged: true };
   refuseTarget(context, service, target);
-  const set = compileRules(ruleInput(context.state, context.nodeNames)).sets.get(service.sid);
+  const { state, nodeNames, draft } = context;
+  const rules = draft?.links.inputAround(state, [service.sid], nodeNames) ?? ruleInput(state, nodeNames);
+  const set = compileRules(rules).sets.get(service.sid);
   refuseRestart(context, service, kind, set);
   for (const each of set?.sids ?? [service.sid]) {
     refuseAbort(context, each, kind);

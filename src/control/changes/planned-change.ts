@@ -15,6 +15,7 @@ import type { FenceDevices } from '../../ports/fence-devices.js';
 import type { ChannelReport } from '../../ports/notifier.js';
 import type { ResourceDriver } from '../../ports/resource-driver.js';
 import type { ControlledAgent } from '../controlled-agent.js';
+import type { Draft } from './draft.js';
 
 /** The checks that reach beyond this node. */
 export interface HostAccess {
@@ -30,6 +31,8 @@ export const noHosts: HostAccess = { askHosts: async () => [], forward: async ()
 /** What this node knows when it checks a change. */
 export interface ChangeContext {
   readonly state: ClusterState;
+  /** Present if the change is one of a list. `state` is then that of the draft. */
+  readonly draft?: Draft;
   /** All nodes of the cluster, including those that were never online. */
   readonly nodeNames: readonly string[];
   readonly drivers: ReadonlyMap<string, ResourceDriver>;

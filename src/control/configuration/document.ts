@@ -52,8 +52,14 @@ const mostErrors = 20;
 export class DocumentErrors {
   readonly all: DocumentError[] = [];
 
-  /** Returns undefined if the work fails. */
+  /** True if no more errors would be shown. Looking for them can be slow, because each may search for a similar name. */
+  get isFull(): boolean {
+    return this.all.length >= mostErrors;
+  }
+
+  /** Returns undefined if the work fails, or is skipped because there are enough errors. */
   attempt<Result>(path: Path, work: () => Result): Result | undefined {
+    if (this.isFull) return undefined;
     try {
       return work();
     } catch (error) {
@@ -65,8 +71,7 @@ export class DocumentErrors {
   add(path: Path, error: unknown): undefined {
     if (!(error instanceof HoldfastError)) throw error;
     const keys = error instanceof KeyError ? error.keys : [];
-    if (this.all.length < mostErrors)
-      this.all.push({ path: [...path, ...keys], code: error.code, message: error.message });
+    if (!this.isFull) this.all.push({ path: [...path, ...keys], code: error.code, message: error.message });
     return undefined;
   }
 }

@@ -159,7 +159,7 @@ export class Plan {
     const resources = [...withStacks(listed, remaining, this.#errors).values()];
     const agents = new AgentNames();
     const pause = this.#options.newPause();
-    for (let at = 0; at < resources.length; at += concurrency) {
+    for (let at = 0; at < resources.length && !this.#errors.isFull; at += concurrency) {
       const slice = resources.slice(at, at + concurrency);
       const results = await Promise.allSettled(
         slice.map((each) => planResource(this.#context, each, agents, this.#options.force)),

@@ -130,7 +130,8 @@ export class TableReader {
   }
 
   #resolved(keys: Path, value: unknown): unknown {
-    if (Array.isArray(value)) return value.map((item) => this.#resolved(keys, item));
+    // No key takes a list of lists, and following one could overflow the stack.
+    if (Array.isArray(value)) return value.map((item) => (Array.isArray(item) ? null : this.#resolved(keys, item)));
     try {
       return typeof value === 'string' ? this.#resolve(value) : value;
     } catch (error) {

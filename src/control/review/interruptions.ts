@@ -9,14 +9,15 @@ import { unhurried } from '../unhurried.js';
 import { impliesRules } from './policies.js';
 
 /** A preview visits all resources, so it is skipped for a change that cannot reach another one. */
-function mayInterrupt(state: ClusterState, command: Command): boolean {
-  if (command.type === 'cluster-shutdown' || command.type === 'quorum-forced') return false;
-  if (!('sid' in command)) return true;
-  if (isBatchPart(command) && impliesRules({ state, parts: [command] })) return true;
-  const resource = state.services[command.sid];
-  if (resource === undefined) return false;
-  if (ruledAmong([resource], Object.values(state.rules)).length > 0) return true;
-  return Object.values(state.services).some(({ requires }) => requires.includes(command.sid));
+function mayInterrupt(state: ClusterState, all: readonly Command[]): boolean {
+  const commands = all.filter(({ type }) => type !== 'cluster-shutdown' && type !== 'quorum-forced');
+  const sids = commands.flatMap((command) => ('sid' in command ? command.sid : []));
+  if (sids.length < commands.length || impliesRules({ state, parts: commands.filter(isBatchPart) })) return true;
+  const resources = sids.flatMap((sid) => state.services[sid] ?? []);
+  if (resources.length === 0) return false;
+  if (ruledAmong(resources, Object.values(state.rules)).length > 0) return true;
+  const named = new Set(resources.map(({ sid }) => sid));
+  return Object.values(state.services).some(({ requires }) => requires.some((sid) => named.has(sid)));
 }
 
 /**
@@ -29,7 +30,7 @@ export async function interruptions(
   commands: readonly Command[],
   preview?: Preview,
 ): Promise<string[]> {
-  if (!commands.some((command) => mayInterrupt(input.state, command))) return [];
+  if (!mayInterrupt(input.state, commands)) return [];
   return warningsOf({ ...input, state: copyState(input.state) }, commands, preview).catch(() => [
     'the effect on other resources could not be previewed',
   ]);

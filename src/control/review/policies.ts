@@ -2,10 +2,11 @@
 
 import { HoldfastError } from '../../core/errors.js';
 import { nodeNameInLog } from '../../core/names.js';
-import { checkRule, problemsOfChange } from '../../core/placement/compiled-rules.js';
+import { checkRule, compileRules, problemsOfChange } from '../../core/placement/compiled-rules.js';
 import { type RuleInput, ruledAmong } from '../../core/placement/rules.js';
 import type { Rule } from '../../core/state/cluster-state.js';
 import { ruleInput } from '../changes/planned-change.js';
+import { RuleLinks } from './rule-links.js';
 import { type Part, partsIn, type Scene } from './scene.js';
 
 export async function reviewPolicies(scene: Scene): Promise<void> {
@@ -17,27 +18,55 @@ export async function reviewPolicies(scene: Scene): Promise<void> {
       scene.warn(`group ${group.name} names ${name}, which is not a node of this cluster: check the name`);
   }
   const rules = partsIn(scene, 'rule-set');
-  const input = rules.length === 0 ? null : ruleInput(scene.after(), scene.nodeNames);
-  for (const part of rules) {
-    if (input !== null) reviewRule(scene, part, input);
-    await scene.scope.pause?.();
-  }
+  if (rules.length > 0) reviewRules(scene, rules);
   if (!impliesRules(scene)) return;
-  const { errors, warnings } = problemsOfChange(
-    ruleInput(scene.state, scene.nodeNames),
-    ruleInput(scene.after(), scene.nodeNames),
-  );
+  const { errors, warnings } = problemsOfChange(...inputsToCompare(scene));
   scene.warn(...errors, ...warnings);
 }
 
 /** Groups, stacks and `failback` work like rules, and a rule takes effect when its resource is added. */
-export function impliesRules(scene: Pick<Scene, 'parts' | 'state'>): boolean {
-  return scene.parts.some((part) => {
-    if (part.type === 'resource-add') return ruledAmong([part], Object.values(scene.state.rules)).length > 0;
+export function impliesRules({ parts, state }: Pick<Scene, 'parts' | 'state'>): boolean {
+  const added = parts.filter((part) => part.type === 'resource-add');
+  if (added.length > 0 && ruledAmong(added, Object.values(state.rules)).length > 0) return true;
+  return parts.some((part) => {
     if (part.type !== 'resource-set') return part.type === 'group-set';
     const { group, failback, stack } = part.changes;
     return group !== undefined || failback !== undefined || stack !== undefined;
   });
+}
+
+/** Returns the rules before and after the change. In a list, compiling all of them for each resource would be quadratic. */
+function inputsToCompare(scene: Scene): [before: RuleInput, after: RuleInput] {
+  const { state, draft, nodeNames, parts } = scene;
+  const [after, [part]] = [scene.after(), parts];
+  if (draft === undefined || part === undefined || !('sid' in part))
+    return [ruleInput(state, nodeNames), ruleInput(after, nodeNames)];
+  const links = linksOf(scene);
+  const around = [state, after].flatMap((each) => links.inputAround(each, [part.sid], nodeNames).services);
+  const sids = around.map(({ sid }) => sid);
+  return [links.inputAround(state, sids, nodeNames), links.inputAround(after, sids, nodeNames)];
+}
+
+function linksOf({ draft, state, parts }: Scene): RuleLinks {
+  const links = draft?.links ?? new RuleLinks(state);
+  for (const part of parts) links.note(part);
+  return links;
+}
+
+function reviewRules(scene: Scene, parts: readonly Part<'rule-set'>[]): void {
+  const [after, links, { nodeNames }] = [scene.after(), linksOf(scene), scene];
+  // Rules that all share a resource are one connected part. If none has a problem, one compilation shows that for all.
+  const isSound = parts.length > 1 && hasNoProblems(ruleInput(after, nodeNames));
+  for (const part of parts) {
+    const { resources, disabled } = part.rule;
+    const alone = { rules: [], groups: [], services: resources.flatMap((sid) => after.services[sid] ?? []), nodeNames };
+    reviewRule(scene, part, isSound && !disabled ? alone : links.inputAround(after, resources, nodeNames));
+  }
+}
+
+function hasNoProblems(input: RuleInput): boolean {
+  const { dropped, warnings } = compileRules(input);
+  return dropped.length + warnings.length === 0;
 }
 
 function reviewRule(scene: Scene, part: Part<'rule-set'>, input: RuleInput): void {

@@ -53,7 +53,7 @@ export async function review(context: ChangeContext, command: Command, scope: Sc
     fixes: [],
     found: new Map(),
     after: () => {
-      after ??= tryOut(context.state, command).after;
+      after ??= context.draft?.after(command) ?? tryOut(context.state, command).after;
       return after;
     },
     warn: (...more) => {

@@ -62,7 +62,9 @@ export function apply(state: ClusterState, command: Command, index: number): App
   // A removal also changes the resources that name the removed one.
   const sid = 'sid' in command && command.type !== 'resource-remove' ? command.sid : null;
   const isRename = command.type === 'electorate' && newNames(state, command.electorate.nodes).size > 0;
-  const result = keepingTotals(state, sid, () => dispatch(state, command, index));
+  const run = (): ApplyResult => dispatch(state, command, index);
+  // Otherwise each rule of a list would have all resources counted again.
+  const result = command.type === 'rule-set' ? run() : keepingTotals(state, sid, run);
   if (result.ok && (isRename || configurationCommands.has(command.type))) state.configurationIndex = index;
   if (result.ok && placementCommands.has(command.type)) state.placedIndex = index;
   return result;

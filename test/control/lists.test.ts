@@ -1,0 +1,100 @@
+/** The shortcuts for long lists of changes give the same results as the full computation. */
+
+import assert from 'node:assert/strict';
+import t from 'tap';
+import { Draft } from '../../src/control/changes/draft.js';
+import { ruleInput } from '../../src/control/changes/planned-change.js';
+import { DocumentErrors } from '../../src/control/configuration/document.js';
+import { RuleLinks } from '../../src/control/review/rule-links.js';
+import { HoldfastError } from '../../src/core/errors.js';
+import { checkRule } from '../../src/core/placement/compiled-rules.js';
+import { apply, tryOut } from '../../src/core/state/apply/apply.js';
+import { type Command, emptyState } from '../../src/core/state/cluster-state.js';
+import { add } from '../fixtures/core/add-resource.js';
+import { apart, names, prefer, restrict, together } from '../fixtures/core/placement-world.js';
+import fc from '../fixtures/seeded-fast-check.js';
+
+const nodeNames = names(3);
+const sids = [...'abcdefghijkl'].map((name) => `ocf:${name}`);
+const sid = fc.constantFrom(...sids);
+const rule = fc
+  .tuple(
+    fc.constantFrom(...'pqrstuvw'),
+    fc.uniqueArray(sid, { minLength: 1, maxLength: 3 }),
+    fc.subarray(['n1', 'n2:5', 'n3', 'n9'], { minLength: 1 }),
+    fc.nat(3),
+  )
+  .map(([id, resources, nodes, kind]) =>
+    kind < 2 ? (kind ? apart : together)(id, ...resources) : (kind > 2 ? prefer : restrict)(id, resources, ...nodes),
+  );
+const settings = fc.record({ group: fc.constantFrom(null, 'g', 'z'), stack: fc.constantFrom('', '', '', 's', 't') });
+const groups = ['g', 'z'].map((name, at): Command => {
+  const nodes = [0, 1].map((priority) => ({ name: `n${priority + 1}`, priority: priority * at }));
+  return { type: 'group-set', mode: 'add', group: { name, nodes, restricted: true, nofailback: false, comment: '' } };
+});
+
+t.test('a rule has the same problems among its linked rules as among all', async (t) => {
+  let [conflicts, smaller] = [0, 0];
+  const resources = fc.array(settings, { minLength: 10, maxLength: 12 });
+  const property = fc.property(resources, fc.array(rule, { maxLength: 8 }), (all, rules) => {
+    const state = emptyState();
+    const links = new RuleLinks(state);
+    const commands = [
+      ...groups,
+      ...all.map((each, at) => add(sids[at] ?? '', each)),
+      ...rules.map((each): Command => ({ type: 'rule-set', rule: each, mode: 'add' })),
+    ];
+    for (const command of commands) if (apply(state, command, 1).ok) links.note(command);
+    for (const each of Object.values(state.rules)) {
+      const expected = checkRule(ruleInput(state, nodeNames), each);
+      for (const found of [links, new RuleLinks(state)]) {
+        const input = found.inputAround(state, each.resources, nodeNames);
+        assert.deepEqual(checkRule(input, each), expected);
+        smaller += Number(input.services.length < all.length);
+      }
+      conflicts += expected.errors.length;
+    }
+  });
+  fc.assert(property, { numRuns: 1_000 });
+  t.ok(conflicts > 100 && smaller > 100, `${conflicts} conflicts, ${smaller} smaller inputs`);
+});
+
+t.test('a draft equals the state after the accepted commands, whatever was only tried out', async () => {
+  const command = fc.oneof(
+    sid.map((each): Command => add(each)),
+    fc
+      .tuple(sid, fc.string())
+      .map(([sid, comment]): Command => ({ type: 'resource-set', sid, changes: { comment }, unset: [] })),
+    sid.map((sid): Command => ({ type: 'resource-stop', sid, timeoutS: null })),
+    sid.map((sid): Command => ({ type: 'resource-remove', sid, purge: true })),
+    rule.map((rule): Command => ({ type: 'rule-set', rule, mode: 'add' })),
+  );
+  const steps = fc.array(fc.tuple(command, fc.boolean(), fc.boolean()), { maxLength: 60, size: 'max' });
+  const property = fc.property(steps, (all) => {
+    const original = emptyState();
+    const draft = new Draft(original);
+    let state = emptyState();
+    for (const [each, isTried, isAccepted] of all) {
+      const { result, after } = tryOut(state, each);
+      if (isTried)
+        assert.deepEqual([draft.after(each).services, draft.after(each).rules], [after.services, after.rules]);
+      if (isAccepted && result.ok) {
+        draft.accept(each);
+        state = after;
+      }
+      assert.deepEqual(draft.state, state);
+    }
+    assert.deepEqual(original, emptyState());
+  });
+  fc.assert(property);
+});
+
+t.test('the check of a file ends with its 20th error', async (t) => {
+  const errors = new DocumentErrors();
+  let checked = 0;
+  for (let item = 0; item < 100; item++)
+    errors.attempt([], () => {
+      throw new HoldfastError('HF_NOT_FOUND', `error ${++checked}`);
+    });
+  t.same([checked, errors.all.length], [20, 20]);
+});
