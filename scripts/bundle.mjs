@@ -56,6 +56,7 @@ const programs = await build({
     holdfastd: 'src/host/launcher.ts',
     holdfast: 'src/host/launcher.ts',
     'fuzz-worker': 'src/cli/simulate/fuzz-worker.ts', // a worker thread of holdfast
+    worker: 'src/daemon/worker/main.ts', // a child of holdfastd that works on requests
     'file-server': 'src/proxmox/files/file-server.ts', // a child of holdfastd on Proxmox VE hosts
   },
 });

@@ -1,7 +1,8 @@
 /** Shares one agent among many clients: common limits, changes with a deadline, and a single event stream. */
 
 import type { ServerResponse } from 'node:http';
-import type { Committed, ListPreview, Rehearsal } from '../control/changes/cluster-changes.js';
+import type { ListPreview, Rehearsal } from '../control/changes/change-planner.js';
+import type { Committed } from '../control/changes/cluster-changes.js';
 import { changeTable, type Mutation, targetOf } from '../control/changes/table.js';
 import type { AgentControl, AgentDescription } from '../control/control.js';
 import { HoldfastError } from '../core/errors.js';
@@ -41,8 +42,10 @@ export const serverLimits = {
   closeMs: 1_000,
 } as const;
 
-/** Cluster changes and their previews, limited in number and time. */
+/** Cluster changes and their previews, limited in number and time, for one request. */
 export interface Changes {
+  /** Aborts when the client has gone. */
+  readonly signal: AbortSignal;
   /** Resolves when the change is committed. */
   commit(mutation: Mutation, user: string): Promise<Committed>;
   preview(mutation: Mutation): Promise<Preview>;
@@ -54,8 +57,10 @@ export interface Changes {
   describeAgent(agent: string): Promise<AgentDescription>;
 }
 
+export type ChangesFor = (signal: AbortSignal) => Changes;
+
 /** @param reportBug receives unexpected errors of the agent; the outcome of the change is then unknown */
-export function createChanges(control: AgentControl, reportBug: (error: unknown) => void): Changes {
+export function createChanges(control: AgentControl, reportBug: (error: unknown) => void): ChangesFor {
   let pending = 0;
   async function limited<Answer>(task: () => Promise<Answer>): Promise<Answer> {
     if (pending >= serverLimits.mutations) {
@@ -69,10 +74,10 @@ export function createChanges(control: AgentControl, reportBug: (error: unknown)
       pending -= 1;
     }
   }
-  async function commit(mutation: Mutation, user: string): Promise<Committed> {
+  async function commit(mutation: Mutation, user: string, signal: AbortSignal): Promise<Committed> {
     const { passed, stop } = deadline(mutation);
     try {
-      return await Promise.race([control.changes.mutate(mutation, user), passed]);
+      return await Promise.race([control.changes.mutate(mutation, user, signal), passed]);
     } catch (error) {
       if (error instanceof HoldfastError) throw error;
       reportBug(error);
@@ -81,14 +86,15 @@ export function createChanges(control: AgentControl, reportBug: (error: unknown)
       stop();
     }
   }
-  return {
-    commit: (mutation, user) => limited(() => commit(mutation, user)),
-    preview: (mutation) => limited(() => control.changes.preview(mutation)),
-    previewAll: (mutations) => limited(() => control.changes.previewAll(mutations)),
-    rehearse: (mutations) => limited(() => control.changes.rehearse(mutations)),
+  return (signal) => ({
+    signal,
+    commit: (mutation, user) => limited(() => commit(mutation, user, signal)),
+    preview: (mutation) => limited(() => control.changes.preview(mutation, signal)),
+    previewAll: (mutations) => limited(() => control.changes.previewAll(mutations, signal)),
+    rehearse: (mutations) => limited(() => control.changes.rehearse(mutations, signal)),
     limited,
     describeAgent: (agent) => limited(() => control.describeAgent(agent)),
-  };
+  });
 }
 
 /** Returns a promise that rejects after serverLimits.mutationMs, unless `stop` is called first. */

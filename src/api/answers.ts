@@ -3,9 +3,10 @@
  * types.
  */
 
-import type { Committed, ListPreview, Rehearsal } from '../control/changes/cluster-changes.js';
+import type { ListPreview, Rehearsal } from '../control/changes/change-planner.js';
+import type { Committed } from '../control/changes/cluster-changes.js';
 import type { ForcedQuorumPlan } from '../control/changes/forced-quorum.js';
-import type { Applied, ApplyPreview } from '../control/configuration/configuration.js';
+import type { Applied, ApplyPreview } from '../control/configuration/configuration-planner.js';
 import type { Exported } from '../control/configuration/export.js';
 import type {
   AgentControl,
@@ -93,7 +94,7 @@ export interface Acts {
   '/v1/check': CheckReport;
   '/v1/drbd/fence-peer': { readonly sid: string };
   '/v1/node/shutdown': { readonly prepared: boolean };
-  '/v1/node/shutdown/preview': { readonly staying: ReturnType<AgentControl['previewShutdown']> };
+  '/v1/node/shutdown/preview': { readonly staying: Awaited<ReturnType<AgentControl['previewShutdown']>> };
   '/v1/configuration/preview': ApplyPreview;
   '/v1/configuration/apply': Applied;
   '/v1/preview': ListPreview;

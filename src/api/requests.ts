@@ -1,9 +1,9 @@
 /** Validates the bodies of the POST requests that are not in the table of changes. The parsers throw only HF_ARGUMENT. */
 
 import { z } from 'zod';
-import type { Rehearsal } from '../control/changes/cluster-changes.js';
+import type { Rehearsal } from '../control/changes/change-planner.js';
 import { type Mutation, parseMutation } from '../control/changes/table.js';
-import { applyRequest } from '../control/configuration/configuration.js';
+import { applyRequest } from '../control/configuration/configuration-planner.js';
 import { agent, boolean, list, type NameKind, node, parameters, pathNames, sid, word } from '../control/fields.js';
 import { parseBody, quoted } from '../control/parse-body.js';
 import type { CheckRequest } from '../control/resource-check.js';

@@ -11,7 +11,7 @@ import {
   parseMutation,
   targetOf,
 } from '../control/changes/table.js';
-import { applyRequest } from '../control/configuration/configuration.js';
+import { applyRequest } from '../control/configuration/configuration-planner.js';
 import { maxConfigurationBytes } from '../control/configuration/document.js';
 import type { AgentControl, History, ShownResource, StoredDefinition } from '../control/control.js';
 import { parseBody, quoted } from '../control/parse-body.js';
@@ -168,25 +168,28 @@ export const routes: readonly Route[] = [
   })),
   ...changeRoutes('/v1/options', '/v1/nodes/{node}/maintenance'),
   ask('/v1/configuration', 'the whole configuration, and the secrets that it refers to', async (control, changes) => ({
-    ...(await changes.limited(() => control.configuration.export())),
+    ...(await changes.limited(() => control.configuration.export(changes.signal))),
     isCurrent: control.isCurrent,
   })),
   act(
     '/v1/configuration/preview',
     'compares a configuration with the cluster: {configuration, secrets, prune, pruneAll, fix, force}',
-    (body, control, changes) => changes.limited(() => control.configuration.preview(parseBody(applyRequest, body))),
+    (body, control, changes) =>
+      changes.limited(() => control.configuration.preview(parseBody(applyRequest, body), changes.signal)),
     { maxBodyBytes: maxConfigurationBytes },
   ),
   act(
     '/v1/configuration/apply',
     'applies a configuration as a whole, or not at all: {configuration, secrets, prune, pruneAll, fix, force, digest}',
     (body, control, changes, user) =>
-      changes.limited(() => control.configuration.apply(parseBody(applyRequest, body), user)),
+      changes.limited(() => control.configuration.apply(parseBody(applyRequest, body), user, changes.signal)),
     { maxBodyBytes: maxConfigurationBytes },
   ),
   read('/v1/nodes', 'the nodes, as in the status', (control) => ({ nodes: control.reports.status().nodes })),
-  read('/v1/nodes/{node}/loss', 'the nodes on which its resources would start if it failed now', (control, name) =>
-    control.loss(name),
+  read(
+    '/v1/nodes/{node}/loss',
+    'the nodes on which its resources would start if it failed now',
+    (control, name, _query, _seesAll, signal) => control.loss(name, signal),
   ),
   ...changeRoutes('/v1/nodes/{node}/maintenance', '/v1/fence-devices'),
   read('/v1/fence-devices', 'the fence devices, and whether they work', (control) => ({
@@ -227,8 +230,8 @@ export const routes: readonly Route[] = [
       return { archive: await control.setAside() };
     },
   ),
-  act('/v1/balance', 'plans the moves that would rebalance the nodes: {interrupt}', async (body, control) =>
-    control.spread(parseBalance(body)),
+  act('/v1/balance', 'plans the moves that would rebalance the nodes: {interrupt}', async (body, control, { signal }) =>
+    control.spread(parseBalance(body), signal),
   ),
   act('/v1/preview', 'previews the combined effect of {changes: [{path, body}]}, without making them', previewList, {
     maxBodyBytes: maxRehearsalBytes,
@@ -236,7 +239,7 @@ export const routes: readonly Route[] = [
   act(
     '/v1/node/shutdown/preview',
     'lists the resources that would stop with this node, because no other node can take them: {kind}',
-    async (body, control) => ({ staying: control.previewShutdown(parseShutdown(body)) }),
+    async (body, control, { signal }) => ({ staying: await control.previewShutdown(parseShutdown(body), signal) }),
   ),
   act(
     '/v1/rehearsal',
@@ -276,8 +279,14 @@ function status(control: AgentControl, _name: string, _query: URLSearchParams, s
   return seesAll ? revealedStatus(report, control) : report;
 }
 
-function explanation(control: AgentControl, sid: string, _query: URLSearchParams, seesAll: boolean): Explanation {
-  const all = control.explain(sid);
+async function explanation(
+  control: AgentControl,
+  sid: string,
+  _query: URLSearchParams,
+  seesAll: boolean,
+  signal: AbortSignal,
+): Promise<Explanation> {
+  const all = await control.explain(sid, signal);
   return seesAll ? revealedExplanation(all, control) : all;
 }
 

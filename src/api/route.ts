@@ -58,7 +58,8 @@ export type Read<Answer> = (
   name: string,
   query: URLSearchParams,
   seesAll: boolean,
-) => Answer | Generator<undefined, Answer>;
+  signal: AbortSignal,
+) => Answer | Promise<Answer>;
 
 /** True if only root and the admin group may use the route. */
 export function isPrivileged(route: Route): boolean {

@@ -1,15 +1,13 @@
 /** Finds the route of a request and answers it. */
 
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import { isGeneratorObject } from 'node:util/types';
 import { changeTable, parseMutation } from '../control/changes/table.js';
 import type { AgentControl } from '../control/control.js';
 import { quoted } from '../control/parse-body.js';
-import { unhurried } from '../control/unhurried.js';
 import { HoldfastError } from '../core/errors.js';
 import type { Preview } from '../core/explain/preview.js';
 import { nearestName } from '../core/names.js';
-import type { Changes, EventStream } from './agent-access.js';
+import type { Changes, ChangesFor, EventStream } from './agent-access.js';
 import type { ChangeAnswer } from './answers.js';
 import { HttpRefusal, jsonBytes, readJson, send } from './http-messages.js';
 import { matchPath } from './paths.js';
@@ -21,22 +19,24 @@ import { routes } from './route-table.js';
 export interface RouteContext {
   readonly control: AgentControl;
   readonly events: EventStream;
-  readonly changes: Changes;
+  readonly changesFor: ChangesFor;
   readonly answers: KnownAnswers;
 }
 
 /** Caches the answers to reads since the agent handled its last event. They cannot change before the next one. */
 export class KnownAnswers {
   readonly #control: AgentControl;
-  readonly #known = new Map<string, Buffer | Promise<Buffer>>();
-  #lastLong: Promise<unknown> = Promise.resolve();
+  readonly #known = new Map<string, Buffer>();
   #revision = -1;
 
   constructor(control: AgentControl) {
     this.#control = control;
   }
 
-  /** Returns the cached answer to a request, or builds it. A text stays as it is, and anything else becomes JSON. */
+  /**
+   * Returns the cached answer to a request, or builds it. A text stays as it is, and anything else becomes JSON. An answer
+   * from a worker is not shared, because its work ends with its client.
+   */
   get(question: string, make: () => unknown): Buffer | Promise<Buffer> {
     const { revision } = this.#control;
     if (revision !== this.#revision) this.clear();
@@ -44,19 +44,9 @@ export class KnownAnswers {
     const known = this.#known.get(question);
     if (known !== undefined) return known;
     const made = make();
-    const answer = isGeneratorObject(made)
-      ? this.#inTurn(made)
-      : typeof made === 'string'
-        ? Buffer.from(made)
-        : jsonBytes(made);
+    if (made instanceof Promise) return made.then(jsonBytes);
+    const answer = typeof made === 'string' ? Buffer.from(made) : jsonBytes(made);
     this.#known.set(question, answer);
-    return answer;
-  }
-
-  /** Long answers are built one at a time, because each has its own copy of the state. */
-  #inTurn(steps: Generator<unknown, unknown>): Promise<Buffer> {
-    const answer = this.#lastLong.then(() => unhurried(steps)).then(jsonBytes);
-    this.#lastLong = answer.catch(() => undefined);
     return answer;
   }
 
@@ -119,7 +109,8 @@ function isDryRun(query: URLSearchParams): boolean {
 }
 
 async function change(
-  { control, changes }: RouteContext,
+  control: AgentControl,
+  changes: Changes,
   { change: path }: ChangeRoute,
   request: ChangeRequest,
 ): Promise<Preview | ChangeAnswer> {
@@ -146,6 +137,8 @@ const stale = 'this node is not part of a quorate cluster: the answer may be out
 
 /** The client of a request. Both methods may read from /proc, so they are called only if a route needs the result. */
 export interface Asker {
+  /** Aborts when its connection has ended. */
+  readonly gone: AbortSignal;
   mayChange(): boolean;
   /** Returns the name of the user. */
   user(): string;
@@ -171,8 +164,9 @@ export async function serve(
       `only root and members of the admin group may ${'ask' in route ? 'request this' : 'make changes'}: run this as root`,
     );
   }
+  const changes = context.changesFor(asker.gone);
   if ('ask' in route) {
-    send(response, 200, jsonBytes(await route.ask(context.control, context.changes, name)));
+    send(response, 200, jsonBytes(await route.ask(context.control, changes, name)));
     return;
   }
   if ('events' in route) {
@@ -185,7 +179,7 @@ export async function serve(
     if (route.replicated && !context.control.isCurrent) response.setHeader('holdfast-stale', stale);
     const seesAll = route.confidential && asker.mayChange();
     const question = `${seesAll} ${request.url}`;
-    const answer = context.answers.get(question, () => route.read(context.control, name, query, seesAll));
+    const answer = context.answers.get(question, () => route.read(context.control, name, query, seesAll, asker.gone));
     const headers = route.mediaType === undefined ? {} : { 'content-type': route.mediaType };
     send(response, 200, answer instanceof Promise ? await answer : answer, headers);
     return;
@@ -194,8 +188,8 @@ export async function serve(
   try {
     const answer =
       'act' in route
-        ? await route.act(body, context.control, context.changes, asker.user())
-        : await change(context, route, { name, query, body, user: asker.user() });
+        ? await route.act(body, context.control, changes, asker.user())
+        : await change(context.control, changes, route, { name, query, body, user: asker.user() });
     send(response, 200, jsonBytes(answer));
   } finally {
     // A client that has made a change must see it in the next answer.

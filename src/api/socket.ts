@@ -154,6 +154,9 @@ const sliceBytes = 512;
 /** The time and the bytes that a client may still send after its last answer. */
 const linger = { ms: 1_000, bytes: 1_048_576 } as const;
 
+/** How often a client that has stopped sending is checked for whether it is still there. */
+const probeIntervalMs = 250;
+
 /** A connection that delivers one slice of bytes per turn. */
 export class SlicedConnection extends Duplex {
   readonly #socket: Socket;
@@ -171,9 +174,21 @@ export class SlicedConnection extends Duplex {
     this.#uid = uid;
     socket.on('readable', () => this.#schedule());
     socket.on('timeout', () => this.emit('timeout'));
-    socket.once('end', () => (this.#discard === null ? this.push(null) : this.#destroyIfDone()));
+    socket.once('end', () => (this.#discard === null ? this.#onEnd() : this.#destroyIfDone()));
     socket.once('error', (error) => this.destroy(error));
     socket.once('close', () => this.destroy());
+  }
+
+  /**
+   * The client has either gone, or only closed its sending side and awaits its answer. An empty write tells them apart,
+   * because it fails on a Unix socket whose peer is closed.
+   */
+  #onEnd(): void {
+    this.push(null);
+    const probe = setInterval(() => {
+      if (this.#socket.writable && this.#socket.writableLength === 0) this.#socket.write('');
+    }, probeIntervalMs);
+    this.#socket.once('close', () => clearInterval(probe));
   }
 
   #schedule(): void {

@@ -1,6 +1,7 @@
 /**
  * The status server: HTTP over a Unix socket. Every local user may read, and only root and the admin group may make
- * changes. No client can delay the agent, whatever it sends, because all work for clients goes through `Turns`.
+ * changes. No client can delay the agent, whatever it sends, because all work for clients goes through `Turns`,
+ * and what may take long is done by workers (control/workers.ts).
  */
 
 import { createServer as createHttpServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
@@ -82,9 +83,9 @@ class HttpStatusServer implements StatusServer {
   constructor(options: StatusServerOptions) {
     this.#options = options;
     const { control } = options;
-    const changes = createChanges(control, (error) => this.#reportBug(error));
+    const changesFor = createChanges(control, (error) => this.#reportBug(error));
     const events = createEventStream(control, (job) => this.#turns.add(0, job));
-    this.#context = { control, events, changes, answers: new KnownAnswers(control) };
+    this.#context = { control, events, changesFor, answers: new KnownAnswers(control) };
   }
 
   async listen(): Promise<void> {
@@ -170,11 +171,14 @@ class HttpStatusServer implements StatusServer {
       return;
     }
     client.response = response;
+    const gone = new AbortController();
     response.once('close', () => {
+      if (!response.writableEnded) gone.abort();
       client.response = null;
       if (client.ending) request.socket.destroySoon();
     });
     const asker = {
+      gone: gone.signal,
       mayChange: () => !(unprivilegedHeader in request.headers) && this.#mayChange(client),
       user: () => this.#userOf(client),
     };

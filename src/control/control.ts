@@ -93,7 +93,7 @@ export interface ProxmoxControl {
   refusal(change: PlannedChange, state: ClusterState): Problem | null;
 }
 
-/** All errors, thrown or rejected, are HoldfastErrors. */
+/** All errors, thrown or rejected, are HoldfastErrors. A `signal` ends the work on a request whose client has gone. */
 export interface AgentControl {
   /** While it stays the same, so do all answers, except for elapsed times. */
   readonly revision: number;
@@ -105,7 +105,7 @@ export interface AgentControl {
   /** @throws HF_CONFLICT unless this is a Proxmox VE host */
   proxmox(): ProxmoxControl;
   /** @throws HF_NOT_FOUND */
-  loss(node: string): Generator<undefined, LossReport>;
+  loss(node: string, signal?: AbortSignal): Promise<LossReport>;
   disks(): DiskReport;
   /** @throws HF_CONFLICT, HF_BUSY or HF_NO_QUORUM if quorum cannot be forced now */
   forcedQuorumPlan(): ForcedQuorumPlan;
@@ -129,9 +129,9 @@ export interface AgentControl {
   /** Returns the names of the cluster's notification channels, without secrets. */
   channelNames(): readonly string[];
   /** @throws HF_NOT_FOUND; HF_NO_QUORUM while this node knows nothing of the cluster */
-  explain(sid: string): Explanation;
+  explain(sid: string, signal?: AbortSignal): Promise<Explanation>;
   /** Plans the moves that would rebalance the nodes. @throws HF_NO_QUORUM; HF_CONFLICT while disarmed */
-  spread(interrupts: boolean): Spread;
+  spread(interrupts: boolean, signal?: AbortSignal): Promise<Spread>;
   /**
    * Checks which nodes can run a resource. Rejects with HF_NOT_FOUND or HF_ARGUMENT.
    * @param user who requests it, for the log, because a fix may change the resource
@@ -161,7 +161,7 @@ export interface AgentControl {
   /** Sends a test message through every channel of this node. A concurrent call shares the result of the first. */
   testNotifications(): Promise<readonly ChannelReport[]>;
   /** Returns the resources that would stop with this node, because no other node can take them. */
-  previewShutdown(kind: 'reboot' | 'poweroff'): readonly BlockedResource[];
+  previewShutdown(kind: 'reboot' | 'poweroff', signal?: AbortSignal): Promise<readonly BlockedResource[]>;
   /**
    * Applies the shutdown policy to this node. Resolves when no resource runs here any more. A second call waits for the
    * same preparation.

@@ -10,7 +10,7 @@ import { isWitness } from '../core/node/members.js';
 import { stallOf } from '../core/node/progress.js';
 import { problem } from '../core/problem.js';
 import type { Obstacle } from '../core/protocol/messages.js';
-import type { Command } from '../core/state/cluster-state.js';
+import type { Command, ServiceRecord } from '../core/state/cluster-state.js';
 import { remedyForReplica, wordsForReplica } from '../core/state/drbd.js';
 import { nodeName } from '../core/state/electorate.js';
 import type { FenceDevices } from '../ports/fence-devices.js';
@@ -18,19 +18,26 @@ import { drbdStatus } from '../status/drbd.js';
 import { healthObstacles } from '../status/health.js';
 import type { AgentEvent } from '../status/report.js';
 import type { Tasks } from '../status/tasks.js';
+import { serviceNamed } from './known-names.js';
 
-export interface ControlledAgent {
+/** What the work on a request may use of the agent. In a worker, `node` is a copy from the start of the request. */
+export interface InspectedAgent {
   readonly node: LocalNode;
-  readonly revision: number;
-  /** To corosync. */
-  readonly connected: boolean;
   readonly checks: Checks;
   readonly drbd?: AgentDrbd | undefined;
   readonly fenceDevices: FenceDevices;
-  readonly tasks: Pick<Tasks, 'list'>;
   managerInput(): ManagerInput | null;
-  request(command: Command, user: string | null): Promise<number>;
   whyTooNew(command: Command): string | null;
+  /** Brings the copy up to date. Absent if `node` is the live one. */
+  refresh?(): void;
+}
+
+export interface ControlledAgent extends InspectedAgent {
+  readonly revision: number;
+  /** To corosync. */
+  readonly connected: boolean;
+  readonly tasks: Pick<Tasks, 'list'>;
+  request(command: Command, user: string | null): Promise<number>;
   subscribe(listener: (event: AgentEvent) => void): () => void;
   decisions(limit: number): readonly Decision[];
   eventsAfter(number: number): readonly AgentEvent[];
@@ -41,40 +48,40 @@ export interface ControlledAgent {
 /**
  * @throws HF_NO_QUORUM if the cluster accepts no changes now. A preview would then show something that cannot happen.
  */
-export function refuseIfClosed(agent: ControlledAgent): void {
+export function refuseIfClosed(agent: InspectedAgent): void {
   const stall = stallOf(agent.node, clusterOf(agent));
   if (stall !== null) throw new HoldfastError('HF_NO_QUORUM', `nothing was changed: ${stall.text}`);
 }
 
 /** @throws HF_NO_QUORUM without corosync */
-export function managerInputOf(agent: ControlledAgent): ManagerInput {
+export function managerInputOf(agent: InspectedAgent): ManagerInput {
   const input = agent.managerInput();
   if (input === null) throw clusterUnknown();
   return input;
 }
 
 /** @throws HF_NO_QUORUM without corosync */
-export function clusterOf({ node }: ControlledAgent): ClusterPart {
+export function clusterOf({ node }: InspectedAgent): ClusterPart {
   if (node.cluster === null) throw clusterUnknown();
   return node.cluster;
 }
 
-export function isWitnessNode({ node }: ControlledAgent, nodeId: number): boolean {
+export function isWitnessNode({ node }: InspectedAgent, nodeId: number): boolean {
   return node.cluster !== null && isWitness(node.cluster, nodeId);
 }
 
-export function nodeNamesOf({ node }: ControlledAgent): readonly string[] {
+export function nodeNamesOf({ node }: InspectedAgent): readonly string[] {
   return (node.cluster?.electorate.nodes ?? []).map(({ name }) => name);
 }
 
 /** Returns all obstacles that a node has reported for the resource. */
-export function obstaclesOf(agent: ControlledAgent, nodeId: number, sid: string): Obstacle[] {
+export function obstaclesOf(agent: InspectedAgent, nodeId: number, sid: string): Obstacle[] {
   const checked = agent.node.cluster?.peers.get(nodeId)?.load?.obstacles ?? [];
   return [...checked.filter((each) => each.sid === sid), ...lacksOf(agent, nodeId, sid)];
 }
 
 /** Returns the storage, networks and DRBD replica that the resource needs and the node has lost. */
-export function lacksOf(agent: ControlledAgent, nodeId: number, sid: string): Obstacle[] {
+export function lacksOf(agent: InspectedAgent, nodeId: number, sid: string): Obstacle[] {
   const input = agent.managerInput();
   const lacks = healthObstacles(input?.loads ?? new Map(), nodeId, sid);
   const [{ cluster }, service] = [agent.node, input?.state.services[sid]];
@@ -90,6 +97,15 @@ export function lacksOf(agent: ControlledAgent, nodeId: number, sid: string): Ob
     remedyForReplica(replica.state, name, service.drbd?.names ?? []),
   );
   return [...lacks, { sid, text, prevents: true }];
+}
+
+/** Without corosync, this node knows only its stored state, which may lack a resource that exists. */
+export function managedResource({ node }: InspectedAgent, name: string): ServiceRecord {
+  try {
+    return serviceNamed(node.log.committed, name);
+  } catch (error) {
+    throw node.cluster === null ? clusterUnknown() : error;
+  }
 }
 
 export function clusterUnknown(): HoldfastError {

@@ -2,10 +2,9 @@
 
 import { HoldfastError } from '../core/errors.js';
 import type { BlockedResource } from '../core/explain/blocked.js';
-import { type Explanation, explain } from '../core/explain/explanation.js';
-import { planSpread, type Spread } from '../core/explain/spreading.js';
+import type { Explanation } from '../core/explain/explanation.js';
+import type { Spread } from '../core/explain/spreading.js';
 import { compareText, typeOf } from '../core/names.js';
-import { attendanceOf } from '../core/node/attendance.js';
 import { stallOf } from '../core/node/progress.js';
 import { compileRules } from '../core/placement/compiled-rules.js';
 import type { CompiledRules } from '../core/placement/rules.js';
@@ -15,22 +14,17 @@ import type { ClusterState, Group, Rule, ServiceRecord } from '../core/state/clu
 import { configuredState } from '../core/state/cluster-state.js';
 import { asConfigured } from '../core/state/pending-change.js';
 import { type ClusterOptions, settingsOf } from '../core/state/settings.js';
-import { capitalized } from '../core/text.js';
 import type { IncidentBook } from '../incidents/book.js';
 import type { Incident } from '../incidents/story.js';
 import type { ChannelReport } from '../ports/notifier.js';
 import type { AgentDescription, ResourceDriver } from '../ports/resource-driver.js';
-import { stoppingWith } from '../status/blocked.js';
 import { type ShutdownStatus, shutdownStatus } from '../status/cluster-shutdown.js';
 import { diskReport } from '../status/heartbeat-disk/report.js';
-import { isolationOf, isolationWarning } from '../status/isolation.js';
-import { lossReport, summaryOf } from '../status/losses.js';
 import type { AgentEvent, DiskReport, LossReport, StatusReport } from '../status/report.js';
 import type { Task } from '../status/tasks.js';
-import { ifNodeFails } from '../status/verdicts/failure.js';
 import { ClusterChanges } from './changes/cluster-changes.js';
 import { type ForcedQuorumPlan, forcedQuorumPlan } from './changes/forced-quorum.js';
-import { type HostAccess, noHosts, ruleInput } from './changes/planned-change.js';
+import { type HostAccess, noHosts, type PlannedChange, ruleInput } from './changes/planned-change.js';
 import { shownGroup, shownRule } from './changes/policies.js';
 import { Configuration } from './configuration/configuration.js';
 import type {
@@ -42,20 +36,14 @@ import type {
   RuleReport,
   StoredDefinition,
 } from './control.js';
-import {
-  type ControlledAgent,
-  clusterOf,
-  clusterUnknown,
-  managerInputOf,
-  nodeNamesOf,
-  refuseIfClosed,
-} from './controlled-agent.js';
+import { type ControlledAgent, clusterOf, managedResource, managerInputOf, nodeNamesOf } from './controlled-agent.js';
 import { type DecisionAnswer, type DecisionFilter, findDecisions } from './decision-search.js';
 import { type CheckedDevice, checkFenceDevices } from './fence-check.js';
 import type { GuestList } from './guests.js';
-import { groupNamed, ruleNamed, serviceNamed } from './known-names.js';
-import { knownNode } from './known-nodes.js';
+import { groupNamed, ruleNamed } from './known-names.js';
 import { type CheckReport, type CheckRequest, checkResource } from './resource-check.js';
+import { createWork, type Work, type WorkPorts } from './work.js';
+import { inPlace, type Workers } from './workers.js';
 
 /** What the daemon provides besides the agent. */
 export interface Reports extends NodeReports {
@@ -68,24 +56,33 @@ export class LocalControl implements AgentControl {
   readonly reports: Reports;
   readonly changes: ClusterChanges;
   readonly configuration: Configuration;
+  /** Does the work of a request at once, on this thread. That is for the simulator, whose time stands still meanwhile. */
+  readonly work: Work;
+  readonly #workers: Workers;
   readonly #agent: ControlledAgent;
   readonly #drivers: ReadonlyMap<string, ResourceDriver>;
   readonly #proxmox: ProxmoxControl | null;
   #test: Promise<readonly ChannelReport[]> | null = null;
 
+  /** @param workersFor by default, the work is done in place */
   constructor(
     agent: ControlledAgent,
     drivers: ReadonlyMap<string, ResourceDriver>,
     reports: Reports,
     proxmox: ProxmoxControl | null = null,
     hosts: HostAccess = noHosts,
+    workersFor?: (ports: WorkPorts) => Workers,
   ) {
     this.#agent = agent;
     this.#drivers = drivers;
     this.reports = reports;
     this.#proxmox = proxmox;
-    this.changes = new ClusterChanges(agent, drivers, proxmox?.refusal.bind(proxmox), hosts);
-    this.configuration = new Configuration(agent, drivers, this.changes);
+    const veto = proxmox === null ? undefined : (change: PlannedChange) => proxmox.refusal(change, this.#state);
+    const ports = { agent, drivers, hosts, veto, status: () => reports.status() };
+    this.work = createWork(ports);
+    this.#workers = workersFor?.(ports) ?? inPlace(this.work);
+    this.changes = new ClusterChanges(agent, drivers, { veto, hosts, workers: this.#workers });
+    this.configuration = new Configuration(agent, this.#workers);
   }
 
   get revision(): number {
@@ -126,11 +123,11 @@ export class LocalControl implements AgentControl {
   }
 
   resource(sid: string): ResourceConfig {
-    return configOf(this.#service(sid));
+    return configOf(managedResource(this.#agent, sid));
   }
 
   definition(name: string): StoredDefinition {
-    const service = this.#service(name);
+    const service = managedResource(this.#agent, name);
     const { sid, nodeId } = service;
     const definition = this.#drivers.get(typeOf(sid))?.vms?.definitions.show(service);
     if (definition === undefined) {
@@ -169,40 +166,16 @@ export class LocalControl implements AgentControl {
     return channelNames(this.#state.channels);
   }
 
-  explain(sid: string): Explanation {
-    const input = managerInputOf(this.#agent);
-    const explanation = explain(input, this.#service(sid));
-    const { node } = this.#agent;
-    const cutOff = node.cluster && isolationOf(node, node.cluster, input.nowMs);
-    if (cutOff === null) return explanation;
-    // The log only shows what was decided before the isolation.
-    const sentence = isolationWarning(cutOff).text;
-    const first = `${capitalized(sentence)}.`;
-    return { ...explanation, sentences: [first, ...explanation.sentences] };
+  explain(sid: string, signal?: AbortSignal): Promise<Explanation> {
+    return this.#workers.run('read', signal, async (work) => work.explain(sid));
   }
 
-  /** With thousands of resources this takes seconds, so it yields after each round of the manager. */
-  *loss(node: string): Generator<undefined, LossReport> {
-    const input = managerInputOf(this.#agent);
-    const { cluster } = this.#agent.node;
-    const attendance = cluster?.replica.view ? attendanceOf(this.#agent.node, cluster) : input;
-    const { nodeId } = knownNode(this.#state, node);
-    const report = yield* lossReport(input, nodeId, attendance);
-    // The forecast of the status may be some seconds old.
-    const status = { ...this.reports.status(), losses: [{ node: report.node, ...summaryOf(report.resources) }] };
-    const shown = status.nodes.find((each) => each.nodeId === nodeId);
-    return shown === undefined || report.isOutOfReach ? report : { ...report, verdict: ifNodeFails(status, shown) };
+  loss(node: string, signal?: AbortSignal): Promise<LossReport> {
+    return this.#workers.run('read', signal, async (work) => work.loss(node));
   }
 
-  spread(interrupts: boolean): Spread {
-    refuseIfClosed(this.#agent);
-    if (this.#state.disarm !== null) {
-      throw new HoldfastError(
-        'HF_CONFLICT',
-        "nothing can be moved while the cluster is disarmed: run 'holdfast arm' first",
-      );
-    }
-    return planSpread(managerInputOf(this.#agent), interrupts);
+  spread(interrupts: boolean, signal?: AbortSignal): Promise<Spread> {
+    return this.#workers.run('preview', signal, async (work) => work.spread(interrupts));
   }
 
   check(request: CheckRequest, user?: string): Promise<CheckReport> {
@@ -269,8 +242,8 @@ export class LocalControl implements AgentControl {
     return this.#agent.subscribe(listener);
   }
 
-  previewShutdown(kind: 'reboot' | 'poweroff'): readonly BlockedResource[] {
-    return stoppingWith(managerInputOf(this.#agent), this.#agent.node.cluster?.selfId ?? 0, kind);
+  previewShutdown(kind: 'reboot' | 'poweroff', signal?: AbortSignal): Promise<readonly BlockedResource[]> {
+    return this.#workers.run('preview', signal, async (work) => work.previewShutdown(kind));
   }
 
   prepareShutdown(kind: 'reboot' | 'poweroff'): Promise<void> {
@@ -280,15 +253,6 @@ export class LocalControl implements AgentControl {
   /** The manager caches them, and recompiles them only after a change. Without corosync there is no manager. */
   #compiledRules(): CompiledRules {
     return this.#agent.managerInput()?.rules ?? compileRules(ruleInput(this.#state, nodeNamesOf(this.#agent)));
-  }
-
-  /** Without corosync, this node knows only its stored state, which may lack a resource that exists. */
-  #service(sid: string): ServiceRecord {
-    try {
-      return serviceNamed(this.#state, sid);
-    } catch (error) {
-      throw this.#agent.node.cluster === null ? clusterUnknown() : error;
-    }
   }
 
   get #state(): ClusterState {

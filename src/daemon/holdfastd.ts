@@ -82,6 +82,8 @@ import { createReports } from './reports.js';
 import { handOverAfterFailure, noteFailure, reportBugs, successorNoteIn } from './restart.js';
 import { leaveServices } from './stopping.js';
 import { findWatchdog, followKeeper, isIdle, type LocalWatchdog } from './watchdog.js';
+import { WorkerPool } from './worker/pool.js';
+import { openWorkerProgram } from './worker/program.js';
 
 /**
  * The daemon of one node. `main` is its start-up sequence, and the only place where the ports, the agent and the status
@@ -271,6 +273,8 @@ async function main(argv: readonly string[]): Promise<void> {
   const notifications = new Notifications({ agent, input: reports.input, notifier, incidents, clock, log });
   notifications.start(pollEvery);
   const summary = (): MetricsInput => ({ ...reports.summary(), faults: resourceFaults(agent.node, clock.bootMs()) });
+  const workers = new WorkerPool(openWorkerProgram(), log);
+  process.on('exit', () => workers.close());
   const control = new LocalControl(
     agent,
     drivers,
@@ -287,6 +291,7 @@ async function main(argv: readonly string[]): Promise<void> {
       forward: (request) => forwarding.ask(request),
       tryChannels: (channels) => notifications.test(channels),
     },
+    (ports) => workers.workersFor(ports),
   );
   const adminGroup = new AdminGroup(config.adminGroup, { log });
   const userNames = new UserNames();
@@ -328,7 +333,7 @@ async function main(argv: readonly string[]): Promise<void> {
   for (const warning of watchdogWarnings(watchdog)) log.warn({}, warning);
   agent.start();
   reportBugs(agent, runtimeDirectoryOf(config));
-  if (proxmox !== null) startProxmox(proxmox, { agent, drivers, incidents, restart: (why) => stop(0, why) });
+  if (proxmox !== null) startProxmox(proxmox, { agent, drivers, workers, incidents, restart: (why) => stop(0, why) });
   reportToSystemd(native, (why) => log.error({}, `cannot notify systemd that holdfastd is ready: ${why}`));
   keepHistory(new ConfigurationHistory(config.stateDir), agent, log);
   if (config.metricsFile !== null) writeMetrics(config.metricsFile, control, log);

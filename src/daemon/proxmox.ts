@@ -3,6 +3,7 @@
 import type { Logger } from 'pino';
 import type { Agent } from '../agent/agent.js';
 import { ClusterChanges } from '../control/changes/cluster-changes.js';
+import { noHosts } from '../control/changes/planned-change.js';
 import type { NodeOptions } from '../core/node/local-node.js';
 import type { ClusterState } from '../core/state/cluster-state.js';
 import type { Config } from '../host/config.js';
@@ -19,6 +20,7 @@ import { isProxmoxHost, MarkerFile, runsStandalone } from '../proxmox/host.js';
 import { SystemdDaemons } from '../proxmox/switchover/daemons.js';
 import { readVersion, watchdogObstacle } from '../proxmox/switchover/readiness.js';
 import type { HostServices } from './drivers.js';
+import type { WorkerPool } from './worker/pool.js';
 
 export interface ProxmoxSources {
   readonly config: Config;
@@ -62,12 +64,15 @@ export async function createProxmox(sources: ProxmoxSources): Promise<ProxmoxBac
 
 interface Running extends Pick<AgentLink, 'incidents' | 'restart'> {
   readonly agent: Agent;
+  readonly workers: WorkerPool;
   readonly drivers: ReadonlyMap<string, ResourceDriver>;
 }
 
-export function startProxmox(proxmox: ProxmoxBackend, { agent, drivers, ...rest }: Running): void {
+export function startProxmox(proxmox: ProxmoxBackend, { agent, drivers, workers, ...rest }: Running): void {
   // Unlike a user, the bridge may change what Proxmox VE's files decide.
-  const changes = new ClusterChanges(agent, drivers);
+  const changes = new ClusterChanges(agent, drivers, {
+    workers: workers.workersFor({ agent, drivers, hosts: noHosts }),
+  });
   proxmox.start({
     ...rest,
     node: agent.node,

@@ -1,6 +1,6 @@
 /** Puts the previews of single changes together. */
 
-import type { ListPreview } from '../control/changes/cluster-changes.js';
+import type { ListPreview } from '../control/changes/change-planner.js';
 import type { PreviewedMove } from '../core/explain/forecast.js';
 import type { Preview } from '../core/explain/preview.js';
 

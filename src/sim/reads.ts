@@ -6,7 +6,7 @@
 import { LocalControl } from '../control/local-control.js';
 import { assert, HoldfastError } from '../core/errors.js';
 import { finished } from '../core/explain/forecast.js';
-import { previewSteps } from '../core/explain/preview.js';
+import { previewCommands } from '../core/explain/preview.js';
 import type { Spread } from '../core/explain/spreading.js';
 import { whyNotSetAside } from '../core/node/set-aside.js';
 import type { ClusterState, Command } from '../core/state/cluster-state.js';
@@ -92,10 +92,10 @@ function everything(host: SimNode, agent: HostedAgent): unknown[] {
     () => control.forcedQuorumPlan(),
     () => node.cluster && whyNotSetAside(node.cluster, clock.bootMs()),
     () => checkFingerprint(node.log.committed),
-    () => control.previewShutdown('poweroff'),
-    () => checked(control.spread(node.log.record.commitIndex % 2 === 0)),
-    ...Object.keys(services).map((sid) => () => control.explain(sid)),
-    ...Object.values(nodes).map((each) => () => finished(control.loss(each.name))),
+    () => control.work.previewShutdown('poweroff'),
+    () => checked(control.work.spread(node.log.record.commitIndex % 2 === 0)),
+    ...Object.keys(services).map((sid) => () => control.work.explain(sid)),
+    ...Object.values(nodes).map((each) => () => control.work.loss(each.name)),
   ];
   return reads.map((read) => {
     try {
@@ -135,9 +135,8 @@ function checked(spread: Spread): Spread {
   return spread;
 }
 
-/** `ClusterChanges` pauses by the real clock, and a seed must always give the same run. */
 function dryRun(agent: HostedAgent, command: Command): unknown {
   const input = agent.managerInput();
   if (input === null || command.type === 'quorum-forced') return null;
-  return finished(previewSteps(input, [[command]]));
+  return previewCommands(input, [[command]]);
 }

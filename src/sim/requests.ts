@@ -1,27 +1,26 @@
 /** Passes a user's request through the same checks as the status socket does. */
 
-import { ClusterChanges } from '../control/changes/cluster-changes.js';
+import { ChangePlanner } from '../control/changes/change-planner.js';
+import { noHosts } from '../control/changes/planned-change.js';
 import { parseMutation } from '../control/changes/table.js';
-import { Configuration } from '../control/configuration/configuration.js';
+import { ConfigurationPlanner } from '../control/configuration/configuration-planner.js';
 import { HoldfastError } from '../core/errors.js';
 import type { Command } from '../core/state/cluster-state.js';
 import type { Fault } from './faults.js';
 import type { SimNode } from './world/node.js';
 
-/** A pause would depend on the speed of this machine, and a seed must always give the same run. */
-const noPause = () => async (): Promise<void> => undefined;
-
 /** Returns the commands that the node's agent would submit; none if it refuses the request, or does not answer. */
 export async function commandsFor(node: SimNode, request: Fault & { kind: 'request' | 'apply' }): Promise<Command[]> {
   const { agent, agentIsStuck, drivers } = node;
   if (agent === null || agentIsStuck) return [];
-  const changes = new ClusterChanges(agent, drivers);
+  const ports = { agent, drivers, hosts: noHosts };
+  const changes = new ChangePlanner(ports);
   try {
     if (request.kind === 'request') {
       const { command, then, unchanged } = await changes.plan(parseMutation(request.path, request.name, request.body));
       return unchanged ? [] : [command, ...(then === undefined ? [] : [then])];
     }
-    const files = new Configuration(agent, drivers, changes, noPause);
+    const files = new ConfigurationPlanner(ports);
     const exported = JSON.stringify((await files.export()).configuration);
     const configuration: unknown = JSON.parse(exported.replaceAll(`"${request.sid}"`, `"${request.renamed}"`));
     const command = await files.commandFor({ configuration, secrets: {}, prune: true, fix: false });

@@ -145,19 +145,15 @@ export function lossStatus({ cluster }: LocalNode, losses: Losses): NodeLoss[] {
 }
 
 /** Forecasts the loss of one node now. Unlike `LossForecast`, this considers the quorum, which has a warning of its own. */
-export function* lossReport(
-  input: ManagerInput,
-  nodeId: number,
-  attendance: Attendance = input,
-): Generator<undefined, LossReport> {
+export function lossReport(input: ManagerInput, nodeId: number, attendance: Attendance = input): LossReport {
   const { isSafe, keepsLeases } = mayGoDown(attendance, [nodeId]);
   const baseline = new Forecast(input);
-  const { displaced, forecast } = yield* lossSteps(input, nodeId);
+  const { displaced, forecast } = finished(lossSteps(input, nodeId));
   const own = new Set(displaced.map(({ sid }) => sid));
   const failsOver = isSafe && own.size > 0;
   if (failsOver) {
-    yield* baseline.begin();
-    yield* baseline.settle();
+    finished(baseline.begin());
+    finished(baseline.settle());
   }
   const delayed = new Set(forecast.moves.flatMap(({ sid, isDelayed }) => (isDelayed ? sid : [])));
   const moves = failsOver ? causedMoves(forecast, baseline).filter(({ sid }) => !own.has(sid)) : [];

@@ -317,7 +317,7 @@ t.test('groups, rules and options are reported as they were set', async (t) => {
   t.equal(control.resource('web').sid, 'ocf:web');
   t.match(control.group('g'), { name: 'g' });
   t.match(control.rule('apart'), { rule: { id: 'apart' }, dropped: null });
-  t.equal(control.explain('web').sid, 'ocf:web');
+  t.equal(control.work.explain('web').sid, 'ocf:web');
 });
 
 t.test('the status shows what is in progress', async (t) => {
@@ -361,8 +361,8 @@ t.test(
     const cause = { reason: 'the cluster has no other node', remedy: 'stop ocf:db' };
     const text = `ocf:db cannot leave node1, because ${cause.reason}: ${cause.remedy}`;
     t.match(await control.changes.preview(maintenance), { staying: [{ sid: 'ocf:db', node: 'node1', ...cause }] });
-    t.match(control.previewShutdown('poweroff'), [{ sid: 'ocf:db', ...cause }]);
-    t.same(control.previewShutdown('reboot'), [], 'by the policy, it waits for its node');
+    t.match(control.work.previewShutdown('poweroff'), [{ sid: 'ocf:db', ...cause }]);
+    t.same(control.work.previewShutdown('reboot'), [], 'by the policy, it waits for its node');
     const changed = control.changes.mutate(maintenance);
     await settle(1_000);
     t.match(await changed, { warnings: [text] });
@@ -372,7 +372,7 @@ t.test(
       nodes: [{ staying: [{ sid: 'ocf:db', ...cause }], empty: false }],
       services: [{ detail: `cannot leave, because ${cause.reason}` }],
     });
-    t.match(control.explain('ocf:db').sentences, ['It is running on node1.', `${text.replace('ocf:db', 'It')}.`]);
+    t.match(control.work.explain('ocf:db').sentences, ['It is running on node1.', `${text.replace('ocf:db', 'It')}.`]);
     t.match(await control.changes.preview(add('ocf:web')), { staying: [] }, 'what stays anyway is no news');
     await change({ ...maintenance, body: { enabled: false } });
     t.match(report(), { warnings: [], nodes: [{ staying: [] }], services: [{ detail: null }] });
@@ -383,8 +383,8 @@ t.test('an explanation names the dependencies of the resource', async (t) => {
   const { control, change } = await controlled();
   for (const sid of ['ocf:db', 'ocf:log']) await change(add(sid));
   await change(add('ocf:web', { requires: ['ocf:db'], after: ['ocf:log', 'ocf:db'] }));
-  t.match(control.explain('web'), { sid: 'ocf:web', node: 'node1', nodes: [{ name: 'node1', current: true }] });
-  t.same(control.explain('ocf:web').sentences.slice(-2), [
+  t.match(control.work.explain('web'), { sid: 'ocf:web', node: 'node1', nodes: [{ name: 'node1', current: true }] });
+  t.same(control.work.explain('ocf:web').sentences.slice(-2), [
     'It runs only while these resources are running: ocf:db.',
     'When it starts together with ocf:log and ocf:db, it starts last.',
   ]);
@@ -553,7 +553,7 @@ t.test('no resource is reported as missing while this node knows nothing of the 
     await t.rejects(unconnected.changes.preview(mutation), refusal);
     await t.rejects(unconnected.changes.rehearse([mutation]), refusal);
   }
-  t.throws(() => unconnected.explain('ocf:x'), refusal);
+  t.throws(() => unconnected.work.explain('ocf:x'), refusal);
   t.throws(() => unconnected.resource('ocf:x'), refusal);
   cluster.emit({ type: 'quorum', quorate: false, ring: { nodeId: 1, seq: 9 }, members: [1] });
   await t.rejects(control.changes.mutate(maintenance), { code: 'HF_NO_QUORUM', message: /there is no quorum/ });

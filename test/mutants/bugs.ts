@@ -90,7 +90,7 @@ export const bugs: Readonly<Record<string, Bug>> = {
   },
   'dry-run-older-agent': {
     flaw: 'A dry run does not ask whether a command is too new.',
-    file: 'src/control/changes/cluster-changes.ts',
+    file: 'src/control/changes/change-planner.ts',
     code: '?? this.#agent.whyTooNew(change.command);',
     replacement: '?? (isReal ? this.#agent.whyTooNew(change.command) : null);',
   },

@@ -2,7 +2,7 @@
 
 import t from 'tap';
 import { parseMutation } from '../../src/control/changes/table.js';
-import { applyRequest } from '../../src/control/configuration/configuration.js';
+import { applyRequest } from '../../src/control/configuration/configuration-planner.js';
 import { protocolVersion } from '../../src/core/versions.js';
 import type { WorldOptions } from '../../src/sim/world/options.js';
 import { World } from '../../src/sim/world/world.js';

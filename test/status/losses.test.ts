@@ -2,7 +2,6 @@
 
 import t from 'tap';
 import { renderLoss } from '../../src/cli/status/explain.js';
-import { finished } from '../../src/core/explain/forecast.js';
 import { managerInput } from '../../src/core/node/manager-turn.js';
 import { textsOf } from '../../src/core/problem.js';
 import { LossForecast, lossReport, lossStatus, lossWarnings } from '../../src/status/losses.js';
@@ -35,7 +34,7 @@ t.test('each node knows which loss would leave a resource without a failover tar
     { node: 'node2', nowhere: [], lackingMemory: [] },
     { node: 'node3', nowhere: [], lackingMemory: [] },
   ]);
-  t.match(finished(lossReport(managerInput(node, cluster, world.nowMs), 1)), {
+  t.match(lossReport(managerInput(node, cluster, world.nowMs), 1), {
     node: 'node1',
     resources: [{ sid: 'vm:1', node: null, lacksMemory: false, reason: /rule db allows only node1/ }],
   });
@@ -135,7 +134,7 @@ t.test('a large cluster is not simulated during a burst of changes, unless that 
 
 t.test('no node is named if the loss would end the quorum', async (t) => {
   const { world, node, cluster } = await forecastWith(['node1', 'node2']);
-  const report = () => finished(lossReport(managerInput(node, cluster, world.nowMs), 1)).resources;
+  const report = () => lossReport(managerInput(node, cluster, world.nowMs), 1).resources;
   t.match(report(), [{ node: 'node2' }]);
   world.node(3).powerOff();
   await world.runFor(30_000);
@@ -147,7 +146,7 @@ t.test('the loss of quorum is reported even for a node that runs nothing', async
   world.node(3).powerOff();
   await world.runFor(30_000);
   t.same(
-    renderLoss(finished(lossReport(managerInput(node, cluster, world.nowMs), 2)), (_, text) => text),
+    renderLoss(lossReport(managerInput(node, cluster, world.nowMs), 2), (_, text) => text),
     ['if node2 failed now, the other nodes lose quorum and all resources stop'],
   );
 });
@@ -157,7 +156,7 @@ t.test('there is no warning about the failure of a node that is already off', as
   world.node(3).powerOff();
   await world.runFor(30_000);
   t.same(
-    renderLoss(finished(lossReport(managerInput(node, cluster, world.nowMs), 3)), (_, text) => text),
+    renderLoss(lossReport(managerInput(node, cluster, world.nowMs), 3), (_, text) => text),
     ['node3 is already unreachable, and has nothing left to fail over'],
   );
 });
@@ -169,6 +168,6 @@ t.test('a disarmed cluster has no warning about failover targets, and its foreca
   forecast.advance(node, world.nowMs);
   t.same(lossWarnings(node, forecast.losses, 'nowhere'), []);
   const { nodeId } = world.state.services['vm:2'] ?? {};
-  const { resources } = finished(lossReport(managerInput(node, cluster, world.nowMs), nodeId ?? 0));
+  const { resources } = lossReport(managerInput(node, cluster, world.nowMs), nodeId ?? 0);
   t.match(resources.at(-1), { sid: 'vm:2', node: null, reason: /disarmed/ });
 });

@@ -1,6 +1,6 @@
 /** `holdfast apply`: shows how a file differs from the cluster, asks, and makes the cluster match it. */
 
-import type { Applied, ApplyPreview } from '../../control/configuration/configuration.js';
+import type { Applied, ApplyPreview } from '../../control/configuration/configuration-planner.js';
 import type { Difference, KeyDifference } from '../../control/configuration/differences.js';
 import type { DocumentError, Value } from '../../control/configuration/document.js';
 import { HoldfastError } from '../../core/errors.js';

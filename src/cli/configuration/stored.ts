@@ -1,7 +1,6 @@
 /** Exports a configuration from this node's disk, as an agent with that state would. */
 
-import { type Drivers, type Exported, exportSteps } from '../../control/configuration/export.js';
-import { unhurried } from '../../control/unhurried.js';
+import { type Drivers, type Exported, exportState } from '../../control/configuration/export.js';
 import { typeOf } from '../../core/names.js';
 import { defaultsOf } from '../../core/state/defaults.js';
 import { loadConfig } from '../../host/config.js';
@@ -30,5 +29,5 @@ export async function exportStored({ store, from = 'store', config }: StoredSour
         isLibvirt && type === 'vm' ? { vms: { format: definitionFormat } } : { defaults: defaultsOf(type, isProxmox) },
       ]),
   );
-  return unhurried(exportSteps(state, drivers));
+  return exportState(state, drivers);
 }

@@ -1,6 +1,6 @@
 /** The preview of one or more changes as text. */
 
-import type { ListPreview } from '../../control/changes/cluster-changes.js';
+import type { ListPreview } from '../../control/changes/change-planner.js';
 import { sentenceOn } from '../../core/explain/blocked.js';
 import type { PreviewedMove } from '../../core/explain/forecast.js';
 import type { Place, Preview } from '../../core/explain/preview.js';

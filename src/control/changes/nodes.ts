@@ -90,6 +90,7 @@ export async function planMoveAfterJob(...move: Parameters<typeof planMove>): Pr
       if (!(error instanceof JobInTheWay) || polls === jobReport.polls) throw error;
     }
     await new Promise((resolve) => setTimeout(resolve, jobReport.pollMs));
+    move[0].agent?.refresh?.();
   }
 }
 

@@ -14,7 +14,7 @@ import type { Channels, ClusterState, Command } from '../../core/state/cluster-s
 import type { FenceDevices } from '../../ports/fence-devices.js';
 import type { ChannelReport } from '../../ports/notifier.js';
 import type { ResourceDriver } from '../../ports/resource-driver.js';
-import type { ControlledAgent } from '../controlled-agent.js';
+import type { InspectedAgent } from '../controlled-agent.js';
 import type { Draft } from './draft.js';
 
 /** The checks that reach beyond this node. */
@@ -51,13 +51,13 @@ export interface ChangeContext {
   readonly isWitness: (nodeId: number) => boolean;
   readonly checks: Checks;
   readonly hosts: HostAccess;
-  readonly agent?: ControlledAgent;
+  readonly agent?: InspectedAgent;
   /** The change will be made. False for a preview, which must not fix anything. */
   readonly isReal: boolean;
 }
 
 /** Some changes, such as forcing quorum, depend on the agent's view of its peers, not only on the log. */
-export type RowContext = ChangeContext & { readonly agent: ControlledAgent };
+export type RowContext = ChangeContext & { readonly agent: InspectedAgent };
 
 /** An accepted change: its command, and the answer for the client. */
 export interface PlannedChange {

@@ -42,8 +42,7 @@ export interface Compared {
   readonly summaries: ReadonlyMap<string, string>;
 }
 
-/** Yields after each part. */
-export function* differenceSteps(compared: Compared, drivers: Drivers): Generator<undefined, Difference[]> {
+export function differencesOf(compared: Compared, drivers: Drivers): Difference[] {
   const { before, after, parts, summaries } = compared;
   const differences = new Map<string, Difference>();
   for (const part of parts) {
@@ -62,7 +61,6 @@ export function* differenceSteps(compared: Compared, drivers: Drivers): Generato
       });
     const action = was === undefined ? 'add' : is === undefined ? 'remove' : 'change';
     differences.set(`${section} ${name}`, { action, section, name, keys });
-    yield;
   }
   return [...differences.values()];
 }

@@ -53,8 +53,7 @@ export interface Exported {
   readonly clusterVersion?: number;
 }
 
-/** Yields after each resource, because a definition takes a millisecond to parse. */
-export function* exportSteps(state: ClusterState, drivers: Drivers): Generator<undefined, Exported> {
+export function exportState(state: ClusterState, drivers: Drivers): Exported {
   const collector = new SecretCollector();
   const notify = channelsTable(state.channels, collector.hideFor('notify'));
   // Those of a removed node could not be restored.
@@ -65,7 +64,6 @@ export function* exportSteps(state: ClusterState, drivers: Drivers): Generator<u
   const resources: Record<string, Table> = {};
   for (const [sid, service] of sorted(state.services)) {
     if (!service.removing) resources[sid] = resourceTable(state, service, drivers, collector.hideFor(sid));
-    yield;
   }
   const { clusterVersion = 0 } = state;
   const configuration = {

@@ -19,7 +19,7 @@ export function isRestore(document: unknown, { services }: ClusterState): boolea
   return isTable(options) && rows.every(({ pveName }) => Object.hasOwn(options, pveName));
 }
 
-/** Planning that many would take the agent half a minute. @throws HF_CONFLICT */
+/** Planning that many would take half a minute. @throws HF_CONFLICT */
 export function refuseTooMany(document: unknown): void {
   const most = {
     resources: limits.services,

@@ -20,7 +20,6 @@ import type { FenceAdd } from '../changes/bodies.js';
 import { fencedNode } from '../changes/fence-devices.js';
 import type { RowContext } from '../changes/planned-change.js';
 import { newGroup, newRule } from '../changes/policies.js';
-import type { newPause } from '../unhurried.js';
 import { type DocumentErrors, KeyError, type Path } from './document.js';
 import { AgentNames, isSame, type PlannedResource, planResource } from './plan-resource.js';
 import type { Wanted, WantedResource } from './read.js';
@@ -33,7 +32,6 @@ export interface PlanOptions {
   readonly force: boolean;
   /** Returns why a part is not Holdfast's to make; null if it is. */
   readonly veto: (part: BatchPart) => Problem | null;
-  readonly newPause: typeof newPause;
 }
 
 /** Drivers ask systemd or libvirt about each resource, so several are planned at a time. */
@@ -158,7 +156,6 @@ export class Plan {
     );
     const resources = [...withStacks(listed, remaining, this.#errors).values()];
     const agents = new AgentNames();
-    const pause = this.#options.newPause();
     for (let at = 0; at < resources.length && !this.#errors.isFull; at += concurrency) {
       const slice = resources.slice(at, at + concurrency);
       const results = await Promise.allSettled(
@@ -169,7 +166,6 @@ export class Plan {
         if (result.status === 'rejected') this.#errors.add(path, result.reason);
         else this.#errors.attempt(path, () => result.value && this.#addResource(path, result.value));
       }
-      await pause();
     }
   }
 

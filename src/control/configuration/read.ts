@@ -49,10 +49,10 @@ export interface Wanted {
 
 const sections = ['options', 'notify', 'fence-devices', 'groups', 'rules', 'resources'] as const;
 
-/** Yields after each item. The result is incomplete if there are errors. */
-export function* readSteps(document: unknown, resolve: Resolve, errors: DocumentErrors): Generator<undefined, Wanted> {
+/** The result is incomplete if there are errors. */
+export function readDocument(document: unknown, resolve: Resolve, errors: DocumentErrors): Wanted {
   const top = errors.attempt([], () => topOf(document)) ?? {};
-  function* items<Item>(section: Section, read: (name: string, table: unknown, resolve: Resolve) => Item) {
+  function items<Item>(section: Section, read: (name: string, table: unknown, resolve: Resolve) => Item) {
     const all = new Map<string, Item>();
     const tables = top[section] ?? {};
     if (!isTable(tables)) {
@@ -62,17 +62,16 @@ export function* readSteps(document: unknown, resolve: Resolve, errors: Document
     }
     for (const [name, table] of Object.entries(tables)) {
       errors.attempt([section, name], () => all.set(name, read(name, table, resolve)));
-      yield;
     }
     return all;
   }
   return {
     options: errors.attempt(['options'], () => readOptions(top.options ?? {}, resolve)) ?? {},
     channels: errors.attempt(['notify'], () => readChannels(top.notify ?? {}, resolve)) ?? {},
-    devices: yield* items('fence-devices', readDevice),
-    groups: yield* items('groups', readGroup),
-    rules: yield* items('rules', readRule),
-    resources: yield* items('resources', readResource),
+    devices: items('fence-devices', readDevice),
+    groups: items('groups', readGroup),
+    rules: items('rules', readRule),
+    resources: items('resources', readResource),
   };
 }
 

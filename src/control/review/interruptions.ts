@@ -1,11 +1,10 @@
 /** Says which resources a change would stop or restart although it does not name them. */
 
-import { type Preview, previewSteps } from '../../core/explain/preview.js';
+import { type Preview, previewCommands } from '../../core/explain/preview.js';
 import type { ManagerInput } from '../../core/manager/input.js';
 import { ruledAmong } from '../../core/placement/rules.js';
-import { type ClusterState, type Command, copyState, isBatchPart, partsOf } from '../../core/state/cluster-state.js';
+import { type ClusterState, type Command, isBatchPart, partsOf } from '../../core/state/cluster-state.js';
 import { list } from '../../core/text.js';
-import { unhurried } from '../unhurried.js';
 import { impliesRules } from './policies.js';
 
 /** A preview visits all resources, so it is skipped for a change that cannot reach another one. */
@@ -20,30 +19,16 @@ function mayInterrupt(state: ClusterState, all: readonly Command[]): boolean {
   return Object.values(state.services).some(({ requires }) => requires.some((sid) => named.has(sid)));
 }
 
-/**
- * It takes its copy of the state before it first yields, so the change may be submitted meanwhile. It never rejects: a bug
- * in a preview must not hide that the change was made.
- * @param preview of these commands, if the caller has one
- */
-export async function interruptions(
-  input: ManagerInput,
-  commands: readonly Command[],
-  preview?: Preview,
-): Promise<string[]> {
-  if (!mayInterrupt(input.state, commands)) return [];
-  return warningsOf({ ...input, state: copyState(input.state) }, commands, preview).catch(() => [
-    'the effect on other resources could not be previewed',
-  ]);
-}
-
-async function warningsOf(input: ManagerInput, commands: readonly Command[], preview?: Preview): Promise<string[]> {
+/** @param preview of these commands, if the caller has one */
+export function interruptions(input: ManagerInput, commands: readonly Command[], preview?: Preview): string[] {
   const { state } = input;
+  if (!mayInterrupt(state, commands)) return [];
   const named = new Set(commands.flatMap(partsOf).flatMap((part) => ('sid' in part ? part.sid : [])));
   // A move takes the whole stack along, which is what a stack is for.
   const moved = commands.flatMap(
     (command) => (command.type === 'resource-move' && state.services[command.sid]?.stack) || [],
   );
-  const { moves, interrupted = [] } = preview ?? (await unhurried(previewSteps(input, [commands])));
+  const { moves, interrupted = [] } = preview ?? previewCommands(input, [commands]);
   const sids = interrupted.filter((sid) => !named.has(sid) && !moved.includes(state.services[sid]?.stack ?? ''));
   const lastMoves = new Map(moves.map(({ sid, how }) => [sid, how]));
   const stopped = sids.filter((sid) => lastMoves.get(sid) === 'stop');

@@ -14,8 +14,6 @@ export interface Scope {
   readonly fixes?: boolean;
   /** Receives the refusal of a part. Default: the first one is thrown. */
   readonly onRefusal?: (part: BatchPart, error: unknown) => void;
-  /** Lets other work run between the parts. */
-  readonly pause?: () => Promise<void>;
 }
 
 export interface Scene extends ChangeContext {
@@ -55,6 +53,5 @@ export async function eachPart<Each extends BatchPart>(
       if (result?.status === 'fulfilled') scene.warn(...result.value);
       else scene.refuse(part, result?.reason);
     }
-    await scene.scope.pause?.();
   }
 }

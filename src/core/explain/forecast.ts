@@ -100,7 +100,7 @@ export class Forecast {
     return result;
   }
 
-  /** Runs the manager until it waits for nothing but time. Yields after each round, to let the agent do other work. */
+  /** Runs the manager until it waits for nothing but time. Yields after each round, for the agent's own forecasts. */
   *run(): Generator<undefined, void> {
     const limit = roundsLimit.least + roundsLimit.perResource * this.#present.index.order.length;
     for (let round = 0; round < limit; round++) {

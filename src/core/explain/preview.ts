@@ -6,11 +6,11 @@ import { objectionToRequest } from '../manager/services/moves.js';
 import { compareSids } from '../names.js';
 import { addedNotes } from '../placement/compiled-rules.js';
 import type { Reason } from '../placement/filters.js';
-import { type ClusterState, type Command, copyState, partsOf } from '../state/cluster-state.js';
+import { type ClusterState, type Command, partsOf } from '../state/cluster-state.js';
 import { seeksNode } from '../state/service-states.js';
 import { type BlockedResource, blockedResources, misplacedResources, withheldFailbacks } from './blocked.js';
 import { whyWaiting } from './explanation.js';
-import { causedMoves, Forecast, interruptedBy, type PreviewedMove } from './forecast.js';
+import { causedMoves, Forecast, finished, interruptedBy, type PreviewedMove } from './forecast.js';
 
 export interface Place {
   readonly node: string | null;
@@ -49,18 +49,17 @@ export const noEffect: Preview = {
 
 /**
  * Previews commands. The commands of a step are applied together, once the previous step has played out. A large change
- * takes seconds to preview, so this yields after each manager round.
+ * takes seconds to preview, so the agent leaves this to a worker.
  * @param found see `Forecast`
  */
-export function* previewSteps(
+export function previewCommands(
   present: ManagerInput,
   steps: readonly (readonly Command[])[],
   found?: ReadonlyMap<string, number>,
-): Generator<undefined, Preview> {
-  // The live state keeps changing while the generator is suspended.
-  const state = copyState(present.state);
+): Preview {
+  const { state } = present;
   const [forecast, baseline] = [new Forecast(present, found), new Forecast(present)];
-  yield* forecast.begin();
+  finished(forecast.begin());
   const last = steps.findLast((commands) => commands.length > 0);
   for (const commands of steps) {
     for (const command of commands) {
@@ -68,10 +67,10 @@ export function* previewSteps(
       if (!result.ok) return { ...noEffect, refused: result.message };
     }
     // The next step follows at once, so no time passes before it.
-    if (commands.length > 0) yield* commands === last ? forecast.settle() : forecast.run();
+    if (commands.length > 0) finished(commands === last ? forecast.settle() : forecast.run());
   }
-  yield* baseline.begin();
-  yield* baseline.settle();
+  finished(baseline.begin());
+  finished(baseline.settle());
   const [anyway, final] = [new Round(baseline.input()), new Round(forecast.input())];
   const named = new Set(
     steps

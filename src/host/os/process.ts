@@ -96,7 +96,7 @@ export const runChild: CommandRunner = (_, request) => runProcess(request);
  * Programs inherit the nice value of the thread that starts them, and must not inherit a raised priority from the
  * agent.
  */
-function withNormalPriority<T>(start: () => T): T {
+export function withNormalPriority<T>(start: () => T): T {
   const own = getPriority();
   if (own >= 0) return start();
   trySetPriority(0);

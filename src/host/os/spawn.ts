@@ -49,6 +49,22 @@ export function startProgram(program: Program, unreadMs: number): Child {
   return child;
 }
 
+/** A child that talks with this process. Each of its standard streams is a socket that works in both directions. */
+export interface ConnectedChild extends Pick<Child, 'ended'> {
+  readonly pid: number;
+  readonly stdin: Socket;
+  readonly stdout: Socket;
+  readonly stderr: Socket;
+}
+
+/** Returns null if it cannot be started. */
+export function startConnected(program: Program): ConnectedChild | null {
+  const child = spawnWithAddon(program, true);
+  if (child === null) return null;
+  const open = (fd: number): Socket => new Socket({ fd, readable: true, writable: true });
+  return { ...child, stdin: open(child.stdin), stdout: open(child.stdout), stderr: open(child.stderr) };
+}
+
 type Started = Child & { readonly stdin: Writable | null };
 
 function startWithNode({ file, args, environment, input }: Program): Started {
@@ -80,18 +96,23 @@ let addon: SpawnNative | null | undefined;
 /** The children of the addon that have not ended, by pid. Node waits only for its own. */
 const running = new Map<number, (end: ChildEnd) => void>();
 
-function startWithAddon({ file, args, environment, input }: Program, unreadMs: number): Started | null {
+function spawnWithAddon({ file, args, environment }: Program, hasInput: boolean) {
   if (addon === undefined) addon = openAddon();
   const words = [file, ...args];
   const variables = Object.entries(environment).map(([name, value]) => `${name}=${value}`);
   // C would cut such a string short.
   if (addon === null || [...words, ...variables].some((text) => text.includes('\0'))) return null;
   const path = file.includes('/') ? file : findInPath(file, environment.PATH);
-  const child = path === undefined ? null : addon.spawn(path, words, variables, input !== undefined);
+  const child = path === undefined ? null : addon.spawn(path, words, variables, hasInput);
+  return child && { ...child, ended: new Promise<ChildEnd>((resolve) => running.set(child.pid, resolve)) };
+}
+
+function startWithAddon(program: Program, unreadMs: number): Started | null {
+  const child = spawnWithAddon(program, program.input !== undefined);
   if (child === null) return null;
-  const stdin = input === undefined ? null : new Socket({ fd: child.stdin, readable: false, writable: true });
+  const stdin = program.input === undefined ? null : new Socket({ fd: child.stdin, readable: false, writable: true });
   // A program that has left its input unread may have passed it on to a daemon.
-  const ended = new Promise<ChildEnd>((resolve) => running.set(child.pid, resolve)).finally(() => stdin?.destroy());
+  const ended = child.ended.finally(() => stdin?.destroy());
   const isDue = within(unreadMs, ended);
   const output = (fd: number) =>
     isDue.then(() => (addon?.closeIfEnded(fd) ? null : new Socket({ fd, readable: true, writable: false })));

@@ -2,7 +2,6 @@
 
 import type { LocalControl, Reports } from '../../control/local-control.js';
 import { HoldfastError } from '../../core/errors.js';
-import { finished } from '../../core/explain/forecast.js';
 import type { LocalNode } from '../../core/node/local-node.js';
 import type { HostedAgent } from '../../sim/world/agent.js';
 import type { SimNode } from '../../sim/world/node.js';
@@ -49,7 +48,7 @@ export class SimulatedAnswers {
     const known = this.#forecasts.get(node);
     if (known?.index === index && nowMs - known.atMs < forecastMs) return [known.loss];
     try {
-      const loss = finished(control.loss(node));
+      const loss = control.work.loss(node);
       this.#forecasts.set(node, { index, atMs: nowMs, loss });
       return [loss];
     } catch (error) {

@@ -1,6 +1,6 @@
 /** The messages between the page and the thread in which the simulator runs. */
 
-import type { ListPreview } from '../../control/changes/cluster-changes.js';
+import type { ListPreview } from '../../control/changes/change-planner.js';
 import type { Mutation } from '../../control/changes/table.js';
 import type { Fault } from '../../sim/faults.js';
 import type { Subject, View } from '../view.js';

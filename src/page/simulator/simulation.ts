@@ -1,6 +1,6 @@
 /** The simulator behind the page: advances time at the chosen speed, and applies the user's actions to the cluster. */
 
-import type { ListPreview } from '../../control/changes/cluster-changes.js';
+import type { ListPreview } from '../../control/changes/change-planner.js';
 import { changeTable, type Mutation, targetOf } from '../../control/changes/table.js';
 import type { ShownResource } from '../../control/control.js';
 import type { ControlledAgent } from '../../control/controlled-agent.js';
@@ -130,7 +130,7 @@ export class Simulation {
     const forecast = [...this.#watch.lostNodes, ...(node === null ? [] : [node])];
     const answers = bestInformed(this.#run.world) && this.#answers.of(this.#control(), forecast, this.#run.nowMs);
     return this.#watch.view(answers ?? null, {
-      explanation: about<Explanation>((control, each) => control.explain(each)),
+      explanation: about<Explanation>((control, each) => control.work.explain(each)),
       configuration: about<ShownResource>((control, each) => control.resource(each)),
       types: [...drivers.keys()],
     });

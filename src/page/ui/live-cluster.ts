@@ -1,6 +1,6 @@
 /** Follows a live cluster, and asks its agent for changes. */
 
-import type { ListPreview } from '../../control/changes/cluster-changes.js';
+import type { ListPreview } from '../../control/changes/change-planner.js';
 import type { Mutation } from '../../control/changes/table.js';
 import type { Preview } from '../../core/explain/preview.js';
 import type { AgentEvent, LossReport } from '../../status/report.js';

@@ -22,7 +22,7 @@ const socketPath = join(directory, 'holdfast.sock');
 /** The manager ignores a resource shortly after it was asked to. */
 class IgnoringControl extends FakeAgentControl {
   looks = 0;
-  override explain(sid: string): Explanation {
+  override async explain(sid: string): Promise<Explanation> {
     const isAsked = this.resource(sid).state === 'ignored';
     return { ...someExplanation, sid, state: isAsked && ++this.looks > 2 ? 'ignored' : 'started' };
   }

@@ -100,7 +100,7 @@ t.test('an address stays under an ignored dependant that still runs, and says so
   await request('ignored');
   setCables(world, [1], 'unplugged');
   t.ok(await stays(world, 60_000));
-  t.match(JSON.stringify(controlOf(world.node(1)).explain(address)), /stays there for ct:web/);
+  t.match(JSON.stringify(controlOf(world.node(1)).work.explain(address)), /stays there for ct:web/);
   await request('started');
   t.ok(await failsOver(world));
 });

@@ -1,7 +1,6 @@
 /** Timeouts, delays, workers, crashes and memory. */
 
 import t from 'tap';
-import { finished } from '../../../src/core/explain/forecast.js';
 import { stableNodeMs } from '../../../src/core/manager/services/crashes.js';
 import { apply } from '../../../src/core/state/apply/apply.js';
 import { type Command, emptyState } from '../../../src/core/state/cluster-state.js';
@@ -57,7 +56,7 @@ t.test('a failover that only just fits follows the forecast, whichever probe end
     const others = [1, 2].map((nodeId) => ({ ...sized(`vm:${nodeId}`, 45), nodeId }));
     const { world } = await clusterWith([...lost, ...others]);
     t.equal(hostsOf(world, 'vm:a', 'vm:b', 'vm:c'), '3 3 3');
-    const { resources } = finished(controlOf(world.node(1)).loss('node3'));
+    const { resources } = controlOf(world.node(1)).work.loss('node3');
     world.setBehaviour(slow, { monitorMs: [4_000, 4_000] });
     world.node(3).powerOff();
     await world.runFor(100_000);
@@ -79,7 +78,7 @@ t.test('so does one that waits for max-booting', async (t) => {
     const others = otherSizes.map((gib, i) => ({ ...sized(`vm:${i}`, gib), nodeId: i + 1 }));
     const { world } = await clusterWith([{ type: 'options-set', changes: { maxBooting } }, ...lost, ...others]);
     await world.runFor(200_000);
-    const { resources } = finished(controlOf(world.node(1)).loss('node3'));
+    const { resources } = controlOf(world.node(1)).work.loss('node3');
     for (const [i, ms] of probesMs.entries()) world.setBehaviour(`vm:lost${i}`, { monitorMs: [ms, ms] });
     world.node(3).powerOff();
     await world.runFor(280_000);
@@ -352,7 +351,7 @@ t.test('explain offers no node whose memory is reserved for a higher priority', 
   await request(world, sized('ct:low', 20));
   await world.runFor(30_000);
   t.equal(hostsOf(world, 'vm:app', 'ct:low'), '- -');
-  t.match(controlOf(world.node(1)).explain('ct:low').nodes[1], { name: 'node2', suitability: 'excluded' });
+  t.match(controlOf(world.node(1)).work.explain('ct:low').nodes[1], { name: 'node2', suitability: 'excluded' });
 });
 
 t.test('resources that fit together on neither of their nodes meet on a third', async (t) => {

@@ -1,7 +1,7 @@
 /** Makes cluster changes, after the user has seen their effect. */
 
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
-import type { ListPreview } from '../../../control/changes/cluster-changes.js';
+import type { ListPreview } from '../../../control/changes/change-planner.js';
 import type { Mutation } from '../../../control/changes/table.js';
 import { combined } from '../../previews.js';
 import type { FromSimulator, Reply, ToSimulator } from '../../simulator/messages.js';

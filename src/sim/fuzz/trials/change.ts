@@ -3,8 +3,7 @@
 import { parseMutation } from '../../../control/changes/table.js';
 import type { LocalControl } from '../../../control/local-control.js';
 import { HoldfastError } from '../../../core/errors.js';
-import { finished } from '../../../core/explain/forecast.js';
-import { type Preview, previewSteps } from '../../../core/explain/preview.js';
+import { type Preview, previewCommands } from '../../../core/explain/preview.js';
 import { type Goal, goalsOf, isOver, type Outcome, resultOfAll, Wait } from '../../../status/verdicts/wait.js';
 import type { SimNode } from '../../world/node.js';
 import { addition, bystanders, type changes, type Trial } from './draw.js';
@@ -55,7 +54,7 @@ export async function tryChange(stage: Stage, trial: Trial & { readonly kind: ke
   const change = await control.changes.plan(parseMutation(path, name, body)).catch(unlessRefused);
   const input = by.agent?.managerInput();
   if (change === null || change.unchanged || !input) return;
-  const preview = finished(previewSteps(input, [[change.command]]));
+  const preview = previewCommands(input, [[change.command]]);
   const isDelayed = preview.moves.some((move) => move.isDelayed && !move.isPending && !bystanders.includes(move.sid));
   // The forecast takes the bystander's probe to have succeeded by then, and cannot know better.
   if (isDelayed && trial.hasBystander) return;

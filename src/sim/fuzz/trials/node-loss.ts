@@ -1,6 +1,5 @@
 /** Compares `explain --without` with the loss of that node, and "may be powered off" with a power-off. */
 
-import { finished } from '../../../core/explain/forecast.js';
 import type { FailureVerdict, LossReport } from '../../../status/report.js';
 import { frozenWithout, maySwitchOff } from '../../../status/verdicts/power-off.js';
 import { deviceMs as quorumDeviceMs } from '../../invariants/promises.js';
@@ -40,7 +39,7 @@ export async function tryLoss(stage: Stage, trial: Trial): Promise<void> {
   const { world, run } = stage;
   const nodes = nodesOf(stage, trial);
   const control = nodes && stage.controlOf(nodes.by);
-  const report = nodes && control && finished(control.loss(nodes.victim.name));
+  const report = nodes && control?.work.loss(nodes.victim.name);
   if (!report?.verdict || nodes === null) return;
   const { victim } = nodes;
   const { outcome, fenceMs } = report.verdict;

@@ -1,8 +1,7 @@
 /** A start that awaits its probes keeps the last node that an anti-affinity rule leaves it, as the forecast assumes. */
 
 import t from 'tap';
-import { finished } from '../../../../src/core/explain/forecast.js';
-import { previewSteps } from '../../../../src/core/explain/preview.js';
+import { previewCommands } from '../../../../src/core/explain/preview.js';
 import type { ManagerInput } from '../../../../src/core/manager/input.js';
 import { probeWaitMs } from '../../../../src/core/manager/services/probes.js';
 import type { Command } from '../../../../src/core/state/cluster-state.js';
@@ -62,7 +61,7 @@ const onNode1 = (scene: MoveScene): string[] =>
 for (const [name, addRival] of Object.entries(rivals)) {
   t.test(`${name} does not overtake a start that is probed again`, async (t) => {
     const scene = contest(addRival);
-    const { after } = finished(previewSteps(scene.input(), [[stop]]));
+    const { after } = previewCommands(scene.input(), [[stop]]);
     t.same(after[waiting], { node: 'node1', state: 'started' });
     holdProbe(scene);
     scene.run(stop);

@@ -18,7 +18,7 @@ import { planMove } from '../../../../src/control/changes/nodes.js';
 import { type ChangeContext, noHosts } from '../../../../src/control/changes/planned-change.js';
 import { planAdd } from '../../../../src/control/changes/resources.js';
 import { withTpmOn } from '../../../../src/control/changes/tpm.js';
-import { digestOf } from '../../../../src/control/configuration/configuration.js';
+import { digestOf } from '../../../../src/control/configuration/configuration-planner.js';
 import { resourceTable } from '../../../../src/control/configuration/export.js';
 import { assert } from '../../../../src/core/errors.js';
 import { apply } from '../../../../src/core/state/apply/apply.js';

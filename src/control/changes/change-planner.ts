@@ -1,0 +1,164 @@
+/** Plans and previews requested changes, each by its row in table.ts. It submits nothing, and so may run in a worker. */
+
+import { type ErrorCode, HoldfastError } from '../../core/errors.js';
+import { objectionIn, type Preview, previewCommands } from '../../core/explain/preview.js';
+import { mayGoDown } from '../../core/log/usable-votes.js';
+import { attendanceOf } from '../../core/node/attendance.js';
+import { livesOutside } from '../../core/node/heartbeat-disk/exchange.js';
+import type { Problem } from '../../core/problem.js';
+import type { ClusterState, Command } from '../../core/state/cluster-state.js';
+import type { ResourceDriver } from '../../ports/resource-driver.js';
+import { warningsAfter } from '../../status/blocked.js';
+import {
+  type InspectedAgent,
+  isWitnessNode,
+  managerInputOf,
+  nodeNamesOf,
+  obstaclesOf,
+  refuseIfClosed,
+} from '../controlled-agent.js';
+import { interruptions } from '../review/interruptions.js';
+import { review } from '../review/review.js';
+import { Draft } from './draft.js';
+import type { HostAccess, PlannedChange, RowContext } from './planned-change.js';
+import { type ChangePath, changeTable, type Mutation } from './table.js';
+
+/** The answers that a list of changes would get if made in sequence, up to the first refusal. */
+export interface Rehearsal {
+  /** The warnings about each accepted change. */
+  readonly warnings: readonly (readonly string[])[];
+  /** The refusal of the next change; null if all would be accepted. */
+  readonly refusal: { readonly code: ErrorCode; readonly message: string } | null;
+}
+
+/** The combined result of several changes. Those that would be refused are left out. */
+export interface ListPreview extends Preview {
+  readonly refusals: readonly Refusal[];
+}
+
+export interface Refusal {
+  /** The position of the change in the list, from 0. */
+  readonly at: number;
+  readonly code: ErrorCode;
+  readonly message: string;
+}
+
+export interface PlanningPorts {
+  readonly agent: InspectedAgent;
+  readonly drivers: ReadonlyMap<string, ResourceDriver>;
+  readonly hosts: HostAccess;
+  /** Returns why a change is not Holdfast's to make; null if it is. Absent if all are. */
+  readonly veto?: ((change: PlannedChange) => Problem | null) | undefined;
+}
+
+export class ChangePlanner {
+  readonly #agent: InspectedAgent;
+  readonly #ports: PlanningPorts;
+
+  constructor(ports: PlanningPorts) {
+    this.#agent = ports.agent;
+    this.#ports = ports;
+  }
+
+  /** Checks a change, and returns its command. @param isReal false for a dry run, which must not fix anything */
+  async plan(mutation: Mutation, isReal = true): Promise<PlannedChange> {
+    if (mutation.path !== '/v1/force-quorum') refuseIfClosed(this.#agent);
+    return this.#plan(mutation, this.contextFor(this.#state, isReal));
+  }
+
+  /** Returns warnings about what a command that is not committed yet will do to resources that it does not name. */
+  async sideEffectsOf(command: Command): Promise<string[]> {
+    const input = managerInputOf(this.#agent);
+    const staying = command.type === 'node-maintenance' ? warningsAfter(input, command) : [];
+    return [...interruptions(input, [command]), ...staying];
+  }
+
+  /** Returns the combined effect of several changes, without making them. Rejects with HF_NO_QUORUM. */
+  async previewAll(mutations: readonly Mutation[]): Promise<ListPreview> {
+    const { accepted, refusals } = await this.#tryInOrder(mutations, 'skip');
+    const made = accepted.filter(({ unchanged }) => !unchanged);
+    const steps = [made.map(({ command }) => command), made.flatMap(({ then }) => then ?? [])];
+    const found = new Map(made.flatMap((change) => [...(change.found ?? [])]));
+    const preview = previewCommands(managerInputOf(this.#agent), steps, found);
+    const warnings = accepted.flatMap((change) => change.warnings);
+    const stops = interruptions(managerInputOf(this.#agent), steps[0] ?? [], preview);
+    return { ...preview, warnings: distinct([...warnings, ...stops, ...preview.warnings]), refusals };
+  }
+
+  /** Tries out a list of changes without making them. Rejects with HF_NO_QUORUM. */
+  async rehearse(mutations: readonly Mutation[]): Promise<Rehearsal> {
+    const { accepted, refusals } = await this.#tryInOrder(mutations, 'stop');
+    const [first] = refusals;
+    const refusal = first === undefined ? null : { code: first.code, message: first.message };
+    return { warnings: accepted.map(({ warnings }) => distinct(warnings)), refusal };
+  }
+
+  /** Plans each change against the state that the accepted ones before it would leave. */
+  async #tryInOrder(mutations: readonly Mutation[], onRefusal: 'skip' | 'stop') {
+    refuseIfClosed(this.#agent);
+    const accepted: PlannedChange[] = [];
+    const refusals: Refusal[] = [];
+    const draft = new Draft(this.#state);
+    for (const [at, mutation] of mutations.entries()) {
+      try {
+        const change = await this.#plan(mutation, { ...this.contextFor(draft.state), draft });
+        if (!change.unchanged) draft.accept(change.command);
+        accepted.push(change);
+      } catch (error) {
+        if (!(error instanceof HoldfastError)) throw error;
+        refusals.push({ at, code: error.code, message: error.message });
+        if (onRefusal === 'stop') break;
+      }
+    }
+    return { accepted, refusals };
+  }
+
+  /** Real changes and dry runs share this planning, so both are refused with the same error. */
+  async #plan<Path extends ChangePath>(
+    { path, name, body }: Mutation<Path>,
+    context: RowContext,
+  ): Promise<PlannedChange> {
+    const { isForced = false, ...change } = await changeTable[path].plan(context, name, body);
+    const refusal = this.vetoOf(change) ?? this.#agent.whyTooNew(change.command);
+    if (refusal !== null) throw new HoldfastError('HF_CONFLICT', refusal);
+    // An addition has been reviewed before anything was fixed for it.
+    if (change.unchanged || change.command.type === 'resource-add') return change;
+    const { warnings } = await review(context, change.command, { isForced });
+    return { ...change, warnings: [...change.warnings, ...warnings] };
+  }
+
+  get #state(): ClusterState {
+    return this.#agent.node.log.committed;
+  }
+
+  vetoOf(change: PlannedChange): Problem | null {
+    return this.#ports.veto?.(change) ?? null;
+  }
+
+  contextFor(state: ClusterState, isReal = false): RowContext {
+    const { cluster } = this.#agent.node;
+    const peers = cluster?.peers;
+    return {
+      agent: this.#agent,
+      state,
+      nodeNames: nodeNamesOf(this.#agent),
+      drivers: this.#ports.drivers,
+      lrmOf: (nodeId) => peers?.get(nodeId)?.heartbeat?.lrm ?? null,
+      obstaclesOf: (nodeId, sid) => obstaclesOf(this.#agent, nodeId, sid),
+      objectionTo: (sid, nodeId) => objectionIn(managerInputOf(this.#agent), state, sid, nodeId),
+      livesOutside: (nodeId) => cluster !== null && livesOutside(cluster, nodeId, managerInputOf(this.#agent).nowMs),
+      fenceDevices: this.#agent.fenceDevices,
+      mayGoDown: (nodeIds) =>
+        cluster?.replica.view ? mayGoDown(attendanceOf(this.#agent.node, cluster), nodeIds) : null,
+      selfId: cluster?.selfId ?? null,
+      isWitness: (nodeId) => isWitnessNode(this.#agent, nodeId),
+      checks: this.#agent.checks,
+      hosts: this.#ports.hosts,
+      isReal,
+    };
+  }
+}
+
+export function distinct(warnings: readonly string[]): string[] {
+  return [...new Set(warnings)];
+}
