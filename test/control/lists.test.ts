@@ -2,11 +2,14 @@
 
 import assert from 'node:assert/strict';
 import t from 'tap';
+import { populatedWorld } from '../../scripts/labs/bench-adding.js';
+import { sidOf } from '../../scripts/labs/benchmarks.js';
 import { Draft } from '../../src/control/changes/draft.js';
 import { ruleInput } from '../../src/control/changes/planned-change.js';
 import { DocumentErrors } from '../../src/control/configuration/document.js';
 import { RuleLinks } from '../../src/control/review/rule-links.js';
 import { HoldfastError } from '../../src/core/errors.js';
+import { objectionIn } from '../../src/core/explain/preview.js';
 import { checkRule } from '../../src/core/placement/compiled-rules.js';
 import { apply, tryOut } from '../../src/core/state/apply/apply.js';
 import { type Command, emptyState } from '../../src/core/state/cluster-state.js';
@@ -66,7 +69,8 @@ t.test('a draft equals the state after the accepted commands, whatever was only 
       .tuple(sid, fc.string())
       .map(([sid, comment]): Command => ({ type: 'resource-set', sid, changes: { comment }, unset: [] })),
     sid.map((sid): Command => ({ type: 'resource-stop', sid, timeoutS: null })),
-    sid.map((sid): Command => ({ type: 'resource-remove', sid, purge: true })),
+    fc.tuple(sid, sid).map(([each, other]): Command => add(each, { requires: [other] })),
+    fc.tuple(sid, fc.boolean()).map(([sid, purge]): Command => ({ type: 'resource-remove', sid, purge })),
     rule.map((rule): Command => ({ type: 'rule-set', rule, mode: 'add' })),
   );
   const steps = fc.array(fc.tuple(command, fc.boolean(), fc.boolean()), { maxLength: 60, size: 'max' });
@@ -87,6 +91,31 @@ t.test('a draft equals the state after the accepted commands, whatever was only 
     assert.deepEqual(original, emptyState());
   });
   fc.assert(property);
+});
+
+t.test('a draft objects to the same moves as a placement that is built for each', async (t) => {
+  const world = await populatedWorld(
+    12,
+    [0, 3, 6].map((at) => apart(`r${at}`, sidOf(at), sidOf(at + 1))),
+  );
+  const input = world.node(1).agent?.managerInput();
+  assert(input);
+  let objections = 0;
+  const moves = fc.array(fc.tuple(fc.nat(11).map(sidOf), fc.integer({ min: 1, max: 3 }), fc.nat(9)), {
+    size: 'medium',
+  });
+  const property = fc.property(moves, (all) => {
+    const draft = new Draft(input.state);
+    for (const [sid, nodeId, kind] of all) {
+      const expected = objectionIn(input, draft.state, sid, nodeId);
+      assert.deepEqual(draft.objectionTo(input, sid, nodeId), expected);
+      if (expected !== undefined) objections++;
+      else if (kind > 0) draft.accept({ type: 'resource-move', sid, nodeId, kind: 'migrate' });
+      else draft.accept({ type: 'node-maintenance', nodeId, enabled: true });
+    }
+  });
+  fc.assert(property);
+  t.ok(objections > 20);
 });
 
 t.test('the check of a file ends with its 20th error', async (t) => {

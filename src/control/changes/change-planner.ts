@@ -21,6 +21,7 @@ import { interruptions } from '../review/interruptions.js';
 import { review } from '../review/review.js';
 import { Draft } from './draft.js';
 import type { HostAccess, PlannedChange, RowContext } from './planned-change.js';
+import { stackNamed } from './stacks.js';
 import { type ChangePath, changeTable, type Mutation } from './table.js';
 
 /** The answers that a list of changes would get if made in sequence, up to the first refusal. */
@@ -99,9 +100,11 @@ export class ChangePlanner {
     const accepted: PlannedChange[] = [];
     const refusals: Refusal[] = [];
     const draft = new Draft(this.#state);
+    const objectionTo = (sid: string, nodeId: number) => draft.objectionTo(managerInputOf(this.#agent), sid, nodeId);
     for (const [at, mutation] of mutations.entries()) {
       try {
-        const change = await this.#plan(mutation, { ...this.contextFor(draft.state), draft });
+        if (refusals.length >= maxSuggestions) refuseUnknown(draft.state, mutation);
+        const change = await this.#plan(mutation, { ...this.contextFor(draft.state), draft, objectionTo });
         if (!change.unchanged) draft.accept(change.command);
         accepted.push(change);
       } catch (error) {
@@ -157,6 +160,15 @@ export class ChangePlanner {
       isReal,
     };
   }
+}
+
+/** Each search for a similar name visits all resources, so a list gets only so many. */
+const maxSuggestions = 20;
+
+/** @throws HF_NOT_FOUND, without a suggestion, for a full name that no resource has */
+function refuseUnknown({ services }: ClusterState, { path, name }: Mutation): void {
+  if (path.includes('{sid}') && name.includes(':') && stackNamed(name) === null && !Object.hasOwn(services, name))
+    throw new HoldfastError('HF_NOT_FOUND', `there is no resource ${name}: 'holdfast config' lists all resources`);
 }
 
 export function distinct(warnings: readonly string[]): string[] {

@@ -5,6 +5,7 @@ import { Round } from '../manager/round.js';
 import { objectionToRequest } from '../manager/services/moves.js';
 import { compareSids } from '../names.js';
 import { addedNotes } from '../placement/compiled-rules.js';
+import type { PlacementContext } from '../placement/context.js';
 import type { Reason } from '../placement/filters.js';
 import { type ClusterState, type Command, partsOf } from '../state/cluster-state.js';
 import { seeksNode } from '../state/service-states.js';
@@ -101,11 +102,15 @@ export function previewCommands(
 
 /** Returns why the planner would refuse a requested move in this state, which need not be the committed one. */
 export function objectionIn(input: ManagerInput, state: ClusterState, sid: string, nodeId: number): Reason | undefined {
+  return objectionToRequest(placementAfterRequests(input, state, sid), sid, nodeId);
+}
+
+/** Returns the placement in which the moves that were requested earlier have begun, except for that of this resource. */
+export function placementAfterRequests(input: ManagerInput, state: ClusterState, sid?: string): PlacementContext {
   const { placement } = new Round(state === input.state ? input : new Forecast({ ...input, state }).input());
-  // Moves that were requested earlier go first.
   for (const { sid: other, order } of Object.values(state.services))
     if (order !== null && other !== sid && placement.resource(other)?.occupies) placement.move(other, order.nodeId);
-  return objectionToRequest(placement, sid, nodeId);
+  return placement;
 }
 
 function changesOf(old: ClusterState, anyway: ClusterState, forecast: Forecast): Pick<Preview, 'before' | 'after'> {

@@ -45,10 +45,15 @@ interface Totals {
 /** Counting all resources for each addition would make it slower the more there are. `apply` keeps these current. */
 const knownTotals = new WeakMap<ClusterState['services'], Totals>();
 
-export function totalsOf({ services }: ClusterState): Readonly<Totals> {
+/** @param needsCount false if only the size is compared with its limit */
+export function totalsOf({ services }: ClusterState, needsCount = true): Readonly<Totals> {
   let totals = knownTotals.get(services);
   // Replicas have to agree on every refusal, so none may depend on what was counted earlier.
-  if (totals === undefined || totals.count > 0.9 * limits.services || totals.size > 0.5 * limits.settingsSize) {
+  if (
+    totals === undefined ||
+    (needsCount && totals.count > 0.9 * limits.services) ||
+    totals.size > 0.5 * limits.settingsSize
+  ) {
     const all = Object.values(services);
     totals = { count: all.length, size: all.reduce((sum, resource) => sum + sizeOfResource(resource), 0) };
     knownTotals.set(services, totals);
@@ -74,7 +79,7 @@ export function keepingTotals<Result>({ services }: ClusterState, sid: string | 
 
 function sizeOfSettings(state: ClusterState): number {
   const { rules, groups, fenceDevices = {} } = state;
-  let { size } = totalsOf(state);
+  let { size } = totalsOf(state, false);
   for (const rule of Object.values(rules)) size += sizeOfRule(rule);
   for (const group of Object.values(groups)) size += sizeOfGroup(group);
   for (const { parameters } of Object.values(fenceDevices)) size += sizeOfParameters(parameters);
