@@ -5,7 +5,7 @@ import { parseMutation } from '../../src/control/changes/table.js';
 import { follow } from '../../src/core/lrm/follow.js';
 import { observe } from '../../src/core/lrm/lrm.js';
 import { newResource } from '../../src/core/state/apply/resources.js';
-import type { ServiceRecord } from '../../src/core/state/cluster-state.js';
+import type { Rule, ServiceRecord } from '../../src/core/state/cluster-state.js';
 import type { ResourceDriver } from '../../src/ports/resource-driver.js';
 import type { HostedAgent } from '../../src/sim/world/agent.js';
 import { World } from '../../src/sim/world/world.js';
@@ -18,7 +18,7 @@ const additions = 30;
 const monitorIntervalMs = 3_600_000;
 
 /** Returns a driver whose operations take no time. */
-function newDriver(): ResourceDriver {
+export function newDriver(): ResourceDriver {
   const running = new Set<string>();
   return {
     type: 'vm',
@@ -36,17 +36,7 @@ function newDriver(): ResourceDriver {
  * It includes the simulator, but neither the events of the other two agents nor what real adapters would do.
  */
 export async function additionMs(services: number): Promise<number> {
-  const world = new World({
-    seed: 1,
-    nodes: nodeIds.map((nodeId) => ({ nodeId, name: `node${nodeId}`, load: { cpus: 256, memoryBytes: 2 ** 44 } })),
-    portsOf: () => ({
-      drivers: new Map([['vm', newDriver()]]),
-      startGuard: { enforce: () => undefined, admitOwnStart: () => undefined },
-    }),
-  });
-  await world.run(30_000);
-  populate(world, services);
-  await world.runFor(5_000);
+  const world = await populatedWorld(services);
   const leader = world.leader()?.agent;
   if (leader == null) throw new Error('the cluster of the benchmark has no leader');
   const followers = world.nodes.flatMap(({ agent }) => (agent === null || agent === leader ? [] : agent));
@@ -65,19 +55,36 @@ export async function additionMs(services: number): Promise<number> {
   return ((cpuS() - beforeS - followersS()) * 1_000) / additions;
 }
 
+/** Returns a simulated cluster of three nodes that runs so many resources, and has these rules. */
+export async function populatedWorld(services: number, rules: readonly Rule[] = []): Promise<World> {
+  const world = new World({
+    seed: 1,
+    nodes: nodeIds.map((nodeId) => ({ nodeId, name: `node${nodeId}`, load: { cpus: 256, memoryBytes: 2 ** 44 } })),
+    portsOf: () => ({
+      drivers: new Map([['vm', newDriver()]]),
+      startGuard: { enforce: () => undefined, admitOwnStart: () => undefined },
+    }),
+  });
+  await world.run(30_000);
+  populate(world, services, rules);
+  await world.runFor(5_000);
+  return world;
+}
+
 /** Makes the agents believe that they run so many resources. Probing and starting thousands would take minutes. */
-function populate({ nodes, state }: World, services: number): void {
+function populate({ nodes, state }: World, services: number, rules: readonly Rule[]): void {
   const records = Array.from({ length: services }, (_, i): ServiceRecord => {
     const nodeId = (i % nodeIds.length) + 1;
     const added = newResource(state, { type: 'resource-add', sid: sidOf(i), nodeId, ...settings }, 1);
     return { ...added, state: 'started', bootId: state.nodes[nodeId]?.bootId ?? null, running: true };
   });
   for (const record of records) state.services[record.sid] = record;
+  for (const rule of rules) state.rules[rule.id] = rule;
   for (const { agent, name, clock } of nodes) {
     if (agent?.node.cluster == null) throw new Error(`${name} has not joined the cluster of the benchmark`);
     const { lrm } = agent.node.cluster;
     const { log } = agent.node;
-    log.committed = { ...log.committed, services: Object.fromEntries(records.map((each) => [each.sid, each])) };
+    log.committed = { ...log.committed, services: { ...state.services }, rules: { ...state.rules } };
     follow(lrm, log.committed, log.record.commitIndex);
     for (const local of lrm.resources.values()) {
       observe(lrm, local, local.record.nodeId === lrm.selfId ? 'seen-running' : 'ended');

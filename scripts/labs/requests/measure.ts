@@ -1,0 +1,140 @@
+/**
+ * Measures the calls at one size, and prints a line of JSON for each. The agent is a simulated one whose time stands still,
+ * behind a real socket and with real workers. It takes every command as committed, so all calls see the same cluster.
+ */
+
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { type IncomingMessage, request } from 'node:http';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { stringify } from 'smol-toml';
+import { createStatusServer } from '../../../src/api/status-server.js';
+import { LocalControl } from '../../../src/control/local-control.js';
+import { WorkerPool, workerLimits } from '../../../src/daemon/worker/pool.js';
+import { openWorkerProgram } from '../../../src/daemon/worker/program.js';
+import { reportsOf } from '../../../src/sim/world/reports.js';
+import { newDriver, populatedWorld } from '../bench-adding.js';
+import { cpuS, sidOf } from '../benchmarks.js';
+import { root } from '../command.js';
+import { type Call, callsFor, documentOf, rulesFor } from './calls.js';
+
+export interface Cost {
+  readonly name: string;
+  /** The HTTP status, or the exit code of the command. */
+  readonly status: number;
+  /** Of the agent, its workers and the command. */
+  readonly cpuMs: number;
+  /** The CPU time of the longest turn of the agent's event loop. */
+  readonly turnMs: number;
+}
+
+const [size, only, limitMs] = [Number(process.argv[2]), new RegExp(process.argv[3] ?? ''), Number(process.argv[4])];
+const directory = mkdtempSync(join(tmpdir(), 'holdfast-requests-'));
+const log = { warn: () => undefined, error: (detail: object, message: string) => console.error(message, detail) };
+const pools: WorkerPool[] = [];
+process.on('exit', () => {
+  for (const pool of pools) pool.close();
+  rmSync(directory, { recursive: true });
+});
+
+async function serve(resources: number): Promise<string> {
+  const node = (await populatedWorld(resources, rulesFor(resources))).leader();
+  if (node?.agent == null) throw new Error('the cluster of the benchmark has no leader');
+  const { agent } = node;
+  agent.request = async () => agent.node.log.record.commitIndex;
+  const pool = new WorkerPool(openWorkerProgram(), log, { ...workerLimits, requestMs: limitMs, idleMs: 3_600_000 });
+  pools.push(pool);
+  const drivers = new Map([['vm', newDriver()]]);
+  const reports = { ...reportsOf(node, agent), acknowledgeResets: async () => 0, testNotifications: async () => [] };
+  const control = new LocalControl(agent, drivers, reports, null, undefined, (ports) => pool.workersFor(ports));
+  const socketPath = join(directory, `socket${resources}`);
+  await createStatusServer({
+    socketPath,
+    control,
+    clientCredentials: () => ({ pid: 1, uid: 0, gid: 0 }),
+    log,
+  }).listen();
+  return socketPath;
+}
+
+function writeInputs(): Readonly<Record<string, string>> {
+  const [file, pve] = [join(directory, 'cluster.toml'), join(directory, 'ha')];
+  writeFileSync(file, stringify(documentOf(size, { comment: 'changed' })));
+  mkdirSync(pve);
+  const sections = Array.from({ length: size }, (_, i) => `${sidOf(i).replace(':', ': ')}\n\tstate started\n`);
+  writeFileSync(join(pve, 'resources.cfg'), sections.join('\n'));
+  const rules = rulesFor(size).map(
+    ({ id, resources, nodes }) => `node-affinity: ${id}\n\tresources ${resources}\n\tnodes ${nodes[0]?.name}\n`,
+  );
+  writeFileSync(join(pve, 'rules.cfg'), rules.join('\n'));
+  return { FILE: file, DIRECTORY: pve };
+}
+
+const tickMs = 10;
+
+/** The CPU time of this process, and of its living and ended children. */
+function totalMs(): number {
+  let ticks = 0;
+  for (const pid of readdirSync('/proc').filter((name) => /^\d+$/.test(name))) {
+    let fields: number[];
+    try {
+      fields = (readFileSync(`/proc/${pid}/stat`, 'latin1').split(') ').at(-1) ?? '').split(' ').map(Number);
+    } catch {
+      continue;
+    }
+    const [own = 0, system = 0, children = 0, childrenSystem = 0] = fields.slice(11);
+    if (fields[1] === process.pid) ticks += own + system;
+    else if (Number(pid) === process.pid) ticks += children + childrenSystem;
+  }
+  return ticks * tickMs + 1_000 * cpuS();
+}
+
+const threadMs = (): number => Number.parseInt(readFileSync('/proc/thread-self/schedstat', 'latin1'), 10) / 1e6;
+
+async function make(
+  { request: asked, words = [] }: Call,
+  socketPath: string,
+  body: Buffer | undefined,
+): Promise<number> {
+  if (asked === undefined) {
+    const args = ['--socket', socketPath, ...words.map((word) => inputs[word] ?? word)];
+    const child = spawn(process.execPath, [join(root, 'dist/bundle/bin/holdfast.js'), ...args], { stdio: 'ignore' });
+    return Number((await once(child, 'exit'))[0]);
+  }
+  const options = {
+    socketPath,
+    method: asked.method,
+    path: asked.path,
+    headers: { 'content-type': 'application/json' },
+  };
+  const [response]: IncomingMessage[] = await once(request({ ...options, agent: false }).end(body), 'response');
+  if (response !== undefined) await once(response.resume(), 'end');
+  return response?.statusCode ?? 0;
+}
+
+async function measure(call: Call): Promise<Cost> {
+  const body = call.request?.body && Buffer.from(JSON.stringify(call.request.body));
+  const beforeMs = totalMs();
+  let [lastMs, turnMs] = [threadMs(), 0];
+  const look = (): void => {
+    const nowMs = threadMs();
+    [lastMs, turnMs] = [nowMs, Math.max(turnMs, nowMs - lastMs)];
+  };
+  const meter = setInterval(look, 10);
+  const status = await make(call, call.isOnEmpty ? empty : full, body);
+  clearInterval(meter);
+  look();
+  return { name: call.name, status, cpuMs: Math.round(totalMs() - beforeMs), turnMs: Math.round(turnMs) };
+}
+
+const [full, empty, inputs] = [await serve(size), await serve(0), writeInputs()];
+const first = { method: 'GET', path: `/v1/resources/${sidOf(0)}/explanation` };
+await measure({ name: '', request: first, isOnEmpty: true });
+for (const call of [
+  { name: 'the start of a worker', request: first },
+  ...callsFor(size).filter(({ name }) => only.test(name)),
+])
+  console.log(JSON.stringify(await measure(call)));
+process.exit(0);
