@@ -25,6 +25,8 @@ export function openWorkerProgram(bundle = packageFile('dist/bundle/bin/worker.j
       `--max-old-space-size=${heapMiB}`,
       '--v8-pool-size=1',
       '--title=holdfast-worker',
+      // Without it, Node cannot start in a unit that forbids writable machine code.
+      ...process.execArgv.filter((option) => option === '--jitless'),
       '-e',
       loader,
       source,
