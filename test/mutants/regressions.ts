@@ -411,8 +411,8 @@ export const regressions: Readonly<Record<string, Regression>> = {
   'rule-into-storage-fault': {
     title: 'a strict rule moves no running VM to a node whose storage has just failed',
     file: 'src/core/manager/services/moves.ts',
-    code: "{ cause: 'rule', resource, canWait: true, reason",
-    replacement: "{ cause: 'rule', resource, reason",
+    code: '      canWait: true,\n',
+    replacement: '',
   },
   'storage-unknown-after-restart': {
     title: 'a VM that is down may try a node whose agent has just started',
@@ -752,7 +752,7 @@ export const regressions: Readonly<Record<string, Regression>> = {
   },
   'discarded-packing': {
     title: 'an order of placement that was given up does not change the nodes kept for a failover',
-    file: 'src/core/manager/manager.ts',
+    file: 'src/core/manager/resources-round.ts',
     code: 'leader.keptPlaces = keptPlaces;',
     replacement: 'void keptPlaces;',
   },

@@ -54,6 +54,10 @@ export class Round {
   readonly awake = new Set<string>();
   /** Resources for which this round has found no node with enough memory. */
   readonly withoutRoom = new Set<string>();
+  /** The same for resources that cannot start yet, and so have no memory reserved. */
+  readonly unreserved = new Set<string>();
+  /** The nodes on which all waiting resources fit, if it has taken a search to find them. */
+  readonly packed: ReadonlyMap<string, number> | undefined;
   /** The node that this round has selected for each start, and why. */
   readonly starts = new Map<string, NodeSelection>();
   /** The VMs that count towards `maxBooting`, including those that this round starts. */
@@ -65,7 +69,8 @@ export class Round {
     this.recordsOf([...this.input.index.dependantsOf(sid)]).filter(isStoppable);
   readonly #results = new Map<string, unknown>();
 
-  constructor(input: ManagerInput) {
+  constructor(input: ManagerInput, packed?: ReadonlyMap<string, number>) {
+    this.packed = packed;
     this.input = input;
     this.state = input.state;
     this.pending = pendingOf(input);

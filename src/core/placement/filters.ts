@@ -35,8 +35,8 @@ export interface Filter {
   readonly isCertain?: true;
   /** It ends within a minute, or becomes another objection. So it also forbids the node to a query that can wait. */
   readonly isBrief?: true;
-  /** A running resource has to leave a node that fails it. */
-  readonly evicts?: true;
+  /** Returns why a running resource has to leave this node. */
+  readonly evicts?: (situation: Situation, node: PlacementNode) => Reason | null;
   readonly test: (situation: Situation, node: PlacementNode, member: PlacedResource) => Reason | null;
 }
 
@@ -46,9 +46,9 @@ const unproven = { scope: 'newcomer', forbidsUpTo: 'should-leave' } as const;
 
 /** The gravest comes first: of two last resorts, the one whose first objection stands lower is taken. */
 export const filters = {
-  'node-rule': { scope: 'set', ...always, evicts: true, test: nodeRule },
+  'node-rule': { scope: 'set', ...always, evicts: nodeRule, test: nodeRule },
   availability: { scope: 'set', ...always, test: availability },
-  'anti-affinity': { scope: 'set', ...always, evicts: true, test: antiAffinity },
+  'anti-affinity': { scope: 'set', ...always, evicts: lastingConflict, test: antiAffinity },
   cause: { scope: 'set', ...always, test: ({ query }, node) => because(query.excludes?.(node)) },
   colocation: { scope: 'set', forbidsUpTo: 'down', test: colocation },
   // The report may be a second old. The driver refuses a request itself.
@@ -112,6 +112,23 @@ function antiAffinity({ context, set }: Situation, { nodeId, name }: PlacementNo
   };
   const reason = `rule ${rule.ruleId} keeps it apart from ${list(others)} on ${name}`;
   return because(reason, others.some(stays) ? 'change the rule' : undefined);
+}
+
+/** A set that is already leaving or stopping evicts no other. Otherwise two that are kept apart would both move. */
+function lastingConflict({ context, set }: Situation, { nodeId, name }: PlacementNode): Reason | null {
+  if (context.conflictOn(set, nodeId) === undefined) return null;
+  const isLeaving = (each: PlacedResource): boolean => each.nodeId === nodeId && each.targetNodeId !== null;
+  const stays = (sid: string): boolean => {
+    const [other, its] = [context.resource(sid), context.setOf(sid)];
+    return (
+      its !== set && isPresentOn(other, nodeId) && !other?.isStopping && !context.resources(its.sids).some(isLeaving)
+    );
+  };
+  const rule = set.antiAffinities.find(({ sids }) => sids.some(stays));
+  return because(
+    rule && `rule ${rule.ruleId} keeps it apart from ${list(rule.sids.filter(stays))} on ${name}`,
+    'change the rule',
+  );
 }
 
 /** Waiting for the other resource would be wrong, because it may be waiting for this one. */

@@ -38,11 +38,11 @@ export function vetoOf(situation: Situation, node: PlacementNode, except?: Filte
 }
 
 /** Returns why a running resource may not stay on its node; null if it may. */
-export function evictionOf(context: PlacementContext, sid: string, host: PlacementNode): Reason | null {
+export function evictionOf(context: PlacementContext, sid: string, host: PlacementNode): Objection | null {
   const situation = situationOf(context, { sid, kind: 'move', urgency: 'optional' });
-  for (const [, { evicts, test }] of rows) {
-    const found = evicts ? test(situation, host, situation.asker) : null;
-    if (found !== null) return found;
+  for (const [kind, { evicts }] of rows) {
+    const found = evicts?.(situation, host);
+    if (found) return { ...found, kind, forbids: true };
   }
   return null;
 }

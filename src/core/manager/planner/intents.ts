@@ -52,6 +52,10 @@ export interface Intent extends Partial<Omit<PlacementQuery, 'sid' | 'kind'>> {
   readonly reasonOfOthers?: string;
   /** True if the member has to be stopped, although it could migrate live. */
   readonly relocates?: (member: ServiceRecord, targetId: number) => boolean;
+  /** Takes the place of the resource's priority. */
+  readonly rank?: number;
+  /** False if an earlier decision of this round has removed the cause. */
+  readonly isStillNeeded?: () => boolean;
   /** Shortens the delay after the members' failed moves. Absent: the usual limit. */
   readonly longestDelayMs?: number | undefined;
   readonly memoOf?: (member: ServiceRecord) => Partial<ServiceMemo>;

@@ -50,7 +50,7 @@ export function plan(intents: readonly Intent[], round: Round, packing?: Packing
     const isLast = isStart && round.basesOf(resource).some(({ sid }) => movingSets.has(placement.setOf(sid)));
     const urgency = isLast ? byUrgency.length : isStart ? 0 : byUrgency.indexOf(row.urgency);
     // Only one of these is carried out, and their cause has chosen the order.
-    const priority = row.limit === 'one' ? 0 : priorityOf(resource);
+    const priority = row.limit === 'one' ? 0 : (intent.rank ?? priorityOf(resource));
     return { intent, urgency, priority, waits: Number(waits), size };
   });
   // The sort is stable, so equals keep the order in which they were given.
@@ -144,7 +144,7 @@ function keptPlace(intent: Intent, round: Round): NodeSelection | null {
 export function selectStart(intent: Intent, round: Round): NodeSelection {
   const bases = round.basesOf(intent.resource);
   const [base] = bases;
-  if (base === undefined || base.nodeId === null) return selectFor(confined(intent, round), round);
+  if (base === undefined || base.nodeId === null) return selectFreely(confined(intent, round), round);
   const beside = `it has to run together with ${base.sid} on ${round.nameOf(base.nodeId)}`;
   const targetId = intent.targetId ?? base.nodeId;
   const apart = bases.find(({ nodeId, state }) => nodeId !== targetId || state === 'migrate');
@@ -154,6 +154,13 @@ export function selectStart(intent: Intent, round: Round): NodeSelection {
   }
   const selection = selectFor({ ...intent, targetId, isConfined: true }, round);
   return { ...selection, reason: selection.nodeId === null ? `${beside}, but ${selection.reason}` : beside };
+}
+
+function selectFreely(intent: Intent, round: Round): NodeSelection {
+  const targetId = intent.targetId === undefined ? round.packed?.get(intent.resource.sid) : undefined;
+  const packed = targetId === undefined ? null : selectFor({ ...intent, targetId }, round);
+  if (packed?.nodeId == null) return selectFor(intent, round);
+  return { ...packed, reason: `with it on ${round.nameOf(packed.nodeId)}, all waiting resources fit into memory` };
 }
 
 /** What cannot leave its node starts there, even in maintenance. A blocker that ends by itself is worth waiting for. */
@@ -182,7 +189,7 @@ function planMove(intent: Intent, round: Round): Step {
   const { resource } = intent;
   assert(resource.state === 'started', `${resource.sid} is moved in ${resource.state}`);
   const cause: Cause = causes[intent.cause];
-  if (mustWait(intent, round.membersOf(resource), round)) return null;
+  if (intent.isStillNeeded?.() === false || mustWait(intent, round.membersOf(resource), round)) return null;
   const { nodeId: targetId, reason } = selectFor(intent, round);
   if (targetId === null) return intent.otherwise?.(reason) ?? null;
   // The other members have their own intents to come here.

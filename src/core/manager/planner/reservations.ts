@@ -4,7 +4,7 @@
  */
 
 import { headingFor, sizeOf } from '../../placement/context.js';
-import { nodeForStart } from '../../placement/placement.js';
+import { nodeForStart, selectNode } from '../../placement/placement.js';
 import type { ServiceRecord } from '../../state/cluster-state.js';
 import { allPredecessorsOf, prioritiesOf } from '../../state/dependencies.js';
 import { seeksNode } from '../../state/service-states.js';
@@ -29,7 +29,10 @@ export function reserveMemory(resource: ServiceRecord, round: Round, isItsTurn: 
   if (round.lostRequirement(resource) !== null) return;
   placement.book(sid, null);
   const targetId = claimOf(resource, round, isItsTurn);
-  const nodeId = targetId === null ? null : nodeForStart(placement, sid, targetId);
+  if (targetId === null) return;
+  const query = { sid, kind: 'start', urgency: 'down', isSticky: true } as const;
+  const { nodeId, lacksMemory } = selectNode(placement, { ...query, targetId: targetId ?? round.packed?.get(sid) });
+  if (isItsTurn && nodeId === null && lacksMemory) round.unreserved.add(sid);
   if (nodeId === null) return;
   placement.book(sid, nodeId);
   // The reservation is useless if what it waits for finds no node, perhaps because of this very reservation.
@@ -37,7 +40,9 @@ export function reserveMemory(resource: ServiceRecord, round: Round, isItsTurn: 
     placement.resource(other)?.occupies === true || nodeForStart(placement, other) !== null;
   if (allPredecessorsOf(state, resource).filter(isWanted).every(hasPlace)) return;
   placement.book(sid, null);
-  if (isItsTurn) placement.expectNowhere(sid);
+  if (!isItsTurn) return;
+  placement.expectNowhere(sid);
+  round.unreserved.add(sid);
 }
 
 /**

@@ -10,6 +10,7 @@ import { nameOfChoice } from '../../placement/rules.js';
 import type { Command, Order, ServiceMemo, ServiceRecord } from '../../state/cluster-state.js';
 import { waitsFor } from '../../state/dependencies.js';
 import { seeksNode } from '../../state/service-states.js';
+import { resourceSettings } from '../../state/settings.js';
 import { isWanted, movesLive, wasEvacuated } from '../input.js';
 import { backOffLeftMs, failedRounds, failedTargetsOf } from '../planner/back-off.js';
 import { type Intent, queryOf, type Step } from '../planner/intents.js';
@@ -98,14 +99,39 @@ export function nextMove(resource: ServiceRecord, round: Round): Step {
   const reason = (): string => 'it makes room for a resource that no other node can take';
   if (targetId !== undefined) return { cause: 'room', resource, targetId, reason };
   const eviction = evictionOf(round.placement, resource.sid, host);
-  if (eviction !== null)
-    return { cause: 'rule', resource, canWait: true, reason: (merit) => `${eviction.reason}; ${merit}` };
+  if (eviction !== null) {
+    const intent: Intent = {
+      cause: 'rule',
+      resource,
+      canWait: true,
+      reason: (merit) => `${eviction.reason}; ${merit}`,
+    };
+    if (eviction.kind !== 'anti-affinity') return intent;
+    const isStillNeeded = (): boolean => evictionOf(round.placement, resource.sid, host) !== null;
+    return { ...intent, isStillNeeded, rank: -costOfLeaving(resource, host, round) };
+  }
   const gathering = gatheringOf(resource, round);
   const failback = failbackOf(resource, host, round);
   if (gathering === null || failback === null) return gathering ?? failback;
   // Gathering first would move some members twice, but is the way back after a failback that has half failed.
   const hasFailed = round.membersOf(resource).some(({ failedMoves }) => failedMoves > 0);
   return hasFailed ? gathering : { ...failback, otherwise: () => gathering };
+}
+
+/**
+ * Of the sets that a rule keeps apart, the cheapest leave until one is left. A set that is not where it belongs would move
+ * anyway. After that, the number of interruptions counts, and then the priority. As a rank, any cost is below all
+ * priorities, so sets that must leave for another reason go first.
+ */
+function costOfLeaving(resource: ServiceRecord, host: PlacementNode, round: Round): number {
+  const set = round.placement.setOf(resource.sid);
+  const members = round.membersOf(resource).filter(({ nodeId, running }) => running && nodeId === host.nodeId);
+  const belongs = round.placement.classes(set.choice)[0]?.includes(host) && round.placement.placesOf(set).size === 1;
+  const isInterrupted = (member: ServiceRecord): boolean => !movesLive(member, round.hostOf(member));
+  const interruptions = !belongs && set.failback ? 0 : 1 + members.filter(isInterrupted).length;
+  const { min, max } = resourceSettings.priority;
+  const priority = Math.max(min, ...members.map((member) => member.priority));
+  return (1 + interruptions) * (max - min + 1) + priority;
 }
 
 function drain(resource: ServiceRecord, { name, unavailable }: PlacementNode, round: Round): Step {
