@@ -85,7 +85,7 @@ export interface AgentPorts extends ArchivePorts {
   readonly proxmox?: () => ProxmoxReport | null;
   /** If absent, `holdfast doctor` cannot check this host from other nodes. */
   readonly hostChecks?: Pick<HostChecks, 'advance'>;
-  readonly inquiries?: Pick<Inquiries, 'advance'>;
+  readonly inquiries?: Pick<Inquiries, 'advance' | 'onNews'>;
   readonly forwarding?: Pick<Forwarding, 'advance'>;
   readonly corosyncConf?: () => ConfSummary | null;
   /** If absent, this node does not use the option `migration-network`. */
@@ -187,6 +187,7 @@ export class Agent {
       this.#publish(() => this.#reporter.periodic());
       if (isRefused) this.checks.of(service).catch(() => undefined);
     });
+    ports.inquiries?.onNews(() => this.#publish(() => this.#reporter.periodic()));
     const reported = { drbd: this.drbd?.recorder, arrivals: this.#arrivals };
     this.#reporter = new NodeReporter(this.node, ports, this.checks, this.supplies, reported);
     this.#report('history', () => this.#events.replay());
@@ -565,6 +566,8 @@ export class Agent {
     if (decoded.type === 'message') {
       const { message } = decoded;
       this.dispatch({ type: 'message', fromId: nodeId, message });
+      // An operator's command is waiting for this exchange.
+      if (message.type === 'heartbeat' && message.load?.inquiry) this.#publish(() => this.#reporter.periodic());
       const gossip = message.type === 'heartbeat' && message.load?.incidents;
       // A node without a log cannot tell yet which cluster is its own.
       if (gossip && this.node.log.record.valid && this.node.cluster?.replica.conflicts.get(nodeId)?.kind !== 'foreign')

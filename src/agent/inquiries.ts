@@ -37,6 +37,11 @@ export class Inquiries {
     return replies.map(({ node, reply }) => ({ node, sightings: reply?.sightings ?? null }));
   }
 
+  /** Calls the listener when `advance` has a new question or reply to return. */
+  onNews(listener: () => void): void {
+    this.#questions.onNews = listener;
+  }
+
   advance(cluster: Askable): Inquiry | undefined {
     return this.#questions.advance(cluster);
   }
@@ -46,5 +51,5 @@ export class Inquiries {
 function withinLimits(sightings: readonly Sighting[]): Sighting[] {
   return sightings
     .slice(0, hostLimits.sightings)
-    .map(({ about, problem }) => ({ about, problem: problem?.slice(0, hostLimits.sightingCharacters) ?? null }));
+    .map(({ problem, ...rest }) => ({ ...rest, problem: problem?.slice(0, hostLimits.sightingCharacters) ?? null }));
 }

@@ -38,6 +38,7 @@ interface Open<Question> {
 }
 
 export class Questions<Question, Reply> {
+  onNews: () => void = () => undefined;
   readonly #ports: QuestionPorts;
   readonly #topic: Topic<Question, Reply>;
   #cluster: Askable | null = null;
@@ -105,6 +106,7 @@ export class Questions<Question, Reply> {
       const cancel = this.#ports.clock.after(timeoutMs, settle);
       this.#open = { id, question, settle };
       this.#hasChanged = true;
+      this.onNews();
     });
   }
 
@@ -140,6 +142,7 @@ export class Questions<Question, Reply> {
       void this.#topic.reply(question).then((reply) => {
         this.#replies.set(id, { ...reply, id });
         this.#hasChanged = true;
+        this.onNews();
       });
     }
   }

@@ -7,6 +7,7 @@ import type { LocalNode } from '../core/node/local-node.js';
 import { defaultsOf } from '../core/state/defaults.js';
 import { migrateUriOf } from '../core/state/settings.js';
 import type { Config } from '../host/config.js';
+import { configuredNodes } from '../host/corosync/conf-watch.js';
 import { HostDrbd } from '../host/drbd/drbd.js';
 import { Bus } from '../host/drivers/dbus/bus.js';
 import { DrbdDriver } from '../host/drivers/drbd-driver.js';
@@ -88,6 +89,7 @@ export function createDrivers(
       systemd,
       storage,
       ...(services && { operations: new MonitorServices(services, operationsDirectory) }),
+      clusterNodes: configuredNodes,
       onLeftover: warn,
     }),
     new UnitDriver(systemd, units),

@@ -188,7 +188,13 @@ async function main(argv: readonly string[]): Promise<void> {
     { clock, incarnation: own.incarnation },
     (request): Promise<unknown> => control.changes.serve(request),
   );
-  const inquiries = createInquiries(drivers, run, own.incarnation, clock);
+  const inquiries = createInquiries(
+    drivers,
+    run,
+    own.incarnation,
+    clock,
+    (): number | null => agent.node.cluster?.selfId ?? null,
+  );
   const pulses = new PulseSocket({ port: config.pulsePort, onProblem: (problem) => logPulseProblem(problem, log) });
   const restart = (reason: string, isBug: boolean): void => {
     log.error({}, `holdfastd is stopping, so that its supervisor restarts it (${reason})`);

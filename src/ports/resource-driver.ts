@@ -224,6 +224,12 @@ export interface Finding extends Problem, Pick<Obstacle, 'prevents' | 'concerns'
   readonly targets?: readonly string[];
 }
 
+/** See `Sighting`. */
+export interface Precheck {
+  readonly effect: 'obstacle' | 'unprobed';
+  readonly problem: string;
+}
+
 /** A setting in a resource's definition that may cause harm one day. The resource can still run. */
 export interface Flaw {
   /** Says what may happen. */
@@ -391,6 +397,17 @@ export interface ResourceDriver {
   readonly comparesDisksAtStart?: true;
   /** Returns the subnet of a floating IP address, whose link is then monitored; null for any other resource. Called often. */
   subnetOf?(definition: ResourceDefinition): string | null;
+  /** Returns the address of a floating IP; null for any other resource. */
+  addressOf?(definition: ResourceDefinition): string | null;
+  /** Returns what managing it would destroy on this node, as a clause; null if nothing. */
+  harmOf?(definition: ResourceDefinition): Promise<string | null>;
+  /**
+   * Looks for what would keep it from starting with new parameters, beyond `check`. It may run beside an operation on the
+   * resource, and changes nothing. Resolves with null if it finds nothing.
+   */
+  precheck?(definition: ResourceDefinition, timeoutMs: number): Promise<Precheck | null>;
+  /** Runs its health probe once. Resolves with the reason for a failure; null on success, or if the probe cannot be launched. */
+  tryProbe?(definition: ResourceDefinition, timeoutMs: number): Promise<string | null>;
   /** Returns the DRBD devices that it opens, which the agent then promotes. Must not block, and is called often. */
   drbdDevicesOf?(definition: ResourceDefinition): readonly string[];
   /**

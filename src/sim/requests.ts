@@ -1,7 +1,6 @@
 /** Passes a user's request through the same checks as the status socket does. */
 
 import { ChangePlanner } from '../control/changes/change-planner.js';
-import { noHosts } from '../control/changes/planned-change.js';
 import { parseMutation } from '../control/changes/table.js';
 import { ConfigurationPlanner } from '../control/configuration/configuration-planner.js';
 import { HoldfastError } from '../core/errors.js';
@@ -11,9 +10,9 @@ import type { SimNode } from './world/node.js';
 
 /** Returns the commands that the node's agent would submit; none if it refuses the request, or does not answer. */
 export async function commandsFor(node: SimNode, request: Fault & { kind: 'request' | 'apply' }): Promise<Command[]> {
-  const { agent, agentIsStuck, drivers } = node;
+  const { agent, agentIsStuck, drivers, hosts } = node;
   if (agent === null || agentIsStuck) return [];
-  const ports = { agent, drivers, hosts: noHosts };
+  const ports = { agent, drivers, hosts };
   const changes = new ChangePlanner(ports);
   try {
     if (request.kind === 'request') {

@@ -26,6 +26,7 @@ import {
   lastActive,
   lineage,
   longText,
+  parameters,
   shortText,
   sid,
   snapshotSchema,
@@ -200,14 +201,33 @@ const hostReport = z.object({
   ),
 });
 
+const precheckedResource = z.object({
+  replaced: z.exactOptional(z.object({ agent: shortText, parameters })),
+  targetId: z.exactOptional(count),
+  hasNewAddress: z.boolean(),
+  sid,
+  nodeId: count.nullable(),
+  agent: shortText,
+  parameters,
+  definition: z.string().max(limits.definition),
+  requires: z.array(sid),
+  after: z.array(sid),
+  probe: z.exactOptional(longText),
+  probeTimeoutS: z.exactOptional(count),
+});
 const hostQuestion = z.discriminatedUnion('kind', [
   z.object({
     kind: z.literal('vms'),
     vms: z.array(z.object({ sid, uuid: shortText, disks: z.array(z.string()) })).max(hostLimits.sightings),
   }),
   z.object({ kind: z.literal('heartbeat-disk'), path: longText, clusterName: shortText }),
+  z.object({ kind: z.literal('precheck'), resources: z.array(precheckedResource).max(hostLimits.sightings) }),
 ]);
-const sighting = z.object({ about: shortText, problem: z.string().max(hostLimits.sightingCharacters).nullable() });
+const sighting = z.object({
+  about: shortText,
+  problem: z.string().max(hostLimits.sightingCharacters).nullable(),
+  effect: z.exactOptional(z.enum(['harm', 'failed-probe', 'obstacle', 'unprobed'])),
+});
 const inquiry = z.object({
   asked: z.exactOptional(z.object({ id: shortText, question: hostQuestion })),
   replies: z

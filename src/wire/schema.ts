@@ -26,7 +26,7 @@ const nodeName = z.string().regex(loggedNodeNamePattern);
 const identifier = z.string().refine(isIdentifier);
 const parameterName = z.string().regex(parameterNamePattern);
 const members = z.array(sid).max(limits.members);
-const parameters = z
+export const parameters = z
   .record(parameterName, longText)
   .refine((record) => Object.keys(record).length <= limits.parameters);
 

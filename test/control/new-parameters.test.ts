@@ -46,7 +46,7 @@ t.test('values that add would refuse', async (t) => {
 t.test('its requirement is ignored', async (t) => {
   const { cluster, refuses } = await running(t, '--requires', 'ocf:a');
   await cluster.holdfast('set', 'ocf:a', '--state', 'ignored');
-  await refuses('/b2', /it would stay down: .*ocf:a/);
+  await refuses('/b2', /stay down: .*ocf:a/);
 });
 
 t.test('a similar resource cannot be stopped for its own change', async (t) => {
@@ -54,5 +54,5 @@ t.test('a similar resource cannot be stopped for its own change', async (t) => {
   cluster.world.setBehaviour('ocf:a', { fault: ({ operation }) => (operation === 'stop' ? { kind: 'fail' } : null) });
   await cluster.holdfast('set', 'ocf:a', 'state=/a2');
   await cluster.world.runFor(20_000);
-  await refuses('/b2', /it may be the same workload as ocf:a/);
+  await refuses('/b2', /stay down: ocf:a may be the same workload/);
 });

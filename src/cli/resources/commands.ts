@@ -119,6 +119,7 @@ export function addResourceCommands(program: Command, finish: Finish): void {
     waitable(severally(program, 'set <sid> [name=value...]', 'change the settings or parameters of resources')),
   );
   if (!isHaManager(program)) set.usage('[options] <sid...> [name=value...]');
+  set.addOption(flag('force', 'change it although a new probe fails, or it might not start again'));
   withUnset(withResourceOptions(set), 'a setting or parameter').action(
     async (sid: string, rest: readonly string[], given: ResourceArguments & UnsetArguments, command: Command) => {
       // Resource names contain no equals sign, and come first.
@@ -129,7 +130,11 @@ export function addResourceCommands(program: Command, finish: Finish): void {
           'a stack cannot be renamed or merged with another: dissolve it with --unset stack, then name its parts from the bottom up';
         throw new HoldfastError('HF_ARGUMENT', text);
       }
-      const body = { ...(await bodyOf(rest.slice(names.length - 1), given)), unset: parseUnset(given) };
+      const body = {
+        ...(await bodyOf(rest.slice(names.length - 1), given)),
+        unset: parseUnset(given),
+        force: given.force,
+      };
       const changeOf = (each: string): Change => ({
         path: resourcePath(each),
         body,

@@ -40,6 +40,8 @@ export const resourceAdd = z.strictObject({
 });
 export const resourceSet = z.strictObject({
   ...resourceFields,
+  /** Make the change although a new probe fails, or the resource might not start again. */
+  force: z.exactOptional(boolean),
   /** Parameters to remove and settings to reset. Settings may be spelt as on the command line: `max-restart`. A name that is both needs the prefix `setting.` or `param.`. */
   unset: list(nameToUnset, limits.parameters + Object.keys(resourceFields).length).default([]),
 });

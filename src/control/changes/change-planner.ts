@@ -18,6 +18,7 @@ import {
   refuseIfClosed,
 } from '../controlled-agent.js';
 import { interruptions } from '../review/interruptions.js';
+import { harmsOf, refusalFor } from '../review/outages.js';
 import { review } from '../review/review.js';
 import { Draft } from './draft.js';
 import type { HostAccess, PlannedChange, RowContext } from './planned-change.js';
@@ -64,7 +65,10 @@ export class ChangePlanner {
   /** Checks a change, and returns its command. @param isReal false for a dry run, which must not fix anything */
   async plan(mutation: Mutation, isReal = true): Promise<PlannedChange> {
     if (mutation.path !== '/v1/force-quorum') refuseIfClosed(this.#agent);
-    return this.#plan(mutation, this.contextFor(this.#state, isReal));
+    const change = await this.#plan(mutation, this.contextFor(this.#state, isReal));
+    const [harm] = change.unchanged ? [] : await harmsOf(this.contextFor(this.#state), [change.command]);
+    if (harm !== undefined && !change.isForced) throw refusalFor(harm);
+    return harm === undefined ? change : { ...change, warnings: [...change.warnings, harm.text] };
   }
 
   /** Returns warnings about what a command that is not committed yet will do to resources that it does not name. */
@@ -97,7 +101,7 @@ export class ChangePlanner {
   /** Plans each change against the state that the accepted ones before it would leave. */
   async #tryInOrder(mutations: readonly Mutation[], onRefusal: 'skip' | 'stop') {
     refuseIfClosed(this.#agent);
-    const accepted: PlannedChange[] = [];
+    const accepted = new Map<number, PlannedChange>();
     const refusals: Refusal[] = [];
     const draft = new Draft(this.#state);
     const objectionTo = (sid: string, nodeId: number) => draft.objectionTo(managerInputOf(this.#agent), sid, nodeId);
@@ -106,14 +110,30 @@ export class ChangePlanner {
         if (refusals.length >= maxSuggestions) refuseUnknown(draft.state, mutation);
         const change = await this.#plan(mutation, { ...this.contextFor(draft.state), draft, objectionTo });
         if (!change.unchanged) draft.accept(change.command);
-        accepted.push(change);
+        accepted.set(at, change);
       } catch (error) {
         if (!(error instanceof HoldfastError)) throw error;
         refusals.push({ at, code: error.code, message: error.message });
         if (onRefusal === 'stop') break;
       }
     }
-    return { accepted, refusals };
+    const all = [...refusals, ...(await this.#dropHarmful(accepted))].sort((a, b) => a.at - b.at);
+    const end = onRefusal === 'stop' ? (all[0]?.at ?? mutations.length) : mutations.length;
+    return { accepted: [...accepted].flatMap(([at, change]) => (at < end ? change : [])), refusals: all };
+  }
+
+  /** One forecast serves the whole list. Returns the refusals of the changes that it has removed. */
+  async #dropHarmful(accepted: Map<number, PlannedChange>): Promise<Refusal[]> {
+    const made = [...accepted].filter(([, { unchanged }]) => !unchanged);
+    const commands = made.map(([, { command }]) => command);
+    const refusals: Refusal[] = [];
+    for (const harm of await harmsOf(this.contextFor(this.#state), commands)) {
+      const [at = 0, change] = made[harm.at] ?? [];
+      const { code, message } = refusalFor(harm);
+      if (change?.isForced) accepted.set(at, { ...change, warnings: [...change.warnings, harm.text] });
+      else if (accepted.delete(at)) refusals.push({ at, code, message });
+    }
+    return refusals;
   }
 
   /** Real changes and dry runs share this planning, so both are refused with the same error. */
@@ -121,12 +141,12 @@ export class ChangePlanner {
     { path, name, body }: Mutation<Path>,
     context: RowContext,
   ): Promise<PlannedChange> {
-    const { isForced = false, ...change } = await changeTable[path].plan(context, name, body);
+    const change = await changeTable[path].plan(context, name, body);
     const refusal = this.vetoOf(change) ?? this.#agent.whyTooNew(change.command);
     if (refusal !== null) throw new HoldfastError('HF_CONFLICT', refusal);
     // An addition has been reviewed before anything was fixed for it.
     if (change.unchanged || change.command.type === 'resource-add') return change;
-    const { warnings } = await review(context, change.command, { isForced });
+    const { warnings } = await review(context, change.command, { isForced: change.isForced === true });
     return { ...change, warnings: [...change.warnings, ...warnings] };
   }
 

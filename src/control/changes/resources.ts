@@ -93,7 +93,7 @@ export function firstOwner(
 export async function planSet(
   context: ChangeContext,
   name: string,
-  { unset, ...options }: ResourceSet,
+  { unset, force = false, ...options }: ResourceSet,
 ): Promise<PlannedChange> {
   const known = asConfigured(serviceNamed(context.state, name));
   const { sid } = known;
@@ -116,7 +116,7 @@ export async function planSet(
   const named = agent === undefined ? {} : { agent };
   const given = { ...reset, ...rest, ...named, ...requested, ...dependenciesOf(context, options) };
   const changes = { ...given, ...stackedRequires(context.state, sid, given) };
-  return planned(sid, { type: 'resource-set', sid, changes, unset: parametersToUnset });
+  return { ...planned(sid, { type: 'resource-set', sid, changes, unset: parametersToUnset }), isForced: force };
 }
 
 export function refuseChange(

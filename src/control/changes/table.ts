@@ -62,10 +62,11 @@ const rows = {
     plan: (context, _name, body) => planAdd(context, body),
   }),
   '/v1/resources/{sid}': row({
-    description: `changes its settings: {${resourceFields}, unset}`,
+    description: `changes its settings: {${resourceFields}, unset, force}`,
     subject: 'sid',
     body: resourceSet,
-    check: (sid, { unset, ...options }) => refuseNoChange(sid, { ...options, ...options.parameters }, unset),
+    check: (sid, { unset, force: _force, ...options }) =>
+      refuseNoChange(sid, { ...options, ...options.parameters }, unset),
     normalize: (body) => ({ ...body, unset: [...new Set(body.unset)] }),
     plan: planSet,
   }),

@@ -12,6 +12,7 @@ import { type InspectedAgent, managerInputOf, refuseIfClosed } from '../controll
 import { boolean } from '../fields.js';
 import { fixFindings } from '../fixes.js';
 import { interruptions } from '../review/interruptions.js';
+import { harmsOf, refusalFor } from '../review/outages.js';
 import { review, type Verdict } from '../review/review.js';
 import { type Difference, differencesOf } from './differences.js';
 import { type DocumentError, DocumentErrors, pathText } from './document.js';
@@ -161,6 +162,12 @@ export class ConfigurationPlanner {
         fixes: fix,
         onRefusal: (part, error) => errors.add(plan.paths.get(part) ?? [], error),
       });
+    }
+    const harms = errors.all.length === 0 ? await harmsOf(this.#changes.contextFor(before), parts, true) : [];
+    if (force) verdict = { ...verdict, warnings: [...verdict.warnings, ...harms.map(({ text }) => text)] };
+    for (const harm of force ? [] : harms) {
+      const part = parts[harm.at];
+      errors.add((part && plan.paths.get(part)) ?? [], refusalFor(harm));
     }
     const differences = errors.all.length > 0 ? [] : differencesOf({ before, after, parts, summaries }, this.#drivers);
     return { plan, verdict, errors: errors.all, command, differences, before };

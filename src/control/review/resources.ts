@@ -4,12 +4,11 @@ import { HoldfastError } from '../../core/errors.js';
 import { loggedNodeName } from '../../core/names.js';
 import { textsOf } from '../../core/problem.js';
 import type { NodePriority, ServiceRecord } from '../../core/state/cluster-state.js';
-import { lacksOnlyIgnored, lostRequirement } from '../../core/state/dependencies.js';
 import { dependsOnOthers } from '../../core/state/disk-locations.js';
 import { tracksReplacements } from '../../core/state/needed-version.js';
 import { asConfigured } from '../../core/state/pending-change.js';
 import { guestAgentProbe } from '../../core/state/settings.js';
-import { isOutgoing, mayBeActive, Removals } from '../../core/state/workloads.js';
+import { mayBeActive } from '../../core/state/workloads.js';
 import { list } from '../../core/text.js';
 import type { ResourceDefinition } from '../../ports/resource-driver.js';
 import { driverOf } from '../drivers.js';
@@ -45,28 +44,14 @@ export async function reviewResources(scene: Scene): Promise<void> {
     scene.warn(...riskOfRemoval(scene, sid), ...leftBehind(scene, sid));
 }
 
-/** New parameters stop a running resource, so they are refused if it is not going to start again. */
+/** New parameters are judged like those of a new resource. outages.ts makes sure that it starts again. */
 async function reviewRestart(scene: Scene, known: ServiceRecord, prevented: Map<string, string[]>): Promise<string[]> {
   const { sid } = known;
   if (!known.running || known.pendingChange) return [];
   const now = scene.after().services[sid];
   if (now?.pendingChange === undefined || !now.isRestarting) return [];
-  const obstacle = obstacleToRestart(scene, now);
-  if (obstacle !== null)
-    throw new HoldfastError('HF_CONFLICT', `${sid} was not changed, because it would stay down: ${obstacle}`);
   const advice = await judgeFindings(scene, { ...asConfigured(now), nodeId: null }, prevented, 'changed');
   return [`this restarts ${sid} with its new parameters`, ...advice];
-}
-
-function obstacleToRestart({ after }: Scene, resource: ServiceRecord): string | null {
-  const state = after();
-  const lost = lacksOnlyIgnored(state, resource) ? lostRequirement(state, resource) : null;
-  if (lost !== null) return `${lost}, so start that first`;
-  const stuck = new Removals(state);
-  for (const each of Object.values(state.services)) if (each.stopFailed && isOutgoing(each)) stuck.add(each);
-  const { hasRun: _, ...changed } = asConfigured(resource);
-  const similar = stuck.predecessorOf(changed);
-  return similar ? `it may be the same workload as ${similar.sid}, so resolve the failed stop of that first` : null;
 }
 
 /** If the driver does not answer, there are no remarks. `holdfast doctor` asks again. */

@@ -103,6 +103,8 @@ function urgentFacts(node: LocalNode, cluster: ClusterPart, epoch: number, nowMs
     cluster.acting.standing === 'active',
     node.shutdown?.kind,
     isReleased(node, cluster),
+    cluster.heartbeats.report?.inquiry?.asked?.id,
+    cluster.heartbeats.report?.inquiry?.replies.at(-1)?.id,
   ];
 }
 

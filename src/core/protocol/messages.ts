@@ -360,7 +360,28 @@ export interface HostGuest {
 
 export type HostQuestion =
   | { readonly kind: 'vms'; readonly vms: readonly VmOutline[] }
-  | { readonly kind: 'heartbeat-disk'; readonly path: string; readonly clusterName: string };
+  | { readonly kind: 'heartbeat-disk'; readonly path: string; readonly clusterName: string }
+  | { readonly kind: 'precheck'; readonly resources: readonly PrecheckedResource[] };
+
+/** A resource as a change would leave it. */
+export interface PrecheckedResource {
+  /** Its present agent and parameters, if it would be restarted with others. Every host has to probe both. */
+  readonly replaced?: Pick<PrecheckedResource, 'agent' | 'parameters'>;
+  /** Only if it keeps its parameters, and would be restarted on this other node. */
+  readonly targetId?: number;
+  /** It is a floating IP, and has not had this address before. */
+  readonly hasNewAddress: boolean;
+  readonly sid: string;
+  readonly nodeId: number | null;
+  readonly agent: string;
+  readonly parameters: Readonly<Record<string, string>>;
+  readonly definition: string;
+  readonly requires: readonly string[];
+  readonly after: readonly string[];
+  /** Only if it keeps running, and gets this health probe. */
+  readonly probe?: string;
+  readonly probeTimeoutS?: number;
+}
 
 /** What decides from which data a VM starts. */
 export interface VmOutline {
@@ -380,6 +401,11 @@ export interface Sighting {
   readonly about: string;
   /** Null if the host confirms it. */
   readonly problem: string | null;
+  /**
+   * Only for a precheck. `harm`: managing it would damage this host. `obstacle`: the resource could not start on this host.
+   * `unprobed`: this host cannot tell whether it runs the resource, so no host would start it.
+   */
+  readonly effect?: 'harm' | 'failed-probe' | 'obstacle' | 'unprobed';
 }
 
 export interface HostReport {

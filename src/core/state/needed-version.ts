@@ -9,6 +9,7 @@ import { isHypervisor } from './fence-devices.js';
 import {
   clusterOptions,
   guestAgentProbe,
+  hasQuotedWords,
   mayBeOmitted,
   type ResourceSettings,
   resourceSettings,
@@ -193,6 +194,9 @@ export const foundOffSince = 4;
 /** The version from which agents encrypt secrets if corosync does not (host/corosync/sealed-codec.ts). */
 export const sealedSince = 6;
 
+/** The version from which agents try a change before it is made (agent/prechecks.ts). */
+export const prechecksSince = 6;
+
 /** The version from which an idle cluster skips heartbeats (node/quiet.ts). */
 export const quietSince = 4;
 
@@ -299,6 +303,7 @@ function needsOfLocations(locations: readonly DiskLocation[]): Need[] {
 function needsOfValues({ probe, revision }: Partial<ResourceSettings>): Need[] {
   return [
     ...(probe === guestAgentProbe ? [{ version: 4, feature: `the probe ${probe}` }] : []),
+    ...(hasQuotedWords(probe ?? '') ? [{ version: 6, feature: 'a probe with quotes' }] : []),
     ...(revision === undefined ? [] : [revisionNeed]),
   ];
 }

@@ -648,6 +648,24 @@ export function publicProbe(text: string): string {
 }
 
 /**
+ * Quotes count only around a whole word, or around the value in `--name='a b'`. Anywhere else they are text, as they are in
+ * JSON, so that a stored probe keeps its meaning.
+ */
+const word = /([\w-]+=)?(?:'([^']*)'|"([^"]*)")(?=\s|$)|\S+/g;
+
+function wordsOf(command: string): string[] {
+  return Array.from(command.matchAll(word), ([whole, name = '', single, double]) => {
+    const quoted = single ?? double;
+    return quoted === undefined ? whole : name + quoted;
+  });
+}
+
+export function hasQuotedWords(probe: string): boolean {
+  const command = /^command:(.*)/s.exec(probe)?.[1] ?? '';
+  return wordsOf(command).join() !== (command.match(/\S+/g) ?? []).join();
+}
+
+/**
  * Parses a probe as it is typed, see `allowedValues`. Returns null if it is invalid.
  *
  * Host names are refused: if the name server failed, so would the probes of all resources. Passwords are refused
@@ -656,7 +674,7 @@ export function publicProbe(text: string): string {
 export function parseProbe(text: string): Probe | null {
   if (text === guestAgentProbe) return { type: text };
   if (text.startsWith('command:')) {
-    const [file = '', ...args] = text.slice('command:'.length).trim().split(/\s+/);
+    const [file = '', ...args] = wordsOf(text.slice('command:'.length));
     return /^\/.*[^/]$/.test(file) ? { type: 'command', file, args } : null;
   }
   const [, endpoint] = /^tcp:([^\s/?#]+:\d+)$/.exec(text) ?? [];

@@ -3,12 +3,23 @@
 import { createHash } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 import type { ConfSummary } from '../../core/protocol/messages.js';
-import { parseConf } from './conf.js';
+import { type ConfNode, parseConf } from './conf.js';
 import { decodeConf, parseSections, type Section } from './syntax.js';
 
 const sharedPath = /^(totem|nodelist|quorum)\./;
 /** These may differ between the nodes. */
 const localPaths: ReadonlySet<string> = new Set(['totem.keyfile', 'totem.interface.bindnetaddr']);
+
+function confPath(): string {
+  return process.env.COROSYNC_MAIN_CONFIG_FILE ?? '/etc/corosync/corosync.conf';
+}
+
+/** Returns none if the file cannot be read. */
+export function configuredNodes(): Promise<readonly ConfNode[]> {
+  return readFile(confPath())
+    .then((bytes) => parseConf(decodeConf(bytes)).nodes)
+    .catch(() => []);
+}
 
 function sharedSettings({ parts }: Section): string[] {
   const texts = parts.flatMap((part) => {
@@ -29,9 +40,7 @@ export function summaryOf(text: string): ConfSummary {
 }
 
 /** Returns a function that returns the latest summary, null if there is none, and has the file read again. */
-export function watchConf(
-  path = process.env.COROSYNC_MAIN_CONFIG_FILE ?? '/etc/corosync/corosync.conf',
-): () => ConfSummary | null {
+export function watchConf(path = confPath()): () => ConfSummary | null {
   let [summary, isReading]: [ConfSummary | null, boolean] = [null, false];
   let known: Buffer | null = null;
   const read = async (): Promise<void> => {

@@ -39,7 +39,8 @@ const nonce = Buffer.alloc(12);
 
 /** Only what is known to be harmless stays readable. Leases and the exclusion of old agents never depend on a key. */
 function isPublic(message: Message): boolean {
-  if (message.type === 'heartbeat') return message.load?.forwarding === undefined;
+  if (message.type === 'heartbeat')
+    return message.load?.forwarding === undefined && message.load?.inquiry?.asked?.question.kind !== 'precheck';
   return ['ack', 'commit', 'fetch', 'start-view-change', 'do-view-change'].includes(message.type);
 }
 

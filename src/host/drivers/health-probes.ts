@@ -56,6 +56,7 @@ export function withProbes(
       if (operation === 'stop' || result.outcome !== 'running') return result;
       return probes.check(definition, result, operation === 'start');
     },
+    tryProbe: (definition, timeoutMs) => probes.tryOnce(definition, timeoutMs),
     onChange: (listener) => {
       probes.onFirstSuccess = listener;
       driver.onChange?.(listener);
@@ -175,6 +176,16 @@ class Probes {
     };
   }
 
+  /** Leaves the resource's record alone. */
+  async tryOnce(definition: ResourceDefinition, limitMs: number): Promise<string | null> {
+    const { probe: text, probeTimeoutS } = withDefaults(definition);
+    const probe = parseProbe(text);
+    if (probe === null) return null;
+    return this.#launch(probe, definition, Math.min(limitMs, probeTimeoutS * 1_000), 'precheck').catch(
+      (error: Error) => (error instanceof NotBegun ? null : error.message),
+    );
+  }
+
   #healthOf(sid: string, probe: string, nowMs: number): Health {
     const known = this.#healths.get(sid);
     if (known?.probe === probe) return known;
@@ -223,9 +234,14 @@ class Probes {
     }
   }
 
-  async #launch(probe: Probe, definition: ResourceDefinition, timeoutMs: number): Promise<string | null> {
+  async #launch(
+    probe: Probe,
+    definition: ResourceDefinition,
+    timeoutMs: number,
+    name = 'probe',
+  ): Promise<string | null> {
     if (probe.type === 'command')
-      return this.#attempts.run(`probe:${definition.sid}`, { ...probe, environment: {}, timeoutMs, endsGroup: true });
+      return this.#attempts.run(`${name}:${definition.sid}`, { ...probe, environment: {}, timeoutMs, endsGroup: true });
     if (probe.type !== 'guest-agent') return reach(probe, timeoutMs);
     if (this.#guestAgent === undefined) throw new NotBegun('its type has no guest agent');
     return this.#guestAgent.ping(definition, timeoutMs).catch(({ message }: Error) => {

@@ -1,10 +1,14 @@
 /** Connects each new agent of a simulated node to its ports and to the checks, as daemon/holdfastd.ts does on a host. */
 
 import type { AgentPorts } from '../../agent/agent.js';
+import { Inquiries } from '../../agent/inquiries.js';
+import { precheckHere } from '../../agent/prechecks.js';
+import { type HostAccess, noHosts } from '../../control/changes/planned-change.js';
 import { blankRecord } from '../../core/log/log.js';
 import type { LastView } from '../../core/log/replica.js';
 import type { AsideMemory, NodeOptions } from '../../core/node/local-node.js';
 import type { DurableRecord } from '../../core/protocol/durable-record.js';
+import type { HostQuestion } from '../../core/protocol/messages.js';
 import type { ResourceDriver } from '../../ports/resource-driver.js';
 import type { NoteContent } from '../../ports/successor-note.js';
 import { agentLog, HostedAgent, ProcessState } from './agent.js';
@@ -51,6 +55,7 @@ interface Host extends CheckedNode {
   readonly writesUntilMs: Map<string, number>;
   longestBoundMs: number;
   drivers: ReadonlyMap<string, ResourceDriver>;
+  hosts: HostAccess;
   reset(why: string): void;
   powerOffForAgent(): void;
 }
@@ -219,6 +224,16 @@ export class AgentWiring {
       settle: this.#world.settle,
     });
     this.#host.drivers = drivers;
+    const { nodeId, bootId } = this.#host;
+    const examine = async (question: HostQuestion) => {
+      this.#world.settle();
+      return question.kind === 'precheck' ? precheckHere(drivers, question.resources, nodeId) : [];
+    };
+    const inquiries = new Inquiries({ clock: inLoop, incarnation: `${bootId}.${this.#agentStarts}`, examine });
+    // No simulated host has anything to say to the other questions.
+    const askHosts: HostAccess['askHosts'] = async (question) =>
+      question.kind === 'precheck' ? inquiries.ask(question) : [];
+    this.#host.hosts = { ...noHosts, askHosts };
     const { wallMs } = inLoop;
     const store = new SimStore({
       timeline,
@@ -261,6 +276,7 @@ export class AgentWiring {
       watchdog: keeper,
       fenceDevices: this.#world.bmcs.portFor(this.#host.name, state.deliver),
       drivers,
+      inquiries,
       ...(drbd && { drbd: drbd.portFor(this.#host.nodeId, state.deliver) }),
       loads: this.#host.loads,
       ...(this.#host.options.incidents === undefined ? {} : { incidents: this.#host.options.incidents(inLoop) }),

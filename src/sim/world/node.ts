@@ -1,5 +1,6 @@
 /** One simulated node: power, clock, watchdog, disk, corosync, the production agent, and what truly runs on it. */
 
+import { noHosts } from '../../control/changes/planned-change.js';
 import { lineageOf } from '../../core/log/lineage.js';
 import { isIsolated } from '../../core/node/heartbeat-disk/isolation.js';
 import { type AsideMemory, isLrmBroken } from '../../core/node/local-node.js';
@@ -27,6 +28,8 @@ const stuckMs = 10_000;
 export class SimNode implements Machine {
   /** Those of its last agent. */
   drivers: ReadonlyMap<string, ResourceDriver> = new Map();
+  /** How its agent asks the other hosts. */
+  hosts = noHosts;
   readonly nodeId: number;
   readonly name: string;
   readonly options: SimNodeOptions;

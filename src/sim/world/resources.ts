@@ -7,6 +7,7 @@ import type { LoadMeter } from '../../ports/load-meter.js';
 import type {
   MoveWatch,
   OperationResult,
+  Precheck,
   ResourceDefinition,
   ResourceDriver,
   ResourceOperation,
@@ -347,6 +348,24 @@ class SimDriver implements ResourceDriver {
   }
 
   async validate(): Promise<void> {}
+
+  /** Meets the faults of a monitor, and is no operation. */
+  async precheck({ sid }: ResourceDefinition): Promise<Precheck | null> {
+    const { resources, timeline, nodeId, node, isRunning, busyUntilMs } = this.#world;
+    const call = {
+      sid,
+      operation: 'monitor',
+      nodeId,
+      node,
+      atMs: timeline.nowMs,
+      target: null,
+      targetId: null,
+    } as const;
+    const { kind } = resources.fault({ ...call, runs: isRunning(sid) }) ?? {};
+    const isHung = busyUntilMs.get(sid) === Number.POSITIVE_INFINITY;
+    const isUnclear = isHung || kind === 'hang' || kind === 'timeout' || kind === 'unbegun' || kind === 'fail';
+    return isUnclear ? { effect: 'unprobed', problem: 'simulated: its monitor gives no answer' } : null;
+  }
 
   drbdDevicesOf({ sid }: ResourceDefinition): readonly string[] {
     return sid === this.#world.drbd?.sid ? [drbdDevice] : [];

@@ -1,4 +1,5 @@
 import t from 'tap';
+import { versionNeededBy } from '../../../src/core/state/needed-version.js';
 import { type Probe, parseProbe } from '../../../src/core/state/settings.js';
 
 t.test('a probe is an address, a page at an address, or a command', async (t) => {
@@ -22,4 +23,17 @@ t.test('anything else is refused, and so are host names and passwords', async (t
     ...['command:', 'command:check', 'command:/', 'command:/bin/', '/bin/check'],
   ];
   for (const text of refused) t.equal(parseProbe(text), null, text);
+});
+
+t.test('quotes group the words of a command, and are text anywhere else', async (t) => {
+  const cases = {
+    "-q 'status: ok' \"a  b\" ''": ['-q', 'status: ok', 'a  b', ''],
+    "--expect='it is' '\"ok\"'": ['--expect=it is', '"ok"'],
+    '{"status":"ok"} it\'s \'open': ['{"status":"ok"}', "it's", "'open"],
+  };
+  for (const [typed, args] of Object.entries(cases))
+    t.strictSame(parseProbe(`command:/bin/check ${typed}`), { type: 'command', file: '/bin/check', args }, typed);
+  const need = (probe: string) => versionNeededBy({ type: 'resource-set', sid: 'vm:1', changes: { probe }, unset: [] });
+  t.equal(need("command:/bin/check 'a b'"), 6, 'an older agent would pass the quotes on');
+  t.ok(need('command:/bin/check {"a":1}') < 6);
 });

@@ -403,3 +403,10 @@ t.test('the changes that a driver announces still reach the listener', async (t)
   withProbes(inner).onChange?.((sid) => changed.push(sid));
   t.same(changed, ['vm:1']);
 });
+
+t.test('a probe can be tried once, without counting against the resource', async (t) => {
+  const { driver, definition, monitor } = resource({ probe: 'command:/bin/true' });
+  t.equal(await driver.tryProbe?.({ ...definition, probe: "command:/usr/bin/test 'a b' = 'a b'" }, 30_000), null);
+  t.type(await driver.tryProbe?.({ ...definition, probe: 'command:/bin/false' }, 30_000), 'string');
+  t.equal((await monitor()).outcome, 'running');
+});

@@ -5,13 +5,14 @@
 
 import { mkdir } from 'node:fs/promises';
 import { HoldfastError } from '../../../core/errors.js';
-import type { LocatedDisks } from '../../../core/state/disk-locations.js';
+import { dependsOnOthers, type LocatedDisks } from '../../../core/state/disk-locations.js';
 import { monitorIntervalOf } from '../../../core/state/settings.js';
 import type {
   AgentDescription,
   DriverOutcome,
   Finding,
   OperationResult,
+  Precheck,
   ResourceAgents,
   ResourceDefinition,
   ResourceDriver,
@@ -36,7 +37,15 @@ import type { Systemd } from '../systemd/systemd.js';
 import { findBootUnit } from './boot-units.js';
 import { type AgentName, checkDefinition, checkParameters, parseAgentName } from './definition.js';
 import { locateFileSystem, mountedPathOf } from './file-system.js';
-import { subnetOf } from './floating-ip.js';
+import {
+  addressOf,
+  type ClusterNodes,
+  guardedOutcome,
+  lackOfInterface,
+  refuseMalformedAddress,
+  subnetOf,
+  whyTaken,
+} from './floating-ip.js';
 import { ChildOperations, maxTimeoutMs, type Operations } from './leftovers.js';
 import { type AgentMetaData, findAction, maxMetaDataBytes, parseMetaData } from './metadata.js';
 import { readSource, remarksOn, remarksOnLevel, remarksOnTimeouts } from './remarks.js';
@@ -66,6 +75,8 @@ export interface OcfDriverOptions {
   readonly storage?: Storage;
   /** Without it, checks do not look for units that start the same daemon. */
   readonly systemd?: Systemd;
+  /** Default: none. */
+  readonly clusterNodes?: ClusterNodes;
   /** Receives a message about each child process of an earlier holdfastd that is still running. */
   readonly onLeftover?: (text: string) => void;
 }
@@ -87,12 +98,14 @@ export class OcfDriver implements ResourceDriver {
     overlapsOf: (definition) => this.#overlapsOf(definition),
   };
   readonly subnetOf = subnetOf;
+  readonly addressOf = addressOf;
   readonly #directories: AgentDirectories;
   readonly #metaDataTimeoutMs: number;
   readonly #killGraceMs: number;
   readonly #operations: Operations;
   readonly #systemd: Systemd | undefined;
   readonly #storage: Storage;
+  readonly #clusterNodes: ClusterNodes;
   readonly #metaData = new KeptDescriptions<AgentMetaData>();
   /** By the full name of an agent. */
   readonly #lastFound = new Map<string, ProgramFile>();
@@ -107,6 +120,7 @@ export class OcfDriver implements ResourceDriver {
     this.#metaDataTimeoutMs = options.metaDataTimeoutMs ?? 10_000;
     this.#killGraceMs = options.killGraceMs ?? 5000;
     this.#systemd = options.systemd;
+    this.#clusterNodes = options.clusterNodes ?? (async () => []);
     this.#storage = options.storage ?? new Storage();
     const report = options.onLeftover ?? (() => undefined);
     this.#operations = options.operations ?? new ChildOperations(this.#directories.ocfRoot, this.#killGraceMs, report);
@@ -128,6 +142,7 @@ export class OcfDriver implements ResourceDriver {
       }
     }
     checkParameters(definition, metaData);
+    refuseMalformedAddress(definition);
   }
 
   /** Many agents tell their instances apart by the resource's name, so equal parameters alone prove nothing. */
@@ -145,6 +160,22 @@ export class OcfDriver implements ResourceDriver {
       if (!(error instanceof HoldfastError)) throw error;
       return [{ text: error.message, prevents: true }];
     }
+  }
+
+  harmOf(definition: ResourceDefinition): Promise<string | null> {
+    return whyTaken(definition, this.#clusterNodes);
+  }
+
+  async precheck(definition: ResourceDefinition, timeoutMs: number): Promise<Precheck | null> {
+    const lack = await lackOfInterface(definition);
+    if (lack !== null) return { effect: 'obstacle', problem: lack };
+    const { outcome, detail } = await this.#run('monitor', definition, timeoutMs, `precheck:${definition.sid}`).catch(
+      failure,
+    );
+    if (outcome === 'running' || outcome === 'stopped' || outcome === 'failed') return null;
+    // Some agents fail their probe until a requirement has mounted their files.
+    if (outcome === 'unable') return dependsOnOthers(definition) ? null : { effect: 'obstacle', problem: detail };
+    return { effect: 'unprobed', problem: detail };
   }
 
   hasDisks(definition: ResourceDefinition): boolean {
@@ -236,16 +267,24 @@ export class OcfDriver implements ResourceDriver {
       .catch(() => undefined);
   }
 
-  async #run(operation: ResourceOperation, definition: ResourceDefinition, givenMs?: number): Promise<DriverOutcome> {
+  /** @param queue operations under the same name run one after another */
+  async #run(
+    operation: ResourceOperation,
+    definition: ResourceDefinition,
+    givenMs?: number,
+    queue = definition.sid,
+  ): Promise<DriverOutcome> {
     const name = checkDefinition(definition);
-    const survivors = await this.#operations.settle(definition.sid);
+    const guarded = addressOf(definition) && (await guardedOutcome(operation, definition, this.#clusterNodes));
+    if (guarded) return guarded;
+    const survivors = await this.#operations.settle(queue);
     if (survivors.length > 0) {
       const why = `${survivors.join(', ')}, left by an earlier operation, survived SIGKILL`;
       const detail = `${operation} of ${name.full}: not run, because ${why}; this may require a reboot of the node`;
       return { outcome: 'unclear', detail };
     }
     const file = await findAgent(this.#directories.ocfRoot, name, this.#lastFound.get(name.full));
-    const recurring = operation === 'monitor' && this.#running.has(definition.sid);
+    const recurring = operation === 'monitor' && this.#running.has(queue);
     // A deep monitor may write, so it must not touch a copy that was found on another node, or that is not running.
     const checkLevel = recurring && isAssigned(definition) ? levelOf(definition) : 0;
     const action = await this.#action(operation, name, checkLevel, file);
@@ -274,7 +313,7 @@ export class OcfDriver implements ResourceDriver {
       killGraceMs: this.#killGraceMs,
       keepBytes,
     };
-    const classified = await this.#operations.run(definition.sid, request, operation === 'monitor').then(
+    const classified = await this.#operations.run(queue, request, operation === 'monitor').then(
       (end) => classify(operation, name, end, timeoutMs, definition.parameters),
       (error: unknown) => lost(operation, error),
     );

@@ -1,8 +1,15 @@
-/** Recognizes the resources that are floating IP addresses, so that the link below them can be monitored. */
+/** Recognizes the resources that are floating IP addresses, so that the address can be checked and its link monitored. */
 
-import { isIPv4 } from 'node:net';
-import type { ResourceDefinition } from '../../../ports/resource-driver.js';
-import { subnetName } from '../../health/subnets.js';
+import { existsSync } from 'node:fs';
+import { isIP, isIPv4 } from 'node:net';
+import { join } from 'node:path';
+import { HoldfastError } from '../../../core/errors.js';
+import type { DriverOutcome, ResourceDefinition, ResourceOperation } from '../../../ports/resource-driver.js';
+import { Subnets, subnetName } from '../../health/subnets.js';
+import { interfaceOwning, isSameAddress } from '../../os/own-addresses.js';
+
+/** Returns the nodes in corosync's configuration. */
+export type ClusterNodes = () => Promise<readonly { readonly name: string; readonly addresses: readonly string[] }[]>;
 
 /** The parameter that holds the address, by agent. All of them also take `cidr_netmask` and `nic`. */
 const addressParameters: ReadonlyMap<string, string> = new Map([
@@ -12,11 +19,14 @@ const addressParameters: ReadonlyMap<string, string> = new Map([
 ]);
 
 /** Returns null for any other resource, and for an address in another network namespace, whose links cannot be seen. */
-export function subnetOf({ agent, parameters }: ResourceDefinition): string | null {
+export function addressOf({ agent, parameters }: ResourceDefinition): string | null {
   const name = addressParameters.get(agent);
-  const address = name === undefined ? undefined : parameters[name];
-  if (address === undefined || parameters.network_namespace) return null;
-  return subnetName(address, prefixLengthOf(parameters.cidr_netmask ?? ''), parameters.nic || null);
+  return name === undefined || parameters.network_namespace ? null : (parameters[name] ?? null);
+}
+
+export function subnetOf(resource: ResourceDefinition): string | null {
+  const [address, { cidr_netmask = '', nic }] = [addressOf(resource), resource.parameters];
+  return address === null ? null : subnetName(address, prefixLengthOf(cidr_netmask), nic || null);
 }
 
 /** The agents also accept a netmask such as 255.255.255.0. */
@@ -24,4 +34,59 @@ function prefixLengthOf(netmask: string): number | null {
   if (!isIPv4(netmask)) return /^\d+$/.test(netmask) ? Number(netmask) : null;
   const bits = netmask.split('.').map((byte) => Number(byte).toString(2));
   return bits.join('').replaceAll('0', '').length;
+}
+
+/** @throws HF_ARGUMENT */
+export function refuseMalformedAddress(resource: ResourceDefinition): void {
+  const [address, netmask = ''] = [addressOf(resource), resource.parameters.cidr_netmask];
+  if (address === null) return;
+  const refuse = (text: string) => new HoldfastError('HF_ARGUMENT', `${resource.sid} has no valid ${text}`);
+  if (isIP(address) === 0) throw refuse('IP address: give one such as 192.0.2.7, and its prefix in cidr_netmask');
+  const length = netmask === '' ? 0 : prefixLengthOf(netmask);
+  if (length === null || length > (isIPv4(address) ? 32 : 128)) throw refuse('cidr_netmask: give a length such as 24');
+}
+
+/**
+ * Returns why the agent would find no interface for the address on this node, with a remedy; null if it would. It needs a
+ * route to the subnet, unless it is told both the interface and the prefix.
+ * @param root prefix of /sys and /proc, for tests
+ */
+export async function lackOfInterface(resource: ResourceDefinition, root = '/'): Promise<string | null> {
+  const [address, { cidr_netmask = '', nic }] = [addressOf(resource), resource.parameters];
+  if (address === null || address.startsWith('127.')) return null;
+  if (nic && !existsSync(join(root, 'sys/class/net', nic)))
+    return 'the interface in its parameter nic does not exist: correct that';
+  const subnet = nic && cidr_netmask ? null : subnetName(address, prefixLengthOf(cidr_netmask), null);
+  const links = await new Subnets(join(root, 'sys'), join(root, 'proc')).read(subnet === null ? [] : [subnet]);
+  if (subnet === null || links.get(subnet)) return null;
+  return `no interface is on the subnet of ${address}: correct the address, or give both nic and cidr_netmask`;
+}
+
+/** Returns why the address must not float, with a remedy; null if it may. The agent would adopt it, and delete it with a stop. */
+export async function whyTaken(resource: ResourceDefinition, nodes: ClusterNodes): Promise<string | null> {
+  const address = addressOf(resource) ?? '';
+  const device = interfaceOwning(address);
+  const remedy = 'choose a free one, or, if it is meant to float, remove it from that interface first';
+  return (await whyInCorosync(address, nodes)) ?? (device && `${address} is its own address on ${device}: ${remedy}`);
+}
+
+async function whyInCorosync(address: string, nodes: ClusterNodes): Promise<string | null> {
+  const owner = (await nodes()).find(({ addresses }) => addresses.some((each) => isSameAddress(each, address)));
+  return owner === undefined ? null : `${address} is the address of ${owner.name} in corosync: choose a free one`;
+}
+
+/**
+ * Answers in place of the agent if the resource has corosync's address of a node, however it got that. Deleting the address,
+ * or claiming it elsewhere, would reset that node. Returns null if the agent may run.
+ */
+export async function guardedOutcome(
+  operation: ResourceOperation,
+  resource: ResourceDefinition,
+  nodes: ClusterNodes,
+): Promise<DriverOutcome | null> {
+  const address = addressOf(resource) ?? '';
+  const detail = await whyInCorosync(address, nodes);
+  if (detail === null) return null;
+  if (operation === 'start') return { outcome: 'unable', detail };
+  return interfaceOwning(address) === null ? null : { outcome: 'stopped', detail };
 }

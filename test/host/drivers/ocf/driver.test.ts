@@ -445,3 +445,11 @@ t.test('the agent sees the timeouts and the interval of its resource', async (t)
     'monitor 90000 0',
   ]);
 });
+
+t.test('a precheck says whether a monitor can tell, and whether the agent accepts the parameters', async (t) => {
+  fake.agent('tried', '[ "$OCF_RESKEY_code" != hang ] || sleep 60; exit $OCF_RESKEY_code');
+  const tried = (code: string, timeoutMs = 30_000) => driver.precheck(definition('tried', { code }), timeoutMs);
+  t.same([await tried('7'), await tried('0'), await tried('1')], [null, null, null]);
+  t.match(await tried('6'), { effect: 'obstacle' });
+  t.match(await tried('hang', 200), { effect: 'unprobed' });
+});

@@ -1,0 +1,72 @@
+/** What becomes of the hosts' answers about new addresses, parameters and probes. */
+
+import t, { type Test } from 'tap';
+import type { ResourceDefinition, ResourceDriver } from '../../src/ports/resource-driver.js';
+import { ServedCluster } from '../fixtures/sim/served-cluster.js';
+
+const driver: ResourceDriver = {
+  type: 'ocf',
+  validate: async () => undefined,
+  run: () => Promise.reject(new Error('the simulator runs it')),
+  monitorIntervalMs: async () => 10_000,
+  addressOf: ({ parameters }) => parameters.ip ?? null,
+};
+
+/** ocf:ip runs on node2. Node N has the address N, and only the nodes from N on have an interface for `farN`. */
+async function start(t: Test, protocol?: number): Promise<ServedCluster> {
+  const cluster = await ServedCluster.start(t, [driver], 1, { nodeOptions: protocol ? { protocol } : {} });
+  for (const { nodeId, drivers } of cluster.world.nodes) {
+    const lacks = ({ parameters }: ResourceDefinition) => Number(/^far(\d)/.exec(parameters.ip ?? '')?.[1]) > nodeId;
+    const host: Partial<ResourceDriver> = {
+      harmOf: async ({ parameters }) => (parameters.ip === `${nodeId}` ? 'it is its own address' : null),
+      precheck: async (resource) => (lacks(resource) ? { effect: 'obstacle', problem: 'no interface' } : null),
+      tryProbe: async ({ probe }) => (probe?.endsWith('true') && nodeId === 2 ? null : 'exit status 1'),
+    };
+    Object.assign(drivers.get('ocf') ?? {}, host);
+  }
+  await cluster.holdfast('add', 'ocf:ip', '--agent', 'ocf:test:IP', 'ip=free', '--node', 'node2');
+  await cluster.world.runFor(20_000);
+  return cluster;
+}
+
+t.test("another node's own address is refused by add, set and apply, and by their dry runs", async (t) => {
+  const cluster = await start(t);
+  const file = cluster.write(
+    'c.toml',
+    'format = 1\n[resources."ocf:ip"]\nagent = "ocf:test:IP"\nparameters.ip = "3"\n',
+  );
+  const requests = [
+    ['add', 'ocf:b', '--agent', 'ocf:test:IP', 'ip=3'],
+    ['set', 'ocf:ip', 'ip=3'],
+    ['apply', '--yes', file],
+  ];
+  for (const args of requests.flatMap((each) => [each, [...each, '--dry-run']]))
+    t.match(await cluster.holdfast(...args), { stderr: /node3 refuses ocf:\w+: it is its own address.*HF_CONFLICT/ });
+  t.match(cluster.world.state.services, {
+    'ocf:ip': { parameters: { ip: 'free' }, running: true },
+    'ocf:b': undefined,
+  });
+});
+
+t.test('new parameters need one node that can start them', async (t) => {
+  const cluster = await start(t);
+  t.match(await cluster.holdfast('set', 'ocf:ip', 'ip=far4'), { exitCode: 3, stderr: /stay down: .*no interface/ });
+  t.match(await cluster.holdfast('set', 'ocf:ip', 'ip=far3'), { exitCode: 0 });
+});
+
+t.test('a new probe is tried on the node that runs the resource', async (t) => {
+  const cluster = await start(t);
+  const set = (probe: string, ...more: string[]) => cluster.holdfast('set', 'ocf:ip', '--probe', probe, ...more);
+  t.match(await set('command:/bin/true'), { exitCode: 0 });
+  t.match(await set('command:/bin/false'), {
+    exitCode: 3,
+    stderr: /new probe of ocf:ip fails on node2 \(exit status 1\)/,
+  });
+  t.equal(cluster.world.state.services['ocf:ip']?.probe, 'command:/bin/true');
+  t.match(await set('command:/bin/false', '--force'), { exitCode: 0, stderr: /fails on node2/ });
+});
+
+t.test('agents of the previous release are not asked', async (t) => {
+  const cluster = await start(t, 5);
+  t.match(await cluster.holdfast('set', 'ocf:ip', 'ip=3'), { exitCode: 0 });
+});
