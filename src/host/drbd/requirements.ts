@@ -17,7 +17,7 @@ interface Requirement {
   readonly isOfFile?: true;
 }
 
-const synchronous: Requirement = { group: 'net', name: 'protocol', values: ['C'], default: 'C' };
+const synchronous: Requirement = { group: 'net', name: 'protocol', values: ['C', 'c'], default: 'C' };
 const neverAtBoot: Requirement = { group: 'startup', name: 'become-primary-on', values: [], isOfFile: true };
 
 /** Holdfast promotes DRBD 8.4. With `resource-only`, a primary would keep writing while the handler waits. */

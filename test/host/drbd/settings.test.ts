@@ -94,6 +94,8 @@ t.test('what the module of DRBD 9 uses counts too, for each connection', async (
     ${connection(1, '')} ${connection(2, net)} }`;
   loadVersion9(shown(''));
   t.equal((await after('drbd9'))?.flaw, null);
+  loadVersion9(shown('protocol c;'));
+  t.equal((await after('drbd9'))?.flaw, null, 'drbdadm accepts lower case');
   loadVersion9(shown('protocol A;'));
   t.match((await after('drbd9'))?.flaw?.text, /does not use its configured protocol/);
 });
