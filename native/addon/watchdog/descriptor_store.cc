@@ -4,6 +4,7 @@
 #include <poll.h>
 #include <unistd.h>
 
+#include <cerrno>
 #include <cstddef>
 #include <cstdio>
 #include <cstdlib>
@@ -59,27 +60,30 @@ int DescriptorStore::Take() {
 void DescriptorStore::Keep(int fd) {
   char message[64];
   std::snprintf(message, sizeof message, "FDSTORE=1\nFDNAME=%s", name_);
+  // If this fails, the device is closed when the process exits, and the next agent reopens it.
   Send(message, fd);
 }
 
-bool DescriptorStore::Drop() {
-  if (socket_ < 0) return true;
+int DescriptorStore::Drop() {
+  if (addressBytes_ == 0) return 0;
   char message[64];
   std::snprintf(message, sizeof message, "FDSTOREREMOVE=1\nFDNAME=%s", name_);
-  Send(message, -1);
+  if (!Send(message, -1)) return EPIPE;
   // systemd closes its end of this pipe when it has handled all earlier messages.
   int ends[2];
-  if (pipe2(ends, O_CLOEXEC) != 0) return false;
-  Send("BARRIER=1", ends[1]);
+  if (pipe2(ends, O_CLOEXEC) != 0) return EPIPE;
+  // The pipe also hangs up if systemd never got it.
+  const bool isSent = Send("BARRIER=1", ends[1]);
   close(ends[1]);
   pollfd polled{ends[0], 0, 0};
   const bool isDone = poll(&polled, 1, kDropMs) == 1;
   close(ends[0]);
-  return isDone;
+  if (!isSent) return EPIPE;
+  return isDone ? 0 : ETIMEDOUT;
 }
 
-void DescriptorStore::Send(const char* message, int fd) {
-  if (socket_ < 0) return;
+bool DescriptorStore::Send(const char* message, int fd) {
+  if (socket_ < 0) return false;
   iovec part{const_cast<char*>(message), std::strlen(message)};
   alignas(cmsghdr) char control[CMSG_SPACE(sizeof fd)] = {};
   msghdr header{};
@@ -96,8 +100,7 @@ void DescriptorStore::Send(const char* message, int fd) {
     attached->cmsg_len = CMSG_LEN(sizeof fd);
     std::memcpy(CMSG_DATA(attached), &fd, sizeof fd);
   }
-  // If this fails, the device is closed when the process exits, and the next agent reopens it.
-  if (sendmsg(socket_, &header, MSG_NOSIGNAL) < 0) return;
+  return sendmsg(socket_, &header, MSG_NOSIGNAL) >= 0;
 }
 
 }  // namespace holdfast

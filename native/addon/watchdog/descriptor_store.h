@@ -20,11 +20,12 @@ class DescriptorStore {
   // The following functions allocate no memory and take no lock, because the keeper calls them.
   // Leaves a descriptor in the store.
   void Keep(int fd);
-  // Asks systemd to close the descriptor, and waits up to a second. Returns false if systemd has not done it by then.
-  bool Drop();
+  // Asks systemd to close the descriptor, and waits up to a second. Returns 0 if it has done so, EPIPE if it could not be
+  // asked, and ETIMEDOUT if it has not answered.
+  int Drop();
 
  private:
-  void Send(const char* message, int fd);
+  bool Send(const char* message, int fd);
 
   char name_[32];
   int socket_ = -1;

@@ -152,9 +152,9 @@ int KernelDevice::Pet() {
 
 int KernelDevice::Disarm() {
   // The device stops when the last descriptor is closed, and systemd may be too busy to close its own now.
-  if (!store_.Drop()) {
+  if (const int error = store_.Drop()) {
     store_.Keep(fd_);
-    return ETIMEDOUT;
+    return error;
   }
   if (write(fd_, "V", 1) != 1) {
     const int error = errno;

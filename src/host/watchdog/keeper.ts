@@ -459,6 +459,8 @@ async function cause(failure: Failure): Promise<string> {
   const name = errnoName(failure.result.error);
   const { timeoutS } = failure.options ?? {};
   const remedy = 'change the fence bound, from which the timeout is derived, or choose another device';
+  if (steps[failure.result.step] === 'disarm' && name === 'EPIPE' && !failure.emulated)
+    return "systemd, which keeps it open, accepts no message: check that 'systemctl status' answers";
   switch (steps[failure.result.step]) {
     case 'state':
       if (name === 'EINVAL') return 'it is not armed';
