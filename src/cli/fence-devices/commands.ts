@@ -42,7 +42,10 @@ async function parametersOf(
   typed: readonly string[],
   { secret = [], from = [] }: DeviceOptions,
 ): Promise<Record<string, string>> {
-  return { ...parsePairs('parameter', [...typed, ...(await readParameters(from))]), ...(await readSecrets(secret)) };
+  return {
+    ...parsePairs('parameter', [...typed, ...(await readParameters(from, 'certificate'))]),
+    ...(await readSecrets(secret)),
+  };
 }
 
 export function addFenceCommands(program: Command, finish: Finish): void {

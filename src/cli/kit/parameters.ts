@@ -5,15 +5,18 @@ import { warn } from './output.js';
 
 /** The longest value, with a byte order mark and a line ending. */
 const maxBytes = limits.text + 5;
+/** A PEM file may have text above each certificate, which is no part of the value. */
+const maxPemBytes = 16 * limits.text;
 const standardInput = '/dev/stdin';
 
 /**
  * Reads parameter values from files, because typed values end up in the shell history and the process list.
  * @param pairs each NAME=FILE; `-` as the file is standard input
+ * @param pemName the parameter whose file has certificates
  * @returns the same as NAME=VALUE, without the file's final line ending
  * @throws HF_ARGUMENT
  */
-export async function readParameters(pairs: readonly string[] = []): Promise<readonly string[]> {
+export async function readParameters(pairs: readonly string[] = [], pemName?: string): Promise<readonly string[]> {
   const read: string[] = [];
   // Sequentially, because standard input has only one value.
   for (const pair of pairs) {
@@ -23,17 +26,18 @@ export async function readParameters(pairs: readonly string[] = []): Promise<rea
     }
     const name = pair.slice(0, at);
     const file = pair.slice(at + 1);
-    read.push(`${name}=${await readValue(name, file === '-' ? standardInput : file)}`);
+    read.push(`${name}=${await readValue(name, file === '-' ? standardInput : file, name === pemName)}`);
   }
   return read;
 }
 
-async function readValue(name: string, path: string): Promise<string> {
+async function readValue(name: string, path: string, isPem: boolean): Promise<string> {
   const refuse = (why: string) =>
     new HoldfastError('HF_ARGUMENT', `the parameter ${name} cannot be read from ${path}: ${why}`);
-  const bytes = await readStart(path).catch((error: NodeJS.ErrnoException) => {
+  const start = await readStart(path, isPem ? maxPemBytes : maxBytes).catch((error: NodeJS.ErrnoException) => {
     throw refuse(`the system reports ${error.code ?? error.message}; check the file's name and permissions`);
   });
+  const bytes = isPem && start.length <= maxPemBytes ? await withoutText(start) : start;
   if (bytes.length > maxBytes)
     throw refuse(`it is longer than ${limits.text} bytes; name a file that contains only the value`);
   const text = decode(bytes)?.replace(/\r?\n$/, '');
@@ -46,11 +50,16 @@ async function readValue(name: string, path: string): Promise<string> {
   return text;
 }
 
-/** Returns at most one byte more than a value may have. The file may be a pipe, such as `<(pass show db)`. */
-async function readStart(path: string): Promise<Buffer> {
+async function withoutText(pem: Buffer): Promise<Buffer> {
+  const { certificatesIn } = await import('../../host/fence-devices/hypervisors/certificates.js');
+  return Buffer.from(certificatesIn(pem.toString()) ?? pem);
+}
+
+/** Returns at most one byte more than the limit. The file may be a pipe, such as `<(pass show db)`. */
+async function readStart(path: string, limit: number): Promise<Buffer> {
   const file = await open(path);
   try {
-    return await fill(file, Buffer.alloc(maxBytes + 1));
+    return await fill(file, Buffer.alloc(limit + 1));
   } finally {
     await file.close();
   }

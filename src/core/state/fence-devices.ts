@@ -48,6 +48,8 @@ export interface PowerReading {
   readonly wasOff?: true;
   /** The host that a hypervisor has the VM on. */
   readonly host?: string;
+  /** Why the next power cycle would fail, although this reading is true. A clause about the device, with its remedy. */
+  readonly flaw?: string;
 }
 
 /**

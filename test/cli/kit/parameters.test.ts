@@ -1,5 +1,6 @@
 import { execFileSync } from 'node:child_process';
 import { join } from 'node:path';
+import { rootCertificates } from 'node:tls';
 import t from 'tap';
 import { readParameters } from '../../../src/cli/kit/parameters.js';
 import { withOutput } from '../../fixtures/agent/run-holdfast.js';
@@ -53,4 +54,12 @@ t.test('a file without a usable value is refused, and its content is not shown',
     await t.rejects(readParameters([pair]), { code: 'HF_ARGUMENT', message }, pair);
     await readParameters([pair]).catch((error: Error) => t.notMatch(error.message, /s3cret/));
   }
+});
+
+t.test('the text in a file of certificates does not count towards the limit', async (t) => {
+  const pem = rootCertificates[0] ?? '';
+  const pairs = [`ca=${t.testdir({ ca: `${'Modulus: 00:c2\n'.repeat(400)}${pem}\n` })}/ca`];
+  const [pair = ''] = await readParameters(pairs, 'ca');
+  t.equal(pair.replace(/\s/g, ''), `ca=${pem}`.replace(/\s/g, ''));
+  await t.rejects(readParameters(pairs), { code: 'HF_ARGUMENT' });
 });

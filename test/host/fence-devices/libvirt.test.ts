@@ -115,6 +115,26 @@ t.test('a VM is started only where it was killed, if several hosts know it', asy
   t.match(await ask('on'), { problem: /^finds the VM defined on/ }, 'it may have migrated before it crashed');
 });
 
+t.test('a transient VM is reported, is off once it is killed, and never boots from an old definition', async (t) => {
+  const { hosts, ask, parameters } = await scanned(t, a, b);
+  hosts.write(b, 'transient');
+  for (const leftBehind of [null, 'shut off']) {
+    hosts.write(a, `vms/${uuid}`, leftBehind);
+    hosts.setState(b, uuid, 'paused');
+    t.match(await ask('status'), { power: 'suspended', host: b, flaw: /transient on 192.0.2.22/ });
+    t.strictSame(await ask('off'), { power: 'off', host: b });
+    t.strictSame(await ask('status'), { power: 'off', host: b });
+    t.match(await ask('on'), { problem: /^does not find the VM on 192.0.2.22/ });
+  }
+  const another = new HostFenceDevices({ ssh: hosts.ssh });
+  t.match(await another.run({ agent: 'libvirt', parameters }, 'on', 30_000), { problem: /^has not seen/ });
+  hosts.setState(b, uuid, 'running');
+  await ask('status');
+  hosts.write(b, `vms/${uuid}`, null);
+  t.match(await ask('on'), { problem: /^does not find the VM on 192.0.2.22/ }, 'it has vanished by itself');
+  t.equal(hosts.read(a, `vms/${uuid}`), 'shut off');
+});
+
 t.test('another host that hangs or is down does not block the power-off', async (t) => {
   const { hosts, ask } = await scanned(t, a, b);
   hosts.setState(b, uuid, 'shut off');

@@ -1,3 +1,4 @@
+import { rootCertificates } from 'node:tls';
 import t, { type Test } from 'tap';
 import { ProxmoxSite } from '../../../src/cli/fence-devices/proxmox-site.js';
 import { HostFenceDevices } from '../../../src/host/fence-devices/host-fence-devices.js';
@@ -96,6 +97,59 @@ t.test('a VM is followed to its host, and no other is taken for it', async (t) =
   t.equal(guest.qmpstatus, 'running');
   api.privileges.delete('VM.Audit');
   t.match(await ask('status'), { problem: /^does not list VM 103/ });
+});
+
+t.test('only a host with quorum knows that a VM is off', async (t) => {
+  const { api, guest, ask } = await cluster(t);
+  const old: Guest = { ...guest, node: 'pve1', qmpstatus: null };
+  api.stale = { node: 'pve1', guests: new Map([[103, old]]) };
+  const [alone, both] = [{ ip: 'localhost' }, { ip: 'localhost,127.0.0.1' }];
+  for (const privilege of ['VM.Audit', 'Sys.Audit']) {
+    api.privileges.add(privilege);
+    guest.qmpstatus = 'running';
+    for (const action of ['status', 'off', 'on'] as const)
+      t.match(await ask(action, alone), { problem: /localhost shows no quorum/ }, action);
+    t.strictSame(await ask('status', both), { power: 'on', host: 'pve2' });
+    t.strictSame(await ask('off', both), { power: 'off', host: 'pve2' });
+    t.equal(guest.qmpstatus, null);
+  }
+  api.deadNodes.add('pve3');
+  t.match(await ask('status'), { power: 'off' }, 'a minority may have the quorum');
+  api.privileges.delete('Sys.Audit');
+  t.match(await ask('status'), { problem: /Sys.Audit/ }, 'but has to show it');
+  old.qmpstatus = 'paused';
+  t.strictSame(await ask('off', alone), { power: 'off', host: 'pve1' }, 'a process that was ended is proof');
+});
+
+t.test("Proxmox VE's HA manager gets no command that would put it into the state error", async (t) => {
+  const { api, guest, ask } = await cluster(t, { isManaged: true, lock: 'backup' });
+  t.match(await ask('off', {}, 5_000), { problem: /VM is locked \(backup\)/ });
+  guest.qmpstatus = null;
+  t.match(await ask('on', {}, 5_000), { problem: /VM is locked \(backup\)/ });
+  Object.assign(guest, { lock: undefined, qmpstatus: 'paused', hasHaError: true });
+  t.match(await ask('status'), { power: 'suspended', flaw: /HA state is error/ });
+  t.match(await ask('off'), { problem: /HA state is error/ });
+  t.notOk(api.requests.some((line) => line.startsWith('POST')));
+});
+
+t.test('a host that answers is not blamed for a stop that never happens', async (t) => {
+  const { api, ask } = await cluster(t, { isManaged: true, isHaStuck: true });
+  const endMs = performance.now() + 4_000;
+  // The limit cuts a request off.
+  api.onRequest = () => (performance.now() > endMs - 1_000 ? new Promise(() => undefined) : undefined);
+  t.match(await ask('off', {}, 4_000), { problem: /^answers, but did not finish in time/ });
+});
+
+t.test('all certificates of a bundle count, and no other text', async (t) => {
+  const { api, ask, access } = await cluster(t);
+  const certificate = `Certificate:\n  Data:\n${rootCertificates[0]}\nsubject=pve1\n${api.certificate}`;
+  t.match(await ask('status', { fingerprint: undefined, certificate }), { power: 'on' });
+  const typed = { ip: '127.0.0.1', vmid: '103', uuid, ...access, certificate };
+  t.notMatch(
+    (await devices.examine({ agent: 'proxmox-ve', parameters: typed })).parameters.certificate,
+    /Data:|subject=/,
+  );
+  t.match(await ask('status', { certificate: certificate.slice(0, -90) }), { problem: /value of certificate/ });
 });
 
 t.test('the token goes only to a verified certificate', async (t) => {

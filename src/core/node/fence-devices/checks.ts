@@ -80,14 +80,18 @@ function isSameWay(a: FenceDevice, b: FenceDevice): boolean {
   return a.agent === b.agent && a.parameters === b.parameters;
 }
 
-export function onChecked({ node, cluster, nowMs }: Turn, callId: number, answer: PowerAnswer): void {
+export function onChecked(
+  { node, cluster, nowMs }: Pick<Turn, 'node' | 'cluster' | 'nowMs'>,
+  callId: number,
+  answer: PowerAnswer,
+): void {
   const { deviceChecks } = cluster;
   const { call, done } = deviceChecks;
   if (call?.callId !== callId) return;
   deviceChecks.call = null;
   const { device } = call;
   const name = 'power' in answer && answer.power === 'off' ? runningNode(node, cluster, device) : null;
-  const problem = 'problem' in answer ? answer.problem : name === null ? null : misreading(name);
+  const problem = 'problem' in answer ? answer.problem : name === null ? (answer.flaw ?? null) : misreading(name);
   const before = done.get(device.id);
   const known = before !== undefined && isSameWay(before.device, device) ? before : null;
   const failures = known?.failures ?? 0;

@@ -13,6 +13,8 @@ export type VmState = 'running' | 'paused' | 'saved' | 'off';
 export interface VmReading {
   readonly state: VmState;
   readonly host: string;
+  /** See `PowerReading`. */
+  readonly flaw?: string;
 }
 
 /** One VM, for the time of one action. The methods reject with a DeviceProblem, and send nothing after the deadline. */
@@ -41,7 +43,7 @@ export async function perform(vm: Vm, action: PowerAction): Promise<PowerReading
   if (action === 'off') found = await powerOff(vm, found);
   // Starting a VM that is paused or saved would resume it.
   else if (action === 'on' && found.state === 'off') found = await change(vm, found, () => vm.start(found));
-  return { power: powerOf[found.state], host: found.host };
+  return { power: powerOf[found.state], host: found.host, ...(found.flaw !== undefined && { flaw: found.flaw }) };
 }
 
 /** A VM that was being saved may be saved by the time that it is killed, so each state gets its own command. */

@@ -1,6 +1,7 @@
 /**
  * libvirt as a fence device: `virsh` on the hosts, over ssh. A VM may be defined on several hosts, and is off only if all of
  * them answer, and each that knows it says so. Only a VM that was just killed on one host is known not to run on another.
+ * A definition on another host may name old copies of the disks, so a VM is started only where it was last seen.
  */
 
 import { list } from '../../../core/text.js';
@@ -51,6 +52,8 @@ export class LibvirtHypervisor implements Hypervisor {
   readonly #ssh: string;
   /** By UUID. */
   readonly #kills = new Map<string, Kill>();
+  /** By UUID: the host on which the VM last had a process. */
+  readonly #lastHosts = new Map<string, string>();
 
   constructor(ssh = '/usr/bin/ssh') {
     this.#ssh = ssh;
@@ -62,7 +65,8 @@ export class LibvirtHypervisor implements Hypervisor {
 
   async open(parameters: Parameters, deadlineMs: number): Promise<Vm> {
     const { ip = '', uuid = '' } = parameters;
-    return new LibvirtVm(await SshLogin.open(this.#ssh, parameters, deadlineMs), ip.split(','), uuid, this.#kills);
+    const login = await SshLogin.open(this.#ssh, parameters, deadlineMs);
+    return new LibvirtVm(login, ip.split(','), uuid, this.#kills, this.#lastHosts);
   }
 }
 
@@ -78,6 +82,7 @@ class LibvirtVm implements Vm {
     private readonly hosts: readonly string[],
     private readonly uuid: string,
     private readonly kills: Map<string, Kill>,
+    private readonly lastHosts: Map<string, string>,
   ) {}
 
   get #killedOn(): string | null {
@@ -90,9 +95,15 @@ class LibvirtVm implements Vm {
     const found = answers.flatMap((answer) => (answer.status === 'fulfilled' ? (answer.value ?? []) : []));
     this.#knownOn = found.map(({ host }) => host);
     const [alive] = precedence.flatMap((state) => found.filter((each) => each.state === state));
-    if (alive?.state === 'running' || alive?.state === 'paused') this.kills.delete(this.uuid);
-    const known = alive ?? found.find(({ host }) => host === this.#killedOn);
-    if (known !== undefined) return known;
+    if (alive?.state === 'running' || alive?.state === 'paused') {
+      this.kills.delete(this.uuid);
+      this.lastHosts.set(this.uuid, alive.host);
+    }
+    if (alive !== undefined) return alive;
+    const killedOn = this.#killedOn;
+    // A transient VM vanishes with its process.
+    if (killedOn !== null && answers[this.hosts.indexOf(killedOn)]?.status === 'fulfilled')
+      return { state: 'off', host: killedOn };
     for (const answer of answers) if (answer.status === 'rejected') throw answer.reason;
     const off = found[0];
     if (off !== undefined) return off;
@@ -103,7 +114,7 @@ class LibvirtVm implements Vm {
   async #readOn(host: string): Promise<VmReading | null> {
     const share = this.hosts.length > 1 ? shareOfOneHost : 1;
     const info = await this.login.run(host, `${virsh} ${verbs.read} ${this.uuid}`, share);
-    if (info.hasSucceeded) return { state: stateIn(info.stdout, this.uuid, host), host };
+    if (info.hasSucceeded) return readingOf(info.stdout, this.uuid, host);
     const all = await this.login.run(host, `${virsh} ${listVms}`, share);
     if (all.hasSucceeded && !all.stdout.includes(this.uuid)) return null;
     throw new DeviceProblem(
@@ -121,11 +132,15 @@ class LibvirtVm implements Vm {
   }
 
   async start({ host }: VmReading): Promise<void> {
-    // A migration may leave a definition behind, which may name old copies of the disks.
     if (this.#knownOn.length > 1 && this.#killedOn !== host)
       throw new DeviceProblem(
         `finds the VM defined on ${list(this.#knownOn)}: start it, and undefine it on the other hosts`,
       );
+    const lastHost = this.hosts.length === 1 ? host : this.lastHosts.get(this.uuid);
+    const remedy = 'start it on the host that has its current disks';
+    if (lastHost === undefined) throw new DeviceProblem(`has not seen on which host the VM last ran: ${remedy}`);
+    if (lastHost !== host || !this.#knownOn.includes(host))
+      throw new DeviceProblem(`does not find the VM on ${lastHost}, where it last ran: ${remedy}`);
     await this.#command(host, verbs.start, 'start the VM');
   }
 
@@ -150,11 +165,13 @@ const inactiveStates: ReadonlyMap<string, VmState> = new Map([
 ]);
 
 /** @param info the output of `virsh dominfo` */
-function stateIn(info: string, uuid: string, host: string): VmState {
+function readingOf(info: string, uuid: string, host: string): VmReading {
   const field = (name: string): string => new RegExp(`^${name}: +(.*)$`, 'm').exec(info)?.[1] ?? '';
   const name = field('State');
   const state = name === 'shut off' ? inactiveStates.get(field('Managed save')) : activeStates.get(name);
-  if (state !== undefined && field('UUID') === uuid) return state;
+  const flaw = `finds the VM transient on ${host}, so a power-off would delete it: make it persistent there with 'virsh define'`;
+  if (state !== undefined && field('UUID') === uuid)
+    return { state, host, ...(field('Persistent') === 'no' && { flaw }) };
   throw new DeviceProblem(
     `does not understand what 'virsh dominfo' prints on ${host}: check its key in authorized_keys there`,
   );

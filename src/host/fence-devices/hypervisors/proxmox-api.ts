@@ -9,11 +9,16 @@ import * as z from 'zod';
 import { errorCode } from '../../os/process.js';
 import { agentMessage } from '../../os/program-message.js';
 import type { Parameters } from '../agents.js';
-import { DeviceProblem, timeLeftMs } from './hypervisor.js';
+import { DeviceProblem, pollMs, timeLeftMs } from './hypervisor.js';
 
 /** One dead host must leave time to ask the next. */
 const connectMs = 3_000;
 const defaultPort = 8006;
+/** If the time ends this soon after an answer, the hosts are not to blame for the request that it cuts off. */
+const recentMs = 2_000;
+
+/** The token lacks a privilege, which is the same on all hosts. */
+export class Forbidden extends DeviceProblem {}
 
 interface Question {
   readonly method: 'GET' | 'POST';
@@ -27,11 +32,24 @@ export class ProxmoxApi {
   readonly #deadlineMs: number;
   /** Any host of the cluster forwards a request to the one with the VM. The last one that has answered comes first. */
   #hosts: readonly string[];
+  #answeredMs = Number.NEGATIVE_INFINITY;
 
   constructor(parameters: Parameters, deadlineMs: number) {
     this.#parameters = parameters;
     this.#deadlineMs = deadlineMs;
     this.#hosts = (parameters.ip ?? '').split(',');
+  }
+
+  /** The host that has given the last answer. */
+  get host(): string {
+    return this.#hosts[0] ?? '';
+  }
+
+  /** Asks that host no more. Returns false, and keeps it, if there is no other. */
+  passOver(): boolean {
+    if (this.#hosts.length < 2) return false;
+    this.#hosts = this.#hosts.slice(1);
+    return true;
   }
 
   /** Returns the `data` of the answer. A reading that fails is sent to the next host. @throws DeviceProblem */
@@ -44,11 +62,15 @@ export class ProxmoxApi {
         const signal = AbortSignal.timeout(Math.ceil(timeLeftMs(this.#deadlineMs) / (hosts.length - at)));
         const data = await this.#askHost(host, { method, path, form, signal }, schema);
         this.#hosts = [host, ...this.#hosts.filter((each) => each !== host)];
+        this.#answeredMs = performance.now();
         return data;
       } catch (error) {
+        if (error instanceof Forbidden) throw error;
         failures.push(error);
       }
     }
+    if (this.#deadlineMs - performance.now() < pollMs && this.#deadlineMs - this.#answeredMs < recentMs)
+      throw new DeviceProblem("answers, but did not finish in time: see the VM's tasks, and 'ha-manager status'");
     throw failures[0];
   }
 
@@ -77,7 +99,8 @@ export class ProxmoxApi {
       return this.#dataOf(response, await readAll(response), schema, host);
     } catch (error) {
       if (error instanceof DeviceProblem) throw error;
-      throw new DeviceProblem(`gets no answer from ${host} (${errorCode(error)}): check that host, and its pveproxy`);
+      const why = signal.aborted ? 'timeout' : errorCode(error);
+      throw new DeviceProblem(`gets no answer from ${host} (${why}): check that host, and its pveproxy`);
     } finally {
       socket.destroy();
     }
@@ -91,8 +114,7 @@ export class ProxmoxApi {
   ) {
     const reason = `${statusCode} ${agentMessage(statusMessage, '', { password: this.#parameters.password ?? '' })}`;
     if (statusCode === 401) throw new DeviceProblem('rejects the API token: correct username and password');
-    if (statusCode === 403)
-      throw new DeviceProblem(`does not permit that (${reason}): give the API token this privilege`);
+    if (statusCode === 403) throw new Forbidden(`does not permit that (${reason}): give the API token this privilege`);
     if (statusCode !== 200) throw new DeviceProblem(`answers with an error (${reason}): check the VM and its host`);
     try {
       return z.object({ data: schema }).parse(JSON.parse(body)).data as Data;

@@ -1,0 +1,13 @@
+/** Reads the certificates in a PEM file. */
+
+import { X509Certificate } from 'node:crypto';
+
+/** Returns all of them, without the text between them; undefined if there is none, or one is damaged. */
+export function certificatesIn(pem: string): string | undefined {
+  const blocks = pem.split(/(?=-----BEGIN )/).filter((block) => /^-----BEGIN [A-Z\d ]*CERTIFICATE-----/.test(block));
+  try {
+    return blocks.map((block) => new X509Certificate(block).toString().trim()).join('\n') || undefined;
+  } catch {
+    return undefined;
+  }
+}
