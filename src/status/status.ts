@@ -26,7 +26,7 @@ import { type Problem, problem, textsOf } from '../core/problem.js';
 import type { ClusterState, Disarm, NodeRecord, ServiceRecord } from '../core/state/cluster-state.js';
 import { configuredState, selfFences } from '../core/state/cluster-state.js';
 import { levelInStack } from '../core/state/dependencies.js';
-import { nodeName, quorumVotes, type Votes, votesOf } from '../core/state/electorate.js';
+import { nodeName, type Votes } from '../core/state/electorate.js';
 import { hypervisorsOf } from '../core/state/fence-devices.js';
 import { mayRun, needsFencing, serviceStates } from '../core/state/service-states.js';
 import type { Protection } from '../ports/watchdog.js';
@@ -57,7 +57,7 @@ import { hasRebooted } from './resource-faults.js';
 import { storeState } from './store.js';
 import { versionStatus } from './upgrade.js';
 import { survivedStall } from './vm-nodes.js';
-import { unusableVotes, voteStatus } from './votes.js';
+import { countedVotes, unusableVotes, voteStatus } from './votes.js';
 import { badLinkStatus } from './warnings/nodes.js';
 import { allWarnings } from './warnings/warnings.js';
 
@@ -121,10 +121,8 @@ export function statusSummary(given: ReportInput, gaps: Problem[] = []): StatusS
       name: cluster?.configuration.clusterName ?? null,
       connected: input.connected,
       quorate: isQuorate(node.membership),
-      votes: votesOf(electorate, node.membership.quorum?.members ?? []) + deviceVotesNow(cluster),
+      ...countedVotes(node),
       ...unusableVotes(node),
-      expectedVotes: electorate.expectedVotes,
-      quorumVotes: quorumVotes(electorate),
     },
     local: {
       nodeId: cluster?.selfId ?? null,
@@ -182,10 +180,6 @@ function countStates({ nodes, services }: ClusterState, electorate: Votes): Stat
   const resources = zeros(serviceStates);
   for (const { state } of Object.values(services)) resources[state]++;
   return { nodes: byState, resources };
-}
-
-function deviceVotesNow(cluster: ClusterPart | null): number {
-  return cluster?.configuration.deviceIsVoting ? cluster.configuration.deviceVotes : 0;
 }
 
 function disarmStatus({ mode, phase }: Disarm): Pick<Disarm, 'mode' | 'phase'> {

@@ -4,7 +4,7 @@ import { isQuorate } from '../core/log/membership.js';
 import { mayGoDown, quorumLeftBy } from '../core/log/usable-votes.js';
 import { attendanceOf, whyVoteIsUnusable } from '../core/node/attendance.js';
 import type { ClusterPart, LocalNode } from '../core/node/local-node.js';
-import { isQuorum, votesOf } from '../core/state/electorate.js';
+import { isQuorum, quorumVotes, type Votes, votesOf } from '../core/state/electorate.js';
 import type { NodeStatus, StatusReport } from './report.js';
 
 export function voteStatus(
@@ -23,6 +23,26 @@ export function voteStatus(
     ...(isSafe && !isQuorum(attendance.electorate, otherIds) && { othersNeedDevice: true }),
     ...(voteProblem !== null && { voteProblem }),
   };
+}
+
+/**
+ * Returns the votes of the log. While they change, a quorum also needs the former ones and those of corosync's configuration,
+ * so without one, this returns the first of the three that has too few.
+ */
+export function countedVotes({
+  cluster,
+  membership,
+}: LocalNode): Pick<StatusReport['cluster'], 'votes' | 'expectedVotes' | 'quorumVotes'> {
+  const deviceVotes = cluster?.configuration.deviceIsVoting ? cluster.configuration.deviceVotes : 0;
+  const count = (side: Votes) => ({
+    votes: votesOf(side, membership.quorum?.members ?? []) + deviceVotes,
+    expectedVotes: side.expectedVotes,
+    quorumVotes: quorumVotes(side),
+  });
+  if (cluster === null) return count({ nodes: [], expectedVotes: 0 });
+  const { electorate, configured } = cluster;
+  const sides = isQuorate(membership) ? [] : [electorate, electorate.former ?? electorate, configured];
+  return sides.map(count).find((side) => side.votes < side.quorumVotes) ?? count(electorate);
 }
 
 export function unusableVotes(node: LocalNode): Pick<StatusReport['cluster'], 'unusableVotes'> {

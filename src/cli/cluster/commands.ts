@@ -77,6 +77,7 @@ export function addSetupCommands(program: Command, finish: Finish): void {
     .command('cluster')
     .description('create, shut down or start the cluster, and change its nodes, addresses or key');
   const setup = () => import('./setup.js');
+  const giveVotes = async () => (await import('./reconfigure.js')).giveVotes();
   const bySsh = new Option('--ssh', "run 'holdfast cluster join' on the other nodes over ssh, as root");
   const keepStore = new Option('--keep-store', 'the store on this host belongs to this cluster');
   const optionsOf = (command: Command) => ({
@@ -101,7 +102,7 @@ export function addSetupCommands(program: Command, finish: Finish): void {
     .option('--witness', 'add it as a witness, which votes but runs no resources')
     .addOption(bySsh)
     .action(async (node: string, { witness }, command: Command) =>
-      finish(await (await setup()).addNode(node, witness === true, optionsOf(command))),
+      finish(await (await setup()).addNode(node, witness === true, optionsOf(command), giveVotes)),
     );
   cluster
     .command('join')

@@ -8,6 +8,7 @@ import { renameSince } from '../../core/state/needed-version.js';
 import { list } from '../../core/text.js';
 import type { ConfNode, CorosyncConf, NewNode } from '../../host/corosync/conf.js';
 import { freeLink, type Links, linksIn, withLinks, withName } from '../../host/corosync/edits.js';
+import { withAllVotes } from '../../host/corosync/new-votes.js';
 import { isSame } from '../../host/corosync/pulse-socket.js';
 import { refuseProxmox } from '../../host/corosync/setup.js';
 import { AgentClient, type CommonOptions } from '../kit/agent-client.js';
@@ -15,7 +16,7 @@ import { printAnswer } from '../kit/answers.js';
 import { type ExitCode, exitCodes, printable, warn, withProgress } from '../kit/output.js';
 import { polled } from '../kit/polling.js';
 import type { Files, Surveyed } from './rollout.js';
-import { askAgent, maxAddresses, needRoot, parseNode } from './setup.js';
+import { askAgent, maxAddresses, membership, needRoot, parseNode } from './setup.js';
 import { type Change, synchronize, transact } from './transaction.js';
 
 export interface ReconfigureOptions extends CommonOptions {
@@ -55,6 +56,16 @@ function nodeNamed({ nodes }: CorosyncConf, name: string): ConfNode {
   );
   const remedy = near === undefined ? "'holdfast cluster status' lists them" : `did you mean ${near}?`;
   throw new HoldfastError('HF_NOT_FOUND', `there is no node ${name} in corosync.conf: ${remedy}`);
+}
+
+/** The last step of `cluster add --ssh`. All nodes load the new vote at once, so it is never missing. */
+export async function giveVotes(): Promise<CorosyncConf> {
+  await transact({ plan: ({ conf, key }) => ({ conf: withAllVotes(conf), key }) }, false).catch((error: unknown) => {
+    if (!(error instanceof HoldfastError)) throw error;
+    const message = `the new node has joined, but has no vote yet (${error.message}); then repeat this command`;
+    throw new HoldfastError(error.code, message);
+  });
+  return (await membership()).conf;
 }
 
 export async function renameNode(old: string, name: string, options: ReconfigureOptions): Promise<ExitCode> {

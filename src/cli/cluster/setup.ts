@@ -9,15 +9,8 @@ import { withoutRemedy } from '../../core/problem.js';
 import { splitList } from '../../core/state/settings.js';
 import { counted, list } from '../../core/text.js';
 import { firstRecordedVersion } from '../../core/versions.js';
-import {
-  type ConfNode,
-  type CorosyncConf,
-  type NewNode,
-  newConf,
-  withNode,
-  withoutNode,
-  withVersion,
-} from '../../host/corosync/conf.js';
+import { type ConfNode, type CorosyncConf, type NewNode, newConf, withVersion } from '../../host/corosync/conf.js';
+import { withAllVotes, withMember, withoutMember } from '../../host/corosync/new-votes.js';
 import { type Ring, readRing } from '../../host/corosync/ring.js';
 import { systemctl } from '../../host/corosync/service.js';
 import {
@@ -111,11 +104,22 @@ export function adviceForVm({ isWitness }: Pick<ConfNode, 'isWitness'>, hypervis
   return `${withoutRemedy(vm)}: once all nodes have joined, ${vm.remedy}`;
 }
 
-export async function addNode(typed: string, isWitness: boolean, options: SetupOptions): Promise<ExitCode> {
+/** @param giveVotes gives the awaited votes on all nodes at once, over ssh, and resolves with the new configuration */
+export async function addNode(
+  typed: string,
+  isWitness: boolean,
+  options: SetupOptions,
+  giveVotes: () => Promise<CorosyncConf>,
+): Promise<ExitCode> {
   refuse('pvecm add');
   const node = parseNode(typed, isWitness);
   const { conf, key, ring, self } = await membership();
   const members = { key, with: [...ring.versions.keys()] };
+  const finish = async (next: Installation, done: string): Promise<ExitCode> => {
+    const isDue = options.ssh && next.conf.nodes.some(({ awaitsVote }) => awaitsVote);
+    await report(isDue ? { ...next, conf: await giveVotes() } : next, self, options, done, conf);
+    return exitCodes.done;
+  };
   const listed = conf.nodes.find(
     ({ name, addresses }) => name === node.name && addresses.join() === node.addresses.join(),
   );
@@ -124,18 +128,36 @@ export async function addNode(typed: string, isWitness: boolean, options: SetupO
       const message = `${node.name} is already in the cluster, and is not a witness: remove it first, then add it again`;
       throw new HoldfastError('HF_EXISTS', message);
     }
+    // Each node announces its own votes, so begun on another node, this one would be expected before it is cast.
+    if (listed === self && self.awaitsVote && !options.ssh && differences(conf, ring).length === 0) {
+      refuseAbsent(conf, ring);
+      const next = { ...members, conf: withVersion(withAllVotes(conf), conf.version + 1) };
+      await change(conf, next, self, options);
+      return finish(next, `gave ${node.name} its vote`);
+    }
     // This prints the token again, for a node that has lost it or missed a change.
     const present = { ...members, conf };
     if (options.ssh) await joinAll(present, self);
-    await report(present, self, options, `${node.name} is already in the configuration of ${conf.clusterName}`);
-    return exitCodes.done;
+    return finish(present, `${node.name} is already in the configuration of ${conf.clusterName}`);
   }
   refuseDisagreement(conf, ring);
-  const next = { ...members, conf: withNode(conf, node) };
-  await refuseFault(node.name, conf, ring, options);
+  const next = { ...members, conf: withMember(conf, node, ring.expectedVotes, options.ssh) };
+  refuseAbsent(conf, ring);
+  await refuseFault(node.name, conf, next.conf, ring, options);
   await change(conf, next, self, options);
-  await report(next, self, options, `added ${node.name} to the cluster ${conf.clusterName}`);
-  return exitCodes.done;
+  const risk = options.ssh ? null : riskOfAdding(node.name, conf, next.conf, self);
+  if (risk !== null) warn(risk);
+  return finish(next, `added ${node.name} to the cluster ${conf.clusterName}`);
+}
+
+/** Returns what the cluster does not survive until the token is installed, although it did before; null if nothing. */
+export function riskOfAdding(name: string, before: CorosyncConf, after: CorosyncConf, self: ConfNode): string | null {
+  const late = before.nodes.find(({ nodeId, awaitsVote }) => awaitsVote && nodeId !== self.nodeId);
+  if (late !== undefined)
+    return `${late.name} gets its vote with this token, and until then the loss of a node may end the quorum: install it there now`;
+  // The algorithm ffsplit counts the nodes in the file, whatever their votes.
+  if (!after.hasQuorumDevice || after.deviceAlgorithm === 'lms' || before.nodes.length % 2 === 1) return null;
+  return `until ${name} has joined, the quorum device does not vote for half of the other nodes: let it join now, or run 'holdfast cluster remove ${name}'`;
 }
 
 export async function removeNode(name: string, options: SetupOptions): Promise<ExitCode> {
@@ -143,16 +165,20 @@ export async function removeNode(name: string, options: SetupOptions): Promise<E
   const { conf, key, ring, self } = await membership();
   const status = await askAgent(options);
   // After a forced quorum, corosync has none until the lost nodes are removed.
-  refuseDisagreement(conf, { ...ring, quorate: ring.quorate || status?.cluster.quorate === true });
-  const next = { conf: withoutNode(conf, name), key, with: [...ring.versions.keys()] };
+  const isForced = status?.cluster.quorate === true;
+  const removed = conf.nodes.find((node) => node.name === name);
+  // Without a vote, its removal changes no quorum, and so needs none.
+  const hasVote = removed?.awaitsVote !== true;
+  refuseDisagreement(conf, { ...ring, quorate: ring.quorate || isForced || !hasVote });
+  const next = { conf: withoutMember(conf, name), key, with: [...ring.versions.keys()] };
   if (name === self.name)
     throw new HoldfastError('HF_CONFLICT', `this is ${name}: run this on another node to remove it`);
-  const removed = conf.nodes.find((node) => node.name === name);
   if (removed !== undefined && ring.versions.has(removed.nodeId)) {
     const message = `${name} is running: run 'holdfast maintenance enable ${name}', wait until it is empty, then run 'systemctl disable --now holdfast corosync' on it`;
     throw new HoldfastError('HF_CONFLICT', message);
   }
-  const obstacle = status !== null && needsDeviceVote(conf, ring) ? whyDeviceIsLost(next.conf, status) : null;
+  const obstacle =
+    status !== null && hasVote && needsDeviceVote(conf, ring) ? whyDeviceIsLost(next.conf, status) : null;
   if (removed !== undefined && obstacle !== null) {
     const place = `${name}=${removed.addresses.join()}`;
     const message = `without the quorum device, the other nodes have no quorum, and ${obstacle}: reinstall ${name}, and run 'holdfast cluster add ${place}' for its token`;
@@ -164,7 +190,7 @@ export async function removeNode(name: string, options: SetupOptions): Promise<E
     throw new HoldfastError('HF_CONFLICT', message);
   }
   await change(conf, next, self, options);
-  await report(next, self, options, `removed ${name} from the cluster ${conf.clusterName}`);
+  await report(next, self, options, `removed ${name} from the cluster ${conf.clusterName}`, conf);
   note(
     `Before you reuse ${name}, delete /etc/corosync/corosync.conf and /etc/corosync/authkey on it, and run 'holdfast store set-aside --offline' there.`,
   );
@@ -196,7 +222,12 @@ export async function joinCluster({ json, keepsStore }: SetupOptions): Promise<E
     await print(
       `${self.name} is in the cluster ${clusterName} (${ring.quorate ? 'quorum OK' : 'no quorum yet'}, ${votesIn(ring)})`,
     );
+  if (!json && self.awaitsVote) note(howToGiveVote(self));
   return exitCodes.done;
+}
+
+function howToGiveVote({ name, addresses }: ConfNode): string {
+  return `${name} has no vote yet. It gets one with the next change of the nodes, or when you run 'holdfast cluster add ${name}=${addresses}' on ${name}.`;
 }
 
 /** @throws HF_EXISTS, HF_CONFLICT */
@@ -231,10 +262,10 @@ export async function clusterStatus({ json }: CommonOptions): Promise<ExitCode> 
     await printJson({ cluster: clusterName, version, quorate, votes, expectedVotes, quorumVotes, nodes, problems });
   } else {
     const paint = paintFor();
-    const lines = nodes.map(({ nodeId, name, addresses, isWitness, inRing, links }) => {
+    const lines = nodes.map(({ nodeId, name, addresses, isWitness, awaitsVote, inRing, links }) => {
       const state = inRing ? paint('good', 'in the ring') : paint('bad', 'NOT in the ring');
       const bad = links?.flatMap((works, link) => (works ? [] : [`, ${paint('bad', `link ${link} is DOWN`)}`])) ?? [];
-      return `node ${printable(name)} (id ${nodeId}, ${isWitness ? 'witness, ' : ''}${printable(addresses.join(' and '))}, ${state}${bad.join('')})`;
+      return `node ${printable(name)} (id ${nodeId}, ${isWitness ? 'witness, ' : ''}${awaitsVote ? 'no vote yet, ' : ''}${printable(addresses.join(' and '))}, ${state}${bad.join('')})`;
     });
     const quorum = `quorum ${ring?.quorate ? paint('good', 'OK') : paint('bad', 'NONE')} (${ring === null ? 'corosync is not running' : votesIn(ring)})`;
     await print([`cluster ${printable(clusterName)} (configuration ${version})`, quorum, ...lines].join('\n'));
@@ -338,32 +369,53 @@ export function noCluster(): HoldfastError {
   return new HoldfastError('HF_NOT_FOUND', message);
 }
 
-/** @throws HF_NO_QUORUM, HF_CONFLICT if one more node would disrupt the others */
-async function refuseFault(name: string, { nodes }: CorosyncConf, ring: Ring, options: CommonOptions): Promise<void> {
+/** @throws HF_CONFLICT unless all nodes are in the ring */
+function refuseAbsent({ nodes }: CorosyncConf, ring: Ring): void {
   // A node that comes back with the old list does not answer the new node, so no ring can form (corosync issue 760).
   const off = nodes.filter(({ nodeId }) => !ring.versions.has(nodeId)).map((node) => node.name);
   if (off.length > 0) {
     const message = `${list(off)} would miss the change, and disrupt the cluster on its return: start it first, or remove it`;
     throw new HoldfastError('HF_CONFLICT', message);
   }
-  const neededVotes = Math.floor((ring.expectedVotes + 1) / 2) + 1;
+}
+
+/** @throws HF_NO_QUORUM, HF_CONFLICT if the new votes would end the quorum */
+async function refuseFault(
+  name: string,
+  { nodes }: CorosyncConf,
+  next: CorosyncConf,
+  ring: Ring,
+  options: CommonOptions,
+): Promise<void> {
+  const newVotes = votersIn(next.nodes).length - votersIn(nodes).length;
+  const neededVotes = Math.floor((ring.expectedVotes + newVotes) / 2) + 1;
   if (ring.votes >= neededVotes) return;
+  const late = nodes.find(({ awaitsVote }) => awaitsVote);
+  if (late !== undefined) {
+    const message = `with ${name}, a quorum needs the vote that ${late.name} does not have yet: first run 'holdfast cluster add ${late.name}=${late.addresses} --ssh'`;
+    throw new HoldfastError('HF_NO_QUORUM', message);
+  }
   if (nodes.length > 1) {
     const message = `with ${name}, a quorum needs ${neededVotes} votes, but only ${ring.votes} are present: check the quorum device`;
     throw new HoldfastError('HF_NO_QUORUM', message);
   }
   const status = await askAgent(options);
   if (status === null || status.disarm?.phase === 'disarmed' || status.services.length === 0) return;
-  const message = `this node would have no quorum until ${name} has joined, and would self-fence: run 'holdfast disarm' first, and 'holdfast arm' afterwards`;
+  const message = `this node would have no quorum until ${name} has joined, and would self-fence: add --ssh, or run 'holdfast disarm' first, and 'holdfast arm' afterwards`;
   throw new HoldfastError('HF_CONFLICT', message);
 }
 
-/** True if the nodes in the ring have a quorum only together with a quorum device. Each node of such a cluster has one vote. */
+function votersIn<Node extends Pick<ConfNode, 'awaitsVote'>>(nodes: readonly Node[]): Node[] {
+  return nodes.filter(({ awaitsVote }) => !awaitsVote);
+}
+
+/** True if the nodes in the ring have a quorum only together with a quorum device. No node of such a cluster has two votes. */
 export function needsDeviceVote(
-  { nodes }: { readonly nodes: readonly unknown[] },
+  { nodes }: { readonly nodes: readonly Pick<ConfNode, 'nodeId' | 'awaitsVote'>[] },
   { versions, expectedVotes, quorumVotes }: Pick<Ring, 'versions' | 'expectedVotes' | 'quorumVotes'>,
 ): boolean {
-  return expectedVotes > nodes.length && versions.size < quorumVotes;
+  const voters = votersIn(nodes);
+  return expectedVotes > voters.length && voters.filter(({ nodeId }) => versions.has(nodeId)).length < quorumVotes;
 }
 
 /** Returns why the vote of the quorum device would not count with that configuration, as a clause; null if it would. */
@@ -394,7 +446,7 @@ async function change(before: CorosyncConf, next: Installation, self: ConfNode, 
   await uninterrupted(async (ended) => {
     await withProgress('corosync', install(next, true, ended));
     if (!options.ssh) return;
-    await joinAll(next, self).catch(async (error: unknown) => {
+    await joinAll(next, self, before).catch(async (error: unknown) => {
       const former = { ...next, conf: withVersion(before, next.conf.version + 1) };
       await install(former, true, new AbortController().signal);
       const members = othersOf(former, self).filter(({ nodeId }) => former.with.includes(nodeId));
@@ -404,9 +456,13 @@ async function change(before: CorosyncConf, next: Installation, self: ConfNode, 
   });
 }
 
-/** Returns the other nodes, those in the ring first, because a new node may start only when all of them know it. */
-function othersOf({ conf, with: members }: Installation, self: ConfNode): readonly ConfNode[] {
-  const rank = ({ nodeId }: ConfNode) => (members.includes(nodeId) ? 0 : 1);
+/**
+ * Returns the other nodes, those in the ring first, because a new node may start only when all of them know it. One that gets
+ * its vote is the very first, because that vote is missing until then.
+ */
+function othersOf({ conf, with: members }: Installation, self: ConfNode, before = conf): readonly ConfNode[] {
+  const lateId = before.nodes.find(({ awaitsVote }) => awaitsVote)?.nodeId;
+  const rank = ({ nodeId }: ConfNode) => (members.includes(nodeId) ? Number(nodeId !== lateId) : 2);
   return conf.nodes.filter(({ nodeId }) => nodeId !== self.nodeId).sort((a, b) => rank(a) - rank(b));
 }
 
@@ -421,15 +477,21 @@ async function refuseUnreachable(next: Installation, self: ConfNode): Promise<vo
   }
 }
 
-async function joinAll(next: Installation, self: ConfNode): Promise<void> {
-  for (const node of othersOf(next, self)) await joinBySsh(node, next);
+async function joinAll(next: Installation, self: ConfNode, before = next.conf): Promise<void> {
+  for (const node of othersOf(next, self, before)) await joinBySsh(node, next);
 }
 
 /** Reports what was done, and prints the token with which the other nodes get the new configuration. */
-async function report(next: Installation, self: ConfNode, options: SetupOptions, done: string): Promise<void> {
+async function report(
+  next: Installation,
+  self: ConfNode,
+  options: SetupOptions,
+  done: string,
+  before = next.conf,
+): Promise<void> {
   const { json } = options;
   const { clusterName: cluster, version } = next.conf;
-  const join = options.ssh ? [] : othersOf(next, self).map(({ name }) => name);
+  const join = options.ssh ? [] : othersOf(next, self, before).map(({ name }) => name);
   const token = join.length > 0 ? encodeToken(next) : null;
   if (json) await printJson({ cluster, version, join, token });
   else note(done);

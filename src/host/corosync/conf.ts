@@ -28,6 +28,8 @@ export interface ConfNode {
    * Its section has `holdfast_role: witness`, which corosync passes through without interpreting it. Otherwise absent.
    */
   readonly isWitness?: true;
+  /** It was added without a vote, see new-votes.ts. Otherwise absent. */
+  readonly awaitsVote?: true;
 }
 
 export interface CorosyncConf {
@@ -42,6 +44,8 @@ export interface CorosyncConf {
   readonly hasQuorumDevice: boolean;
   /** The algorithm of the quorum device; absent if the file names none. */
   readonly deviceAlgorithm?: string;
+  /** Its votes; absent if the file leaves them to corosync. */
+  readonly deviceVotes?: number;
   /** Corosync accepts messages only from senders that have its key. */
   readonly isAuthenticated: boolean;
   /** It encrypts them too. */
@@ -65,6 +69,7 @@ export function parseConf(text: string): CorosyncConf {
   const byDefault = lastIn(file, 'totem.secauth')?.value === 'on' ? 'on' : 'none';
   const uses = (path: string): boolean => (lastIn(file, path)?.value ?? byDefault) !== 'none';
   const deviceAlgorithm = lastIn(file, 'quorum.device.net.algorithm')?.value;
+  const deviceVotes = numberOf(lastIn(file, 'quorum.device.votes'));
   return {
     text,
     clusterName: lastIn(file, 'totem.cluster_name')?.value ?? '',
@@ -73,6 +78,7 @@ export function parseConf(text: string): CorosyncConf {
     port: portOf(file, 0),
     hasQuorumDevice: (lastIn(file, 'quorum.device.model')?.value ?? '') !== '',
     ...(deviceAlgorithm !== undefined && { deviceAlgorithm }),
+    ...(deviceVotes !== undefined && { deviceVotes }),
     isAuthenticated: uses('totem.crypto_hash'),
     isEncrypted: uses('totem.crypto_cipher'),
     keyFile: lastIn(file, 'totem.keyfile')?.value ?? null,
@@ -119,7 +125,9 @@ function nodeOf(file: Section, sections: readonly Section[]): ConfNode {
   const addresses = linksOf(sections).map((link) => settingOf(`ring${link}_addr`)?.value ?? '');
   const name = settingOf('name')?.value || (addresses[0] ?? '');
   const nodeId = numberOf(settingOf('nodeid')) || derivedId(file, addresses[0] ?? '');
-  return { nodeId, name, addresses, ...(settingOf('holdfast_role')?.value === 'witness' && { isWitness: true }) };
+  const isWitness = settingOf('holdfast_role')?.value === 'witness';
+  const awaitsVote = settingOf('holdfast_vote')?.value === 'pending' && settingOf('quorum_votes')?.value === '0';
+  return { nodeId, name, addresses, ...(isWitness && { isWitness }), ...(awaitsVote && { awaitsVote }) };
 }
 
 /** Returns the numbers of the links that a node has an address for. A cluster may have lost its first link. */
@@ -213,7 +221,7 @@ const obstacles = [
 ] as const;
 
 /** Returns the configuration with one more node. @throws HF_ARGUMENT, HF_EXISTS, HF_CONFLICT */
-export function withNode(conf: CorosyncConf, { name, addresses, isWitness }: NewNode): CorosyncConf {
+export function withNode(conf: CorosyncConf, { name, addresses, isWitness, awaitsVote }: NewNode): CorosyncConf {
   const { text, nodes, version } = conf;
   const twin = nodes.find((node) => node.name === name || node.addresses.some((each) => addresses.includes(each)));
   if (twin !== undefined) {
@@ -242,6 +250,7 @@ export function withNode(conf: CorosyncConf, { name, addresses, isWitness }: New
     `name: ${name}`,
     ...addresses.map((address, i) => `ring${links[i] ?? i}_addr: ${address}`),
     ...(isWitness ? ['holdfast_role: witness'] : []),
+    ...(awaitsVote ? ['quorum_votes: 0', 'holdfast_vote: pending'] : []),
   ];
   const changes = new Map([[nodelist.closing, newNodeText(nodelist, settings) + nodelist.closing.text]]);
   // Corosync accepts this option only with two nodes.

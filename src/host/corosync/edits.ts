@@ -20,7 +20,7 @@ export function linksIn({ text, nodes }: CorosyncConf): Links {
 }
 
 /** Sets keys of each node. Null removes one, and an absent one stays. */
-function withNodeKeys(
+export function withNodeKeys(
   { text }: CorosyncConf,
   keysOf: (at: number) => ReadonlyMap<string, string | null>,
 ): CorosyncConf {

@@ -10,7 +10,7 @@ t.test('a node is removed only if the others keep every vote that they need', as
   const needs = (nodes: number, present: number, expectedVotes: number): boolean => {
     const versions = new Map(Array.from({ length: present }, (_, i) => [i + 1, 1]));
     const ring = { versions, expectedVotes, quorumVotes: Math.floor(expectedVotes / 2) + 1 };
-    return needsDeviceVote({ nodes: Array.from({ length: nodes }) }, ring);
+    return needsDeviceVote({ nodes: Array.from({ length: nodes }, (_, i) => ({ nodeId: i + 1 })) }, ring);
   };
   t.equal(needs(2, 1, 3), true, 'two nodes and a device');
   t.equal(needs(4, 3, 5), false);
@@ -64,6 +64,37 @@ t.test(
     }
   },
 );
+
+t.test('a fourth node costs no quorum before it has joined', { ...needsRoot }, async (t) => {
+  const machines = await SetupNodes.up(t, 4);
+  t.match(await machines.cluster(1, 'create lab node1=10.77.0.1 node2=10.77.0.2 node3=10.77.0.3 --ssh'), { code: 0 });
+  const record = await machines.recordQuorum(1);
+  const add = 'add node4=10.77.0.4';
+  const { out: token } = await machines.cluster(1, add);
+  for (const node of [2, 3]) await machines.cluster(node, 'join', token);
+  await machines.sh(3, 'systemctl stop corosync');
+  t.match(await machines.cluster(1, 'status'), { out: /quorum OK \(. of 3 votes, 2 needed.*no vote yet/s });
+  await machines.sh(3, 'systemctl restart corosync');
+  t.match(await machines.cluster(4, 'join', token), { code: 0, out: /3 of 3/, err: /node4 has no vote yet/ });
+  const vote = await machines.cluster(4, add);
+  t.match(vote, { code: 0, err: /gave node4 its vote/ });
+  t.match(await machines.cluster(1, 'status'), { out: /4 of 4 votes/ }, 'it is cast as soon as it is expected');
+  for (const node of [1, 2, 3]) await machines.cluster(node, 'join', vote.out);
+  t.match(await machines.cluster(2, 'status'), { code: 0, out: /4 of 4 votes/ });
+  t.strictSame([...new Set(record())], ['Yes']);
+});
+
+t.test('over ssh, a second node costs no quorum, and gets its vote', { ...needsRoot }, async (t) => {
+  const machines = await SetupNodes.up(t, 2);
+  await machines.cluster(1, 'create lab node1=10.77.0.1');
+  const record = await machines.recordQuorum(1);
+  await machines.sh(2, 'touch /run/broken');
+  t.match(await machines.cluster(1, 'add node2=10.77.0.2 --ssh'), { code: 3, err: /node2 has not installed/ });
+  t.strictSame([...new Set(record())], ['Yes']);
+  await machines.sh(2, 'rm /run/broken');
+  t.match(await machines.cluster(1, 'add node2=10.77.0.2 --ssh'), { code: 0, out: '' });
+  for (const node of [1, 2]) t.match(await machines.cluster(node, 'status'), { out: /quorum OK \(2 of 2 votes/ });
+});
 
 t.test('over ssh, a failure rolls back all nodes', { ...needsRoot }, async (t) => {
   const machines = await SetupNodes.up(t, 3);
