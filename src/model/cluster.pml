@@ -130,7 +130,8 @@ inline settle() {
   renumber()
 }
 
-#define step(guard, action) :: d_step { guard -> action }
+#define evenIfAbsent(guard, action) :: d_step { guard -> action }
+#define step(guard, action) evenIfAbsent(!has(absent, me) && guard, action)
 #define stepForEach(guard, action) \
   step(guard(me, 0), action(me, 0)) step(guard(me, 1), action(me, 1)) step(guard(me, 2), action(me, 2))
 
@@ -162,8 +163,12 @@ end:
 #endif
 #ifdef DEVICE
       step(has(booting, me), finishBoot(me))
-      step(canLoseVote(me), loseVote(me))
-      step(canNoticeGap(me), noticeGap(me))
+      evenIfAbsent(canLoseVote(me), loseVote(me))
+      evenIfAbsent(canNoticeGap(me), noticeGap(me))
+#endif
+#ifdef ABSENCE
+      evenIfAbsent(canDropConnection(me), dropConnection(me))
+      evenIfAbsent(has(absent, me), endAbsence(me))
 #endif
 #ifdef SLOW_STORE
       step(canSave(me), save(me))

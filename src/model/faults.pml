@@ -19,6 +19,9 @@
 #if defined(SLOW_STORE) && (defined(DEVICE) || defined(HALT))
 #error "SLOW_STORE cannot be combined with DEVICE or HALT"
 #endif
+#if defined(ABSENCE) && (!defined(DEVICE) || defined(FORCE) || defined(NEW_NODES) || defined(FENCE) || defined(FULL_STORE))
+#error "ABSENCE needs DEVICE, and cannot be combined with FORCE, NEW_NODES, FENCE or FULL_STORE"
+#endif
 #if defined(TWO_LOGS) && (!defined(FORCE) || FORCES != 1 || defined(DEVICE))
 #error "TWO_LOGS needs FORCE with one force, and cannot be combined with DEVICE"
 #endif
@@ -70,9 +73,38 @@ inline loseStore(i) {
   storing = storing | bit(i)
 }
 
+/* holdToPassOn, inheritHold */
+#if defined(BUG_RESTART_ENDS_HOLD)
+#define passesHoldOn(i) false
+#elif defined(BUG_ALWAYS_INHERITS)
+#define passesHoldOn(i) true
+#else
+#define passesHoldOn(i) (n[i].ring == bit(i))
+#endif
+inline replaceAgent(i) {
+#ifdef DEVICE
+  b = (unbroken | heirs) & bit(i);
+  k = n[i].confirmed;
+  entry = unbroken;
+  forgetMemory(i);
+  unbroken = (passesHoldOn(i) -> entry : unbroken);
+  n[i].confirmed = (passesHoldOn(i) -> k : 0);
+#ifdef ABSENCE
+  heirs = heirs | (n[i].ring == bit(i) -> b : 0);
+#endif
+#else
+  forgetMemory(i);
+#endif
+  skip
+}
+
+#ifdef ABSENCE
+#include "absence.pml"
+#endif
+
 /* The watchdog keeps counting, and the resource keeps running. The members of the last view are stored with the log. */
 inline restartAgent(i) {
-  forgetMemory(i);
+  replaceAgent(i);
 #ifdef BROKEN
   unfit = without(unfit, bit(i));
 #endif
@@ -115,7 +147,11 @@ inline strike(i) {
   :: d_step { mayStrike && i == 0 && broken == 0 -> broken = ALL; printf("EVENT: every manager throws\n") }
 #endif
 #ifdef RESTART
-  :: d_step { mayStrike && has(up, i) -> restartAgent(i) }
+  :: d_step { mayStrike && has(without(up, absent), i) -> restartAgent(i) }
+#endif
+#ifdef ABSENCE
+  :: d_step { mayStrike && mayBeAbsent(i) -> stopAgent(i) }
+  :: d_step { mayStrike && mayBeAbsent(i) -> pause(i) }
 #endif
 #ifdef LOST_STORE
   :: d_step {

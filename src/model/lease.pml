@@ -40,6 +40,9 @@ inline forgetMemory(i) {
 #endif
   set = bit(i);
   unbroken = without(unbroken, set);
+#ifdef ABSENCE
+  heirs = without(heirs, set);
+#endif
   leased = without(leased, set);
   hasKnownAll = without(hasKnownAll, set);
   hasRun = without(hasRun, set)
@@ -48,6 +51,11 @@ inline forgetMemory(i) {
 #define afterBoot(e, i) without(e, bit(6 + (i)) | (ownerOf(e) == (i) -> LIVE : 0))
 inline endBoot(i) {
   forgetMemory(i);
+#ifdef ABSENCE
+  absent = without(absent, set);
+  paused = paused & absent;
+  unawaited = unawaited & absent;
+#endif
   up = without(up, set);
   booting = without(booting, set);
   running = without(running, set);

@@ -202,7 +202,7 @@ inline install(i, leader) {
 /* knowLastView: with two nodes, it matters only for a view that one has stored alone. */
 #define mayStartWithDevice(i) \
   ((n[i].followers & valid & sole) != 0 || \
-    ((n[i].followers & valid & proving) != 0 && without(vote | proving, n[i].ring) == 0))
+    ((n[i].followers & valid & proving) != 0 && without(vote | proving, n[i].ring | unawaited) == 0))
 #endif
 
 /* countingAnswers */
@@ -336,7 +336,9 @@ inline leave(i) {
 #ifdef NEW_NODES
 #define deservesVote(i) has(n[i].ring, favoured)
 #else
-#define deservesVote(i) (favoured != NOBODY && has(up, i) && (favoured == i || n[i].ring == up))
+#define deservesVote(i) \
+  (favoured != NOBODY && has(without(up, paused & unawaited), i) && \
+    (favoured == i || n[i].ring == without(up, unawaited)))
 #endif
 #define canLoseVote(i) (has(vote, i) && !deservesVote(i))
 inline loseVote(i) {
@@ -345,10 +347,17 @@ inline loseVote(i) {
 }
 
 /* expireHold, which needs no event from corosync */
-#define canNoticeGap(i) has(without(proving, holding), i)
-inline noticeGap(i) {
+#define canNoticeGap(i) has(without(proving | heirs, without(holding, absent) | paused), i)
+inline dropProofs(i) {
   unbroken = without(unbroken, bit(i));
-  n[i].confirmed = 0;
+#ifdef ABSENCE
+  heirs = without(heirs, bit(i));
+#endif
+  n[i].confirmed = 0
+}
+
+inline noticeGap(i) {
+  dropProofs(i);
   printf("node%d notices a gap in its proofs of quorum\n", i + 1)
 }
 
@@ -405,7 +414,7 @@ inline joinLate(i) {
 inline settleViews() {
   quorate = 0;
   each(a) {
-    n[a].ring = (has(up, a) -> (has(cut, a) -> bit(a) : without(up, cut)) : 0);
+    n[a].ring = (has(up, a) -> (has(cut | absent, a) -> bit(a) : without(up, cut | absent)) : 0);
 #ifdef NEW_NODES
     set = (conf == NEW_CONF -> NEW_NODES : OLD_NODES);
     n[a].ring = n[a].ring & (has(set, a) -> set : bit(a));

@@ -59,7 +59,7 @@ inline checkRest() {
   each(a) {
     set = n[a].ring & storing & valid;
 #ifdef CHECK_quorumRuns
-    check(quorumRuns, running != 0 || (set & mayDecide) == 0 || !(hasTwo(set) || has(set & quorate & unbroken, a)));
+    check(quorumRuns, running != 0 || (set & mayDecide) == 0 || !(hasTwo(set) || has(set & quorate & (unbroken | heirs), a)));
 #endif
 #ifdef CHECK_survivorRuns
     check(survivorRuns, running != 0 || !has(set & quorate & sole, a));

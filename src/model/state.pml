@@ -203,6 +203,17 @@ byte unfit;         /* the current agent reports that it cannot decide */
 #else
 #define mayDecide ALL
 #endif
+#ifdef ABSENCE
+byte absent;        /* is paused, or has no agent */
+byte paused;
+byte unawaited;     /* absent, and the partner's wait does not cover its hold */
+byte heirs;         /* known to the checker only: an agent of this boot has held quorum, and there was no gap since */
+#else
+#define absent 0
+#define paused 0
+#define unawaited 0
+#define heirs 0
+#endif
 #ifdef NEW_NODES
 byte conf;
 byte holding;       /* derived: has quorum by the votes in its log, which is what a hold and a silence count */

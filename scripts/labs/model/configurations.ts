@@ -59,6 +59,7 @@ const keeping = 'DISK KEEP NETWORK POWER DISK_LOSS';
 const fencing = 'FENCE NETWORK POWER RESTART';
 const reading = 'FENCE FOUND_OFF NETWORK POWER';
 const twoNodes = 'DEVICE NETWORK POWER RESTART';
+const absence = 'DEVICE ABSENCE NETWORK POWER RESTART';
 const twoStores = `${twoNodes} FULL_STORE LOST_STORE`;
 const forced: readonly Property[] = [...safety, 'forcedRuns', 'terminates'];
 const changed: readonly Property[] = [...safety, 'leaseKept', 'changeEnds', 'terminates'];
@@ -91,6 +92,7 @@ export const configurations: readonly Configuration[] = [
   holds('found-off', 2, reading, [...safety, 'poweredBackOn']),
   holds('device', 3, twoNodes, survival),
   holds('device-stores', 4, twoStores, safety),
+  holds('device-absence', 3, absence, progress),
   holds('partner-full', 2, 'DEVICE RESTART FULL_STORE', survival),
   holds('partner-empty', 3, 'DEVICE RESTART LOST_STORE', survival),
   holds('device-fence', 2, `${twoNodes} FENCE`, [
@@ -138,6 +140,9 @@ export const configurations: readonly Configuration[] = [
   fails('bug-confirms-any-peer', 4, `${twoNodes} BUG_CONFIRMS_ANY_PEER`, 'logStable'),
   fails('bug-absent-keeps-hold', 4, 'DEVICE POWER FULL_STORE BUG_ABSENT_KEEPS_HOLD', 'logStable'),
   fails('bug-early-hold', 4, `${twoNodes} BUG_EARLY_HOLD`, 'logStable'),
+  fails('bug-pause-leaves-no-gap', 2, `${absence} BUG_PAUSE_LEAVES_NO_GAP`, 'logStable'),
+  fails('bug-always-inherits', 2, `${absence} BUG_ALWAYS_INHERITS`, 'logStable'),
+  fails('bug-restart-ends-hold', 2, `${absence} BUG_RESTART_ENDS_HOLD`, 'quorumRuns'),
   fails('bug-survivor-forgets', 2, 'DEVICE POWER BUG_SURVIVOR_FORGETS', 'survivorRuns'),
   fails('bug-kept-before-start', 2, 'DISK KEEP NETWORK POWER BUG_KEPT_BEFORE_START', 'quorumRuns'),
   fails('bug-no-lease-by-vote', 1, `${twoNodes} BUG_NO_LEASE_BY_VOTE`, 'leaseKept'),
