@@ -55,7 +55,7 @@ import { NodeReporter, type ReportPorts } from './node-report.js';
 import { PendingRequests } from './pending-requests.js';
 import { RecordSaver } from './record-saver.js';
 import { StartRulings } from './start-guard.js';
-import { leaveNote, takeNote } from './successor-note.js';
+import { Succession } from './successor-note.js';
 
 export interface AgentPorts extends ArchivePorts {
   readonly clock: Clock;
@@ -128,6 +128,7 @@ export class Agent {
   readonly #watchdogCommands: WatchdogCommands | null;
   readonly #startRulings: StartRulings | undefined;
   readonly #events: EventLog;
+  readonly #succession: Succession;
   readonly #doubleRuns: DoubleRuns;
   readonly #shutdown = new ShutdownPreparation(() => this.#watchdogCommands?.done ?? Promise.resolve());
   readonly #reporter: NodeReporter;
@@ -163,7 +164,8 @@ export class Agent {
     });
     this.#codec = ports.codec ?? wireCodec;
     this.#decoder = this.#codec.newDecoder();
-    const { wasIdle, ...inherited } = takeNote(ports.successorNote, options.bootId);
+    this.#succession = new Succession(ports.successorNote, options.bootId);
+    const { wasIdle, ...inherited } = this.#succession.take();
     this.node = newNode({ ...options, ...inherited }, record);
     this.#onFailure = onFailure;
     this.#events = new EventLog(this.node, ports, this.counts);
@@ -265,6 +267,7 @@ export class Agent {
     try {
       const now = { bootMs: Math.floor(clock.bootMs()), wallMs: clock.wallMs() };
       const effects = step(this.node, event, now);
+      this.#report('successor note', () => this.#succession.followHold(this.node));
       this.#ports.pulseDisk?.follow(this.node.log.committed.options.heartbeatDisk);
       if (this.#startRulings)
         this.#report('start guard', () => this.#startRulings?.follow(this.node, effects, now.bootMs));
@@ -408,7 +411,7 @@ export class Agent {
     this.dispatch({ type: 'shutdown', kind: 'restart' });
     await this.#watchdogCommands?.done;
     this.#stopped = true;
-    leaveNote(this.#ports.successorNote, this.node, this.#doubleRuns.isIdle);
+    this.#succession.leave(this.node, this.#doubleRuns.isIdle);
     this.#cancelTick();
     this.#definitions.stop();
     this.#requests.leaveAllOpen('the agent has stopped');

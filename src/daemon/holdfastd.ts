@@ -24,6 +24,7 @@ import { protocolVersion } from '../core/versions.js';
 import { type Config, defaultConfigFile, loadConfig, type UsableConfig } from '../host/config.js';
 import { createCorosyncCluster } from '../host/corosync/cluster.js';
 import { watchConf } from '../host/corosync/conf-watch.js';
+import { withDeviceConnection } from '../host/corosync/device-connection.js';
 import { PulseSocket } from '../host/corosync/pulse-socket.js';
 import { SealedCodec } from '../host/corosync/sealed-codec.js';
 import { HostCorosyncService } from '../host/corosync/service.js';
@@ -205,12 +206,13 @@ async function main(argv: readonly string[]): Promise<void> {
       notes.look();
     });
   };
+  const cluster = createCorosyncCluster({ native });
   const agent: Agent = new Agent(
     options,
     record,
     {
       clock,
-      cluster: createCorosyncCluster({ native }),
+      cluster: vmUuidIn(config) === null ? cluster : withDeviceConnection(cluster, { log }),
       codec: new SealedCodec(() => needsSealing(agent.node)),
       pulses,
       pulseDisk: createHeartbeatDisk(config, clock, log),
@@ -449,6 +451,11 @@ async function loadRecord(store: Store, stateDir: string, log: Logger): Promise<
   return blankRecord(isDamaged);
 }
 
+/** A node with an emulated watchdog is a set of processes, and not the VM that they run in. */
+function vmUuidIn({ watchdog }: Config): string | null {
+  return watchdog.kind === 'emulated' ? null : vmUuidOf();
+}
+
 /** What the previous agent of this node left for this one. */
 interface Memory {
   readonly bootId: string;
@@ -467,8 +474,7 @@ function nodeOptions(
   const startedMs = clock.bootMs();
   const agoMs = (wallMs: number): number => Math.max(0, clock.wallMs() - wallMs);
   const due = lastNotes === null || lastNotes.bootId === bootId ? null : lastNotes.dueReset;
-  // A node with an emulated watchdog is a set of processes, and not the VM that they run in.
-  const vmUuid = config.watchdog.kind === 'kernel' ? vmUuidOf() : null;
+  const vmUuid = vmUuidIn(config);
   const earlierResets = resetsToRemember(lastNotes?.selfResets ?? [], due);
   return {
     incarnation: `${randomBytes(8).toString('hex')}/${version}`,

@@ -47,6 +47,14 @@ const noteSchema = z.object({
   grants: z.array(z.tuple([z.int(), z.int()])),
   wasIdle: z.exactOptional(z.boolean()),
   awaitsReboot: z.exactOptional(z.boolean()),
+  hold: z.exactOptional(
+    z.object({
+      provedMs: z.int(),
+      unbrokenEpoch: z.int(),
+      confirmed: z.array(z.tuple([z.int(), z.int()])),
+      connectionId: z.exactOptional(z.string().nullable()),
+    }),
+  ),
 });
 
 export function successorNoteIn(runtimeDirectory: string): SuccessorNote {

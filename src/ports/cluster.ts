@@ -77,6 +77,11 @@ export type ClusterEvent =
     }
   /** A multicast from any member, including this node. All members receive them in the same order. */
   | { readonly type: 'message'; readonly nodeId: number; readonly pid: number; readonly data: Uint8Array }
+  /**
+   * Only on a VM with a quorum device, after the first configuration: its connection to the device has changed. Each one
+   * has another `id`, which is null while there is none, or it cannot be read.
+   */
+  | { readonly type: 'device-connection'; readonly id: string | null }
   /** Corosync is gone, and with it everything known about the membership. The port reconnects by itself. */
   | { readonly type: 'disconnected'; readonly reason: string };
 

@@ -430,9 +430,6 @@ export class FaultInjection {
    * True if all other voters have a valid store, and are a quorum without this node. A cluster that has lost more than one
    * store may have to wait for ever. False while the electorate changes, because it is not clear then which quorum
    * counts.
-   *
-   * A quorum device does not make up for a paused node. That node has noticed no gap, and the device stores nothing, so no
-   * trace of the entries that were committed without it would be left: see holdfast-limits(7).
    */
   #mayLoseStore(node: SimNode): boolean {
     const { nodes, state } = this.#world;
@@ -444,8 +441,7 @@ export class FaultInjection {
     );
     const { electorate } = state;
     if (electorate === undefined || electorate.former || changes) return false;
-    const isOtherPaused = nodes.some((other) => other !== node && other.isPaused);
-    if (!isQuorum(electorate, others) && (isOtherPaused || !isDeviceQuorum(electorate, others))) return false;
+    if (!isQuorum(electorate, others) && !isDeviceQuorum(electorate, others)) return false;
     // If the others were not a quorum by corosync.conf, the node could form a new cluster once its store is lost.
     if (!areQuorate(node.corosync.conf, others, true)) return false;
     return electorate.nodes.every(({ nodeId }) => nodeId === node.nodeId || others.includes(nodeId));

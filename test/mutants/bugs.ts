@@ -16,6 +16,18 @@ export const bugs: Readonly<Record<string, Bug>> = {
       replacement: 'if (offReadings < neededReadings) return false;',
     },
   },
+  'pause-leaves-no-gap': {
+    flaw: 'A VM that resumes alone with a quorum device takes its log for the newest one.',
+    file: 'src/core/log/quorum-hold.ts',
+    code: 'if (id === hold.connectionId) return;',
+    replacement: 'if (id === hold.connectionId || enteredEpoch >= 0) return;',
+  },
+  'restart-ends-hold': {
+    flaw: 'An agent that restarts during the wait for a quorum device no longer knows that its log is the newest.',
+    file: 'src/core/log/quorum-hold.ts',
+    code: 'if (unbrokenEpoch > viewEpoch) return;',
+    replacement: 'if (viewEpoch >= 0) return;',
+  },
   'diverged-leader-wins': {
     flaw: 'A diverged leader overwrites the state of the majority.',
     file: 'src/core/log/resync.ts',

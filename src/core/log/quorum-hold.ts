@@ -14,6 +14,9 @@ import { type Peer, silentAfterMs } from './membership.js';
  * Corosync's quorum flag is not enough to know that. Node 1 saw quorum before its corosync was suspended, and heard
  * nothing to the contrary until it got the vote back. The proof is a heartbeat of this node that corosync has delivered
  * back to it while reporting quorum. If these proofs are missing for too long, there was a gap.
+ *
+ * A VM that is paused misses no proof, because its clock stops too. But the device votes for another ring only after it
+ * has dropped the connection to this node. So on a VM, the end of that connection is a gap as well.
  */
 export interface QuorumHold {
   /** Since when quorum has been proved in the current ring, with no proof missing; null if it is not proved now. */
@@ -36,6 +39,21 @@ export interface QuorumHold {
    * without a gap. It may have had the device's vote between two rings: long enough for a lease, but not for a view.
    */
   readonly apartSinceMs: Map<number, number>;
+  /**
+   * The rest of this node's last ring is too small for a view. So every view without this node needs a new ring, and waits
+   * there for longer than `expireHold` does, even if this agent has left corosync's group.
+   */
+  isAwaited: boolean;
+  /** Names the connection to the device; null if there is none. Undefined if this node cannot be paused. */
+  connectionId: string | null | undefined;
+}
+
+/** What an agent leaves of its hold to the next one of the same boot, see node/quorum-device/succession.ts. */
+export interface InheritedHold {
+  readonly provedMs: number;
+  readonly unbrokenEpoch: number;
+  readonly confirmed: readonly (readonly [nodeId: number, epoch: number])[];
+  readonly connectionId?: string | null;
 }
 
 /** This node's view, and when it answered the candidate. */
@@ -55,7 +73,17 @@ export function newQuorumHold(): QuorumHold {
     givenUpEpoch: 0,
     confirmed: new Map(),
     apartSinceMs: new Map(),
+    isAwaited: false,
+    connectionId: undefined,
   };
+}
+
+/** @param viewEpoch the last view in the store, which an operator may have replaced with an older copy */
+export function inheritHold(hold: QuorumHold, inherited: InheritedHold, viewEpoch: number): void {
+  const { provedMs, unbrokenEpoch, confirmed, connectionId } = inherited;
+  if (unbrokenEpoch > viewEpoch) return;
+  Object.assign(hold, { provedMs, unbrokenEpoch, connectionId, isAwaited: true });
+  for (const [nodeId, epoch] of confirmed) hold.confirmed.set(nodeId, epoch);
 }
 
 /**
@@ -67,10 +95,22 @@ export function suspendHold(hold: QuorumHold): void {
   hold.apartSinceMs.clear();
 }
 
-/** Must be called when the others need not wait: this node has left corosync's group. */
+/** Must be called when this node has left corosync's group. The others in its ring see that, and need not wait. */
 export function breakHold(hold: QuorumHold): void {
   suspendHold(hold);
+  if (!hold.isAwaited) dropProofs(hold);
+}
+
+/**
+ * Must be called when a VM has another connection to the device, or none. It may have been paused for any time, in any
+ * view up to this epoch.
+ */
+export function noteDeviceConnection(hold: QuorumHold, id: string | null, enteredEpoch: number): void {
+  if (id === hold.connectionId) return;
+  hold.connectionId = id;
+  suspendHold(hold);
   dropProofs(hold);
+  hold.brokenEpoch = Math.max(hold.brokenEpoch, enteredEpoch);
 }
 
 /**
@@ -134,7 +174,7 @@ export function proveHold(
   for (const nodeId of absentIds) if (!hold.apartSinceMs.has(nodeId)) hold.apartSinceMs.set(nodeId, nowMs);
   hold.provedMs = Math.max(hold.provedMs, sentMs);
   hold.sinceMs ??= nowMs;
-  if (inViewEpoch > hold.brokenEpoch) hold.unbrokenEpoch = inViewEpoch;
+  if (inViewEpoch > hold.brokenEpoch && hold.connectionId !== null) hold.unbrokenEpoch = inViewEpoch;
 }
 
 /**
@@ -145,7 +185,8 @@ export function proveHold(
  * suspended corosync may have held back.
  */
 export function confirmPeer(hold: QuorumHold, nodeId: number, epoch: number, echoedMs: number): void {
-  if (hold.sinceMs !== null && echoedMs >= hold.sinceMs && epoch > hold.givenUpEpoch) hold.confirmed.set(nodeId, epoch);
+  const isFresh = hold.sinceMs !== null && echoedMs >= hold.sinceMs && hold.connectionId !== null;
+  if (isFresh && epoch > hold.givenUpEpoch) hold.confirmed.set(nodeId, epoch);
 }
 
 /** Returns the peers that were confirmed in the view of this epoch. */

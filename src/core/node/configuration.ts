@@ -11,6 +11,7 @@ import { newAside } from '../links/aside.js';
 import { newDiskLinks, newIsolation } from '../links/heartbeat-disk.js';
 import { newLinks } from '../links/links.js';
 import { isPeerLeaseOnly } from '../log/membership.js';
+import { inheritHold } from '../log/quorum-hold.js';
 import { isSettledLeader, type Leadership, newReplica } from '../log/replica.js';
 import { propose, storedIndex } from '../log/replication.js';
 import { dropSolitaryLog } from '../log/solitary.js';
@@ -81,6 +82,7 @@ export function onConfiguration(node: LocalNode, configuration: Configuration, e
     Object.assign(node.cluster, { configuration, configured, otherIds, electorate, refusal });
   } else {
     node.cluster = newClusterPart(node, { configuration, configured, otherIds, electorate, refusal });
+    if (options.inheritedHold) inheritHold(node.cluster.replica.hold, options.inheritedHold, node.log.record.viewEpoch);
     if (options.watchdog?.active) {
       const text =
         'a previous agent left the watchdog armed, so this node will be reset unless it gets a lease in time';

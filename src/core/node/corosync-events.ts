@@ -4,6 +4,7 @@ import { joined, newMembership, sameRing, settleReach } from '../log/membership.
 import { breakHold, startRing, suspendHold } from '../log/quorum-hold.js';
 import { leaveView } from '../log/replica.js';
 import { type Effect, notice } from '../protocol/effects.js';
+import { isDeviceQuorum } from '../state/electorate.js';
 import type { ClusterPart, LocalNode, NodeEvent } from './local-node.js';
 
 /** Ignores all other events. */
@@ -49,6 +50,11 @@ function onQuorum(
   if (!event.quorate) suspendHold(cluster.replica.hold);
   else if (!sameRing(before?.ring ?? null, event.ring)) startRing(cluster.replica.hold, event.members);
   node.membership.quorum = event;
+  const { electorate, selfId } = cluster;
+  const otherIds = event.members.filter((nodeId) => nodeId !== selfId);
+  // During a change of the votes, the others may already count by the new ones alone.
+  cluster.replica.hold.isAwaited =
+    otherIds.length === 0 || !(electorate.former || isDeviceQuorum(electorate, otherIds));
   const members = event.members.join(' ');
   if (before?.quorate !== event.quorate || before.members.join(' ') !== members) {
     const text = `this node has ${event.quorate ? 'quorum' : 'no quorum'} (reachable node ids: ${members})`;

@@ -2,6 +2,7 @@
 
 import { onWatchdog } from '../fencing/watchdog-control.js';
 import { beginForce } from '../log/forced-quorum.js';
+import { noteDeviceConnection } from '../log/quorum-hold.js';
 import { refuseMessage } from '../log/refusing.js';
 import { onAck, onAppend, onCommit, onRefusal, onRequest, onStartView, refuse } from '../log/replication.js';
 import { onStateTransfer } from '../log/resync.js';
@@ -36,6 +37,9 @@ export function onEvent(turn: Turn, event: NodeEvent): void {
     case 'malformed':
       refuseMessage(cluster.replica, event.fromId, event.detail, turn, effects);
       return;
+    case 'device-connection':
+      noteDeviceConnection(cluster.replica.hold, event.id, turn.node.log.record.enteredEpoch);
+      break;
     case 'saved':
       onSaved(cluster.replica, event.record, nowMs, effects);
       noteStoredBound(cluster.times, event.record);

@@ -5,6 +5,7 @@ import type { DiskLinks, DiskPulse, Isolation } from '../links/heartbeat-disk.js
 import type { Links, Pulse } from '../links/links.js';
 import { type Log, type LogOptions, openLog } from '../log/log.js';
 import { type Membership, newMembership, type Peers, type RingId } from '../log/membership.js';
+import type { InheritedHold } from '../log/quorum-hold.js';
 import type { LastView, Replica, ViewContext } from '../log/replica.js';
 import type { Lrm } from '../lrm/lrm.js';
 import type { OperationOutcome } from '../lrm/outcome.js';
@@ -82,6 +83,8 @@ export interface NodeOptions extends LogOptions {
   readonly selfResets: readonly SelfReset[];
   /** When earlier agents of this boot last granted each node a lease, as far as that is known. */
   readonly earlierGrantMs?: ReadonlyMap<number, number>;
+  /** The previous agent of this boot has held quorum with the vote of a quorum device. */
+  readonly inheritedHold?: InheritedHold;
   /** The previous agent has proved that this fenced boot runs nothing. */
   readonly awaitedReboot?: boolean;
 }
@@ -273,6 +276,8 @@ export type NodeEvent =
       readonly joined: readonly { readonly nodeId: number }[];
     }
   | { readonly type: 'disconnected'; readonly reason: string }
+  /** Only on a VM: names its connection to the quorum device; null if there is none. */
+  | { readonly type: 'device-connection'; readonly id: string | null }
   | { readonly type: 'message'; readonly fromId: number; readonly message: Message }
   /** A message could not be decoded; `detail` says why. */
   | { readonly type: 'malformed'; readonly fromId: number; readonly detail: string }

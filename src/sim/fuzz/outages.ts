@@ -104,6 +104,8 @@ export const outages: readonly Outage[] = [
   { draw: unfinishedFencing, needs: { hasPulseDisk: true, hasFenceDevices: false } },
   { draw: restartsAfterFencing, needs: withWatchdogsOnly, isPair: true },
   { draw: wakesAlone, needs: withWatchdogsOnly, isPair: true },
+  { draw: resumesAlone, needs: {}, isPair: true },
+  { draw: restartsAlone, needs: {}, isPair: true },
   { draw: lostInMigration, needs: { hasOlderAgents: true } },
   { draw: episode(slowHandOver), needs: { hasPulseDisk: true, keepsIsolated: false } },
   { draw: episode(deafNode), needs: { hasPulseDisk: true, keepsIsolated: false } },
@@ -318,6 +320,27 @@ function wakesAlone(scene: Scene): TimedFault[] {
   ];
 }
 
+/** A paused node resumes when the other one has continued with the quorum device's vote, and is lost. */
+function resumesAlone(scene: Scene): TimedFault[] {
+  const { random, victim: node, leader } = scene;
+  const lostMs = random.int(5_000, 150_000);
+  const resumedMs = lostMs + random.int(0, 15_000);
+  return [
+    ...at(0, { kind: 'pause', node }),
+    ...at(lostMs, { kind: 'power-off', nodes: [leader] }),
+    ...at(resumedMs, { kind: 'resume', node }),
+    ...(random.chance(0.3) ? at(resumedMs + random.int(0, 3_000), { kind: 'kill-agent', node, restartMs: 200 }) : []),
+  ];
+}
+
+/** The agent of the survivor is replaced, mostly while it waits out the timeouts of the quorum device. */
+function restartsAlone(scene: Scene): TimedFault[] {
+  const { random, plan, leader: node } = scene;
+  const kind = random.chance(0.5) ? 'kill-agent' : 'end-agent';
+  const restartedMs = random.int(0, plan.times === undefined ? 13_000 : 90_000);
+  return [...at(0, loss(scene)), ...at(restartedMs, { kind, node, restartMs: random.int(100, 1_000) })];
+}
+
 /** The agent of a frozen node is replaced after its fencing. The new one has the quorum device's vote before it has a view. */
 function restartsAfterFencing(scene: Scene): TimedFault[] {
   const { random, plan, victim: node } = scene;
@@ -424,12 +447,10 @@ function pausedNode({ random, plan, victim: node, leader, bystander }: Scene): T
   ];
   const toFollower: Fault = { kind: 'link', from: node, to: bystander, works: true };
   const cuts = random.pick([[], [], [cable(node, false)], [cable(node, false), toFollower]]) ?? [];
-  // Alone with a quorum device, it would take its log for the newest one. That is a limit, see holdfast-limits(7).
-  const network = plan.deviceVotes > 0 ? [] : cuts;
   return [
     ...(isIdle ? idle : []),
     ...at(pausedMs + (isIdle ? random.int(0, 100) : 0), { kind: 'pause', node }),
-    ...at(resumedMs, ...network, { kind: 'resume', node }),
+    ...at(resumedMs, ...cuts, { kind: 'resume', node }),
   ];
 }
 

@@ -15,8 +15,7 @@ export function withVmNodes(plan: FuzzPlan): FuzzPlan {
   const hasOlderAgents = plan.nodes.some(({ protocol }) => protocol !== undefined);
   if (plan.hasFenceDevices !== true || hasOlderAgents || !random.chance(0.35)) return plan;
   const hasHypervisors = random.chance(0.8);
-  // Alone with a quorum device, a resumed node would take its log for the newest one, see holdfast-limits(7).
-  const added = plan.deviceVotes === 0 && random.chance(0.8) ? suspension(plan, hasHypervisors, random) : [];
+  const added = random.chance(0.8) ? suspension(plan, hasHypervisors, random) : [];
   return {
     ...plan,
     ...(hasHypervisors && { hasHypervisors }),

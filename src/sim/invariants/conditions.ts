@@ -21,6 +21,8 @@ const harmlessLoss = 0.1;
 const slowOrderMs = 50;
 /** A disk that needs longer for a write counts as broken. */
 const slowDiskMs = 500;
+/** After a gap, a node needs a proof of quorum, and its partner's echo of a later heartbeat. */
+const confirmMs = 3_000;
 
 /** Node ids, in ascending order. */
 export type Group = readonly number[];
@@ -45,6 +47,10 @@ export class Conditions {
   readonly #together: Spans<string>;
   /** The quorum device votes for its partition, and that makes a quorum. */
   readonly #quorate: Spans<number>;
+  /** It is healthy, except for restarts of its agent that no other node has seen, and that were too short for a gap. */
+  readonly #holding: Spans<number>;
+  /** Its corosync has reported a ring without other nodes. */
+  readonly #alone: Spans<number>;
   /** The links whose ends have been in one ring since a view began with both. */
   readonly #viewed = new Set<string>();
   /** By node, the last view that has begun with it. */
@@ -72,6 +78,8 @@ export class Conditions {
     this.linked = new Spans(world);
     this.#together = new Spans(world);
     this.#quorate = new Spans(world);
+    this.#holding = new Spans(world);
+    this.#alone = new Spans(world);
   }
 
   /** Call this at least every two seconds. */
@@ -84,6 +92,7 @@ export class Conditions {
       const { nodeId, agent, corosync } = node;
       this.healthy.note(nodeId, this.#isHealthy(node));
       this.healthy.restart(nodeId, node.agentSinceMs);
+      this.#noteHolding(node);
       this.sound.note(nodeId, this.#isSound(node) || (node.isRestarting && this.sound.hasHeld(nodeId)));
       this.sound.restart(nodeId, node.servedSinceMs);
       this.present.note(nodeId, agent !== null && corosync.state === 'running');
@@ -104,6 +113,20 @@ export class Conditions {
         );
       }
     }
+  }
+
+  #noteHolding(node: SimNode): void {
+    const { nodeId, agent, agentSinceMs, corosync } = node;
+    const { ring } = corosync;
+    this.#alone.note(nodeId, ring?.whole === true && ring.members.length === 1 && !ring.awaitsDevice);
+    const { times } = this.#world;
+    // The last agent has had time to hear of that ring, and the next one has time for a proof.
+    const downMs = this.present.ageMs(nodeId);
+    const passesHoldOn = downMs <= times.tokenMs && this.#alone.hasHeld(nodeId, downMs + 2_000);
+    this.#holding.note(nodeId, this.#isHealthy(node) || (agent === null && passesHoldOn));
+    if (!passesHoldOn) this.#holding.restart(nodeId, agentSinceMs);
+    // A VM cannot tell a new connection to the device from a pause.
+    if (corosync.reportsDeviceConnection) this.#holding.restart(nodeId, corosync.deviceConnectionMs + confirmMs);
   }
 
   noteCommit({ epoch }: Entry): void {
@@ -134,6 +157,8 @@ export class Conditions {
     if (!sparesLease.has(fault.kind))
       for (const nodeId of nodesHitBy(fault)) this.sound.restart(nodeId, this.#world.nowMs + lastsMs);
     for (const nodeId of nodesHitBy(fault)) this.healthy.restart(nodeId, this.#world.nowMs + lastsMs);
+    if (fault.kind !== 'kill-agent' && fault.kind !== 'end-agent')
+      for (const nodeId of nodesHitBy(fault)) this.#holding.restart(nodeId, this.#world.nowMs + lastsMs);
   }
 
   /** Returns the quorums whose nodes have been healthy and have reached each other for this long, the largest first. */
@@ -202,7 +227,7 @@ export class Conditions {
     const isUnbroken = (nodeId: number): boolean =>
       absent.every((other) => {
         const apartMs = this.#together.ageMs(linkOf(nodeId, other.nodeId));
-        return this.healthy.hasHeld(nodeId, apartMs) && this.#quorate.hasHeld(nodeId, apartMs);
+        return this.#holding.hasHeld(nodeId, apartMs) && this.#quorate.hasHeld(nodeId, apartMs);
       });
     return newest < invariants.committedIndex || !group.some(isUnbroken);
   }

@@ -25,6 +25,9 @@ import { SimWatchdogDevice } from './watchdog.js';
 /** Corosync's client considers an event loop stuck if it handles no event for this long (host/corosync/cluster.ts). */
 const stuckMs = 10_000;
 
+/** Until the agent of a resumed node sees that its connection to the quorum device has ended. */
+const reconnectMs = 2_000;
+
 export class SimNode implements Machine {
   /** Those of its last agent. */
   drivers: ReadonlyMap<string, ResourceDriver> = new Map();
@@ -119,6 +122,7 @@ export class SimNode implements Machine {
       onChange: () => world.network.changed(),
       onOutgoing: () => world.network.outgoing(this.corosync),
     });
+    this.corosync.reportsDeviceConnection = options.isVm === true;
     world.network.add(this.corosync);
     this.#wiring = new AgentWiring(world, this, {
       timers: this.#timers,
@@ -303,6 +307,8 @@ export class SimNode implements Machine {
   pause(isSaved = false): void {
     if (!this.up || this.isPaused) return;
     this.#wasSaved = isSaved;
+    // Only a VM can be paused, also in a plan that has not declared it as one.
+    this.corosync.reportsDeviceConnection = true;
     this.#paused = { agent: this.#process?.state.stopped === false, corosync: this.corosync.state === 'running' };
     this.#timers.pause();
     this.stopAgent();
@@ -321,6 +327,8 @@ export class SimNode implements Machine {
     if (state !== undefined) state.stalledUntilMs += pausedMs;
     if (this.#paused.corosync) this.corosync.advance();
     if (this.#paused.agent) this.continueAgent();
+    // The others have had time for a ring without it, and the device votes for that only after dropping this node.
+    if (pausedMs >= this.#world.times.tokenMs) this.#timers.after(reconnectMs, () => this.corosync.reconnectDevice());
     this.#world.onView();
   }
 

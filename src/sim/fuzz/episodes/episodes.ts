@@ -3,7 +3,6 @@
  * reach. They take seconds, and are added amid the other faults of a plan.
  */
 
-import type { TimedFault } from '../../faults.js';
 import { Random } from '../../world/time.js';
 import { bootstrapMs, type FuzzPlan, startedMs, withFaults } from '../plan.js';
 import * as agents from './agents.js';
@@ -30,22 +29,11 @@ export function withEpisodes(plan: FuzzPlan): FuzzPlan {
     // An early one meets a cluster that the other faults have not yet stopped.
     const lastMs = random.chance(0.5) ? startedMs : Math.max(startedMs, plan.faultsEndMs - 20_000);
     const fromMs = random.int(bootstrapMs + 6_000, lastMs);
-    const faults = drawEpisode(episode, plan, random).map((timed) => ({ ...timed, atMs: fromMs + timed.atMs }));
-    return mayLeavePausedNodeAlone(plan, faults) ? [] : faults;
+    return drawEpisode(episode, plan, random).map((timed) => ({ ...timed, atMs: fromMs + timed.atMs }));
   });
   const faultsEndMs = Math.max(plan.faultsEndMs, ...added.map(({ atMs }) => atMs + reactionMs));
   const sources = [...(plan.sources ?? []), ...drawn.map(([name]) => name)];
   return withFaults({ ...plan, sources, faultsEndMs }, added);
-}
-
-/**
- * A node that resumes alone with a quorum device cannot tell that from its partner's failure at the moment of the pause,
- * because its clocks have stood still. So it continues its old log: see holdfast-limits(7).
- */
-function mayLeavePausedNodeAlone(plan: FuzzPlan, faults: readonly TimedFault[]): boolean {
-  const powersOff = ({ fault }: TimedFault): boolean =>
-    fault.kind === 'ask' ? fault.command.type === 'cluster-shutdown' : ['power-off', 'shutdown'].includes(fault.kind);
-  return plan.deviceVotes > 0 && plan.faults.some(({ fault }) => fault.kind === 'pause') && faults.some(powersOff);
 }
 
 /** A user watches some of the run on one node. */

@@ -114,6 +114,12 @@ export class SimCorosync {
   /** In the order of the ring. */
   #late: Late[] = [];
   #isRingLogged = false;
+  /** The node is a VM, so its agent watches the connection to the quorum device. */
+  reportsDeviceConnection = false;
+  /** When that connection last began or ended. */
+  deviceConnectionMs = 0;
+  #deviceConnections = 0;
+  #isDeviceConnected = false;
 
   constructor(world: CorosyncSurroundings) {
     this.#world = world;
@@ -164,6 +170,28 @@ export class SimCorosync {
     });
   }
 
+  // ---- its connection to the quorum device ----
+
+  setDeviceConnected(isConnected: boolean): void {
+    if (isConnected === this.#isDeviceConnected) return;
+    this.#isDeviceConnected = isConnected;
+    if (isConnected) this.#deviceConnections++;
+    this.deviceConnectionMs = this.#world.timeline.nowMs;
+    if (this.reportsDeviceConnection && this.state !== 'down') this.#whenRunning(() => this.#reportDeviceConnection());
+  }
+
+  /** The device has dropped the connection, and corosync-qdevice makes a new one. */
+  reconnectDevice(): void {
+    const wasConnected = this.#isDeviceConnected;
+    this.setDeviceConnected(false);
+    this.setDeviceConnected(wasConnected);
+  }
+
+  #reportDeviceConnection(): void {
+    if (!this.reportsDeviceConnection || this.#conf.deviceVotes === 0) return;
+    this.#report({ type: 'device-connection', id: this.#isDeviceConnected ? `${this.#deviceConnections}` : null });
+  }
+
   // ---- the process ----
 
   start(): void {
@@ -185,6 +213,7 @@ export class SimCorosync {
     this.#held = [];
     this.#late = [];
     this.#epoch++;
+    this.setDeviceConnected(false);
     client?.event({ type: 'disconnected', reason });
     this.#world.onChange();
   }
@@ -219,6 +248,7 @@ export class SimCorosync {
     this.#report({ type: 'configuration', configuration: this.configuration });
     // A fenced node resets itself as soon as it knows its id.
     if (this.client !== client) return true;
+    this.#reportDeviceConnection();
     // The client learns of the ring either now or together with its own join. The real corosync does both.
     this.#isRingLogged = false;
     if (this.#world.random.chance(0.5)) this.#reportRing();

@@ -388,6 +388,8 @@ export class SimQuorumDevice {
     const generation = ++this.#generation;
     const { timeline, random, decideMs } = this.#world;
     const rings = [...this.#world.rings()];
+    for (const member of rings.flatMap(({ members }) => members))
+      member.setDeviceConnected(member.state !== 'down' && this.mayVoteFor([member]));
     const best = this.#best();
     for (const ring of rings) if (ring !== best && ring.hasDeviceVotes) this.#takeBack(ring);
     if (!rings.some((ring) => ring.awaitsDevice) && (best === undefined || this.#isAnnounced(best))) return;
