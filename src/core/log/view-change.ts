@@ -152,7 +152,9 @@ function isWriting({ nodeId, heartbeat }: Peer, leadership: Leadership): boolean
 function belongsInNewView(peer: Peer, leadership: Leadership, inPhaseMs: number): boolean {
   const member = leadership.members.find((candidate) => candidate.nodeId === peer.nodeId);
   if (member === undefined) {
-    if (!leadership.asked.includes(peer.nodeId)) return true;
+    // The agent that was asked may have entered the epoch and ended. Its successor gets no lease outside the view.
+    const isNewAgent = peer.incarnation !== null && !leadership.askedAgents.includes(peer.incarnation);
+    if (isNewAgent || !leadership.asked.includes(peer.nodeId)) return true;
     // A node with a hung disk may never answer, and must not disrupt the others with constant view changes. But if the
     // node has not entered the epoch, the request was probably lost. It is asked again before its lease expires.
     const notEntered = peer.heartbeat !== null && peer.heartbeat.enteredEpoch < leadership.epoch;

@@ -232,7 +232,12 @@ t.test('acknowledgements of other epochs, or of a node that has lost its store, 
 });
 
 t.test('a node that has missed the request is asked again soon, and one that is slow to answer later', async (t) => {
-  const { replica, epoch } = candidate();
+  const withAgent = (nowMs: number, heartbeat: ReturnType<typeof firstHeartbeat> | null = null): ViewContext => {
+    const world = context(nowMs);
+    world.participants.set(2, { nodeId: 2, incarnation: 'x', heartbeat, load: null, loadMs: nowMs, heardMs: nowMs });
+    return world;
+  };
+  const { replica, epoch } = candidate(withAgent);
   const effects: Effect[] = [];
   onDoViewChange(replica, 3, answer(epoch, 1), context(1_100), effects);
   considerView(replica, context(2_100), effects);
@@ -242,9 +247,7 @@ t.test('a node that has missed the request is asked again soon, and one that is 
     onAck(replica, nodeId, { type: 'ack', epoch, index: 1, valid: true }, context(2_200), []);
   t.equal(replica.leadership?.phase, 'active');
   const asksAgain = (nowMs: number, enteredEpoch: number): boolean => {
-    const world = context(nowMs);
-    const heartbeat = { ...firstHeartbeat(), epoch: 0, enteredEpoch };
-    world.participants.set(2, { nodeId: 2, incarnation: 'x', heartbeat, load: null, loadMs: nowMs, heardMs: nowMs });
+    const world = withAgent(nowMs, { ...firstHeartbeat(), epoch: 0, enteredEpoch });
     const asked: Effect[] = [];
     considerView(replica, world, asked);
     return sent(asked).some((message) => message.type === 'start-view-change');
