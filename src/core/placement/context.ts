@@ -102,6 +102,8 @@ export interface PlacedResource {
   /** It is started or moving: not waiting, stopping, frozen, fenced or in error. */
   readonly isActive: boolean;
   readonly isStopping: boolean;
+  /** It waits for a start that is no failover, so waiting ends nothing that was running. */
+  readonly isPlainStart?: boolean;
   /** The node on which it will most likely start. Its load counts there already. */
   readonly expectedNodeId: number | null;
   /** The node that it is moving to. */

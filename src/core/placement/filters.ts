@@ -253,7 +253,14 @@ function unstable(_: Situation, node: PlacementNode): Reason | null {
 
 // ---- memory ----
 
+function needsUnknownMemory({ members }: Situation, { isMemoryUnknown = false }: PlacementNode): boolean {
+  return isMemoryUnknown && members.some((member) => sizeOf(member) > 0);
+}
+
 function memoryLimit(situation: Situation, node: PlacementNode): Reason | null {
+  // Only what has been running is worth the risk that the node has no room. This may have found none before.
+  if (situation.asker.isPlainStart && needsUnknownMemory(situation, node))
+    return because(`${node.name} has not reported its memory yet`);
   const lack = lackOfMemory(situation, node);
   if (lack === null) return null;
   if (node.load === null) return because(`${node.name} has not reported its memory yet`);
@@ -263,8 +270,7 @@ function memoryLimit(situation: Situation, node: PlacementNode): Reason | null {
 function freeMemory(situation: Situation, node: PlacementNode): Reason | null {
   const { query, asker, homes } = situation;
   if (homes.has(node.nodeId) || (query.isSticky && asker.nodeId === node.nodeId)) return null;
-  if (node.isMemoryUnknown && situation.members.some((member) => sizeOf(member) > 0))
-    return because(`${node.name} has not reported its memory yet`);
+  if (needsUnknownMemory(situation, node)) return because(`${node.name} has not reported its memory yet`);
   const lack = lackOfFreeMemory(situation, node);
   return lack && because(`${lackText(lack, node)} that it may use`, 'free memory there');
 }

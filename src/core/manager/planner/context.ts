@@ -111,6 +111,7 @@ function placed(resource: ServiceRecord, input: ManagerInput): PlacedResource {
     occupies,
     isActive: state === 'started' || state === 'migrate' || state === 'relocate',
     isStopping: state === 'request_stop',
+    isPlainStart: state === 'request_start' && resource.isInterrupted !== true,
     expectedNodeId: state === 'request_start' ? expectedNode(resource, input) : null,
     targetNodeId: state === 'migrate' || state === 'relocate' || mayHaveArrived ? resource.targetId : null,
     running: running || hasRun,
