@@ -5,10 +5,11 @@
 
 import { neededSilenceMs } from '../fencing/takeover.js';
 import { isShutDown, tookPart } from '../state/cluster-shutdown.js';
-import { type NodeRecord, provedDead, selfFences } from '../state/cluster-state.js';
+import { type ClusterState, type NodeRecord, provedDead, selfFences } from '../state/cluster-state.js';
 import { hasDevice, isQuorum } from '../state/electorate.js';
 import { provingLevels } from '../state/fence-devices.js';
 import type { ManagerInput } from './input.js';
+import type { ResourceIndex } from './resource-index.js';
 
 /** A device gets this long to power a node off or on. Some BMCs need 30 s or more; a slower one would never beat the watchdog. */
 export const powerLimitMs = 60_000;
@@ -50,7 +51,18 @@ const foundOffSilenceMs = 2_000;
 /** True if the node's devices have found it off, and nothing contradicts them. */
 export function isFoundOff(node: NodeRecord, isHolder: boolean, input: ManagerInput): boolean {
   if (!input.foundOffBootIds?.includes(node.bootId)) return false;
+  // The members report no silence of a node that holds nothing.
+  if (!isHolder) return holdsUpSearch(node, input.state, input.index) && !input.inRing.includes(node.nodeId);
   return presenceOf(node, isHolder, { ...input, fenceSilenceMs: foundOffSilenceMs }) === 'silent';
+}
+
+/**
+ * True if a vanished VM waits for this lost node (services/adoption.ts), and its devices are to say whether it is off. That
+ * proof ends with a power-on unless the node is in maintenance, and an idle node may be off on purpose.
+ */
+export function holdsUpSearch(node: NodeRecord, state: ClusterState, { pending }: ResourceIndex): boolean {
+  if (!node.maintenance || node.state === 'online' || provedDead(state, node.nodeId, node.bootId)) return false;
+  return [...pending].some((sid) => state.services[sid]?.hasVanished === true);
 }
 
 /**

@@ -39,6 +39,8 @@ export interface ManagerInput {
   readonly silences: ReadonlyMap<number, readonly SilenceReport[]>;
   /** The boots outside the view that have reported over the heartbeat disk that they run nothing. */
   readonly withdrawn: ReadonlyMap<number, Withdrawal>;
+  /** The boots that have withdrawn from any view, perhaps an earlier one. That proves nothing. */
+  readonly onceWithdrawnBootIds?: readonly string[];
   /** The nodes outside the view that are up, as the heartbeat disk shows. */
   readonly isolatedIds?: readonly number[];
   /** The last load report of each node. */

@@ -162,9 +162,9 @@ function absentNode(node: NodeRecord, isHolder: boolean, input: ManagerInput): C
   const { nodeId, bootId } = node;
   if (node.state === 'online') return { type: 'node-state', nodeId, state: 'unknown' };
   if (hasReleasedAll(node, isHolder, input)) return { type: 'node-released', nodeId, bootId };
-  if (!isHolder) return withoutResources(node, input);
   if (node.power === undefined && isFoundOff(node, isHolder, input))
     return { type: 'node-fenced', nodeId, bootId, proof: 'found-off' };
+  if (!isHolder) return withoutResources(node, input);
   const suspicion = input.suspicions?.get(bootId);
   if (suspicion === 'suspended') {
     sometimes('found-suspended');
@@ -176,7 +176,8 @@ function absentNode(node: NodeRecord, isHolder: boolean, input: ManagerInput): C
   // Nothing resets it in time. It has to come back or be powered off, or the operator has to confirm that it is off.
   if (!selfFences(node)) return null;
   const reports = input.silences.get(nodeId) ?? [];
-  if (suspicion === undefined && mayDeclareFenced(input.electorate, reports, node.fenceBoundMs)) {
+  const isDue = suspicion === undefined && mayDeclareFenced(input.electorate, reports, node.fenceBoundMs);
+  if (!awaitsWithdrawal(node, isDue, input) && isDue) {
     sometimes('taken-over');
     return { type: 'node-fenced', nodeId, bootId, proof: 'takeover' };
   }
@@ -185,6 +186,19 @@ function absentNode(node: NodeRecord, isHolder: boolean, input: ManagerInput): C
     return { type: 'node-reading', nodeId, bootId, hasFailed };
   const hasLostLease = reports.length > 0 && reports.every((report) => report.silenceMs >= input.leaseMsOf(node));
   return hasLostLease && node.state === 'unknown' ? { type: 'node-state', nodeId, state: 'fence' } : null;
+}
+
+/** A node needs two writes to the heartbeat disk, and two reads, to withdraw from a new view. */
+const withdrawalMs = 4_000;
+
+/**
+ * True if the node has handed over to an earlier view, which could not commit that, and is about to do so again. Fencing it
+ * would cost it a reset.
+ */
+function awaitsWithdrawal({ nodeId, bootId }: NodeRecord, isDue: boolean, input: ManagerInput): boolean {
+  const { withdrawn, onceWithdrawnBootIds, isolatedIds, leader, nowMs } = input;
+  if (!onceWithdrawnBootIds?.includes(bootId) || !isolatedIds?.includes(nodeId)) return false;
+  return leader.inOffice.ageMs(`withdrawal of ${nodeId}`, isDue, nowMs) < withdrawalMs && !withdrawn.has(nodeId);
 }
 
 /** A node that is no longer in corosync's node list is `gone`, and an hour later it is forgotten. */

@@ -151,6 +151,7 @@ export function managerInput(node: LocalNode, cluster: ClusterPart, nowMs: numbe
     unheard,
     silences,
     withdrawn: withdrawnFrom(cluster),
+    onceWithdrawnBootIds: [...cluster.isolation.withdrawn.values()].map(({ bootId }) => bootId),
     isolatedIds: [...cluster.disk.slots.keys()].filter((nodeId) => isHeardOnDiskOnly(cluster, nodeId, nowMs)),
     loads: loadsOf(cluster.peers, nowMs),
     serviceLoads: cluster.heartbeats.serviceLoads,

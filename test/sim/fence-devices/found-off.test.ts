@@ -4,8 +4,10 @@ import t from 'tap';
 import type { Command } from '../../../src/core/state/cluster-state.js';
 import { protocolVersion } from '../../../src/core/versions.js';
 import type { World } from '../../../src/sim/world/world.js';
+import { add } from '../../fixtures/core/add-resource.js';
 import { untilElsewhere } from '../../fixtures/corosync/cluster-at-home.js';
 import { ask, withDevices } from '../../fixtures/sim/cluster-with-devices.js';
+import { statusOf } from '../../fixtures/sim/simulated-status.js';
 
 /** As `cluster create` sets them. */
 const [tokenMs, consensusMs] = [1_625, 1_950];
@@ -99,3 +101,29 @@ t.test('older agents are not sent a proof that they cannot read', async (t) => {
   await untilElsewhere(world, 3);
   t.strictSame(proofsOn(world, 1), ['device']);
 });
+
+for (const [how, lose, isOff] of [
+  ['powered off', (world: World) => world.node(3).powerOff(), true],
+  ['only isolated', (world: World) => world.networkOff(3), false],
+] as const) {
+  t.test(`a VM vanishes while a node in maintenance is ${how}`, async (t) => {
+    const { world, shots } = await upgraded(1);
+    await ask(world, { ...add('vm:9'), nodeId: 1 });
+    await ask(world, { type: 'node-maintenance', nodeId: 3, enabled: true });
+    await world.runFor(60_000);
+    lose(world);
+    await world.runFor(120_000);
+    world.resources.traces.set(`${world.node(1).bootId}/vm:9`, 'vanished');
+    world.node(1).setRunning('vm:9', false);
+    await world.runFor(120_000);
+    t.equal(world.where('vm:9').length, isOff ? 1 : 0);
+    t.equal(world.node(3).up, !isOff, 'it is left as it is');
+    t.strictSame([shots, world.violations], [[], []]);
+    if (isOff) return;
+    const shown = statusOf(world.node(1)).services.find(({ sid }) => sid === 'vm:9');
+    t.match(shown?.detail, /if node3 is powered off, run 'holdfast confirm-off node3'/);
+    world.node(3).powerOff();
+    await world.runFor(45_000);
+    t.equal(world.where('vm:9').length, 1, 'a later reading finds it off');
+  });
+}

@@ -8,6 +8,7 @@ import { stallOf } from '../../../src/core/node/progress.js';
 import type { World } from '../../../src/sim/world/world.js';
 import { add } from '../../fixtures/core/add-resource.js';
 import { clusterAtHome, isAtHome, lostIn, until, untilElsewhere } from '../../fixtures/corosync/cluster-at-home.js';
+import { clusterWithService } from '../../fixtures/sim/simulated-cluster.js';
 import { statusOf } from '../../fixtures/sim/simulated-status.js';
 
 async function keepingCluster(): Promise<World> {
@@ -299,4 +300,20 @@ t.test('a restarted agent that withdraws late in a short lease gets its grants i
     t.strictSame([lostIn(world), world.violations], [[], []], `seed ${seed}`);
     t.notOk(isAtHome(world.node(3)));
   }
+});
+
+t.test('a node that has handed over to a view that could not commit is not fenced by the next one', async (t) => {
+  const options = { hasPulseDisk: true, fenceBoundMs: 20_000 };
+  const { world, host, others } = await clusterWithService({ seed: 1, nodes: 3, options }, 3);
+  await world.runFor(5_000);
+  world.networkOff(host.name);
+  await world.runUntil(() => host.agent?.node.cluster?.isolation.phase !== 'none', world.nowMs + 60_000);
+  for (const node of others) {
+    node.disk.hangsUntilMs = world.nowMs + 30_000;
+    node.killAgent(300);
+  }
+  await world.runFor(50_000);
+  t.match(world.state.nodes[3], { releasedBootId: host.bootId });
+  t.strictSame(world.state.nodes[3]?.fencedBootIds, []);
+  t.equal(world.where('vm:1').length, 1);
 });

@@ -55,7 +55,10 @@ export function whyNotFound(resource: ServiceRecord, round: Round): string | nul
     return inRing.includes(nodeId) || !provedDead(state, nodeId, bootId);
   });
   if (unasked.length === 0) return null;
-  const remedy = `start the agent there, or make sure that the resource is not running there and run 'holdfast stop ${resource.sid}' and 'holdfast start ${resource.sid}'`;
+  const lost = unasked.find(({ nodeId }) => !inRing.includes(nodeId));
+  const ifOff =
+    lost === undefined ? '' : `if ${lost.name} is powered off, run 'holdfast confirm-off ${lost.name}'; otherwise `;
+  const remedy = `${ifOff}start the agent there, or make sure that the resource is not running there and run 'holdfast stop ${resource.sid}' and 'holdfast start ${resource.sid}'`;
   return `it may have been migrated to ${list(unasked.map(({ name }) => name))}, where it cannot be probed: ${remedy}`;
 }
 

@@ -8,7 +8,9 @@
  */
 
 import { overdueMs } from '../../links/links.js';
+import { holdsUpSearch } from '../../manager/fence-devices.js';
 import { sometimes } from '../../marks.js';
+import type { NodeRecord } from '../../state/cluster-state.js';
 import { nodeName } from '../../state/electorate.js';
 import { provingLevels } from '../../state/fence-devices.js';
 import { foundOffSince } from '../../state/needed-version.js';
@@ -32,10 +34,22 @@ export function readSilentNodes(turn: Turn): void {
   const { fenceDevices, clusterVersion = 0 } = node.log.committed;
   if (fenceDevices === undefined || clusterVersion < foundOffSince) return;
   for (const readings of cluster.power.readings.values()) continueReading(turn, readings);
-  for (const nodeId of nodesToPing(node, cluster, nowMs)) beginReading(turn, nodeId);
+  for (const nodeId of nodesToPing(node, cluster, nowMs)) readHolder(turn, nodeId);
+  if (cluster.replica.leadership === null) return;
+  for (const record of Object.values(node.log.committed.nodes))
+    if (holdsUpSearch(record, node.log.committed, cluster.manager.index)) readIdleNode(turn, record);
 }
 
-function beginReading(turn: Turn, nodeId: number): void {
+/** It may have been silent for days, and be switched off at any time. So the reading is repeated. */
+function readIdleNode(turn: Turn, record: NodeRecord): void {
+  const { cluster, nowMs } = turn;
+  const last = cluster.power.readings.get(record.nodeId);
+  const isResting = last !== undefined && (last.round !== null || nowMs - last.beganMs < restMs);
+  const heardMs = lastHeardMs(cluster, record.nodeId);
+  if (record.power === undefined && !isResting && nowMs - heardMs >= silentMs) beginReading(turn, record, heardMs);
+}
+
+function readHolder(turn: Turn, nodeId: number): void {
   const { node, cluster, nowMs } = turn;
   const record = node.log.committed.nodes[nodeId];
   const heardMs = lastHeardMs(cluster, nodeId);
@@ -43,7 +57,11 @@ function beginReading(turn: Turn, nodeId: number): void {
   const last = cluster.power.readings.get(nodeId);
   if (last !== undefined && (last.heardMs === heardMs || nowMs - last.beganMs < restMs)) return;
   if (!isHolder(node, cluster, nodeId) || !hearsQuorum(cluster, nowMs, silentMs) || !isNextLeader(turn)) return;
-  const { bootId } = record;
+  beginReading(turn, record, heardMs);
+}
+
+function beginReading(turn: Turn, { nodeId, bootId }: NodeRecord, heardMs: number): void {
+  const { node, cluster, nowMs } = turn;
   const [devices] = provingLevels(node.log.committed, nodeId, bootId);
   // It may have misread a running node, or lock the account after another wrong password.
   if (devices === undefined || devices.some(({ id }) => cluster.deviceChecks.done.get(id)?.problem != null)) return;
