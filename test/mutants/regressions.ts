@@ -639,8 +639,8 @@ export const regressions: Readonly<Record<string, Regression>> = {
   'failback-to-unknown-memory': {
     title: 'no failback goes to a node that has never reported its memory',
     file: 'src/core/placement/filters.ts',
-    code: 'node.isMemoryUnknown && ',
-    replacement: 'false && ',
+    code: 'if (needsUnknownMemory(situation, node))',
+    replacement: 'if (false)',
   },
   'stopped-move-awaits-running-mate': {
     title: 'the move of a stopped resource does not wait for a running member of its set',
@@ -995,6 +995,24 @@ export const regressions: Readonly<Record<string, Regression>> = {
     file: 'src/control/configuration/plan-resource.ts',
     code: '{ ...wanted, ...kept }',
     replacement: 'wanted',
+  },
+  'agent-ends-in-view-change': {
+    title: 'an agent whose predecessor has ended in the middle of a view change gets a new view at once',
+    file: 'src/core/log/view-change.ts',
+    code: 'isNewAgent || ',
+    replacement: '',
+  },
+  'suspended-and-replaced': {
+    title: 'a suspended node whose id another host has taken is not waited out, so an operator confirms that it is off',
+    file: 'src/sim/fuzz/liveness.ts',
+    code: ' || node.isSuspended === true',
+    replacement: '',
+  },
+  'start-on-unreported-memory': {
+    title: 'a stack that fits nowhere does not start on a node that has stopped reporting its memory',
+    file: 'src/core/placement/filters.ts',
+    code: 'situation.asker.isPlainStart && ',
+    replacement: 'false && ',
   },
   'ignored-copy-and-power-off': {
     title: 'an ignored VM that was started by hand on another node does not keep that node from being powered off',

@@ -166,7 +166,8 @@ export class Settling {
       const isHeld =
         isSameHost(node.bootId, host.bootId) && isHeldByOther(state, nodeId, this.#world.node(nodeId).bootId);
       const isLeftThere = (service: ServiceRecord): boolean => service.bootId === node.bootId && !mayRun(service.state);
-      const needsOperator = node.unprotected || Object.values(state.services).some(isLeftThere);
+      const needsOperator =
+        node.unprotected || node.isSuspended === true || Object.values(state.services).some(isLeftThere);
       if (verdict.isExcused({ 'operator-confirms-off': isHeld && needsOperator })) {
         commands.push({ type: 'node-fenced', nodeId, bootId: node.bootId, proof: 'operator' });
       }

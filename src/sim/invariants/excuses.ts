@@ -75,7 +75,7 @@ export const excuses = {
 
   // The repair does what only an operator can.
   'operator-starts-corosync': 'after two failed rejoins, a node would stay out of the ring for minutes',
-  'operator-confirms-off': 'a replaced host had no armed watchdog, or ran an unmanaged resource',
+  'operator-confirms-off': 'a replaced host had no armed watchdog, was suspended, or ran an unmanaged resource',
   'operator-forces-quorum': 'a store was lost that may have been the only one with the newest log',
   'operator-sets-log-aside': 'the log of another cluster, or of an abandoned forced quorum, is never replaced unasked',
   'operator-resets-hung-node': 'an operation has left a process that is stuck in the kernel',

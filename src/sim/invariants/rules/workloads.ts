@@ -149,7 +149,7 @@ export class WorkloadChecker {
 
   #checkForgotten(sid: string): void {
     if (this.#removed.get(sid)?.isTracked && this.#stillRuns(sid) && this.#world.state.services[sid] === undefined)
-      this.#verdict.alarm('order-broken', `${sid} is forgotten, while it still runs`);
+      this.#verdict.alarm('order-broken', `${sid} is forgotten, while it still runs`, this.#pleasOf(sid));
   }
 
   noteOperation({ nodeId, sid, operation }: BegunOperation): void {
