@@ -37,6 +37,7 @@ export function newDriver(): ResourceDriver {
  */
 export async function additionMs(services: number): Promise<number> {
   const world = await populatedWorld(services);
+  await world.runFor(5_000);
   const leader = world.leader()?.agent;
   if (leader == null) throw new Error('the cluster of the benchmark has no leader');
   const followers = world.nodes.flatMap(({ agent }) => (agent === null || agent === leader ? [] : agent));
@@ -67,7 +68,6 @@ export async function populatedWorld(services: number, rules: readonly Rule[] = 
   });
   await world.run(30_000);
   populate(world, services, rules);
-  await world.runFor(5_000);
   return world;
 }
 

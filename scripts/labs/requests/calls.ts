@@ -172,7 +172,7 @@ const commands: Readonly<Record<string, string>> = {
       'maintenance enable': 'node2',
       'maintenance disable': 'node2',
       disarm: 'freeze',
-      'confirm-off': 'node2',
+      'confirm-off': 'node2 --yes',
       'fence add': 'node2 ip=192.0.2.2',
       'fence set': 'node2/1 ip=192.0.2.3',
       'fence remove': 'node2/1',

@@ -43,11 +43,22 @@ async function serve(resources: number): Promise<string> {
   const node = (await populatedWorld(resources, rulesFor(resources))).leader();
   if (node?.agent == null) throw new Error('the cluster of the benchmark has no leader');
   const { agent } = node;
+  // This builds the index, which a real agent keeps current.
+  agent.managerInput();
   agent.request = async () => agent.node.log.record.commitIndex;
+  // A simulated device would answer only in virtual time.
+  agent.fenceDevices.run = async () => ({ problem: 'does not answer' });
   const pool = new WorkerPool(openWorkerProgram(), log, { ...workerLimits, requestMs: limitMs, idleMs: 3_600_000 });
   pools.push(pool);
   const drivers = new Map([['vm', newDriver()]]);
-  const reports = { ...reportsOf(node, agent), acknowledgeResets: async () => 0, testNotifications: async () => [] };
+  const simulated = reportsOf(node, agent);
+  const reports = {
+    ...simulated,
+    status: () => ({ ...simulated.status(), resourceTypes: [...drivers.keys()] }),
+    resets: () => ({ resets: [], problem: null, examining: false }),
+    acknowledgeResets: async () => 0,
+    testNotifications: async () => [],
+  };
   const control = new LocalControl(agent, drivers, reports, null, undefined, (ports) => pool.workersFor(ports));
   const socketPath = join(directory, `socket${resources}`);
   await createStatusServer({
