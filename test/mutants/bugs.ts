@@ -104,7 +104,7 @@ export const bugs: Readonly<Record<string, Bug>> = {
     flaw: 'A dry run does not ask whether a command is too new.',
     file: 'src/control/changes/change-planner.ts',
     code: '?? this.#agent.whyTooNew(change.command);',
-    replacement: '?? (isReal ? this.#agent.whyTooNew(change.command) : null);',
+    replacement: '?? (context.isReal ? this.#agent.whyTooNew(change.command) : null);',
   },
   'suspended-waited-out': {
     flaw: 'The takeover time proves a node dead that its hypervisor reports as suspended.',
