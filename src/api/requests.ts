@@ -1,5 +1,6 @@
 /** Validates the bodies of the POST requests that are not in the table of changes. The parsers throw only HF_ARGUMENT. */
 
+import { setImmediate } from 'node:timers/promises';
 import { z } from 'zod';
 import type { Rehearsal } from '../control/changes/change-planner.js';
 import { type Mutation, parseMutation } from '../control/changes/table.js';
@@ -98,8 +99,14 @@ export const actBodies: Readonly<Record<keyof Acts, z.ZodObject>> = {
   '/v1/proxmox/give-back': nothingSchema,
 };
 
-export function parseChangeList(body: unknown): readonly { readonly path: string; readonly body?: unknown }[] {
-  return parseBody(rehearsalSchema, body).changes;
+/** The agent itself validates the bodies in a list, which takes up to 50 µs for each. */
+const changesPerTurn = 200;
+
+export async function* changesIn(body: unknown): AsyncGenerator<{ readonly path: string; readonly body?: unknown }> {
+  for (const [at, change] of parseBody(rehearsalSchema, body).changes.entries()) {
+    yield change;
+    if ((at + 1) % changesPerTurn === 0) await setImmediate();
+  }
 }
 
 /**
@@ -109,7 +116,7 @@ export function parseChangeList(body: unknown): readonly { readonly path: string
 export async function rehearse(body: unknown, changes: Changes): Promise<Rehearsal> {
   const mutations: Mutation[] = [];
   let malformed: HoldfastError | null = null;
-  for (const each of parseChangeList(body)) {
+  for await (const each of changesIn(body)) {
     try {
       mutations.push(rehearsedMutation(each.path, each.body));
     } catch (error) {

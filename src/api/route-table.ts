@@ -26,10 +26,10 @@ import { openApiDocument } from './openapi.js';
 import { matchPath } from './paths.js';
 import {
   actBodies,
+  changesIn,
   decodeName,
   maxRehearsalBytes,
   parseBalance,
-  parseChangeList,
   parseCheck,
   parseFenceCheck,
   parseFencePeer,
@@ -292,7 +292,8 @@ async function explanation(
 
 /** Answers with the changes that would be refused, and the effect of the others. */
 async function previewList(body: unknown, control: AgentControl, changes: Changes): Promise<Acts['/v1/preview']> {
-  const mutations = parseChangeList(body).map((each) => mutationOf(each.path, each.body));
+  const mutations: Mutation[] = [];
+  for await (const each of changesIn(body)) mutations.push(mutationOf(each.path, each.body));
   const preview = await changes.previewAll(mutations);
   const refusals = preview.refusals.map((refusal) => {
     const mutation = mutations[refusal.at];
