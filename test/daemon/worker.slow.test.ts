@@ -10,6 +10,7 @@ import { parse } from 'smol-toml';
 import t, { type Test } from 'tap';
 import { until } from '../../scripts/labs/command.js';
 import { createStatusServer } from '../../src/api/status-server.js';
+import { noHosts } from '../../src/control/changes/planned-change.js';
 import { parseMutation } from '../../src/control/changes/table.js';
 import type { LocalControl } from '../../src/control/local-control.js';
 import { HoldfastError } from '../../src/core/errors.js';
@@ -51,7 +52,9 @@ async function start(t: Test, limits: Partial<typeof workerLimits> = {}, more: P
     await untilWorkers(0);
   });
   const drivers = new Map(checkingDrivers.map((driver) => [driver.type, { ...driver, ...more }]));
-  const [inPlace, control] = [controlOf(world.node(1), drivers), controlOf(world.node(1), drivers, undefined, pool)];
+  // The simulated hosts would answer only in virtual time.
+  const inPlace = controlOf(world.node(1), drivers, noHosts);
+  const control = controlOf(world.node(1), drivers, noHosts, pool);
   const { agent } = world.node(1);
   if (agent === null) throw new Error('no agent runs on node1');
   // Virtual time passes only while a command waits for its commit, so that it does not depend on this machine.
