@@ -1008,6 +1008,12 @@ export const regressions: Readonly<Record<string, Regression>> = {
     code: ' || node.isSuspended === true',
     replacement: '',
   },
+  'only-other-node-has-just-booted': {
+    title: 'a VM that is down may try a node without a network while no other node is known to have one',
+    file: 'src/sim/invariants/rules/evacuations.ts',
+    code: 'isCompared &&',
+    replacement: '',
+  },
   'start-on-unreported-memory': {
     title: 'a stack that fits nowhere does not start on a node that has stopped reporting its memory',
     file: 'src/core/placement/filters.ts',

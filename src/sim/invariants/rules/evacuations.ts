@@ -130,8 +130,17 @@ export class EvacuationChecker {
 
   /** True if the node has watched that storage or network for long enough, and has reported since the resource was added. */
   #mustKnow(sid: string, nodeId: number, name: string): boolean {
-    const hasWatched = this.#world.nowMs - this.#world.node(nodeId).agentSinceMs >= noticedMs;
-    return hasWatched && this.#needed.hasHeld(name, noticedMs) && this.#needed.hasHeld(sid, reportGapMs);
+    const hasWatched = (id: number): boolean => this.#world.nowMs - this.#world.node(id).agentSinceMs >= noticedMs;
+    // A network that every node may have lost prevents no start, so another node must have had the time to find it.
+    const isCompared =
+      !isNetwork(name) ||
+      this.#world.nodes.some((each) => each.up && each.nodeId !== nodeId && hasWatched(each.nodeId));
+    return (
+      hasWatched(nodeId) &&
+      isCompared &&
+      this.#needed.hasHeld(name, noticedMs) &&
+      this.#needed.hasHeld(sid, reportGapMs)
+    );
   }
 
   /** True if it is storage, and the VM depends on a resource that might mount it and does not run on that node yet. */
