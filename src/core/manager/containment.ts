@@ -46,5 +46,5 @@ export function disarmDespite(state: ClusterState, isSkipped: (sid: string) => b
     needsFencing(resource.state) &&
     (state.nodes[resource.nodeId ?? 0]?.state !== 'online' ||
       (!isSkipped(resource.sid) && !(resource.state === 'started' && resource.running)));
-  return resources.some(isAwaited) ? [] : letGo(resources, state.disarm);
+  return resources.some(isAwaited) ? [] : letGo(resources, state.disarm).slice(0, commandsPerRound);
 }

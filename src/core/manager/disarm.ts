@@ -11,7 +11,7 @@ import { resourcesOf } from './input.js';
 import { selectStart } from './planner/planner.js';
 import type { Round } from './round.js';
 import { startIntent } from './services/services.js';
-import { commandsPerRound, transition } from './transitions.js';
+import { transition } from './transitions.js';
 
 /**
  * Returns null if the resources are managed as usual.
@@ -30,7 +30,6 @@ export function letGo(resources: readonly ServiceRecord[], { mode, index }: Disa
     requested !== 'disabled' && (state === 'stopped' || state === 'freeze' || state === 'request_start');
   const commands = resources
     .filter((each) => each.state === 'started' || each.state === 'request_stop' || (mode === 'ignore' && isIdle(each)))
-    .slice(0, commandsPerRound)
     .map((each) => transition(each, mode === 'freeze' ? 'freeze' : 'ignored', 'the cluster is being disarmed'));
   return commands.length > 0 ? commands : [{ type: 'disarmed', expectIndex: index }];
 }
