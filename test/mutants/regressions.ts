@@ -374,8 +374,8 @@ export const regressions: Readonly<Record<string, Regression>> = {
   'victim-not-yet-reported': {
     title: 'the manager learns from the next report that a new VM needs a failed storage',
     file: 'src/sim/invariants/rules/evacuations.ts',
-    code: ' && this.#needed.hasHeld(sid, reportGapMs)',
-    replacement: '',
+    code: 'this.#needed.hasHeld(sid, reportGapMs)',
+    replacement: 'true',
   },
   'isolated-after-reboot': {
     title: 'a node that has rebooted and is isolated hands over, so that a first start need not wait for it',
@@ -417,8 +417,8 @@ export const regressions: Readonly<Record<string, Regression>> = {
   'storage-unknown-after-restart': {
     title: 'a VM that is down may try a node whose agent has just started',
     file: 'src/sim/invariants/rules/evacuations.ts',
-    code: 'return hasWatched && ',
-    replacement: 'return ',
+    code: 'hasWatched(nodeId) &&',
+    replacement: '',
   },
   'fenced-node-as-target': {
     title: 'a fenced node that waits for its reboot takes no failover',
@@ -749,12 +749,6 @@ export const regressions: Readonly<Record<string, Regression>> = {
     file: 'src/core/node/fence-devices/suspension.ts',
     code: 'silent.length > 0 &&',
     replacement: 'silent.length < 0 &&',
-  },
-  'discarded-packing': {
-    title: 'an order of placement that was given up does not change the nodes kept for a failover',
-    file: 'src/core/manager/resources-round.ts',
-    code: 'leader.keptPlaces = keptPlaces;',
-    replacement: 'void keptPlaces;',
   },
   'saved-after-power-on': {
     title: 'a virtual BMC does not resume a VM that was saved after it came back',

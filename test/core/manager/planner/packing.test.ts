@@ -9,8 +9,8 @@ import fc from '../../../fixtures/seeded-fast-check.js';
 
 const sized = (gib: number, more: Partial<ResourceSettings> = {}) => ({ memoryMiB: gib * 1_024, ...more });
 
-/** Leaves these gaps on the nodes, adds the resources at once, and returns those that do not run in the end. */
-function leftDown(gapsGiB: readonly number[], resources: readonly Partial<ResourceSettings>[]): string[] {
+/** Leaves these gaps on the nodes, and adds the resources at once. */
+function worldWith(gapsGiB: readonly number[], resources: readonly Partial<ResourceSettings>[]): ManagerWorld {
   const world = new ManagerWorld(gapsGiB.length);
   world.run({ type: 'cluster-version', version: protocolVersion });
   for (const [at, gapGiB] of gapsGiB.entries()) {
@@ -18,6 +18,12 @@ function leftDown(gapsGiB: readonly number[], resources: readonly Partial<Resour
     world.loads.set(at + 1, { sinceIndex: 0, node, services: [], otherGuests: 0, obstacles: [] });
   }
   for (const [at, settings] of resources.entries()) world.run(add(`vm:${at}`, settings));
+  return world;
+}
+
+/** Returns the resources that do not run in the end. */
+function leftDown(...scene: Parameters<typeof worldWith>): string[] {
+  const world = worldWith(...scene);
   world.settle();
   return Object.values(world.state.services).flatMap(({ sid, running }) => (running ? [] : sid));
 }
@@ -33,6 +39,13 @@ t.test('the largest takes the smaller gap if only that leaves room for the rest'
 
 t.test('a resource that fits nowhere does not keep the others from being packed', async (t) => {
   t.same(leftDown([40, 20], [sized(12), sized(32), sized(99)]), ['vm:2']);
+});
+
+t.test('orders that are given up do not replace the nodes that were kept for a failover', async (t) => {
+  const world = worldWith([40, 20], [sized(30), sized(30), sized(10)]);
+  const { keptPlaces } = world.leader;
+  t.not(world.round().length, 0);
+  t.equal(world.leader.keptPlaces, keptPlaces);
 });
 
 t.test('whatever fills the gaps exactly, starts', async (t) => {
