@@ -45,6 +45,12 @@ interface Kill {
 
 /** Long enough for the readings that confirm a power-off, and for the power-on. */
 const killCountsMs = 120_000;
+
+/** A VM that was not killed there may have migrated since, and left an outdated definition behind. */
+interface LastHost {
+  readonly host: string;
+  readonly untilMs: number;
+}
 /** A host that hangs must leave time to act on the answers of the others. */
 const shareOfOneHost = 0.25;
 
@@ -53,7 +59,7 @@ export class LibvirtHypervisor implements Hypervisor {
   /** By UUID. */
   readonly #kills = new Map<string, Kill>();
   /** By UUID: the host on which the VM last had a process. */
-  readonly #lastHosts = new Map<string, string>();
+  readonly #lastHosts = new Map<string, LastHost>();
 
   constructor(ssh = '/usr/bin/ssh') {
     this.#ssh = ssh;
@@ -82,7 +88,7 @@ class LibvirtVm implements Vm {
     private readonly hosts: readonly string[],
     private readonly uuid: string,
     private readonly kills: Map<string, Kill>,
-    private readonly lastHosts: Map<string, string>,
+    private readonly lastHosts: Map<string, LastHost>,
   ) {}
 
   get #killedOn(): string | null {
@@ -97,7 +103,7 @@ class LibvirtVm implements Vm {
     const [alive] = precedence.flatMap((state) => found.filter((each) => each.state === state));
     if (alive?.state === 'running' || alive?.state === 'paused') {
       this.kills.delete(this.uuid);
-      this.lastHosts.set(this.uuid, alive.host);
+      this.lastHosts.set(this.uuid, { host: alive.host, untilMs: performance.now() + killCountsMs });
     }
     if (alive !== undefined) return alive;
     const killedOn = this.#killedOn;
@@ -125,6 +131,7 @@ class LibvirtVm implements Vm {
   async kill({ host }: VmReading): Promise<void> {
     await this.#command(host, verbs.kill, 'power the VM off');
     this.kills.set(this.uuid, { host, atMs: performance.now() });
+    this.lastHosts.set(this.uuid, { host, untilMs: Number.POSITIVE_INFINITY });
   }
 
   discardSavedState({ host }: VmReading): Promise<void> {
@@ -136,7 +143,8 @@ class LibvirtVm implements Vm {
       throw new DeviceProblem(
         `finds the VM defined on ${list(this.#knownOn)}: start it, and undefine it on the other hosts`,
       );
-    const lastHost = this.hosts.length === 1 ? host : this.lastHosts.get(this.uuid);
+    const seen = this.lastHosts.get(this.uuid);
+    const lastHost = this.hosts.length === 1 ? host : seen && performance.now() < seen.untilMs ? seen.host : undefined;
     const remedy = 'start it on the host that has its current disks';
     if (lastHost === undefined) throw new DeviceProblem(`has not seen on which host the VM last ran: ${remedy}`);
     if (lastHost !== host || !this.#knownOn.includes(host))
