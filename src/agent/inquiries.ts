@@ -32,8 +32,8 @@ export class Inquiries {
   }
 
   /** Resolves with an entry for each node, this one included. Questions take turns, and each ends after `replyMs`. */
-  async ask(question: HostQuestion): Promise<readonly HostReply[]> {
-    const replies = await this.#questions.ask(question, replyMs);
+  async ask(question: HostQuestion, ended?: AbortSignal): Promise<readonly HostReply[]> {
+    const replies = await this.#questions.ask(question, replyMs, ended);
     return replies.map(({ node, reply }) => ({ node, sightings: reply?.sightings ?? null }));
   }
 

@@ -8,35 +8,44 @@ import type { ResourceDriver } from '../ports/resource-driver.js';
 /** The asker waits a little longer for the reply. */
 export const precheckMs = 15_000;
 
+export interface PrecheckingNode {
+  readonly selfId: number | null;
+  readonly isWitness: boolean;
+}
+
 /** Returns at most one sighting for each resource. Rejects if a driver cannot be asked. */
 export async function precheckHere(
   drivers: ReadonlyMap<string, ResourceDriver>,
   resources: readonly PrecheckedResource[],
-  selfId: number | null,
+  self: PrecheckingNode,
 ): Promise<Sighting[]> {
-  const found = await Promise.all(resources.map((each) => sightingOf(drivers.get(typeOf(each.sid)), each, selfId)));
+  const found = await Promise.all(resources.map((each) => sightingOf(drivers.get(typeOf(each.sid)), each, self)));
   return found.filter((each) => each !== null);
 }
 
 async function sightingOf(
   driver: ResourceDriver | undefined,
   { replaced, hasNewAddress, nodeId, targetId, ...resource }: PrecheckedResource,
-  selfId: number | null,
+  { selfId, isWitness }: PrecheckingNode,
 ): Promise<Sighting | null> {
   const about = resource.sid;
   const harm = hasNewAddress ? await driver?.harmOf?.(resource) : null;
   if (harm) return { about, problem: harm, effect: 'harm' };
+  if (isWitness) return null;
   const failure = resource.probe && nodeId === selfId ? await driver?.tryProbe?.(resource, precheckMs) : null;
   if (failure) return { about, problem: failure, effect: 'failed-probe' };
-  const onTarget = targetId === selfId ? await driver?.precheck?.(resource, precheckMs) : null;
-  if (onTarget) return { about, ...onTarget };
-  if (replaced === undefined) return null;
+  if (replaced === undefined) {
+    const isAsked = targetId !== undefined && (selfId === targetId || selfId === nodeId);
+    const found = isAsked ? await driver?.precheck?.(resource, precheckMs) : null;
+    if (!found || selfId === targetId) return found ? { about, ...found } : null;
+    return found.effect === 'unprobed' ? { about, problem: found.problem, effect: 'slow' } : null;
+  }
   const [findings = [], withNew, withOld] = await Promise.all([
     driver?.check?.(resource),
     driver?.precheck?.(resource, precheckMs),
-    // Its own node stops it instead.
-    nodeId === selfId ? null : driver?.precheck?.({ ...resource, ...replaced }, precheckMs),
+    driver?.precheck?.({ ...resource, ...replaced }, precheckMs),
   ]);
+  if (nodeId === selfId && withOld?.effect === 'unprobed') return { about, problem: withOld.problem, effect: 'slow' };
   const unprobed = [withOld, withNew].find((each) => each?.effect === 'unprobed');
   if (unprobed) return { about, ...unprobed };
   const obstacle = findings.find(({ prevents, isFinal }) => prevents && (isFinal || !dependsOnOthers(resource)));

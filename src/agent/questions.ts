@@ -55,9 +55,12 @@ export class Questions<Question, Reply> {
     this.#topic = topic;
   }
 
-  /** Resolves with an entry for each node that the question is for, this one included. Questions take turns. */
-  ask(question: Question, timeoutMs: number): Promise<readonly Replied<Reply>[]> {
-    const replies = this.#queue.then(() => this.#askNow(question, timeoutMs));
+  /**
+   * Resolves with an entry for each node that the question is for, this one included. Questions take turns.
+   * @param ended withdraws the question
+   */
+  ask(question: Question, timeoutMs: number, ended?: AbortSignal): Promise<readonly Replied<Reply>[]> {
+    const replies = this.#queue.then(() => (ended?.aborted ? [] : this.#askNow(question, timeoutMs, ended)));
     this.#queue = replies;
     return replies;
   }
@@ -93,17 +96,19 @@ export class Questions<Question, Reply> {
     return this.#report;
   }
 
-  #askNow(question: Question, timeoutMs: number): Promise<readonly Replied<Reply>[]> {
+  #askNow(question: Question, timeoutMs: number, ended?: AbortSignal): Promise<readonly Replied<Reply>[]> {
     if (this.#cluster === null) return Promise.resolve([]);
     const id = `${this.#ports.incarnation}/${++this.#asked}`;
     return new Promise((resolve) => {
       const settle = (): void => {
         cancel();
+        ended?.removeEventListener('abort', settle);
         resolve(this.#repliesTo({ id, question }).map(({ node, reply }) => ({ node, reply })));
         this.#open = null;
         this.#hasChanged = true;
       };
       const cancel = this.#ports.clock.after(timeoutMs, settle);
+      ended?.addEventListener('abort', settle);
       this.#open = { id, question, settle };
       this.#hasChanged = true;
       this.onNews();

@@ -7,6 +7,7 @@ import { parseArgs } from 'node:util';
 import type { Logger } from 'pino';
 import { Agent } from '../agent/agent.js';
 import { Forwarding } from '../agent/forwarding.js';
+import type { PrecheckingNode } from '../agent/prechecks.js';
 import { type MetricsInput, metricsText } from '../api/metrics.js';
 import { createStatusServer, type StatusServer } from '../api/status-server.js';
 import { packageVersion as version } from '../api/version.js';
@@ -16,6 +17,7 @@ import { HoldfastError } from '../core/errors.js';
 import { blankRecord, openLog } from '../core/log/log.js';
 import type { LastView } from '../core/log/replica.js';
 import type { AsideMemory, LocalNode, NodeOptions } from '../core/node/local-node.js';
+import { isIdleWitness } from '../core/node/members.js';
 import { resetsToRemember } from '../core/node/shutdown/earlier-resets.js';
 import { prefixed, textsOf } from '../core/problem.js';
 import type { DurableRecord } from '../core/protocol/durable-record.js';
@@ -189,13 +191,10 @@ async function main(argv: readonly string[]): Promise<void> {
     { clock, incarnation: own.incarnation },
     (request): Promise<unknown> => control.changes.serve(request),
   );
-  const inquiries = createInquiries(
-    drivers,
-    run,
-    own.incarnation,
-    clock,
-    (): number | null => agent.node.cluster?.selfId ?? null,
-  );
+  const inquiries = createInquiries(drivers, run, own.incarnation, clock, (): PrecheckingNode => {
+    const { cluster } = agent.node;
+    return { selfId: cluster?.selfId ?? null, isWitness: cluster !== null && isIdleWitness(cluster) };
+  });
   const pulses = new PulseSocket({ port: config.pulsePort, onProblem: (problem) => logPulseProblem(problem, log) });
   const restart = (reason: string, isBug: boolean): void => {
     log.error({}, `holdfastd is stopping, so that its supervisor restarts it (${reason})`);
@@ -295,7 +294,7 @@ async function main(argv: readonly string[]): Promise<void> {
     },
     proxmox,
     {
-      askHosts: (question) => inquiries.ask(question),
+      askHosts: (question, ended) => inquiries.ask(question, ended),
       forward: (request) => forwarding.ask(request),
       tryChannels: (channels) => notifications.test(channels),
     },

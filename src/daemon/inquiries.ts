@@ -1,7 +1,7 @@
 /** Answers the questions that the checks of a change put to this host. */
 
 import { Inquiries } from '../agent/inquiries.js';
-import { precheckHere } from '../agent/prechecks.js';
+import { type PrecheckingNode, precheckHere } from '../agent/prechecks.js';
 import type { HostQuestion, Sighting } from '../core/protocol/messages.js';
 import { inspectDisk } from '../host/heartbeat-disk/inspection.js';
 import { heartbeatDiskProblem, sandboxProblem } from '../host/heartbeat-disk/problems.js';
@@ -15,11 +15,11 @@ export function createInquiries(
   run: CommandRunner,
   incarnation: string,
   clock: Clock,
-  selfId: () => number | null,
+  self: () => PrecheckingNode,
 ): Inquiries {
   const examine = async (question: HostQuestion): Promise<readonly Sighting[]> => {
     if (question.kind === 'vms') return (await drivers.get('vm')?.vms?.sightingsOf(question.vms)) ?? [];
-    if (question.kind === 'precheck') return precheckHere(drivers, question.resources, selfId());
+    if (question.kind === 'precheck') return precheckHere(drivers, question.resources, self());
     const { path, clusterName } = question;
     const hidden = isService() ? sandboxProblem(path) : null;
     if (hidden !== null) return [{ about: 'hidden', problem: hidden }];

@@ -226,7 +226,7 @@ const hostQuestion = z.discriminatedUnion('kind', [
 const sighting = z.object({
   about: shortText,
   problem: z.string().max(hostLimits.sightingCharacters).nullable(),
-  effect: z.exactOptional(z.enum(['harm', 'failed-probe', 'obstacle', 'unprobed'])),
+  effect: z.exactOptional(z.enum(['harm', 'failed-probe', 'obstacle', 'unprobed', 'slow'])),
 });
 const inquiry = z.object({
   asked: z.exactOptional(z.object({ id: shortText, question: hostQuestion })),

@@ -18,7 +18,7 @@ function world(examine: (nodeId: number, question: HostQuestion) => Promise<read
     if (answers === 'late') return answers;
     return answers.map((replies) => replies.map(({ sightings }) => sightings && (sightings[0]?.problem ?? '')));
   };
-  return { ask, peers };
+  return { ask, peers, agents, within };
 }
 
 const echo = async (nodeId: number, asked: HostQuestion) => [
@@ -51,4 +51,14 @@ t.test("a long answer is cut, so that it does not cost the node's heartbeats", a
   const long = async () =>
     Array.from({ length: 2 * hostLimits.sightings }, () => ({ about: 'x', problem: 'p'.repeat(5_000) }));
   t.strictSame(await world(long).ask(5, '/a'), [Array(3).fill('p'.repeat(hostLimits.sightingCharacters))]);
+});
+
+t.test('the questions of a request that has ended keep no other waiting', async (t) => {
+  const { agents, within } = world((nodeId, asked) =>
+    'path' in asked && asked.path === '/slow' ? new Promise<never>(() => undefined) : echo(nodeId, asked),
+  );
+  const request = new AbortController();
+  await within(2, () => Promise.all([1, 2, 3].map(() => agents[0].ask(question('/slow'), request.signal))));
+  request.abort();
+  t.not(await within(6, () => agents[0].ask(question('/a'))), 'late');
 });

@@ -70,3 +70,19 @@ t.test('agents of the previous release are not asked', async (t) => {
   const cluster = await start(t, 5);
   t.match(await cluster.holdfast('set', 'ocf:ip', 'ip=3'), { exitCode: 0 });
 });
+
+t.test('a monitor that is slow on all nodes is no reason to refuse', async (t) => {
+  const cluster = await start(t);
+  const precheck: ResourceDriver['precheck'] = async () => ({ effect: 'unprobed', problem: 'timed out' });
+  for (const { drivers } of cluster.world.nodes) Object.assign(drivers.get('ocf') ?? {}, { precheck });
+  t.match(await cluster.holdfast('relocate', 'ocf:ip', 'node3', '--dry-run'), { exitCode: 0 });
+  t.match(await cluster.holdfast('set', 'ocf:ip', 'ip=other'), { exitCode: 0 });
+});
+
+t.test('the address of a running resource may pass to its successor', async (t) => {
+  const cluster = await start(t);
+  const harmOf: ResourceDriver['harmOf'] = async () => 'it is its own address';
+  Object.assign(cluster.world.node(2).drivers.get('ocf') ?? {}, { harmOf });
+  const renamed = (await cluster.holdfast('export', '--with-secrets')).stdout.replace('ocf:ip', 'ocf:vip');
+  t.match(await cluster.holdfast('apply', '--prune', '--dry-run', cluster.write('c.toml', renamed)), { exitCode: 0 });
+});

@@ -19,7 +19,7 @@ import type { Draft } from './draft.js';
 
 /** The checks that reach beyond this node. */
 export interface HostAccess {
-  readonly askHosts: (question: HostQuestion) => Promise<readonly HostReply[]>;
+  readonly askHosts: (question: HostQuestion, ended?: AbortSignal) => Promise<readonly HostReply[]>;
   readonly forward: Forwarding['ask'];
   /** Sends a test message through channels that are not in use yet. */
   readonly tryChannels: (channels: Channels) => Promise<readonly ChannelReport[]>;

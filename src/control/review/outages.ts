@@ -4,7 +4,7 @@
  */
 
 import { HoldfastError } from '../../core/errors.js';
-import { noOutages, outagesOf } from '../../core/explain/outages.js';
+import { isInService, noOutages, outagesOf } from '../../core/explain/outages.js';
 import type { ManagerInput } from '../../core/manager/input.js';
 import { typeOf } from '../../core/names.js';
 import { apply } from '../../core/state/apply/apply.js';
@@ -104,8 +104,8 @@ function stoppingAmong({ services }: ClusterState, commands: readonly Command[])
   };
   return commands.filter((command) => {
     if (command.type === 'rule-set' || command.type === 'group-set') return true;
-    if (services[sidOf(command)]?.running !== true) return false;
-    if (command.type === 'resource-move') return command.kind === 'relocate' || isRequired(command.sid);
+    if (!isInService(services[sidOf(command)])) return false;
+    if (command.type === 'resource-move') return true;
     if (command.type === 'resource-remove') return isRequired(command.sid);
     if (command.type !== 'resource-set') return command.type === 'resource-restart';
     const { requires, stack, group, failback } = command.changes;

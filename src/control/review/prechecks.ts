@@ -1,6 +1,7 @@
 /** Asks the hosts about the new addresses, parameters and probes of a change (agent/prechecks.ts). */
 
 import { precheckHere } from '../../agent/prechecks.js';
+import { isInService, shouldRun } from '../../core/explain/outages.js';
 import { typeOf } from '../../core/names.js';
 import type { PrecheckedResource, Sighting } from '../../core/protocol/messages.js';
 import type { ClusterState, ServiceRecord } from '../../core/state/cluster-state.js';
@@ -30,10 +31,15 @@ export function precheckOf(
   const after = asConfigured(changed);
   const addressOf = (resource?: ServiceRecord) => resource && drivers.get(typeOf(sid))?.addressOf?.(resource);
   const address = addressOf(after);
-  const hasNewAddress = Boolean(address) && address !== addressOf(before);
+  // A resource that is renamed takes over an address that is known to float.
+  const isFloating = (): boolean =>
+    Object.values(state.services).some(
+      (each) => each.running && Object.values(each.parameters).includes(address ?? '') && addressOf(each) === address,
+    );
+  const hasNewAddress = Boolean(address) && address !== addressOf(before) && !isFloating();
   const { agent, parameters, requires, probe, probeTimeoutS, nodeId } = after;
   const resource = { sid, agent, parameters, definition: '', requires, after: after.after, nodeId, hasNewAddress };
-  const restarts = before?.running && changed.isRestarting && !isSameIdentity(asConfigured(before), after);
+  const restarts = before !== undefined && isInService(before) && shouldRun(changed) && !isSameIdentity(before, after);
   if (restarts) return { ...resource, replaced: { agent: before.agent, parameters: before.parameters } };
   if (hasNewAddress) return resource;
   if (!before?.running || changed.requested !== 'started' || probe === '' || probe === before.probe) return null;
@@ -67,7 +73,8 @@ export async function askHostsAbout(
       }
     }
   }
-  return answers;
+  const slow = new Set(answers.flatMap(({ sid, effect }) => (effect === 'slow' ? sid : [])));
+  return answers.filter(({ sid, effect }) => effect !== 'slow' && !(effect === 'unprobed' && slow.has(sid)));
 }
 
 function slicesOf(resources: readonly PrecheckedResource[]): PrecheckedResource[][] {
@@ -90,11 +97,11 @@ async function repliesTo(
   // An older agent would drop every heartbeat that carries the question.
   const mayAsk = (state.clusterVersion ?? 0) >= prechecksSince;
   const replies = mayAsk ? await hosts.askHosts({ kind: 'precheck', resources }) : [];
-  if (replies.length === 0) return [[selfId ?? 0, await precheckHere(drivers, resources, selfId).catch(() => null)]];
+  const self = { selfId, isWitness: isWitness(selfId ?? 0) };
+  if (replies.length === 0) return [[selfId ?? 0, await precheckHere(drivers, resources, self).catch(() => null)]];
   return replies.flatMap(({ node, sightings }) => {
     const nodeId = Object.values(state.nodes).find(({ name }) => name === node)?.nodeId;
-    // Only the addresses of a witness matter.
-    const relevant = isWitness(nodeId ?? 0) ? (sightings ?? []).filter(({ effect }) => effect === 'harm') : sightings;
-    return nodeId === undefined ? [] : [[nodeId, relevant] as const];
+    // Nothing waits for the probes of a witness.
+    return nodeId === undefined ? [] : [[nodeId, sightings ?? (isWitness(nodeId) ? [] : null)] as const];
   });
 }

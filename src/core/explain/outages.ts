@@ -2,7 +2,7 @@
 
 import { isWanted, type ManagerInput } from '../manager/input.js';
 import { Round } from '../manager/round.js';
-import type { ClusterState, Command, ServiceRecord } from '../state/cluster-state.js';
+import { type ClusterState, type Command, partsOf, type ServiceRecord } from '../state/cluster-state.js';
 import { allRequirementsOf } from '../state/dependencies.js';
 import { whyWaiting } from './explanation.js';
 import { Forecast, finished, interruptedBy } from './forecast.js';
@@ -23,7 +23,9 @@ export function outagesOf(present: ManagerInput, commands: readonly Command[]): 
   for (const command of commands) forecast.apply(command);
   const requested = { ...forecast.state, services: { ...forecast.state.services } };
   finished(forecast.settle());
-  const stopped = interruptedBy(forecast.moves, before)
+  const named = commands.flatMap(partsOf).flatMap((part) => ('sid' in part ? part.sid : []));
+  const underWay = named.filter((sid) => isInService(before.services[sid]) && !before.services[sid]?.running);
+  const stopped = [...new Set([...interruptedBy(forecast.moves, before), ...underWay])]
     .flatMap((sid) => forecast.state.services[sid] ?? [])
     .filter((each) => shouldRun(each) && !isStoppedOnPurpose(each, before, requested))
     .filter(({ sid, running, nodeId }) => !running || nodeId !== before.services[sid]?.nodeId);
@@ -41,7 +43,13 @@ export function outagesOf(present: ManagerInput, commands: readonly Command[]): 
   return { lasting, arrivals };
 }
 
-function shouldRun(resource: ServiceRecord | undefined): boolean {
+/** True if it runs, or is down only for a start, a move or a restart that is under way. */
+export function isInService(resource: ServiceRecord | undefined): boolean {
+  if (resource === undefined || resource.pendingChange !== undefined || !shouldRun(resource)) return false;
+  return resource.isRestarting === true || ['started', 'migrate', 'relocate'].includes(resource.state);
+}
+
+export function shouldRun(resource: ServiceRecord | undefined): boolean {
   return resource !== undefined && (isWanted(resource) || (resource.isRestarting === true && !resource.removing));
 }
 

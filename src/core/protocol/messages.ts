@@ -404,8 +404,9 @@ export interface Sighting {
   /**
    * Only for a precheck. `harm`: managing it would damage this host. `obstacle`: the resource could not start on this host.
    * `unprobed`: this host cannot tell whether it runs the resource, so no host would start it.
+   * `slow`: its monitor takes longer than a precheck may even where it runs well, so `unprobed` means nothing.
    */
-  readonly effect?: 'harm' | 'failed-probe' | 'obstacle' | 'unprobed';
+  readonly effect?: 'harm' | 'failed-probe' | 'obstacle' | 'unprobed' | 'slow';
 }
 
 export interface HostReport {

@@ -47,7 +47,12 @@ export class WorkerPool {
 
   /** @param ports those of all callers must belong to the same agent */
   workersFor(ports: WorkPorts): Workers {
-    return { run: (lane, signal, use) => this.#run(lane, signal, (worker) => use(worker.begin(ports))) };
+    // Questions to the hosts take turns, so that of a request which has ended must not keep the next one waiting.
+    const until = (ended: AbortSignal): WorkPorts => ({
+      ...ports,
+      hosts: { ...ports.hosts, askHosts: (question) => ports.hosts.askHosts(question, ended) },
+    });
+    return { run: (lane, signal, use) => this.#run(lane, signal, (worker, ended) => use(worker.begin(until(ended)))) };
   }
 
   /** Kills all workers. */
@@ -58,7 +63,11 @@ export class WorkerPool {
     for (const worker of [...this.#idle.keys(), ...this.#lent.keys(), this.#starting]) worker?.end(error);
   }
 
-  async #run<Result>(lane: Lane, signal: AbortSignal | undefined, use: (worker: WorkerProcess) => Promise<Result>) {
+  async #run<Result>(
+    lane: Lane,
+    signal: AbortSignal | undefined,
+    use: (worker: WorkerProcess, ended: AbortSignal) => Promise<Result>,
+  ) {
     const stop = new AbortController();
     const onGone = (): void =>
       stop.abort(new HoldfastError('HF_BUSY', 'nothing was changed, because the client has gone'));
@@ -69,7 +78,7 @@ export class WorkerPool {
     try {
       worker = await this.#borrow(lane, stop.signal);
       stop.signal.addEventListener('abort', () => worker?.end(stop.signal.reason));
-      return await use(worker);
+      return await use(worker, stop.signal);
     } finally {
       clearTimeout(timer);
       signal?.removeEventListener('abort', onGone);

@@ -181,9 +181,12 @@ class Probes {
     const { probe: text, probeTimeoutS } = withDefaults(definition);
     const probe = parseProbe(text);
     if (probe === null) return null;
-    return this.#launch(probe, definition, Math.min(limitMs, probeTimeoutS * 1_000), 'precheck').catch(
+    const startMs = this.#now();
+    const failure = await this.#launch(probe, definition, Math.min(limitMs, probeTimeoutS * 1_000), 'precheck').catch(
       (error: Error) => (error instanceof NotBegun ? null : error.message),
     );
+    // It might have succeeded within its own timeout.
+    return limitMs < probeTimeoutS * 1_000 && this.#now() - startMs >= 0.9 * limitMs ? null : failure;
   }
 
   #healthOf(sid: string, probe: string, nowMs: number): Health {

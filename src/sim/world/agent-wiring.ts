@@ -227,7 +227,12 @@ export class AgentWiring {
     const { nodeId, bootId } = this.#host;
     const examine = async (question: HostQuestion) => {
       this.#world.settle();
-      return question.kind === 'precheck' ? precheckHere(drivers, question.resources, nodeId) : [];
+      return question.kind === 'precheck'
+        ? precheckHere(drivers, question.resources, {
+            selfId: nodeId,
+            isWitness: this.#host.options.isWitness === true,
+          })
+        : [];
     };
     const inquiries = new Inquiries({ clock: inLoop, incarnation: `${bootId}.${this.#agentStarts}`, examine });
     // No simulated host has anything to say to the other questions.

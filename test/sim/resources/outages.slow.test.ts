@@ -42,6 +42,7 @@ const changes = [
   'restart ocf:fs',
   'relocate ocf:fs node2',
   'relocate ocf:dns node3',
+  'migrate ocf:dns node3',
   'remove ocf:base --purge',
   'rules add resource-affinity apart --resources ocf:dns,ocf:db --affinity negative',
   'rules add node-affinity far --resources ocf:db --nodes node3 --strict',
@@ -108,3 +109,15 @@ t.test('stopping a resource may stop those that require it', async (t) => {
   const text = stdout.replace('zone = "a"', 'zone = "b"').replace('[resources."ocf:base"]', '$&\nstate = "stopped"');
   t.match(await cluster.holdfast('apply', '--yes', cluster.write('cluster.toml', text)), { exitCode: 0 });
 });
+
+for (const earlier of ['relocate ocf:dns node2', 'restart ocf:dns'])
+  t.test(`new parameters are checked during '${earlier}' too`, async (t) => {
+    const cluster = await start(t);
+    failOnNode3(cluster.world, { kind: 'timeout', byMs: 20_000 });
+    const { fault } = cluster.world.resources.behaviour('ocf:dns');
+    cluster.world.setBehaviour('ocf:dns', { fault, stopMs: [60_000, 60_000] });
+    cluster.betweenRequestsMs = 10_000;
+    t.match(await cluster.holdfast(...earlier.split(' ')), { exitCode: 0 });
+    await cluster.world.runFor(5_000);
+    t.match(await cluster.holdfast('set', 'ocf:dns', 'zone=b'), { exitCode: 3, stderr: /node3 cannot tell/ });
+  });

@@ -66,7 +66,7 @@ export async function lackOfInterface(resource: ResourceDefinition, root = '/'):
 export async function whyTaken(resource: ResourceDefinition, nodes: ClusterNodes): Promise<string | null> {
   const address = addressOf(resource) ?? '';
   const device = interfaceOwning(address);
-  const remedy = 'choose a free one, or, if it is meant to float, remove it from that interface first';
+  const remedy = "choose a free one, or, if it is meant to float, adopt it with 'holdfast apply --force'";
   return (await whyInCorosync(address, nodes)) ?? (device && `${address} is its own address on ${device}: ${remedy}`);
 }
 
