@@ -331,12 +331,11 @@ t.test('two nodes continue with the older log after the only newer store was los
   assertWhole(t, world);
 });
 
-t.test('a survivor whose agent restarts before its first view keeps its resources running', async (t) => {
+t.test('a survivor whose agent was down when the other node failed keeps its resources running', async (t) => {
   const world = await clusterAtHome(1, 2, { ...device, deviceTimeoutMs: 10_000, deviceSyncTimeoutMs: 30_000 });
-  world.node(2).powerOff();
-  await world.runFor(30_000);
   world.node(1).killAgent(300);
-  await world.runFor(120_000);
+  world.node(2).powerOff();
+  await world.runFor(150_000);
   t.ok(namesCommand(world, 1));
   const operations: string[] = [];
   world.setBehaviour('vm:1', { fault: ({ operation }) => (operations.push(operation) ? null : null) });
