@@ -395,6 +395,12 @@ export const regressions: Readonly<Record<string, Regression>> = {
     file: 'src/core/log/device-views.ts',
     code: 'if (answer === undefined || answer.storing) return false;',
     replacement: 'if (answer === undefined || !answer.storing) return false;',
+    // This is the second defence, for a node that does not know that it is a VM.
+    also: {
+      file: 'src/core/log/quorum-hold.ts',
+      code: 'hold.connectionId = id;',
+      replacement: 'if (enteredEpoch >= 0) return;',
+    },
   },
   'nine-hung-probes': {
     title: 'a failover may wait one more lease for more probes than a withdrawal can leave out',
