@@ -31,7 +31,7 @@ export function resolveUnset(
     const parameterNames = prefix === unsetPrefixes.setting ? [] : Object.keys(present);
     const settingNames = prefix === unsetPrefixes.parameter ? [] : Object.keys(resets);
     const [isParameter, isSetting] = [parameterNames.includes(name), settingNames.includes(settingOf(name))];
-    // Even a setting at its default counts, or a command that is repeated would go on to remove the parameter.
+    // Even a setting at its default counts. Otherwise repeating the command would remove the parameter.
     if (isParameter && isSetting) throw ambiguous(sid, name);
     if (isParameter) parameters.add(name);
     else if (isSetting) settings = { ...settings, ...resets[settingOf(name)] };

@@ -40,7 +40,7 @@ export function readSilentNodes(turn: Turn): void {
     if (holdsUpSearch(record, node.log.committed, cluster.manager.index)) readIdleNode(turn, record);
 }
 
-/** It may have been silent for days, and be switched off at any time. So the reading is repeated. */
+/** A node that has been silent for days may still be powered off at any time, so the reading is repeated. */
 function readIdleNode(turn: Turn, record: NodeRecord): void {
   const { cluster, nowMs } = turn;
   const last = cluster.power.readings.get(record.nodeId);
