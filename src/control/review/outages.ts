@@ -13,6 +13,7 @@ import { allRequirementsOf } from '../../core/state/dependencies.js';
 import type { RowContext } from '../changes/planned-change.js';
 import { managerInputOf } from '../controlled-agent.js';
 import { arrivalOf, askHostsAbout, type HostAnswer, precheckOf } from './prechecks.js';
+import { changesIdentity } from './scene.js';
 
 export interface Harm {
   /** The position of the command that would cause it. */
@@ -80,10 +81,6 @@ function staysDown(sid: string, reason: string): string {
 
 function sidOf(command: Command): string {
   return 'sid' in command ? command.sid : '';
-}
-
-function changesIdentity({ changes, unset }: Command & { type: 'resource-set' }): boolean {
-  return (changes.agent ?? changes.parameters ?? unset[0]) !== undefined;
 }
 
 function needsPrecheck({ drivers }: RowContext, command: Command): boolean {

@@ -36,6 +36,10 @@ export function partsIn<Type extends BatchPart['type']>({ parts }: Scene, ...typ
   return parts.filter((part): part is Part<Type> => wanted.includes(part.type));
 }
 
+export function changesIdentity({ changes, unset }: Part<'resource-set'>): boolean {
+  return (changes.agent ?? changes.parameters ?? unset[0]) !== undefined;
+}
+
 /** Drivers and devices are slow to answer, so several parts are checked at a time. */
 const concurrency = 16;
 

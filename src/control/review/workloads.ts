@@ -4,12 +4,11 @@ import { HoldfastError } from '../../core/errors.js';
 import { typeOf } from '../../core/names.js';
 import { asConfigured } from '../../core/state/pending-change.js';
 import type { ResourceDefinition } from '../../ports/resource-driver.js';
-import { eachPart, partsIn, type Scene } from './scene.js';
+import { changesIdentity, eachPart, partsIn, type Scene } from './scene.js';
 
 export async function reviewWorkloads(scene: Scene): Promise<void> {
   const parts = partsIn(scene, 'resource-add', 'resource-set').filter(
-    (part) =>
-      part.type === 'resource-add' || (part.changes.agent ?? part.changes.parameters ?? part.unset[0]) !== undefined,
+    (part) => part.type === 'resource-add' || changesIdentity(part),
   );
   let owners: ReadonlyMap<string, readonly string[]> | undefined;
   await eachPart(scene, parts, async (part) => {

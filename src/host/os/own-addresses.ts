@@ -2,8 +2,7 @@
 
 import { BlockList, isIP } from 'node:net';
 import { type NetworkInterfaceInfo, networkInterfaces } from 'node:os';
-
-const familyOf = (address: string) => (isIP(address) === 6 ? 'ipv6' : 'ipv4');
+import { familyOf } from './routes.js';
 
 /** IPv6 addresses have several spellings. */
 export function isSameAddress(a: string, b: string): boolean {
