@@ -113,7 +113,7 @@ function stoppingAmong({ services }: ClusterState, commands: readonly Command[])
 function wordsFor({ sid, nodeId, effect, problem }: HostAnswer, { nodes }: ClusterState): string {
   const node = nodes[nodeId]?.name ?? 'this node';
   if (effect === 'unprobed')
-    return staysDown(sid, `${node} cannot tell whether it runs there (${problem}): fix that first`);
+    return staysDown(sid, `${node} cannot tell whether it runs there (${problem}), so repair its monitor there first`);
   if (effect === 'harm') return `${node} refuses ${sid}: ${problem}`;
   return `the new probe of ${sid} fails on ${node} (${problem}), and would get it restarted: correct it, or add --force`;
 }

@@ -35,12 +35,18 @@ export function outagesOf(present: ManagerInput, commands: readonly Command[]): 
   const round = new Round(forecast.input());
   const [lasting, arrivals] = [new Map<string, string>(), new Map<string, number>()];
   for (const resource of stopped) {
-    const { sid, running, nodeId, reason } = resource;
+    const { sid, running, nodeId } = resource;
     const anyway = baseline.state.services[sid];
-    if (!running && anyway?.running) lasting.set(sid, whyWaiting(resource, round) ?? reason);
+    if (!running && anyway?.running) lasting.set(sid, whyDown(resource, round));
     if (running && nodeId !== null && nodeId !== anyway?.nodeId) arrivals.set(sid, nodeId);
   }
   return { lasting, arrivals };
+}
+
+/** The other causes of a wait come with their remedy. */
+function whyDown(resource: ServiceRecord, round: Round): string {
+  const lost = round.lostRequirement(resource);
+  return lost === null ? (whyWaiting(resource, round) ?? resource.reason) : `${lost}, so start that first`;
 }
 
 /** True if it runs, or is down only for a start, a move or a restart that is under way. */
