@@ -1,7 +1,6 @@
 /** The command that a dialog shows makes the same request as its button. */
 
 import { execFileSync } from 'node:child_process';
-import { join } from 'node:path';
 import t from 'tap';
 import { createStatusServer } from '../../src/api/status-server.js';
 import type { Mutation } from '../../src/control/changes/table.js';
@@ -9,6 +8,7 @@ import { needOf, requestOf } from '../../src/page/requests.js';
 import { commandsOf } from '../../src/page/text/commands.js';
 import { FakeAgentControl } from '../fixtures/agent/fake-agent-control.js';
 import { runHoldfast } from '../fixtures/agent/run-holdfast.js';
+import { socketPathFor } from '../fixtures/socket-path.js';
 
 const comment = `-it's "$(odd)" \\ Büro`;
 const nodes = [
@@ -53,7 +53,7 @@ function argumentsOf(command: string): string[] {
 }
 
 t.test('every change of the page', async (t) => {
-  const socketPath = join(t.testdir(), 's');
+  const socketPath = socketPathFor(t);
   const control = new FakeAgentControl();
   const log = { warn: () => undefined, error: () => undefined };
   const server = createStatusServer({

@@ -6,6 +6,7 @@ import { localTime } from '../../../src/host/os/local-time.js';
 import type { Incident } from '../../../src/incidents/story.js';
 import { FakeAgentControl } from '../../fixtures/agent/fake-agent-control.js';
 import { runHoldfast } from '../../fixtures/agent/run-holdfast.js';
+import { socketPathFor } from '../../fixtures/socket-path.js';
 
 const began = Date.now() - 3_600_000;
 const reset: Incident = {
@@ -65,7 +66,7 @@ t.test('hundreds of changes by a script are one line', async (t) => {
 
 t.test('the command', async (t) => {
   const control = new FakeAgentControl();
-  const socketPath = `${t.testdir()}/s`;
+  const socketPath = socketPathFor(t);
   const server = createStatusServer({
     socketPath,
     control,

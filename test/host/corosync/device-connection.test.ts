@@ -1,16 +1,16 @@
 import { once } from 'node:events';
 import { createServer, type Socket } from 'node:net';
-import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import t, { type Test } from 'tap';
 import { withDeviceConnection } from '../../../src/host/corosync/device-connection.js';
 import type { Cluster, ClusterEvent } from '../../../src/ports/cluster.js';
+import { socketPathFor } from '../../fixtures/socket-path.js';
 
 const connectedSince = (time: string): string =>
   `OK\nQdevice-net information\nState:\t\t\tConnected\nConnected since:\t${time}\nEcho reply received:\t${Math.random()}\n`;
 
 async function watch(t: Test, deviceVotes: number) {
-  const socketPath = join(t.testdir(), 's');
+  const socketPath = socketPathFor(t);
   const device = { status: connectedSince('2026-01-01T10:00:00') as string | null, requests: [] as string[] };
   const answer = (socket: Socket, request: Buffer): void => {
     device.requests.push(request.toString());
