@@ -1,6 +1,7 @@
 /** Shares one agent among many clients: common limits, changes with a deadline, and a single event stream. */
 
 import type { ServerResponse } from 'node:http';
+import type { Failed } from '../control/changes/change-list.js';
 import type { ListPreview, Rehearsal } from '../control/changes/change-planner.js';
 import type { Committed } from '../control/changes/cluster-changes.js';
 import { changeTable, type Mutation, targetOf } from '../control/changes/table.js';
@@ -48,6 +49,7 @@ export interface Changes {
   readonly signal: AbortSignal;
   /** Resolves when the change is committed. */
   commit(mutation: Mutation, user: string): Promise<Committed>;
+  commitAll(mutations: readonly Mutation[], user: string): Promise<readonly (Committed | Failed)[]>;
   preview(mutation: Mutation): Promise<Preview>;
   previewAll(mutations: readonly Mutation[]): Promise<ListPreview>;
   rehearse(mutations: readonly Mutation[]): Promise<Rehearsal>;
@@ -74,21 +76,27 @@ export function createChanges(control: AgentControl, reportBug: (error: unknown)
       pending -= 1;
     }
   }
-  async function commit(mutation: Mutation, user: string, signal: AbortSignal): Promise<Committed> {
-    const { passed, stop } = deadline(mutation);
+  /** @param what such as "the change to vm:web" */
+  async function commit<Answer>(what: string, mutate: () => Promise<Answer>): Promise<Answer> {
+    const { passed, stop } = deadline(what);
     try {
-      return await Promise.race([control.changes.mutate(mutation, user, signal), passed]);
+      return await Promise.race([mutate(), passed]);
     } catch (error) {
       if (error instanceof HoldfastError) throw error;
       reportBug(error);
-      throw outcomeUnknown(mutation, 'holdfastd has a bug', error);
+      throw outcomeUnknown(what, 'holdfastd has a bug', error);
     } finally {
       stop();
     }
   }
   return (signal) => ({
     signal,
-    commit: (mutation, user) => limited(() => commit(mutation, user, signal)),
+    commit: (mutation, user) =>
+      limited(() =>
+        commit(`the change to ${subjectOf(mutation)}`, () => control.changes.mutate(mutation, user, signal)),
+      ),
+    commitAll: (mutations, user) =>
+      limited(() => commit('each of the changes', () => control.changes.mutateAll(mutations, user, signal))),
     preview: (mutation) => limited(() => control.changes.preview(mutation, signal)),
     previewAll: (mutations) => limited(() => control.changes.previewAll(mutations, signal)),
     rehearse: (mutations) => limited(() => control.changes.rehearse(mutations, signal)),
@@ -98,18 +106,18 @@ export function createChanges(control: AgentControl, reportBug: (error: unknown)
 }
 
 /** Returns a promise that rejects after serverLimits.mutationMs, unless `stop` is called first. */
-function deadline(mutation: Mutation): { readonly passed: Promise<never>; stop(): void } {
+function deadline(what: string): { readonly passed: Promise<never>; stop(): void } {
   let timer: NodeJS.Timeout | undefined;
   const passed = new Promise<never>((_resolve, reject) => {
     const cause = `it was not committed within ${serverLimits.mutationMs / 1000} s`;
-    timer = setTimeout(() => reject(outcomeUnknown(mutation, cause)), serverLimits.mutationMs);
+    timer = setTimeout(() => reject(outcomeUnknown(what, cause)), serverLimits.mutationMs);
     timer.unref();
   });
   return { passed, stop: () => clearTimeout(timer) };
 }
 
-function outcomeUnknown(mutation: Mutation, why: string, cause?: unknown): HoldfastError {
-  const message = `the change to ${subjectOf(mutation)} may or may not have been made, because ${why}: check before you retry`;
+function outcomeUnknown(what: string, why: string, cause?: unknown): HoldfastError {
+  const message = `${what} may or may not have been made, because ${why}: check before you retry`;
   return new HoldfastError('HF_OUTCOME_UNKNOWN', message, { cause });
 }
 

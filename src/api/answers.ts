@@ -97,6 +97,7 @@ export interface Acts {
   '/v1/node/shutdown/preview': { readonly staying: Awaited<ReturnType<AgentControl['previewShutdown']>> };
   '/v1/configuration/preview': ApplyPreview;
   '/v1/configuration/apply': Applied;
+  '/v1/changes': { readonly results: readonly (ChangeAnswer | ErrorAnswer)[] };
   '/v1/preview': ListPreview;
   '/v1/rehearsal': Rehearsal;
   '/v1/proxmox/take-over': ProxmoxStatus;

@@ -2,6 +2,7 @@
 
 import { setImmediate } from 'node:timers/promises';
 import { z } from 'zod';
+import { maxListedChanges } from '../control/changes/change-list.js';
 import type { Rehearsal } from '../control/changes/change-planner.js';
 import { type Mutation, parseMutation } from '../control/changes/table.js';
 import { applyRequest } from '../control/configuration/configuration-planner.js';
@@ -79,6 +80,14 @@ const rehearsalSchema = z.strictObject({
   ),
 });
 
+const changeListSchema = z.strictObject({
+  changes: list(z.strictObject({ path: z.string({ error: 'must be a string' }), body: z.unknown() }), maxListedChanges),
+});
+
+export function parseChangeList(body: unknown): z.output<typeof changeListSchema>['changes'] {
+  return parseBody(changeListSchema, body).changes;
+}
+
 /** The body of each request that is not a change. */
 export const actBodies: Readonly<Record<keyof Acts, z.ZodObject>> = {
   '/v1/resets/acknowledge': nothingSchema,
@@ -93,6 +102,7 @@ export const actBodies: Readonly<Record<keyof Acts, z.ZodObject>> = {
   '/v1/node/shutdown/preview': shutdownSchema,
   '/v1/configuration/preview': applyRequest,
   '/v1/configuration/apply': applyRequest,
+  '/v1/changes': changeListSchema,
   '/v1/preview': rehearsalSchema,
   '/v1/rehearsal': rehearsalSchema,
   '/v1/proxmox/take-over': nothingSchema,

@@ -30,6 +30,7 @@ import {
   decodeName,
   maxRehearsalBytes,
   parseBalance,
+  parseChangeList,
   parseCheck,
   parseFenceCheck,
   parseFencePeer,
@@ -233,6 +234,9 @@ export const routes: readonly Route[] = [
   act('/v1/balance', 'plans the moves that would rebalance the nodes: {interrupt}', async (body, control, { signal }) =>
     control.spread(parseBalance(body), signal),
   ),
+  act('/v1/changes', 'makes {changes: [{path, body}]} to resources, in this order and each on its own', changeList, {
+    maxBodyBytes: maxRehearsalBytes,
+  }),
   act('/v1/preview', 'previews the combined effect of {changes: [{path, body}]}, without making them', previewList, {
     maxBodyBytes: maxRehearsalBytes,
   }),
@@ -288,6 +292,28 @@ async function explanation(
 ): Promise<Explanation> {
   const all = await control.explain(sid, signal);
   return seesAll ? revealedExplanation(all, control) : all;
+}
+
+async function changeList(
+  body: unknown,
+  control: AgentControl,
+  changes: Changes,
+  user: string,
+): Promise<Acts['/v1/changes']> {
+  const mutations = parseChangeList(body).map(({ path, body }) => {
+    const mutation = mutationOf(path, body);
+    if (mutation.path.includes('{sid}')) return mutation;
+    throw new HoldfastError('HF_ARGUMENT', `the path ${quoted(path)} names no resource: send that change on its own`);
+  });
+  const results = (await changes.commitAll(mutations, user)).map((result, at) => {
+    if (!('error' in result)) {
+      const { subject, ...committed } = result;
+      return { sid: subject, ...committed };
+    }
+    const { code, message } = result.error;
+    return { error: { code, message: revealedMessage(message, mutations[at]?.name ?? '', control) } };
+  });
+  return { results };
 }
 
 /** Answers with the changes that would be refused, and the effect of the others. */

@@ -100,7 +100,7 @@ export interface AgentControl {
   /** False if this node may have missed changes, because it is in no view or has no quorum. */
   readonly isCurrent: boolean;
   readonly reports: NodeReports;
-  readonly changes: Pick<ClusterChanges, 'mutate' | 'preview' | 'previewAll' | 'rehearse'>;
+  readonly changes: Pick<ClusterChanges, 'mutate' | 'mutateAll' | 'preview' | 'previewAll' | 'rehearse'>;
   readonly configuration: Pick<Configuration, 'export' | 'preview' | 'apply'>;
   /** @throws HF_CONFLICT unless this is a Proxmox VE host */
   proxmox(): ProxmoxControl;

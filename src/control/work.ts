@@ -33,7 +33,8 @@ export function createWork(ports: WorkPorts) {
   const [changes, documents] = [new ChangePlanner(ports), new ConfigurationPlanner(ports)];
   return {
     plan: (mutation: Mutation) => changes.plan(mutation),
-    sideEffectsOf: (command: Command) => changes.sideEffectsOf(command),
+    planAll: (mutations: readonly Mutation[]) => changes.planAll(mutations),
+    sideEffectsOf: (commands: readonly Command[]) => changes.sideEffectsOf(commands),
     previewAll: (mutations: readonly Mutation[]) => changes.previewAll(mutations),
     rehearse: (mutations: readonly Mutation[]) => changes.rehearse(mutations),
     export: () => documents.export(),

@@ -4,7 +4,6 @@
  */
 
 import type { Command } from '../core/state/cluster-state.js';
-import type { ControlledAgent } from './controlled-agent.js';
 import type { Work } from './work.js';
 
 /** Each lane has its own limit, so that neither the reads of any user nor previews can keep a change waiting. */
@@ -34,12 +33,16 @@ export const sideEffectsMs = 10_000;
 const notPreviewed = ['the effect on other resources could not be previewed'];
 
 /**
- * Submits a command, while the worker previews its side effects. It never rejects: a preview that fails or is slow must
+ * Submits commands, while the worker previews their side effects. It never rejects: a preview that fails or is slow must
  * not hide that the change was made. The caller awaits `committed` after it has returned the worker.
  */
-export async function submitWithWarnings(agent: ControlledAgent, work: Worker, command: Command, user: string | null) {
-  const previewed = work.sideEffectsOf(command).catch(() => notPreviewed);
-  const committed = agent.request(command, user);
+export async function submitWithWarnings<Result>(
+  work: Worker,
+  commands: readonly Command[],
+  submit: () => Promise<Result>,
+) {
+  const previewed = work.sideEffectsOf(commands).catch(() => notPreviewed);
+  const committed = submit();
   committed.catch(() => undefined);
   let timer: ReturnType<typeof setTimeout> | undefined;
   const late = new Promise<string[]>((resolve) => {

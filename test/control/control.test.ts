@@ -264,6 +264,45 @@ t.test('several changes have one preview, without those that would be refused', 
   t.match(control.resource('a'), { state: 'started' });
 });
 
+t.test('a list of changes is made as its preview says, with a result for each', async (t) => {
+  const { control, change, settle, driver } = await controlled();
+  for (const sid of ['ocf:a', 'ocf:b', 'ocf:c']) await change(add(sid));
+  await change(add('ocf:top', { requires: ['ocf:b'] }));
+  const stop = (name: string): Mutation => ({ path: '/v1/resources/{sid}/stop', name, body: {} });
+  const restart: Mutation = { path: '/v1/resources/{sid}/restart', name: 'a', body: {} };
+  const list = [stop('a'), stop('d'), restart, stop('b')];
+  const { refusals } = await control.changes.previewAll(list);
+  const results = control.changes.mutateAll(list, 'root');
+  await settle(1_000);
+  t.match(await results, [
+    { subject: 'ocf:a', index: Number, warnings: { length: 0 } },
+    { error: { code: 'HF_NOT_FOUND', message: refusals[0]?.message } },
+    { error: { code: 'HF_CONFLICT', message: refusals[1]?.message } },
+    { subject: 'ocf:b', warnings: ['this also stops ocf:top'] },
+  ]);
+  t.strictSame([...driver.running.keys()], ['ocf:c']);
+});
+
+t.test('a list of changes ends after the round in which an outcome is unknown, or the client goes', async (t) => {
+  const { control, change, agent: node } = await controlled();
+  await change(add('ocf:a'));
+  const list = Array.from({ length: 120 }, (_, at): Mutation => {
+    return { path: '/v1/resources/{sid}', name: 'a', body: { comment: String(at), unset: [] } };
+  });
+  const client = new AbortController();
+  const endings = [
+    [() => Promise.reject(new HoldfastError('HF_OUTCOME_UNKNOWN', 'no answer')), /the change to ocf:a failed/],
+    [async () => client.abort(), /the client has gone/],
+  ] as const;
+  for (const [end, message] of endings) {
+    let requests = 0;
+    node.request = async () => (++requests === 60 ? end().then(() => requests) : requests);
+    const results = await control.changes.mutateAll(list, 'root', client.signal);
+    t.equal(requests, 100);
+    t.match(results.slice(100), Array(20).fill({ error: { code: 'HF_BUSY', message } }));
+  }
+});
+
 t.test('a resource is stopped and then removed', async (t) => {
   const { control, change, driver } = await controlled();
   await change(add('ocf:web'));

@@ -71,6 +71,9 @@ const bodies: Readonly<Record<string, object>> = {
   '/v1/drbd/fence-peer': { name: 'r0' },
   '/v1/configuration/preview': { configuration: {} },
   '/v1/configuration/apply': { configuration: {} },
+  '/v1/changes': {
+    changes: Array.from({ length: 200 }, (_, i) => ({ path: `/v1/resources/${sidOf(i)}/stop`, body: {} })),
+  },
   '/v1/preview': { changes: [] },
   '/v1/rehearsal': { changes: [] },
 };

@@ -1,6 +1,6 @@
 /** Sends a change to the agent, or previews it, and prints the result. */
 
-import type { ChangeAnswer } from '../../api/answers.js';
+import type { Acts, ChangeAnswer } from '../../api/answers.js';
 import { HoldfastError } from '../../core/errors.js';
 import { type Goal, goalsOf, type Outcome } from '../../status/verdicts/wait.js';
 import { nothingToDo } from '../proxmox/ha-manager.js';
@@ -83,22 +83,29 @@ export async function outcomesOf(
 }
 
 /** Makes a change, and prints nothing. */
-export async function made(
-  wanted: Change,
-  { socket, timeoutMs }: ChangeOptions,
-  showsProgress = true,
-): Promise<ChangeAnswer> {
+export async function made(wanted: Change, { socket, timeoutMs }: ChangeOptions): Promise<ChangeAnswer> {
   const { path, body, make, ifUnknown } = wanted;
   const client = new AgentClient(socket);
   const message = 'interrupted: the change may or may not have been made; check before you retry';
   const answer = make === undefined ? client.change(path, body, timeoutMs) : make(client, timeoutMs);
   try {
-    return await interruptibly(showsProgress ? 'the commit' : null, message, answer);
+    return await interruptibly('the commit', message, answer);
   } catch (error) {
     if (!(error instanceof HoldfastError) || error.code !== 'HF_OUTCOME_UNKNOWN' || ifUnknown === undefined)
       throw error;
     throw new HoldfastError(error.code, `${error.message}; ${ifUnknown}`);
   }
+}
+
+/** Makes changes to resources with one request, and prints nothing. */
+export async function madeAll(
+  wanted: readonly Change[],
+  { socket, timeoutMs }: ChangeOptions,
+): Promise<Acts['/v1/changes']['results']> {
+  const changes = wanted.map(({ path, body }) => ({ path, body }));
+  const answer = new AgentClient(socket).change<Acts['/v1/changes']>('/v1/changes', { changes }, timeoutMs);
+  const message = 'interrupted: the changes may or may not have been made; check before you retry';
+  return (await interruptibly('the commit', message, answer)).results;
 }
 
 function alreadyExists(name: string): string {
@@ -113,16 +120,11 @@ async function printChange(answer: ChangeAnswer, { done, unchanged }: Change): P
   for (const warning of answer.warnings) warn(warning);
 }
 
-/** Waits for an answer. Ctrl-C and SIGTERM end the wait with the message. @param what null shows no progress */
-export async function interruptibly<Answer>(
-  what: string | null,
-  message: string,
-  answer: Promise<Answer>,
-): Promise<Answer> {
+/** Waits for an answer. Ctrl-C and SIGTERM end the wait with the message. */
+export async function interruptibly<Answer>(what: string, message: string, answer: Promise<Answer>): Promise<Answer> {
   const interrupted = interruption(message);
   try {
-    const ended = Promise.race([answer, interrupted.passed]);
-    return await (what === null ? ended : withProgress(what, ended));
+    return await withProgress(what, Promise.race([answer, interrupted.passed]));
   } finally {
     interrupted.stop();
   }

@@ -4,14 +4,15 @@
  */
 
 import type { ChangeAnswer } from '../../api/answers.js';
+import { type Failed, type Failure, failed, inRounds, maxListedChanges } from '../../control/changes/change-list.js';
 import { stackNamed } from '../../control/changes/stacks.js';
-import { type ErrorCode, HoldfastError } from '../../core/errors.js';
+import { assert, HoldfastError } from '../../core/errors.js';
 import { plural } from '../../core/text.js';
 import type { Goal } from '../../status/verdicts/wait.js';
 import { AgentClient, type Change } from './agent-client.js';
 import { ask } from './answers.js';
-import { alsoAwaited, type ChangeOptions, change, made, outcomesOf } from './changes.js';
-import { asResult } from './failures.js';
+import { alsoAwaited, type ChangeOptions, change, made, madeAll, outcomesOf } from './changes.js';
+import { olderAgentContact } from './older-agent.js';
 import { conclude } from './outcomes.js';
 import {
   type ExitCode,
@@ -46,8 +47,6 @@ export interface Several {
   readonly isMove?: boolean;
   /** The changes are made in the order in which the names were typed. */
   readonly isOrdered?: boolean;
-  /** No change depends on the result of another, so several may be in progress at once. */
-  readonly isIndependent?: boolean;
 }
 
 /** Changes one resource as any command does, or several after a confirmation. */
@@ -58,9 +57,8 @@ export async function changeSeveral(several: Several, options: SeveralOptions): 
   const isStack = stackNamed(only ?? '') !== null && several.isMove !== true;
   if (only !== undefined && isOne && !isStack) return change(changeOf(only), options);
   const changes = (await sidsOf(several, options)).map((sid) => ({ sid, change: changeOf(sid) }));
-  const isIndependent = several.isIndependent === true && names.every((name) => stackNamed(name) === null);
   // A stack is a single object, so it needs no confirmation.
-  return changeAll({ verb: several.verb, changes, isIndependent }, { ...options, yes: options.yes || isOne });
+  return changeAll({ verb: several.verb, changes }, { ...options, yes: options.yes || isOne });
 }
 
 async function sidsOf(
@@ -90,24 +88,18 @@ export interface ChangeList {
   readonly changes: readonly Named[];
   /** The user has already seen the effect, so no preview is needed. */
   readonly isKnown?: boolean;
-  readonly isIndependent?: boolean;
-}
-
-interface Failure {
-  readonly code: ErrorCode;
-  readonly message: string;
 }
 
 /** The result of one of the changes. It is `unchanged` if there was nothing to do. */
 type Result = { readonly sid: string } & (
-  | { readonly answer: ChangeAnswer }
-  | { readonly unchanged: string }
-  | { readonly error: Failure }
+  | { readonly answer: ChangeAnswer; readonly done: string }
+  | { readonly unchanged: string; readonly answer?: ChangeAnswer }
+  | Failed
 );
 
 /** Shows the combined effect of the changes, asks for confirmation, and makes them. */
 export async function changeAll(
-  { verb, changes, isKnown = false, isIndependent = false }: ChangeList,
+  { verb, changes, isKnown = false }: ChangeList,
   options: SeveralOptions,
 ): Promise<ExitCode> {
   const { json, dryRun, yes } = options;
@@ -124,11 +116,11 @@ export async function changeAll(
   const others = new Map<string, Goal>();
   for (const each of open)
     for (const [sid, goal] of await alsoAwaited(each.change, options).catch(() => [])) others.set(sid, goal);
-  const made = await makeAll(open, isIndependent ? maxAtOnce : 1, options);
+  const made = await makeAll(open, options);
   const results = [...made, ...[...refused].map(([sid, error]): Result => ({ sid, error }))];
   const committed = open.flatMap(({ change }, at) => {
     const result = made[at];
-    return result !== undefined && 'answer' in result ? { change, answer: result.answer } : [];
+    return result !== undefined && 'answer' in result && result.answer ? { change, answer: result.answer } : [];
   });
   const outcomes = await outcomesOf(committed, options, others);
   if (json) await printJson({ changes: results.map(shown), ...(outcomes && { outcomes }) });
@@ -153,52 +145,38 @@ async function showPreview(changes: readonly Named[], options: SeveralOptions): 
   return new Map(preview.refusals.map(({ at, code, message }) => [sids[at] ?? '', { code, message }]));
 }
 
-/** After these errors, the next change would fail too, or it would no longer be clear which changes were made. */
-const lastingErrors: ReadonlySet<ErrorCode> = new Set([
-  'HF_FORBIDDEN',
-  'HF_NO_QUORUM',
-  'HF_OUTCOME_UNKNOWN',
-  'HF_UNREACHABLE',
-]);
-
-/** Changes that are in progress together share disk writes and messages. An agent accepts 32 from all its clients. */
-const maxAtOnce = 16;
-
-/** Makes the changes in rounds. The first rounds are small, so that an error that affects all of them occurs once. */
-async function makeAll(changes: readonly Named[], atOnce: number, options: SeveralOptions): Promise<readonly Result[]> {
-  const results: Result[] = [];
-  let end: string | undefined;
-  while (end === undefined && results.length < changes.length) {
-    const round = changes.slice(results.length, results.length + Math.min(atOnce, results.length || 1));
-    const started = round.map(async (each, at) => [each, await resultOf(each, options, at === 0)] as const);
-    for (const [{ sid, change }, result] of await Promise.all(started)) {
-      results.push(result);
-      if ('error' in result && lastingErrors.has(result.error.code)) end ??= sid;
-      if (!options.json) await printResult(result, change);
-    }
-  }
-  const skipped = changes.slice(results.length).map(
-    ({ sid }): Result => ({
-      sid,
-      error: { code: 'HF_BUSY', message: `${sid} was skipped, because the change to ${end} failed` },
-    }),
-  );
-  return [...results, ...skipped];
+/** The agent gets the changes as lists, unless they need steps of their own, or it is too old for that. */
+async function makeAll(changes: readonly Named[], options: SeveralOptions): Promise<readonly Result[]> {
+  const isListed = !olderAgentContact.hasAnswered && changes.every(({ change }) => !change.make && !change.ifUnknown);
+  const answers = await inRounds<Named, ChangeAnswer>(changes, {
+    size: isListed ? maxListedChanges : 1,
+    nameOf: ({ sid }) => sid,
+    make: async (round) => {
+      const wanted = round.map(({ change }) => change);
+      const answered = isListed ? madeAll(wanted, options) : Promise.all(wanted.map((each) => made(each, options)));
+      const answers = await answered.catch((error) => round.map(() => failed(error)));
+      if (!options.json) for (const result of resultsOf(round, answers)) await printResult(result);
+      return answers;
+    },
+  });
+  return resultsOf(changes, answers);
 }
 
-async function resultOf({ sid, change }: Named, options: SeveralOptions, showsProgress: boolean): Promise<Result> {
-  const answer = await made(change, options, showsProgress).catch(asResult);
-  if (answer instanceof HoldfastError) {
-    const { code, message } = answer;
-    return code === 'HF_EXISTS' ? { sid, unchanged: message } : { sid, error: { code, message } };
-  }
-  return answer.unchanged && change.unchanged ? { sid, answer, unchanged: change.unchanged(sid) } : { sid, answer };
+function resultsOf(changes: readonly Named[], answers: readonly (ChangeAnswer | Failed)[]): Result[] {
+  return changes.map(({ sid, change }, at): Result => {
+    const answer = answers[at];
+    assert(answer !== undefined, 'each change of a list has a result');
+    if ('error' in answer)
+      return answer.error.code === 'HF_EXISTS' ? { sid, unchanged: answer.error.message } : { sid, ...answer };
+    if (answer.unchanged && change.unchanged) return { sid, answer, unchanged: change.unchanged(sid) };
+    return { sid, answer, done: change.done(sid) };
+  });
 }
 
-async function printResult(result: Result, { done }: Change): Promise<void> {
+async function printResult(result: Result): Promise<void> {
   if ('unchanged' in result) await print(printable(result.unchanged));
   else if ('answer' in result) {
-    await print(printable(done(result.sid)));
+    await print(printable(result.done));
     for (const warning of result.answer.warnings) warn(warning);
   }
 }
@@ -210,19 +188,19 @@ function shown(result: Result): object {
 
 /** Reports which changes were not made, and why. */
 function reportFailures(results: readonly Result[], json: boolean): ExitCode {
-  const failed = results.flatMap((result) => ('error' in result ? result : []));
-  const errors = failed.map(({ error }) => error);
+  const undone = results.flatMap((result) => ('error' in result ? result : []));
+  const errors = undone.map(({ error }) => error);
   const [first] = errors;
   if (first === undefined) return exitCodes.done;
   // The reason may be the same for all, such as a node that does not exist.
-  const isSame = failed.length > 1 && errors.every(({ message }) => message === first.message);
-  const lines = isSame ? [failureLine(first)] : failed.map(({ sid, error }) => failureLine(error, sid));
+  const isSame = undone.length > 1 && errors.every(({ message }) => message === first.message);
+  const lines = isSame ? [failureLine(first)] : undone.map(({ sid, error }) => failureLine(error, sid));
   const unclear = errors.filter(({ code }) => code === 'HF_OUTCOME_UNKNOWN').length;
-  const notMade = failed.length - unclear;
+  const notMade = undone.length - unclear;
   const summary = `${notMade} of ${results.length} changes ${plural(notMade, 'was', 'were')} not made`;
   const more = unclear === 0 ? '' : `, and ${unclear} may have been made`;
   if (!json) output.stderr.write(`${[...lines, summary + more].join('\n')}\n`);
-  return codeFor(errors, results.length - failed.length);
+  return codeFor(errors, results.length - undone.length);
 }
 
 function failureLine({ code, message }: Failure, sid = ''): string {

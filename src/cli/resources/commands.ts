@@ -227,7 +227,7 @@ function addStateCommands(program: Command, finish: Finish): void {
     if (action === 'enable') command.alias('start');
     command.action(async (sids: string | readonly string[], _options, command: Command) => {
       const changeOf = (sid: string): Change => ({ path: resourcePath(sid, action), body: {}, goal: requested, done });
-      finish(await runSeveral(command, { names: [sids].flat(), verb, changeOf, isIndependent: true }));
+      finish(await runSeveral(command, { names: [sids].flat(), verb, changeOf }));
     });
   }
   addRetryCommand(program, finish);
@@ -282,7 +282,7 @@ function addStopCommand(program: Command, finish: Finish): void {
       const changeOf = (sid: string): Change => stopChange(sid, seconds);
       // An invalid time limit is refused before any prompt.
       changeOf('');
-      finish(await runSeveral(command, { names, verb: 'Stop', changeOf, isIndependent: true }));
+      finish(await runSeveral(command, { names, verb: 'Stop', changeOf }));
     });
 }
 

@@ -1,6 +1,6 @@
 /** Plans and previews requested changes, each by its row in table.ts. It submits nothing, and so may run in a worker. */
 
-import { type ErrorCode, HoldfastError } from '../../core/errors.js';
+import { HoldfastError } from '../../core/errors.js';
 import { objectionIn, type Preview, previewCommands } from '../../core/explain/preview.js';
 import { mayGoDown } from '../../core/log/usable-votes.js';
 import { attendanceOf } from '../../core/node/attendance.js';
@@ -20,6 +20,7 @@ import {
 import { interruptions } from '../review/interruptions.js';
 import { harmsOf, refusalFor } from '../review/outages.js';
 import { review } from '../review/review.js';
+import type { Failed, Failure } from './change-list.js';
 import { Draft } from './draft.js';
 import type { HostAccess, PlannedChange, RowContext } from './planned-change.js';
 import { stackNamed } from './stacks.js';
@@ -30,7 +31,7 @@ export interface Rehearsal {
   /** The warnings about each accepted change. */
   readonly warnings: readonly (readonly string[])[];
   /** The refusal of the next change; null if all would be accepted. */
-  readonly refusal: { readonly code: ErrorCode; readonly message: string } | null;
+  readonly refusal: Failure | null;
 }
 
 /** The combined result of several changes. Those that would be refused are left out. */
@@ -38,11 +39,9 @@ export interface ListPreview extends Preview {
   readonly refusals: readonly Refusal[];
 }
 
-export interface Refusal {
+export interface Refusal extends Failure {
   /** The position of the change in the list, from 0. */
   readonly at: number;
-  readonly code: ErrorCode;
-  readonly message: string;
 }
 
 export interface PlanningPorts {
@@ -71,16 +70,26 @@ export class ChangePlanner {
     return harm === undefined ? change : { ...change, warnings: [...change.warnings, harm.text] };
   }
 
-  /** Returns warnings about what a command that is not committed yet will do to resources that it does not name. */
-  async sideEffectsOf(command: Command): Promise<string[]> {
+  /** Checks changes that are about to be made in this order, and returns the command or the refusal of each. */
+  async planAll(mutations: readonly Mutation[]): Promise<(PlannedChange | Failed)[]> {
+    const { accepted, refusals } = await this.#tryInOrder(mutations, 'skip', true);
+    const results: (PlannedChange | Failed)[] = [];
+    for (const [at, change] of accepted) results[at] = change;
+    for (const { at, ...error } of refusals) results[at] = { error };
+    return results;
+  }
+
+  /** Returns warnings about what commands that are not committed yet will do to resources that they do not name. */
+  async sideEffectsOf(commands: readonly Command[]): Promise<string[]> {
     const input = managerInputOf(this.#agent);
-    const staying = command.type === 'node-maintenance' ? warningsAfter(input, command) : [];
-    return [...interruptions(input, [command]), ...staying];
+    const staying = commands.flatMap((each) => (each.type === 'node-maintenance' ? warningsAfter(input, each) : []));
+    return [...interruptions(input, commands), ...staying];
   }
 
   /** Returns the combined effect of several changes, without making them. Rejects with HF_NO_QUORUM. */
   async previewAll(mutations: readonly Mutation[]): Promise<ListPreview> {
-    const { accepted, refusals } = await this.#tryInOrder(mutations, 'skip');
+    const { accepted: byPosition, refusals } = await this.#tryInOrder(mutations, 'skip');
+    const accepted = [...byPosition.values()];
     const made = accepted.filter(({ unchanged }) => !unchanged);
     const steps = [made.map(({ command }) => command), made.flatMap(({ then }) => then ?? [])];
     const found = new Map(made.flatMap((change) => [...(change.found ?? [])]));
@@ -95,11 +104,12 @@ export class ChangePlanner {
     const { accepted, refusals } = await this.#tryInOrder(mutations, 'stop');
     const [first] = refusals;
     const refusal = first === undefined ? null : { code: first.code, message: first.message };
-    return { warnings: accepted.map(({ warnings }) => distinct(warnings)), refusal };
+    const before = [...accepted].filter(([at]) => first === undefined || at < first.at);
+    return { warnings: before.map(([, { warnings }]) => distinct(warnings)), refusal };
   }
 
   /** Plans each change against the state that the accepted ones before it would leave. */
-  async #tryInOrder(mutations: readonly Mutation[], onRefusal: 'skip' | 'stop') {
+  async #tryInOrder(mutations: readonly Mutation[], onRefusal: 'skip' | 'stop', isReal = false) {
     refuseIfClosed(this.#agent);
     const accepted = new Map<number, PlannedChange>();
     const refusals: Refusal[] = [];
@@ -108,7 +118,7 @@ export class ChangePlanner {
     for (const [at, mutation] of mutations.entries()) {
       try {
         if (refusals.length >= maxSuggestions) refuseUnknown(draft.state, mutation);
-        const change = await this.#plan(mutation, { ...this.contextFor(draft.state), draft, objectionTo });
+        const change = await this.#plan(mutation, { ...this.contextFor(draft.state, isReal), draft, objectionTo });
         if (!change.unchanged) draft.accept(change.command);
         accepted.set(at, change);
       } catch (error) {
@@ -117,9 +127,8 @@ export class ChangePlanner {
         if (onRefusal === 'stop') break;
       }
     }
-    const all = [...refusals, ...(await this.#dropHarmful(accepted))].sort((a, b) => a.at - b.at);
-    const end = onRefusal === 'stop' ? (all[0]?.at ?? mutations.length) : mutations.length;
-    return { accepted: [...accepted].flatMap(([at, change]) => (at < end ? change : [])), refusals: all };
+    const harmful = await this.#dropHarmful(accepted);
+    return { accepted, refusals: [...refusals, ...harmful].sort((a, b) => a.at - b.at) };
   }
 
   /** One forecast serves the whole list. Returns the refusals of the changes that it has removed. */

@@ -9,6 +9,7 @@ import { Guests } from '../guests.js';
 import { finishRetry } from '../retry.js';
 import { createWork } from '../work.js';
 import { inPlace, submitWithWarnings, type Workers } from '../workers.js';
+import { type Failed, failed, inRounds } from './change-list.js';
 import { ChangePlanner, distinct, type ListPreview, type PlanningPorts, type Rehearsal } from './change-planner.js';
 import { forcedQuorumPlan } from './forced-quorum.js';
 import { noHosts, type PlannedChange } from './planned-change.js';
@@ -30,6 +31,9 @@ export interface ChangeOptions extends Partial<Pick<PlanningPorts, 'veto' | 'hos
   /** Default: the work is done in place. */
   readonly workers?: Workers;
 }
+
+/** Changes that are in progress together share disk writes and messages. */
+const maxAtOnce = 50;
 
 /** A `signal` ends the work on a request, unless its command has been submitted. */
 export class ClusterChanges {
@@ -67,11 +71,45 @@ export class ClusterChanges {
 
   async #commit(mutation: Mutation, user: string | null, signal?: AbortSignal): Promise<Committed> {
     const { change, committed, sideEffects } = await this.#submit(mutation, user, signal);
-    const { subject, comigrated, unchanged, then } = change;
-    const first = await committed;
+    return withWarnings(await this.#finish(change, await committed, user), sideEffects);
+  }
+
+  /**
+   * Makes changes to existing resources in this order, and returns the result of each. They are checked together, as in
+   * their preview. The last one that is made has the warnings about their side effects.
+   */
+  async mutateAll(mutations: readonly Mutation[], user: string, signal?: AbortSignal): Promise<(Committed | Failed)[]> {
+    const { committed, sideEffects } = await this.#workers.run('change', signal, async (work) => {
+      const planned = await work.planAll(mutations);
+      const commands = planned.flatMap((each) => ('error' in each || each.unchanged ? [] : each.command));
+      return submitWithWarnings(work, commands, () => this.#commitAll(planned, user, signal));
+    });
+    const results = await committed;
+    const last = results.findLast((each) => !('error' in each));
+    return results.map((each) => (each === last && !('error' in each) ? withWarnings(each, sideEffects) : each));
+  }
+
+  async #commitAll(planned: readonly (PlannedChange | Failed)[], user: string, signal: AbortSignal | undefined) {
+    const commit = async (change: PlannedChange) => this.#finish(change, await this.#request(change, user), user);
+    const accepted = planned.filter((each): each is PlannedChange => !('error' in each));
+    const made = await inRounds<PlannedChange, Committed>(accepted, {
+      size: maxAtOnce,
+      make: (round) => Promise.all(round.map((change) => commit(change).catch(failed))),
+      nameOf: ({ subject }) => subject,
+      signal,
+    });
+    return planned.flatMap((each) => ('error' in each ? each : made.splice(0, 1)));
+  }
+
+  async #request({ command, unchanged }: PlannedChange, user: string | null): Promise<number> {
+    return unchanged ? this.#agent.node.log.record.commitIndex : this.#agent.request(command, user);
+  }
+
+  /** @param first the log index of the change's command */
+  async #finish(change: PlannedChange, first: number, user: string | null): Promise<Committed> {
+    const { subject, comigrated, unchanged, then, warnings } = change;
     const index = then === undefined ? first : await finishRetry(this.#agent, subject, then, user);
-    const warnings = distinct([...change.warnings, ...sideEffects]);
-    return { index, subject, comigrated, ...(unchanged && { unchanged }), warnings };
+    return { index, subject, comigrated, ...(unchanged && { unchanged }), warnings: distinct(warnings) };
   }
 
   async #submit(mutation: Mutation, user: string | null, signal: AbortSignal | undefined) {
@@ -84,8 +122,9 @@ export class ClusterChanges {
       // Whether the node is still heard has to be decided from what the agent knows now, and not from a copy.
       const planner = mutation.path === '/v1/nodes/{node}/confirm-off' ? this.#planner : work;
       const change = await planner.plan(mutation);
-      if (change.unchanged) return { change, committed: this.#agent.node.log.record.commitIndex, sideEffects: [] };
-      return { change, ...(await submitWithWarnings(this.#agent, work, change.command, user)) };
+      const submit = () => this.#request(change, user);
+      if (change.unchanged) return { change, committed: submit(), sideEffects: [] };
+      return { change, ...(await submitWithWarnings(work, [change.command], submit)) };
     });
   }
 
@@ -123,4 +162,8 @@ export class ClusterChanges {
   rehearse(mutations: readonly Mutation[], signal?: AbortSignal): Promise<Rehearsal> {
     return this.#workers.run('preview', signal, async (work) => work.rehearse(mutations));
   }
+}
+
+function withWarnings(committed: Committed, more: readonly string[]): Committed {
+  return { ...committed, warnings: distinct([...committed.warnings, ...more]) };
 }

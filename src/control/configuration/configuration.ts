@@ -33,7 +33,8 @@ export class Configuration {
       // Planning takes a while, and a VM's node may have stored an edit such as a snapshot meanwhile.
       const { services } = this.#agent.node.log.committed;
       if ([...replaced].some(([sid, definition]) => services[sid]?.definition !== definition)) throw changedMeanwhile();
-      return { ...planned, submitted: command && (await submitWithWarnings(this.#agent, work, command, user)) };
+      const submitted = command && submitWithWarnings(work, [command], () => this.#agent.request(command, user));
+      return { ...planned, submitted: await submitted };
     });
     if (submitted === null) return { changed: false, differences, warnings };
     const index = await submitted.committed;

@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { PassThrough } from 'node:stream';
 import t from 'tap';
 import { createStatusServer } from '../../../src/api/status-server.js';
+import { AgentClient } from '../../../src/cli/kit/agent-client.js';
 import { terminal } from '../../../src/cli/kit/question.js';
 import { HoldfastError } from '../../../src/core/errors.js';
 import type { ServiceStatus } from '../../../src/status/report.js';
@@ -272,27 +273,29 @@ t.test('a stack is changed from the top without a confirmation, and shown from t
   t.match(await run(['stop', 'stack:db']), { stderr: /there is no stack db.*HF_NOT_FOUND/ });
 });
 
-t.test('independent changes are made in rounds, and none begins after an unknown outcome', async (t) => {
-  const sids = Array.from({ length: 30 }, (_, at) => `ocf:many${at}`);
+t.test('a list takes only changes to resources', async (t) => {
+  const changes = [
+    { path: '/v1/resources/app1/stop', body: {} },
+    { path: '/v1/disarm', body: { mode: 'freeze' } },
+  ];
+  await t.rejects(new AgentClient(socketPath).change('/v1/changes', { changes }, 60_000), { code: 'HF_ARGUMENT' });
+  t.same(control.mutations, []);
+});
+
+t.test('changes go to the agent in lists, and none follows that of an unknown outcome', async (t) => {
+  const sids = Array.from({ length: 520 }, (_, at) => `ocf:many${at}`);
   for (const sid of sids) await control.mutate({ path: '/v1/resources', name: '', body: { sid } });
   control.report = { ...healthyReport, services: sids.map((sid) => service(sid)) };
-  control.mutations.length = 0;
-  const warnings = t.capture(process, 'emitWarning');
+  control.lists.length = 0;
   t.match(await run(['stop', 'many*', '--yes']), {
     exitCode: 0,
     stdout: sids.map((sid) => `stopping ${sid}\n`).join(''),
     stderr: /^$/,
   });
-  t.same(warnings(), [], 'Node does not warn of too many signal listeners');
+  t.same(control.lists.splice(0), [500, 20]);
   control.refused.set('ocf:many9', new HoldfastError('HF_OUTCOME_UNKNOWN', 'it may have been made'));
-  for (const [words, tried] of [
-    [['stop', 'many*'], 16],
-    [['migrate', 'many*', 'node2'], 10],
-  ] as const) {
-    control.mutations.length = 0;
-    const { exitCode, stderr } = await run([...words, '--yes']);
-    t.equal(exitCode, 4);
-    t.match(stderr, `${30 - tried} of 30 changes were not made, and 1 may have been made`);
-    t.equal(control.mutations.length, tried, words[0]);
-  }
+  const { exitCode, stderr } = await run(['migrate', 'many*', 'node2', '--yes']);
+  t.equal(exitCode, 4);
+  t.match(stderr, '20 of 520 changes were not made, and 1 may have been made');
+  t.same(control.lists, [500]);
 });
