@@ -2,17 +2,21 @@
 
 import assert from 'node:assert/strict';
 import t from 'tap';
-import { populatedWorld } from '../../scripts/labs/bench-adding.js';
+import { newDriver, populatedWorld } from '../../scripts/labs/bench-adding.js';
 import { sidOf } from '../../scripts/labs/benchmarks.js';
+import { ClusterChanges } from '../../src/control/changes/cluster-changes.js';
 import { Draft } from '../../src/control/changes/draft.js';
 import { ruleInput } from '../../src/control/changes/planned-change.js';
+import { parseMutation } from '../../src/control/changes/table.js';
 import { DocumentErrors } from '../../src/control/configuration/document.js';
 import { RuleLinks } from '../../src/control/review/rule-links.js';
 import { HoldfastError } from '../../src/core/errors.js';
 import { objectionIn } from '../../src/core/explain/preview.js';
 import { checkRule } from '../../src/core/placement/compiled-rules.js';
 import { apply, tryOut } from '../../src/core/state/apply/apply.js';
-import { type Command, emptyState } from '../../src/core/state/cluster-state.js';
+import { type Command, copyState, emptyState, limits } from '../../src/core/state/cluster-state.js';
+import { dependantsOf, rulesNaming } from '../../src/core/state/references.js';
+import type { ResourceDefinition } from '../../src/ports/resource-driver.js';
 import { add } from '../fixtures/core/add-resource.js';
 import { apart, names, prefer, restrict, together } from '../fixtures/core/placement-world.js';
 import fc from '../fixtures/seeded-fast-check.js';
@@ -70,6 +74,9 @@ t.test('a draft equals the state after the accepted commands, whatever was only 
       .map(([sid, comment]): Command => ({ type: 'resource-set', sid, changes: { comment }, unset: [] })),
     sid.map((sid): Command => ({ type: 'resource-stop', sid, timeoutS: null })),
     fc.tuple(sid, sid).map(([each, other]): Command => add(each, { requires: [other] })),
+    fc
+      .tuple(sid, sid)
+      .map(([sid, other]): Command => ({ type: 'resource-set', sid, changes: { after: [other] }, unset: [] })),
     fc.tuple(sid, fc.boolean()).map(([sid, purge]): Command => ({ type: 'resource-remove', sid, purge })),
     rule.map((rule): Command => ({ type: 'rule-set', rule, mode: 'add' })),
   );
@@ -87,6 +94,9 @@ t.test('a draft equals the state after the accepted commands, whatever was only 
         state = after;
       }
       assert.deepEqual(draft.state, state);
+      // The copy has no index yet.
+      for (const find of [dependantsOf, rulesNaming])
+        for (const named of sids) assert.deepEqual(find(draft.state, named), find(copyState(state), named));
     }
     assert.deepEqual(original, emptyState());
   });
@@ -116,6 +126,36 @@ t.test('a draft objects to the same moves as a placement that is built for each'
   });
   fc.assert(property);
   t.ok(objections > 20);
+});
+
+t.test('a list finds two resources for one workload, whichever of its changes has made them', async (t) => {
+  const agent = (await populatedWorld(3)).node(1).agent;
+  assert(agent);
+  const of = ({ sid, parameters }: ResourceDefinition): string => parameters.disk ?? sid;
+  const driver = { ...newDriver(), workloads: { of, overlapsOf: async (each: ResourceDefinition) => [of(each)] } };
+  const adding = (sid: string, disk: string) => parseMutation('/v1/resources', '', { sid, parameters: { disk } });
+  const { refusals } = await new ClusterChanges(agent, new Map([['vm', driver]])).previewAll([
+    adding('vm:a', 'one'),
+    adding('vm:b', sidOf(0)),
+    adding('vm:c', 'one'),
+    parseMutation('/v1/resources/{sid}', 'vm:a', { parameters: { disk: 'two' } }),
+    adding('vm:d', 'two'),
+    adding('vm:e', 'one'),
+  ]);
+  t.strictSame(
+    refusals.map(({ at, code }) => `${at} ${code}`),
+    ['1 HF_EXISTS', '2 HF_EXISTS', '4 HF_EXISTS'],
+  );
+});
+
+t.test('the limit on the size of the settings counts a rule that was added after the last count', async (t) => {
+  const state = emptyState();
+  t.ok(apply(state, add('ocf:a'), 1).ok);
+  const growing: Command = { type: 'resource-set', sid: 'ocf:a', changes: { comment: 'x'.repeat(200) }, unset: [] };
+  t.ok(apply(state, add('ocf:b', { comment: 'x' }), 2).ok);
+  const large = { ...apart('r', 'ocf:a', 'ocf:b'), comment: 'x'.repeat(limits.settingsSize - 100) };
+  t.ok(apply(state, { type: 'rule-set', rule: large, mode: 'add' }, 3).ok);
+  t.match(apply(state, growing, 4), { ok: false, code: 'HF_CONFLICT' });
 });
 
 t.test('the check of a file ends with its 20th error', async (t) => {

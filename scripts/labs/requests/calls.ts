@@ -135,6 +135,7 @@ function bulkCalls(size: number): Call[] {
     list('restart all', '/restart'),
     list('migrate all', '/migrate', { node: 'node2' }),
     list('remove all', '/remove'),
+    list('purge all', '/remove', { purge: true }),
     list('stop all (wrong)', '/stop', {}, (i) => `${sidOf(i)}x`),
     post('/v1/rehearsal', 'import', { changes: additions }, true),
     preview('all new', documentOf(size), true),

@@ -7,21 +7,28 @@ import { objectionToRequest } from '../../core/manager/services/moves.js';
 import type { PlacementContext } from '../../core/placement/context.js';
 import type { Reason } from '../../core/placement/filters.js';
 import { apply, tryOut } from '../../core/state/apply/apply.js';
+import { outdateCaches } from '../../core/state/caches.js';
 import { type ClusterState, type Command, copyState } from '../../core/state/cluster-state.js';
+import { dependantsOf, rulesNaming } from '../../core/state/references.js';
 import { keepingTotals } from '../../core/state/settings-size.js';
 import { RuleLinks } from '../review/rule-links.js';
 
-const singleRecordTypes = ['resource-add', 'resource-set', 'resource-stop', 'resource-remove', 'rule-set'] as const;
-/** A command that may change only the record that it names, so that undoing it takes one assignment. */
-type SingleRecordCommand = Command & { readonly type: (typeof singleRecordTypes)[number] };
+/** The records that a command may change. Undoing it takes one assignment for each. */
+interface Records {
+  readonly type: Command['type'];
+  readonly sids: readonly string[];
+  readonly ruleIds: readonly string[];
+}
 
 export class Draft {
+  /** The resources that the accepted commands name, in their order. */
+  readonly changed: string[] = [];
   readonly #original: ClusterState;
   #state: ClusterState;
   /** A second copy, on which commands are tried out. */
   #spare: ClusterState | null = null;
-  /** The commands whose records may differ between the two. */
-  readonly #unsynced: SingleRecordCommand[] = [];
+  /** What may differ between the two. */
+  readonly #unsynced: Records[] = [];
   #links: RuleLinks | null = null;
   /** It is kept while only moves are accepted, with the budget of steps that it began with. */
   #moves: { readonly placement: PlacementContext; readonly steps: number } | null = null;
@@ -42,10 +49,11 @@ export class Draft {
 
   /** Returns the state after a command, without accepting it. The result is valid until the next call. */
   after(command: Command): ClusterState {
-    if (!changesSingleRecord(this.#state, command)) return tryOut(this.#state, command).after;
+    const records = recordsOf(this.#state, command);
+    if (records === null) return tryOut(this.#state, command).after;
     this.#spare ??= copyState(this.#state);
-    for (const each of this.#unsynced.splice(0)) copyRecord(this.#state, this.#spare, each);
-    this.#unsynced.push(command);
+    for (const each of this.#unsynced.splice(0)) copyRecords(this.#state, this.#spare, each);
+    this.#unsynced.push(records);
     apply(this.#spare, command, Number.MAX_SAFE_INTEGER);
     return this.#spare;
   }
@@ -64,28 +72,35 @@ export class Draft {
   /** @throws the refusal of the command */
   accept(command: Command): void {
     if (this.#state === this.#original) this.#state = copyState(this.#original);
-    const isSingle = changesSingleRecord(this.#state, command);
+    const records = recordsOf(this.#state, command);
     const isFirstMove = command.type === 'resource-move' && this.#state.services[command.sid]?.order === null;
     const result = apply(this.#state, command, Number.MAX_SAFE_INTEGER);
     if (!result.ok) throw new HoldfastError(result.code, result.message);
     this.#links?.note(command);
-    if (isSingle) this.#unsynced.push(command);
-    else this.#spare = null;
+    if ('sid' in command) this.changed.push(command.sid);
+    if (records === null) this.#spare = null;
+    else this.#unsynced.push(records);
     if (!isFirstMove) this.#moves = null;
     else if (this.#moves?.placement.resource(command.sid)?.occupies)
       this.#moves.placement.move(command.sid, command.nodeId);
   }
 }
 
-function changesSingleRecord({ services }: ClusterState, command: Command): command is SingleRecordCommand {
-  // These also change the dependants of the resource, or its rules.
-  if (command.type === 'resource-remove' && (command.purge || services[command.sid]?.removing)) return false;
-  return singleRecordTypes.some((type) => type === command.type);
+/** Returns null if the command may change anything. */
+function recordsOf(state: ClusterState, command: Command): Records | null {
+  const { type } = command;
+  if (type === 'rule-set') return { type, sids: [], ruleIds: [command.rule.id] };
+  if (type === 'resource-add' || type === 'resource-set' || type === 'resource-stop')
+    return { type, sids: [command.sid], ruleIds: [] };
+  if (type !== 'resource-remove') return null;
+  const sids = [command.sid, ...dependantsOf(state, command.sid).map(({ sid }) => sid)];
+  return { type, sids, ruleIds: rulesNaming(state, command.sid).map(({ id }) => id) };
 }
 
-function copyRecord(from: ClusterState, to: ClusterState, command: SingleRecordCommand): void {
-  if (command.type === 'rule-set') copyEntry(from.rules, to.rules, command.rule.id);
-  else keepingTotals(to, command.sid, () => copyEntry(from.services, to.services, command.sid));
+function copyRecords(from: ClusterState, to: ClusterState, { type, sids, ruleIds }: Records): void {
+  for (const sid of sids) keepingTotals(to, sid, () => copyEntry(from.services, to.services, sid));
+  for (const id of ruleIds) copyEntry(from.rules, to.rules, id);
+  outdateCaches(to, type);
 }
 
 function copyEntry<Value>(from: Record<string, Value>, to: Record<string, Value>, key: string): void {

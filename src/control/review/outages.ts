@@ -99,8 +99,12 @@ function stoppingAmong({ services }: ClusterState, commands: readonly Command[])
     required ??= new Set(Object.values(services).flatMap(({ requires }) => requires));
     return required.has(sid);
   };
+  let isAnyInService: boolean | undefined;
   return commands.filter((command) => {
-    if (command.type === 'rule-set' || command.type === 'group-set') return true;
+    if (command.type === 'rule-set' || command.type === 'group-set') {
+      isAnyInService ??= Object.values(services).some(isInService);
+      return isAnyInService;
+    }
     if (!isInService(services[sidOf(command)])) return false;
     if (command.type === 'resource-move') return true;
     if (command.type === 'resource-remove') return isRequired(command.sid);

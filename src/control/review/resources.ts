@@ -7,6 +7,7 @@ import type { NodePriority, ServiceRecord } from '../../core/state/cluster-state
 import { dependsOnOthers } from '../../core/state/disk-locations.js';
 import { tracksReplacements } from '../../core/state/needed-version.js';
 import { asConfigured } from '../../core/state/pending-change.js';
+import { rulesNaming } from '../../core/state/references.js';
 import { guestAgentProbe } from '../../core/state/settings.js';
 import { mayBeActive } from '../../core/state/workloads.js';
 import { list } from '../../core/text.js';
@@ -107,17 +108,13 @@ async function judgeFindings(
 
 /** True if its group or a rule prefers all its nodes to this one. */
 function isMeantForOthers(scene: Scene, { sid, group }: Judged): boolean {
-  const { groups, rules, nodes } = scene.after();
+  const { groups, nodes } = scene.after();
   const self = loggedNodeName(nodes[scene.selfId ?? 0]?.name ?? '');
   const hasSelf = (listed: readonly NodePriority[]): boolean => listed.some(({ name }) => name === self);
   const own = groups[group ?? ''];
   if (own !== undefined && !hasSelf(own.nodes)) return true;
-  return Object.values(rules).some(
-    (rule) =>
-      rule.type === 'node-affinity' &&
-      !rule.disabled &&
-      rule.resources.includes(sid) &&
-      hasSelf(rule.nodes) === (rule.affinity === 'negative'),
+  return rulesNaming(scene.after(), sid).some(
+    (rule) => rule.type === 'node-affinity' && !rule.disabled && hasSelf(rule.nodes) === (rule.affinity === 'negative'),
   );
 }
 
@@ -131,9 +128,8 @@ function riskOfRemoval({ state, after }: Scene, sid: string): string[] {
 }
 
 function leftBehind(scene: Scene, sid: string): string[] {
-  const { rules, services } = scene.after();
-  const named = Object.values(rules).flatMap(({ id, resources }) => (resources.includes(sid) ? id : []));
-  const dependants = services[sid]?.removal?.dependants ?? [];
+  const named = rulesNaming(scene.after(), sid).map(({ id }) => id);
+  const dependants = scene.after().services[sid]?.removal?.dependants ?? [];
   return [
     ...(named.length === 0
       ? []

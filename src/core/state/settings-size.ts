@@ -8,7 +8,8 @@ import type { ResourceSettings } from './settings.js';
  * Refuses a change that replaces `removed` characters of settings with `added` ones if the total would be too large.
  */
 export function refuseTooLarge(state: ClusterState, removed: number, added: number): ApplyResult | null {
-  return added <= removed || sizeOfSettings(state) - removed + added <= limits.settingsSize ? null : tooLarge;
+  if (added <= removed || isFarFromLimit(state, added)) return null;
+  return sizeOfSettings(state) - removed + added <= limits.settingsSize ? null : tooLarge;
 }
 
 /** The same for a change that has been applied to a copy. */
@@ -77,9 +78,25 @@ export function keepingTotals<Result>({ services }: ClusterState, sid: string | 
   }
 }
 
+/** At least the size of the rules, groups and fence devices. Without it, each change of a resource would visit them all. */
+const knownPolicySizes = new WeakMap<ClusterState['rules'], number>();
+
+export function forgetPolicySize({ rules }: ClusterState): void {
+  knownPolicySizes.delete(rules);
+}
+
+function isFarFromLimit(state: ClusterState, added: number): boolean {
+  const policies = knownPolicySizes.get(state.rules) ?? sizeOfPolicies(state);
+  knownPolicySizes.set(state.rules, policies);
+  return totalsOf(state, false).size + policies + added <= 0.5 * limits.settingsSize;
+}
+
 function sizeOfSettings(state: ClusterState): number {
-  const { rules, groups, fenceDevices = {} } = state;
-  let { size } = totalsOf(state, false);
+  return totalsOf(state, false).size + sizeOfPolicies(state);
+}
+
+function sizeOfPolicies({ rules, groups, fenceDevices = {} }: ClusterState): number {
+  let size = 0;
   for (const rule of Object.values(rules)) size += sizeOfRule(rule);
   for (const group of Object.values(groups)) size += sizeOfGroup(group);
   for (const { parameters } of Object.values(fenceDevices)) size += sizeOfParameters(parameters);

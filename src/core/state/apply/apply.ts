@@ -3,6 +3,7 @@
  * result depends on nothing but the arguments of `apply`, so the same log gives the same state on every node.
  */
 
+import { outdateCaches } from '../caches.js';
 import { type ApplyResult, type ClusterState, type Command, done } from '../cluster-state.js';
 import { keepingTotals } from '../settings-size.js';
 import { applyBatch } from './batch.js';
@@ -65,6 +66,7 @@ export function apply(state: ClusterState, command: Command, index: number): App
   const run = (): ApplyResult => dispatch(state, command, index);
   // Otherwise each rule of a list would have all resources counted again.
   const result = command.type === 'rule-set' ? run() : keepingTotals(state, sid, run);
+  outdateCaches(state, command.type);
   if (result.ok && (isRename || configurationCommands.has(command.type))) state.configurationIndex = index;
   if (result.ok && placementCommands.has(command.type)) state.placedIndex = index;
   return result;

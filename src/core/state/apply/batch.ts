@@ -5,6 +5,7 @@
  * agent for seconds, so a batch is checked once, at its end. Its parts may therefore come in any order.
  */
 
+import { outdateCaches } from '../caches.js';
 import {
   type ApplyResult,
   type BatchPart,
@@ -17,6 +18,7 @@ import {
 } from '../cluster-state.js';
 import { firstCycle } from '../dependencies.js';
 import { tracksReplacements } from '../needed-version.js';
+import { dependantsOf } from '../references.js';
 import { keepingTotals, refuseGrowth } from '../settings-size.js';
 import { removeDevice, setDevice } from './fence-devices.js';
 import { noSuchGroup, setChannels, setOptions } from './policies.js';
@@ -42,6 +44,7 @@ export function applyBatch(state: ClusterState, parts: readonly BatchPart[], ind
 
 /** Applies one part, without the checks that need the whole batch. */
 export function applyPart(state: ClusterState, part: BatchPart, index: number): ApplyResult {
+  outdateCaches(state, part.type);
   return keepingTotals(state, null, () => dispatch(state, part, index));
 }
 
@@ -95,11 +98,9 @@ function orderRemovals(
 ): ApplyResult | null {
   const sids = parts.flatMap((part) => (part.type === 'resource-remove' ? part.sid : []));
   if (sids.length === 0) return null;
-  const remaining = Object.values(before.services).filter(
-    ({ sid, requires }) => requires.length > 0 && after.services[sid]?.removing === false,
-  );
   for (const sid of sids) {
     const [old, removed] = [before.services[sid], after.services[sid]];
+    const remaining = dependantsOf(before, sid).filter((each) => after.services[each.sid]?.removing === false);
     const removal = old?.removing === false ? removalOf(before, old, remaining, index) : undefined;
     if (removed === undefined || removal === undefined) continue;
     after.services[sid] = { ...removed, removal };

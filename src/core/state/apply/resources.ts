@@ -6,6 +6,7 @@ import { done, limits, refuse } from '../cluster-state.js';
 import { allRequirementsOf, cycleThrough, lostRequirement } from '../dependencies.js';
 import { defersChanges, hasStartGate, managesWorkloads, tracksReplacements } from '../needed-version.js';
 import { asConfigured, type Identity, isSameIdentity, stoppedForChange } from '../pending-change.js';
+import { dependantsOf, rulesNaming } from '../references.js';
 import { mayRun } from '../service-states.js';
 import { type ResourceSettings, settingDefaults } from '../settings.js';
 import { hasRoomForTpm, refuseTooLarge, sizeOfResource, totalsOf } from '../settings-size.js';
@@ -257,10 +258,7 @@ export function removeResource(
   const service = state.services[sid];
   if (service === undefined) return noSuchResource(sid);
   // One that is being removed too keeps its dependencies, so that both stop in order.
-  const dependants = Object.values(state.services).filter(
-    ({ requires, after, removing }) =>
-      (requires.includes(sid) || after.includes(sid)) && !(removing && managesWorkloads(state)),
-  );
+  const dependants = dependantsOf(state, sid).filter(({ removing }) => !(removing && managesWorkloads(state)));
   const [first] = dependants;
   if (first !== undefined && !purge) {
     return refuse('HF_CONFLICT', `${first.sid} depends on ${sid}: change it first, or remove ${sid} with --purge`);
@@ -313,8 +311,7 @@ function dropDependency({ services }: ClusterState, dependant: ServiceRecord, si
 
 /** Also removes the rules that have no resource left. */
 function purgeFromRules(state: ClusterState, sid: string): void {
-  for (const rule of Object.values(state.rules)) {
-    if (!rule.resources.includes(sid)) continue;
+  for (const rule of rulesNaming(state, sid)) {
     const resources = rule.resources.filter((other) => other !== sid);
     if (resources.length === 0) delete state.rules[rule.id];
     else state.rules[rule.id] = { ...rule, resources };
