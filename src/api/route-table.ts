@@ -145,7 +145,7 @@ export const routes: readonly Route[] = [
   act(
     '/v1/check',
     'checks which nodes can run a resource, and can fix findings on this one: {sid, agent, parameters, fix}',
-    (body, control, _changes, user) => control.check(parseCheck(body), user),
+    (body, control, { signal }, user) => control.check(parseCheck(body), user, signal),
   ),
   ...changeRoutes(null, '/v1/groups'),
   ask('/v1/guests', 'the unmanaged VMs and containers of all nodes', (control, changes) =>

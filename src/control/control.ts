@@ -136,7 +136,7 @@ export interface AgentControl {
    * Checks which nodes can run a resource. Rejects with HF_NOT_FOUND or HF_ARGUMENT.
    * @param user who requests it, for the log, because a fix may change the resource
    */
-  check(request: CheckRequest, user?: string): Promise<CheckReport>;
+  check(request: CheckRequest, user?: string, signal?: AbortSignal): Promise<CheckReport>;
   /** See `DrbdRecorder.fencePeer`. */
   fenceDrbdPeer(name: string): Promise<string>;
   /** Asks the fence devices of a node, or all, for the power state. Rejects with HF_NOT_FOUND. */

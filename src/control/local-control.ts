@@ -41,7 +41,7 @@ import { type DecisionAnswer, type DecisionFilter, findDecisions } from './decis
 import { type CheckedDevice, checkFenceDevices } from './fence-check.js';
 import type { GuestList } from './guests.js';
 import { groupNamed, ruleNamed } from './known-names.js';
-import { type CheckReport, type CheckRequest, checkResource } from './resource-check.js';
+import type { CheckReport, CheckRequest } from './resource-check.js';
 import { createWork, type Work, type WorkPorts } from './work.js';
 import { inPlace, type Workers } from './workers.js';
 
@@ -178,8 +178,11 @@ export class LocalControl implements AgentControl {
     return this.#workers.run('preview', signal, async (work) => work.spread(interrupts));
   }
 
-  check(request: CheckRequest, user?: string): Promise<CheckReport> {
-    return checkResource(this.#agent, this.#drivers, request, user);
+  async check(request: CheckRequest, user?: string, signal?: AbortSignal): Promise<CheckReport> {
+    const lane = request.fix ? 'change' : 'preview';
+    const { report, command } = await this.#workers.run(lane, signal, async (work) => work.check(request));
+    if (command !== null) await this.#agent.request(command, user ?? null);
+    return report;
   }
 
   async fenceDrbdPeer(name: string): Promise<string> {

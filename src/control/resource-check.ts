@@ -7,12 +7,12 @@ import { isUsable } from '../core/fencing/watchdog-control.js';
 import { compareText } from '../core/names.js';
 import { nameOfChoice } from '../core/placement/rules.js';
 import { textsOf } from '../core/problem.js';
-import type { ClusterState, ServiceRecord } from '../core/state/cluster-state.js';
+import type { ClusterState, Command, ServiceRecord } from '../core/state/cluster-state.js';
 import { mayRun } from '../core/state/service-states.js';
 import { newestDefinitionOn, unstoredProblem } from '../core/state/unstored.js';
 import type { Finding, ResourceDefinition, ResourceDriver } from '../ports/resource-driver.js';
 import type { Protection } from '../ports/watchdog.js';
-import { type ControlledAgent, isWitnessNode, lacksOf, obstaclesOf, refuseIfClosed } from './controlled-agent.js';
+import { type InspectedAgent, isWitnessNode, lacksOf, obstaclesOf, refuseIfClosed } from './controlled-agent.js';
 import { agentNamed, driverOf } from './drivers.js';
 import { fixFindings, fixFlaw } from './fixes.js';
 import { newSid, serviceNamed } from './known-names.js';
@@ -42,12 +42,12 @@ export interface CheckReport {
   }[];
 }
 
+/** Also returns the command that stores a definition which it has fixed, if there is one. */
 export async function checkResource(
-  agent: ControlledAgent,
+  agent: InspectedAgent,
   drivers: ReadonlyMap<string, ResourceDriver>,
   request: CheckRequest,
-  user?: string,
-): Promise<CheckReport> {
+): Promise<{ readonly report: CheckReport; readonly command: Command | null }> {
   const { sid: given, agent: typed = '', parameters = {}, fix = false } = request;
   const { cluster, log } = agent.node;
   const { nodes } = log.committed;
@@ -60,7 +60,7 @@ export async function checkResource(
   const found = known === undefined ? await driver.vms?.find(sid) : known;
   const resource = known ?? { sid, agent: agentName, parameters, definition: found?.definition ?? '' };
   if (known === undefined) await driver.validate(resource);
-  const warnings = await fixResource(agent, driver, resource, fix, user ?? null);
+  const { warnings, command } = await fixResource(agent, driver, resource, fix);
   // Once it is added, the other nodes report this.
   const located = known === undefined ? await agent.checks.locateDisks(resource).catch(() => null) : null;
   if (located !== null) warnings.push(...sharingRemarks({ sid, unsharedDisks: 'refuse' }, located));
@@ -100,13 +100,13 @@ export async function checkResource(
       ...verdictOn([...reportedRefusals(agent, nodeId), ...forbidding(nodeId), ...obstaclesOf(agent, nodeId, sid)]),
     };
   });
-  return { sid, warnings, nodes: [own, ...reports].sort((a, b) => compareText(a.node, b.node)) };
+  return { report: { sid, warnings, nodes: [own, ...reports].sort((a, b) => compareText(a.node, b.node)) }, command };
 }
 
 type Objection = Pick<Finding, 'text' | 'prevents' | 'concerns'>;
 
 /** Returns the restricted group or strict rule that keeps the resource off the node. */
-function ruleRefusals(agent: ControlledAgent, sid: string, nodeId: number): Objection[] {
+function ruleRefusals(agent: InspectedAgent, sid: string, nodeId: number): Objection[] {
   const input = agent.managerInput();
   const choice = input?.rules.sets.get(sid)?.choice;
   if (choice == null || choice.classes.flat().includes(input?.state.nodes[nodeId]?.name ?? '')) return [];
@@ -114,7 +114,7 @@ function ruleRefusals(agent: ControlledAgent, sid: string, nodeId: number): Obje
 }
 
 /** Returns why this node runs no resources at all. It knows more about that than its heartbeat says. */
-function ownRefusals(agent: ControlledAgent): Objection[] {
+function ownRefusals(agent: InspectedAgent): Objection[] {
   const { cluster, options } = agent.node;
   if (options.isObserving) return [];
   const failure = cluster === null || isUsable(cluster.watchdog) ? null : cluster.watchdog.detail;
@@ -124,7 +124,7 @@ function ownRefusals(agent: ControlledAgent): Objection[] {
 }
 
 /** Returns why a node runs no resources at all, according to its heartbeat. */
-function reportedRefusals({ node }: ControlledAgent, nodeId: number): Objection[] {
+function reportedRefusals({ node }: InspectedAgent, nodeId: number): Objection[] {
   const heartbeat = node.cluster?.peers.get(nodeId)?.heartbeat;
   if (heartbeat == null || heartbeat.lrm.canRun) return [];
   const is = (protection: Protection) => heartbeat.protection === protection;
@@ -136,29 +136,26 @@ function reportedRefusals({ node }: ControlledAgent, nodeId: number): Objection[
   return because(`the node gets no new resources${unvalidated}`);
 }
 
-/** Fixes a resource on this node if that is requested. Returns the warnings about it. */
+/** Fixes a resource on this node if that is requested. */
 async function fixResource(
-  agent: ControlledAgent,
+  agent: InspectedAgent,
   driver: ResourceDriver,
   resource: ResourceDefinition | ServiceRecord,
   fix: boolean,
-  user: string | null,
-): Promise<string[]> {
+): Promise<{ readonly warnings: string[]; readonly command: Command | null }> {
   const service = 'state' in resource ? resource : null;
   // The cluster would be unable to store a new definition.
   if (fix && service !== null) refuseIfClosed(agent);
   const wish = { fix, isReal: true };
   const fixed = fix ? await fixFindings(await agent.checks.of(resource), wish) : [];
   const { definition, warnings } = await fixFlaw(driver, resource, wish, otherNodeOf(agent, service));
-  if (service !== null && definition !== service.definition) {
-    const command = { type: 'resource-set', sid: service.sid, changes: { definition }, unset: [] } as const;
-    await agent.request(command, user);
-  }
-  return [...fixed, ...warnings];
+  const isRedefined = service !== null && definition !== service.definition;
+  const command: Command = { type: 'resource-set', sid: resource.sid, changes: { definition }, unset: [] };
+  return { warnings: [...fixed, ...warnings], command: isRedefined ? command : null };
 }
 
 /** Returns the name of the node that may run a resource, unless that is this one. */
-function otherNodeOf(agent: ControlledAgent, service: ServiceRecord | null): string | null {
+function otherNodeOf(agent: InspectedAgent, service: ServiceRecord | null): string | null {
   if (service === null || !mayRun(service.state) || service.nodeId === agent.node.cluster?.selfId) return null;
   return agent.node.log.committed.nodes[service.nodeId ?? 0]?.name ?? null;
 }

@@ -1,5 +1,5 @@
 /**
- * All work on requests that may take long: plans, reviews, previews, forecasts and explanations. The daemon runs it in
+ * All work on requests that may take long: plans, reviews, checks, previews, forecasts and explanations. The daemon runs it in
  * workers, and the simulator in place (workers.ts). Arguments and results are plain data, because they cross processes.
  */
 
@@ -19,6 +19,7 @@ import type { Mutation } from './changes/table.js';
 import { type ApplyRequest, ConfigurationPlanner } from './configuration/configuration-planner.js';
 import { type InspectedAgent, managedResource, managerInputOf, refuseIfClosed } from './controlled-agent.js';
 import { knownNode } from './known-nodes.js';
+import { type CheckRequest, checkResource } from './resource-check.js';
 
 /** In a worker, a call of a driver or of another port is passed to the agent. Its arguments have to be plain data. */
 export interface WorkPorts extends PlanningPorts {
@@ -40,6 +41,7 @@ export function createWork(ports: WorkPorts) {
     export: () => documents.export(),
     previewDocument: (request: ApplyRequest) => documents.preview(request),
     planDocument: (request: ApplyRequest) => documents.plan(request),
+    check: (request: CheckRequest) => checkResource(agent, ports.drivers, request),
     explain: (sid: string) => explanationOf(agent, sid),
     loss: (node: string) => lossOf(ports, node),
     spread: (interrupts: boolean) => spreadOf(agent, interrupts),

@@ -95,6 +95,13 @@ t.test('a worker answers as the agent would, while the cluster changes', async (
     () => each.configuration.preview(document),
     () => each.changes.previewAll(list),
     () => each.changes.rehearse(list),
+    () =>
+      each.changes.mutateAll(
+        list.slice(1, 2).map((one) => ({ ...one, name: 'ocf:none' })),
+        'root',
+      ),
+    () => each.check({ sid: 'ocf:a' }),
+    () => each.check({ sid: 'ocf:new', agent: 'Dummy' }),
     () => each.explain('a'),
     () => each.explain('b'),
     () => each.loss('node2'),
