@@ -60,7 +60,7 @@ export async function additionMs(services: number): Promise<number> {
 export async function populatedWorld(services: number, rules: readonly Rule[] = []): Promise<World> {
   const world = new World({
     seed: 1,
-    nodes: nodeIds.map((nodeId) => ({ nodeId, name: `node${nodeId}`, load: { cpus: 256, memoryBytes: 2 ** 44 } })),
+    nodes: nodeIds.map((nodeId) => ({ nodeId, name: `node${nodeId}`, load: { cpus: 256, memoryBytes: 2 ** 46 } })),
     portsOf: () => ({
       drivers: new Map([['vm', newDriver()]]),
       startGuard: { enforce: () => undefined, admitOwnStart: () => undefined },

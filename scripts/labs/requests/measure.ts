@@ -140,12 +140,18 @@ async function measure(call: Call): Promise<Cost> {
   return { name: call.name, status, cpuMs: Math.round(totalMs() - beforeMs), turnMs: Math.round(turnMs) };
 }
 
+/** A short call may have to collect the garbage of the one before, or to fill a cache, which would then be most of its cost. */
+async function cheaperOfTwo(call: Call): Promise<Cost> {
+  const first = await measure(call);
+  if (call.request === undefined || call === start || first.cpuMs > 1_000) return first;
+  const second = await measure(call);
+  return { ...first, cpuMs: Math.min(first.cpuMs, second.cpuMs), turnMs: Math.max(first.turnMs, second.turnMs) };
+}
+
 const [full, empty, inputs] = [await serve(size), await serve(0), writeInputs()];
 const first = { method: 'GET', path: `/v1/resources/${sidOf(0)}/explanation` };
 await measure({ name: '', request: first, isOnEmpty: true });
-for (const call of [
-  { name: 'the start of a worker', request: first },
-  ...callsFor(size).filter(({ name }) => only.test(name)),
-])
-  console.log(JSON.stringify(await measure(call)));
+const start = { name: 'the start of a worker', request: first };
+for (const call of [start, ...callsFor(size).filter(({ name }) => only.test(name))])
+  console.log(JSON.stringify(await cheaperOfTwo(call)));
 process.exit(0);
