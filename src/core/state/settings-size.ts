@@ -52,7 +52,7 @@ export function totalsOf({ services }: ClusterState, needsCount = true): Readonl
   // Replicas have to agree on every refusal, so none may depend on what was counted earlier.
   if (
     totals === undefined ||
-    (needsCount && totals.count > 0.9 * limits.services) ||
+    (needsCount && totals.count > 0.995 * limits.services) ||
     totals.size > 0.5 * limits.settingsSize
   ) {
     const all = Object.values(services);
