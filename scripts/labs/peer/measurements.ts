@@ -4,8 +4,9 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { loadNative } from '../../../src/host/os/native.js';
 import { machines } from '../cluster/lab.js';
 import { type ProcessUsage, usageDuring } from '../cluster/usage.js';
+import { until } from '../command.js';
 import { spreadOf } from '../spread.js';
-import { type Contender, dummyNames } from './contender.js';
+import { type Contender, dummyNames, limitMs } from './contender.js';
 import type { Measure } from './figures.js';
 
 export type Note = (contender: Pick<Contender, 'product'>, measure: Measure, value: number) => void;
@@ -128,7 +129,16 @@ export async function status(contender: Contender, resources: number, note: Note
 
 // --- many resources
 
+/** Both products probe new resources on every node, but only Pacemaker says when that has ended. */
+async function untilCalm({ lab }: Contender): Promise<void> {
+  const pids = machines.map((node) => lab.runningPidOf(node));
+  const isCalm = async () =>
+    (await usageDuring(pids, 2_000)).percent(({ cpuMs, childrenMs }) => cpuMs + childrenMs) < 7;
+  await until('the nodes to be idle', isCalm, limitMs);
+}
+
 export async function startMany(contender: Contender, note: Note): Promise<void> {
+  await untilCalm(contender);
   const fromMs = boottimeMs();
   await contender.startAll();
   const lastMs = await contender.untilDummiesOn(machines);
