@@ -158,6 +158,17 @@ t.test('the limit on the size of the settings counts a rule that was added after
   t.match(apply(state, growing, 4), { ok: false, code: 'HF_CONFLICT' });
 });
 
+t.test('and it counts the names that a rename has made longer', async (t) => {
+  const state = { ...emptyState(), clusterVersion: 5 };
+  const named = (length: number): Command => {
+    const nodes = names(32).map((name, at) => ({ nodeId: at + 1, name: name.padEnd(length, 'x'), votes: 1 }));
+    return { type: 'electorate', electorate: { nodes, deviceVotes: 0, expectedVotes: 32 } };
+  };
+  for (let at = 0; at < 2_200; at++) state.rules[`r${at}`] = prefer(`r${at}`, ['ocf:a'], ...names(32));
+  for (const command of [named(0), add('ocf:a', { comment: 'x' }), named(62)]) t.ok(apply(state, command, 1).ok);
+  t.match(apply(state, add('ocf:b', { comment: 'x' }), 2), { ok: false, code: 'HF_CONFLICT' });
+});
+
 t.test('the check of a file ends with its 20th error', async (t) => {
   const errors = new DocumentErrors();
   let checked = 0;

@@ -9,5 +9,6 @@ export function outdateCaches(state: ClusterState, type?: Command['type']): void
   const is = (...types: readonly Command['type'][]): boolean => type === undefined || types.includes(type);
   if (is('resource-add', 'resource-set')) forgetReferences(state.services);
   if (is('rule-set')) forgetReferences(state.rules);
-  if (is('rule-set', 'group-set', 'fence-device-set')) forgetPolicySize(state);
+  // A new electorate may rename the nodes in rules and groups.
+  if (is('rule-set', 'group-set', 'fence-device-set', 'electorate')) forgetPolicySize(state);
 }

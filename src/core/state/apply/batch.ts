@@ -44,8 +44,9 @@ export function applyBatch(state: ClusterState, parts: readonly BatchPart[], ind
 
 /** Applies one part, without the checks that need the whole batch. */
 export function applyPart(state: ClusterState, part: BatchPart, index: number): ApplyResult {
+  const result = keepingTotals(state, null, () => dispatch(state, part, index));
   outdateCaches(state, part.type);
-  return keepingTotals(state, null, () => dispatch(state, part, index));
+  return result;
 }
 
 function dispatch(state: ClusterState, part: BatchPart, index: number): ApplyResult {
