@@ -179,9 +179,18 @@ export class LocalControl implements AgentControl {
   }
 
   async check(request: CheckRequest, user?: string, signal?: AbortSignal): Promise<CheckReport> {
-    const lane = request.fix ? 'change' : 'preview';
-    const { report, command } = await this.#workers.run(lane, signal, async (work) => work.check(request));
-    if (command !== null) await this.#agent.request(command, user ?? null);
+    // A fix changes this host, so it is finished even if its client goes.
+    const [lane, until] = request.fix ? (['change', undefined] as const) : (['preview', signal] as const);
+    const { report, fixed } = await this.#workers.run(lane, until, async (work) => work.check(request));
+    const { sid } = report;
+    const stored = this.#state.services[sid]?.definition;
+    if (fixed === null || stored === fixed.after) return report;
+    if (stored !== fixed.before)
+      throw new HoldfastError('HF_CONFLICT', `the definition of ${sid} has changed during the check: run it again`);
+    await this.#agent.request(
+      { type: 'resource-set', sid, changes: { definition: fixed.after }, unset: [] },
+      user ?? null,
+    );
     return report;
   }
 

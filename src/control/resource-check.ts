@@ -7,7 +7,7 @@ import { isUsable } from '../core/fencing/watchdog-control.js';
 import { compareText } from '../core/names.js';
 import { nameOfChoice } from '../core/placement/rules.js';
 import { textsOf } from '../core/problem.js';
-import type { ClusterState, Command, ServiceRecord } from '../core/state/cluster-state.js';
+import type { ClusterState, ServiceRecord } from '../core/state/cluster-state.js';
 import { mayRun } from '../core/state/service-states.js';
 import { newestDefinitionOn, unstoredProblem } from '../core/state/unstored.js';
 import type { Finding, ResourceDefinition, ResourceDriver } from '../ports/resource-driver.js';
@@ -42,12 +42,17 @@ export interface CheckReport {
   }[];
 }
 
-/** Also returns the command that stores a definition which it has fixed, if there is one. */
+/** A definition that the check has fixed, for the agent to store. */
+export interface Redefinition {
+  readonly before: string;
+  readonly after: string;
+}
+
 export async function checkResource(
   agent: InspectedAgent,
   drivers: ReadonlyMap<string, ResourceDriver>,
   request: CheckRequest,
-): Promise<{ readonly report: CheckReport; readonly command: Command | null }> {
+): Promise<{ readonly report: CheckReport; readonly fixed: Redefinition | null }> {
   const { sid: given, agent: typed = '', parameters = {}, fix = false } = request;
   const { cluster, log } = agent.node;
   const { nodes } = log.committed;
@@ -60,7 +65,7 @@ export async function checkResource(
   const found = known === undefined ? await driver.vms?.find(sid) : known;
   const resource = known ?? { sid, agent: agentName, parameters, definition: found?.definition ?? '' };
   if (known === undefined) await driver.validate(resource);
-  const { warnings, command } = await fixResource(agent, driver, resource, fix);
+  const { warnings, fixed } = await fixResource(agent, driver, resource, fix);
   // Once it is added, the other nodes report this.
   const located = known === undefined ? await agent.checks.locateDisks(resource).catch(() => null) : null;
   if (located !== null) warnings.push(...sharingRemarks({ sid, unsharedDisks: 'refuse' }, located));
@@ -100,7 +105,7 @@ export async function checkResource(
       ...verdictOn([...reportedRefusals(agent, nodeId), ...forbidding(nodeId), ...obstaclesOf(agent, nodeId, sid)]),
     };
   });
-  return { report: { sid, warnings, nodes: [own, ...reports].sort((a, b) => compareText(a.node, b.node)) }, command };
+  return { report: { sid, warnings, nodes: [own, ...reports].sort((a, b) => compareText(a.node, b.node)) }, fixed };
 }
 
 type Objection = Pick<Finding, 'text' | 'prevents' | 'concerns'>;
@@ -142,7 +147,7 @@ async function fixResource(
   driver: ResourceDriver,
   resource: ResourceDefinition | ServiceRecord,
   fix: boolean,
-): Promise<{ readonly warnings: string[]; readonly command: Command | null }> {
+): Promise<{ readonly warnings: string[]; readonly fixed: Redefinition | null }> {
   const service = 'state' in resource ? resource : null;
   // The cluster would be unable to store a new definition.
   if (fix && service !== null) refuseIfClosed(agent);
@@ -150,8 +155,10 @@ async function fixResource(
   const fixed = fix ? await fixFindings(await agent.checks.of(resource), wish) : [];
   const { definition, warnings } = await fixFlaw(driver, resource, wish, otherNodeOf(agent, service));
   const isRedefined = service !== null && definition !== service.definition;
-  const command: Command = { type: 'resource-set', sid: resource.sid, changes: { definition }, unset: [] };
-  return { warnings: [...fixed, ...warnings], command: isRedefined ? command : null };
+  return {
+    warnings: [...fixed, ...warnings],
+    fixed: isRedefined ? { before: service.definition, after: definition } : null,
+  };
 }
 
 /** Returns the name of the node that may run a resource, unless that is this one. */
