@@ -66,6 +66,23 @@ t.test('a new probe is tried on the node that runs the resource', async (t) => {
   t.match(await set('command:/bin/false', '--force'), { exitCode: 0, stderr: /fails on node2/ });
 });
 
+t.test('a change that the hosts refuse has no part in the later ones of its list', async (t) => {
+  const cluster = await start(t);
+  await cluster.holdfast('add', 'ocf:top', '--agent', 'ocf:test:IP', 'ip=top', '--state', 'stopped');
+  const ended = await cluster.holdfast('set', 'ip', 'top', '--stack', 's', '--probe', 'command:/bin/false', '--yes');
+  t.match(ended, { exitCode: 1, stderr: /not done: .*new probe of ocf:ip fails/ });
+  t.match(cluster.world.state.services['ocf:top'], { stack: 's', requires: { length: 0 } });
+});
+
+t.test('the effect of a list on other resources is printed, also if its last change is none', async (t) => {
+  const cluster = await start(t);
+  await cluster.holdfast('add', 'ocf:top', '--agent', 'ocf:test:IP', 'ip=top', '--requires', 'ocf:ip');
+  await cluster.holdfast('add', 'ocf:there', '--agent', 'ocf:test:IP', 'ip=there', '--node', 'node3');
+  await cluster.world.runFor(20_000);
+  const ended = await cluster.holdfast('relocate', 'ip', 'there', 'node3', '--yes');
+  t.match(ended, { exitCode: 0, stdout: /ocf:there is already on node3/, stderr: /this also restarts ocf:top/ });
+});
+
 t.test('agents of the previous release are not asked', async (t) => {
   const cluster = await start(t, 5);
   t.match(await cluster.holdfast('set', 'ocf:ip', 'ip=3'), { exitCode: 0 });

@@ -97,13 +97,17 @@ export async function made(wanted: Change, { socket, timeoutMs }: ChangeOptions)
   }
 }
 
+/** Each change of a list has its own timeout, but by this time the agent has given up and said what was made. */
+const longestListMs = 125_000;
+
 /** Makes changes to resources with one request, and prints nothing. */
 export async function madeAll(
   wanted: readonly Change[],
   { socket, timeoutMs }: ChangeOptions,
 ): Promise<Acts['/v1/changes']['results']> {
   const changes = wanted.map(({ path, body }) => ({ path, body }));
-  const answer = new AgentClient(socket).change<Acts['/v1/changes']>('/v1/changes', { changes }, timeoutMs);
+  const limitMs = Math.max(timeoutMs, Math.min(timeoutMs * changes.length, longestListMs));
+  const answer = new AgentClient(socket).change<Acts['/v1/changes']>('/v1/changes', { changes }, limitMs);
   const message = 'interrupted: the changes may or may not have been made; check before you retry';
   return (await interruptibly('the commit', message, answer)).results;
 }

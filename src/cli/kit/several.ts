@@ -3,15 +3,15 @@
  * Each is a separate command in the log, so some may be made and others refused.
  */
 
-import type { ChangeAnswer } from '../../api/answers.js';
+import type { Acts, ChangeAnswer } from '../../api/answers.js';
 import { type Failed, type Failure, failed, inRounds, maxListedChanges } from '../../control/changes/change-list.js';
 import { stackNamed } from '../../control/changes/stacks.js';
 import { assert, HoldfastError } from '../../core/errors.js';
 import { plural } from '../../core/text.js';
-import type { Goal } from '../../status/verdicts/wait.js';
+import { type Goal, goalsOf } from '../../status/verdicts/wait.js';
 import { AgentClient, type Change } from './agent-client.js';
 import { ask } from './answers.js';
-import { alsoAwaited, type ChangeOptions, change, made, madeAll, outcomesOf } from './changes.js';
+import { type ChangeOptions, change, made, madeAll, outcomesOf } from './changes.js';
 import { olderAgentContact } from './older-agent.js';
 import { conclude } from './outcomes.js';
 import {
@@ -93,7 +93,7 @@ export interface ChangeList {
 /** The result of one of the changes. It is `unchanged` if there was nothing to do. */
 type Result = { readonly sid: string } & (
   | { readonly answer: ChangeAnswer; readonly done: string }
-  | { readonly unchanged: string; readonly answer?: ChangeAnswer }
+  | { readonly unchanged: string; readonly answer: ChangeAnswer }
   | Failed
 );
 
@@ -113,14 +113,12 @@ export async function changeAll(
   const open = changes.filter(({ sid }) => !refused.has(sid));
   if (dryRun) return open.length === changes.length ? exitCodes.done : codeFor([...refused.values()], 0);
   if (!yes && open.length > 0) await requireYes(`${verb} ${these(open)}?`);
-  const others = new Map<string, Goal>();
-  for (const each of open)
-    for (const [sid, goal] of await alsoAwaited(each.change, options).catch(() => [])) others.set(sid, goal);
+  const others = await awaitedWith(open, options);
   const made = await makeAll(open, options);
   const results = [...made, ...[...refused].map(([sid, error]): Result => ({ sid, error }))];
   const committed = open.flatMap(({ change }, at) => {
     const result = made[at];
-    return result !== undefined && 'answer' in result && result.answer ? { change, answer: result.answer } : [];
+    return result !== undefined && 'answer' in result ? { change, answer: result.answer } : [];
   });
   const outcomes = await outcomesOf(committed, options, others);
   if (json) await printJson({ changes: results.map(shown), ...(outcomes && { outcomes }) });
@@ -128,12 +126,22 @@ export async function changeAll(
   return reportFailures(results, json) || waited;
 }
 
+function previewOf(changes: readonly Named[], { socket, timeoutMs }: SeveralOptions): Promise<Acts['/v1/preview']> {
+  const requests = changes.map(({ change: { path, body } }) => ({ path, body }));
+  return withProgress('the preview', new AgentClient(socket).act('/v1/preview', { changes: requests }, timeoutMs));
+}
+
+/** Returns the goals of the resources that the changes take along. Afterwards, a preview no longer shows them. */
+async function awaitedWith(changes: readonly Named[], options: SeveralOptions): Promise<Map<string, Goal>> {
+  if (options.waitMs === undefined || changes.every(({ change }) => change.goal === undefined)) return new Map();
+  // If the preview fails, so will the changes, and each says why.
+  return goalsOf((await previewOf(changes, options).catch(() => null))?.moves ?? []);
+}
+
 /** Returns the changes that would be refused. @throws the refusal if it is the same for all */
 async function showPreview(changes: readonly Named[], options: SeveralOptions): Promise<Map<string, Failure>> {
-  const { socket, json, dryRun, timeoutMs } = options;
-  const requests = changes.map(({ change: { path, body } }) => ({ path, body }));
-  const client = new AgentClient(socket);
-  const preview = await withProgress('the preview', client.act('/v1/preview', { changes: requests }, timeoutMs));
+  const { json, dryRun } = options;
+  const preview = await previewOf(changes, options);
   const [first] = preview.refusals;
   const alike = preview.refusals.filter(({ message }) => message === first?.message);
   if (first !== undefined && alike.length === changes.length) throw new HoldfastError(first.code, first.message);
@@ -166,8 +174,7 @@ function resultsOf(changes: readonly Named[], answers: readonly (ChangeAnswer | 
   return changes.map(({ sid, change }, at): Result => {
     const answer = answers[at];
     assert(answer !== undefined, 'each change of a list has a result');
-    if ('error' in answer)
-      return answer.error.code === 'HF_EXISTS' ? { sid, unchanged: answer.error.message } : { sid, ...answer };
+    if ('error' in answer) return { sid, ...answer };
     if (answer.unchanged && change.unchanged) return { sid, answer, unchanged: change.unchanged(sid) };
     return { sid, answer, done: change.done(sid) };
   });

@@ -108,14 +108,28 @@ export class ChangePlanner {
     return { warnings: before.map(([, { warnings }]) => distinct(warnings)), refusal };
   }
 
-  /** Plans each change against the state that the accepted ones before it would leave. */
+  /** Returns the changes that would be accepted, by their position, and the refusals of the others. */
   async #tryInOrder(mutations: readonly Mutation[], onRefusal: 'skip' | 'stop', isReal = false) {
     refuseIfClosed(this.#agent);
+    const harmful = new Map<number, Refusal>();
+    for (;;) {
+      const remaining = [...mutations.entries()].filter(([at]) => !harmful.has(at));
+      const { accepted, refusals } = await this.#planInOrder(remaining, onRefusal, isReal);
+      const dropped = await this.#dropHarmful(accepted);
+      for (const refusal of dropped) harmful.set(refusal.at, refusal);
+      // The others were planned on top of a change that is not made, and are planned again without it.
+      if (dropped.length === 0 || onRefusal === 'stop')
+        return { accepted, refusals: [...refusals, ...harmful.values()].sort((a, b) => a.at - b.at) };
+    }
+  }
+
+  /** Plans each change against the state that the accepted ones before it would leave. */
+  async #planInOrder(mutations: readonly (readonly [number, Mutation])[], onRefusal: 'skip' | 'stop', isReal: boolean) {
     const accepted = new Map<number, PlannedChange>();
     const refusals: Refusal[] = [];
     const draft = new Draft(this.#state);
     const objectionTo = (sid: string, nodeId: number) => draft.objectionTo(managerInputOf(this.#agent), sid, nodeId);
-    for (const [at, mutation] of mutations.entries()) {
+    for (const [at, mutation] of mutations) {
       try {
         if (refusals.length >= maxSuggestions) refuseUnknown(draft.state, mutation);
         const change = await this.#plan(mutation, { ...this.contextFor(draft.state, isReal), draft, objectionTo });
@@ -127,8 +141,7 @@ export class ChangePlanner {
         if (onRefusal === 'stop') break;
       }
     }
-    const harmful = await this.#dropHarmful(accepted);
-    return { accepted, refusals: [...refusals, ...harmful].sort((a, b) => a.at - b.at) };
+    return { accepted, refusals };
   }
 
   /** One forecast serves the whole list. Returns the refusals of the changes that it has removed. */

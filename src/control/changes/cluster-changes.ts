@@ -85,7 +85,7 @@ export class ClusterChanges {
       return submitWithWarnings(work, commands, () => this.#commitAll(planned, user, signal));
     });
     const results = await committed;
-    const last = results.findLast((each) => !('error' in each));
+    const last = results.findLast((each) => !('error' in each || each.unchanged));
     return results.map((each) => (each === last && !('error' in each) ? withWarnings(each, sideEffects) : each));
   }
 

@@ -175,15 +175,21 @@ t.test('after an unknown outcome nothing more is tried', async (t) => {
   t.equal(control.mutations.length, 1);
 });
 
-t.test('a resource for which there is nothing to do is not a failure', async (t) => {
-  control.refused.set('ocf:app1', new HoldfastError('HF_EXISTS', 'ocf:app1 is already on node2: nothing was changed'));
-  const moved = await run(['migrate', 'app?', 'node2', '--yes']);
-  t.match(moved, {
-    exitCode: 0,
-    stdout: /^ocf:app1 is already on node2.*\nocf:app2 will move to node2\n$/,
-    stderr: '',
-  });
-});
+t.test(
+  'a resource for which there is nothing to do is not a failure, but a second one for a workload is',
+  async (t) => {
+    const { told } = control;
+    control.told = { ...told, unchanged: true };
+    t.match(await run(['migrate', 'app?', 'node2', '--yes']), {
+      exitCode: 0,
+      stdout: /^ocf:app1 is already/,
+      stderr: '',
+    });
+    control.told = told;
+    control.refused.set('ocf:app2', new HoldfastError('HF_EXISTS', 'ocf:app2 would manage the same workload'));
+    t.match(await run(['set', 'app?', 'ip=1', '--yes']), { exitCode: 1, stderr: /not done: ocf:app2 would manage/ });
+  },
+);
 
 t.test('a pattern for retry matches only resources in error', async (t) => {
   t.match(await run(['retry', '*', '--yes']), { exitCode: 0, stdout: 'retrying ocf:app2\n' });
