@@ -169,17 +169,22 @@ function readGroup(name: string, table: unknown, resolve: Resolve): GroupAdd {
 /** A name without its type could come to mean another resource. */
 const fullSid = z.string({ error: sidRule }).regex(sidPattern, { error: sidRule });
 
+// Building a schema takes longer than reading a rule with it.
+const ruleType = fields.word(['node-affinity', 'resource-affinity']);
+const affinity = fields.word(['positive', 'negative']);
+const members = fields.list(fullSid, limits.members);
+
 function readRule(id: string, table: unknown, resolve: Resolve): RuleAdd {
   checkName('rule', id, fields.identifier);
   const keys = ['type', 'affinity', 'resources', 'nodes', 'strict', 'disabled', 'comment'];
   const reader = new TableReader(`rule ${id}`, table, keys, resolve);
-  const type = reader.required('type', 'text', fields.word(['node-affinity', 'resource-affinity']));
+  const type = reader.required('type', 'text', ruleType);
   const neededBy = (kind: typeof type) => (type === kind ? 'required' : 'optional');
   return present<RuleAdd>({
     id,
     type,
-    affinity: reader[neededBy('resource-affinity')]('affinity', 'text', fields.word(['positive', 'negative'])),
-    resources: reader.required('resources', 'list', fields.list(fullSid, limits.members)),
+    affinity: reader[neededBy('resource-affinity')]('affinity', 'text', affinity),
+    resources: reader.required('resources', 'list', members),
     nodes: reader[neededBy('node-affinity')]('nodes', 'list', fields.nodes, withPriorities),
     strict: reader.optional('strict', 'boolean', fields.boolean),
     disabled: reader.optional('disabled', 'boolean', fields.boolean),

@@ -7,9 +7,12 @@ import { type ClusterState, type Command, isBatchPart, partsOf } from '../../cor
 import { list } from '../../core/text.js';
 import { impliesRules } from './policies.js';
 
+/** The first two say themselves what they stop, and a disarm stops nothing. */
+const unpreviewed: readonly Command['type'][] = ['cluster-shutdown', 'quorum-forced', 'disarm'];
+
 /** A preview visits all resources, so it is skipped for a change that cannot reach another one. */
 function mayInterrupt(state: ClusterState, all: readonly Command[]): boolean {
-  const commands = all.filter(({ type }) => type !== 'cluster-shutdown' && type !== 'quorum-forced');
+  const commands = all.filter(({ type }) => !unpreviewed.includes(type));
   const sids = commands.flatMap((command) => ('sid' in command ? command.sid : []));
   if (sids.length < commands.length || impliesRules({ state, parts: commands.filter(isBatchPart) })) return true;
   const resources = sids.flatMap((sid) => state.services[sid] ?? []);
