@@ -1023,7 +1023,13 @@ export const regressions: Readonly<Record<string, Regression>> = {
   'ignored-copy-and-power-off': {
     title: 'an ignored VM that was started by hand on another node does not keep that node from being powered off',
     file: 'src/sim/fuzz/trials/node-loss.ts',
-    code: " || (service.state === 'ignored' && service.nodeId !== victim.nodeId)",
+    code: " || (service.state === 'ignored' && !wasLeftThere)",
+    replacement: '',
+  },
+  'ignored-start-and-power-off': {
+    title: 'an ignored VM that was started by hand on its last node is an unmanaged guest there',
+    file: 'src/sim/fuzz/trials/node-loss.ts',
+    code: ' && service.bootId !== null',
     replacement: '',
   },
 };

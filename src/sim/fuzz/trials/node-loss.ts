@@ -109,7 +109,9 @@ export async function tryPowerOff(stage: Stage, trial: Trial): Promise<void> {
   // No agent probes what was never added, or is ignored. If it is started by hand, it is one of the unmanaged guests.
   const isUnmanaged = (sid: string): boolean => {
     const service = world.state.services[sid];
-    return service === undefined || (service.state === 'ignored' && service.nodeId !== victim.nodeId);
+    // A stopped resource still names its last node, but no boot.
+    const wasLeftThere = service?.nodeId === victim.nodeId && service.bootId !== null;
+    return service === undefined || (service.state === 'ignored' && !wasLeftThere);
   };
   const managed = [...stage.watch().keys()].filter((sid) => !isUnmanaged(sid));
   const ran = managed.filter((sid) => victim.running.has(sid) || isAtRest(sid));
