@@ -186,7 +186,10 @@ export class LocalControl implements AgentControl {
     const stored = this.#state.services[sid]?.definition;
     if (fixed === null || stored === fixed.after) return report;
     if (stored !== fixed.before)
-      throw new HoldfastError('HF_CONFLICT', `the definition of ${sid} has changed during the check: run it again`);
+      throw new HoldfastError(
+        'HF_CONFLICT',
+        `the fixed definition of ${sid} was not stored, because the cluster's copy was changed meanwhile: run 'holdfast check ${sid} --fix' again`,
+      );
     await this.#agent.request(
       { type: 'resource-set', sid, changes: { definition: fixed.after }, unset: [] },
       user ?? null,
