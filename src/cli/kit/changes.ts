@@ -59,7 +59,7 @@ async function makeChange(wanted: Change, options: ChangeOptions): Promise<ExitC
 }
 
 /** Returns the goals of the resources that a change takes along. An addition has none. Afterwards, a preview no longer shows them. */
-export async function alsoAwaited({ path, body, goal }: Change, options: ChangeOptions): Promise<Map<string, Goal>> {
+async function alsoAwaited({ path, body, goal }: Change, options: ChangeOptions): Promise<Map<string, Goal>> {
   if (options.waitMs === undefined || goal === undefined || path === '/v1/resources') return new Map();
   return goalsOf((await new AgentClient(options.socket).preview(path, body, options.timeoutMs)).moves);
 }
