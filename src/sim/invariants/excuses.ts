@@ -39,7 +39,7 @@ export const excuses = {
     'an operation on it or its set has just failed, or has failed and it has not run since, so it is backing off',
   'unprotected-owner': 'it may be on a lost node that had no armed watchdog, so only an operator can prove it dead',
   'isolated-node-unasked':
-    'it has never run, and may be running unmanaged on an isolated node that has not heard of it, keeps its resources, or has a new agent',
+    'it has never run, and may be running unmanaged on an isolated node that has not heard of it, keeps its resources, has a new agent, or has more slow probes than its slot can list',
   'late-hand-over':
     'its isolated node is still stopping or probing a resource from which it cannot be released separately',
   'broken-owner': 'its node is reachable, and after an exception only a reset could prove that it is not running there',

@@ -141,10 +141,14 @@ export function isComplete({ acting, isolation }: ClusterPart): boolean {
   return acting.hasKnownAll && isolation.unprobed.length === 0;
 }
 
-/** True if none of the resources in this node's log runs here, and none may arrive. A few others may be unprobed. */
+/**
+ * True if none of the resources in this node's log runs here, and none may arrive. A few others may be unprobed, or any
+ * number on an idle node, where no reset would ever end the wait for them.
+ */
 function hasStoppedAll(node: LocalNode, cluster: ClusterPart): boolean {
   const { lrm, isolation } = cluster;
-  if (!knowsWhatMayRun(node, cluster) || lrm.unknown.size > mostUnprobed) return false;
+  if (!knowsWhatMayRun(node, cluster)) return false;
+  if (lrm.unknown.size > mostUnprobed && isEnforced(cluster.watchdog)) return false;
   const areForeign = [...lrm.unknown].every((sid) => isForeignProbe(node, lrm, sid));
   return areForeign && allStopped(lrm, isolation.areMovesOver, lrm.unknown.size);
 }
@@ -288,12 +292,17 @@ export function withdrawal(node: LocalNode, cluster: ClusterPart): DiskPulse['wi
   if (unprobed === null || others === null) return null;
   const { record, committed } = node.log;
   const { commitIndex } = record;
-  const probedIndices = unprobed.map((sid) => (committed.services[sid]?.addedIndex ?? 1) - 1);
+  const addedIndexOf = (sid: string): number => committed.services[sid]?.addedIndex ?? 1;
+  const oldestFirst = unprobed.toSorted((a, b) => addedIndexOf(a) - addedIndexOf(b));
+  const indexBefore = (sid?: string): number =>
+    sid === undefined ? commitIndex : Math.min(commitIndex, addedIndexOf(sid) - 1);
+  // It does not vouch for anything that is as new as the first probe that no longer fits into the list.
+  const listed = { sids: oldestFirst.slice(0, mostUnprobed), commitIndex: indexBefore(oldestFirst[mostUnprobed]) };
   return {
     epoch: others.epoch,
-    commitIndex: Math.min(commitIndex, ...probedIndices),
+    commitIndex: indexBefore(oldestFirst[0]),
     ...(phase === 'withdrawn' && !isComplete(cluster) && { isArmed: true }),
-    ...(unprobed.length > 0 && { unprobed: { sids: unprobed, commitIndex } }),
+    ...(unprobed.length > 0 && { unprobed: listed }),
   };
 }
 

@@ -404,9 +404,14 @@ export class FailoverChecker {
       (world.state.options.isolated === 'keep' && running.size > 0) ||
       commitIndex < addedIndex ||
       agent?.node.cluster?.acting.hasKnownAll === false;
+    const probes = [...world.resources.pending].filter((each) => each.operation === 'monitor' && each.isAlive());
+    // A slot has room for only so many pending probes. An idle node still vouches for what is older than the rest.
+    const isOlder = (sid: string): boolean => (world.state.services[sid]?.addedIndex ?? 0) <= addedIndex;
+    const isSlotFull = ({ nodeId, isWatchdogArmed }: SimNode): boolean =>
+      probes.filter((each) => each.nodeId === nodeId && (isWatchdogArmed || isOlder(each.sid))).length > mostLeftOut;
     const isIsolated = (node: SimNode): boolean =>
       node.agent !== null && !group.includes(node.nodeId) && this.#conditions.mayBeOnDisk(node);
-    return world.nodes.some((node) => isIsolated(node) && isUnreported(node));
+    return world.nodes.some((node) => isIsolated(node) && (isUnreported(node) || isSlotFull(node)));
   }
 
   /**
