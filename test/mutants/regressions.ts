@@ -1032,4 +1032,34 @@ export const regressions: Readonly<Record<string, Regression>> = {
     code: ' && service.bootId !== null',
     replacement: '',
   },
+  'many-hung-probes': {
+    title: 'an idle, isolated node vouches for a resource although nine other probes hang',
+    file: 'src/core/node/heartbeat-disk/isolation.ts',
+    code: ' && isEnforced(cluster.watchdog)) return false;',
+    replacement: ') return false;',
+  },
+  'survivors-shut-down-late': {
+    title: 'no power-off is promised if the survivors finish an earlier reboot meanwhile',
+    file: 'src/sim/invariants/rules/fence-devices.ts',
+    code: 'each.up && each.bootId === id;',
+    replacement: 'each.bootId.length > 0 || id.length > 0;',
+  },
+  'request-to-forked-node': {
+    title: 'a forced quorum is not tested through nodes whose log has forked',
+    file: 'src/sim/invariants/rules/decisions.ts',
+    code: '!hasLosingFork && ',
+    replacement: '(hasLosingFork || true) && ',
+  },
+  'edit-during-migration': {
+    title: 'the target of a migration keeps the edit that has come with the VM',
+    file: 'src/sim/world/definitions.ts',
+    code: "place === 'assigned'",
+    replacement: "place === 'here'",
+  },
+  'trial-without-memory-limit': {
+    title: 'the guests of a trial use their memory where placement follows that use',
+    file: 'src/sim/fuzz/trials/trials.ts',
+    code: 'memoryBytes > 0 && ',
+    replacement: 'memoryBytes < 0 && ',
+  },
 };

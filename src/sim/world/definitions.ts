@@ -66,10 +66,11 @@ export class SimDefinitions {
   }
 
   /** Follows the table in host/drivers/libvirt/definitions/ownership.ts. */
-  #sync({ sid, definition, custody }: ResourceDefinition, nodeId: number): DefinitionSync {
+  #sync({ sid, definition, custody, place }: ResourceDefinition, nodeId: number): DefinitionSync {
     const { role, lateEdit, ranElsewhereIndex = 0 } = custody ?? {};
     const edit = this.edits.get(sid);
-    if (role === 'unsettled') return {};
+    // Another node's copy is left alone while it runs, as it does between a migration and the log's record of that.
+    if (role === 'unsettled' || (role === 'other' && place === 'assigned')) return {};
     if (role === 'other' && ranElsewhereIndex > 0 && edit !== undefined && edit.nodeIds.size > 1)
       edit.nodeIds.delete(nodeId);
     if (!edit?.nodeIds.has(nodeId) || edit.definition === definition) return role === 'other' ? {} : { unstored: null };

@@ -1,6 +1,9 @@
 /** Holds Holdfast to its word: in the settled cluster of a random run, it asks, then acts, then compares. */
 
+import { limitsMemory } from '../../../core/manager/memory/limit.js';
 import type { ServiceRecord } from '../../../core/state/cluster-state.js';
+import { bytesPerMiB } from '../../../core/state/load.js';
+import type { World } from '../../world/world.js';
 import { tryChange } from './change.js';
 import type { Trials } from './draw.js';
 import { tryLoss, tryPowerOff } from './node-loss.js';
@@ -13,6 +16,12 @@ function mayTimeOut({ timeoutMigrateS }: ServiceRecord): boolean {
   return timeoutMigrateS > 0 && timeoutMigrateS < 60;
 }
 
+/** Where memory is no limit, placement follows its measured use. A forecast assumes that a guest will use what it is given. */
+function fillMemory(world: World, { sid, memoryMiB = 0 }: { readonly sid: string; readonly memoryMiB?: number }): void {
+  const memoryBytes = memoryMiB * bytesPerMiB;
+  if (memoryBytes > 0 && !limitsMemory(world.state)) world.loads.set(sid, { maxMemoryBytes: memoryBytes, memoryBytes });
+}
+
 export async function runTrials(run: Run, { layout, traits, steps }: Trials): Promise<void> {
   const stage = new Stage(run);
   const { world } = run;
@@ -21,7 +30,10 @@ export async function runTrials(run: Run, { layout, traits, steps }: Trials): Pr
   for (const [sid, each] of Object.entries(traits)) world.resources.traits.set(sid, each);
   const erratic = Object.values(world.state.services).filter((each) => run.isErratic(each.sid) || mayTimeOut(each));
   for (const { sid } of erratic) await stage.commit(node, { type: 'resource-remove', sid, purge: true });
-  for (const command of layout) await stage.commit(node, command);
+  for (const command of layout) {
+    if (command.type === 'resource-add') fillMemory(world, command);
+    await stage.commit(node, command);
+  }
   for (const trial of steps) {
     for (const fault of trial.faults ?? []) run.inject(fault);
     const isWorking = (): boolean => stage.upNodes.every(({ agent }) => agent?.node.cluster?.replica.view != null);

@@ -89,11 +89,12 @@ export class DecisionChecker {
     // A probe might wake a manager that has overlooked something. So half of the runs leave a cluster of healthy nodes alone.
     if (group.length === world.state.electorate?.nodes.length && !this.#probesHealthy) return;
     this.#probes.push({ atMs: nowMs, pleas: this.#pleas(group, groups), isAnswered: false });
-    // A node that has left the ring is healthy, but cannot send requests.
-    const inRing = world.nodes.filter(
-      ({ nodeId, corosync }) => corosync.state === 'running' && groups.some((each) => each.includes(nodeId)),
+    // A node that has left the ring is healthy, but cannot send requests. Nor can one whose log has forked.
+    const senders = world.nodes.filter(
+      ({ nodeId, corosync, hasLosingFork }) =>
+        corosync.state === 'running' && !hasLosingFork && groups.some((each) => each.includes(nodeId)),
     );
-    for (const { nodeId } of inRing.slice(-2)) world.request(nodeId, probe).catch(() => undefined);
+    for (const { nodeId } of senders.slice(-2)) world.request(nodeId, probe).catch(() => undefined);
   }
 
   /**

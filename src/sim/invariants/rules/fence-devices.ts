@@ -42,6 +42,7 @@ interface Loss {
   readonly node: SimNode;
   readonly bootId: string;
   readonly byMs: number;
+  readonly survivors: readonly { readonly nodeId: number; readonly bootId: string }[];
   /** The survivors, if they need the vote of the quorum device. */
   readonly votedIds: readonly number[];
 }
@@ -254,14 +255,18 @@ export class PowerChecker {
     // Near the end of the lease, the node is left to its watchdog, unless no view could begin before that.
     const isTooLate = !needsDevice && sentMs + reportMs > leaseMs(record.fenceBoundMs);
     if (isTooLate || provedMs >= takeoverMs(world)) return null;
-    return { node, bootId, byMs: nowMs + provedMs, votedIds: needsDevice ? rest : [] };
+    const survivors = rest.map((id) => ({ nodeId: id, bootId: world.node(id).bootId }));
+    return { node, bootId, byMs: nowMs + provedMs, survivors, votedIds: needsDevice ? rest : [] };
   }
 
   #checkLoss(): void {
     const { state, nowMs } = this.#world;
     if (this.#loss === null || nowMs < this.#loss.byMs) return;
-    const { node, bootId, votedIds } = this.#loss;
+    const { node, bootId, survivors, votedIds } = this.#loss;
     this.#loss = null;
+    // A shutdown that was requested before the cluster became calm may end only now.
+    const isUp = (each: SimNode, id: string): boolean => each.up && each.bootId === id;
+    if (!survivors.every((each) => isUp(this.#world.node(each.nodeId), each.bootId))) return;
     // The device may give its vote to a node that boots in another partition. The survivors then have no quorum.
     if (!votedIds.every((nodeId) => this.#conditions.voted.hasHeld(nodeId))) return;
     this.#verdict.exercised.add('no-power-off');
