@@ -47,9 +47,9 @@ export function differencesOf(compared: Compared, drivers: Drivers): Difference[
   const differences = new Map<string, Difference>();
   for (const part of parts) {
     const { section, name, tableIn } = itemOf(part, drivers);
-    const [was, is] = [before, after].map((state) => flat(tableIn(state, (_name, secret) => secret)));
+    const { plain: was, shown: wasShown } = keysIn(before, tableIn);
+    const { plain: is, shown: isShown } = keysIn(after, tableIn);
     if (was === undefined && is === undefined) continue;
-    const [wasShown, isShown] = [before, after].map((state) => flat(tableIn(state, () => '(secret)')));
     const keys = [...new Set([...(is?.keys() ?? []), ...(was?.keys() ?? [])])]
       .filter(
         (key) =>
@@ -63,6 +63,18 @@ export function differencesOf(compared: Compared, drivers: Drivers): Difference[
     differences.set(`${section} ${name}`, { action, section, name, keys });
   }
   return [...differences.values()];
+}
+
+/** Returns an item's keys with its secrets, and as they are shown. Most items have none, and need only one table. */
+function keysIn(state: ClusterState, tableIn: Item['tableIn']) {
+  const secrets: string[] = [];
+  const shown = flat(
+    tableIn(state, (_name, secret) => {
+      secrets.push(secret);
+      return '(secret)';
+    }),
+  );
+  return { shown, plain: secrets.length === 0 ? shown : flat(tableIn(state, (_name, secret) => secret)) };
 }
 
 function flat(table: Table | undefined): ReadonlyMap<string, Value> | undefined {

@@ -2,7 +2,13 @@
 
 import { HoldfastError } from '../../core/errors.js';
 import { nodeNameInLog } from '../../core/names.js';
-import { checkRule, compileRules, problemsOfChange } from '../../core/placement/compiled-rules.js';
+import {
+  checkRule,
+  checkRuleAlone,
+  compileRules,
+  problemsOfChange,
+  type RuleProblems,
+} from '../../core/placement/compiled-rules.js';
 import { type RuleInput, ruledAmong } from '../../core/placement/rules.js';
 import type { Rule } from '../../core/state/cluster-state.js';
 import { ruleInput } from '../changes/planned-change.js';
@@ -60,7 +66,11 @@ function reviewRules(scene: Scene, parts: readonly Part<'rule-set'>[]): void {
   for (const part of parts) {
     const { resources, disabled } = part.rule;
     const alone = { rules: [], groups: [], services: resources.flatMap((sid) => after.services[sid] ?? []), nodeNames };
-    reviewRule(scene, part, isSound && !disabled ? alone : links.inputAround(after, resources, nodeNames));
+    const problems =
+      isSound && !disabled
+        ? checkRuleAlone(alone, part.rule)
+        : checkRule(links.inputAround(after, resources, nodeNames), part.rule);
+    reportRule(scene, part, problems);
   }
 }
 
@@ -69,8 +79,7 @@ function hasNoProblems(input: RuleInput): boolean {
   return dropped.length + warnings.length === 0;
 }
 
-function reviewRule(scene: Scene, part: Part<'rule-set'>, input: RuleInput): void {
-  const { errors: conflicts, warnings } = checkRule(input, part.rule);
+function reportRule(scene: Scene, part: Part<'rule-set'>, { errors: conflicts, warnings }: RuleProblems): void {
   const errors = [...conflicts, ...onlyWitnesses(scene, part.rule)];
   const text = `${errors.join('; ')} (to accept it anyway, repeat the command with --force)`;
   if (errors.length > 0 && !scene.scope.isForced) scene.refuse(part, new HoldfastError('HF_CONFLICT', text));

@@ -108,10 +108,16 @@ export function checkRule(input: RuleInput, changed: Rule): RuleProblems {
   const others = input.rules.filter((rule) => rule.id !== changed.id);
   const after = { ...input, rules: [...others, { ...changed, disabled: false }] };
   const problems = problemsOfChange({ ...input, rules: others }, after);
-  const errors = [...emptyParts(changed), ...problems.errors];
-  const warnings = [...problems.warnings, ...unknownNames(input, changed)];
+  const own = checkRuleAlone(input, changed);
+  const errors = [...own.errors, ...problems.errors];
+  const warnings = [...problems.warnings, ...own.warnings];
   if (!changed.disabled) return { errors, warnings };
   return { errors: [], warnings: [...errors.map((error) => `when it is enabled: ${error}`), ...warnings] };
+}
+
+/** The part of `checkRule` that needs no other rule, and no compilation. */
+export function checkRuleAlone(input: RuleInput, rule: Rule): RuleProblems {
+  return { errors: emptyParts(rule), warnings: unknownNames(input, rule) };
 }
 
 /** Returns the problems that exist after the change but not before it. */

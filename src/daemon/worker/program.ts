@@ -23,6 +23,8 @@ export function openWorkerProgram(bundle = packageFile('dist/bundle/bin/worker.j
     file: `${agent}/exe`,
     args: [
       `--max-old-space-size=${heapMiB}`,
+      // A request allocates much, and a young generation that starts small is collected hundreds of times.
+      '--min-semi-space-size=16',
       '--v8-pool-size=1',
       '--title=holdfast-worker',
       // Without it, Node cannot start in a unit that forbids writable machine code.
