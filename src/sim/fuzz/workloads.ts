@@ -3,7 +3,7 @@
 import type { Command } from '../../core/state/cluster-state.js';
 import type { ResourceSettings } from '../../core/state/settings.js';
 import type { TimedFault } from '../faults.js';
-import { capacityWithHugePages, defaultCapacity, hugePagesDefinition } from '../world/resources.js';
+import { capacityWithHugePages, defaultCapacity, hugePagesDefinition } from '../world/load-meter.js';
 import { Random } from '../world/time.js';
 import { bootstrapMs, type FuzzPlan } from './plan.js';
 

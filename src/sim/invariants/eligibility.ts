@@ -3,7 +3,7 @@
 import type { ClusterState, NodeRecord, ServiceRecord } from '../../core/state/cluster-state.js';
 import { tracksReplacements } from '../../core/state/needed-version.js';
 import { seeksNode } from '../../core/state/service-states.js';
-import { defaultCapacity } from '../world/resources.js';
+import { defaultCapacity } from '../world/load-meter.js';
 import { breachAt, isAt, type RulesInForce } from './rules/placement.js';
 
 export function shouldRun(state: ClusterState, service: ServiceRecord): boolean {

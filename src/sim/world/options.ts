@@ -8,9 +8,10 @@ import type { Clock } from '../../ports/clock.js';
 import type { Violation } from '../invariants/invariants.js';
 import type { DrbdOptions } from './drbd.js';
 import type { SimPowerOff } from './fence-devices/bmcs.js';
+import type { Capacity } from './load-meter.js';
 import type { CorosyncConf } from './network/corosync.js';
 import type { OperationCall } from './resource-faults.js';
-import type { Capacity, ResourceBehaviour } from './resources.js';
+import type { ResourceBehaviour } from './resources.js';
 import type { Range } from './time.js';
 
 export interface WorldOptions {

@@ -2,8 +2,8 @@
 
 import type { LocalNode, SelfReset } from '../../core/node/local-node.js';
 import { recentResets, resetsToRemember } from '../../core/node/shutdown/earlier-resets.js';
+import type { SimLoadMeter } from './load-meter.js';
 import type { Reset } from './options.js';
-import type { SimLoadMeter } from './resources.js';
 
 export class SelfResets {
   /** Of the first request in this boot. */

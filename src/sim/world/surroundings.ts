@@ -3,11 +3,12 @@ import type { SimDrbd } from './drbd.js';
 import type { SimBmcs } from './fence-devices/bmcs.js';
 import type { SimHealth } from './health.js';
 import type { SimHeartbeatDisk } from './heartbeat-disk.js';
+import type { ServiceLoads } from './load-meter.js';
 import type { SimCodec } from './network/cluster.js';
 import type { CorosyncTimes } from './network/corosync.js';
 import type { SimNetwork } from './network/network.js';
 import type { BegunOperation, LogLine, Reset, TruthChange, WorldOptions } from './options.js';
-import type { ServiceLoads, SimResources } from './resources.js';
+import type { SimResources } from './resources.js';
 import type { Random, Range, Timeline } from './time.js';
 
 /** The parts of a world that its nodes share. */

@@ -16,12 +16,13 @@ import { SimBmcs } from './fence-devices/bmcs.js';
 import { GivenBmcs } from './fence-devices/registration.js';
 import { SimHealth } from './health.js';
 import { type DiskBehaviour, SimHeartbeatDisk } from './heartbeat-disk.js';
+import { ServiceLoads } from './load-meter.js';
 import { SimCodec } from './network/cluster.js';
 import { areQuorate, type CorosyncConf, type CorosyncTimes, type SimCorosync, votesIn } from './network/corosync.js';
 import { SimNetwork, SimQuorumDevice } from './network/network.js';
 import { SimNode } from './node.js';
 import type { Declaration, NetworkOptions, Reset, SimNodeOptions, WorldOptions } from './options.js';
-import { type ResourceBehaviour, ServiceLoads, SimResources } from './resources.js';
+import { type ResourceBehaviour, SimResources } from './resources.js';
 import type { Surroundings } from './surroundings.js';
 import { Random, type SimEvent, Timeline } from './time.js';
 

@@ -3,7 +3,7 @@
 import t from 'tap';
 import { transition } from '../../../src/core/manager/transitions.js';
 import { recordWithDevices } from '../../../src/sim/fuzz/fence-device-faults.js';
-import { defaultCapacity } from '../../../src/sim/world/resources.js';
+import { defaultCapacity } from '../../../src/sim/world/load-meter.js';
 import { add } from '../../fixtures/core/add-resource.js';
 import { checked } from '../../fixtures/sim/checked-cluster.js';
 

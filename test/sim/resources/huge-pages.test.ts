@@ -4,7 +4,7 @@ import t from 'tap';
 import { pageSizeIn } from '../../../src/core/manager/memory/huge-pages.js';
 import type { Command } from '../../../src/core/state/cluster-state.js';
 import type { HugePagePool } from '../../../src/core/state/load.js';
-import { capacityWithHugePages, hugePagesDefinition } from '../../../src/sim/world/resources.js';
+import { capacityWithHugePages, hugePagesDefinition } from '../../../src/sim/world/load-meter.js';
 import { add } from '../../fixtures/core/add-resource.js';
 import { clusterWith, detailOf, hostsOf, request } from '../../fixtures/sim/workloads.js';
 

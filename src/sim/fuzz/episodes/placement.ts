@@ -2,7 +2,7 @@
 
 import { bytesPerMiB } from '../../../core/state/load.js';
 import type { Fault, TimedFault } from '../../faults.js';
-import { defaultCapacity } from '../../world/resources.js';
+import { defaultCapacity } from '../../world/load-meter.js';
 import {
   add,
   anyNode,
