@@ -1,7 +1,7 @@
 /** Shares one agent among many clients: common limits, changes with a deadline, and a single event stream. */
 
 import type { ServerResponse } from 'node:http';
-import type { Failed } from '../control/changes/change-list.js';
+import type { ErrorAnswer } from '../control/changes/change-list.js';
 import type { ListPreview, Rehearsal } from '../control/changes/change-planner.js';
 import type { Committed } from '../control/changes/cluster-changes.js';
 import { changeTable, type Mutation, targetOf } from '../control/changes/table.js';
@@ -49,7 +49,7 @@ export interface Changes {
   readonly signal: AbortSignal;
   /** Resolves when the change is committed. */
   commit(mutation: Mutation, user: string): Promise<Committed>;
-  commitAll(mutations: readonly Mutation[], user: string): Promise<readonly (Committed | Failed)[]>;
+  commitAll(mutations: readonly Mutation[], user: string): Promise<readonly (Committed | ErrorAnswer)[]>;
   preview(mutation: Mutation): Promise<Preview>;
   previewAll(mutations: readonly Mutation[]): Promise<ListPreview>;
   rehearse(mutations: readonly Mutation[]): Promise<Rehearsal>;

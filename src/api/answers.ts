@@ -3,6 +3,7 @@
  * types.
  */
 
+import type { ErrorAnswer } from '../control/changes/change-list.js';
 import type { ListPreview, Rehearsal } from '../control/changes/change-planner.js';
 import type { Committed } from '../control/changes/cluster-changes.js';
 import type { ForcedQuorumPlan } from '../control/changes/forced-quorum.js';
@@ -20,7 +21,6 @@ import type { DecisionAnswer } from '../control/decision-search.js';
 import type { NameKind } from '../control/fields.js';
 import type { GuestList } from '../control/guests.js';
 import type { CheckReport } from '../control/resource-check.js';
-import type { ErrorCode } from '../core/errors.js';
 import type { Explanation } from '../core/explain/explanation.js';
 import type { Preview } from '../core/explain/preview.js';
 import type { Spread } from '../core/explain/spreading.js';
@@ -115,8 +115,4 @@ export interface OtherAnswers {
   /** The `data` of each event. */
   readonly event: AgentEvent;
   readonly error: ErrorAnswer;
-}
-
-export interface ErrorAnswer {
-  readonly error: { readonly code: ErrorCode; readonly message: string };
 }

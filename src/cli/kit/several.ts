@@ -4,7 +4,13 @@
  */
 
 import type { Acts, ChangeAnswer } from '../../api/answers.js';
-import { type Failed, type Failure, failed, inRounds, maxListedChanges } from '../../control/changes/change-list.js';
+import {
+  type ErrorAnswer,
+  type Failure,
+  failed,
+  inRounds,
+  maxListedChanges,
+} from '../../control/changes/change-list.js';
 import { stackNamed } from '../../control/changes/stacks.js';
 import { assert, HoldfastError } from '../../core/errors.js';
 import { plural } from '../../core/text.js';
@@ -94,7 +100,7 @@ export interface ChangeList {
 type Result = { readonly sid: string } & (
   | { readonly answer: ChangeAnswer; readonly done: string }
   | { readonly unchanged: string; readonly answer: ChangeAnswer }
-  | Failed
+  | ErrorAnswer
 );
 
 /** Shows the combined effect of the changes, asks for confirmation, and makes them. */
@@ -170,7 +176,7 @@ async function makeAll(changes: readonly Named[], options: SeveralOptions): Prom
   return resultsOf(changes, answers);
 }
 
-function resultsOf(changes: readonly Named[], answers: readonly (ChangeAnswer | Failed)[]): Result[] {
+function resultsOf(changes: readonly Named[], answers: readonly (ChangeAnswer | ErrorAnswer)[]): Result[] {
   return changes.map(({ sid, change }, at): Result => {
     const answer = answers[at];
     assert(answer !== undefined, 'each change of a list has a result');

@@ -7,7 +7,10 @@ export interface Failure {
   readonly message: string;
 }
 
-export type Failed = { readonly error: Failure };
+/** The body of every error on the socket, and the result of a change in a list that was not made. */
+export interface ErrorAnswer {
+  readonly error: Failure;
+}
 
 /** The most changes in one request. A longer list would be planned on a state that is old by the time it ends. */
 export const maxListedChanges = 500;
@@ -20,7 +23,7 @@ const lastingErrors: ReadonlySet<ErrorCode> = new Set([
   'HF_UNREACHABLE',
 ]);
 
-export function failed(error: unknown): Failed {
+export function failed(error: unknown): ErrorAnswer {
   if (!(error instanceof HoldfastError)) throw error;
   return { error: { code: error.code, message: error.message } };
 }
@@ -28,7 +31,7 @@ export function failed(error: unknown): Failed {
 export interface Rounds<Change, Made> {
   readonly size: number;
   /** Returns one result for each change. */
-  readonly make: (round: readonly Change[]) => Promise<readonly (Made | Failed)[]>;
+  readonly make: (round: readonly Change[]) => Promise<readonly (Made | ErrorAnswer)[]>;
   readonly nameOf: (change: Change) => string;
   /** No further round begins after it has aborted. */
   readonly signal?: AbortSignal | undefined;
@@ -38,8 +41,8 @@ export interface Rounds<Change, Made> {
 export async function inRounds<Change, Made extends object>(
   changes: readonly Change[],
   { size, make, nameOf, signal }: Rounds<Change, Made>,
-): Promise<(Made | Failed)[]> {
-  const results: (Made | Failed)[] = [];
+): Promise<(Made | ErrorAnswer)[]> {
+  const results: (Made | ErrorAnswer)[] = [];
   let why: string | null = null;
   while (why === null && results.length < changes.length) {
     const round = changes.slice(results.length, results.length + size);
@@ -50,6 +53,11 @@ export async function inRounds<Change, Made extends object>(
     else if (signal?.aborted) why = 'the client has gone';
   }
   const skipped = (change: Change) =>
-    failed(new HoldfastError('HF_BUSY', `${nameOf(change)} was skipped, because ${why}`));
+    failed(
+      new HoldfastError(
+        'HF_BUSY',
+        `${nameOf(change)} was skipped, because ${why}: request it again once the cause is fixed`,
+      ),
+    );
   return [...results, ...changes.slice(results.length).map(skipped)];
 }

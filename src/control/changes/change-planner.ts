@@ -20,7 +20,7 @@ import {
 import { interruptions } from '../review/interruptions.js';
 import { harmsOf, refusalFor } from '../review/outages.js';
 import { review } from '../review/review.js';
-import type { Failed, Failure } from './change-list.js';
+import type { ErrorAnswer, Failure } from './change-list.js';
 import { Draft } from './draft.js';
 import type { HostAccess, PlannedChange, RowContext } from './planned-change.js';
 import { stackNamed } from './stacks.js';
@@ -71,9 +71,9 @@ export class ChangePlanner {
   }
 
   /** Checks changes that are about to be made in this order, and returns the command or the refusal of each. */
-  async planAll(mutations: readonly Mutation[]): Promise<(PlannedChange | Failed)[]> {
+  async planAll(mutations: readonly Mutation[]): Promise<(PlannedChange | ErrorAnswer)[]> {
     const { accepted, refusals } = await this.#tryInOrder(mutations, 'skip', true);
-    const results: (PlannedChange | Failed)[] = [];
+    const results: (PlannedChange | ErrorAnswer)[] = [];
     for (const [at, change] of accepted) results[at] = change;
     for (const { at, ...error } of refusals) results[at] = { error };
     return results;

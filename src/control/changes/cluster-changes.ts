@@ -9,7 +9,7 @@ import { Guests } from '../guests.js';
 import { finishRetry } from '../retry.js';
 import { createWork } from '../work.js';
 import { inPlace, submitWithWarnings, type Workers } from '../workers.js';
-import { type Failed, failed, inRounds } from './change-list.js';
+import { type ErrorAnswer, failed, inRounds } from './change-list.js';
 import { ChangePlanner, distinct, type ListPreview, type PlanningPorts, type Rehearsal } from './change-planner.js';
 import { forcedQuorumPlan } from './forced-quorum.js';
 import { noHosts, type PlannedChange } from './planned-change.js';
@@ -78,7 +78,11 @@ export class ClusterChanges {
    * Makes changes to existing resources in this order, and returns the result of each. They are checked together, as in
    * their preview. The last one that is made has the warnings about their side effects.
    */
-  async mutateAll(mutations: readonly Mutation[], user: string, signal?: AbortSignal): Promise<(Committed | Failed)[]> {
+  async mutateAll(
+    mutations: readonly Mutation[],
+    user: string,
+    signal?: AbortSignal,
+  ): Promise<(Committed | ErrorAnswer)[]> {
     const { committed, sideEffects } = await this.#workers.run('change', signal, async (work) => {
       const planned = await work.planAll(mutations);
       const commands = planned.flatMap((each) => ('error' in each || each.unchanged ? [] : each.command));
@@ -89,7 +93,7 @@ export class ClusterChanges {
     return results.map((each) => (each === last && !('error' in each) ? withWarnings(each, sideEffects) : each));
   }
 
-  async #commitAll(planned: readonly (PlannedChange | Failed)[], user: string, signal: AbortSignal | undefined) {
+  async #commitAll(planned: readonly (PlannedChange | ErrorAnswer)[], user: string, signal: AbortSignal | undefined) {
     const commit = async (change: PlannedChange) => this.#finish(change, await this.#request(change, user), user);
     const accepted = planned.filter((each): each is PlannedChange => !('error' in each));
     const made = await inRounds<PlannedChange, Committed>(accepted, {
