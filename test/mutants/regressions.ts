@@ -1062,4 +1062,10 @@ export const regressions: Readonly<Record<string, Regression>> = {
     code: 'memoryBytes > 0 && ',
     replacement: 'memoryBytes < 0 && ',
   },
+  'resumed-drbd-primary': {
+    title: 'a primary that resumes after its failover stays frozen, and does not use its stale replica',
+    file: 'src/sim/world/drbd.ts',
+    code: 'source === null || side.isFrozen) return;',
+    replacement: 'source === null) return;',
+  },
 };

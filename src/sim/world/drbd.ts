@@ -247,8 +247,10 @@ export class SimDrbd {
     const peer = this.#peerOf(side);
     const source = side.disk === 'UpToDate' ? side : this.#isLive && peer.disk === 'UpToDate' ? peer : null;
     if (!side.isPrimary) this.#world.violate(`${this.sid} runs on node ${side.nodeId}, which is not DRBD's primary`);
-    if (source?.lacksWrites) this.#world.violate(`${this.sid} runs on a replica that lacks an acknowledged write`);
-    if (source === null || side.isFrozen || (side.isConnected && !this.#isLive)) return;
+    // Frozen I/O includes reads.
+    if (source === null || side.isFrozen) return;
+    if (source.lacksWrites) this.#world.violate(`${this.sid} runs on a replica that lacks an acknowledged write`);
+    if (side.isConnected && !this.#isLive) return;
     const other = this.#peerOf(source);
     if (this.#isLive && other.hasDisk) return;
     source.isAhead = true;
