@@ -16,10 +16,14 @@ function mayTimeOut({ timeoutMigrateS }: ServiceRecord): boolean {
   return timeoutMigrateS > 0 && timeoutMigrateS < 60;
 }
 
-/** Where memory is no limit, placement follows its measured use. A forecast assumes that a guest will use what it is given. */
+/**
+ * Where memory is no limit, placement avoids nodes by its measured use. A forecast assumes that a guest will use what it is
+ * given. The dynamic scheduler also ranks nodes by each new measurement, and no forecast claims to know those.
+ */
 function fillMemory(world: World, { sid, memoryMiB = 0 }: { readonly sid: string; readonly memoryMiB?: number }): void {
   const memoryBytes = memoryMiB * bytesPerMiB;
-  if (memoryBytes > 0 && !limitsMemory(world.state)) world.loads.set(sid, { maxMemoryBytes: memoryBytes, memoryBytes });
+  if (memoryBytes > 0 && !limitsMemory(world.state) && world.state.options.scheduler !== 'dynamic')
+    world.loads.set(sid, { maxMemoryBytes: memoryBytes, memoryBytes });
 }
 
 export async function runTrials(run: Run, { layout, traits, steps }: Trials): Promise<void> {
