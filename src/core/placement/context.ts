@@ -245,8 +245,19 @@ export class PlacementContext {
    * Returns how much the node's huge pages can give to these resources, or the figures if they are too few.
    * @param sid the resource that asks, see `spareBytes`
    */
-  hugePagesFor(nodeId: number, sid: string, resources: readonly PlacedResource[]): number | MemoryLack {
-    return this.pools.get(nodeId)?.cover(resources, this.booked.get(sid) !== nodeId) ?? 0;
+  hugePagesFor(
+    nodeId: number,
+    sid: string,
+    resources: readonly PlacedResource[],
+    leaving: readonly PlacedResource[] = [],
+  ): number | MemoryLack {
+    return this.pools.get(nodeId)?.cover(resources, this.booked.get(sid) !== nodeId, leaving) ?? 0;
+  }
+
+  /** Returns how much ordinary memory these resources take on the node. */
+  ordinaryBytesOf(nodeId: number, resources: readonly PlacedResource[]): number {
+    const pools = this.pools.get(nodeId);
+    return resources.reduce((sum, each) => sum + (pools?.holds(each.sid) ? 0 : sizeOf(each)), 0);
   }
 
   reservedBytes(nodeId: number): number {

@@ -42,18 +42,32 @@ export class Pools {
     return sum(this.accounts.map((account) => Math.min(takenFrom(account, withBookings), limitOf(account))));
   }
 
-  /** Returns how many bytes the pools can give to these resources, or the figures of a pool that is too small. */
-  cover(resources: readonly Tallied[], withBookings: boolean): number | MemoryLack {
+  holds(sid: string): boolean {
+    return this.accounts.some(({ holds }) => holds(sid));
+  }
+
+  /**
+   * Returns how many bytes the pools can give to these resources, or the figures of a pool that is too small.
+   * @param leaving resources on the node whose pages count as free
+   */
+  cover(resources: readonly Tallied[], withBookings: boolean, leaving: readonly Tallied[]): number | MemoryLack {
     let coveredBytes = 0;
     for (const account of this.accounts) {
-      const neededBytes = sum(resources.map(({ sid, load }) => (account.holds(sid) ? (load?.maxMemoryBytes ?? 0) : 0)));
+      const neededBytes = bytesIn(account, resources);
       if (neededBytes === 0) continue;
-      const freeBytes = Math.max(0, account.usableBytes() - takenFrom(account, withBookings));
+      const freeBytes = Math.max(
+        0,
+        account.usableBytes() - takenFrom(account, withBookings) + bytesIn(account, leaving),
+      );
       if (neededBytes > freeBytes && !account.canGrow) return { neededBytes, freeBytes, isOfHugePages: true };
       coveredBytes += Math.min(neededBytes, freeBytes);
     }
     return coveredBytes;
   }
+}
+
+function bytesIn({ holds }: Account, resources: readonly Tallied[]): number {
+  return sum(resources.map(({ sid, load }) => (holds(sid) ? (load?.maxMemoryBytes ?? 0) : 0)));
 }
 
 function takenFrom({ reserved, booked }: Account, withBookings: boolean): number {

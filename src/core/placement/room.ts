@@ -8,7 +8,7 @@
  */
 
 import { assert } from '../errors.js';
-import type { PlacementContext, PlacementNode } from './context.js';
+import { isPresentOn, type PlacementContext, type PlacementNode } from './context.js';
 import type { FilterKind } from './filters.js';
 import { lackOfFreeMemory, lackOfMemory } from './memory.js';
 import { vetoOf } from './objections.js';
@@ -146,11 +146,12 @@ function arrange(search: Search, queue: readonly ColocationSet[], plan: Plan): R
 const solvedByLeaving: FilterKind[] = ['anti-affinity', 'memory', 'free-memory'];
 
 /** True if the set has the memory that the filters demand, once these others have left the node. */
-function fitsWithout(situation: Situation, node: PlacementNode, leaving: readonly ColocationSet[]): boolean {
+function fitsWithout(situation: Situation, node: PlacementNode, sets: readonly ColocationSet[]): boolean {
   const { context, query } = situation;
-  const freedBytes = leaving.reduce((sum, { sids: [sid = ''] }) => sum + context.memoryOfSetBytes(sid), 0);
-  const lacks = [lackOfMemory(situation, node), query.kind === 'move' ? lackOfFreeMemory(situation, node) : null];
-  return lacks.every((lack) => lack === null || lack.neededBytes <= lack.freeBytes + freedBytes);
+  // To count memory that a move does not free would make room on one node after the other, without end.
+  const leaving = sets.flatMap(({ sids }) => context.resources(sids)).filter((each) => isPresentOn(each, node.nodeId));
+  if (lackOfMemory(situation, node, leaving) !== null) return false;
+  return query.kind !== 'move' || lackOfFreeMemory(situation, node, leaving) === null;
 }
 
 function canMove({ context, isMovable }: Search, { sids }: ColocationSet): boolean {

@@ -54,6 +54,32 @@ t.test('a pool of another page size does not help', async (t) => {
   t.equal(hostsOf(world, 'vm:h'), '-');
 });
 
+t.test('a VM makes room only if that frees the kind of memory that is lacking', async (t) => {
+  const apart: Command = {
+    type: 'rule-set',
+    mode: 'add',
+    rule: {
+      id: 'r',
+      disabled: false,
+      comment: '',
+      type: 'resource-affinity',
+      affinity: 'negative',
+      resources: ['vm:in-the-way', 'vm:new'],
+    },
+  };
+  for (const [title, filler, inTheWay] of [
+    ['huge pages leave, and ordinary memory is lacking', plain, huge],
+    ['ordinary memory leaves, and huge pages are lacking', huge, plain],
+  ] as const) {
+    const fillers = ['vm:a', 'vm:b', 'vm:c'].map((sid) => filler(sid, 80));
+    const world = await start({}, ...fillers, apart, inTheWay('vm:in-the-way', 80), filler('vm:new', 96));
+    const { uid } = world.state.services['vm:in-the-way'] ?? {};
+    await world.runFor(60_000);
+    t.equal(hostsOf(world, 'vm:in-the-way', 'vm:new'), '1 -', title);
+    t.equal(world.state.services['vm:in-the-way']?.uid, uid, 'it is not moved');
+  }
+});
+
 t.test('a VM has a page size if all its memory has', async (t) => {
   const sizeOf = (pages: string) =>
     pageSizeIn(`<memoryBacking><hugepages>${pages}</hugepages></memoryBacking><cell id='0'/><cell id='1'/>`);
