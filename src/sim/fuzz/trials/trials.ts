@@ -16,14 +16,10 @@ function mayTimeOut({ timeoutMigrateS }: ServiceRecord): boolean {
   return timeoutMigrateS > 0 && timeoutMigrateS < 60;
 }
 
-/**
- * Where memory is no limit, placement avoids nodes by its measured use. A forecast assumes that a guest will use what it is
- * given. The dynamic scheduler also ranks nodes by each new measurement, and no forecast claims to know those.
- */
+/** Where memory is no limit, placement avoids nodes by its measured use. A forecast assumes that a guest will use what it is given. */
 function fillMemory(world: World, { sid, memoryMiB = 0 }: { readonly sid: string; readonly memoryMiB?: number }): void {
   const memoryBytes = memoryMiB * bytesPerMiB;
-  if (memoryBytes > 0 && !limitsMemory(world.state) && world.state.options.scheduler !== 'dynamic')
-    world.loads.set(sid, { maxMemoryBytes: memoryBytes, memoryBytes });
+  if (memoryBytes > 0 && !limitsMemory(world.state)) world.loads.set(sid, { maxMemoryBytes: memoryBytes, memoryBytes });
 }
 
 export async function runTrials(run: Run, { layout, traits, steps }: Trials): Promise<void> {
@@ -34,6 +30,10 @@ export async function runTrials(run: Run, { layout, traits, steps }: Trials): Pr
   for (const [sid, each] of Object.entries(traits)) world.resources.traits.set(sid, each);
   const erratic = Object.values(world.state.services).filter((each) => run.isErratic(each.sid) || mayTimeOut(each));
   for (const { sid } of erratic) await stage.commit(node, { type: 'resource-remove', sid, purge: true });
+  // The dynamic scheduler ranks nodes by what a guest turns out to use once it runs, which no forecast can know.
+  const hasSizes = layout.some((command) => command.type === 'resource-add' && (command.memoryMiB ?? 0) > 0);
+  if (hasSizes && world.state.options.scheduler === 'dynamic')
+    await stage.commit(node, { type: 'options-set', changes: { scheduler: 'static' } });
   for (const command of layout) {
     if (command.type === 'resource-add') fillMemory(world, command);
     await stage.commit(node, command);
