@@ -522,6 +522,21 @@ t.test('what may harm a resource is fixed on its node, and in the cluster', asyn
   t.equal(here.fixed, 1, 'the cluster could not store it');
 });
 
+t.test('a fix does not overwrite a definition that was changed meanwhile', async (t) => {
+  const { control, driver, change, settle, agent: running } = await controlled();
+  const stored = () => running.node.log.committed.services['ocf:web'];
+  const repair = async () => {
+    Object.assign(running.node.log.committed.services, { 'ocf:web': { ...stored(), definition: 'edited' } });
+    return 'sound';
+  };
+  Object.assign(driver, { vms: flawedVms(repair) });
+  await change(add('ocf:web'));
+  const refused = t.rejects(control.check({ sid: 'web', fix: true }), { code: 'HF_CONFLICT' });
+  await settle(1_000);
+  await refused;
+  t.equal(stored()?.definition, 'edited');
+});
+
 t.test('a new resource is stored without its flaw', async (t) => {
   const { control, driver, agent: running, settle } = await controlled();
   Object.assign(driver, {

@@ -4,6 +4,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { PassThrough } from 'node:stream';
+import { setTimeout as sleep } from 'node:timers/promises';
 import t from 'tap';
 import { createStatusServer } from '../../../src/api/status-server.js';
 import { AgentClient } from '../../../src/cli/kit/agent-client.js';
@@ -304,4 +305,27 @@ t.test('changes go to the agent in lists, and none follows that of an unknown ou
   t.equal(exitCode, 4);
   t.match(stderr, '20 of 520 changes were not made, and 1 may have been made');
   t.same(control.lists, [500]);
+});
+
+t.test('--timeout applies to each change of a list', async (t) => {
+  control.report = { ...healthyReport, services };
+  const mutateAll = control.mutateAll.bind(control);
+  t.capture(control, 'mutateAll', async (...args: Parameters<typeof mutateAll>) => {
+    await sleep(1_200);
+    return mutateAll(...args);
+  });
+  t.match(await run(['stop', '*', '--yes', '--timeout', '1']), { exitCode: 0, stderr: '' });
+});
+
+t.test('--wait finds what a list takes along with one preview for all its changes', async (t) => {
+  control.report = { ...healthyReport, services };
+  const previewsOf = async (...options: readonly string[]) => {
+    control.previews.length = 0;
+    await run(['stop', 'ocf:app*', '--yes', ...options]);
+    return control.previews.length;
+  };
+  const alone = t.capture(control, 'preview', control.preview.bind(control));
+  const shown = await previewsOf();
+  t.equal((await previewsOf('--wait', '--wait-timeout', '1')) - shown, 3, 'each change is previewed once more');
+  t.equal(alone().length, 0, 'but none on its own');
 });
