@@ -10,7 +10,7 @@ const main = join(root, 'dist/scripts/labs/fuzz/main.js');
 t.test('bad options are refused with their remedy', async (t) => {
   const missing = join(t.testdir(), 'missing');
   for (const [args, message] of [
-    [['--from', missing, '--update'], /would replace the corpus .*: copy them to test\/corpus/],
+    [['--from', missing, '--update'], /would replace the corpus .*: copy them to test\/schedules\/corpus/],
     [['--from', missing], /missing does not exist: name a plan/],
   ] as const) {
     const { status, stderr } = spawnSync(process.execPath, [main, ...args], { encoding: 'utf8' });

@@ -18,7 +18,7 @@ t.test('every planted bug still fits into the source', (t) => {
 });
 
 t.test('every stored schedule has a fix to take out', (t) => {
-  const files = readdirSync(packageFile('test/fixtures/sim')).filter((file) => file.endsWith('.json'));
+  const files = readdirSync(packageFile('test/schedules/regressions'));
   const listed = Object.keys(regressions).map((name) => `${name}.json`);
   t.strictSame(files.sort(), listed.sort());
   t.end();

@@ -33,8 +33,8 @@ const wholeWithdrawal: Omit<Regression, 'title'> = {
 };
 
 /**
- * By the name of the schedule in test/fixtures/sim. Each must pass with its fix (test/sim/fuzz/schedules.slow.test.ts),
- * and fail without it (`npm run mutants`), because a change of timing can make a schedule miss its bug.
+ * By the name of the schedule in test/schedules/regressions. Each must pass with its fix, and fail without it
+ * (`npm run mutants`), because a change of timing can make a schedule miss its bug.
  */
 export const regressions: Readonly<Record<string, Regression>> = {
   'banned-set': {

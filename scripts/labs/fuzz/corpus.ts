@@ -1,4 +1,4 @@
-/** The corpus: the plans in test/corpus, which together reach all that earlier campaigns have reached. */
+/** The corpus: the plans in test/schedules/corpus, which together reach all that earlier campaigns have reached. */
 
 import { createHash } from 'node:crypto';
 import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -8,7 +8,7 @@ import { formatPlan, parsePlan } from '../../../src/sim/fuzz/plan-file.js';
 import { root } from '../command.js';
 import type { Goal, Member } from './search/population.js';
 
-export const corpusDirectory = join(root, 'test', 'corpus');
+export const corpusDirectory = join(root, 'test', 'schedules', 'corpus');
 
 export function planFilesIn(directory: string): string[] {
   return readdirSync(directory)

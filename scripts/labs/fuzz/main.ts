@@ -31,7 +31,7 @@ const options = readOptions(
   { ...campaignOptions, lines: { type: 'boolean' }, update: { type: 'boolean' } },
   (values) => {
     if (values.update && values.from !== undefined)
-      throw new Error('--update would replace the corpus by the plans of --from: copy them to test/corpus instead');
+      throw new Error('--update would replace the corpus by the plans of --from: copy them to test/schedules/corpus');
     return { ...values, ...readCampaign(values) };
   },
 );

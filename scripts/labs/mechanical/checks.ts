@@ -4,7 +4,7 @@ import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { root } from '../command.js';
 
-const folders = ['core', 'wire', 'control', 'status', 'agent', 'incidents', 'notify', 'sim', 'corpus'];
+const folders = ['core', 'wire', 'control', 'status', 'agent', 'incidents', 'notify', 'sim', 'schedules/corpus'];
 /**
  * These run the core in other processes or from a copy of their own, where no mutant is active. The test of the corpus would
  * count a missed mark as a kill, so its plans are replayed singly instead.
@@ -23,7 +23,7 @@ export function checksOf(prefixes: readonly string[]): string[] {
   const files = readdirSync(join(root, 'test'), { recursive: true, encoding: 'utf8' }).sort();
   return folders
     .flatMap((folder) => files.filter((file) => file.startsWith(`${folder}/`)))
-    .filter((file) => /\.test\.ts$|^corpus\/.*\.json$/.test(file) && !leftOut.test(file))
+    .filter((file) => /\.test\.ts$|^schedules\/.*\.json$/.test(file) && !leftOut.test(file))
     .filter((file) => prefixes.length === 0 || prefixes.some((prefix) => file.startsWith(prefix)))
     .map((file) => (file.endsWith('.json') ? `test/${file}` : `dist/test/${file.replace(/\.ts$/, '.js')}`))
     .sort((a, b) => costOf(a) - costOf(b));

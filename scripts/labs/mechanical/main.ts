@@ -22,7 +22,7 @@ Exits with 1 if they kill less than ${leastKilledShare * 100} %, or if a test fa
   --seed N            chooses the sample (20270101)
   --count N           its size (100)
   --only NAME,...     these mutants instead of a sample
-  --checks PATH,...   only the tests and plans whose path below test/ begins so, such as core/log or corpus
+  --checks PATH,...   only the tests and plans whose path below test/ begins so, such as core/log or schedules
   --list              prints the mutants, and runs nothing`;
 
 const options = readOptions(

@@ -17,14 +17,14 @@ export const mutants: readonly Mutant[] = [
   ...Object.entries(bugs).map(([name, bug]) => ({
     ...bug,
     name,
-    schedule: join(root, 'test', 'mutants', 'schedules', `${name}.json`),
+    schedule: join(root, 'test', 'schedules', 'bugs', `${name}.json`),
     isRegression: false,
   })),
   ...Object.entries(regressions).map(([name, { title, ...changes }]) => ({
     ...changes,
     flaw: `Without the fix for: ${title}.`,
     name,
-    schedule: join(root, 'test', 'fixtures', 'sim', `${name}.json`),
+    schedule: join(root, 'test', 'schedules', 'regressions', `${name}.json`),
     isRegression: true,
   })),
 ];

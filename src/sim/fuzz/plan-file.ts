@@ -1,5 +1,6 @@
 /** A plan as a JSON file: a finding, a plan of the corpus, or the schedule of a test. */
 
+import { isDeepStrictEqual } from 'node:util';
 import { z } from 'zod';
 import { HoldfastError } from '../../core/errors.js';
 import { omittedSettings } from '../../core/state/settings.js';
@@ -23,10 +24,20 @@ const outline = z.looseObject({
   faultsEndMs: timeMs,
 });
 
-/** One line for each fault. */
+/** What the addition of a resource means by leaving a field out. So a stored plan also survives a new setting. */
+const additionDefaults: Readonly<Record<string, unknown>> = {
+  nodeId: null,
+  agent: 'sim',
+  parameters: {},
+  definition: '',
+  requested: 'started',
+  ...omittedSettings,
+};
+
+/** One line for each fault, without defaults. */
 export function formatPlan({ faults, ...cluster }: FuzzPlan): string {
-  const lines = faults.map((fault) => JSON.stringify(fault));
-  return `${JSON.stringify(cluster).slice(0, -1)},"faults":[\n${lines.join(',\n')}\n]}\n`;
+  const lines = faults.map((fault) => JSON.stringify(fault, withoutDefaults));
+  return `${JSON.stringify(cluster, withoutDefaults).slice(0, -1)},"faults":[\n${lines.join(',\n')}\n]}\n`;
 }
 
 /** True if the text is meant to be a plan, and not a recording of the simulator's page. */
@@ -52,15 +63,23 @@ function notAPlan(file: string, why: string): HoldfastError {
   );
 }
 
-/** A stored plan lacks the settings that were introduced after it was written. */
-function withNewSettings(_key: string, value: unknown): unknown {
-  const isAddition = typeof value === 'object' && value !== null && Reflect.get(value, 'type') === 'resource-add';
-  return isAddition ? { ...value, ...omittedSettings, ...value } : value;
+function isAddition(value: unknown): value is object {
+  return typeof value === 'object' && value !== null && 'sid' in value && Reflect.get(value, 'type') === 'resource-add';
+}
+
+function withoutDefaults(_key: string, value: unknown): unknown {
+  if (!isAddition(value)) return value;
+  const own = Object.entries(value).filter(([name, given]) => !isDeepStrictEqual(given, additionDefaults[name]));
+  return Object.fromEntries(own);
+}
+
+function withDefaults(_key: string, value: unknown): unknown {
+  return isAddition(value) ? { ...value, ...additionDefaults, ...value } : value;
 }
 
 function jsonIn(text: string): unknown {
   try {
-    return JSON.parse(text.replace(/^\uFEFF/, ''), withNewSettings);
+    return JSON.parse(text.replace(/^\uFEFF/, ''), withDefaults);
   } catch {
     return undefined;
   }

@@ -1,4 +1,4 @@
-/** Replays test/corpus, which `npm run fuzz -- --update` writes. */
+/** Replays test/schedules/corpus, which `npm run fuzz -- --update` writes. */
 
 import t from 'tap';
 import { corpusDirectory, planFilesIn, readPlan } from '../../../scripts/labs/fuzz/corpus.js';

@@ -9,7 +9,7 @@ import { regressions } from '../../mutants/regressions.js';
 
 for (const [name, { title }] of Object.entries(regressions)) {
   t.test(title, async (t) => {
-    const plan = parsePlan(readFileSync(packageFile(`test/fixtures/sim/${name}.json`), 'utf8'), name);
+    const plan = parsePlan(readFileSync(packageFile(`test/schedules/regressions/${name}.json`), 'utf8'), name);
     t.equal((await runPlan(plan)).violation, null);
   });
 }
