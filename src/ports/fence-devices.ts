@@ -1,8 +1,8 @@
 /** Fence devices: BMCs, PDU outlets and hypervisors that control the power of nodes (§2.7). */
 
-import type { FenceDevice, PowerAction, PowerAnswer } from '../core/state/fence-devices.js';
+import type { FenceDevice, PowerAction, PowerAnswer, PowerTarget } from '../core/state/fence-devices.js';
 
-export type { PowerAction, PowerAnswer };
+export type { PowerAction, PowerAnswer, PowerTarget };
 export type PoweredBy = Pick<FenceDevice, 'agent' | 'parameters'>;
 
 export interface ExaminedDevice {
@@ -16,5 +16,5 @@ export interface FenceDevices {
   /** Validates the user's input, without contacting the device. Rejects with HF_ARGUMENT or HF_AGENT. */
   examine(device: PoweredBy): Promise<ExaminedDevice>;
   /** Never rejects. After `limitMs`, it gives up and sends nothing more to the device. */
-  run(device: PoweredBy, action: PowerAction, limitMs: number): Promise<PowerAnswer>;
+  run(device: PowerTarget, action: PowerAction, limitMs: number): Promise<PowerAnswer>;
 }

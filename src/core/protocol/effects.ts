@@ -2,7 +2,7 @@ import type { ErrorCode } from '../errors.js';
 import type { DiskPulse } from '../links/heartbeat-disk.js';
 import type { Pulse } from '../links/links.js';
 import type { ApplyResult, ServiceRecord } from '../state/cluster-state.js';
-import type { FenceDevice, PowerAction } from '../state/fence-devices.js';
+import type { PowerAction, PowerTarget } from '../state/fence-devices.js';
 import type { Touched } from '../state/touched.js';
 import type { DurableRecord, ReplacedLog } from './durable-record.js';
 import type { Entry, Message, ViewMember } from './messages.js';
@@ -61,7 +61,7 @@ export type Effect =
   | {
       readonly type: 'power';
       readonly callId: number;
-      readonly device: Pick<FenceDevice, 'agent' | 'parameters'>;
+      readonly device: PowerTarget;
       readonly action: PowerAction;
       readonly limitMs: number;
     }

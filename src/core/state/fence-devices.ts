@@ -42,10 +42,15 @@ export type PowerAction = 'on' | 'off' | 'status';
 /** `suspended`: a VM that is paused or saved. It runs nothing now, and its boot has not ended. */
 export type PowerState = 'on' | 'off' | 'suspended';
 
+export interface PowerTarget extends Pick<FenceDevice, 'agent' | 'parameters'> {
+  /** The power state is read before the command. A fence agent's exit status does not tell whether it had to act. */
+  readonly readsFirst?: true;
+}
+
 export interface PowerReading {
   readonly power: PowerState;
-  /** A BMC has found the node off when it was told to power it off. */
-  readonly wasOff?: true;
+  /** The reading just before a power-off, if one was asked for, was `on`. */
+  readonly wasOn?: true;
   /** The host that a hypervisor has the VM on. */
   readonly host?: string;
   /** Why the next power cycle would fail, although this reading is true. A clause about the device, with its remedy. */

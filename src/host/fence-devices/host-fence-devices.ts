@@ -8,7 +8,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { HoldfastError } from '../../core/errors.js';
 import { type HypervisorAgent, isHypervisor } from '../../core/state/fence-devices.js';
-import type { ExaminedDevice, FenceDevices, PowerAction, PowerAnswer, PoweredBy } from '../../ports/fence-devices.js';
+import type { ExaminedDevice, FenceDevices, PowerAction, PowerAnswer, PoweredBy, PowerTarget } from '../../ports/fence-devices.js';
 import { errorCode, type ProcessEnd, type ProcessOutput } from '../os/process.js';
 import { type Parameters, withDefaults } from './agents.js';
 import { checkParameters, checkValues, hostNameWarning } from './check.js';
@@ -58,7 +58,16 @@ export class HostFenceDevices implements FenceDevices {
     return { parameters, warnings: await this.checkDevice(agent, parameters) };
   }
 
-  async run(device: PoweredBy, action: PowerAction, limitMs: number): Promise<PowerAnswer> {
+  async run(device: PowerTarget, action: PowerAction, limitMs: number): Promise<PowerAnswer> {
+    if (!device.readsFirst) return this.#run(device, action, limitMs);
+    const beganMs = performance.now();
+    // The command is sent whatever becomes of the reading, and needs most of the time.
+    const before = await this.#run(device, 'status', Math.floor(limitMs / 4));
+    const answer = await this.#run(device, action, Math.floor(limitMs - (performance.now() - beganMs)));
+    return 'power' in answer && 'power' in before && before.power === 'on' ? { ...answer, wasOn: true } : answer;
+  }
+
+  async #run(device: PoweredBy, action: PowerAction, limitMs: number): Promise<PowerAnswer> {
     const answered = new AbortController();
     const late = sleep(limitMs, { problem: noAnswer(limitMs) }, { signal: answered.signal });
     try {
@@ -88,7 +97,7 @@ export class HostFenceDevices implements FenceDevices {
         const end = await callAgent(agent.path, input, leftMs, invocation.environment);
         const power = powerIn(end, action);
         if (power === 'on' && !isReallyOn(end)) return { problem: indefiniteState };
-        if (power !== null) return { power, ...(wasOff.test(end.stdout) && { wasOff: true }) };
+        if (power !== null) return { power };
         if (explains || end.kind !== 'exit' || isExplained(end))
           return { problem: problemOf(name, end, known, limitMs) };
       }
@@ -118,8 +127,6 @@ const proofs = [
   { action: 'on', exit: 0, words: /^Success: .*ON$/m, power: 'on' },
   { action: 'off', exit: 0, words: /^Success: .*OFF$/m, power: 'off' },
 ] as const;
-
-const wasOff = /^Success: Already OFF$/m;
 
 function powerIn(end: ProcessEnd & ProcessOutput, action: PowerAction): 'on' | 'off' | null {
   const status = end.kind === 'exit' ? end.status : null;

@@ -29,8 +29,9 @@ t.test('fence_ipmilan', needs('/usr/sbin/fence_ipmilan', '/usr/bin/ipmitool', ip
     devices.run({ agent, parameters: { ...parameters, ...more } }, action, limitMs);
   t.same(await devices.checkDevice(agent, parameters), []);
   for (const action of ['off', 'off', 'on', 'on'] as const) {
-    const wasOff = action === 'off' && bmc.power === 'off';
-    t.same(await ask(action), { power: action, ...(wasOff && { wasOff }) });
+    const wasOn = bmc.power === 'on';
+    const answer = await devices.run({ agent, parameters, readsFirst: true }, action, limitMs);
+    t.same(answer, { power: action, ...(wasOn && { wasOn }) });
     t.equal(bmc.power, action);
     t.same(await ask('status'), { power: action });
   }

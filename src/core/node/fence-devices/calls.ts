@@ -1,6 +1,6 @@
 /** Sends one action to all fence devices of a level, and collects their answers. */
 
-import type { FenceDevice, PowerAction, PowerAnswer } from '../../state/fence-devices.js';
+import { type FenceDevice, isHypervisor, type PowerAction, type PowerAnswer } from '../../state/fence-devices.js';
 import type { Turn } from '../local-node.js';
 import type { Call, Failure, PowerMemory, Round } from './memory.js';
 
@@ -14,7 +14,7 @@ const firstRetryMs = 5_000;
 const longestRetryMs = 300_000;
 
 export function send(
-  { cluster: { power }, nowMs, effects }: Turn,
+  { node, cluster: { power }, nowMs, effects }: Turn,
   action: PowerAction,
   devices: readonly FenceDevice[],
   limitMs: number,
@@ -22,9 +22,11 @@ export function send(
   const calls = devices.map((device): Call => ({ device, answer: null }));
   for (const call of calls) {
     const callId = ++power.calls;
-    const { agent, parameters } = call.device;
+    const { agent, parameters, nodeId } = call.device;
+    // A VM is powered on only if it was running (power-on.ts). A server's failover must not wait for that reading.
+    const readsFirst = action === 'off' && !isHypervisor(agent) && node.log.committed.nodes[nodeId]?.vmUuid !== undefined;
     power.unanswered.set(callId, call);
-    effects.push({ type: 'power', callId, device: { agent, parameters }, action, limitMs });
+    effects.push({ type: 'power', callId, device: { agent, parameters, ...(readsFirst && { readsFirst }) }, action, limitMs });
   }
   return { sentMs: nowMs, limitMs, calls };
 }

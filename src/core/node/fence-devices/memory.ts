@@ -27,7 +27,7 @@ export interface PowerOff {
   failures: readonly Failure[];
   /** The first round that failed; null if none has. With `cameBackOn`, it has read `on` after one that read `off`. */
   firstFailed: { readonly atMs: number; readonly failures: readonly Failure[]; readonly cameBackOn: boolean } | null;
-  /** The command itself has powered the node off, so it was running until then. */
+  /** The command itself has powered the node off, so it was running until then. This is known only of a VM. */
   hasCutPower: boolean;
   /** Null while it is in progress. */
   result: 'off' | 'failed' | null;

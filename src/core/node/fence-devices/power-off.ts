@@ -6,7 +6,7 @@
  */
 
 import { powerLimitMs } from '../../manager/fence-devices.js';
-import type { FenceDevice } from '../../state/fence-devices.js';
+import { type FenceDevice, isHypervisor } from '../../state/fence-devices.js';
 import type { Turn } from '../local-node.js';
 import { describe, failuresOf, linkOutageMs, send, statusLimitMs } from './calls.js';
 import type { Call, PowerMemory, PowerOff } from './memory.js';
@@ -49,8 +49,10 @@ export function continuePowerOff(turn: Turn, attempt: PowerOff): void {
   if (askedAfterMs >= powerLimitMs + (isStillOn ? 0 : linkOutageMs)) attempt.result = 'failed';
 }
 
-function hasPoweredOff({ answer }: Call): boolean {
-  return answer !== null && 'power' in answer && answer.power === 'off' && answer.wasOff !== true;
+/** A hypervisor also discards the state of a saved VM. */
+function hasPoweredOff({ device, answer }: Call): boolean {
+  const isOff = answer !== null && 'power' in answer && answer.power === 'off';
+  return isOff && (answer.wasOn === true || isHypervisor(device.agent));
 }
 
 function nextReadingMs({ answeredMs, failures }: PowerOff): number {

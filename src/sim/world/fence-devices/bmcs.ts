@@ -11,7 +11,7 @@ import {
   type PowerAnswer,
   type PowerState,
 } from '../../../core/state/fence-devices.js';
-import type { FenceDevices, PoweredBy } from '../../../ports/fence-devices.js';
+import type { FenceDevices, PowerTarget } from '../../../ports/fence-devices.js';
 import type { Random, Timeline } from '../time.js';
 
 /** The behaviour of one node's BMC. */
@@ -131,7 +131,7 @@ export class SimBmcs {
 
   #run(
     by: string,
-    { agent, parameters }: PoweredBy,
+    { agent, parameters, readsFirst }: PowerTarget,
     action: PowerAction,
     limitMs: number,
     answer: (answer: PowerAnswer) => void,
@@ -166,7 +166,7 @@ export class SimBmcs {
     timeline.after(random.within(loginMs), () => {
       if (!isInTime()) return tooLate();
       const isOff = stateOf(target, agent) === 'off';
-      if (action === 'off' && isOff) return answer({ power: 'off', wasOff: true });
+      if (action === 'off' && isOff) return answer({ power: 'off' });
       if (action === 'status' || (action === 'on' && !isOff)) return answer(read());
       if (behaviour.refuses) return isHypervisor(agent) ? answer({ problem: locked }) : giveUp();
       onCommand(action, { by, target: behaviour.switches ?? ip, sender });
@@ -177,7 +177,7 @@ export class SimBmcs {
         this.#linkUpMs.set(ip, timeline.nowMs + behaviour.linkOutageMs);
         if (!isInTime()) return;
         if (behaviour.linkOutageMs > 0) giveUp();
-        else answer(read());
+        else answer({ ...read(), ...(readsFirst && { wasOn: true }) });
       });
       const leftMs = beganMs + limitMs - timeline.nowMs;
       if (behaviour.lagMs >= leftMs) timeline.after(leftMs, tooLate);
