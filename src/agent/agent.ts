@@ -4,7 +4,6 @@ import type { ManagerInput } from '../core/manager/input.js';
 import { outlivesBug } from '../core/node/lease-only.js';
 import { isLeaseOnly, type LocalNode, type NodeEvent, type NodeOptions, newNode } from '../core/node/local-node.js';
 import { managerInput } from '../core/node/manager-turn.js';
-import { isIdleWitness } from '../core/node/members.js';
 import { stallOf } from '../core/node/progress.js';
 import { whyNotSetAside } from '../core/node/set-aside.js';
 import { nextTickMs, step } from '../core/node/step.js';
@@ -12,98 +11,32 @@ import type { Problem } from '../core/problem.js';
 import { type BugPart, noteBug } from '../core/protocol/bugs.js';
 import type { DurableRecord, ReplacedLog } from '../core/protocol/durable-record.js';
 import type { Effect } from '../core/protocol/effects.js';
-import type { ConfSummary, Message, NodeReport, ProxmoxReport, SharedStorage } from '../core/protocol/messages.js';
+import type { Message } from '../core/protocol/messages.js';
 import { newRequestId } from '../core/protocol/origin.js';
 import type { Command } from '../core/state/cluster-state.js';
-import { siteOf } from '../core/state/data-evidence.js';
-import { nodeName } from '../core/state/electorate.js';
-import type { IncidentBook } from '../incidents/book.js';
-import type { Clock } from '../ports/clock.js';
-import type { Cluster, ClusterConfiguration, ClusterEvent } from '../ports/cluster.js';
-import type { CorosyncService } from '../ports/corosync-service.js';
-import type { Drbd } from '../ports/drbd.js';
+import type { ClusterConfiguration, ClusterEvent } from '../ports/cluster.js';
 import type { FenceDevices } from '../ports/fence-devices.js';
-import type { GuestNetworks } from '../ports/guest-networks.js';
-import type { HeartbeatDisk } from '../ports/heartbeat-disk.js';
-import type { LoadMeter } from '../ports/load-meter.js';
-import type { Pulses } from '../ports/pulses.js';
-import type { MoveWatch, ResourceDriver } from '../ports/resource-driver.js';
-import type { StartGuard } from '../ports/start-guard.js';
-import type { StorageWatch } from '../ports/storage-watch.js';
-import type { Store } from '../ports/store.js';
-import type { SuccessorNote } from '../ports/successor-note.js';
-import type { Watchdog } from '../ports/watchdog.js';
 import { EventCounts } from '../status/event-counts.js';
 import { type Losses, LossForecast } from '../status/losses.js';
 import type { AgentEvent } from '../status/report.js';
 import type { Tasks } from '../status/tasks.js';
-import { type MessageCodec, type MessageDecoder, wireCodec } from '../wire/codec.js';
-import { type ArchivePorts, ArchiveReports } from './archive-reports.js';
-import { Checks } from './checks.js';
-import { Arrivals } from './data/arrivals.js';
-import { Definitions } from './definitions.js';
-import { type DoubleRunBook, DoubleRuns } from './double-runs.js';
-import { AgentDrbd } from './drbd/drbd.js';
-import { afterDriverBug, type Circumstances, operate, ShutdownPreparation, WatchdogCommands } from './effects.js';
-import { type AgentLog, EventLog } from './event-log.js';
-import type { Forwarding } from './forwarding.js';
-import { HealthWatch } from './health/watch.js';
+import { ArchiveReports } from './archive-reports.js';
+import type { Checks } from './checks.js';
+import { DoubleRuns } from './double-runs.js';
+import type { AgentDrbd } from './drbd/drbd.js';
+import { ShutdownPreparation, WatchdogCommands } from './effects.js';
+import { EventLog } from './event-log.js';
+import type { HealthWatch } from './health/watch.js';
 import type { Decision } from './history.js';
-import type { HostChecks } from './host-checks.js';
-import type { Inquiries } from './inquiries.js';
-import { NodeReporter, type ReportPorts } from './node-report.js';
+import { HostMonitors } from './host-monitors.js';
+import type { AgentLoop } from './loop.js';
+import { Messenger } from './messenger.js';
+import { Operations } from './operations.js';
 import { PendingRequests } from './pending-requests.js';
+import type { AgentPorts } from './ports.js';
 import { RecordSaver } from './record-saver.js';
 import { StartRulings } from './start-guard.js';
 import { Succession } from './successor-note.js';
-
-export interface AgentPorts extends ArchivePorts {
-  readonly clock: Clock;
-  readonly cluster: Cluster;
-  readonly pulses: Pulses;
-  /** Null if this node cannot have one. */
-  readonly pulseDisk: HeartbeatDisk | null;
-  readonly corosync: CorosyncService;
-  readonly store: Store;
-  /** Null if this node has no watchdog, in which case it runs no resources. */
-  readonly watchdog: Watchdog | null;
-  readonly fenceDevices: FenceDevices;
-  readonly drivers: ReadonlyMap<string, ResourceDriver>;
-  /** Null if loads are not measured, in which case placement only counts resources. */
-  readonly loads: LoadMeter | null;
-  /** Records the incidents. If absent, none are recorded. */
-  readonly incidents?: Pick<IncidentBook, 'follow' | 'news' | 'hear'> & DoubleRunBook;
-  /** If absent, DRBD is not promoted. */
-  readonly drbd?: Drbd;
-  /** If absent, VM storage is not monitored. */
-  readonly storageWatch?: StorageWatch;
-  /** If absent, VM networks are not monitored. */
-  readonly guestNetworks?: GuestNetworks;
-  /** Returns the last result without blocking. If absent, shared storage is not detected. */
-  readonly sharedStorage?: () => readonly SharedStorage[];
-  /** Absent unless this is a Proxmox VE host. It returns the same object until the report changes. */
-  readonly proxmox?: () => ProxmoxReport | null;
-  /** If absent, `holdfast doctor` cannot check this host from other nodes. */
-  readonly hostChecks?: Pick<HostChecks, 'advance'>;
-  readonly inquiries?: Pick<Inquiries, 'advance' | 'onNews'>;
-  readonly forwarding?: Pick<Forwarding, 'advance'>;
-  readonly corosyncConf?: () => ConfSummary | null;
-  /** If absent, this node does not use the option `migration-network`. */
-  readonly addressIn?: NonNullable<ReportPorts['addressIn']>;
-  /** If absent, nothing prevents other programs from starting a resource here. */
-  readonly startGuard?: StartGuard;
-  /** If absent, an agent knows nothing of its predecessor. */
-  readonly successorNote?: SuccessorNote;
-  readonly log: AgentLog;
-  /** Durably records why this node may be reset soon. */
-  readonly lastWords: () => Promise<void>;
-  /** Has the operating system power off this node. If absent, the node stays on after a shutdown of the cluster. */
-  readonly powerOff?: () => Promise<void>;
-  /** Stops this agent, hands over the watchdog and has the next one started. */
-  readonly restart: (reason: string, isBug: boolean) => void;
-  /** Encodes messages; as bytes if absent. The simulator saves time with another codec. */
-  readonly codec?: MessageCodec;
-}
 
 /**
  * The agent of one node: the loop around the core. Every event, from corosync, a disk, a driver, the watchdog, a client
@@ -116,11 +49,9 @@ export class Agent {
   readonly #saver: RecordSaver;
   readonly #archiveReports: ArchiveReports;
   #lastArchive: string | null = null;
-  /** Cancels the migrations in progress, by operation. */
-  readonly #moves = new Map<number, AbortController>();
-  readonly #codec: MessageCodec;
-  #decoder: MessageDecoder;
-  #messageNumber = 0;
+  readonly #messenger: Messenger;
+  readonly #monitors: HostMonitors;
+  readonly #operations: Operations;
   #requestNumber = 0;
   #cancelTick: () => void = () => undefined;
   #tickAtMs = Number.POSITIVE_INFINITY;
@@ -131,7 +62,6 @@ export class Agent {
   readonly #succession: Succession;
   readonly #doubleRuns: DoubleRuns;
   readonly #shutdown = new ShutdownPreparation(() => this.#watchdogCommands?.done ?? Promise.resolve());
-  readonly #reporter: NodeReporter;
   #revision = 0;
   #connected = false;
   #waitingFor: string | null = null;
@@ -144,8 +74,6 @@ export class Agent {
   readonly #onFailure: (error: Error) => void;
   readonly checks: Checks;
   readonly drbd: AgentDrbd | undefined;
-  readonly #definitions: Definitions;
-  readonly #arrivals: Arrivals;
   readonly #forecast = new LossForecast();
   readonly supplies: HealthWatch;
   readonly counts = new EventCounts();
@@ -162,8 +90,7 @@ export class Agent {
         this.#report('archives', () => this.#archived(replaced, name));
       },
     });
-    this.#codec = ports.codec ?? wireCodec;
-    this.#decoder = this.#codec.newDecoder();
+    this.#messenger = new Messenger(ports);
     this.#succession = new Succession(ports.successorNote, options.bootId);
     const { wasIdle, ...inherited } = this.#succession.take();
     this.node = newNode({ ...options, ...inherited }, record);
@@ -173,25 +100,16 @@ export class Agent {
     this.#archiveReports = new ArchiveReports(this.node, ports, (notice) => this.#events.notice(notice));
     this.#startRulings =
       ports.startGuard && new StartRulings(ports.startGuard, (sid) => this.checks.dataRefusalOf(sid));
-    const request = (command: Command): Promise<number> => this.request(command);
-    this.drbd = ports.drbd && new AgentDrbd(this.node, { ...ports, drbd: ports.drbd }, request);
-    this.checks = new Checks(ports.drivers, request, this.drbd);
-    this.#definitions = new Definitions({
+    const loop: AgentLoop = {
       node: this.node,
-      drivers: ports.drivers,
-      clock: ports.clock,
-      request,
-      check: (resource) => this.checks.of(resource),
-      warn: (sid, text) => ports.log.warn({ sid }, text),
-    });
-    this.supplies = new HealthWatch(ports);
-    this.#arrivals = new Arrivals(this.node, ports, (service, isRefused) => {
-      this.#publish(() => this.#reporter.periodic());
-      if (isRefused) this.checks.of(service).catch(() => undefined);
-    });
-    ports.inquiries?.onNews(() => this.#publish(() => this.#reporter.periodic()));
-    const reported = { drbd: this.drbd?.recorder, arrivals: this.#arrivals };
-    this.#reporter = new NodeReporter(this.node, ports, this.checks, this.supplies, reported);
+      dispatch: (event) => this.dispatch(event),
+      request: (command) => this.request(command),
+      noteBug: (part, subject, error) => this.noteBug(part, subject, error),
+      report: (subject, run) => this.#report(subject, run),
+    };
+    this.#monitors = new HostMonitors(loop, ports);
+    ({ checks: this.checks, drbd: this.drbd, supplies: this.supplies } = this.#monitors);
+    this.#operations = new Operations(loop, ports, this.#monitors, this.counts, this.#events);
     this.#report('history', () => this.#events.replay());
     const { watchdog } = ports;
     this.#watchdogCommands = watchdog && new WatchdogCommands(watchdog, this.node, listener);
@@ -205,7 +123,7 @@ export class Agent {
     };
     for (const driver of this.#ports.drivers.values())
       driver.onChange?.((sid) => this.dispatch({ type: 'changed', sid }));
-    this.#definitions.start();
+    this.#monitors.definitions.start();
     pulses.start((fromId, pulse) => this.dispatch({ type: 'pulse', fromId, pulse }));
     pulseDisk?.start((fromId, pulse) => this.dispatch({ type: 'disk-pulse', fromId, pulse }));
     pulseDisk?.follow(this.node.log.committed.options.heartbeatDisk);
@@ -413,7 +331,7 @@ export class Agent {
     this.#stopped = true;
     this.#succession.leave(this.node, this.#doubleRuns.isIdle);
     this.#cancelTick();
-    this.#definitions.stop();
+    this.#monitors.definitions.stop();
     this.#requests.leaveAllOpen('the agent has stopped');
     this.#shutdown.abandon('the agent has stopped, and can no longer prepare a shutdown: start it again');
     this.#ports.pulses.close();
@@ -428,42 +346,14 @@ export class Agent {
   }
 
   #tick(): void {
-    this.#publish(() => this.#reporter.periodic());
+    this.#monitors.publish('periodic');
     this.#report('watchdog', () => this.#watchdogCommands?.look());
-    this.#report('checks', () => this.#watchHost());
-    this.#publish(() => this.#reporter.afterProxmoxChange());
+    this.#report('checks', () => this.#connected && this.#monitors.advance());
+    this.#monitors.publish('afterProxmoxChange');
     this.dispatch({ type: 'tick' });
     this.#report('archives', () => this.#stopped || this.#archiveReports.advance());
     this.#report('forecast', () => this.#forecast.needsSteps(this.node) && this.#advanceForecast());
     this.#report('events', () => this.#logWaiting());
-  }
-
-  #watchHost(): void {
-    const { cluster, log } = this.node;
-    // A witness has neither the storage nor the networks of the resources.
-    if (this.#connected && cluster !== null && !isIdleWitness(cluster)) {
-      this.#report('checks', () => this.checks.advance(log.committed, cluster.selfId, this.#ports.clock.bootMs()));
-      this.#report('definitions', () => this.#definitions.tick());
-      this.#followArrivals();
-      this.#report('drbd', () =>
-        this.drbd?.recorder
-          .advance(this.#ports.clock.bootMs())
-          ?.catch((error: unknown) => this.noteBug('reporting', 'drbd', error)),
-      );
-      this.#report('health', () =>
-        this.supplies.advance(log.committed, cluster.configuration, this.#ports.clock.bootMs(), () => ({
-          nodeName: nodeName(cluster.electorate, cluster.selfId),
-          rules: () => managerInput(this.node, cluster, this.#ports.clock.bootMs()).rules,
-          peers: cluster.peers,
-          isBehind: !cluster.acting.hasKnownAll,
-        })),
-      );
-      this.#publish(() => this.#reporter.afterHealthChange());
-    }
-  }
-
-  #followArrivals(): void {
-    if (this.#arrivals.hasWork) this.#report('checks', () => this.#arrivals.follow());
   }
 
   #advanceForecast(): void {
@@ -474,13 +364,6 @@ export class Agent {
     this.#cancelTick();
     this.#tickAtMs = atMs;
     this.#cancelTick = this.#ports.clock.after(atMs - nowMs, () => this.#tick());
-  }
-
-  #publish(build: () => NodeReport | null): void {
-    this.#report('node report', () => {
-      const report = build();
-      if (report !== null) this.dispatch({ type: 'report', report });
-    });
   }
 
   /** Logs why no view can start, once per reason. */
@@ -496,7 +379,7 @@ export class Agent {
   #fail(error: Error): void {
     if (this.#failed !== null) return;
     this.#failed = error;
-    this.#definitions.stop();
+    this.#monitors.definitions.stop();
     const next = 'it hands over the watchdog and restarts';
     this.#ports.log.fatal({ err: error }, `this agent has failed (${error.message}): ${next}`);
     this.#requests.leaveAllOpen('the agent has failed');
@@ -539,14 +422,14 @@ export class Agent {
       this.#ports.pulses.configure(event.configuration);
       this.#configureDisk(event.configuration);
     }
-    if (event.type === 'group') for (const { nodeId, pid } of event.left) this.#decoder.forget(`${nodeId}/${pid}`);
+    if (event.type === 'group') for (const { nodeId, pid } of event.left) this.#messenger.forget(nodeId, pid);
     if (event.type === 'disconnected') this.#onDisconnected(event.reason);
     this.dispatch(event);
     // The first heartbeat in a view should carry the load, because the manager may place resources right after it.
-    if (event.type === 'configuration') this.#publish(() => this.#reporter.periodic());
+    if (event.type === 'configuration') this.#monitors.publish('periodic');
     // If most agents are new to this one, it is this node that was away.
     if (event.type === 'group' && event.joined.length * 2 >= event.members.length)
-      this.#publish(() => this.#reporter.afterRejoin());
+      this.#monitors.publish('afterRejoin');
   }
 
   /** The slots of voters are read even if corosync.conf no longer lists them (core/node/heartbeat-disk/exchange.ts). */
@@ -560,17 +443,17 @@ export class Agent {
   #onDisconnected(reason: string): void {
     if (this.node.cluster === null) this.#ports.log.warn({ reason }, `corosync does not answer (${reason}): retrying`);
     this.#connected = false;
-    this.#decoder = this.#codec.newDecoder();
+    this.#messenger.forgetAll();
     this.#requests.leaveAllOpen('the connection to corosync was lost');
   }
 
   #onMessage(nodeId: number, pid: number, data: Uint8Array): void {
-    const decoded = this.#decoder.decode(`${nodeId}/${pid}`, data);
+    const decoded = this.#messenger.receive(nodeId, pid, data);
     if (decoded.type === 'message') {
       const { message } = decoded;
       this.dispatch({ type: 'message', fromId: nodeId, message });
       // An operator's command is waiting for this exchange.
-      if (message.type === 'heartbeat' && message.load?.inquiry) this.#publish(() => this.#reporter.periodic());
+      if (message.type === 'heartbeat' && message.load?.inquiry) this.#monitors.publish('periodic');
       const gossip = message.type === 'heartbeat' && message.load?.incidents;
       // A node without a log cannot tell yet which cluster is its own.
       if (gossip && this.node.log.record.valid && this.node.cluster?.replica.conflicts.get(nodeId)?.kind !== 'foreign')
@@ -616,16 +499,16 @@ export class Agent {
         this.#requests.reject(effect.requestId, new HoldfastError(effect.code, effect.message));
         break;
       case 'operate':
-        this.#operate(effect);
+        this.#operations.operate(effect);
         break;
       case 'power':
-        this.#power(effect);
+        this.#operations.power(effect);
         break;
       case 'power-off':
         this.#ports.powerOff?.().catch(this.#logError);
         break;
       case 'cancel':
-        this.#moves.get(effect.operationId)?.abort();
+        this.#operations.cancel(effect.operationId);
         break;
       case 'last-words':
         this.#ports
@@ -647,17 +530,15 @@ export class Agent {
   }
 
   #send(message: Message): void {
-    const { cluster, log } = this.#ports;
     if (message.type === 'append') this.counts.onOrdered(message.epoch);
-    for (const part of this.#codec.encode(message, this.#messageNumber++, cluster.maxMessageBytes)) {
-      const result = cluster.send(part);
-      if (result === 'sent') continue;
-      // The protocol tolerates lost messages, but a client waits for the answer to its request.
-      if (message.type === 'request') this.#rejectUnsent(message.requestId, result);
-      else if (result === 'full')
-        log.warn({ type: message.type }, `a ${message.type} message was not sent because corosync's queue is full`);
-      return;
-    }
+    const result = this.#messenger.send(message);
+    // The protocol tolerates lost messages, but a client waits for the answer to its request.
+    if (result !== 'sent' && message.type === 'request') this.#rejectUnsent(message.requestId, result);
+    else if (result === 'full')
+      this.#ports.log.warn(
+        { type: message.type },
+        `a ${message.type} message was not sent because corosync's queue is full`,
+      );
   }
 
   #rejectUnsent(requestId: string, result: 'full' | 'disconnected'): void {
@@ -670,56 +551,11 @@ export class Agent {
 
   #applied({ entry, result, touched }: Effect & { type: 'applied' }): void {
     this.#report('history', () => this.#events.logCommand(entry, result, touched));
-    this.#followArrivals();
+    this.#monitors.followArrivals();
     if (entry.origin?.nodeId !== this.node.cluster?.selfId || entry.origin === null) return;
     const { requestId } = entry.origin;
     if (result.ok) this.#requests.resolve(requestId, entry.index);
     else this.#requests.reject(requestId, new HoldfastError(result.code, result.message));
-  }
-
-  #operate(effect: Effect & { type: 'operate' }): void {
-    const { operationId, operation, service } = effect;
-    const resource = this.#definitions.resourceOf(service);
-    const site = siteOf(this.node.log.committed, this.node.cluster?.selfId ?? 0);
-    const move = operation === 'migrate' ? this.#beginMove(effect) : undefined;
-    // The promise settles after the other effects of this step have been executed, as the core requires.
-    operate(this.#ports.drivers, effect, resource, { site, move, drbd: this.drbd })
-      .finally(() => this.#moves.delete(operationId))
-      .then(({ definition, summary = '', paused, ...outcome }) => {
-        this.#report('operations', () => {
-          this.supplies.noteResult(service.sid, { outcome: outcome.outcome, ...(paused && { paused }) });
-          if (operation === 'start' && outcome.outcome === 'unable') this.checks.recheckDisksOf(service);
-          this.counts.onOperated(operation, outcome.outcome, resource.place === 'here');
-        });
-        // This comes first: as soon as the manager knows the outcome, another node may start the resource.
-        if (definition !== undefined)
-          this.#report('definitions', () => this.#definitions.store(service, { definition, summary }));
-        this.dispatch({ type: 'outcome', outcome });
-      })
-      .catch((error: unknown) => {
-        this.noteBug('driver', service.sid, error);
-        this.dispatch({ type: 'outcome', outcome: afterDriverBug(effect) });
-      });
-  }
-
-  #power({ callId, device, action, limitMs }: Effect & { type: 'power' }): void {
-    this.#ports.fenceDevices
-      .run(device, action, limitMs)
-      .then((answer) => this.dispatch({ type: 'powered', callId, answer }))
-      .catch((error: unknown) => {
-        this.noteBug('fence-devices', device.agent, error);
-        this.dispatch({ type: 'powered', callId, answer: { problem: 'Holdfast has hit a bug' } });
-      });
-  }
-
-  #beginMove({ operationId, targetId }: Effect & { type: 'operate' }): Circumstances['move'] {
-    const move = new AbortController();
-    this.#moves.set(operationId, move);
-    const watch: MoveWatch = {
-      cancelled: move.signal,
-      onProgress: (detail, isWaiting = false) => this.dispatch({ type: 'progress', operationId, detail, isWaiting }),
-    };
-    return { targetName: this.#events.nodeName(targetId), watch, arrivals: this.#arrivals };
   }
 }
 

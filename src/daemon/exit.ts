@@ -8,6 +8,10 @@ import { setTimeout as sleep } from 'node:timers/promises';
 const patienceMs = 1_000;
 const pollMs = 20;
 
+/** The sysexits(3) code for an unusable configuration. A restart would not help. */
+export const exitConfig = 78;
+export const exitFailed = 70;
+
 /**
  * process.exit() joins the threads that do file I/O, and one that waits for a dead NFS server never returns. A fatal
  * signal does not join them, and systemd counts SIGTERM as a clean exit.

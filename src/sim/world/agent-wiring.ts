@@ -1,7 +1,7 @@
 /** Connects each new agent of a simulated node to its ports and to the checks, as daemon/holdfastd.ts does on a host. */
 
-import type { AgentPorts } from '../../agent/agent.js';
 import { Inquiries } from '../../agent/inquiries.js';
+import type { AgentPorts } from '../../agent/ports.js';
 import { precheckHere } from '../../agent/prechecks.js';
 import { type HostAccess, noHosts } from '../../control/changes/planned-change.js';
 import { blankRecord } from '../../core/log/log.js';

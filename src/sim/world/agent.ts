@@ -1,8 +1,9 @@
 /** Runs the production agent in a world: what the world observes of it, and the process in which it runs. */
 
 import { isDeepStrictEqual } from 'node:util';
-import { Agent, type AgentPorts } from '../../agent/agent.js';
+import { Agent } from '../../agent/agent.js';
 import type { AgentLog } from '../../agent/event-log.js';
+import type { AgentPorts } from '../../agent/ports.js';
 import { isSettledLeader } from '../../core/log/replica.js';
 import { propose } from '../../core/log/replication.js';
 import { follow } from '../../core/lrm/follow.js';

@@ -1,6 +1,6 @@
 /** The options of a simulated cluster, and what it reports to its observer. Durations are milliseconds. */
 
-import type { AgentPorts } from '../../agent/agent.js';
+import type { AgentPorts } from '../../agent/ports.js';
 import type { DurableRecord } from '../../core/protocol/durable-record.js';
 import type { Entry, Message } from '../../core/protocol/messages.js';
 import type { ApplyResult, FencingProof } from '../../core/state/cluster-state.js';

@@ -1,0 +1,14 @@
+/** What the parts of the agent may ask of its loop (agent.ts). */
+
+import type { LocalNode, NodeEvent } from '../core/node/local-node.js';
+import type { BugPart } from '../core/protocol/bugs.js';
+import type { Command } from '../core/state/cluster-state.js';
+
+export interface AgentLoop {
+  readonly node: LocalNode;
+  dispatch(event: NodeEvent): void;
+  request(command: Command): Promise<number>;
+  noteBug(part: BugPart, subject: string, error: unknown): void;
+  /** Runs work on which neither a lease nor a decision depends, and contains its exceptions. */
+  report(subject: string, run: () => void): void;
+}
