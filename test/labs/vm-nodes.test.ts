@@ -4,10 +4,9 @@ import t from 'tap';
 import { manualPage } from '../../scripts/labs/hosts/manual.js';
 import { lateWriters, noteWrite, type Stretch } from '../../scripts/labs/vm-nodes/faults.js';
 import { blocksOf } from '../../scripts/labs/vm-nodes/page.js';
-import { packageVersion as version } from '../../src/api/version.js';
 
 t.test('the lab runs every block of the walk-through', async (t) => {
-  t.match(blocksOf().vms, `holdfast_${version}_amd64.deb`);
+  t.match(blocksOf().vms, 'holdfast_*_amd64.deb');
   const longer = manualPage('holdfast-vm-nodes.7').replace('## THE DEVICES', '    holdfast arm\n\n$&');
   t.throws(() => blocksOf(longer), /the page has 6/);
 });
