@@ -8,7 +8,14 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { HoldfastError } from '../../core/errors.js';
 import { type HypervisorAgent, isHypervisor } from '../../core/state/fence-devices.js';
-import type { ExaminedDevice, FenceDevices, PowerAction, PowerAnswer, PoweredBy, PowerTarget } from '../../ports/fence-devices.js';
+import type {
+  ExaminedDevice,
+  FenceDevices,
+  PowerAction,
+  PowerAnswer,
+  PoweredBy,
+  PowerTarget,
+} from '../../ports/fence-devices.js';
 import { errorCode, type ProcessEnd, type ProcessOutput } from '../os/process.js';
 import { type Parameters, withDefaults } from './agents.js';
 import { checkParameters, checkValues, hostNameWarning } from './check.js';

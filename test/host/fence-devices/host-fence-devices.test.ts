@@ -15,18 +15,21 @@ const limitMs = 60_000;
 const ask = (agent: string, action: PowerAction, more: Record<string, string> = {}) =>
   devices.run({ agent, parameters: { ...parameters, ...more } }, action, limitMs);
 
-t.test('only a reading before the power-off shows that the node was on, and a failed one holds nothing up', async (t) => {
-  const readings = [
-    ["echo 'Status: ON'", { power: 'off', wasOn: true }],
-    ["echo 'Status: OFF'; exit 2", { power: 'off' }],
-    ['exit 1', { power: 'off' }],
-  ] as const;
-  for (const [reading, answer] of readings) {
-    const isReading = `grep -q '^action="status"' "$HERE/input"`;
-    fake.agent('fence_ipmilan', `if ${isReading}; then ${reading}; else echo 'Success: Powered OFF'; fi`);
-    t.strictSame(await devices.run({ agent: 'fence_ipmilan', parameters, readsFirst: true }, 'off', limitMs), answer);
-  }
-});
+t.test(
+  'only a reading before the power-off shows that the node was on, and a failed one holds nothing up',
+  async (t) => {
+    const readings = [
+      ["echo 'Status: ON'", { power: 'off', wasOn: true }],
+      ["echo 'Status: OFF'; exit 2", { power: 'off' }],
+      ['exit 1', { power: 'off' }],
+    ] as const;
+    for (const [reading, answer] of readings) {
+      const isReading = `grep -q '^action="status"' "$HERE/input"`;
+      fake.agent('fence_ipmilan', `if ${isReading}; then ${reading}; else echo 'Success: Powered OFF'; fi`);
+      t.strictSame(await devices.run({ agent: 'fence_ipmilan', parameters, readsFirst: true }, 'off', limitMs), answer);
+    }
+  },
+);
 
 t.test('only the exit status together with the output proves a state', async (t) => {
   const rows: [PowerAction, number, string, 'on' | 'off' | null][] = [

@@ -24,9 +24,16 @@ export function send(
     const callId = ++power.calls;
     const { agent, parameters, nodeId } = call.device;
     // A VM is powered on only if it was running (power-on.ts). A server's failover must not wait for that reading.
-    const readsFirst = action === 'off' && !isHypervisor(agent) && node.log.committed.nodes[nodeId]?.vmUuid !== undefined;
+    const readsFirst =
+      action === 'off' && !isHypervisor(agent) && node.log.committed.nodes[nodeId]?.vmUuid !== undefined;
     power.unanswered.set(callId, call);
-    effects.push({ type: 'power', callId, device: { agent, parameters, ...(readsFirst && { readsFirst }) }, action, limitMs });
+    effects.push({
+      type: 'power',
+      callId,
+      device: { agent, parameters, ...(readsFirst && { readsFirst }) },
+      action,
+      limitMs,
+    });
   }
   return { sentMs: nowMs, limitMs, calls };
 }
