@@ -280,17 +280,6 @@ export const bugs: Readonly<Record<string, Bug>> = {
     code: "{ ...service, state: 'fence', uid: index, running: false };",
     replacement: "{ ...service, state: 'fence', running: false };",
   },
-  'release-ends-lease': {
-    flaw: 'A watchdog that could not be stopped is petted only until the current lease expires.',
-    file: 'src/sim/world/watchdog.ts',
-    code: `
-      device.park();
-      this.#state = 'parked';
-`,
-    replacement: `
-      this.#state = 'armed';
-`,
-  },
   'release-pet-ignored': {
     flaw: 'The budget has room for one T_eff only: none for a stalled keeper, none for the pet of a dying process.',
     file: 'src/core/fencing/budget.ts',

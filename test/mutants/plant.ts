@@ -1,4 +1,4 @@
-/** A bug to plant in the source. */
+/** A bug to plant in the product. */
 export interface Bug extends Change {
   /** What is wrong with the source once the bug is in it. */
   readonly flaw: string;
@@ -11,6 +11,10 @@ export interface Change {
   /** Occurs exactly once in the file, inside a function, so that it can be switched at run time. */
   readonly code: string;
   readonly replacement: string;
+}
+
+export function changesOf(bug: Omit<Bug, 'flaw'>): Change[] {
+  return bug.also === undefined ? [bug] : [bug, bug.also];
 }
 
 /** Where the code to replace begins. Throws unless it occurs in the text exactly once. */

@@ -1,19 +1,12 @@
 import type { Bug, Change } from './plant.js';
 
-/** A schedule that once broke a rule of the random runs, and the change that takes its fix out of the source. */
+/** A schedule that once broke a rule of the random runs, and the change that takes its fix out of the product. */
 export interface Regression extends Change, Pick<Bug, 'also'> {
   /** What holds with the fix. */
   readonly title: string;
 }
 
-const failover = 'src/sim/invariants/rules/failover.ts';
 const order = 'src/core/lrm/order.ts';
-
-const killedRequirement: Change = {
-  file: failover,
-  code: 'if (allRequirementsOf(state, service).some(isKilled)) return [];',
-  replacement: '',
-};
 
 const unlinkedRemoval: Change = {
   file: 'src/core/state/workloads.ts',
@@ -37,23 +30,11 @@ const wholeWithdrawal: Omit<Regression, 'title'> = {
  * (`npm run mutants`), because a change of timing can make a schedule miss its bug.
  */
 export const regressions: Readonly<Record<string, Regression>> = {
-  'banned-set': {
-    title: 'colocated resources may run apart if a strict rule bans one of them from every node',
-    file: 'src/sim/fuzz/liveness.ts',
-    code: 'isAllowed(node) && ',
-    replacement: '',
-  },
   'slow-watchdog-leader': {
     title: 'a leader with a slow watchdog still powers off a lost node',
     file: 'src/core/fencing/budget.ts',
     code: 'Math.min(ownMs, wantedEffectiveMs(fenceBoundMs))',
     replacement: 'ownMs',
-  },
-  'slow-member-disk': {
-    title: 'with a quorum device, a commit may wait for a disk that is slow but works',
-    file: 'src/sim/invariants/rules/decisions.ts',
-    code: 'answerMs + writeMs',
-    replacement: 'answerMs',
   },
   'booting-rival': {
     title: 'a node keeps a short lease when a booting node with a bad link takes its place in the ring',
@@ -86,12 +67,6 @@ export const regressions: Readonly<Record<string, Regression>> = {
     code: 'deafS === null && hearing.length === 0',
     replacement: 'deafS === null && !isIsolated',
   },
-  'resumed-disk-grants': {
-    title: 'the bound begins again when grants resume on the heartbeat disk after a long break',
-    file: 'src/sim/world/world.ts',
-    code: 'this.pulseDisk === null ? lastingMs : node.longestBoundMs',
-    replacement: 'lastingMs',
-  },
   'killed-dependant-restart': {
     title: 'a killed dependant is recognised after an agent restart',
     file: order,
@@ -107,12 +82,6 @@ export const regressions: Readonly<Record<string, Regression>> = {
   'rename-before-upgrade': {
     title: 'a renamed resource waits for the old one, although the log is too old to link them',
     ...unlinkedRemoval,
-  },
-  'unfit-repaired': {
-    title: 'a resource that has failed on all nodes ends its back-off, although they were repaired',
-    file: failover,
-    code: 'resources.refused.has(each)',
-    replacement: 'resources.unfit.some((one) => one.sid === each)',
   },
   'rename-during-upgrade': {
     title: 'a renamed resource waits for the old one when the cluster version is raised meanwhile',
@@ -144,14 +113,6 @@ export const regressions: Readonly<Record<string, Regression>> = {
     code: "isOrderManaged ? 'unassigned'",
     replacement: 'isOrderManaged ? null',
   },
-  'killed-requirement': {
-    title: 'a dependant may wait for the last writes of its killed requirement',
-    ...killedRequirement,
-  },
-  'killed-requirement-again': {
-    title: 'a VM may wait for the last writes of its killed requirement',
-    ...killedRequirement,
-  },
   'room-just-taken': {
     title: 'a resource makes no room on a node to which one that is kept apart from it has just been sent',
     file: 'src/core/manager/planner/planner.ts',
@@ -165,24 +126,6 @@ export const regressions: Readonly<Record<string, Regression>> = {
       replacement: "!isPostponed(cause === 'room' ? { ...causes[cause], limit: undefined } : causes[cause], round)",
     },
   },
-  'error-kept-out': {
-    title: 'a resource stays in error while all nodes run resources that it is kept apart from',
-    file: 'src/sim/fuzz/liveness.ts',
-    code: ' || isKeptOut(world.state, rules, sid)',
-    replacement: '',
-  },
-  'slow-remote-dependant': {
-    title: 'a recovery waits only ten seconds for a dependant on another node',
-    file: 'src/sim/invariants/rules/workloads.ts',
-    code: 'hasHeld(dependant.sid, recoveryMs)',
-    replacement: 'hasHeld(dependant.sid, 1e9)',
-  },
-  'kept-until-view': {
-    title: 'with a quorum device and isolated=keep, a node hands over half a lease after the view has begun',
-    file: failover,
-    code: 'owners.some(isKeptForNow)',
-    replacement: 'false',
-  },
   'dependant-being-monitored': {
     title: 'a dependant is stopped at once if its requirement has failed during its own monitor',
     file: 'src/core/lrm/reconcile.ts',
@@ -195,41 +138,11 @@ export const regressions: Readonly<Record<string, Regression>> = {
     code: 'return local === undefined || !isDown(local);',
     replacement: 'return true;',
   },
-  'clean-up-during-upgrade': {
-    title: 'a drained node is reset after a manual clean-up if its leader is too old to retry the stop',
-    file: 'src/sim/invariants/rules/resets.ts',
-    code: ' || isAwaited),',
-    replacement: '),',
-  },
   'slow-foreign-probe': {
     title: "an isolated node hands over although its probe of another node's resource outlasts its lease",
     file: 'src/core/node/heartbeat-disk/isolation.ts',
     code: '|| lrm.unknown.size > mostUnprobed',
     replacement: '|| lrm.unknown.size > 0',
-  },
-  'retried-after-failover': {
-    title: 'a failover may take longer if the resource fails to start twice on its new node',
-    file: failover,
-    code: 'isRetried || ',
-    replacement: '',
-  },
-  'flapping-cable': {
-    title: 'nothing has to be committed while corosync forms a ring after each flap of a cable',
-    file: 'src/sim/invariants/rules/decisions.ts',
-    code: "fault.kind === 'cable' && !fault.plugged",
-    replacement: 'false',
-  },
-  'validation-before-shutdown': {
-    title: 'a node whose fence devices are being validated stays off while the cluster is shut down',
-    file: 'src/sim/invariants/rules/fence-devices.ts',
-    code: " && (this.#world.state.shutdown?.phase ?? 'starting') === 'starting'",
-    replacement: '',
-  },
-  'rename-after-power-cycle': {
-    title: 'a node that is renamed during a power cycle gets its name when that has ended',
-    file: 'src/sim/fuzz/liveness.ts',
-    code: 'record.name !== name',
-    replacement: 'false',
   },
   'slow-ocf-stop': {
     title: 'an isolated node keeps a short lease until the stop of an OCF resource has ended',
@@ -243,12 +156,6 @@ export const regressions: Readonly<Record<string, Regression>> = {
     code: '500 + 2 * slowSaveMs',
     replacement: '500',
   },
-  'unprobed-start': {
-    title: 'a new resource is not started while its probes fail',
-    file: 'src/sim/fault-injection.ts',
-    code: ' && !isAwaited',
-    replacement: '',
-  },
   'unprobed-migration': {
     title: 'an isolated node is not reset for a slow probe of a VM that migrates between other nodes',
     ...wholeWithdrawal,
@@ -259,21 +166,9 @@ export const regressions: Readonly<Record<string, Regression>> = {
     code: 'foreignIds.length > 0 &&',
     replacement: 'false &&',
   },
-  'degraded-on-drbd': {
-    title: 'a VM on DRBD stays on a degraded node unless it may be restarted',
-    file: failover,
-    code: 'drbd !== undefined &&',
-    replacement: 'false &&',
-  },
   'unprobed-failover': {
     title: 'an isolated node is not reset for a slow probe of a resource that runs nowhere',
     ...wholeWithdrawal,
-  },
-  'snapshot-over-stale-entry': {
-    title: 'an uncommitted entry that the snapshot of a later view replaces does not count as committed',
-    file: 'src/sim/invariants/invariants.ts',
-    code: 'from.viewEpoch === to.viewEpoch ? from : to',
-    replacement: 'from',
   },
   'start-on-lost-requirement': {
     title: 'a resource is not started on a requirement that is no longer requested to run',
@@ -293,47 +188,11 @@ export const regressions: Readonly<Record<string, Regression>> = {
     code: 'return givesWay || ',
     replacement: 'return ',
   },
-  'vanished-beside-idle-node': {
-    title: 'a VM that has vanished waits for a lost node to which it may have been migrated',
-    file: 'src/sim/invariants/rules/failover.ts',
-    code: ' || mayHaveMoved);',
-    replacement: ');',
-  },
-  'requirement-died-unseen': {
-    title: 'a dependant may start on a requirement that has died while its driver could not be asked',
-    file: 'src/sim/invariants/rules/workloads.ts',
-    code: "if (why === 'stopped') this.#stopped.add(sid);",
-    replacement: "if (operation === 'stop') this.#stopped.add(sid);",
-  },
-  'force-on-removed-node': {
-    title: 'no operator can force quorum on a node that its own corosync.conf does not list',
-    file: 'src/sim/operator.ts',
-    code: ' || !by.corosync.lists(by.nodeId))',
-    replacement: ')',
-  },
-  'thawed-beside-unseen-copy': {
-    title: 'a frozen resource starts again although a user has started it on an unreachable node',
-    file: 'src/sim/invariants/unseen-copies.ts',
-    code: " || before.state === 'freeze';",
-    replacement: ';',
-  },
   'remains-unreported': {
     title: 'a node reports at once that it has found parts of a resource that is not assigned to it',
     file: 'src/core/lrm/lrm.ts',
     code: 'return isActive(local) || mine',
     replacement: "return conditionOf(local) === 'running' || mine",
-  },
-  'failover-awaits-slow-probe': {
-    title: 'a failover may take ten seconds longer while a probe of the resource is slow',
-    file: 'src/sim/invariants/rules/failover.ts',
-    code: '(each) => each.sid === sid && each.isAlive())',
-    replacement: '() => false)',
-  },
-  'fork-without-forced-agent': {
-    title: 'lost nodes continue their own log while the agent of the forced node is down',
-    file: 'src/sim/invariants/invariants.ts',
-    code: 'this.#mayFork ||= !this.#reachesTrueLog(node);',
-    replacement: '',
   },
   'migration-outlasts-pause': {
     title: 'a VM whose migration ends after its source was paused is not started there again',
@@ -347,48 +206,11 @@ export const regressions: Readonly<Record<string, Regression>> = {
     code: ' && guests === undefined);',
     replacement: ');',
   },
-  'copy-after-crash': {
-    title: 'an operator stops a second copy that is only reported',
-    file: 'src/sim/fault-injection.ts',
-    code: ' || this.#isOnlyReported(sid))',
-    replacement: ')',
-  },
-  'reset-while-connecting': {
-    title: "corosync works after a reset during the agent's connection to it",
-    file: 'src/sim/world/network/corosync.ts',
-    code: 'if (this.client !== client) return true;',
-    replacement: '',
-  },
-  'storage-not-yet-watched': {
-    title: 'a node knows nothing of a storage before some resource needs it',
-    file: 'src/sim/invariants/rules/evacuations.ts',
-    code: '!this.#mustKnow(sid, targetId, name)',
-    replacement: 'false',
-  },
-  'paused-in-error': {
-    title: 'a resource that was in error on a paused node may have run twice',
-    file: 'src/sim/invariants/rules/double-runs.ts',
-    code: ' || hasRemains)',
-    replacement: ')',
-  },
-  'victim-not-yet-reported': {
-    title: 'the manager learns from the next report that a new VM needs a failed storage',
-    file: 'src/sim/invariants/rules/evacuations.ts',
-    code: 'this.#needed.hasHeld(sid, reportGapMs)',
-    replacement: 'true',
-  },
   'isolated-after-reboot': {
     title: 'a node that has rebooted and is isolated hands over, so that a first start need not wait for it',
     file: 'src/core/node/heartbeat-disk/isolation.ts',
     code: '!isAwaited',
     replacement: '!(isAwaited && cluster.acting.hasKnownAll)',
-    also: { file: failover, code: 'agent?.node.cluster?.acting.hasKnownAll === false', replacement: 'agent === null' },
-  },
-  'crash-during-pause': {
-    title: 'nothing crashes on a paused node',
-    file: 'src/sim/by-hand.ts',
-    code: '.filter(({ isPaused }) => !isPaused)',
-    replacement: '',
   },
   'stale-log-after-pause': {
     title: 'a node that resumes starts no view without the commits of a partner whose disk is slow',
@@ -402,89 +224,17 @@ export const regressions: Readonly<Record<string, Regression>> = {
       replacement: 'if (enteredEpoch >= 0) return;',
     },
   },
-  'nine-hung-probes': {
-    title: 'a failover may wait one more lease for more probes than a withdrawal can leave out',
-    file: 'src/sim/invariants/rules/failover.ts',
-    code: 'Math.max(busy.length, stuckCount)',
-    replacement: 'busy.length',
-  },
-  'failed-stop-in-hand-over': {
-    title: 'a resource whose stop has failed in a hand-over may be relocated',
-    file: 'src/sim/invariants/rules/stops.ts',
-    code: 'host?.hasFailedToStop(sid) === true ||',
-    replacement: '',
-  },
   'rule-into-storage-fault': {
     title: 'a strict rule moves no running VM to a node whose storage has just failed',
     file: 'src/core/manager/services/moves.ts',
     code: '      canWait: true,\n',
     replacement: '',
   },
-  'storage-unknown-after-restart': {
-    title: 'a VM that is down may try a node whose agent has just started',
-    file: 'src/sim/invariants/rules/evacuations.ts',
-    code: 'hasWatched(nodeId) &&',
-    replacement: '',
-  },
-  'fenced-node-as-target': {
-    title: 'a fenced node that waits for its reboot takes no failover',
-    file: 'src/sim/invariants/rules/failover.ts',
-    code: '.filter(({ nodeId, fencedBootIds }) => !fencedBootIds.includes(this.#world.node(nodeId).bootId))',
-    replacement: '',
-  },
-  'recovery-behind-dependant': {
-    title: 'a recovery waits ten seconds for a dependant that stops slowly',
-    file: 'src/sim/invariants/rules/failover.ts',
-    code: '&& this.#hasStoppingDependant(sid)',
-    replacement: '&& false',
-  },
-  'mute-agent-with-device': {
-    title: 'a quorum that needs the device waits for an agent that only renews leases',
-    file: 'src/sim/invariants/conditions.ts',
-    code: ' || isMute(node)',
-    replacement: '',
-  },
-  'power-cycle-behind-halt': {
-    title: 'a node powers another on only once its log has got to the power cycle',
-    file: 'src/sim/invariants/rules/fence-devices.ts',
-    code: '`, powerOnMs);',
-    replacement: '`);',
-  },
   'candidates-change-places': {
     title: 'an agent that restarts while all logs are halted gets its lease in time',
     file: 'src/core/log/view-change.ts',
     code: ' || isReranked ||',
     replacement: ' ||',
-  },
-  'redefined-during-move': {
-    title: 'an operator may overfill a node by changing a resource there',
-    file: 'src/sim/invariants/rules/workloads.ts',
-    code: '(part.changes.memoryMiB ?? part.changes.definition)',
-    replacement: 'part.changes.memoryMiB',
-  },
-  'start-on-draining-node': {
-    title: 'a node that is drained for its reset takes no start',
-    file: 'src/sim/invariants/rules/failover.ts',
-    code: 'if (this.#world.node(nodeId).agent?.node.cluster?.unstoppable.due) return true;',
-    replacement: '',
-  },
-  'first-start-beside-kept': {
-    title: 'a first start waits for an isolated node that keeps its resources',
-    file: 'src/sim/invariants/rules/failover.ts',
-    code: "(world.state.options.isolated === 'keep' && running.size > 0) ||",
-    replacement: '',
-  },
-  'start-during-power-off': {
-    title: 'an operator powers on a node that was powering off when the cluster was started',
-    file: 'src/sim/fuzz/run.ts',
-    code: ' || isOffByRequest(world, node)',
-    replacement: '',
-  },
-  'agent-stopped-on-target': {
-    title: 'a VM may arrive on a node whose agent an operator has just stopped',
-    file: 'src/sim/world/node-checks.ts',
-    code: ' || invariants.oracle.nodes[target.nodeId]?.unprotected',
-    replacement: '',
   },
   'drain-to-unchecked': {
     title: 'maintenance waits until a restarted agent has checked its storage',
@@ -498,29 +248,11 @@ export const regressions: Readonly<Record<string, Regression>> = {
     code: ' || (!present.isForced && hasLeaseOnlyHolder(turn))',
     replacement: '',
   },
-  'first-start-with-broken-driver': {
-    title: 'a first start waits for a node whose driver throws',
-    file: 'src/sim/invariants/rules/failover.ts',
-    code: ' || cannotProbe || ',
-    replacement: ' || ',
-  },
-  'dependant-of-booting-vm': {
-    title: 'under max-booting, a dependant waits until the VM counts as booted',
-    file: 'src/sim/invariants/rules/failover.ts',
-    code: 'if (maxBooting > 0 && [...requires, ...after].some(isBooting)) return true;',
-    replacement: '',
-  },
   'ignored-during-promotion': {
     title: 'a resource that is ignored while DRBD promotes its replica does not start',
     file: 'src/agent/drbd/promotion.ts',
     code: "service?.state === 'started' && ",
     replacement: 'service !== undefined && ',
-  },
-  'paused-drbd-primary': {
-    title: 'a paused DRBD primary neither reads nor writes',
-    file: 'src/sim/world/drbd.ts',
-    code: 'this.#sides.filter(({ nodeId }) => !isSilent(nodeId))',
-    replacement: '[...this.#sides]',
   },
   'stale-health-report': {
     title: 'a node that has stopped reporting does not count as healthy',
@@ -557,12 +289,6 @@ export const regressions: Readonly<Record<string, Regression>> = {
     file: 'src/core/log/lineage.ts',
     code: 'mayHaveView && !staysIdle(other)',
     replacement: 'mayHaveView',
-  },
-  'slow-monitors-take-turns': {
-    title: 'slow monitors that take turns at the workers starve nothing',
-    file: 'src/sim/invariants/rules/workloads.ts',
-    code: 'return turns.get(sid) === running.atMs;',
-    replacement: 'return false;',
   },
   'oversized-set-blocks-failback': {
     title: 'a set that fits on no node keeps no other resource from failing back',
@@ -612,35 +338,11 @@ export const regressions: Readonly<Record<string, Regression>> = {
     code: 'Math.max(poolBytes, ',
     replacement: 'Math.max(0 * poolBytes, ',
   },
-  'loss-trial-awaits-fence': {
-    title: 'the loss of a node whose resources cannot start is followed until it is fenced',
-    file: 'src/sim/fuzz/trials/node-loss.ts',
-    code: '(fenceMs ?? 0) + slack.lateMs',
-    replacement: '(fenceMs ?? 0)',
-  },
-  'trial-beside-ordered-start': {
-    title: 'no forecast is tried while a start waits for a resource that finds no node',
-    file: 'src/sim/fuzz/trials/stage.ts',
-    code: "now === 'request_start' && after.some(isDown)",
-    replacement: "now === 'request_start' && after.some(isDown) && false",
-  },
   'memory-of-removal-reserved': {
     title: 'a start that waits for a removal gets its memory before a drain does',
     file: 'src/core/manager/planner/reservations.ts',
     code: '(isAboutToGo || ',
     replacement: '(false || ',
-  },
-  'removal-of-ignored-trial': {
-    title: 'the removal of an ignored resource succeeds while it keeps running',
-    file: 'src/sim/fuzz/trials/change.ts',
-    code: 'if (!isLeftRunning) waiter',
-    replacement: 'waiter',
-  },
-  'trial-awaits-power-cycle': {
-    title: 'no forecast is tried before the power cycle of a node that is back has ended',
-    file: 'src/sim/fuzz/trials/stage.ts',
-    code: '!isSame || isCycling || ',
-    replacement: '!isSame || (isCycling && false) || ',
   },
   'failback-to-unknown-memory': {
     title: 'no failback goes to a node that has never reported its memory',
@@ -654,41 +356,17 @@ export const regressions: Readonly<Record<string, Regression>> = {
     code: ' && follows(other)',
     replacement: ' && (follows(other) || true)',
   },
-  'start-waits-for-reserved-memory': {
-    title: 'a start may wait for memory that a higher priority has reserved',
-    file: 'src/sim/invariants/eligibility.ts',
-    code: '!mayBeReserved(state, service, nodeId)',
-    replacement: '(!mayBeReserved(state, service, nodeId) || true)',
-  },
   'migration-outwaits-its-target': {
     title: 'a migration that waits for a backup does not go to a target that has rebooted',
     file: 'src/core/lrm/reconcile.ts',
     code: 'permission.isTargetLost?.(resource))',
     replacement: 'permission.isTargetLost?.(resource) && false)',
   },
-  'operator-migrates-to-degraded-node': {
-    title: 'Holdfast only records a migration that an operator has made',
-    file: 'src/sim/invariants/rules/evacuations.ts',
-    code: '!isThere',
-    replacement: '(!isThere || true)',
-  },
-  'fenced-node-keeps-ignored': {
-    title: 'a fenced node may stay up with a resource that is no longer managed',
-    file: 'src/sim/world/node-checks.ts',
-    code: ' || isUnmanaged(sid)',
-    replacement: ' || (isUnmanaged(sid) && false)',
-  },
   'request-awaits-storage-check': {
     title: 'a requested move waits until its target has checked its storage',
     file: 'src/core/manager/services/moves.ts',
     code: ' || awaitsCheck(resource, nodeId, round)',
     replacement: ' || (awaitsCheck(resource, nodeId, round) && false)',
-  },
-  'huge-pages-count-once': {
-    title: 'the simulated kernel counts the memory of a VM in huge pages once',
-    file: 'src/sim/world/resources.ts',
-    code: '(!isPooled)',
-    replacement: '(!isPooled || true)',
   },
   'apply-keeps-definition': {
     title: 'apply keeps a definition that the driver cannot read',
@@ -702,12 +380,6 @@ export const regressions: Readonly<Record<string, Regression>> = {
     code: '?.isSuspended === true',
     replacement: '?.isSuspended === null',
   },
-  'shutdown-ends-late': {
-    title: 'the end of a shutdown begins a new failover',
-    file: 'src/sim/invariants/rules/failover.ts',
-    code: 'agent?.stopRequest)',
-    replacement: 'agent?.stopRequest && false)',
-  },
   'power-off-pauses-drbd': {
     title: 'the verdict warns of a long freeze of DRBD',
     file: 'src/status/votes.ts',
@@ -720,35 +392,17 @@ export const regressions: Readonly<Record<string, Regression>> = {
     code: 'nextStep(mustWait ?',
     replacement: 'nextStep(mustWait && false ?',
   },
-  'stall-of-paused-node': {
-    title: 'the agent of a paused node cannot stall',
-    file: 'src/sim/world/node.ts',
-    code: 'process === null || this.isPaused) return;\n    const timeline',
-    replacement: 'process === null) return;\n    const timeline',
-  },
   'apart-from-stopping-dependant': {
     title: 'a failover does not depend on how fast a dependant stops that is kept apart from it',
     file: 'src/core/placement/filters.ts',
     code: 'isPresentOn(asker, nodeId) ? undefined : context.conflictOn(',
     replacement: 'isPresentOn(asker, nodeId) || true ? undefined : context.conflictOn(',
   },
-  'removed-nodes-have-quorum': {
-    title: 'a node that has booted waits while nodes that its force has removed have a quorum',
-    file: 'src/sim/invariants/conditions.ts',
-    code: '|| isRemoved(node)',
-    replacement: '|| (isRemoved(node) && false)',
-  },
   'readings-repeated': {
     title: 'a new leader does not repeat the failed readings of a lost VM',
     file: 'src/core/node/fence-devices/suspension.ts',
     code: 'watch.failures ||= 1;',
     replacement: 'watch.failures ||= 0;',
-  },
-  'unasked-node-shuts-down': {
-    title: 'a first start waits for an isolated node until shortly after it has shut down',
-    file: 'src/sim/invariants/rules/failover.ts',
-    code: 'isDown && this.#awaitsIsolatedNode(',
-    replacement: 'isDown && this.#down.hasHeld(sid, 70_000) && this.#awaitsIsolatedNode(',
   },
   'vm-watched-after-slow-view': {
     title: 'a lost VM is watched while its cluster waits for a view',
@@ -774,29 +428,11 @@ export const regressions: Readonly<Record<string, Regression>> = {
     code: 'const isIdle = hasProbed(',
     replacement: 'const isIdle = cluster.acting.hasKnownAll && hasProbed(',
   },
-  'ignored-during-removal': {
-    title: 'a resource that is set to ignored during its removal is left running',
-    file: 'src/sim/invariants/rules/workloads.ts',
-    code: "part.changes.requested === 'ignored') this.#removed",
-    replacement: "part.changes.requested === 'disabled') this.#removed",
-  },
   'refusal-follows-vm': {
     title: 'a preview expects no live migration of a VM that cannot migrate, also after its relocation',
     file: 'src/core/explain/forecast.ts',
     code: 'nodeId), ...predicted]',
     replacement: 'nodeId), ...predicted.slice(0, 0)]',
-  },
-  'reserved-by-equal': {
-    title: 'a dependant keeps its memory from a later resource of the same priority',
-    file: 'src/sim/invariants/eligibility.ts',
-    code: 'each.priority >= service.priority',
-    replacement: 'each.priority > service.priority',
-  },
-  'requirement-never-ready': {
-    title: 'a resource waits while the probe of an indirect requirement keeps failing',
-    file: 'src/sim/invariants/rules/failover.ts',
-    code: 'some((each) => isUnready(each.sid))',
-    replacement: 'some(() => false)',
   },
   'broken-agent-spares-guests': {
     title: 'a fenced idle node stays up when its next agent hits a bug',
@@ -834,24 +470,6 @@ export const regressions: Readonly<Record<string, Regression>> = {
     code: "now === 'request_stop' || now === 'stopped'",
     replacement: "now === 'stopped'",
   },
-  'power-off-without-commit': {
-    title: 'an operator powers on a node that powered off for a cluster shutdown while it could not commit',
-    file: 'src/sim/world/node.ts',
-    code: '    this.hasAskedForPowerOff = true;',
-    replacement: '',
-  },
-  'fenced-in-lost-log': {
-    title: 'a trial times the fencing that it has caused, and not an earlier one in a log that was lost',
-    file: 'src/sim/fuzz/trials/node-loss.ts',
-    code: ' && atMs >= lostMs',
-    replacement: '',
-  },
-  'recovery-waits-for-reserved-memory': {
-    title: 'a recovery may wait for memory that a higher priority has reserved, two places down a start order',
-    file: 'src/sim/invariants/eligibility.ts',
-    code: ' || isInLine(other)',
-    replacement: '',
-  },
   'drain-overtakes-probed-start': {
     title: 'a drain does not take the node of a start that is probed again',
     file: 'src/core/manager/services/probes.ts',
@@ -864,23 +482,11 @@ export const regressions: Readonly<Record<string, Regression>> = {
     code: ' || (nodeId !== null && !hasChecked(input.loads.get(nodeId)))',
     replacement: '',
   },
-  'failed-stop-awaits-device': {
-    title: 'a resource that its isolated node cannot stop may wait for the quorum device, and then for the reset',
-    file: failover,
-    code: 'unstoppable: this.#unstopped.heldWithin(sid, promisedMs),',
-    replacement: '',
-  },
   'fenced-with-broken-driver': {
     title: 'a fenced idle node spares its guests if a resource that it cannot probe was last seen stopped',
     file: 'src/core/node/fenced-boot.ts',
     code: "lastKnown !== 'stopped'",
     replacement: 'lastKnown !== undefined',
-  },
-  'fenced-and-never-probed': {
-    title: 'a fenced node may reset itself if every probe of its new agent has thrown until a moment ago',
-    file: 'src/sim/invariants/rules/resets.ts',
-    code: ' || hasThrown',
-    replacement: '',
   },
   'takeover-across-rings': {
     title: 'a node that returns does not restart the takeover wait of a quorum that needs no quorum device',
@@ -898,12 +504,6 @@ export const regressions: Readonly<Record<string, Regression>> = {
     title: 'a node that hands over with a short lease uses the disk at every tick, although its links have recovered',
     file: 'src/core/node/short-lease.ts',
     code: 'if (isIsolated(cluster)) return isLeaseShort(cluster, nowMs);',
-    replacement: '',
-  },
-  'restart-in-device-wait': {
-    title: 'the wait for the quorum device starts over if all agents restart before their view has begun',
-    file: 'src/sim/invariants/rules/decisions.ts',
-    code: ' || isWaitingAgain',
     replacement: '',
   },
   'wait-for-delayed-move': {
@@ -934,18 +534,6 @@ export const regressions: Readonly<Record<string, Regression>> = {
     title: 'a dry run foresees that a resource returns to the member of its set that cannot follow it',
     file: 'src/core/explain/forecast.ts',
     code: ' || this.failedMigrations.size > 0',
-    replacement: '',
-  },
-  'removed-and-ignored': {
-    title: 'a resource that one batch removes and sets to ignored is left running',
-    file: 'src/sim/invariants/rules/workloads.ts',
-    code: "this.#world.state.services[old.sid]?.requested === 'ignored'",
-    replacement: 'false',
-  },
-  'affinity-without-a-node': {
-    title: 'an affinity stays broken if the only node that its rules allow lacks the memory',
-    file: 'src/sim/fuzz/liveness.ts',
-    code: 'isAllowed(node) && ',
     replacement: '',
   },
   'failover-and-lower-reservation': {
@@ -1002,70 +590,10 @@ export const regressions: Readonly<Record<string, Regression>> = {
     code: 'isNewAgent || ',
     replacement: '',
   },
-  'suspended-and-replaced': {
-    title: 'a suspended node whose id another host has taken is not waited out, so an operator confirms that it is off',
-    file: 'src/sim/fuzz/liveness.ts',
-    code: ' || node.isSuspended === true',
-    replacement: '',
-  },
-  'only-other-node-has-just-booted': {
-    title: 'a VM that is down may try a node without a network while no other node is known to have one',
-    file: 'src/sim/invariants/rules/evacuations.ts',
-    code: 'isCompared &&',
-    replacement: '',
-  },
   'start-on-unreported-memory': {
     title: 'a stack that fits nowhere does not start on a node that has stopped reporting its memory',
     file: 'src/core/placement/filters.ts',
     code: 'situation.asker.isPlainStart && ',
     replacement: 'false && ',
-  },
-  'ignored-copy-and-power-off': {
-    title: 'an ignored VM that was started by hand on another node does not keep that node from being powered off',
-    file: 'src/sim/fuzz/trials/node-loss.ts',
-    code: " || (service.state === 'ignored' && !wasLeftThere)",
-    replacement: '',
-  },
-  'ignored-start-and-power-off': {
-    title: 'an ignored VM that was started by hand on its last node is an unmanaged guest there',
-    file: 'src/sim/fuzz/trials/node-loss.ts',
-    code: ' && service.bootId !== null',
-    replacement: '',
-  },
-  'many-hung-probes': {
-    title: 'an idle, isolated node vouches for a resource although nine other probes hang',
-    file: 'src/core/node/heartbeat-disk/isolation.ts',
-    code: ' && isEnforced(cluster.watchdog)) return false;',
-    replacement: ') return false;',
-  },
-  'survivors-shut-down-late': {
-    title: 'no power-off is promised if the survivors finish an earlier reboot meanwhile',
-    file: 'src/sim/invariants/rules/fence-devices.ts',
-    code: 'each.up && each.bootId === id;',
-    replacement: 'each.bootId.length > 0 || id.length > 0;',
-  },
-  'request-to-forked-node': {
-    title: 'a forced quorum is not tested through nodes whose log has forked',
-    file: 'src/sim/invariants/rules/decisions.ts',
-    code: '!hasLosingFork && ',
-    replacement: '(hasLosingFork || true) && ',
-  },
-  'edit-during-migration': {
-    title: 'the target of a migration keeps the edit that has come with the VM',
-    file: 'src/sim/world/definitions.ts',
-    code: "place === 'assigned'",
-    replacement: "place === 'here'",
-  },
-  'trial-without-memory-limit': {
-    title: 'the guests of a trial use their memory where placement follows that use',
-    file: 'src/sim/fuzz/trials/trials.ts',
-    code: 'memoryBytes > 0 && ',
-    replacement: 'memoryBytes < 0 && ',
-  },
-  'resumed-drbd-primary': {
-    title: 'a primary that resumes after its failover stays frozen, and does not use its stale replica',
-    file: 'src/sim/world/drbd.ts',
-    code: 'source === null || side.isFrozen) return;',
-    replacement: 'source === null) return;',
   },
 };

@@ -12,11 +12,12 @@ import { buildSimulator } from '../fuzz/instrument/build.js';
 import { cpuMinutes, type Runner, withRunners } from '../fuzz/runner.js';
 import { Search } from '../fuzz/search/search.js';
 import { type Find, Hunt, lateMs } from './hunt.js';
-import { type Mutant, mutants } from './mutants.js';
+import { type Mutant, misfitOf, mutants } from './mutants.js';
 import { replay } from './replay.js';
 
 const usage = `usage: npm run mutants -- [OPTION...] [NAME...]
-Plants each bug whose name begins with a NAME, or all, and replays its schedule. Fails if a bug is not found.
+Plants each bug whose name begins with a NAME, or all, and replays its schedule. Fails if a bug is not found,
+or if its code is no longer in the source.
   --update      stores the seed or the new schedule that has found a bug
   --hunt        searches for the bugs instead, as a campaign of 'npm run fuzz' would, with these options:
 ${campaignUsage}`;
@@ -30,21 +31,26 @@ function readArguments() {
     const { values, positionals } = parseArgs({ options: { ...campaignOptions, ...flags }, allowPositionals: true });
     const unknown = positionals.find((start) => !mutants.some(({ name }) => name.startsWith(start)));
     if (unknown !== undefined) throw new Error(`no planted bug is called '${unknown}': see test/mutants`);
-    // A hunt for everything leaves out the regressions: many of them are bugs of the checker.
+    // A hunt for everything leaves out the regressions: many of them have taken thousands of seeds to show.
     const isChosen = ({ name, isRegression }: Mutant): boolean =>
       positionals.length === 0 ? !(values.hunt && isRegression) : positionals.some((start) => name.startsWith(start));
-    return { ...values, ...readCampaign(values), chosen: mutants.filter(isChosen) };
+    return { ...values, ...readCampaign(values), named: mutants.filter(isChosen) };
   } catch (error) {
     console.error(`${usage}\nmutants: ${messageOf(error)}`);
     process.exit(2);
   }
 }
 
-const { chosen, ...options } = readArguments();
+const { named, ...options } = readArguments();
 if (options.help) {
   console.log(usage);
   process.exit(0);
 }
+const chosen = named.filter((mutant) => {
+  const misfit = misfitOf(mutant);
+  if (misfit !== null) printVerdict(mutant, false, `${misfit}: update its row in test/mutants`);
+  return misfit === null;
+});
 const build = await buildSimulator(chosen);
 
 function printVerdict({ name, flaw }: Mutant, isFound: boolean, text: string): void {
@@ -102,5 +108,5 @@ async function storeShrunk(runner: Runner, { bug, plan, violation }: Find): Prom
 }
 
 const found = await (options.hunt ? huntAll() : replayAll());
-console.log(`${found} of ${chosen.length} planted bugs found, in ${cpuMinutes().toFixed(1)} CPU minutes`);
-if (found < chosen.length) process.exitCode = 1;
+console.log(`${found} of ${named.length} planted bugs found, in ${cpuMinutes().toFixed(1)} CPU minutes`);
+if (found < named.length) process.exitCode = 1;

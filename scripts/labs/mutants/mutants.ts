@@ -1,10 +1,12 @@
 /** The hand-written bugs, each with the file of the schedule that finds it. */
 
+import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { bugs } from '../../../test/mutants/bugs.js';
-import type { Bug } from '../../../test/mutants/plant.js';
+import { type Bug, changesOf } from '../../../test/mutants/plant.js';
 import { regressions } from '../../../test/mutants/regressions.js';
-import { root } from '../command.js';
+import { messageOf, root } from '../command.js';
+import { withSwitches } from '../fuzz/instrument/switches.js';
 
 export interface Mutant extends Bug {
   readonly name: string;
@@ -28,3 +30,14 @@ export const mutants: readonly Mutant[] = [
     isRegression: true,
   })),
 ];
+
+/** Returns why the bug can no longer be planted, as after a rename; null if it can. */
+export function misfitOf(bug: Bug): string | null {
+  try {
+    for (const change of changesOf(bug))
+      withSwitches(readFileSync(join(root, change.file), 'utf8'), [{ ...change, bug: 0 }]);
+    return null;
+  } catch (error) {
+    return messageOf(error);
+  }
+}

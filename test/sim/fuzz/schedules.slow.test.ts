@@ -6,8 +6,11 @@ import { packageFile } from '../../../src/host/package-files.js';
 import { parsePlan } from '../../../src/sim/fuzz/plan-file.js';
 import { runPlan } from '../../../src/sim/fuzz/run.js';
 import { regressions } from '../../mutants/regressions.js';
+import { replays } from '../../mutants/replays.js';
 
-for (const [name, { title }] of Object.entries(regressions)) {
+const fixes = Object.entries(regressions).map(([name, { title }]) => [name, title] as const);
+
+for (const [name, title] of [...fixes, ...Object.entries(replays)]) {
   t.test(title, async (t) => {
     const plan = parsePlan(readFileSync(packageFile(`test/schedules/regressions/${name}.json`), 'utf8'), name);
     t.equal((await runPlan(plan)).violation, null);

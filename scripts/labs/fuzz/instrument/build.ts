@@ -3,7 +3,7 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { join, relative } from 'node:path';
 import { build } from 'esbuild';
-import type { Bug } from '../../../../test/mutants/plant.js';
+import { type Bug, changesOf } from '../../../../test/mutants/plant.js';
 import { root } from '../../command.js';
 import { type Counted, withCounters } from './counters.js';
 import { type SwitchedChange, withSwitches } from './switches.js';
@@ -27,9 +27,7 @@ const countedFolders = ['src/core', 'src/sim/invariants'];
 
 /** A run names the bugs that it switches on by their index in `bugs`. */
 export async function buildSimulator(bugs: readonly Omit<Bug, 'flaw'>[] = []): Promise<Build> {
-  const changes = bugs.flatMap((each, bug) =>
-    [each, each.also ?? []].flat().map((change): SwitchedChange => ({ ...change, bug })),
-  );
+  const changes = bugs.flatMap((each, bug) => changesOf(each).map((change): SwitchedChange => ({ ...change, bug })));
   const read = (path: string): string => {
     const text = readFileSync(join(root, path), 'utf8');
     const inFile = changes.filter(({ file }) => file === path);
