@@ -10,12 +10,14 @@ import type { BegunOperation, Reset, TruthChange } from '../world/options.js';
 import type { World } from '../world/world.js';
 import { Conditions } from './conditions.js';
 import type { Pleas } from './excuses.js';
+import { OutageHistory } from './failover/history.js';
 import type { Rule, Violation } from './invariants.js';
 import type { Lies } from './lies.js';
 import { deviceMs, newViewMs } from './promises.js';
 import { DataChecker } from './rules/data.js';
 import { DecisionChecker } from './rules/decisions.js';
 import { DefinitionChecker } from './rules/definitions.js';
+import { DegradedNodeChecker } from './rules/degraded-nodes.js';
 import { DoubleRunChecker } from './rules/double-runs.js';
 import { EvacuationChecker } from './rules/evacuations.js';
 import { FailoverChecker } from './rules/failover.js';
@@ -60,7 +62,9 @@ export class Checker {
   readonly #resets: ResetChecker;
   readonly #decisions: DecisionChecker;
   readonly #definitions: DefinitionChecker;
+  readonly #history: OutageHistory;
   readonly #failover: FailoverChecker;
+  readonly #degraded: DegradedNodeChecker;
   readonly #evacuations: EvacuationChecker;
   readonly #doubleRuns: DoubleRunChecker;
   readonly #stops: StopChecker;
@@ -102,7 +106,9 @@ export class Checker {
     this.#resets = new ResetChecker(world, conditions, verdict, failedMs);
     this.#decisions = new DecisionChecker(world, conditions, verdict);
     this.#definitions = new DefinitionChecker(world, conditions, verdict);
-    this.#failover = new FailoverChecker(world, conditions, verdict, failedMs);
+    this.#history = new OutageHistory(world, conditions, failedMs);
+    this.#failover = new FailoverChecker(world, conditions, this.#history, verdict);
+    this.#degraded = new DegradedNodeChecker(world, conditions, this.#history, verdict);
     this.#evacuations = new EvacuationChecker(world, verdict);
     this.#doubleRuns = new DoubleRunChecker(world, conditions, verdict, incidents, (sid) => this.pleasOf(sid));
     this.#data = new DataChecker(world, verdict, (sid) => this.pleasOf(sid));
@@ -120,7 +126,7 @@ export class Checker {
     this.#stops.sample(this.#rules);
     this.#definitions.sample();
     this.#decisions.check();
-    this.#failover.check();
+    this.#checkOutages();
     this.#doubleRuns.check();
     this.power.check();
     this.workloads.check();
@@ -132,9 +138,16 @@ export class Checker {
     this.#targets.sample();
     this.#decisions.noteFault(fault);
     this.#failover.noteFault(fault);
+    this.#checkOutages();
     this.power.noteFault(fault);
     this.#doubleRuns.noteFault(fault);
     this.changes.watchDisks();
+  }
+
+  #checkOutages(): void {
+    this.#history.sample();
+    this.#failover.check();
+    this.#degraded.check();
   }
 
   noteRepair(): void {

@@ -33,6 +33,20 @@ export function waitsForOperator(
   return state === 'error' && (!options.retryErrors || (stopFailed && onStopFailure === 'error'));
 }
 
+/** True if it should run, and no operator has taken that out of Holdfast's hands. */
+export function isManagedToRun(state: ClusterState, service: ServiceRecord): boolean {
+  const isActive = state.disarm === null && state.shutdown === undefined;
+  return isActive && shouldRun(state, service) && !waitsForOperator(state, service);
+}
+
+/** Returns all that the resource requires, directly or through another one. */
+export function requirementsOf({ services }: ClusterState, service: ServiceRecord): ServiceRecord[] {
+  // The loop also visits what it adds to the set.
+  const all = new Set(service.requires);
+  for (const sid of all) for (const required of services[sid]?.requires ?? []) all.add(required);
+  return [...all].flatMap((sid) => services[sid] ?? []);
+}
+
 /** Returns the nodes that could start the resource now; none while it waits for one that starts before it. */
 export function freeNodes(state: ClusterState, rules: RulesInForce, service: ServiceRecord): NodeRecord[] {
   const waits = [...service.requires, ...service.after].some((sid) => {
@@ -123,6 +137,11 @@ export function matesOf(sid: string, { together }: RulesInForce): string[] {
     for (const { resources } of together) if (resources.includes(each)) for (const mate of resources) all.add(mate);
   }
   return [...all].filter((each) => each !== sid);
+}
+
+/** Returns the resource and its mates. */
+export function membersOf({ services }: ClusterState, rules: RulesInForce, service: ServiceRecord): ServiceRecord[] {
+  return [service, ...matesOf(service.sid, rules).flatMap((sid) => services[sid] ?? [])];
 }
 
 /** Returns the state as if the resource were on no node. */

@@ -37,13 +37,26 @@ export const excuses = {
   'large-packets': 'a link has begun to drop large packets, which takes a minute to detect and work around',
   'failing-resource':
     'an operation on it or its set has just failed, or has failed and it has not run since, so it is backing off',
+  'slow-operation': 'an operation on it or its set was made to take up to 40 s',
+  'start-refused': 'it or its set has failed on a node that lacks something, or fails by design, so it is backing off',
+  'broken-driver': 'it has not failed over, and a node whose driver throws cannot say whether it runs there',
   'unprotected-owner': 'it may be on a lost node that had no armed watchdog, so only an operator can prove it dead',
   'isolated-node-unasked':
     'it has never run, and may be running unmanaged on an isolated node that has not heard of it, keeps its resources, has a new agent, or has more slow probes than its slot can list',
   'late-hand-over':
     'its isolated node is still stopping or probing a resource from which it cannot be released separately',
   'broken-owner': 'its node is reachable, and after an exception only a reset could prove that it is not running there',
-  'sick-owner': 'its node holds a lease although it is faulty, which adds a minute at most, or all its workers hang',
+  'hypervisor-refuses':
+    'its lost node was suspended, or has to be seen running for the takeover time, and the hypervisor cannot power it off',
+  'sick-owner': 'its node holds a lease although it is faulty, which adds a minute at most',
+  'kept-until-view': 'its isolated node keeps it until the others have a view, which waits for the quorum device',
+  'workers-hang': 'operations that hang hold all workers that max_workers allows',
+  'ring-interrupted': 'another node keeps breaking the ring, which has not worked for 20 s since the failover was due',
+  'no-free-worker': 'it has waited for one of the workers that max_workers allows',
+  'max-booting': 'it has waited for VMs that were booting, as max-booting demands',
+  'requirement-unready': 'it has waited for the health probe of a resource that starts before it',
+  'slow-probe': 'it has waited for a probe that looks for a running copy',
+  'dependant-stops': 'it has waited up to ten seconds for the stop of a dependant',
 
   // The order of stops.
   disarmed: 'the operator has disarmed the cluster, so a dependant on another node must be left as it is',
@@ -53,7 +66,6 @@ export const excuses = {
   'quorum-just-lost': 'the node that sent the power-off could not yet know that it had lost quorum',
   'unheard-boot':
     'the power-off hit a later boot that the sender had not begun, and to its BMC a booting server looks like a hung one',
-  'hypervisor-refuses': 'the lost node may have been suspended, and its hypervisor has not been able to power it off',
   'no-power-path': 'no healthy agent knows of the power cycle, or the BMC has not worked for long enough',
 
   // Evacuation.

@@ -1,6 +1,7 @@
 /** An excuse covers the case that it names, and none of its neighbours. */
 
 import t from 'tap';
+import { recordWithDevices } from '../../../src/sim/fuzz/fence-device-faults.js';
 import { Settling } from '../../../src/sim/fuzz/liveness.js';
 import { add } from '../../fixtures/core/add-resource.js';
 import { checked } from '../../fixtures/sim/checked-cluster.js';
@@ -68,4 +69,12 @@ t.test('the reset of a fenced node is excused only if it kills no unmanaged gues
     t.equal(await run(20), undefined);
     t.equal(reset(2), count === 0 ? undefined : 'reset-healthy');
   }
+});
+
+t.test('a hypervisor that refuses excuses nothing once the node is fenced', async (t) => {
+  const { world, inject, run } = await checked(3, { initial: recordWithDevices(true) });
+  world.setBehaviour('vm:1', { startMs: forEver });
+  inject({ kind: 'bmc', node: 3, how: 'refuses' });
+  inject({ kind: 'power-off', nodes: [3] });
+  t.equal(await run(75), 'no-failover');
 });

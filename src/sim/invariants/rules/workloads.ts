@@ -205,7 +205,7 @@ export class WorkloadChecker {
         'operation-starved',
         `${sid} has not been monitored on node ${nodeId} for ${starvedMs / 1_000} s`,
         {
-          'sick-owner': isHung,
+          'workers-hang': isHung,
         },
       );
     }
