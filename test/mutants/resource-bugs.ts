@@ -9,6 +9,42 @@ export const resourceBugs: Readonly<Record<string, Bug>> = {
     code: 'if (hasBoundedProbeWait(resource) && round.hasWaitedInView(resource, probeWaitMs)) return [];',
     replacement: 'if (round.ageInViewMs(resource) >= probeWaitMs) return [];',
   },
+  'memory-to-lowest-priority': {
+    flaw: 'The planner places the lowest priority first.',
+    file: 'src/core/manager/planner/planner.ts',
+    code: 'b.priority - a.priority || a.waits',
+    replacement: 'a.priority - b.priority || a.waits',
+  },
+  'priority-not-inherited': {
+    flaw: 'A requirement does not inherit the priority of its dependants.',
+    file: 'src/core/state/dependencies.ts',
+    code: 'inherited.set(sid, Math.max(required.priority, priority));',
+    replacement: 'inherited.set(sid, required.priority);',
+  },
+  'stop-within-milliseconds': {
+    flaw: 'The seconds of `stop --within` are taken for milliseconds.',
+    file: 'src/core/lrm/reconcile.ts',
+    code: 'return resource.stopTimeoutS * 1_000;',
+    replacement: 'return resource.stopTimeoutS;',
+  },
+  'hand-over-forces-ocf': {
+    flaw: 'An isolated node cuts the stop of an OCF resource short.',
+    file: 'src/core/lrm/reconcile.ts',
+    code: "if (typeOf(resource.sid) === 'ocf') return null;",
+    replacement: '',
+  },
+  'move-without-back-off': {
+    flaw: 'A failed migration is repeated at once.',
+    file: 'src/core/manager/planner/planner.ts',
+    code: 'return backOffLeftMs(member, round.input, intent.longestDelayMs) > 0;',
+    replacement: 'return false;',
+  },
+  'back-off-stays-short': {
+    flaw: 'The delay after a failed migration does not grow.',
+    file: 'src/core/manager/planner/back-off.ts',
+    code: 'firstDelayMs * 2 ** (failedRounds(resource, input) - 1)',
+    replacement: 'firstDelayMs',
+  },
   'older-definition-starts': {
     flaw: 'Placement ignores that only one node has the newest definition of a VM.',
     file: 'src/core/placement/filters.ts',
@@ -84,7 +120,7 @@ export const resourceBugs: Readonly<Record<string, Bug>> = {
     flaw: 'A resource that has moved starts before what it requires.',
     file: 'src/core/manager/planner/start-gate.ts',
     code: 'const reason = check(resource, round);',
-    replacement: 'const reason = check === whyOrderWaits ? null : check(resource, round);',
+    replacement: 'const reason = check === whyPredecessorsWait ? null : check(resource, round);',
     also: { file: 'src/core/lrm/order.ts', code: '!isReady(lrm, each, local)', replacement: 'false' },
   },
   'monitors-in-list-order': {
@@ -290,7 +326,7 @@ export const resourceBugs: Readonly<Record<string, Bug>> = {
     flaw: 'A renamed resource starts while the old one still runs.',
     file: 'src/core/manager/planner/start-gate.ts',
     code: 'if (removed === undefined) return null;',
-    replacement: 'if (removed === undefined || addedIndex > 0) return null;',
+    replacement: 'if (removed === undefined || resource.addedIndex > 0) return null;',
   },
   'drain-stops-vms': {
     flaw: 'Maintenance stops a VM without trying a live migration.',

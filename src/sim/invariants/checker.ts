@@ -14,6 +14,7 @@ import { OutageHistory } from './failover/history.js';
 import type { Rule, Violation } from './invariants.js';
 import type { Lies } from './lies.js';
 import { deviceMs, newViewMs } from './promises.js';
+import { BackOffChecker } from './rules/back-off.js';
 import { DataChecker } from './rules/data.js';
 import { DecisionChecker } from './rules/decisions.js';
 import { DefinitionChecker } from './rules/definitions.js';
@@ -23,9 +24,11 @@ import { EvacuationChecker } from './rules/evacuations.js';
 import { FailoverChecker } from './rules/failover.js';
 import { PowerChecker } from './rules/fence-devices.js';
 import { LostChangeChecker } from './rules/lost-changes.js';
+import { MemoryOrderChecker } from './rules/memory-order.js';
 import type { RulesInForce } from './rules/placement.js';
 import { PlacementChecker, rulesInForce } from './rules/placement.js';
 import { ResetChecker } from './rules/resets.js';
+import { checkStopTime } from './rules/stop-times.js';
 import { StopChecker } from './rules/stops.js';
 import { TargetChecker } from './rules/targets.js';
 import { WorkloadChecker } from './rules/workloads.js';
@@ -70,6 +73,8 @@ export class Checker {
   readonly #stops: StopChecker;
   readonly #targets: TargetChecker;
   readonly #data: DataChecker;
+  readonly #backOff: BackOffChecker;
+  readonly #memoryOrder: MemoryOrderChecker;
   /** The rules in force, and the entries after which they were derived. */
   #known: { readonly key: string; readonly rules: RulesInForce } | null = null;
   /** All resources before the newest entry. */
@@ -112,6 +117,8 @@ export class Checker {
     this.#evacuations = new EvacuationChecker(world, verdict);
     this.#doubleRuns = new DoubleRunChecker(world, conditions, verdict, incidents, (sid) => this.pleasOf(sid));
     this.#data = new DataChecker(world, verdict, (sid) => this.pleasOf(sid));
+    this.#backOff = new BackOffChecker(world, verdict);
+    this.#memoryOrder = new MemoryOrderChecker(world, conditions, verdict, failedMs);
     this.#targets = new TargetChecker(world, conditions, verdict);
     this.#stops = new StopChecker(world, conditions, verdict, failedMs, (sid) => this.pleasOf(sid));
   }
@@ -139,6 +146,7 @@ export class Checker {
     this.#decisions.noteFault(fault);
     this.#failover.noteFault(fault);
     this.#checkOutages();
+    this.#backOff.noteFault(fault);
     this.power.noteFault(fault);
     this.#doubleRuns.noteFault(fault);
     this.changes.watchDisks();
@@ -204,6 +212,8 @@ export class Checker {
     this.#evacuations.committed(entry, before, isStale);
     this.#targets.committed(entry, before, this.#rules, { ...this.pleasOf(before?.sid ?? ''), 'stale-move': isStale });
     this.workloads.noteCommit(entry, this.#before);
+    this.#backOff.noteCommit(entry, this.#before, this.#rules);
+    this.#memoryOrder.noteCommit(entry, this.#rules, (sid) => this.pleasOf(sid));
     this.#stops.committed(entry, before, this.#rules, isStale);
     this.#stops.sample(this.#rules);
     this.#before = { ...state.services };
@@ -214,6 +224,7 @@ export class Checker {
     this.#doubleRuns.noteOperation(begun);
     this.workloads.noteOperation(begun);
     this.#stops.noteOperation(begun);
+    checkStopTime(this.#world, this.verdict, begun);
   }
 
   noteMessage(message: Message): void {

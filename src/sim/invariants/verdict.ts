@@ -16,12 +16,18 @@ const fuzzRules = [
   'order-broken',
   /** A healthy resource was stopped without a cause. */
   'needless-stop',
+  /** A stop was given more time than the operator has set, or less without a cause. */
+  'wrong-stop-time',
+  /** The manager has moved a resource before the back-off after its failed migration was over. */
+  'move-too-soon',
   /** In a settled cluster, the status of a node contradicts what truly runs. */
   'status-untrue',
   /** A running resource is no longer monitored, because other operations take all workers. */
   'operation-starved',
   /** A resource was started on a node, or migrated there, that has too little memory for it. */
   'node-overfilled',
+  /** A resource was started in the memory that a higher priority was waiting for. */
+  'memory-out-of-order',
   /** A commit was acknowledged to a user, and is not in the log. */
   'answer-lost',
   /** An acknowledged change has left a store without an archive that has it, or without an incident. */

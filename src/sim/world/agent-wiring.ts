@@ -219,7 +219,7 @@ export class AgentWiring {
       bootIdOf: (node) => this.#world.nodeByName(node)?.readyBootId ?? null,
       truth: () => (this.#host.up && this.#host.boots === boots ? this.#inside.truth : null),
       failpoint: this.#host.bugs.failpoint,
-      onOperation: (operation, sid) => this.#onOperation(operation, sid),
+      onOperation: (operation, sid, limitMs) => this.#onOperation(operation, sid, limitMs),
       isAlive,
       deliver: state.deliver,
       settle: this.#world.settle,
@@ -347,9 +347,9 @@ export class AgentWiring {
     checkFencedBoot(this.#world, this.#host, agent);
   }
 
-  #onOperation(operation: SimOperation, sid: string): void {
+  #onOperation(operation: SimOperation, sid: string, limitMs: number): void {
     const { invariants, onOperation } = this.#world;
-    onOperation({ nodeId: this.#host.nodeId, sid, operation });
+    onOperation({ nodeId: this.#host.nodeId, sid, operation, limitMs });
     if (operation === 'monitor') return;
     this.#host.agent?.observe();
     invariants.operates(this.#host, operation, sid, this.#host.commitIndex);

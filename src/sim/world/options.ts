@@ -192,7 +192,10 @@ export interface Declaration {
   readonly proof: FencingProof;
 }
 
-export type BegunOperation = Pick<OperationCall, 'nodeId' | 'sid' | 'operation'>;
+export interface BegunOperation extends Pick<OperationCall, 'nodeId' | 'sid' | 'operation'> {
+  /** A stop is forced after this time. Infinity or absent: the driver's default. */
+  readonly limitMs?: number;
+}
 
 /** Called at the moment of each event. An observer that wants to change the world has to use `World.after(0, ...)`. */
 export interface WorldObserver {

@@ -260,7 +260,7 @@ export interface DriverSurroundings {
   /** Null if the boot in which the operation began has ended. */
   readonly truth: () => Truth | null;
   readonly failpoint: Failpoint;
-  readonly onOperation: (operation: SimOperation, sid: string) => void;
+  readonly onOperation: (operation: SimOperation, sid: string, limitMs: number) => void;
   readonly isAlive: () => boolean;
   /** Runs a callback in the agent's event loop, if the agent is still alive. */
   readonly deliver: (run: () => void) => void;
@@ -446,7 +446,7 @@ class SimDriver implements ResourceDriver {
       this.#world;
     if (!isAlive()) return new Promise(() => undefined);
     this.#world.failpoint('driver', sid);
-    onOperation(operation, sid);
+    onOperation(operation, sid, limitMs);
     const target = targetNode === null ? null : { node: targetNode, bootId: bootIdOf(targetNode) };
     const behaviour = resources.behaviour(sid);
     const startMs = timeline.nowMs;

@@ -42,7 +42,7 @@ t.test(
 );
 
 t.test('the time that a start waits for one of the workers that max_workers allows does not count', async (t) => {
-  const { world, ask, inject, run } = await checked(3);
+  const { world, checker, ask, inject, run } = await checked(3);
   ask({ type: 'options-set', changes: { maxWorkers: 1 } });
   ask({ type: 'node-maintenance', nodeId: 2, enabled: true });
   world.setBehaviour('vm:1', { startMs: forEver });
@@ -52,6 +52,7 @@ t.test('the time that a start waits for one of the workers that max_workers allo
   await run(50);
   ask(add('vm:2'));
   t.equal(await run(30), undefined);
+  t.ok(checker.verdict.excuses.has('no-free-worker'), 'the excuse is counted');
   t.equal(await run(20), 'no-failover');
 });
 
@@ -209,4 +210,58 @@ t.test('a resource has to start on the data that its last run has left', async (
   };
   t.equal(await startsElsewhere('refuse'), 'wrong-data');
   t.equal(await startsElsewhere('replicated'), undefined, 'unless the operator has waived that');
+});
+
+t.test('a stop gets the time that the operator has set, no less and no more', async (t) => {
+  for (const [limitMs, rule] of [
+    [30_000, undefined],
+    [29_000, 'wrong-stop-time'],
+    [Number.POSITIVE_INFINITY, 'wrong-stop-time'],
+  ] as const) {
+    const { checker, ask, run } = await checked(3);
+    ask({ ...add('vm:2'), requested: 'stopped', timeoutStopS: 30 });
+    await run(2);
+    checker.noteOperation({ nodeId: 1, sid: 'vm:2', operation: 'stop', limitMs });
+    t.equal(await run(0), rule, `${limitMs} ms`);
+  }
+});
+
+t.test('a failed migration is not repeated before its back-off is over', async (t) => {
+  for (const [waitS, rule] of [
+    [11, undefined],
+    [5, 'move-too-soon'],
+  ] as const) {
+    const { world, inject, run } = await checked(3);
+    const migrate = (): void =>
+      world
+        .leader()
+        ?.agent?.decide(
+          Object.values(world.state.services).map((vm) => transition(vm, 'migrate', '', { targetId: 2 })),
+        );
+    inject({ kind: 'unfit', node: 2, sid: 'vm:1', isReported: false });
+    migrate();
+    t.ok(await world.runUntil(() => world.state.services['vm:1']?.failedMoves === 1, world.nowMs + 30_000));
+    await run(waitS);
+    migrate();
+    t.equal(await run(1), rule, `after ${waitS} s`);
+  }
+});
+
+t.test('the last free memory goes to the highest priority', async (t) => {
+  for (const [priority, rule] of [
+    [0, undefined],
+    [1, 'memory-out-of-order'],
+  ] as const) {
+    // Slow probes keep the manager from starting either.
+    const resources = (sid: string) => (sid === 'vm:1' ? {} : { monitorMs: [20_000, 20_000] as const });
+    const { world, ask, run } = await checked(3, { resources });
+    const memoryMiB = defaultCapacity.memoryBytes / 2 ** 20;
+    for (const nodeId of [2, 3]) ask({ type: 'node-maintenance', nodeId, enabled: true });
+    ask({ ...add('vm:2'), memoryMiB, priority });
+    ask({ ...add('vm:3'), memoryMiB });
+    await run(2);
+    const last = Object.values(world.state.services).filter(({ sid }) => sid === 'vm:3');
+    world.leader()?.agent?.decide(last.map((vm) => transition(vm, 'started', '', { nodeId: 1 })));
+    t.equal(await run(1), rule, `priority ${priority}`);
+  }
 });

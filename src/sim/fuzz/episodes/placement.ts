@@ -59,6 +59,29 @@ export function overcommit(scene: Scene): TimedFault[] {
   ];
 }
 
+/** Two resources wait for the memory of a third, which is then stopped. One has a higher priority, or a dependant that has. */
+export function scarceMemory(scene: Scene): TimedFault[] {
+  const { random, node } = scene;
+  const large = { memoryMiB: ((defaultCapacity.memoryBytes / bytesPerMiB) * 5) / 8 };
+  const [first, high, low] = ['vm:334', ...oneOf(random, ['vm:335', 'vm:336'], ['vm:336', 'vm:335'])] as const;
+  const waiting = [high, low].sort();
+  const freedMs = random.int(8_000, 25_000);
+  const raise = oneOf(
+    random,
+    set(scene, high, { priority: 1 }),
+    add(scene, 'ct:337', null, { priority: 1, requires: [high] }),
+  );
+  return [
+    ...at(0, add(scene, first, node, large)),
+    ...at(0, ...waiting.map((sid) => add(scene, sid, null, { ...large, requested: 'stopped' }))),
+    ...at(1_000, ...waiting.map((sid) => confine(scene, sid, [node]))),
+    ...at(2_000, raise, ...waiting.map((sid) => set(scene, sid, { requested: 'started' }))),
+    ...at(freedMs, set(scene, first, { requested: 'stopped' })),
+    // A resource that never finds a node would make the rest of the run slow.
+    ...at(freedMs + 10_000, set(scene, low, { requested: 'stopped' })),
+  ];
+}
+
 /** A resource may run on one node only, and a rule keeps it apart from one that is there. */
 export function inTheWay(scene: Scene): TimedFault[] {
   const { random, node, other } = scene;
