@@ -3,7 +3,7 @@ import { dirname, join } from 'node:path';
 import t from 'tap';
 import { FindingFiles } from '../../../src/cli/simulate/findings.js';
 import { type FuzzPlan, newPlan } from '../../../src/sim/fuzz/plan.js';
-import { formatPlan } from '../../../src/sim/fuzz/plan-file.js';
+import { formatPlan, parsePlan } from '../../../src/sim/fuzz/plan-file.js';
 import { runHoldfast as run } from '../../fixtures/agent/run-holdfast.js';
 import { add } from '../../fixtures/core/add-resource.js';
 
@@ -31,7 +31,7 @@ t.test('a finding replays from its file, with the faults and the log', async (t)
   const finding = { seed: 7, nodes: 3, mix: {}, violation, steps: 4, schedule: [], plan: broken };
   const file = new FindingFiles().save(finding) ?? '';
   t.teardown(() => rmSync(dirname(file), { recursive: true }));
-  t.strictSame(JSON.parse(readFileSync(file, 'utf8')), broken);
+  t.strictSame(parsePlan(readFileSync(file, 'utf8'), file), broken);
   const human = await run(['simulate', file]);
   t.equal(human.exitCode, 1);
   t.match(
