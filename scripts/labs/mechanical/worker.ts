@@ -19,7 +19,8 @@ function report(progress: Progress): void {
 
 async function failureOfPlan(file: string): Promise<string | null> {
   const { runPlan } = await import('../../../src/sim/fuzz/run.js');
-  const { violation } = await runPlan(JSON.parse(readFileSync(file, 'utf8')));
+  const { parsePlan } = await import('../../../src/sim/fuzz/plan-file.js');
+  const { violation } = await runPlan(parsePlan(readFileSync(file, 'utf8'), file));
   return violation?.rule ?? null;
 }
 
