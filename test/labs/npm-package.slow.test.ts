@@ -87,7 +87,9 @@ t.test('it carries the licence of each library that it bundles', async (t) => {
     'dist/licences/programs.txt': [
       'commander',
       'dbus-next',
+      'ipaddr.js',
       'long',
+      'nanotar',
       'node-addon-api',
       'pino',
       'smol-toml',

@@ -4,6 +4,7 @@
  */
 
 import { isIPv4 } from 'node:net';
+import ipaddr from 'ipaddr.js';
 import { HoldfastError } from '../../core/errors.js';
 import {
   breakOf,
@@ -139,7 +140,7 @@ export function linksOf(sections: readonly Section[]): number[] {
 /** Returns the id that corosync derives from the IPv4 address of a node without one; 0 if it derives none. */
 function derivedId(file: Section, address: string): number {
   if (transportOf(file) === 'knet' || !isIPv4(address)) return 0;
-  const id = address.split('.').reduce((sum, byte) => sum * 256 + Number(byte), 0);
+  const id = Buffer.from(ipaddr.IPv4.parse(address).octets).readUInt32BE();
   return lastIn(file, 'totem.clear_node_high_bit')?.value === 'yes' ? id % 2 ** 31 : id;
 }
 

@@ -7,17 +7,14 @@ import { readFile } from 'node:fs/promises';
 import { isIP, SocketAddress } from 'node:net';
 import { endianness } from 'node:os';
 import { join } from 'node:path';
+import ipaddr from 'ipaddr.js';
 import type { Uplink } from '../../ports/guest-networks.js';
 import { linksOf } from './bridges.js';
 
-interface Prefix {
-  /** The address, as 32 or 128 binary digits. */
-  readonly bits: string;
-  readonly length: number;
-}
-
-interface Route extends Prefix {
+interface Route {
   readonly device: string;
+  readonly first: ipaddr.IPv4 | ipaddr.IPv6;
+  readonly length: number;
 }
 
 export interface SubnetLink {
@@ -34,10 +31,15 @@ const interfaceRule = /^(?!\.)[^\s/:]{1,15}$/;
  * @param length null: the address alone
  */
 export function subnetName(address: string, length: number | null, device: string | null): string | null {
-  const bits = bitsOf(address);
-  if (bits === null || (length ?? 0) > bits.length || (device !== null && !interfaceRule.test(device))) return null;
-  const first = bits.slice(0, length ?? bits.length).padEnd(bits.length, '0');
-  return `${addressOf(first)}/${length ?? bits.length}${device === null ? '' : `@${device}`}`;
+  // ipaddr.js alone would also take forms such as 127.1, which the resource agents do not.
+  const isVersion4 = isIP(address) === 4;
+  if (!isVersion4 && (isIP(address) !== 6 || /[.%]/.test(address))) return null;
+  const [family, bits] = isVersion4 ? [ipaddr.IPv4, 32] : [ipaddr.IPv6, 128];
+  if ((length ?? 0) > bits || (device !== null && !interfaceRule.test(device))) return null;
+  const first = family.networkAddressFromCIDR(`${address}/${length ?? bits}`);
+  // Nodes compare these names, so all releases must spell them as inet_ntop(3) does.
+  const { address: spelled } = new SocketAddress({ address: first.toString(), family: first.kind() });
+  return `${spelled}/${length ?? bits}${device === null ? '' : `@${device}`}`;
 }
 
 export class Subnets {
@@ -78,11 +80,16 @@ export class Subnets {
         .split('\n')
         .map((line) => line.trim().split(/\s+/));
     const isOnLink = (flags = ''): boolean => /^[\dA-F]+$/i.test(flags) && (Number(`0x${flags}`) & notOnLink) === 0;
+    const isHex = (text: string, digits: number): boolean => text.length === digits && /^[\dA-F]+$/i.test(text);
     const ofVersion4 = (await rowsOf('route')).flatMap(([device = '', first = '', , flags, , , , mask = '']) =>
-      isOnLink(flags) ? { device, bits: hostOrder(first), length: hostOrder(mask).replaceAll('0', '').length } : [],
+      isOnLink(flags) && isHex(first, 8) && isHex(mask, 8)
+        ? { device, first: hostOrder(first), length: hostOrder(mask).prefixLengthFromSubnetMask() ?? 0 }
+        : [],
     );
     const ofVersion6 = (await rowsOf('ipv6_route')).flatMap(([first = '', length, , , , , , , flags, device = '']) =>
-      isOnLink(flags) ? { device, bits: binary(Buffer.from(first, 'hex')), length: Number(`0x${length}`) } : [],
+      isOnLink(flags) && isHex(first, 32)
+        ? { device, first: addressOf(Buffer.from(first, 'hex')), length: Number(`0x${length}`) }
+        : [],
     );
     return [...ofVersion4, ...ofVersion6].filter(({ length }) => length > 0);
   }
@@ -91,36 +98,19 @@ export class Subnets {
 /** Like the resource agents, it takes the narrowest route that covers the subnet. */
 function deviceOf(name: string, routes: readonly Route[]): string | undefined {
   const [, address = '', length, device] = /^(.*?)\/(\d+)(?:@(.*))?$/.exec(name) ?? [];
-  const bits = bitsOf(address) ?? '';
+  if (device !== undefined || !ipaddr.isValid(address)) return device;
+  const first = ipaddr.parse(address);
   const covers = (route: Route): boolean =>
-    route.bits.length === bits.length &&
-    route.length <= Number(length) &&
-    bits.startsWith(route.bits.slice(0, route.length));
-  return device ?? routes.filter(covers).sort((a, b) => b.length - a.length)[0]?.device;
-}
-
-function bitsOf(address: string): string | null {
-  if (isIP(address) === 4) return binary(address.split('.').map(Number));
-  if (isIP(address) !== 6 || /[.%]/.test(address)) return null;
-  const [head = [], tail = []] = address.split('::').map((part) => (part === '' ? [] : part.split(':')));
-  const groups = [...head, ...Array<string>(8 - head.length - tail.length).fill('0'), ...tail];
-  return binary(Buffer.from(groups.map((group) => group.padStart(4, '0')).join(''), 'hex'));
-}
-
-function addressOf(bits: string): string {
-  const parts = (size: number): number[] =>
-    bits.match(new RegExp(`.{${size}}`, 'g'))?.map((each) => Number(`0b${each}`)) ?? [];
-  if (bits.length === 32) return parts(8).join('.');
-  const groups = parts(16).map((group) => group.toString(16));
-  return new SocketAddress({ address: groups.join(':'), family: 'ipv6' }).address;
+    route.first.kind() === first.kind() && route.length <= Number(length) && first.match(route.first, route.length);
+  return routes.filter(covers).sort((a, b) => b.length - a.length)[0]?.device;
 }
 
 /** /proc/net/route prints each address as a number in the host's byte order. */
-function hostOrder(hex: string): string {
+function hostOrder(hex: string): Route['first'] {
   const bytes = Buffer.from(hex, 'hex');
-  return binary(endianness() === 'LE' ? bytes.reverse() : bytes);
+  return addressOf(endianness() === 'LE' ? bytes.reverse() : bytes);
 }
 
-function binary(bytes: Iterable<number>): string {
-  return [...bytes].map((byte) => byte.toString(2).padStart(8, '0')).join('');
+function addressOf(bytes: Buffer): Route['first'] {
+  return ipaddr.fromByteArray([...bytes]);
 }

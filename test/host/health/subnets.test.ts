@@ -42,7 +42,14 @@ t.test('addresses on one subnet share its name', async (t) => {
   t.equal(of('IPaddr2', { ip: '192.0.2.7' }), '192.0.2.7/32');
   t.equal(of('IPaddr2', { ip: '192.0.2.7', cidr_netmask: '24', nic: 'bond0.7' }), '192.0.2.0/24@bond0.7');
   t.equal(of('IPv6addr', { ipv6addr: '2001:DB8:0:1::7', cidr_netmask: '64' }), '2001:db8:0:1::/64');
-  for (const wrong of [{ ip: 'web' }, { cidr_netmask: '33' }, { nic: '../..' }, { network_namespace: 'blue' }])
+  t.equal(of('IPv6addr', { ipv6addr: '::ffff:c000:207' }), '::ffff:192.0.2.7/128', 'as earlier releases spell it');
+  for (const wrong of [
+    { ip: 'web' },
+    { ip: '192.7' },
+    { cidr_netmask: '33' },
+    { nic: '../..' },
+    { network_namespace: 'blue' },
+  ])
     t.equal(of('IPaddr2', { ip: '192.0.2.7', ...wrong }), null, JSON.stringify(wrong));
   t.equal(of('Dummy', { ip: '192.0.2.7' }), null);
 });

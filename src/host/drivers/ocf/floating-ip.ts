@@ -3,6 +3,7 @@
 import { existsSync } from 'node:fs';
 import { isIP, isIPv4 } from 'node:net';
 import { join } from 'node:path';
+import ipaddr from 'ipaddr.js';
 import { HoldfastError } from '../../../core/errors.js';
 import type { DriverOutcome, ResourceDefinition, ResourceOperation } from '../../../ports/resource-driver.js';
 import { Subnets, subnetName } from '../../health/subnets.js';
@@ -31,9 +32,8 @@ export function subnetOf(resource: ResourceDefinition): string | null {
 
 /** The agents also accept a netmask such as 255.255.255.0. */
 function prefixLengthOf(netmask: string): number | null {
-  if (!isIPv4(netmask)) return /^\d+$/.test(netmask) ? Number(netmask) : null;
-  const bits = netmask.split('.').map((byte) => Number(byte).toString(2));
-  return bits.join('').replaceAll('0', '').length;
+  if (isIPv4(netmask)) return ipaddr.IPv4.parse(netmask).prefixLengthFromSubnetMask();
+  return /^\d+$/.test(netmask) ? Number(netmask) : null;
 }
 
 /** @throws HF_ARGUMENT */

@@ -21,6 +21,7 @@ const nodes = async () => [
 t.test('a malformed address or netmask is refused', async (t) => {
   for (const wrong of [ip('192.0.2.300'), ip('192.0.2.7/24'), ip('192.0.2.7', { cidr_netmask: '33' })])
     t.throws(() => refuseMalformedAddress(wrong), { code: 'HF_ARGUMENT' });
+  t.throws(() => refuseMalformedAddress(ip('192.0.2.7', { cidr_netmask: '255.0.255.0' })), { code: 'HF_ARGUMENT' });
   for (const right of [ip('fd77::7', { cidr_netmask: '64' }), ip('192.0.2.7', { cidr_netmask: '255.255.255.0' })])
     t.doesNotThrow(() => refuseMalformedAddress(right));
 });
