@@ -24,12 +24,6 @@ Napi::Array ToArray(Napi::Env env, const std::vector<uint32_t>& nodeIds) {
   return array;
 }
 
-Napi::Array ToArray(Napi::Env env, const std::vector<std::string>& texts) {
-  Napi::Array array = Napi::Array::New(env, texts.size());
-  for (uint32_t i = 0; i < texts.size(); i++) array.Set(i, texts[i]);
-  return array;
-}
-
 Napi::Array ToArray(Napi::Env env, const std::vector<GroupMember>& members) {
   Napi::Array array = Napi::Array::New(env, members.size());
   for (uint32_t i = 0; i < members.size(); i++) {
@@ -41,34 +35,6 @@ Napi::Array ToArray(Napi::Env env, const std::vector<GroupMember>& members) {
   return array;
 }
 
-Napi::Array ToArray(Napi::Env env, const std::vector<ClusterNode>& nodes) {
-  Napi::Array array = Napi::Array::New(env, nodes.size());
-  for (uint32_t i = 0; i < nodes.size(); i++) {
-    Napi::Object node = Napi::Object::New(env);
-    node.Set("nodeId", nodes[i].nodeId);
-    node.Set("name", nodes[i].name);
-    node.Set("votes", nodes[i].votes);
-    array.Set(i, node);
-  }
-  return array;
-}
-
-// The part of the configuration that the pulse port needs.
-Napi::Object NetworkOf(Napi::Env env, const ConfigurationEvent& event) {
-  Napi::Array nodes = Napi::Array::New(env, event.nodes.size());
-  for (uint32_t i = 0; i < event.nodes.size(); i++) {
-    Napi::Object node = Napi::Object::New(env);
-    node.Set("nodeId", event.nodes[i].nodeId);
-    node.Set("addresses", ToArray(env, event.nodes[i].addresses));
-    nodes.Set(i, node);
-  }
-  Napi::Object network = Napi::Object::New(env);
-  network.Set("nodes", nodes);
-  network.Set("keyFile", event.keyFile);
-  network.Set("key", event.key);
-  return network;
-}
-
 // The sequence number grows by 4 with each membership change, so it never becomes too large for a double.
 Napi::Object ToObject(Napi::Env env, const RingId& ring) {
   Napi::Object object = Napi::Object::New(env);
@@ -78,30 +44,17 @@ Napi::Object ToObject(Napi::Env env, const RingId& ring) {
 }
 
 void Fill(Napi::Object object, const ConfigurationEvent& event) {
-  Napi::Env env = object.Env();
-  Napi::Object configuration = Napi::Object::New(env);
-  configuration.Set("localNodeId", event.localNodeId);
-  configuration.Set("clusterName", event.clusterName);
-  configuration.Set("nodes", ToArray(env, event.nodes));
-  std::vector<uint32_t> witnessIds;
-  for (const ClusterNode& node : event.nodes) {
-    if (node.isWitness) witnessIds.push_back(node.nodeId);
+  Napi::Object keys = Napi::Object::New(object.Env());
+  for (const auto& entry : event.keys) {
+    std::visit([&](const auto& value) { keys.Set(entry.first, value); }, entry.second);
   }
-  if (!witnessIds.empty()) configuration.Set("witnessIds", ToArray(env, witnessIds));
-  configuration.Set("expectedVotes", event.expectedVotes);
-  configuration.Set("deviceVotes", event.deviceVotes);
-  if (event.deviceVotes > 0) {
-    configuration.Set("deviceTimeoutMs", event.deviceTimeoutMs);
-    configuration.Set("deviceSyncTimeoutMs", event.deviceSyncTimeoutMs);
-    configuration.Set("deviceIsVoting", event.deviceIsVoting);
-  }
-  configuration.Set("tokenMs", event.tokenMs);
-  configuration.Set("crypto", event.crypto);
-  configuration.Set("consensusMs", event.consensusMs);
-  configuration.Set("quorumOptions", ToArray(env, event.quorumOptions));
-  configuration.Set("network", NetworkOf(env, event));
   object.Set("type", "configuration");
-  object.Set("configuration", configuration);
+  object.Set("keys", keys);
+  object.Set("localNodeId", event.localNodeId);
+  object.Set("highestExpectedVotes", event.highestExpectedVotes);
+  object.Set("deviceVotes", event.deviceVotes);
+  object.Set("deviceIsVoting", event.deviceIsVoting);
+  object.Set("quorumFlags", event.quorumFlags);
 }
 
 void Fill(Napi::Object object, const QuorumEvent& event) {

@@ -1,9 +1,10 @@
-// The events that the corosync thread sends to JavaScript. They correspond to ClusterEvent in src/ports/cluster.ts.
+// The events that the corosync thread sends to JavaScript. They correspond to LinkEvent in src/host/os/native.ts.
 #pragma once
 
 #include <cstdint>
 #include <functional>
 #include <string>
+#include <utility>
 #include <variant>
 #include <vector>
 
@@ -17,46 +18,19 @@ struct RingId {
   bool operator==(const RingId& other) const { return nodeId == other.nodeId && seq == other.seq; }
 };
 
-struct ClusterNode {
-  uint32_t nodeId;
-  std::string name;
-  uint32_t votes;
-  bool isWitness;
-  // Its address on each link, an IP address or a name as in corosync.conf. The text is empty for a link that it does
-  // not have.
-  std::vector<std::string> addresses;
-  bool operator==(const ClusterNode& other) const {
-    return nodeId == other.nodeId && name == other.name && votes == other.votes && isWitness == other.isWitness &&
-           addresses == other.addresses;
-  }
-};
+using CmapValue = std::variant<double, std::string>;
+using CmapKeys = std::vector<std::pair<std::string, CmapValue>>;
 
+// What cmap and votequorum say. src/host/corosync/configuration.ts interprets it.
 struct ConfigurationEvent {
+  CmapKeys keys;
   uint32_t localNodeId = 0;
-  std::string clusterName;
-  std::vector<ClusterNode> nodes;
-  uint32_t expectedVotes = 0;
+  uint32_t highestExpectedVotes = 0;
+  // 0 unless a quorum device is configured.
   uint32_t deviceVotes = 0;
-  // Meaningful only with a quorum device.
-  uint32_t deviceTimeoutMs = 0;
-  uint32_t deviceSyncTimeoutMs = 0;
   bool deviceIsVoting = false;
-  uint32_t tokenMs = 0;
-  uint32_t consensusMs = 0;
-  std::vector<std::string> quorumOptions;
-  // The file with corosync's key, or the key itself. Both are empty if corosync uses no key.
-  std::string keyFile;
-  std::string key;
-  // "none", "hash" or "cipher": see ClusterConfiguration in src/ports/cluster.ts.
-  std::string crypto;
-  bool operator==(const ConfigurationEvent& other) const {
-    return localNodeId == other.localNodeId && clusterName == other.clusterName && nodes == other.nodes &&
-           expectedVotes == other.expectedVotes && deviceVotes == other.deviceVotes &&
-           deviceTimeoutMs == other.deviceTimeoutMs && deviceSyncTimeoutMs == other.deviceSyncTimeoutMs &&
-           deviceIsVoting == other.deviceIsVoting && tokenMs == other.tokenMs &&
-           consensusMs == other.consensusMs && quorumOptions == other.quorumOptions && keyFile == other.keyFile &&
-           key == other.key && crypto == other.crypto;
-  }
+  // VOTEQUORUM_INFO_*
+  uint32_t quorumFlags = 0;
 };
 
 struct QuorumEvent {

@@ -132,7 +132,6 @@ Status Session::RefreshConfiguration() {
   }
   if (!status.Ok()) return status;
   if (configuration.deviceVotes > 0) pollDeviceAt_ = Clock::now() + kDeviceInterval;
-  if (configuration == configuration_) return {};
   configuration_ = configuration;
   channel_.Publish(std::move(configuration));
   return {};

@@ -3,8 +3,9 @@
  * the agent one at a time, and the agent's messages to the thread.
  */
 
+import { isDeepStrictEqual } from 'node:util';
 import { HoldfastError } from '../../core/errors.js';
-import type { Cluster, ClusterEvent, SendResult } from '../../ports/cluster.js';
+import type { Cluster, ClusterConfiguration, ClusterEvent, SendResult } from '../../ports/cluster.js';
 import {
   type CorosyncLink,
   type CorosyncNative,
@@ -12,6 +13,7 @@ import {
   type LinkEvent,
   loadNative,
 } from '../os/native.js';
+import { configurationOf } from './configuration.js';
 
 const eventsPerTurn = 16;
 
@@ -73,6 +75,8 @@ class LinkedCluster implements CorosyncCluster {
   #batch: LinkEvent[] = [];
   #next = 0;
   #turnDue = false;
+  /** The last one that was delivered since the connection was made. */
+  #configuration: ClusterConfiguration | undefined;
   #closing: Promise<void> | undefined;
   /** Called when the thread has left the group. */
   #onLeft: () => void = () => {};
@@ -159,8 +163,17 @@ class LinkedCluster implements CorosyncCluster {
   }
 
   #deliver(event: LinkEvent): void {
+    if (event.type === 'disconnected') this.#configuration = undefined;
     if (event.type === 'closed') this.#onLeft();
-    else if (this.#closing === undefined) this.#handler(event);
+    else if (this.#closing !== undefined) return;
+    else if (event.type === 'configuration') this.#configure(configurationOf(event));
+    else this.#handler(event);
+  }
+
+  #configure(configuration: ClusterConfiguration): void {
+    if (isDeepStrictEqual(configuration, this.#configuration)) return;
+    this.#configuration = configuration;
+    this.#handler({ type: 'configuration', configuration });
   }
 }
 

@@ -231,7 +231,24 @@ export interface CorosyncLink {
 }
 
 /** `closed` is the last event of a link. It has left the group. */
-export type LinkEvent = ClusterEvent | { readonly type: 'closed' };
+export type LinkEvent =
+  | Exclude<ClusterEvent, { type: 'configuration' }>
+  | NativeConfiguration
+  | { readonly type: 'closed' };
+
+/** What cmap and votequorum say. It comes whenever corosync reports a change, even if nothing differs. */
+export interface NativeConfiguration {
+  readonly type: 'configuration';
+  /** The keys of cmap below `nodelist.node`, `quorum`, `totem` and `runtime.config.totem` (cmap_keys(7)). */
+  readonly keys: Readonly<Record<string, string | number>>;
+  readonly localNodeId: number;
+  readonly highestExpectedVotes: number;
+  /** 0 unless a quorum device is configured. */
+  readonly deviceVotes: number;
+  readonly deviceIsVoting: boolean;
+  /** `VOTEQUORUM_INFO_*` of corosync/votequorum.h. */
+  readonly quorumFlags: number;
+}
 
 export interface CorosyncStats {
   /** Messages that are queued for corosync. */

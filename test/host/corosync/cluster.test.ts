@@ -65,6 +65,20 @@ const gone = (reason: string): LinkEvent => ({ type: 'disconnected', reason });
 const reasonOf = (event: ClusterEvent): string => (event.type === 'disconnected' ? event.reason : event.type);
 const badArgument = { code: 'HF_ARGUMENT' };
 
+t.test('a configuration is delivered when it differs, and after each reconnect', async (t) => {
+  const { cluster, seen, link } = setUp();
+  const votes = { localNodeId: 1, highestExpectedVotes: 1, deviceVotes: 0, deviceIsVoting: false, quorumFlags: 0 };
+  const read = (name: string, version: number): LinkEvent => ({
+    type: 'configuration',
+    keys: { 'totem.cluster_name': name, 'totem.config_version': version },
+    ...votes,
+  });
+  cluster.start((event) => seen.push(event.type === 'configuration' ? event.configuration.clusterName : event.type));
+  link().publish([read('a', 1), read('a', 2), read('b', 3), gone('restart'), read('b', 3)]);
+  await nextTurn();
+  t.same(seen, ['a', 'b', 'disconnected', 'b']);
+});
+
 t.test('arguments are checked before they reach the addon', async (t) => {
   for (const group of ['', 'g'.repeat(129), 'ü'.repeat(65)]) t.throws(() => setUp({ group }), badArgument, group);
   for (const stallMs of [0, 99, 600_001, 1000.5, Number.NaN, Number.POSITIVE_INFINITY]) {
