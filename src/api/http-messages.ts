@@ -1,6 +1,7 @@
 /** Reads request bodies and writes answers. */
 
 import { type IncomingMessage, type ServerResponse, STATUS_CODES } from 'node:http';
+import { decodeText } from '../core/decoding.js';
 import { type ErrorCode, HoldfastError } from '../core/errors.js';
 import { serverLimits } from './agent-access.js';
 import { packageVersion, versionHeader } from './version.js';
@@ -58,8 +59,10 @@ export async function readJson(request: IncomingMessage, limitBytes: number = ma
   }
   if (depthOf(bytes) > maxDepth)
     throw new HoldfastError('HF_ARGUMENT', `the request body is nested more than ${maxDepth} levels deep: flatten it`);
+  const text = decodeText(bytes);
+  if (text === null) throw new HoldfastError('HF_ARGUMENT', 'the request body is not valid JSON: encode it as UTF-8');
   try {
-    return JSON.parse(new TextDecoder('utf-8', { fatal: true }).decode(bytes));
+    return JSON.parse(text);
   } catch (error) {
     const cause = error instanceof Error ? error.message : String(error);
     throw new HoldfastError('HF_ARGUMENT', `the request body is not valid JSON: ${cause}`);

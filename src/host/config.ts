@@ -3,6 +3,7 @@
 import { closeSync, constants, fstatSync, openSync, readFileSync, readSync } from 'node:fs';
 import { parse, TomlError } from 'smol-toml';
 import { z } from 'zod';
+import { decodeText } from '../core/decoding.js';
 import { HoldfastError } from '../core/errors.js';
 import { isWebhook, nearestName } from '../core/names.js';
 import type { Problem } from '../core/problem.js';
@@ -245,11 +246,9 @@ function readUpTo(fd: number, limit: number, path: string): Uint8Array {
 function decode(bytes: Uint8Array, path: string): string {
   if (bytes.includes(0))
     throw refuse(path, problem('contains binary data instead of TOML text', 'restore it or remove it'));
-  try {
-    return new TextDecoder('utf-8', { fatal: true }).decode(bytes);
-  } catch (error) {
-    throw refuse(path, problem('is not UTF-8 text', 'save it as UTF-8'), error);
-  }
+  const text = decodeText(bytes);
+  if (text === null) throw refuse(path, problem('is not UTF-8 text', 'save it as UTF-8'));
+  return text;
 }
 
 function refuse(path: string, fault: Problem, cause?: unknown): HoldfastError {

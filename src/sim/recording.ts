@@ -89,7 +89,7 @@ export function parseRecording(text: string): Recording {
   const refuse = (why: string) => new HoldfastError('HF_ARGUMENT', `this is not a recording of the simulator: ${why}`);
   let value: unknown;
   try {
-    value = JSON.parse(text.replace(/^\uFEFF/, ''));
+    value = JSON.parse(text);
   } catch {
     throw refuse(/[\0\uFFFD]/.test(text) ? 'it is not UTF-8 text: save it as UTF-8' : 'it is not JSON');
   }

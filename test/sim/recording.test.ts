@@ -126,7 +126,7 @@ t.test('a file that is not a recording is refused with its first error', async (
   const good = newRecording(1);
   const refused = (change: object, message: RegExp) =>
     t.throws(() => parseRecording(JSON.stringify({ ...good, ...change })), { code: 'HF_ARGUMENT', message });
-  t.same(parseRecording(`\uFEFF${JSON.stringify(good, null, 1).replaceAll('\n', '\r\n')}`), good, 'saved on Windows');
+  t.same(parseRecording(JSON.stringify(good, null, 1).replaceAll('\n', '\r\n')), good, 'saved on Windows');
   const wide = Buffer.from(JSON.stringify(good), 'utf16le').toString('utf8');
   t.throws(() => parseRecording(wide), { code: 'HF_ARGUMENT', message: /it is not UTF-8 text: save it as UTF-8$/ });
   t.throws(() => parseRecording('{'), { code: 'HF_ARGUMENT', message: /it is not JSON/ });

@@ -3,6 +3,7 @@
 import { createReadStream } from 'node:fs';
 import { parse, TomlError } from 'smol-toml';
 import { maxConfigurationBytes, type Path } from '../../control/configuration/document.js';
+import { decodeLeniently, decodeText } from '../../core/decoding.js';
 import { HoldfastError } from '../../core/errors.js';
 import { terminal } from '../kit/question.js';
 
@@ -83,13 +84,9 @@ async function readAll(name: string, stream: NodeJS.ReadableStream): Promise<Buf
 function decode(name: string, bytes: Buffer): string {
   const mark = bytes.subarray(0, 2).toString('hex');
   const encoding = mark === 'fffe' ? 'utf-16le' : mark === 'feff' ? 'utf-16be' : 'utf-8';
-  const text = new TextDecoder(encoding).decode(bytes);
-  try {
-    new TextDecoder(encoding, { fatal: true }).decode(bytes);
-    if (!text.includes('\0')) return text;
-  } catch {
-    // The lenient decoder has marked the place.
-  }
+  const valid = decodeText(bytes, encoding);
+  if (valid !== null && !valid.includes('\0')) return valid;
+  const text = decodeLeniently(bytes, encoding);
   const line = lineAt(text, text.includes('\0') ? text.indexOf('\0') : text.indexOf('\uFFFD'));
   throw new HoldfastError('HF_ARGUMENT', `${name}:${line}: this is not UTF-8 text: save the file as UTF-8`);
 }

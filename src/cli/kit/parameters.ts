@@ -1,4 +1,5 @@
 import { type FileHandle, open } from 'node:fs/promises';
+import { decodeText } from '../../core/decoding.js';
 import { HoldfastError } from '../../core/errors.js';
 import { limits } from '../../core/state/cluster-state.js';
 import { warn } from './output.js';
@@ -40,8 +41,8 @@ async function readValue(name: string, path: string, isPem: boolean): Promise<st
   const bytes = isPem && start.length <= maxPemBytes ? await withoutText(start) : start;
   if (bytes.length > maxBytes)
     throw refuse(`it is longer than ${limits.text} bytes; name a file that contains only the value`);
-  const text = decode(bytes)?.replace(/\r?\n$/, '');
-  if (text === undefined) throw refuse('it is not UTF-8 text; save it as UTF-8');
+  const text = decodeText(bytes)?.replace(/\r?\n$/, '');
+  if (text === undefined || text.includes('\0')) throw refuse('it is not UTF-8 text; save it as UTF-8');
   // More likely, the program that should have written the value has failed.
   if (text === '') throw refuse(`it is empty; for an empty value, write ${name}=`);
   // It is kept, because it may belong to a password. The lines of a key or a script may end as they like.
@@ -71,14 +72,4 @@ async function fill(file: FileHandle, buffer: Buffer): Promise<Buffer> {
     count = (await file.read(buffer, length, buffer.length - length, null)).bytesRead;
   }
   return buffer.subarray(0, length);
-}
-
-/** Returns undefined for anything but UTF-8 text. Drops a byte order mark. */
-function decode(bytes: Buffer): string | undefined {
-  try {
-    const text = new TextDecoder('utf-8', { fatal: true }).decode(bytes);
-    return text.includes('\0') ? undefined : text;
-  } catch {
-    return undefined;
-  }
 }

@@ -2,6 +2,7 @@
 
 import { readFile, stat } from 'node:fs/promises';
 import { resolve } from 'node:path';
+import { decodeLeniently } from '../../core/decoding.js';
 import { HoldfastError } from '../../core/errors.js';
 import { Simulation } from '../../page/simulator/simulation.js';
 import type { LogEntry } from '../../page/view.js';
@@ -85,7 +86,7 @@ export async function readRecording(file: string): Promise<string> {
   if (size > longestRecording) {
     throw new HoldfastError('HF_ARGUMENT', `${file} is too large for a recording: name another file`);
   }
-  return readFile(file, 'utf8').catch(refuse);
+  return decodeLeniently(await readFile(file).catch(refuse));
 }
 
 /** Replays a recording of the simulator's page or a plan of the fuzzer, and prints its log. Fails if a safety rule was violated. */

@@ -133,7 +133,7 @@ function settingsOfLines(text: string, book: NoteBook): readonly Setting[] {
 
 function settingsOfJson(text: string, book: NoteBook): readonly Setting[] {
   try {
-    return Object.entries(JSON.parse(text.replace(/^\uFEFF/, ''))).map(([name, value]) => ({ name, value, line: 0 }));
+    return Object.entries(JSON.parse(text)).map(([name, value]) => ({ name, value, line: 0 }));
   } catch (error) {
     const reason = error instanceof Error ? error.message : String(error);
     book.add('refused', 0, `the file begins with { but is not valid JSON (${quoted(reason)}): correct it`);

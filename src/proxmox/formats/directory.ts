@@ -2,6 +2,7 @@
 
 import { closeSync, constants, fstatSync, openSync, readdirSync, readFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
+import { decodeLeniently } from '../../core/decoding.js';
 import { HoldfastError } from '../../core/errors.js';
 import { aboutFenceDevices, type DatacenterFile, parseDatacenter } from './datacenter.js';
 import {
@@ -101,7 +102,7 @@ function readText(path: string): string {
       );
     }
     const bytes = readFileSync(descriptor);
-    const text = commented.has(basename(path)) ? decodeLines(bytes) : bytes.toString('utf8');
+    const text = commented.has(basename(path)) ? decodeLines(bytes) : decodeLeniently(bytes);
     const wrong = text.search(/[\0\uFFFD]/);
     if (wrong < 0) return text;
     const line = text.slice(0, wrong).split('\n').length;
@@ -120,7 +121,7 @@ const commented: ReadonlySet<string> = new Set(['resources.cfg', 'groups.cfg']);
  */
 export function decodeLines(bytes: Buffer): string {
   const decode = (line: string): string => {
-    const text = Buffer.from(line, 'latin1').toString('utf8');
+    const text = decodeLeniently(Buffer.from(line, 'latin1'));
     return text.includes('\uFFFD') ? line : text;
   };
   return bytes.toString('latin1').split('\n').map(decode).join('\n');

@@ -57,12 +57,9 @@ export interface Line {
   readonly content: string;
 }
 
-/**
- * Returns all lines that are not comments. Files from other systems may have a byte order mark and other line endings.
- */
+/** Returns all lines that are not comments. Files from other systems may have other line endings. */
 export function linesOf(text: string): readonly Line[] {
   return text
-    .replace(/^\uFEFF/, '')
     .split(/\r\n?|\n/)
     .map((raw, at) => ({ number: at + 1, content: raw.trimEnd() }))
     .filter(({ content }) => !/^\s*#/.test(content));

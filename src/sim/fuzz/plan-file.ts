@@ -79,7 +79,7 @@ function withDefaults(_key: string, value: unknown): unknown {
 
 function jsonIn(text: string): unknown {
   try {
-    return JSON.parse(text.replace(/^\uFEFF/, ''), withDefaults);
+    return JSON.parse(text, withDefaults);
   } catch {
     return undefined;
   }

@@ -4,6 +4,7 @@ import { constants } from 'node:fs';
 import { type FileHandle, open } from 'node:fs/promises';
 import { join } from 'node:path';
 import { z } from 'zod';
+import { decodeText } from '../../core/decoding.js';
 import { HoldfastError } from '../../core/errors.js';
 import { loggedNodeNamePattern } from '../../core/names.js';
 import { resourceSettings } from '../../core/state/settings.js';
@@ -93,11 +94,9 @@ async function readAll(handle: FileHandle): Promise<Buffer> {
 }
 
 function decode(bytes: Buffer): string {
-  try {
-    return new TextDecoder('utf-8', { fatal: true }).decode(bytes);
-  } catch {
-    throw new Unreadable('it is not UTF-8 text: save it as UTF-8');
-  }
+  const text = decodeText(bytes);
+  if (text === null) throw new Unreadable('it is not UTF-8 text: save it as UTF-8');
+  return text;
 }
 
 function parseJson(directory: string, file: string, text: string): unknown {

@@ -32,6 +32,15 @@ t.test("comments from Proxmox VE's web interface are Latin-1, those from a termi
   );
 });
 
+t.test('a byte order mark is dropped', async (t) => {
+  for (const settings of ['ha: shutdown_policy=freeze\r\n', '{"ha":{"shutdown_policy":"freeze"}}']) {
+    const files = { 'ha/resources.cfg': '\ufeffvm: 1\n', 'datacenter.cfg': `\ufeff${settings}` };
+    const { resources, datacenter } = readPveFiles(withFiles(files));
+    t.match(resources.resources, [{ sid: 'vm:1' }]);
+    t.same(datacenter.options, { shutdownPolicy: 'freeze' });
+  }
+});
+
 t.test('anything but readable text is refused, with its position and a remedy', async (t) => {
   const special = (make: (path: string) => void): string => {
     const path = withFiles({});
