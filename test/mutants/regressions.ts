@@ -206,12 +206,6 @@ export const regressions: Readonly<Record<string, Regression>> = {
     code: ' && guests === undefined);',
     replacement: ');',
   },
-  'isolated-after-reboot': {
-    title: 'a node that has rebooted and is isolated hands over, so that a first start need not wait for it',
-    file: 'src/core/node/heartbeat-disk/isolation.ts',
-    code: '!isAwaited',
-    replacement: '!(isAwaited && cluster.acting.hasKnownAll)',
-  },
   'stale-log-after-pause': {
     title: 'a node that resumes starts no view without the commits of a partner whose disk is slow',
     file: 'src/core/log/device-views.ts',

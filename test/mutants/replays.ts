@@ -86,4 +86,6 @@ export const replays: Readonly<Record<string, string>> = {
   'ignored-copy-and-power-off':
     'an ignored VM that was started by hand on another node does not keep that node from being powered off',
   'release-ends-lease': 'a watchdog that could not be stopped is petted beyond the current lease',
+  'isolated-after-reboot':
+    'a node that has rebooted and is isolated hands over, so that a first start need not wait for it',
 };
