@@ -11,7 +11,7 @@ import { isAlive } from '../fixtures/host/live-process.js';
 const guests = 'dist/scripts/labs/qemu/main.js';
 const mutants = 'dist/scripts/labs/mutants/main.js';
 const sanitizers = 'dist/scripts/labs/sanitizers/main.js';
-const runner = 'dist/scripts/test-runner/main.js';
+const runner = 'dist/scripts/tap/main.js';
 const total = '# { total: 3, pass: 3 }';
 const counted = `console.log('ok - a file\\n${total}');`;
 

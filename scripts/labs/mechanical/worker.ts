@@ -1,6 +1,5 @@
-/** Runs one trial after another. Unlike the worker of the test runner, it outlives a failure and repeats files. */
+/** Runs one trial after another. It outlives a failure, and can repeat a file. */
 
-import '../../test-runner/untracked-promises.js';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { setImmediate } from 'node:timers/promises';
@@ -54,6 +53,8 @@ async function failureOfTests({ check, first, last }: Trial): Promise<string | n
 }
 
 limitInlining();
+// tap would catch these and carry on, but they may leave it unable to run the next trial.
+for (const event of ['uncaughtException', 'unhandledRejection']) process.on(event, () => process.exit(1));
 process.on('message', async (trial: Trial) => {
   // A test that can never end then ends the process.
   process.channel?.unref();

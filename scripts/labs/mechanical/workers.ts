@@ -1,7 +1,6 @@
 /** Gives each trial a process: a warm one where that is sound, because a cold start takes longer than most tests. */
 
-import { join } from 'node:path';
-import { mayShareProcess } from '../../test-runner/sharing.js';
+import { needsOwnProcess } from '../../tap/groups.js';
 import type { Runner } from './hunt.js';
 import type { Result, Trial } from './trial.js';
 import { WorkerProcess } from './worker-process.js';
@@ -30,7 +29,7 @@ export class Workers implements Runner {
   }
 
   async run(trial: Trial): Promise<Result> {
-    if (trial.check.endsWith('.js') && !mayShareProcess(join(this.#copy, trial.check))) return this.runCold(trial);
+    if (needsOwnProcess(trial.check)) return this.runCold(trial);
     const key = trial.active.filter((name) => this.statics.has(name)).join();
     const kept = this.#warm.get(key);
     const worker = kept?.isAlive ? kept : new WorkerProcess(this.#copy);

@@ -1,0 +1,75 @@
+/**
+ * Says which test files share a process. In a process of its own, a quick test spends most of its time on loading and
+ * compiling the same code as its neighbours.
+ */
+
+/**
+ * The files and folders below test/ that need a process to themselves. They measure it, change its environment or something
+ * that they import, or have hooks or settings for the whole file, such as `t.beforeEach` and `t.jobs`.
+ */
+const ownProcess = [
+  'cli/cluster/force-quorum',
+  'cli/commands',
+  'cli/configuration/apply',
+  'cli/doctor/doctor',
+  'cli/drbd/commands',
+  'cli/fence-devices/commands',
+  'cli/fence-devices/vm-nodes',
+  'cli/kit/several',
+  'cli/nodes/maintenance',
+  'cli/nodes/shutdown-risks',
+  'cli/proxmox/ha-manager',
+  'cli/proxmox/switchover',
+  'cli/render',
+  'cli/report/report',
+  'cli/secrets',
+  'cli/watchdog/commands',
+  'cli/watchdog/validate-all',
+  'daemon/exit-wait',
+  'host/corosync/cluster',
+  'host/corosync/ring',
+  'host/corosync/service',
+  'host/drbd/drbd',
+  'host/drbd/settings',
+  'host/drivers/dbus/bus',
+  'host/drivers/libvirt/host-uuids',
+  'host/drivers/libvirt/replacement',
+  'host/drivers/libvirt/state',
+  'host/drivers/libvirt/vm-driver',
+  'host/drivers/ocf/driver',
+  'host/drivers/systemd/monitor-services',
+  'host/drivers/systemd/transient-services',
+  'host/fence-devices/host-fence-devices',
+  'host/fence-devices/libvirt',
+  'host/heartbeat-disk/storage-problems',
+  'host/launcher',
+  'host/notifier',
+  'host/os/admin-group',
+  'host/os/files',
+  'host/os/local-time',
+  'host/os/native-hardening',
+  'host/os/native-heap',
+  'host/os/programs',
+  'host/os/spawn',
+  'host/watchdog',
+  'labs',
+  'page/contrast',
+  'page/live',
+  'resets',
+  'sim/membership/next-version',
+  'sim/scenarios/command',
+  'status/protection',
+];
+
+export function needsOwnProcess(file: string): boolean {
+  return ownProcess.some((name) => file.startsWith(`dist/test/${name}.`) || file.startsWith(`dist/test/${name}/`));
+}
+
+/** Returns the name of the process in which together.ts loads a compiled file; null if Node runs the file directly. */
+export function groupOf(file: string): string | null {
+  const folder = /^dist\/test\/[^/]+\//.exec(file)?.[0];
+  if (folder === undefined || needsOwnProcess(file)) return null;
+  if (!file.includes('.slow.')) return folder;
+  // Slow files run side by side. Simulations still gain from how together.ts tunes V8.
+  return /^dist\/test\/(core|sim)\//.test(file) ? file : null;
+}
