@@ -28,8 +28,10 @@ async function expectWhole(t: Test, directory: string): Promise<void> {
 
 t.test('this version', async (t) => {
   const directory = t.testdir();
-  await recordRelease(t, directory);
-  await expectWhole(t, directory);
+  const [recorded, checkout] = [join(directory, 'recorded'), join(directory, 'checkout')];
+  await recordRelease(t, recorded);
+  cpSync(recorded, checkout, { recursive: true });
+  await expectWhole(t, checkout);
 });
 
 for (const [name] of Object.entries(releases).filter(([, { protocol }]) => protocol >= firstRecorded))
