@@ -590,4 +590,10 @@ export const regressions: Readonly<Record<string, Regression>> = {
     code: 'situation.asker.isPlainStart && ',
     replacement: 'false && ',
   },
+  'many-hung-probes': {
+    title: 'an idle, isolated node vouches for a resource although nine other probes hang',
+    file: 'src/core/node/heartbeat-disk/isolation.ts',
+    code: ' && isEnforced(cluster.watchdog)) return false;',
+    replacement: ') return false;',
+  },
 };

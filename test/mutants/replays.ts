@@ -88,4 +88,10 @@ export const replays: Readonly<Record<string, string>> = {
   'release-ends-lease': 'a watchdog that could not be stopped is petted beyond the current lease',
   'isolated-after-reboot':
     'a node that has rebooted and is isolated hands over, so that a first start need not wait for it',
+  'ignored-start-and-power-off': 'an ignored VM that was started by hand on its last node is an unmanaged guest there',
+  'survivors-shut-down-late': 'no power-off is promised if the survivors finish an earlier reboot meanwhile',
+  'request-to-forked-node': 'a forced quorum is not tested through nodes whose log has forked',
+  'edit-during-migration': 'the target of a migration keeps the edit that has come with the VM',
+  'trial-without-memory-limit': 'the guests of a trial use their memory where placement follows that use',
+  'resumed-drbd-primary': 'a primary that resumes after its failover stays frozen, and does not use its stale replica',
 };
