@@ -22,8 +22,6 @@ struct Beacon {
   char cluster[kClusterBytes];
   // A miswired cable may connect bridges with different names. Guests of one do not belong on the other.
   char bridge[IFNAMSIZ];
-
-  // Agents of protocol 2 send nothing from here on, and ignore it. So `kVersion` has stayed the same.
   // The VLAN of the guests, or 0.
   uint32_t vlan;
   // Counts up within a session. A node's clock may be set back, so it cannot be used to order beacons.
@@ -33,7 +31,6 @@ struct Beacon {
   // SipHash of all that comes before.
   uint64_t signature;
 };
-constexpr size_t kUnsignedBytes = offsetof(Beacon, vlan);
-static_assert(kUnsignedBytes == 56 && sizeof(Beacon) == 80, "the layout of a beacon must not depend on the compiler");
+static_assert(offsetof(Beacon, vlan) == 56 && sizeof(Beacon) == 80, "the layout of a beacon must not depend on the compiler");
 
 }  // namespace holdfast::beacon

@@ -69,8 +69,7 @@ bool Session::Take(const std::string& line) {
   }
   words >> word;
   if (word == "lanes") return TakeLanes(words);
-  unsignedNodes_.clear();
-  for (uint32_t nodeId = 0; words >> nodeId;) unsignedNodes_.insert(nodeId);
+  // An agent of release 0.4.0 sends this, and may still be running after its files were replaced.
   return word == "unsigned";
 }
 
@@ -135,10 +134,9 @@ bool Session::IsFresh(const Lane& lane, const Frame& frame) {
   const Beacon& beacon = frame.beacon;
   Beacon expected = BeaconFor(lane);
   expected.nodeId = beacon.nodeId;
-  if (frame.bytes < kUnsignedBytes || beacon.nodeId == own_.nodeId) return false;
-  if (std::memcmp(&beacon, &expected, kUnsignedBytes) != 0) return false;
-  if (frame.bytes < sizeof beacon) return lane.vlan == 0 && unsignedNodes_.count(ntohl(beacon.nodeId)) > 0;
-  if (beacon.vlan != expected.vlan || beacon.signature != SignatureOf(beacon)) return false;
+  if (frame.bytes < sizeof beacon || beacon.nodeId == own_.nodeId) return false;
+  if (std::memcmp(&beacon, &expected, offsetof(Beacon, sequence)) != 0) return false;
+  if (beacon.signature != SignatureOf(beacon)) return false;
 
   if (sequences_.size() >= kMaxSequences) sequences_.clear();
   const uint32_t sequence = ntohl(beacon.sequence);

@@ -4,7 +4,6 @@
 #include <cstdint>
 #include <istream>
 #include <map>
-#include <set>
 #include <string>
 #include <tuple>
 #include <vector>
@@ -20,7 +19,6 @@ namespace holdfast::beacon {
 //   NODE-ID CLUSTER KEY KEY   first, and only once. CLUSTER has no spaces, and at most 32 bytes. The two halves of the key
 //                             are hexadecimal, and 0 if the cluster has no secret.
 //   lanes LANE...             all lanes, whenever they have changed. Each is BRIDGE VLAN PORT ADDRESS TAG TAG TAG, see `Lane`.
-//   unsigned NODE-ID...       the nodes whose beacons count without a signature
 // It gets these:
 //   ready                     when beacons can be sent and received
 //   BRIDGE VLAN NODE-ID MS    for each beacon, with the time by CLOCK_BOOTTIME, because the agent may read it late
@@ -64,7 +62,6 @@ class Session {
   uint32_t sequence_ = 0;
   std::vector<Lane> lanes_;
   std::map<std::string, Port> ports_;
-  std::set<uint32_t> unsignedNodes_;
   // For each network, how many beacons were received from each node since this node last sent one.
   std::map<std::string, std::map<uint32_t, int>> heard_;
   // The last sequence number by bridge, VLAN, node and session.

@@ -9,7 +9,6 @@ import type { Entry, Heartbeat, LrmResult } from '../../src/core/protocol/messag
 import { apply } from '../../src/core/state/apply/apply.js';
 import { type ClusterState, type Command, emptyState } from '../../src/core/state/cluster-state.js';
 import { omittedSettings, type ResourceSettings } from '../../src/core/state/settings.js';
-import { protocolVersion } from '../../src/core/versions.js';
 import { World } from '../../src/sim/world/world.js';
 
 export const settings: ResourceSettings = {
@@ -239,7 +238,6 @@ function inputOf(world: ManagerWorld, leader: LeaderState): ManagerInput {
     rules: world.resources.rules,
     members: new Map(present.map((nodeId) => [nodeId, heartbeatOf(nodeId, results.get(nodeId) ?? [])])),
     newcomers: new Map(),
-    usableVersion: protocolVersion,
     unheard: new Set(),
     withdrawn: new Map(),
     silences: new Map(absent === null ? [] : [[absent, present.map((fromId) => ({ fromId, silenceMs: takeoverMs }))]]),

@@ -397,6 +397,13 @@ export class Agent {
     this.#saver.done.then(() => this.#ports.restart(reason, false));
   }
 
+  /** The status socket keeps answering meanwhile, and says why. */
+  #leave(forMs: number): void {
+    this.#stopped = true;
+    this.#ports.cluster.close().catch(this.#logError);
+    this.#ports.clock.after(forMs, () => this.#ports.restart('the other nodes may have been upgraded', false));
+  }
+
   #archived({ reason }: ReplacedLog, name: string): void {
     const text = `the log of this node is being replaced (${reason}), and was archived as ${name}`;
     this.#events.notice({ kind: 'store', level: 'warn', text, detail: { archive: name } });
@@ -474,9 +481,6 @@ export class Agent {
       case 'disk-pulse':
         this.#ports.pulseDisk?.write(effect.pulse);
         break;
-      case 'remember-view':
-        this.#ports.pulseDisk?.remember({ epoch: effect.epoch, members: effect.members });
-        return;
       case 'corosync-stop':
         this.#stepAside(effect.returns);
         return;
@@ -491,6 +495,9 @@ export class Agent {
         break;
       case 'restart':
         this.#restart(effect);
+        break;
+      case 'leave':
+        this.#leave(effect.forMs);
         break;
       case 'applied':
         this.#applied(effect);

@@ -11,7 +11,6 @@ import type { Obstacle } from '../core/protocol/messages.js';
 import { type ClusterState, type Command, limits, type ServiceRecord } from '../core/state/cluster-state.js';
 import { type DataSite, siteOf } from '../core/state/data-evidence.js';
 import { dependsOnOthers, type LocatedDisks } from '../core/state/disk-locations.js';
-import { tracksOwnership } from '../core/state/needed-version.js';
 import {
   type Finding,
   type Guests,
@@ -116,7 +115,7 @@ export class Checks {
       this.#checked.set(service.sid, service);
     this.#check({ ...service, place: this.#placeOf(service) })
       .then(({ located }) => {
-        if (located !== null && tracksOwnership(state)) this.#record(service, located, site);
+        if (located !== null) this.#record(service, located, site);
       })
       // The check is inconclusive for now, so the last result stands.
       .catch(() => undefined)

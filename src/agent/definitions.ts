@@ -8,13 +8,7 @@ import { hasCaughtUp } from '../core/log/replica.js';
 import { typeOf } from '../core/names.js';
 import type { LocalNode } from '../core/node/local-node.js';
 import { type Command, isCalledBack, isToBeKilled, limits, type ServiceRecord } from '../core/state/cluster-state.js';
-import {
-  carriesVmState,
-  recordsUnstored,
-  storesRevisions,
-  storesTpm,
-  tracksOwnership,
-} from '../core/state/needed-version.js';
+import { recordsUnstored } from '../core/state/needed-version.js';
 import { mayRun } from '../core/state/service-states.js';
 import { hasRoomForTpm, refuseTooLarge, roomForDefinition } from '../core/state/settings-size.js';
 import { type TpmState, tpmClaimUidOf, tpmSourceOf } from '../core/state/tpm.js';
@@ -82,7 +76,7 @@ function custodyOf({ cluster, log }: LocalNode, service: ServiceRecord): Custody
     index: log.record.commitIndex,
     ranElsewhereIndex: lastRun === undefined || lastRun.nodeId === selfId ? 0 : lastRun.uid,
     definedIndex,
-    lateEdit: !tracksOwnership(log.committed) ? 'discard' : isHeld ? 'wait' : 'store',
+    lateEdit: isHeld ? 'wait' : 'store',
     isTpmSource: tpmSourceOf(service) === selfId,
     tpmClaimUid: selfId === undefined || isUnsettled ? null : tpmClaimUidOf(service, selfId),
   };
@@ -127,12 +121,10 @@ export class Definitions {
   start(): void {
     for (const keeper of this.#keepers.values()) {
       keeper.tpm?.connect({
-        isAvailable: () => storesTpm(this.#options.node.log.committed),
         hasRoom: (sid, data) => hasRoomForTpm(this.#options.node.log.committed, sid, data),
         put: (sid, state, claimUid) => this.#storeTpm(sid, state, claimUid),
       });
       keeper.connect({
-        carriesState: () => carriesVmState(this.#options.node.log.committed),
         roomFor: (sid) => roomForDefinition(this.#options.node.log.committed, sid),
         put: async (sid, change) => {
           const service = this.#options.node.log.committed.services[sid];
@@ -217,14 +209,13 @@ export class Definitions {
     const tooLarge = refuseTooLarge(committed, known.definition.length, definition.length);
     if (tooLarge?.ok === false) fail('room', new Error(tooLarge.message));
     const expectUid = service.nodeId === node.cluster?.selfId ? null : service.uid;
-    const edit = tracksOwnership(committed) ? { edit: { summary, expectUid } } : {};
     const size =
       format &&
       sizeChangeOf(known, format.sizeOf(known.definition), format.sizeOf(definition), this.#proposed.has(sid));
     if (isStored && Object.keys(size ?? {}).length === 0) return;
     const changes = { definition, ...size, ...this.#revisionAfter(service, definition) };
     this.#proposed.set(sid, definition);
-    await request({ type: 'resource-set', sid, changes, unset: [], ...edit })
+    await request({ type: 'resource-set', sid, changes, unset: [], edit: { summary, expectUid } })
       .finally(() => {
         if (this.#proposed.get(sid) === definition) this.#proposed.delete(sid);
       })
@@ -247,7 +238,7 @@ export class Definitions {
 
   #revisionAfter({ sid, definition: before }: ServiceRecord, definition: string): { readonly revision?: string } {
     const format = this.#options.drivers.get(typeOf(sid))?.vms?.format;
-    if (format === undefined || !storesRevisions(this.#options.node.log.committed)) return {};
+    if (format === undefined) return {};
     const revision = format.revisionAfter(before, definition);
     return revision === null ? {} : { revision };
   }

@@ -23,7 +23,6 @@ import type { EventLog } from './event-log.js';
 
 export type DoubleRunBook = Pick<IncidentBook, 'all' | 'noteOutlived'>;
 
-const activitySince = 5;
 /**
  * A slot can change twice after its writer has died: a read that hung returns an old pulse, and a write that hung lands
  * late. Its first content is old too, but then no read has hung.
@@ -40,8 +39,6 @@ interface Heard {
   readonly fromId: number;
   readonly path: 'corosync' | 'pulse' | 'disk';
   readonly sender: Activity & { readonly bootId: string; readonly incarnation: string; readonly seq: number };
-  /** Stands in for `lastActive` of an older agent. */
-  readonly seemsActive: boolean;
 }
 
 /** The newest message of another node. Instants are by this node's clock. */
@@ -107,10 +104,10 @@ export class DoubleRuns {
 
   /** Call it after each step of the core. It adds this node's activity to the heartbeats and pulses in `effects`. */
   follow(event: NodeEvent, effects: Effect[], nowMs: number): void {
-    const { cluster, options } = this.#node;
+    const { cluster } = this.#node;
     if (cluster === null) return;
     if (cluster.lrm.incoming.length > 0) this.#wasIdle = false;
-    if (options.protocol >= activitySince) this.#addActivity(cluster, effects, nowMs);
+    this.#addActivity(cluster, effects, nowMs);
     if (this.#book === undefined) return;
     const heard = heardIn(event);
     if (heard !== null && heard.fromId !== cluster.selfId) this.#hear(heard, nowMs);
@@ -144,17 +141,11 @@ export class DoubleRuns {
     return { atMs: this.#activeMs, agoMs: isActiveNow ? 0 : Math.max(1, nowMs - this.#activeMs) };
   }
 
-  #hear({ fromId, path, sender, seemsActive }: Heard, nowMs: number): void {
-    const { bootId, incarnation, seq, lastActive = seemsActive ? { atMs: seq, agoMs: 0 } : null } = sender;
+  #hear({ fromId, path, sender }: Heard, nowMs: number): void {
+    const { bootId, incarnation, seq, lastActive } = sender;
     const known = this.#sightings.get(fromId);
     const isSameAgent = known?.incarnation === incarnation;
-    if (isSameAgent && seq <= known.seq) return;
-    if (lastActive === null) {
-      // An older agent has become idle, and does not say when.
-      if (isSameAgent && known.lastActive.agoMs === 0)
-        this.#sightings.set(fromId, { ...known, lastActive: { ...known.lastActive, agoMs: 1 } });
-      return;
-    }
+    if (lastActive == null || (isSameAgent && seq <= known.seq)) return;
     const estimateMs = nowMs - lastActive.agoMs * clockRates;
     const isSameRun = isSameAgent && known.lastActive.atMs === lastActive.atMs;
     const activeMs = isSameRun ? Math.min(known.activeMs, estimateMs) : estimateMs;
@@ -237,20 +228,9 @@ function hasActiveResource(node: LocalNode, { lrm, watchdog }: ClusterPart, hasB
 }
 
 function heardIn(event: NodeEvent): Heard | null {
-  if (event.type === 'message' && event.message.type === 'heartbeat') {
-    const { active, empty } = event.message.lrm;
-    return {
-      fromId: event.fromId,
-      path: 'corosync',
-      sender: event.message,
-      seemsActive: active && !empty,
-    };
-  }
-  if (event.type === 'pulse' && event.pulse.ping === undefined) {
-    const [own] = event.pulse.reports;
-    const seemsActive = own?.hasLease === true && own.services > 0;
-    return { fromId: event.fromId, path: 'pulse', sender: event.pulse, seemsActive };
-  }
-  if (event.type !== 'disk-pulse') return null;
-  return { fromId: event.fromId, path: 'disk', sender: event.pulse, seemsActive: event.pulse.isHandingOver === true };
+  if (event.type === 'message' && event.message.type === 'heartbeat')
+    return { fromId: event.fromId, path: 'corosync', sender: event.message };
+  if (event.type === 'pulse' && event.pulse.ping === undefined)
+    return { fromId: event.fromId, path: 'pulse', sender: event.pulse };
+  return event.type === 'disk-pulse' ? { fromId: event.fromId, path: 'disk', sender: event.pulse } : null;
 }

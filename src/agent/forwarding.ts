@@ -16,7 +16,6 @@ export interface ForwardedAnswer {
   readonly answer: unknown;
 }
 
-export const forwardingSince = 5;
 /** The socket reports the outcome of a change as unknown after two minutes. */
 const timeoutsMs = { guests: replyMs, add: 110_000 } as const;
 
@@ -26,7 +25,6 @@ export class Forwarding {
   /** @param serve carries out a request on this node, and resolves with an answer that JSON can hold */
   constructor(ports: QuestionPorts, serve: (request: ForwardedRequest) => Promise<unknown>) {
     this.#questions = new Questions(ports, {
-      since: forwardingSince,
       partOf: ({ forwarding }) => forwarding,
       isFor: (request, node) => request.kind !== 'add' || request.node === node,
       reply: (request) => serve(request).then(answering, refusing),

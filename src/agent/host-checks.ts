@@ -96,8 +96,7 @@ export class HostChecks {
       }
       if (peer === undefined || !isLive(peer, selfId, this.#ports.clock.bootMs()))
         return { node, state: 'unreachable' };
-      // An agent that has just started has sent no report yet.
-      return { node, state: peer.load !== null && peer.load.host === undefined ? 'outdated' : 'late' };
+      return { node, state: 'late' };
     });
   }
 

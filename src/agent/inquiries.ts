@@ -24,7 +24,6 @@ export class Inquiries {
 
   constructor(ports: InquiryPorts) {
     this.#questions = new Questions(ports, {
-      since: 4,
       partOf: ({ inquiry }) => inquiry,
       isFor: () => true,
       reply: async (question) => ({ sightings: await ports.examine(question).then(withinLimits, () => null) }),

@@ -6,6 +6,7 @@
 import { protocolOf } from '../core/log/compatibility.js';
 import { isLive } from '../core/log/membership.js';
 import type { Exchange, NodeReport } from '../core/protocol/messages.js';
+import { oldestVersion } from '../core/versions.js';
 import type { Clock } from '../ports/clock.js';
 import type { Askable } from './host-checks.js';
 
@@ -17,8 +18,6 @@ export interface QuestionPorts {
 
 /** One kind of exchange, with its own field in the report. */
 export interface Topic<Question, Reply> {
-  /** The protocol version from which agents reply. */
-  readonly since: number;
   readonly partOf: (report: NodeReport) => Exchange<Question, Reply> | undefined;
   readonly isFor: (question: Question, node: string) => boolean;
   /** Must not reject, and must keep within the limits of the wire format. */
@@ -118,7 +117,7 @@ export class Questions<Question, Reply> {
   #repliesTo({ id, question }: Omit<Open<Question>, 'settle'>): (Replied<Reply> & { readonly isFinal: boolean })[] {
     if (this.#cluster === null) return [];
     const { electorate, peers, selfId } = this.#cluster;
-    const { since, partOf, isFor } = this.#topic;
+    const { partOf, isFor } = this.#topic;
     const asked = electorate.nodes.filter(({ name }) => isFor(question, name));
     return asked.map(({ nodeId, name: node }) => {
       const peer = peers.get(nodeId);
@@ -128,7 +127,7 @@ export class Questions<Question, Reply> {
       const canReply =
         peer?.heartbeat != null &&
         isLive(peer, selfId, this.#ports.clock.bootMs()) &&
-        protocolOf(peer.heartbeat) >= since;
+        protocolOf(peer.heartbeat) >= oldestVersion;
       return { node, reply: null, isFinal: nodeId !== selfId && !canReply };
     });
   }

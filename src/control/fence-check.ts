@@ -38,7 +38,7 @@ export async function checkFenceDevices(
   const checked: CheckedDevice[] = [];
   for (let at = 0; at < devices.length; at += atOnce)
     checked.push(...(await Promise.all(devices.slice(at, at + atOnce).map((device) => ask(agent, device)))));
-  // The status shows what each node has found. Without a quorum, or with older agents, they check by their own schedule.
+  // The status shows what each node has found. Without a quorum, they check by their own schedule.
   if (devices.length > 0 && !isLocal) await agent.request({ type: 'fence-devices-check' }, null).catch(ignoreRefusal);
   return checked.sort((a, b) => (a.id < b.id ? -1 : 1));
 }

@@ -1,9 +1,7 @@
 /** Lists the unmanaged VMs and containers of all nodes, and has each added by the node that has it. */
 
 import * as z from 'zod';
-import { forwardingSince } from '../agent/forwarding.js';
 import { HoldfastError } from '../core/errors.js';
-import { protocolOf } from '../core/log/compatibility.js';
 import { isLive } from '../core/log/membership.js';
 import { compareSids, compareText, typeOf } from '../core/names.js';
 import type { HostGuest } from '../core/protocol/messages.js';
@@ -124,11 +122,6 @@ export class Guests {
       throw new HoldfastError(
         'HF_CONFLICT',
         `${sid} was not added, because ${node} is unreachable: bring it back first`,
-      );
-    if (protocolOf(peer.heartbeat) < forwardingSince)
-      throw new HoldfastError(
-        'HF_CONFLICT',
-        `the agent of ${node} is too old to add ${sid} for this node: add it there`,
       );
   }
 }

@@ -14,7 +14,6 @@ import type { Native } from '../host/os/native.js';
 import { HostStartGuard } from '../host/start-guard.js';
 import { FileStore } from '../host/store/file-store.js';
 import { IncidentFile } from '../host/store/incident-file.js';
-import { loadLastView } from '../host/store/last-view.js';
 import { IncidentBook } from '../incidents/book.js';
 import { doubleRunText, likelyCause } from '../incidents/double-runs.js';
 import type { Clock } from '../ports/clock.js';
@@ -60,7 +59,7 @@ export async function openAdapters({ config, native, log }: Basics, node: () => 
   const isObserving = proxmox?.isManaging === false;
   const watchdog = await findWatchdog(config, native, clock, log, notesOfThisBoot, isObserving);
   const drivers = createDrivers(config, node, host, startGuard, proxmox, log);
-  const memory = { bootId, aside: await corosync.recall(), lastView: await loadLastView(config.stateDir), lastNotes };
+  const memory = { bootId, aside: await corosync.recall(), lastNotes };
   const own = nodeOptions(config, watchdog, drivers, clock, memory);
   const options = isObserving ? asObserver(own) : own;
   const pulses = new PulseSocket({ port: config.pulsePort, onProblem: (problem) => logPulseProblem(problem, log) });

@@ -1,7 +1,5 @@
-import type { Logger } from 'pino';
 import type { AgentPorts } from '../agent/ports.js';
 import type { LocalNode } from '../core/node/local-node.js';
-import type { Config } from '../host/config.js';
 import { createCorosyncCluster } from '../host/corosync/cluster.js';
 import { watchConf } from '../host/corosync/conf-watch.js';
 import { withDeviceConnection } from '../host/corosync/device-connection.js';
@@ -14,7 +12,6 @@ import { followSharedStorage } from '../host/heartbeat-disk/shared-storage.js';
 import { HostLoadMeter } from '../host/load-meter.js';
 import { powerOffHost } from '../host/os/power-off.js';
 import { addressIn } from '../host/os/routes.js';
-import type { Clock } from '../ports/clock.js';
 import { needsSealing } from '../status/encryption.js';
 import type { Adapters, Basics } from './adapters.js';
 import { runtimeDirectoryOf } from './config.js';
@@ -42,7 +39,7 @@ export function agentPorts(
     ...callbacks,
     cluster: vmUuidIn(config) === null ? cluster : withDeviceConnection(cluster, { log }),
     codec: new SealedCodec(() => needsSealing(node())),
-    pulseDisk: createHeartbeatDisk(config, clock, log),
+    pulseDisk: new HostHeartbeatDisk({ path: config.heartbeatDisk, socket: config.heartbeatDiskSocket, clock }),
     archives: store.archives,
     noteArchive: (incident) => incidents.noteArchive(incident),
     watchdog: adapters.watchdog.keeper,
@@ -62,9 +59,4 @@ export function agentPorts(
     powerOff: powerOffHost,
     successorNote: successorNoteIn(runtimeDirectoryOf(config)),
   };
-}
-
-function createHeartbeatDisk(config: Config, clock: Clock, log: Logger): HostHeartbeatDisk {
-  const { heartbeatDisk: path, heartbeatDiskSocket: socket, stateDir } = config;
-  return new HostHeartbeatDisk({ path, socket, stateDir, clock, log });
 }

@@ -5,7 +5,6 @@ import { type Config, defaultConfigFile, loadConfig } from '../host/config.js';
 import { HostCorosyncService } from '../host/corosync/service.js';
 import { sandboxProblem } from '../host/heartbeat-disk/problems.js';
 import { FileStore } from '../host/store/file-store.js';
-import { loadLastView } from '../host/store/last-view.js';
 import { ResetFiles } from '../resets/history.js';
 
 const usage = `usage: holdfastd [--config FILE] [--check] [--trust-store]
@@ -45,7 +44,6 @@ export async function checkFiles(configFile: string | undefined): Promise<void> 
   // Each of these refuses a newer format, as it would at the start of the agent.
   await Promise.all([
     new FileStore(stateDir).checkFormat(),
-    loadLastView(stateDir),
     new HostCorosyncService(corosync, stateDir).recall(),
     new ResetFiles(stateDir).loadNotes(),
   ]);

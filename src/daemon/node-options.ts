@@ -2,7 +2,6 @@
 
 import { randomBytes } from 'node:crypto';
 import { packageVersion as version } from '../api/version.js';
-import type { LastView } from '../core/log/replica.js';
 import type { AsideMemory, NodeOptions } from '../core/node/local-node.js';
 import { resetsToRemember } from '../core/node/shutdown/earlier-resets.js';
 import { protocolVersion } from '../core/versions.js';
@@ -22,7 +21,6 @@ export function vmUuidIn({ watchdog }: Config): string | null {
 export interface Memory {
   readonly bootId: string;
   readonly aside: AsideMemory | null;
-  readonly lastView: LastView | null;
   readonly lastNotes: BootNotes | null;
 }
 
@@ -31,7 +29,7 @@ export function nodeOptions(
   { info, protection, problem }: LocalWatchdog,
   drivers: ReadonlyMap<string, ResourceDriver>,
   clock: Clock,
-  { bootId, aside, lastView, lastNotes }: Memory,
+  { bootId, aside, lastNotes }: Memory,
 ): NodeOptions {
   const startedMs = clock.bootMs();
   const agoMs = (wallMs: number): number => Math.max(0, clock.wallMs() - wallMs);
@@ -55,7 +53,7 @@ export function nodeOptions(
     refusal: problem?.text ?? null,
     migratesLive: [...drivers.values()].filter(({ migrate }) => migrate !== undefined).map(({ type }) => type),
     aside,
-    pulseDisk: { lastView, ...(config.heartbeatDisk === null && { followsOption: true }) },
+    pulseDisk: config.heartbeatDisk === null ? { followsOption: true } : {},
     selfResets: earlierResets.map(({ sid, atMs }) => ({ sid, atMs: startedMs - agoMs(atMs) })),
   };
 }

@@ -21,7 +21,7 @@ export interface Incident {
   readonly title: string;
   /** One sentence about its consequences; null if there were none. */
   readonly outcome: string | null;
-  /** How often it has happened. The title and the outcome are those of the last time. Older agents do not send it. */
+  /** How often it has happened. The title and the outcome are those of the last time. */
   readonly count?: number;
   /** Its timeline. */
   readonly steps: readonly { readonly atMs: number; readonly text: string }[];

@@ -10,7 +10,7 @@ import { type DoubleRun, doubleRunText, likelyCause } from '../incidents/double-
 import type { IncidentRecord } from '../incidents/record.js';
 import type { Account } from './alerts.js';
 
-/** The other nodes wait this long for the leader, which may be an older agent, or may not exist. */
+/** The other nodes wait this long for the leader, which may not exist. */
 const leaderWaitMs = 60_000;
 
 export interface DueMessage {

@@ -14,9 +14,8 @@ export interface GuestNetworks {
   /**
    * Sets the networks to monitor, as in `HealthNeeds`. Each call also checks their uplinks, so it must be called every few
    * seconds.
-   * @param unsignedNodeIds the nodes whose agents are too old to sign their beacons
    */
-  watch(bridges: readonly string[], unsignedNodeIds?: readonly number[]): void;
+  watch(bridges: readonly string[]): void;
   /** Returns the latest conditions of these networks. One that has not been checked yet is missing. */
   conditions(): readonly BridgeCondition[];
   close(): void;

@@ -4,7 +4,6 @@
  */
 
 import type { DiskPulse } from '../core/links/heartbeat-disk.js';
-import type { LastView } from '../core/log/replica.js';
 import type { ClusterConfiguration } from './cluster.js';
 
 export interface HeartbeatDisk {
@@ -21,8 +20,6 @@ export interface HeartbeatDisk {
   write(pulse: DiskPulse): void;
   /** Null while there is no disk. */
   readonly condition: DiskCondition | null;
-  /** Stores the view for this node's next agent, on the local disk. Failures are only logged. */
-  remember(view: LastView): void;
   close(): void;
 }
 

@@ -92,8 +92,6 @@ export interface Custody {
 
 /** The cluster's store of TPM states. */
 export interface TpmStore {
-  /** False until an upgrade is finished. */
-  isAvailable(): boolean;
   hasRoom(sid: string, data: string): boolean;
   /** Resolves when the state is committed. See the command `service-tpm-changed`. */
   put(sid: string, state: TpmState, claimUid: number | null): Promise<void>;
@@ -120,8 +118,6 @@ export interface DefinitionChange {
 
 /** The cluster's store of definitions. */
 export interface DefinitionStore {
-  /** False until an upgrade is finished. Older agents know no state in a definition but the UEFI variables. */
-  carriesState(): boolean;
   /** Returns the length to which state may make the definition grow. */
   roomFor(sid: string): number;
   /** Resolves when the change is committed. */

@@ -32,7 +32,7 @@ import { paths, switchText } from './files/snapshot.js';
 import { isGuest } from './formats/guests.js';
 import { withProxmoxStorage } from './heartbeat-disks.js';
 import { Observer } from './observer.js';
-import { isUpgraded, keepPolicies } from './policies.js';
+import { keepPolicies } from './policies.js';
 import { Preconditions } from './preconditions/preconditions.js';
 import { proxmoxStatus, takeOverObstacle } from './report.js';
 import { networkObstacles } from './switchover/readiness.js';
@@ -158,7 +158,6 @@ export class ProxmoxBackend implements ProxmoxControl {
   async #restorePolicies(): Promise<ProxmoxStatus> {
     this.#refuseWithoutQuorum();
     const { committed } = this.#agent.node.log;
-    if (!isUpgraded(committed)) return this.status();
     await this.#submitter.submit(keepPolicies(committed));
     await this.#files.change({ type: 'write', path: paths.switch, text: switchText });
     await this.#files.read();

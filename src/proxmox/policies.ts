@@ -4,24 +4,13 @@ import { type Problem, problem } from '../core/problem.js';
 import type { ClusterState, Command } from '../core/state/cluster-state.js';
 import { proxmoxDefaults } from '../core/state/defaults.js';
 import { freezeLimitOf, isFreezeLimitChosen } from '../core/state/freeze-limit.js';
-import { type CommonSettings, resourceSettings } from '../core/state/settings.js';
+import { resourceSettings } from '../core/state/settings.js';
 import { list } from '../core/text.js';
 import { guestsIn } from './cluster-view.js';
 
-/** Until an upgrade is finished, the log cannot hold all of Proxmox VE's policies. */
-export function isUpgraded({ clusterVersion = 0 }: ClusterState): boolean {
-  return clusterVersion >= resourceSettings.onMigrateFailure.since;
-}
-
-/** Returns the settings of a new guest. */
-export function guestPolicies(state: ClusterState): Partial<CommonSettings> {
-  const { onMigrateFailure: _, ...older } = proxmoxDefaults;
-  return isUpgraded(state) ? proxmoxDefaults : older;
-}
-
 /** Returns the commands that turn these policies off. A freeze limit that the operator has chosen stays. */
 export function keepPolicies(state: ClusterState): Command[] {
-  const changes = guestPolicies(state);
+  const changes = proxmoxDefaults;
   const differing = guestsIn(state).filter((guest) =>
     Object.entries(changes).some(([name, value]) => Reflect.get(guest, name) !== value),
   );

@@ -9,7 +9,7 @@ import { type ClusterView, guestsIn, type Host, isManaging } from './cluster-vie
 import { differences } from './differences.js';
 import type { Snapshot } from './files/snapshot.js';
 import { isGuest } from './formats/guests.js';
-import { isUpgraded, policiesInForce } from './policies.js';
+import { policiesInForce } from './policies.js';
 import { missingData } from './preconditions/guest-data.js';
 
 /** The major versions of pve-ha-manager in Proxmox VE 8 and 9. Only the latter has been tried. */
@@ -69,7 +69,7 @@ function quorumProblems({ state, hosts, isCurrent, hasCorosyncQuorum, hasVotes }
 /** Returns what an upgrade or a new node still needs while Holdfast manages the guests. */
 function unfinishedWork({ state, hosts, isCurrent }: ClusterView, files: Snapshot): Problem[] {
   const inherited = files.hasKeptPolicies ? [] : policiesInForce(state).map(withoutRemedy);
-  const again = `run ${isUpgraded(state) ? '' : "'holdfast upgrade finish' and "}'holdfast proxmox take-over' again, which turns that off`;
+  const again = "run 'holdfast proxmox take-over' again, which turns that off";
   const hasRules = hosts.every(
     ({ report }) => report === null || Number.parseInt(report.version ?? '', 10) >= versions.withRules,
   );
@@ -164,9 +164,6 @@ function readiness(view: ClusterView, files: Snapshot): ProxmoxFinding[] {
     !view.isCurrent && problem('this node is not in a working, quorate cluster', "see 'holdfast status'"),
     ...view.hosts.flatMap(hostProblems),
     new Set(majors).size > 1 && problem('the nodes run different releases of Proxmox VE', 'finish the upgrade first'),
-    view.isCurrent &&
-      !isUpgraded(view.state) &&
-      problem('an upgrade of Holdfast is not finished', "run 'holdfast upgrade finish'"),
     files.managerStatus.isDamaged === true &&
       problem(
         '/etc/pve/ha/manager_status is not understood, so a disarm or a maintenance would be missed',

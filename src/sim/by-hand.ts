@@ -1,6 +1,5 @@
 /** What happens to resources behind Holdfast's back. */
 
-import { reprobesSince } from '../core/state/needed-version.js';
 import { lacksData } from './invariants/rules/data.js';
 import type { DiskPlace } from './world/disk-locations.js';
 import type { SimNode } from './world/node.js';
@@ -77,8 +76,7 @@ function ownerOf(world: World, target: SimNode | null, sid: string): SimNode | n
 function isLeftAlone(world: World, sid: string): boolean {
   const { state: now = 'ignored', requested = 'ignored', nodeId } = world.state.services[sid] ?? {};
   const isOwnerOff = world.nodes.some((each) => each.nodeId === nodeId && !each.up);
-  // An older log cannot ask for the probes that find it before it thaws.
-  const isFrozen = now === 'freeze' && isOwnerOff && (world.state.clusterVersion ?? 0) >= reprobesSince;
+  const isFrozen = now === 'freeze' && isOwnerOff;
   return now === 'ignored' || isFrozen || (now === 'stopped' && requested !== 'started');
 }
 

@@ -366,11 +366,11 @@ export class FaultInjection {
 
   // ---- nodes ----
 
-  /** Only agents from version 5 on tell logs apart, and only once their own has a node. */
+  /** Agents tell logs apart only once their own has a node. */
   #swapStore(node: SimNode, foreign: ForeignStore | null): void {
     const { nodes, state } = this.#world;
-    const canTell = ({ protocol, stored }: SimNode): boolean =>
-      protocol >= 5 && (stored === null || Object.keys(openLog(stored).committed.nodes).length > 0);
+    const canTell = ({ stored }: SimNode): boolean =>
+      stored === null || Object.keys(openLog(stored).committed.nodes).length > 0;
     if (state.electorate === undefined || !this.#mayLoseStore(node) || (foreign !== null && !nodes.every(canTell)))
       return;
     const wasUp = node.up;

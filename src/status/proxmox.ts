@@ -23,7 +23,7 @@ export interface ProxmoxStatus {
   /** The HA resources of Proxmox VE that Holdfast does not manage now. */
   readonly unadopted: readonly string[];
   readonly findings: readonly ProxmoxFinding[];
-  /** What Holdfast does differently for this cluster's guests. Older agents do not send it. */
+  /** What Holdfast does differently for this cluster's guests. */
   readonly differences?: readonly Problem[];
 }
 

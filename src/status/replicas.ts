@@ -3,7 +3,7 @@
 import { forceQuorum } from '../core/log/forced-quorum.js';
 import { currentConflicts, describeConflict, isOverruled, overruledHere } from '../core/log/lineage.js';
 import { replicaGroups } from '../core/log/resync.js';
-import { describeCause, ignoresLeadsLast } from '../core/node/leads-last.js';
+import { describeCause } from '../core/node/leads-last.js';
 import type { ClusterPart, LocalNode } from '../core/node/local-node.js';
 import { isWitness, reportOf } from '../core/node/members.js';
 import { type Problem, problem } from '../core/problem.js';
@@ -42,7 +42,7 @@ export function leadershipWarnings(cluster: ClusterPart): Found[] {
 
 /** Says why the usual leader does not lead, or why one that is failing still does. */
 function leadershipWarning(cluster: ClusterPart, nodeId: number): Problem | null {
-  const { replica, configured, peers } = cluster;
+  const { replica, configured } = cluster;
   const report = reportOf(cluster, nodeId);
   if (report?.cannotDecide === undefined || replica.view === null) return null;
   const { leaderId } = replica.view;
@@ -58,13 +58,7 @@ function leadershipWarning(cluster: ClusterPart, nodeId: number): Problem | null
   }
   const isFailing = hasThrown ? report.bugs !== undefined : report.isLogHalted || report.resyncFrom !== undefined;
   if (!isFailing || report.leadsLast) return null;
-  const older = [...peers.values()].filter(ignoresLeadsLast).map((peer) => nodeName(configured, peer.nodeId));
-  return older.length === 0
-    ? problem(`${name} still leads although ${cause}, because no other node can take over`, reportBug)
-    : problem(
-        `${name} still leads although ${cause}, because the release on ${list(older)} cannot follow another leader`,
-        `undo the upgrade of ${name}, or run 'systemctl stop holdfast' there`,
-      );
+  return problem(`${name} still leads although ${cause}, because no other node can take over`, reportBug);
 }
 
 export function slowDiskWarnings({ peers, configured }: ClusterPart): Found[] {

@@ -59,7 +59,7 @@ export interface NodeStatus {
   readonly storeOk: boolean | null;
   /** The version of its agent; null if the agent is not heard, or does not report it. */
   readonly version: string | null;
-  /** The protocol version of its agent; null if the agent is not heard. Absent in the answers of 0.1.0. */
+  /** The protocol version of its agent; null if the agent is not heard. */
   readonly protocol?: number | null;
   /** Milliseconds until the node can be declared fenced at the earliest; null if it need not be fenced. */
   readonly takeoverInMs: number | null;
@@ -110,14 +110,11 @@ export interface FailoverTimes {
   readonly fenceDeviceMs: number | null;
 }
 
-/**
- * The result of asking another node to check its host. `outdated`: its agent cannot do that. `late`: it has not answered
- * in time.
- */
+/** The result of asking another node to check its host. `late`: it has not answered in time. */
 export type CheckedHost = { readonly node: string } & (
   | { readonly state: 'checked'; readonly findings: readonly HostFinding[] }
   | { readonly state: 'failed'; readonly failure: string }
-  | { readonly state: 'unreachable' | 'outdated' | 'late' }
+  | { readonly state: 'unreachable' | 'late' }
 );
 
 /** A line of `holdfast doctor`. */
@@ -447,10 +444,10 @@ export interface NodeHeartbeatDisk {
   readonly node: string;
   /**
    * `ok`: the node and the others hear each other through the disk. `failed`: see `problem`. `other`: it sees a
-   * different disk from most nodes. `none`: none is configured. `outdated`: its agent has no heartbeat disk support.
+   * different disk from most nodes. `none`: none is configured.
    * `unknown`: the node is unreachable, has only just started, or no other node can confirm that it is heard.
    */
-  readonly state: 'ok' | 'failed' | 'other' | 'none' | 'outdated' | 'unknown';
+  readonly state: 'ok' | 'failed' | 'other' | 'none' | 'unknown';
   /** It is `unknown` because it is heard neither over the network nor through the disk. Absent if not. */
   readonly isUnreachable?: true;
   readonly path: string | null;

@@ -1,23 +1,24 @@
 /** What `status` says about versions during a rolling upgrade. */
 
 import { isTooOld, protocolOf, requiredVersion } from '../core/log/compatibility.js';
-import { downgradeWindowMs } from '../core/node/cluster-version.js';
+import { downgradeWindowMs, whyStandBack } from '../core/node/cluster-version.js';
 import type { ClusterPart, LocalNode } from '../core/node/local-node.js';
 import { problem } from '../core/problem.js';
 import { nodeName } from '../core/state/electorate.js';
-import { releaseOf } from '../core/versions.js';
+import { oldestVersion, releaseOf } from '../core/versions.js';
 import type { VersionStatus } from './report.js';
 import type { Found } from './warnings/found.js';
 
 export function versionStatus({ log, options, cluster }: LocalNode, nowMs: number): VersionStatus {
   const version = cluster === null ? log.version : requiredVersion(cluster.replica, cluster.peers);
+  const oldest = Math.max(version, oldestVersion);
   const upgrade = cluster?.upgrade ?? null;
   return {
     protocol: options.protocol,
     cluster: version,
-    downgradeTo: version < options.protocol ? releaseOf(version) : null,
+    downgradeTo: oldest < options.protocol ? releaseOf(oldest) : null,
     finishesInMs: upgrade && Math.max(0, Math.round(upgrade.sinceMs + downgradeWindowMs - nowMs)),
-    leftOut: cluster === null ? [] : leftOut(cluster).map(({ name }) => name),
+    leftOut: cluster === null || whyStandBack(cluster) !== null ? [] : leftOut(cluster).map(({ name }) => name),
   };
 }
 
@@ -33,6 +34,8 @@ function leftOut({ replica, peers, electorate }: ClusterPart): { readonly name: 
 }
 
 export function versionWarnings(cluster: ClusterPart): Found[] {
+  const standBack = whyStandBack(cluster);
+  if (standBack !== null) return [standBack];
   const required = requiredVersion(cluster.replica, cluster.peers);
   return leftOut(cluster).map(({ name: node, protocol }) => {
     const cause = `${node} is excluded from the cluster, because its agent speaks protocol version ${protocol} and the cluster needs ${required}`;

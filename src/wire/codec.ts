@@ -361,7 +361,6 @@ const heartbeat = z.object({
     z.array(z.object({ part: shortText, subject: longText, message: longText })).max(bugLimits.reports),
   ),
   slowSaveMs: z.exactOptional(count),
-  inheritedEpoch: z.exactOptional(count),
   leadsLast: flag,
   cannotDecide: z.exactOptional(shortText),
   ...lineage,

@@ -12,7 +12,7 @@ import { count, lastActive, lineage, shortText } from './schema.js';
 
 /** The first bytes of each datagram. The digit is the version of the format. */
 const magic = Buffer.from('HFP1');
-/** The same for an MTU probe. Older agents drop it. */
+/** The same for an MTU probe. */
 const probeMagic = Buffer.from('HFS1');
 export const signatureBytes = 16;
 const headBytes = magic.length + signatureBytes;

@@ -16,7 +16,6 @@ import { serviceStates } from '../core/state/service-states.js';
 import type { Setting, ValuesOf } from '../core/state/settings.js';
 import { clusterOptions, omittedValueOf, requestedStates, resourceSettings } from '../core/state/settings.js';
 import { type UnstoredPart, unstoredCauses } from '../core/state/unstored.js';
-import { firstRecordedVersion } from '../core/versions.js';
 
 export const count = z.int().nonnegative();
 export const shortText = z.string().max(256);
@@ -211,7 +210,8 @@ const fenceDevice = {
   agent: identifier,
   parameters,
 };
-const clusterVersion = z.int().min(firstRecordedVersion);
+/** No log records an earlier one. */
+const clusterVersion = z.int().min(3);
 const powerPhases = ['off', 'on', 'undo'] as const;
 const power = { bootId: shortText, testedLevel: count.nullable() };
 

@@ -349,7 +349,6 @@ function unmeasurable(isFailing: () => boolean) {
     configure: nothing,
     follow: nothing,
     write: nothing,
-    remember: nothing,
     close: nothing,
   };
   const all = world(undefined, { loads: { node, otherGuests: () => 2, services: () => [] }, pulseDisk });

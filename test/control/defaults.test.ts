@@ -92,13 +92,6 @@ t.test('the help has each default', async (t) => {
   }
 });
 
-t.test('a cluster below version 3 gets what it can store', async (t) => {
-  const cluster = await ServedCluster.start(t, checkingDrivers, 1, { nodeOptions: { protocol: 2 } });
-  const { run, settings } = commandsOf(t, cluster);
-  await run('add', 'ocf:a', '--agent', 'Dummy');
-  t.equal(settings('ocf:a').unsharedDisks, 'warn');
-});
-
 t.test('the end of the upgrade from 0.4.0 turns warn into refuse, and an export does not bring it back', async (t) => {
   const nodes = [protocolVersion, 5, 5].map((protocol, i) => ({ nodeId: i + 1, name: `node${i + 1}`, protocol }));
   const cluster = await ServedCluster.start(t, checkingDrivers, 1, { options: { nodes } });

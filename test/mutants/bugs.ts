@@ -90,21 +90,8 @@ export const bugs: Readonly<Record<string, Bug>> = {
   'older-agent-returns': {
     flaw: 'An agent that cannot read the log takes part all the same.',
     file: 'src/core/log/compatibility.ts',
-    code: 'return protocolOf(heartbeat) < requiredVersion(replica, peers);',
+    code: 'return heartbeat != null && isBelowRequired(replica, peers, protocolOf(heartbeat));',
     replacement: 'return false;',
-  },
-  'rescue-with-node-off': {
-    flaw: 'A node that is off counts as one with an older agent.',
-    file: 'src/core/log/compatibility.ts',
-    code: 'if (protocol !== undefined && protocol >= version) return false;',
-    replacement:
-      'if (!peers.has(nodeId)) return true; if (protocol !== undefined && protocol >= version) return false;',
-  },
-  'dry-run-older-agent': {
-    flaw: 'A dry run does not ask whether a command is too new.',
-    file: 'src/control/changes/change-planner.ts',
-    code: '?? this.#agent.whyTooNew(change.command);',
-    replacement: '?? (context.isReal ? this.#agent.whyTooNew(change.command) : null);',
   },
   'suspended-waited-out': {
     flaw: 'The takeover time proves a node dead that its hypervisor reports as suspended.',
@@ -279,6 +266,12 @@ export const bugs: Readonly<Record<string, Bug>> = {
     file: 'src/core/state/apply/nodes.ts',
     code: "{ ...service, state: 'fence', uid: index, running: false };",
     replacement: "{ ...service, state: 'fence', running: false };",
+    // The probes before a failover are a second defence.
+    also: {
+      file: 'src/core/manager/services/probes.ts',
+      code: 'const { addedIndex, uid } = resource;',
+      replacement: "const { addedIndex, uid } = resource; if (resource.state === 'recovery') return [];",
+    },
   },
   'release-pet-ignored': {
     flaw: 'The budget has room for one T_eff only: none for a stalled keeper, none for the pet of a dying process.',

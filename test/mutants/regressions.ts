@@ -8,12 +8,6 @@ export interface Regression extends Change, Pick<Bug, 'also'> {
 
 const order = 'src/core/lrm/order.ts';
 
-const unlinkedRemoval: Change = {
-  file: 'src/core/state/workloads.ts',
-  code: 'if (this.#byTrait.size === 0 || ',
-  replacement: "if (this.#byTrait.has('entry unknown') || ",
-};
-
 const wholeWithdrawal: Omit<Regression, 'title'> = {
   file: 'src/core/manager/nodes.ts',
   code: 'Object.values(state.services).filter(isThere);',
@@ -78,14 +72,6 @@ export const regressions: Readonly<Record<string, Regression>> = {
       code: 'if (late === null ||',
       replacement: 'if (true ||',
     },
-  },
-  'rename-before-upgrade': {
-    title: 'a renamed resource waits for the old one, although the log is too old to link them',
-    ...unlinkedRemoval,
-  },
-  'rename-during-upgrade': {
-    title: 'a renamed resource waits for the old one when the cluster version is raised meanwhile',
-    ...unlinkedRemoval,
   },
   'stray-died': {
     title: 'a resource that was started manually is not adopted after it has died',

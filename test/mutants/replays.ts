@@ -12,8 +12,6 @@ export const replays: Readonly<Record<string, string>> = {
   'error-kept-out': 'a resource stays in error while all nodes run resources that it is kept apart from',
   'slow-remote-dependant': 'a recovery waits only ten seconds for a dependant on another node',
   'kept-until-view': 'with a quorum device and isolated=keep, a node hands over half a lease after the view has begun',
-  'clean-up-during-upgrade':
-    'a drained node is reset after a manual clean-up if its leader is too old to retry the stop',
   'retried-after-failover': 'a failover may take longer if the resource fails to start twice on its new node',
   'flapping-cable': 'nothing has to be committed while corosync forms a ring after each flap of a cable',
   'validation-before-shutdown':

@@ -144,8 +144,8 @@ export const resourceBugs: Readonly<Record<string, Bug>> = {
   'never-evacuates': {
     flaw: 'No VM ever leaves a degraded node.',
     file: 'src/core/manager/health/evacuation.ts',
-    code: "if (state.options.uselessNodes === 'tell' || usableVersion",
-    replacement: 'if (true || usableVersion',
+    code: "if (state.options.uselessNodes === 'tell') return [];",
+    replacement: 'return [];',
   },
   'slow-bmc': {
     flaw: 'A fence device gets only 15 s to power a node off.',
@@ -220,8 +220,8 @@ export const resourceBugs: Readonly<Record<string, Bug>> = {
   'started-by-hand-overlooked': {
     flaw: 'A stopped resource is not probed again before it is started.',
     file: 'src/core/manager/services/probes.ts',
-    code: 'const isFresh = needsProbes(resource) && ',
-    replacement: "const isFresh = state === 'recovery' && ",
+    code: 'const isFresh = needsProbes(resource);',
+    replacement: "const isFresh = resource.state === 'recovery';",
   },
   'strict-as-preference': {
     flaw: 'A strict rule is treated as a preference.',

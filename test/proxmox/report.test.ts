@@ -60,7 +60,6 @@ t.test('a problem prevents a take-over, and a warning does not', async (t) => {
   ] as const)
     t.equal(levels(node2), 'problem', JSON.stringify(node2));
   t.equal(levels({}, { isCurrent: false }), 'problem');
-  t.equal(levels({}, { state: { ...stateWith(), clusterVersion: 1 } }), 'problem');
   t.equal(levels({}, {}, { managerStatus: '{"disarm":{}}' }), 'problem');
   t.equal(levels({}, {}, { resources: 'vm: 100\n\tstate on\n' }), 'problem');
   t.equal(levels({ version: '4.0.7' }), 'problem,warning');

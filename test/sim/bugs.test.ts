@@ -176,10 +176,15 @@ t.test('an acknowledged change that force-quorum drops is reported as lost', asy
 });
 
 t.test('a forced quorum drops no entry that a member has applied', async (t) => {
-  // Beside an older agent, a halted node cannot fetch the state of another.
   const world = newWorld({ seed: 1, nodes: 3, options: { hasPulseDisk: false } });
-  world.node(3).protocol = 3;
   await world.run(15_000);
+  const { agent } = world.node(1);
+  if (agent === null) throw new Error('no agent runs on node1');
+  const dispatch = agent.dispatch.bind(agent);
+  // Otherwise it would fetch the state of another node.
+  agent.dispatch = (event) => {
+    if (event.type !== 'message' || event.message.type !== 'state-transfer') dispatch(event);
+  };
   world.node(1).bugs.plant({ part: 'entry' });
   await Promise.all([world.request(2, { type: 'options-set', changes: { maxWorkers: 2 } }), world.runFor(10_000)]);
   for (const nodeId of [2, 3]) world.node(nodeId).bugs.plant({ part: 'entry' });

@@ -113,15 +113,11 @@ const paths: Readonly<Record<string, [Partial<WorldOptions>, Partial<SimNodeOpti
   ],
   'only corosync works': [{ network: { blocksPulses: true } }, {}, () => undefined],
   'only the heartbeat disk works': [{ hasPulseDisk: true }, {}, (world) => world.networkOff(3)],
-  'its agent is an older one': [{}, { protocol: 4 }, () => undefined],
-  'its older agent has only the disk': [{ hasPulseDisk: true }, { protocol: 4 }, (world) => world.networkOff(3)],
 };
 
 for (const [name, [options, third, prepare]] of Object.entries(paths)) {
   t.test(`it is reported if ${name}`, async (t) => {
     const { world, node3, sent, doubleRuns, metric, failOverPaused } = await cluster(options, third);
-    // An older agent shows that it was active by its hand-over, which has to last for a few pulses.
-    world.setBehaviour('vm:1', { stopMs: [8_000, 8_000] });
     await failOverPaused();
     prepare(world);
     node3.resume();
@@ -150,21 +146,6 @@ t.test('it is reported if the node is reset before it has sent a heartbeat or a 
   await world.runFor(10_000);
   t.ok(heartbeats - atPause <= 1, 'at most one, in the step that has reset it');
   t.match(doubleRuns(1), [byPause]);
-});
-
-t.test('an older agent that froze before it could start anything is no alarm', async (t) => {
-  const { world, node3, kept, ask } = await cluster({}, { protocol: 4 });
-  await ask({ type: 'resource-stop', sid: 'vm:1', timeoutS: null }, 20_000);
-  await ask({ ...add('ct:3'), nodeId: 1 });
-  void world.request(1, { type: 'resource-move', sid: 'vm:2', kind: 'migrate', nodeId: 3 });
-  void world.request(1, { type: 'resource-move', sid: 'ct:3', kind: 'relocate', nodeId: 3 });
-  await world.runUntil(() => node3.agent?.node.cluster?.watchdog.state === 'arming', world.nowMs + 5_000);
-  node3.stopAgent();
-  await world.runFor(90_000);
-  t.equal(world.declarations.length, 1);
-  node3.continueAgent();
-  await world.runFor(20_000);
-  t.notMatch(kept[0].told.join(), /still running/);
 });
 
 t.test('a node that has stopped everything by the time it is heard is reported', async (t) => {

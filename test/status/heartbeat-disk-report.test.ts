@@ -28,7 +28,7 @@ const plainLoad: NodeReport = {
   obstacles: [],
 };
 
-/** One for each node. Null: the node is unreachable. Undefined: its agent is older. */
+/** One for each node. Null: the node is unreachable. Undefined: it reports no storage. */
 type Reports = readonly (StorageReport | undefined | null)[];
 
 /** A cluster as node 1 sees it. */
@@ -127,7 +127,6 @@ t.test('each fault names its nodes, the consequence, and the remedy', async (t) 
     "node2 is configured with a different heartbeat disk (/srv/b instead of /mnt/ha), so it would self-fence in a total network outage: correct or remove heartbeatDisk in holdfast.conf there, restart holdfastd, and run 'holdfast disk set /mnt/ha'",
   ]);
   t.match(warnings(withDisk(null), one, one), [/^node1 has no heartbeat disk, .*: run 'holdfast disk set \/mnt\/ha'$/]);
-  t.match(warnings(one, one, undefined), [/^node3 has an agent without heartbeat disk support, .*: upgrade/]);
   t.match(warnings(one, withDisk(hanging), withDisk(hanging)), [
     /^node2 and node3 cannot reach the heartbeat disk, and the disk protects no node, because no majority/,
   ]);
@@ -187,7 +186,6 @@ t.test(
       configure: () => undefined,
       follow: () => undefined,
       write: () => undefined,
-      remember: () => undefined,
       close: () => undefined,
       get condition() {
         return condition;

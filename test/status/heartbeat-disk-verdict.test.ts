@@ -24,37 +24,22 @@ const statesOn = (world: World, nodeId: number) =>
     .join(' ');
 const statesOnAll = (world: World) => [...new Set(world.nodes.map(({ nodeId }) => statesOn(world, nodeId)))];
 
-/** From now on, these nodes write their pulses as agents of protocol 2 do. */
-function makeOlder(world: World, ...nodeIds: readonly number[]): void {
-  const disk = world.pulseDisk;
-  if (disk === null) throw new Error('there is no disk');
-  const write = disk.write.bind(disk);
-  disk.write = (nodeId, pulse) => {
-    if (pulse === null || !nodeIds.includes(nodeId)) return write(nodeId, pulse);
-    const { hearing: _, ...older } = pulse;
-    write(nodeId, older);
-  };
-}
-
-for (const olderIds of [[], [3], [2, 3]]) {
-  t.test(`all nodes are ok with and without a network, with ${olderIds.length} older agents`, async (t) => {
-    const world = await cluster();
-    makeOlder(world, ...olderIds);
-    await world.runFor(20_000);
-    t.equal(statesOn(world, 1), 'ok ok ok');
-    world.partition([[1], [2], [3]]);
-    const seen = new Set<string | undefined>();
-    for (let second = 0; second < 90; second++) {
-      await world.runFor(1_000);
-      seen.add(statesOn(world, 1));
-    }
-    t.strictSame([...seen], ['ok ok ok']);
-    t.equal(statusOn(world, 1)?.isReachedByMajority, true);
-    world.setHeartbeatDisk([3], { fails: true });
-    await world.runFor(15_000);
-    t.equal(statesOn(world, 1), 'ok ok unknown', 'a node that is heard on neither path');
-  });
-}
+t.test('all nodes are ok with and without a network', async (t) => {
+  const world = await cluster();
+  await world.runFor(20_000);
+  t.equal(statesOn(world, 1), 'ok ok ok');
+  world.partition([[1], [2], [3]]);
+  const seen = new Set<string | undefined>();
+  for (let second = 0; second < 90; second++) {
+    await world.runFor(1_000);
+    seen.add(statesOn(world, 1));
+  }
+  t.strictSame([...seen], ['ok ok ok']);
+  t.equal(statusOn(world, 1)?.isReachedByMajority, true);
+  world.setHeartbeatDisk([3], { fails: true });
+  await world.runFor(15_000);
+  t.equal(statesOn(world, 1), 'ok ok unknown', 'a node that is heard on neither path');
+});
 
 const warningsOn = (world: World, nodeId: number) =>
   (['failed', 'missing', 'slow'] as const).flatMap((fault) => heartbeatDiskWarnings(statusOn(world, nodeId), fault));

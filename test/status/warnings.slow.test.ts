@@ -216,11 +216,3 @@ t.test('the end of long maintenance pages nobody while the node is still booting
   await pass(lastingS);
   t.same(told(), ['problem quorum-at-risk'], 'unless it does not come back');
 });
-
-t.test('a warning that only newer agents know is notified although an older one has the lowest id', async (t) => {
-  const { world, play, pass, sent } = await clusterFor({ before: [vm(1), pin()], nodeOptions: { protocol: 4 } });
-  world.node(2).protocol = 5;
-  await play({ kind: 'end-agent', node: 2, restartMs: 1_000 }, 15);
-  await pass(2 * lastingS);
-  t.ok(sent.some(({ event, sender }) => event === 'no-failover-target' && sender === 'node2'));
-});

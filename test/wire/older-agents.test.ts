@@ -1,14 +1,15 @@
-/** Agents of protocol 1 refuse a resource with a setting that they do not know. */
+/** Older agents refuse a resource with a setting that they do not know. */
 
 import t from 'tap';
-import { protocolOf } from '../../src/core/log/compatibility.js';
+import { z } from 'zod';
 import type { Entry, Message } from '../../src/core/protocol/messages.js';
 import { apply } from '../../src/core/state/apply/apply.js';
+import type { Command } from '../../src/core/state/cluster-state.js';
 import { emptyState } from '../../src/core/state/cluster-state.js';
 import { needOf, versionNeededBy, versionOfState } from '../../src/core/state/needed-version.js';
 import { encode, wireCodec } from '../../src/wire/codec.js';
+import { commandSchema } from '../../src/wire/schema.js';
 import { add } from '../fixtures/core/add-resource.js';
-import { heartbeat } from '../fixtures/core/heartbeat.js';
 
 function textOf(message: Message): string {
   return encode(message, 1, 1_000_000)
@@ -67,24 +68,30 @@ t.test('each command and state needs the version of the newest feature in it', a
   t.same(needOf({ type: 'resource-set', sid: 'vm:1', changes: { onStopFailure: 'reset' }, unset: [] }), newer);
   t.equal(versionNeededBy({ type: 'options-set', changes: { retryErrors: false } }), 2);
   t.equal(versionNeededBy({ type: 'options-set', changes: { maxWorkers: 2 } }), 1);
-  t.equal(versionNeededBy({ type: 'node-fenced', nodeId: 1, bootId: 'b', proof: 'device' }), 2);
-  t.equal(versionNeededBy({ type: 'node-unprotected', nodeId: 1, bootId: 'b', isEnded: true }), 2);
   const state = emptyState();
   apply(state, add('vm:1'), 1);
   t.equal(versionOfState(state), 1);
-  apply(state, add('vm:2', { onStopFailure: 'error' }), 2);
-  t.equal(versionOfState(state), 2);
   apply(state, { type: 'cluster-version', version: 4 }, 3);
   apply(state, { type: 'cluster-version', version: 3 }, 4);
   t.equal(versionOfState(state), 4, 'the cluster version never falls');
 });
 
-t.test('the agents that announce no version are distinguished', async (t) => {
-  t.equal(protocolOf(heartbeat(1)), 1);
-  t.equal(protocolOf(heartbeat(1, { lookedThrough: 0 })), 2);
-  t.equal(protocolOf(heartbeat(1, { lookedThrough: 0 }, { protocol: 3 })), 3);
-});
-
 t.test('the cluster version is raised only to one that all agents speak', async (t) => {
   for (const version of [3, 4, 5]) t.equal(versionNeededBy({ type: 'cluster-version', version }), version);
+});
+
+const commandsOf040 = `resource-add resource-set resource-remove resource-stop resource-move resource-restart group-set
+  group-remove rule-set rule-remove options-set channels-set batch disarm disarmed arm electorate cluster-version quorum-forced
+  node-maintenance node-up node-state node-fenced node-released node-protected node-unprotected node-forget node-power
+  node-stable node-suspended node-reading service-state service-order-dropped service-found service-running service-forget
+  service-rescue-expired service-disks-located service-tpm-changed service-drbd-changed service-probe service-change-applied
+  fence-device-set fence-device-remove fence-device-judged fence-devices-check cluster-shutdown cluster-stopped cluster-start
+  cluster-started`.split(/\s+/);
+
+t.test('every command that 0.4.0 lacks needs a later version', async (t) => {
+  const { oneOf = [] } = z.toJSONSchema(commandSchema, { io: 'input', unrepresentable: 'any' });
+  const types = oneOf.map(({ properties }) => String(Reflect.get(Object(properties?.type), 'const')));
+  const newer = types.filter((type) => !commandsOf040.includes(type));
+  t.ok(newer.length > 0);
+  for (const type of newer) t.ok(versionNeededBy({ type } as Command) > 5, `${type} is in needed-version.ts`);
 });

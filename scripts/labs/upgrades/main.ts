@@ -1,6 +1,7 @@
 /** `npm run upgrades`: rolling upgrades from the releases to this checkout, on real corosync. */
 
 import { availableParallelism } from 'node:os';
+import { oldestVersion } from '../../../src/core/versions.js';
 import { loadNative } from '../../../src/host/os/native.js';
 import { Lab, machines } from '../cluster/lab.js';
 import { chosenNames, columns, readOptions, root, seconds, wholeNumber } from '../command.js';
@@ -127,9 +128,13 @@ async function main(): Promise<boolean> {
   const { boottimeMs } = loadNative();
   const all: Job[] = [];
   for (const release of from) {
+    const isOlder = releases[release].protocol < oldestVersion;
+    const names = only.filter((name) => 'isForOlder' in scenarios[name] === isOlder);
+    if (names.length === 0) continue;
     const build = await buildOf(release, say);
-    all.push(...only.map((name) => ({ release, name, build })));
+    all.push(...names.map((name) => ({ release, name, build })));
   }
+  if (all.length === 0) throw new Error('none of these scenarios applies to these releases: see --help');
   const results = await inParallel(all, jobs, (job) => perform(job, boottimeMs));
   process.stdout.write(`${table(results)}\n`);
   return results.every(hasPassed);

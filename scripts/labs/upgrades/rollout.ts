@@ -40,6 +40,7 @@ export class Rollout {
   #changes: Changes | null = null;
   #began = { atMs: 0, epoch: 0 };
   #disturbances = 0;
+  #stoppedMs = 0;
 
   /**
    * @param builds the directories of the two builds; the lab is up with the old one
@@ -116,6 +117,44 @@ export class Rollout {
       await this.#untilAgentRuns(node);
       await this.#admit(node);
     }
+  }
+
+  /** The step of holdfast-upgrade(7) for older releases. The agents of the other nodes stay stopped. */
+  async upgradeAtOnce(...nodes: readonly number[]): Promise<void> {
+    const asked = Math.min(...this.#members);
+    await this.mustRun(asked, 'disarm', 'freeze');
+    await until(
+      'the cluster to be disarmed',
+      async () => (await this.status()).disarm?.phase === 'disarmed',
+      patienceMs,
+    );
+    const fromMs = this.nowMs();
+    for (const node of this.lab.machines) {
+      this.#leave(node);
+      await this.#stopAgent(node);
+    }
+    for (const node of nodes) {
+      await this.install(node, 'new');
+      await this.startOutside(node);
+      this.#members.add(node);
+    }
+    this.#stoppedMs += this.nowMs() - fromMs;
+    await this.untilAllCommit();
+    await this.mustRun(asked, 'arm');
+  }
+
+  /** Starts a stopped agent, and only waits for it to answer. */
+  async startOutside(node: number): Promise<void> {
+    await this.lab.run('agent-start', node);
+    await this.#untilAgentRuns(node);
+  }
+
+  /** Upgrades a node that runs nothing without regard to the others, as npm would. */
+  async upgradeOutside(node: number): Promise<void> {
+    this.#leave(node);
+    await this.#stopAgent(node);
+    await this.install(node, 'new');
+    await this.startOutside(node);
   }
 
   /** Shuts down a node that runs nothing. */
@@ -202,6 +241,7 @@ export class Rollout {
       commits: this.#changes?.commits ?? [],
       views: Math.max(this.#began.epoch, ...epochs) - this.#began.epoch,
       disturbances: this.#disturbances,
+      stoppedMs: this.#stoppedMs,
     };
   }
 
@@ -218,6 +258,12 @@ export class Rollout {
   #leave(node: number): void {
     this.#members.delete(node);
     this.#disturbances++;
+  }
+
+  async #stopAgent(node: number): Promise<void> {
+    await this.lab.run('agent-stop', node);
+    const hasEnded = async (): Promise<boolean> => (await this.lab.try('agent-pid', node)).code !== 0;
+    await until(`the agent of node${node} to end`, hasEnded, patienceMs);
   }
 
   async #admit(node: number): Promise<void> {

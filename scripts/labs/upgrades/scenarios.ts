@@ -1,12 +1,15 @@
 /** The courses that an upgrade can take. Each starts on three nodes of the release, and rejects if a step fails. */
 
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { Finding } from '../../../src/cli/doctor/checks.js';
-import { protocolVersion } from '../../../src/core/versions.js';
+import { oldestVersion, protocolVersion } from '../../../src/core/versions.js';
 import { until } from '../command.js';
 import type { Rollout } from './rollout.js';
 
 export interface Scenario {
   readonly note: string;
+  /** It is for the releases that cannot share a cluster with this checkout. All others are for those that can. */
+  readonly isForOlder?: true;
   /** The node that goes off. Where the release has fence devices, its BMC is validated. */
   readonly subject: number;
   /** The nodes that run a resource at first. */
@@ -73,6 +76,36 @@ export const scenarios = {
       await rollout.moveTo('new', 2);
     },
   },
+  'all-at-once': {
+    note: 'from an older release: all agents are stopped once',
+    isForOlder: true,
+    subject: 1,
+    busy: all,
+    course: async (rollout) => {
+      await rollout.upgradeAtOnce(...all);
+      await rollout.expectStableView(watchMs / 2);
+      await finish(rollout);
+    },
+  },
+  'older-agent-appears': {
+    note: 'from an older release: node1 is upgraded too early, and node3 too late',
+    isForOlder: true,
+    subject: 1,
+    busy: [2],
+    course: async (rollout) => {
+      await rollout.upgradeOutside(1);
+      await expectStandingBack(rollout, 1);
+      // Longer than a lease, and than the time after which it tries again.
+      await sleep(3 * watchMs);
+      await rollout.untilAllCommit();
+      await rollout.upgradeAtOnce(1, 2);
+      await rollout.startOutside(3);
+      await expectNamedAsOld(rollout, 2, 3);
+      await rollout.expectStableView(3 * watchMs);
+      await rollout.moveTo('new', 3);
+      await finish(rollout);
+    },
+  },
 } as const satisfies Readonly<Record<string, Scenario>>;
 
 export type ScenarioName = keyof typeof scenarios;
@@ -130,8 +163,7 @@ function losesPower(note: string, upgraded: readonly number[]): Scenario {
 /** The version must not have risen by itself, because that ends the chance to downgrade. */
 async function finish(rollout: Rollout, ...options: readonly string[]): Promise<void> {
   const version = async (): Promise<number> => (await rollout.status()).versions?.cluster ?? 0;
-  if ((await version()) > rollout.release.protocol)
-    throw new Error(`the cluster version is ${await version()} already`);
+  if ((await version()) > oldestVersion) throw new Error(`the cluster version is ${await version()} already`);
   await rollout.mustRun(await rollout.leader(), 'upgrade', 'finish', ...options);
   await until('the cluster version to rise', async () => (await version()) === protocolVersion, patienceMs);
   await rollout.untilAllCommit();
@@ -158,7 +190,7 @@ async function expectNamedAsOld(rollout: Rollout, asked: number, old: number): P
   const name = `node${old}`;
   const isNamed = async (): Promise<boolean> => {
     const { nodes = [], warnings = [] } = (await rollout.lab.status(asked)) ?? {};
-    const isKnown = nodes.some((node) => node.name === name && node.protocol === rollout.release.protocol);
+    const isKnown = nodes.some((node) => node.name === name && (node.protocol ?? protocolVersion) < protocolVersion);
     return isKnown && warnings.some(({ about, text }) => about === 'versions' && text.includes(name));
   };
   await until(`the status to name ${name} as too old`, isNamed, patienceMs);
@@ -168,6 +200,15 @@ async function expectNamedAsOld(rollout: Rollout, asked: number, old: number): P
     ({ check, level, text }) => check === 'versions' && level !== 'good' && text.includes(name),
   );
   if (!isFound) throw new Error(`'holdfast doctor' does not name ${name} as too old`);
+}
+
+async function expectStandingBack({ lab }: Rollout, node: number): Promise<void> {
+  const names = without(node).map((each) => `node${each}`);
+  const isNamed = async () =>
+    (await lab.status(node))?.warnings.some(
+      ({ about, text }) => about === 'versions' && names.every((name) => text.includes(name)),
+    );
+  await until(`the status of node${node} to name the older agents`, isNamed, patienceMs);
 }
 
 // ---- old and new side by side ----

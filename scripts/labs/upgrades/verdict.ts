@@ -37,6 +37,8 @@ export interface Evidence {
   readonly views: number;
   /** How often an agent has come or gone. */
   readonly disturbances: number;
+  /** For how long the scenario has stopped all agents. Absent if it has not. */
+  readonly stoppedMs?: number;
 }
 
 /** Corosync needs 4.4 s to drop a node, and an agent up to 6 s to restart on a busy host. A view follows within 3 s. */
@@ -51,7 +53,7 @@ export function longestGapMs({ fromMs, toMs, commits }: Evidence): number {
 
 /** Returns one sentence for each promise that was broken. */
 export function faultsIn(evidence: Evidence): string[] {
-  const { nodes, resources, commits, views, disturbances } = evidence;
+  const { nodes, resources, commits, views, disturbances, stoppedMs = 0 } = evidence;
   const gapMs = longestGapMs(evidence);
   const faults = [
     ...nodes.flatMap(({ name, resets, boots, expectedBoots, missingChanges }) => [
@@ -64,7 +66,7 @@ export function faultsIn(evidence: Evidence): string[] {
       instances.length !== 1 + failovers && `${sid} was started ${instances.length} times, not ${1 + failovers}`,
       !isRunning && `${sid} does not run in the end`,
     ]),
-    gapMs > gapLimitMs && `nothing was committed for ${(gapMs / 1_000).toFixed(1)} s`,
+    gapMs > gapLimitMs + stoppedMs && `nothing was committed for ${(gapMs / 1_000).toFixed(1)} s`,
     ...(['old', 'new'] as const).map(
       (side) => !commits.some((commit) => commit.side === side) && `nothing was committed through the ${side} agents`,
     ),

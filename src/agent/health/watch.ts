@@ -138,13 +138,8 @@ export class HealthWatch {
     this.#watchesAll = this.#hasReadAll && !wasBehind && !this.#isBehind;
     if (around !== undefined) this.#takeIn(around, identity.localNodeId, nowMs);
     this.#watchDisks(identity.localNodeId);
-    // Only released agents do not announce their protocol version.
-    const older = [...(around?.peers.values() ?? [])].filter(({ heartbeat }) => heartbeat && !heartbeat.protocol);
     guestNetworks?.configure(identity);
-    guestNetworks?.watch(
-      this.#needed('bridges'),
-      older.map(({ nodeId }) => nodeId),
-    );
+    guestNetworks?.watch(this.#needed('bridges'));
     this.#networks.note(guestNetworks?.conditions() ?? [], nowMs);
     this.#advancedMs = nowMs;
   }

@@ -4,7 +4,6 @@ import { randomBytes } from 'node:crypto';
 import { isIP } from 'node:net';
 import { HoldfastError } from '../../core/errors.js';
 import { loggedNodeNamePattern, nearestName } from '../../core/names.js';
-import { renameSince } from '../../core/state/needed-version.js';
 import { list } from '../../core/text.js';
 import type { ConfNode, CorosyncConf, NewNode } from '../../host/corosync/conf.js';
 import { freeLink, type Links, linksIn, withLinks, withName } from '../../host/corosync/edits.js';
@@ -73,13 +72,8 @@ export async function renameNode(old: string, name: string, options: Reconfigure
   if (!loggedNodeNamePattern.test(name))
     throw new HoldfastError('HF_ARGUMENT', `the node name "${name}" must consist of letters, digits, "_", "." and "-"`);
   const status = await askAgent(options);
-  const known =
-    status === null
-      ? await storedFacts()
-      : { version: status.versions?.cluster ?? 0, sids: status.services.map(({ sid }) => sid) };
-  if (known !== null && known.version < renameSince)
-    throw new HoldfastError('HF_CONFLICT', "the rules would keep the old name: run 'holdfast upgrade finish' first");
-  const migrates = known?.sids.some((sid) => sid.startsWith('vm:')) === true;
+  const sids = status?.services.map(({ sid }) => sid) ?? (await storedSids());
+  const migrates = sids.some((sid) => sid.startsWith('vm:'));
   const change: Change = {
     names: () => (migrates ? [name] : []),
     plan: ({ conf, key }) => {
@@ -111,14 +105,14 @@ export async function renameNode(old: string, name: string, options: Reconfigure
   return conclude(next, `renamed ${old} to ${name}`, warnings, options);
 }
 
-/** For a node whose agent is down. Null if it has no store. */
-async function storedFacts(): Promise<{ readonly version: number; readonly sids: readonly string[] } | null> {
+/** For a node whose agent is down. */
+async function storedSids(): Promise<readonly string[]> {
   const [{ loadConfig }, { pathOfStored, storedState }] = await Promise.all([
     import('../../host/config.js'),
     import('../../host/store/offline.js'),
   ]);
   const state = await storedState(pathOfStored(loadConfig(undefined).stateDir, 'store')).catch(() => null);
-  return state && { version: state.clusterVersion ?? 0, sids: Object.keys(state.services) };
+  return Object.keys(state?.services ?? {});
 }
 
 async function isKnownToAgent(name: string, { socket }: CommonOptions): Promise<boolean> {

@@ -8,7 +8,6 @@ import { loggedNodeNamePattern } from '../../core/names.js';
 import { withoutRemedy } from '../../core/problem.js';
 import { splitList } from '../../core/state/settings.js';
 import { counted, list } from '../../core/text.js';
-import { firstRecordedVersion } from '../../core/versions.js';
 import { type ConfNode, type CorosyncConf, type NewNode, newConf, withVersion } from '../../host/corosync/conf.js';
 import { withAllVotes, withMember, withoutMember } from '../../host/corosync/new-votes.js';
 import { type Ring, readRing } from '../../host/corosync/ring.js';
@@ -26,7 +25,7 @@ import {
   refuseProxmox,
 } from '../../host/corosync/setup.js';
 import { hypervisorOf } from '../../host/os/machine.js';
-import type { NodeStatus, StatusReport } from '../../status/report.js';
+import type { StatusReport } from '../../status/report.js';
 import { unfencedVm } from '../../status/vm-nodes.js';
 import { AgentClient, type CommonOptions } from '../kit/agent-client.js';
 import {
@@ -177,11 +176,10 @@ export async function removeNode(name: string, options: SetupOptions): Promise<E
     const message = `${name} is running: run 'holdfast maintenance enable ${name}', wait until it is empty, then run 'systemctl disable --now holdfast corosync' on it`;
     throw new HoldfastError('HF_CONFLICT', message);
   }
-  const obstacle =
-    status !== null && hasVote && needsDeviceVote(conf, ring) ? whyDeviceIsLost(next.conf, status) : null;
-  if (removed !== undefined && obstacle !== null) {
+  const losesDevice = next.conf.deviceAlgorithm === 'lms' && next.conf.nodes.length < 2;
+  if (removed !== undefined && status !== null && hasVote && needsDeviceVote(conf, ring) && losesDevice) {
     const place = `${name}=${removed.addresses.join()}`;
-    const message = `without the quorum device, the other nodes have no quorum, and ${obstacle}: reinstall ${name}, and run 'holdfast cluster add ${place}' for its token`;
+    const message = `without the quorum device, the other nodes have no quorum, and with the algorithm lms it has no vote for a single node: reinstall ${name}, and run 'holdfast cluster add ${place}' for its token`;
     throw new HoldfastError('HF_CONFLICT', message);
   }
   const services = status?.nodes.find((node) => node.name === name)?.services ?? 0;
@@ -416,16 +414,6 @@ export function needsDeviceVote(
 ): boolean {
   const voters = votersIn(nodes);
   return expectedVotes > voters.length && voters.filter(({ nodeId }) => versions.has(nodeId)).length < quorumVotes;
-}
-
-/** Returns why the vote of the quorum device would not count with that configuration, as a clause; null if it would. */
-export function whyDeviceIsLost(
-  { nodes, deviceAlgorithm }: Pick<CorosyncConf, 'nodes' | 'deviceAlgorithm'>,
-  status: { readonly nodes: readonly Pick<NodeStatus, 'mode' | 'protocol'>[] },
-): string | null {
-  if (deviceAlgorithm === 'lms' && nodes.length < 2) return 'with the algorithm lms it has no vote for a single node';
-  const hasOlder = status.nodes.some(({ mode, protocol }) => mode !== null && (protocol ?? 0) < firstRecordedVersion);
-  return hasOlder ? 'older agents do not count its vote while the votes change' : null;
 }
 
 /** Returns null if no agent runs here. */

@@ -492,9 +492,6 @@ function checkNodes({ status, hosts }: Facts): Line[] {
 
 function notChecked(host: CheckedHost): Problem {
   const unknown = `the state of ${host.node} is unknown, because`;
-  if (host.state === 'outdated') {
-    return problem(`${unknown} its agent is too old to be asked`, 'upgrade Holdfast there');
-  }
   const why = host.state === 'failed' ? host.failure : 'it did not answer in time';
   return problem(`${unknown} ${why}`, "try again, or run 'holdfast doctor --local' there");
 }
@@ -527,9 +524,7 @@ function checkServices({ status }: Facts): Line[] {
 
 function checkVersions({ status }: Facts): Line[] {
   const heard = (status?.nodes ?? []).filter(({ mode }) => mode !== null);
-  // Two releases call themselves 0.1.0, and differ only in their protocol.
-  const labelOf = ({ version, protocol }: (typeof heard)[number]): string =>
-    `${version ?? 'an unknown version'}${protocol == null ? '' : ` with protocol ${protocol}`}`;
+  const labelOf = ({ version }: (typeof heard)[number]): string => version ?? 'an unknown version';
   const labels = [...new Set(heard.map(labelOf))];
   if (labels.length < 2) return [];
   const nodesWith = (label: string) => heard.filter((node) => labelOf(node) === label).map(({ name }) => name);

@@ -65,7 +65,6 @@ async function collect({ socket, config: configFile, isLocal }: DoctorOptions): 
   // The other nodes check their hosts while this one checks its own.
   const hosts = isLocal || status === null ? [] : otherHosts(client, status);
   const vms = isLocal ? [] : askHypervisors(client, status);
-  // An older agent may lack these routes.
   const disks = status?.pulseDisk === null ? await client.get('/v1/disks').catch(() => null) : null;
   const notifications = status && (await client.get('/v1/notifications').catch(() => null));
   const watchdogs = await readWatchdogs(config);

@@ -1,7 +1,6 @@
 /** `holdfast fence validate`: evacuates a node, power-cycles it with its fence devices, and reports the result. */
 
 import { HoldfastError } from '../../core/errors.js';
-import { ownValidationSince } from '../../core/state/needed-version.js';
 import { list } from '../../core/text.js';
 import type { FenceDeviceStatus, NodeStatus, StatusReport } from '../../status/report.js';
 import { isUp } from '../../status/running.js';
@@ -30,7 +29,7 @@ export async function validateFence(name: string, options: ValidateFenceOptions)
 
 /** Validates all devices that need it. It stops at the first failure, whose cause the others may share. */
 export async function validateAllFences(options: ValidateFenceOptions): Promise<ExitCode> {
-  const { fenceDevices, local, versions } = await new AgentClient(options.socket, warn).get('/v1/status');
+  const { fenceDevices, local } = await new AgentClient(options.socket, warn).get('/v1/status');
   if (fenceDevices.length === 0)
     throw new HoldfastError('HF_NOT_FOUND', "there are no fence devices: run 'holdfast fence scan --add --ssh'");
   const names = [...new Set(fenceDevices.flatMap((device) => (isValidated(device) ? [] : device.node)))];
@@ -48,13 +47,6 @@ export async function validateAllFences(options: ValidateFenceOptions): Promise<
   else if (names.length === 0) await print('all fence devices are already validated');
   const [self] = own;
   if (!isGood || self === undefined) return isGood ? exitCodes.done : exitCodes.failed;
-  if ((versions?.cluster ?? 0) < ownValidationSince) {
-    const remedy = `run 'holdfast fence validate ${self}' on another node`;
-    throw new HoldfastError(
-      'HF_CONFLICT',
-      `${self} cannot validate its own devices before the upgrade is finished: ${remedy}`,
-    );
-  }
   return (await validated(self, new Validation(self, each).runOnItself())).every(isValidated)
     ? exitCodes.done
     : exitCodes.failed;

@@ -97,7 +97,6 @@ export function nodeLine(
     failed: `${where}${paint('bad', 'FAILED')}: it ${problem}`,
     other: `${where}${paint('bad', 'is not the same disk')} as on the other nodes`,
     none: paint('notable', 'none is configured'),
-    outdated: paint('notable', 'its agent has no heartbeat disk support'),
     unknown: `${where}${paint('notable', 'UNKNOWN')}: ${isUnreachable ? 'it is unreachable' : 'no other node confirms that it is heard through the disk'}`,
   };
   return `${printable(node)}: ${texts[state]}`;

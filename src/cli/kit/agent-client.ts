@@ -14,15 +14,7 @@ import type { Problem } from '../../core/problem.js';
 import { prefixed, problem } from '../../core/problem.js';
 import type { AgentEvent } from '../../status/report.js';
 import type { Goal } from '../../status/verdicts/wait.js';
-import {
-  actCompletions,
-  completePreview,
-  isOlderVersion,
-  olderAgentContact,
-  readCompletions,
-  rejectedByAgent,
-  unsupportedByAgent,
-} from './older-agent.js';
+import { noteVersion, olderAgentContact, readCompletions, rejectedByAgent, unsupportedByAgent } from './older-agent.js';
 
 /** Far longer than a read takes, because the agent answers it from memory. */
 const readMs = 10_000;
@@ -116,7 +108,7 @@ async function replyOf(response: IncomingMessage): Promise<Reply> {
   const value: unknown = JSON.parse(await textOf(response));
   const error = errorIn(value);
   if (error === null && response.statusCode !== 200) throw new SyntaxError(`status ${response.statusCode}`);
-  return { answer: error ?? value, isOlder: isOlderVersion(response.headers[versionHeader]) };
+  return { answer: error ?? value, isOlder: noteVersion(response.headers[versionHeader]) };
 }
 
 /** Completes a path of the route table. */
@@ -172,13 +164,13 @@ export class AgentClient {
   /** Sends a request that changes nothing, or that can safely be repeated. */
   act<Path extends keyof Acts>(path: Path, body: unknown, timeoutMs: number): Promise<Acts[Path]> {
     const call = { method: 'POST', path, body, timeoutMs } as const;
-    return this.#call<Acts[Path]>(call, (cause) => this.#silent(cause), actCompletions[path]);
+    return this.#call<Acts[Path]>(call, (cause) => this.#silent(cause));
   }
 
   /** Requests a preview of a change. */
   preview(path: string, body: unknown, timeoutMs: number): Promise<Preview> {
     const call = { method: 'POST', path: `${path}?dry-run=1`, body, timeoutMs } as const;
-    return this.#call(call, (cause) => this.#silent(cause), completePreview);
+    return this.#call(call, (cause) => this.#silent(cause));
   }
 
   /** Requests a change and waits for its commit. An error after the request was sent is HF_OUTCOME_UNKNOWN. */

@@ -4,7 +4,6 @@ import { HoldfastError } from '../../core/errors.js';
 import type { StatusReport } from '../../status/report.js';
 import { awaitsResync, maySwitchOff, type PowerOffAnswer, whyNeeded } from '../../status/verdicts/power-off.js';
 import { type AgentClient, segment } from '../kit/agent-client.js';
-import { isReported, olderAgentSentence } from '../kit/older-agent.js';
 import { polled } from '../kit/polling.js';
 import { commitStep, retried, unlessMade } from '../kit/waiting.js';
 
@@ -21,10 +20,7 @@ export async function followVerdict(client: AgentClient, name: string, { onStatu
   const read = async () => {
     const report = await client.get('/v1/status');
     askedWallMs ??= report.wallMs;
-    const answer = maySwitchOff(report, name, askedWallMs);
-    if (report.nodes.every(({ staying }) => isReported(staying))) return { report, answer };
-    const tooOld = olderAgentSentence(`cannot tell whether ${name} may be powered off`);
-    return { report, answer: { ...answer, maySwitchOff: false, answer: tooOld } };
+    return { report, answer: maySwitchOff(report, name, askedWallMs) };
   };
   let before: string | null = null;
   const { last, isInterrupted } = await polled(times, read, async ({ report, answer }) => {

@@ -52,8 +52,7 @@ export async function mute({ code, names, isForAll, forMs }: MuteRequest, option
 
 export async function listMutes({ socket, json }: CommonOptions): Promise<ExitCode> {
   const { options, wallMs } = await ask(socket, '/v1/status');
-  // An older agent lacks the option.
-  const mutes = parseMutes(options.mutedWarnings ?? '').filter((each) => isInForce(each, wallMs));
+  const mutes = parseMutes(options.mutedWarnings).filter((each) => isInForce(each, wallMs));
   await printAnswer({ mutes }, json, () => (mutes.length === 0 ? ['no warning is muted'] : mutes.map(textOf)));
   return exitCodes.done;
 }

@@ -5,7 +5,6 @@ import { HoldfastError } from '../../core/errors.js';
 import { type Command, limits } from '../../core/state/cluster-state.js';
 import { siteOf } from '../../core/state/data-evidence.js';
 import { awaitsMount, dependsOnOthers, presumedOn } from '../../core/state/disk-locations.js';
-import { tracksOwnership } from '../../core/state/needed-version.js';
 import { list } from '../../core/text.js';
 import { serviceNamed } from '../known-names.js';
 import { knownNode } from '../known-nodes.js';
@@ -21,7 +20,7 @@ export async function withDiskLocations(
   const located = await checks.locateDisks(command);
   if (located === null) return { added: command, unshared: [] };
   const unshared = sharingRemarks(command, located);
-  if (!tracksOwnership(state) || selfId === null) return { added: command, unshared };
+  if (selfId === null) return { added: command, unshared };
   const own = firstRecord(command, located, siteOf(state, selfId));
   const other = command.nodeId === selfId ? undefined : state.nodes[command.nodeId ?? 0];
   if (other === undefined) {

@@ -23,7 +23,7 @@ export interface ForcedQuorumPlan {
   readonly off: readonly string[];
   /** Sentences. */
   readonly risks: readonly string[];
-  /** Null if no present node has an intact store. Older agents do not send it. */
+  /** Null if no present node has an intact store. */
   readonly log?: {
     /** In this node's log. */
     readonly resources: number;
@@ -165,8 +165,6 @@ function risksOf(
     couldDecide &&
       !isEmpty &&
       `a majority that continues without hearing of the forced quorum overrules it, and ${present} then ${plural(presentIds.length, 'starts', 'start')} nothing`,
-    log.committed.clusterVersion === undefined &&
-      `this finishes the upgrade, and older agents ignore a forced quorum: upgrade ${absent} before holdfastd starts there`,
   ];
   return risks.filter((risk) => risk !== false);
 }

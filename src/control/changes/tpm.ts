@@ -3,13 +3,15 @@
 import { HoldfastError } from '../../core/errors.js';
 import { typeOf } from '../../core/names.js';
 import type { Command, ServiceRecord } from '../../core/state/cluster-state.js';
-import { storesTpm } from '../../core/state/needed-version.js';
 import { hasRoomForTpm } from '../../core/state/settings-size.js';
 import { tpmSourceOf } from '../../core/state/tpm.js';
 import type { ResourceDriver } from '../../ports/resource-driver.js';
 import type { ChangeContext } from './planned-change.js';
 
 type Addition = Command & { type: 'resource-add' };
+
+const unstored =
+  'its current TPM state is not stored in the cluster yet, so after a start on another node the guest may ask for its disk recovery key: keep that key at hand';
 
 interface WithTpm {
   readonly added: Addition;
@@ -23,27 +25,21 @@ export async function withTpm(context: ChangeContext, driver: ResourceDriver, co
     throw new HoldfastError('HF_BUSY', `${command.sid} cannot be added, because ${message}`);
   });
   if (!found || selfId === null) return { added: command, warnings: [] };
-  if (storesTpm(state) && hasRoomForTpm(state, command.sid, found.data))
+  if (hasRoomForTpm(state, command.sid, found.data))
     return { added: { ...command, tpm: { ...found, nodeId: selfId } }, warnings: [] };
-  return withTpmOn(context, driver, { ...command, nodeId: command.nodeId ?? selfId }, selfId);
+  return withTpmOn(driver, { ...command, nodeId: command.nodeId ?? selfId }, selfId);
 }
 
 /** Records only which node has the state. That node stores it when it can. */
-export function withTpmOn(context: ChangeContext, driver: ResourceDriver, command: Addition, nodeId: number): WithTpm {
+export function withTpmOn(driver: ResourceDriver, command: Addition, nodeId: number): WithTpm {
   const id = driver.vms?.definitions.tpm?.idOf(command.definition) ?? null;
   if (id === null) return { added: command, warnings: [] };
-  const added = storesTpm(context.state) ? { ...command, tpm: { id, data: '', nodeId } } : command;
-  return { added, warnings: [unstored(context)] };
+  return { added: { ...command, tpm: { id, data: '', nodeId } }, warnings: [unstored] };
 }
 
 /** For a move that is not live. Once the log knows that the state does not fit, unstored.ts refuses such a move instead. */
 export function tpmWarnings(context: ChangeContext, service: ServiceRecord, targetId: number): string[] {
   const driver = context.drivers.get(typeOf(service.sid));
   const isLost = tpmSourceOf(service) !== targetId && driver?.vms?.definitions.tpm?.isUnstored(service);
-  return isLost ? [unstored(context)] : [];
-}
-
-function unstored({ state }: ChangeContext): string {
-  const remedy = storesTpm(state) ? 'keep that key at hand' : 'finish the upgrade first, see holdfast-upgrade(7)';
-  return `its current TPM state is not stored in the cluster yet, so after a start on another node the guest may ask for its disk recovery key: ${remedy}`;
+  return isLost ? [unstored] : [];
 }

@@ -3,7 +3,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import { HoldfastError } from '../../core/errors.js';
 import { type BatchPart, configuredState, type ServiceRecord } from '../../core/state/cluster-state.js';
-import { storesRevisions } from '../../core/state/needed-version.js';
 import { asConfigured } from '../../core/state/pending-change.js';
 import { type ResourceSettings, settingsOf } from '../../core/state/settings.js';
 import type { DefinitionFormat, FoundResource, ResourceDriver } from '../../ports/resource-driver.js';
@@ -132,13 +131,13 @@ async function planAddition(
 ): Promise<PlannedResource> {
   const driver = driverOf(context, sid);
   const nodeId = knownPlace(context, sid, node) ?? firstOwner(context, settings);
-  const isRevised = definition !== undefined && revision !== '' && storesRevisions(context.state);
+  const isRevised = definition !== undefined && revision !== '';
   const command = { type: 'resource-add', sid, nodeId, ...settings, ...(isRevised && { revision }) } as const;
   await driver.validate(command);
   const flaw = driver.vms?.flawOf(command) ?? null;
   // An export names the node with the newest TPM state, which then stores it. This node may have an old one.
   const isOfOtherNode = definition !== undefined && nodeId !== null && nodeId !== context.selfId;
-  const tpm = isOfOtherNode ? withTpmOn(context, driver, command, nodeId) : await withTpm(context, driver, command);
+  const tpm = isOfOtherNode ? withTpmOn(driver, command, nodeId) : await withTpm(context, driver, command);
   const { added, unshared } = await withDiskLocations(context, tpm.added);
   const flaws = flaw === null ? [] : [`${flaw.text}: run 'holdfast check --fix ${sid}' on its node`];
   return { part: added, warnings: [...unshared, ...flaws, ...tpm.warnings] };

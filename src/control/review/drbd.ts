@@ -40,9 +40,6 @@ export async function reviewDrbd(scene: Scene): Promise<void> {
 /** The first record needs a connection, because nothing else shows which replica is the newer one. */
 function reviewReplica(scene: Scene, part: Part<'resource-add'>, { parts }: Replica): void {
   const { sid } = part;
-  const claim = { kind: 'alone', names: [] } as const;
-  const tooNew = scene.agent?.whyTooNew({ type: 'service-drbd-changed', sid, nodeId: 0, claim });
-  if (tooNew) scene.refuse(part, new HoldfastError('HF_CONFLICT', tooNew));
   for (const { name, state } of parts.filter(({ isShared }) => !isShared)) {
     const hasData = state.disk === 'UpToDate' || state.peer?.disk === 'UpToDate';
     if (state.peer !== null && hasData) continue;

@@ -5,7 +5,6 @@ import { loggedNodeName } from '../../core/names.js';
 import { textsOf } from '../../core/problem.js';
 import type { NodePriority, ServiceRecord } from '../../core/state/cluster-state.js';
 import { dependsOnOthers } from '../../core/state/disk-locations.js';
-import { tracksReplacements } from '../../core/state/needed-version.js';
 import { asConfigured } from '../../core/state/pending-change.js';
 import { rulesNaming } from '../../core/state/references.js';
 import { guestAgentProbe } from '../../core/state/settings.js';
@@ -120,7 +119,7 @@ function isMeantForOthers(scene: Scene, { sid, group }: Judged): boolean {
 
 function riskOfRemoval({ state, after }: Scene, sid: string): string[] {
   const known = state.services[sid];
-  if (known === undefined || !tracksReplacements(state) || !mayBeActive(state, known)) return [];
+  if (known === undefined || !mayBeActive(state, known)) return [];
   if (known.requested === 'ignored') return [];
   if (state.disarm !== null) return [`${sid} is not stopped while the cluster is disarmed: run 'holdfast arm'`];
   if (after().services[sid]?.removal?.isConfirmed !== true) return [];

@@ -27,7 +27,7 @@ export interface Preview {
   readonly after: Readonly<Record<string, Place>>;
   /** In the order in which they would happen. */
   readonly moves: readonly PreviewedMove[];
-  /** The running resources that would be stopped, if only for a while. Absent in the answers of older agents. */
+  /** The running resources that would be stopped, if only for a while. */
   readonly interrupted?: readonly string[];
   /** Resources that should run and would find no node. */
   readonly unplaced: readonly { readonly sid: string; readonly reason: string }[];

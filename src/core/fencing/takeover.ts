@@ -5,11 +5,11 @@ import { takeoverMs } from './budget.js';
 export interface SilenceReport {
   readonly fromId: number;
   readonly silenceMs: number;
-  /** With a quorum device: the silence since the node has left the sender's ring. Older agents do not send it. */
+  /** With a quorum device: the silence since the node has left the sender's ring. */
   readonly acrossRingsMs?: number;
   /** Time since the report arrived. */
   readonly ageMs?: number;
-  /** Time since it last heard the node on any path. Older agents do not send it. */
+  /** Time since it last heard the node on any path. */
   readonly unheardMs?: number;
   /**
    * The sender lacks the quorum device's vote, or has not stored the view, so its next agent would resume granting

@@ -31,20 +31,20 @@ export interface DiskPulse extends Lineage, Activity {
   readonly withdrawn: (Omit<Withdrawal, 'bootId'> & { readonly isArmed?: true }) | null;
   /** The sender is stopping its resources in order to withdraw, so migrations to it have to be cancelled. */
   readonly isHandingOver?: true;
-  /** Its hand-over may outlast its lease, and can still succeed. Agents before protocol 5 grant it nothing for that. */
+  /** Its hand-over may outlast its lease, and can still succeed. */
   readonly needsTime?: true;
   /** The sender has a resource that is down and that it will not start, so `isolated=keep` must not apply to it. */
   readonly cannotRestart?: true;
-  /** For the status only. Agents of protocol 2 do not send it, and it is dropped first if a slot is too small. */
+  /** For the status only. It is dropped first if a slot is too small. */
   readonly hearing?: DiskHearing;
 }
 
 export interface LedView {
   readonly epoch: number;
   readonly memberIds: readonly number[];
-  /** The nodes outside the view at which a migration may still arrive. Agents of protocol 2 do not send it. */
+  /** The nodes outside the view at which a migration may still arrive. */
   readonly targetIds?: readonly number[];
-  /** The nodes outside the view that hold resources, or for whose probe a start waits. Agents of protocol 2 do not send it. */
+  /** The nodes outside the view that hold resources, or for whose probe a start waits. */
   readonly holderIds?: readonly number[];
 }
 
@@ -63,8 +63,6 @@ export interface DiskLinks {
   written: number;
   /** The newest pulse in the slot of each other node. */
   readonly slots: Map<number, DiskSlot>;
-  /** The epoch of the view that was last stored for the next agent. */
-  rememberedEpoch: number;
   /** The agents that corosync reaches, and since when this agent has heard each without a break. */
   readonly present: Map<number, { readonly incarnation: string | null; readonly sinceMs: number }>;
   /** As of the last pulse that was written. */
@@ -84,7 +82,6 @@ export function newDiskLinks(): DiskLinks {
     option: '',
     written: 0,
     slots: new Map(),
-    rememberedEpoch: 0,
     present: new Map(),
     hearing: { heardIds: [], missedIds: [] },
   };

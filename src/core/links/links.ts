@@ -48,10 +48,10 @@ export interface LinkReport {
   readonly hasLease: boolean;
   /**
    * Its store is lost, cannot be written or is of another cluster, or its corosync hangs or lists a node that the log
-   * lacks, so its vote may help no view. Absent if not, and from older agents.
+   * lacks, so its vote may help no view. Absent if not.
    */
   readonly cannotVote?: true;
-  /** Its votes in its own corosync.conf, while its log has other ones. Absent otherwise, and from older agents. */
+  /** Its votes in its own corosync.conf, while its log has other ones. Absent otherwise. */
   readonly newVotes?: number;
   /** Number of resources that run there. */
   readonly services: number;
@@ -66,7 +66,7 @@ export interface LinkReport {
 export interface MissingPulses {
   readonly nodeId: number;
   readonly pulses: number;
-  /** The newest pulses have all arrived, so the loss may be over. Absent if not, and from older agents. */
+  /** The newest pulses have all arrived, so the loss may be over. Absent if not. */
   readonly isRecovering?: true;
 }
 
@@ -173,10 +173,7 @@ export function hear(
     const madeMs = nowMs - report.ageMs;
     const present = links.reports.get(report.nodeId);
     if (madeMs <= (present?.madeMs ?? Number.NEGATIVE_INFINITY)) continue;
-    // An older agent that relays a report drops the fields that it does not know.
-    const large = report.large ?? (report.nodeId === fromId ? undefined : present?.report.large);
-    const isComplete = large === undefined || large === report.large;
-    links.reports.set(report.nodeId, { report: isComplete ? report : { ...report, large }, madeMs });
+    links.reports.set(report.nodeId, { report, madeMs });
   }
   return true;
 }

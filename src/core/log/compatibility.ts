@@ -5,18 +5,18 @@
  * `isTooOld` keeps out an agent that cannot read what is there.
  */
 
-import type { Heartbeat, Versioned } from '../protocol/messages.js';
+import type { Versioned } from '../protocol/messages.js';
 import { type Command, holdersOf, provedDead } from '../state/cluster-state.js';
 import { nodeName } from '../state/electorate.js';
-import { needOf } from '../state/needed-version.js';
+import { needOf, versionOfState } from '../state/needed-version.js';
 import { list } from '../text.js';
-import { firstRecordedVersion, releaseOf } from '../versions.js';
+import { oldestVersion, releaseOf } from '../versions.js';
 import type { Peers } from './membership.js';
 import type { Replica } from './replica.js';
 
-/** Agents of versions 1 and 2 do not announce theirs. Only the second sends `lookedThrough`. */
-export function protocolOf({ protocol, lrm }: Heartbeat): number {
-  return lrm.lookedThrough === undefined ? 1 : (protocol ?? 2);
+/** Agents of release 0.1.0 do not announce theirs, which is 2 at most. */
+export function protocolOf({ protocol = 2 }: Versioned): number {
+  return protocol;
 }
 
 /** Returns the version that the newest log among this node and its peers needs. This node may have been away. */
@@ -28,10 +28,22 @@ export function requiredVersion({ log, conflicts }: Replica, peers: Peers): numb
 }
 
 /** An agent never excludes one of its own version, so no claim by a peer can break up a cluster of equal agents. */
+function isBelowRequired(replica: Replica, peers: Peers, protocol: number): boolean {
+  return protocol < replica.protocol && protocol < Math.max(oldestVersion, requiredVersion(replica, peers));
+}
+
 export function isTooOld(replica: Replica, peers: Peers, nodeId: number): boolean {
   const heartbeat = peers.get(nodeId)?.heartbeat;
-  if (heartbeat == null || protocolOf(heartbeat) >= replica.protocol) return false;
-  return protocolOf(heartbeat) < requiredVersion(replica, peers);
+  return heartbeat != null && isBelowRequired(replica, peers, protocolOf(heartbeat));
+}
+
+/**
+ * Returns the nodes whose agents are older than `oldestVersion` while no log is known to exclude them. The cluster is then
+ * still theirs. They take this agent for a member: they may wait for it to lead, or need its echo for their leases.
+ */
+export function incumbents(replica: Replica, peers: Peers): number[] {
+  if (replica.log.version >= oldestVersion || requiredVersion(replica, peers) >= oldestVersion) return [];
+  return [...peers.keys()].filter((nodeId) => isTooOld(replica, peers, nodeId));
 }
 
 /** True if the agent cannot read this log, or has another one (lineage.ts). */
@@ -52,12 +64,12 @@ export function participants(replica: Replica, peers: Peers): Peers {
 
 /**
  * May the sender of this view-change message take part? The message can overtake the first heartbeat of an agent that
- * has just joined, so it carries the version too. Without one, the sender speaks version 2 at most.
+ * has just joined, so it carries the version too.
  */
-export function takesPart(replica: Replica, peers: Peers, fromId: number, { protocol = 2 }: Versioned): boolean {
+export function takesPart(replica: Replica, peers: Peers, fromId: number, message: Versioned): boolean {
   const peer = peers.get(fromId);
   if (peer === undefined) return false;
-  return peer.heartbeat !== null || protocol >= Math.min(replica.protocol, requiredVersion(replica, peers));
+  return peer.heartbeat !== null || !isBelowRequired(replica, peers, protocolOf(message));
 }
 
 /**
@@ -76,25 +88,14 @@ function olderNodes({ log, protocols }: Replica, peers: Peers, version: number):
   });
 }
 
-/** Returns the newest version whose features may be put into the log now. */
-export function usableVersion(replica: Replica, peers: Peers): number {
-  const { clusterVersion } = replica.log.committed;
-  if (clusterVersion !== undefined) return clusterVersion;
-  // No command can record this version, so its first use raises the log to it.
-  const unrecorded = Math.min(replica.protocol, firstRecordedVersion - 1);
-  const isFree = replica.log.version >= unrecorded || olderNodes(replica, peers, unrecorded).length === 0;
-  return isFree ? unrecorded : unrecorded - 1;
-}
-
 /**
  * The single guard for all proposals: user requests, dry runs, and the leader's own. Returns why the command may not be
  * put into the log yet, as a sentence with the remedy; null if it may.
  */
 export function whyTooNew(replica: Replica, peers: Peers, command: Command): string | null {
   const { version, feature } = needOf(command);
-  if (version <= replica.log.version && version < firstRecordedVersion) return null;
-  if (version <= usableVersion(replica, peers)) return null;
-  const isRaise = command.type === 'cluster-version' || command.type === 'quorum-forced';
+  if (version <= Math.max(oldestVersion, versionOfState(replica.log.committed))) return null;
+  const isRaise = command.type === 'cluster-version';
   if (isRaise && version > replica.protocol)
     return `this agent does not support ${feature}: upgrade Holdfast on this node first`;
   // The decision to raise the version has already taken unreachable nodes into account.

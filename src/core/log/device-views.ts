@@ -14,24 +14,17 @@ import {
   namesOf,
   votersOf,
 } from '../state/electorate.js';
-import { firstRecordedVersion } from '../versions.js';
 import { forceQuorum, waitingFor } from './forced-quorum.js';
 import type { Peer } from './membership.js';
 import { heldMs, type QuorumHold, unprovedMs } from './quorum-hold.js';
 import { type Answers, deviceCounts, type Leadership, type Replica, type ViewContext } from './replica.js';
 
 /**
- * From this protocol version on, agents give up their hold when they cannot store, and hold quorum only for established
- * views.
- */
-const sinceVersion = firstRecordedVersion;
-
-/**
  * True if the agent cannot store the log, and will not claim that its log is the newest. It is a member, keeps its resources and
  * grants leases, but neither the view nor a commit waits for it.
  */
 export function isBystander(answer: DoViewChange | undefined): boolean {
-  return answer !== undefined && !answer.entered && !answer.storing && (answer.protocol ?? 2) >= sinceVersion;
+  return answer !== undefined && !answer.entered && !answer.storing;
 }
 
 /** Returns the members that have to store an entry before it is committed with the vote of the device. */
@@ -52,27 +45,21 @@ export function hasChangedRole(leadership: Leadership, electorate: Electorate, {
   });
   if (reports.some(({ heartbeat }) => heartbeat.wantsNewView)) return true;
   const hasFailed = (id: number): boolean =>
-    reports.some(
-      ({ nodeId, heartbeat }) => nodeId === id && !heartbeat.storing && (heartbeat.protocol ?? 2) >= sinceVersion,
-    );
+    reports.some(({ nodeId, heartbeat }) => nodeId === id && !heartbeat.storing);
   const ids = storingIds(leadership);
   const working = ids.filter((nodeId) => !hasFailed(nodeId));
   return working.length < ids.length && !isQuorum(electorate, working) && isDeviceQuorum(electorate, working);
 }
 
-/**
- * Returns what the members store with the new view. Older agents could neither read it, nor follow the rule it rests
- * on.
- */
+/** Returns what the members store with the new view. */
 export function viewRecordOf(
-  { log, force }: Replica,
+  { log }: Replica,
   leadership: Leadership,
   { configured }: ViewContext,
 ): Pick<StartView, 'storingIds'> {
-  const isReadable = force !== null || (log.committed.clusterVersion ?? 0) >= sinceVersion;
   // The votes of corosync.conf may become those of the log within this view.
   const isNeeded = hasDevice(configured) || (log.electorate !== null && hasDevice(log.electorate));
-  return isReadable && isNeeded ? { storingIds: storingIds(leadership) } : {};
+  return isNeeded ? { storingIds: storingIds(leadership) } : {};
 }
 
 /**

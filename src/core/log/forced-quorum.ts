@@ -14,10 +14,9 @@ import { type ClusterState, type Command, isFenced, provedDead, type ServiceReco
 import { currentIdsOf } from '../state/drbd.js';
 import { type Electorate, nodeName, votersOf } from '../state/electorate.js';
 import { isVoid, newClusterId } from '../state/lineage.js';
-import { forcedQuorumSince, lineageSince, storesLineage } from '../state/needed-version.js';
 import type { ServiceState } from '../state/service-states.js';
 import { list } from '../text.js';
-import { protocolOf } from './compatibility.js';
+import { oldestVersion } from '../versions.js';
 import { describeConflict, isOverruled, lineageOf, overruledHere, plausibleWallMs } from './lineage.js';
 import { amend, changedMsOf, forcedIndexOf, lastIndex, snapshotOf, withAllEntries } from './log.js';
 import type { Peer } from './membership.js';
@@ -67,14 +66,13 @@ export function isSuperseded(replica: Replica): boolean {
 /** Must be called after every event. The node has to remember this after a reboot, when it may hear no other node. */
 export function yieldIfSuperseded(replica: Replica, effects: Effect[]): void {
   const { log, lastForced, overruled } = replica;
-  if (overruled !== undefined && overruled !== log.record.overruled && storesLineage(log.committed)) {
+  if (overruled !== undefined && overruled !== log.record.overruled) {
     amend(log, { overruled, lastForced });
     save(replica, effects);
   }
   if (!isSuperseded(replica) || replica.force !== null) return;
   if (replica.view !== null) leaveView(replica);
-  // Older agents could not read the store.
-  if (log.committed.clusterVersion === undefined || log.record.lastForced?.index === lastForced.index) return;
+  if (log.record.lastForced?.index === lastForced.index) return;
   amend(log, { lastForced });
   save(replica, effects);
 }
@@ -185,13 +183,11 @@ export function forcedLog(replica: Replica, force: Force, leadership: Leadership
     state.services[sid] = { ...service, drbd: { names: drbd.names, nodeIds: drbd.nodeIds, currentIds, index } };
   }
   state.forcedIndex = index;
-  raiseVersion(state, forcedQuorumSince);
   state.electorate = { ...forcedVotes(context.configured, leadership), version: `${epoch}.${index}` };
   const reports = [...participants.values()].map(({ heartbeat }) => heartbeat);
   // Without an id, an empty log would pass for a newer copy of the one that these hosts had before.
   const isBlank = state.clusterId === undefined && Object.keys(state.nodes).length === 0;
-  if (isBlank && reports.every((report) => report === null || protocolOf(report) >= lineageSince))
-    raiseVersion(state, lineageSince, newClusterId(`${replica.incarnation} ${index}`));
+  raiseVersion(state, oldestVersion, isBlank ? newClusterId(`${replica.incarnation} ${index}`) : undefined);
   const bootIds = new Set(reports.map((report) => report?.bootId));
   const mayRunUnseen = reports.length > 1 && reports.some((report) => report?.lrm.empty !== true || report.lrm.active);
   for (const service of Object.values(state.services)) {

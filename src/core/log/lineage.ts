@@ -7,7 +7,6 @@
 import { type Problem, problem } from '../problem.js';
 import { isDeviceQuorum, isQuorum, nodeName } from '../state/electorate.js';
 import { areForeign, identityOf, isVoid, type Lineage, type Overruled } from '../state/lineage.js';
-import { lineageSince, storesLineage } from '../state/needed-version.js';
 import { changedMsOf, entriesAfter, forcedIndexOf, type Log } from './log.js';
 import type { Peers } from './membership.js';
 import type { Conflict, Replica, ViewContext } from './replica.js';
@@ -25,15 +24,13 @@ export function lineageOf(replica: Replica): Lineage {
   const unapplied = log.halt === null ? [] : entriesAfter(log.record, log.record.commitIndex);
   const lineage: Lineage = {
     ...(forcedIndex !== undefined && { forcedIndex }),
-    ...(replica.protocol >= lineageSince && {
-      ...identityOf(
-        log.committed,
-        unapplied.map(({ command }) => command),
-      ),
-      ...(replica.provisional !== undefined && { provisional: replica.provisional }),
-      ...(overruled !== undefined && { overruled }),
-      ...(lastForced.index > forcedIndexOf(log) && hasChangedSince(log, lastForced.index) && { contests: true }),
-    }),
+    ...identityOf(
+      log.committed,
+      unapplied.map(({ command }) => command),
+    ),
+    ...(replica.provisional !== undefined && { provisional: replica.provisional }),
+    ...(overruled !== undefined && { overruled }),
+    ...(lastForced.index > forcedIndexOf(log) && hasChangedSince(log, lastForced.index) && { contests: true }),
   };
   replica.announced = { record: log.record, lastForced, lineage };
   return lineage;
@@ -41,7 +38,7 @@ export function lineageOf(replica: Replica): Lineage {
 
 /** True if a user has changed this log after quorum was forced elsewhere. A forced index is a time, unless a clock was wrong. */
 export function hasChangedSince(log: Log, forcedIndex: number): boolean {
-  return storesLineage(log.committed) && forcedIndex > plausibleWallMs.from && changedMsOf(log) > forcedIndex;
+  return forcedIndex > plausibleWallMs.from && changedMsOf(log) > forcedIndex;
 }
 
 export function isOverruled({ overruled, log }: Replica): boolean {

@@ -15,7 +15,8 @@ import {
   type NodeRecord,
 } from '../state/cluster-state.js';
 import type { Electorate } from '../state/electorate.js';
-import { storesLineage, versionNeededBy, versionOfState } from '../state/needed-version.js';
+import { versionNeededBy, versionOfState } from '../state/needed-version.js';
+import { oldestVersion } from '../versions.js';
 import { keepFacts } from './dropped-entries.js';
 import { withPossibleEpochs } from './epochs.js';
 
@@ -137,6 +138,16 @@ export function isBlank(record: DurableRecord): boolean {
   return (
     record.entries.length === 0 || (record.entries.length === 1 && record.entries[0]?.command.type === 'electorate')
   );
+}
+
+/**
+ * True if no entry raises this log to `oldestVersion`. A blank one has to stay blank until a quorum has stored it, and gets its
+ * version then (node/cluster-version.ts).
+ */
+export function isOutdated({ record }: Log): boolean {
+  const raises = ({ command }: Entry): boolean =>
+    command.type === 'cluster-version' && command.version >= oldestVersion;
+  return versionOfState(record.snapshot.state) < oldestVersion && !record.entries.some(raises) && !isBlank(record);
 }
 
 export function entriesAfter(record: DurableRecord, index: number): readonly Entry[] {
@@ -316,7 +327,7 @@ function isChange(command: Command): boolean {
 
 /** Returns the snapshot that stands for this log up to `index`. */
 export function snapshotOf(log: Log, index: number, state: ClusterState): Snapshot {
-  const changedMs = storesLineage(state) ? changedMsOf(log, index) : 0;
+  const changedMs = changedMsOf(log, index);
   return { index, state, ...(changedMs > 0 && { changedMs }) };
 }
 

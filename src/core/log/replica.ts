@@ -39,8 +39,6 @@ export interface Replica {
   unsavedSinceMs: number;
   /** How long the last write took if that was slow; otherwise 0. */
   slowSaveMs: number;
-  /** The view of which the previous agent was a member when it ended; 0 if a view change had begun. */
-  readonly inheritedEpoch: number;
   /** When a failed or slow save is repeated; 0 if the last one was neither. */
   retrySaveMs: number;
   /** The view that this node is in; null if it is in none. It manages its resources only in a view. */
@@ -149,14 +147,6 @@ export interface Force {
   readonly untilMs: number;
 }
 
-/**
- * The last view that this node was in. A restarted agent keeps granting leases to its members while there is no view.
- */
-export interface LastView {
-  readonly epoch: number;
-  readonly members: readonly ViewMember[];
-}
-
 export interface AdoptedView {
   readonly epoch: number;
   readonly leaderId: number;
@@ -245,12 +235,10 @@ export interface ViewContext {
   readonly wallMs: number;
 }
 
-/** @param lastView this node's last view, if the previous agent has stored it outside the log */
 export function newReplica(
   selfId: number,
   incarnation: string,
   log: Log,
-  lastView: LastView | null = null,
   protocol = protocolVersion,
   bugs = newBugs(),
 ): Replica {
@@ -266,11 +254,10 @@ export function newReplica(
     commitSavedMs: 0,
     unsavedSinceMs: 0,
     slowSaveMs: 0,
-    inheritedEpoch: log.record.enteredEpoch === log.record.viewEpoch ? log.record.viewEpoch : 0,
     retrySaveMs: 0,
     view: null,
     // An older view may have members that the others have long declared fenced.
-    grantees: [log.record.lastView, lastView].find((view) => view?.epoch === log.record.viewEpoch)?.members ?? [],
+    grantees: log.record.lastView?.epoch === log.record.viewEpoch ? log.record.lastView.members : [],
     stored: null,
     answer: null,
     entering: 0,

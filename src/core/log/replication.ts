@@ -20,16 +20,18 @@ import type {
   Request,
   StartView,
 } from '../protocol/messages.js';
+import { newRequestId } from '../protocol/origin.js';
 import { apply } from '../state/apply/apply.js';
 import type { ApplyResult, Command } from '../state/cluster-state.js';
 import { deviceValue, type Electorate, isDeviceQuorum, isQuorum, nodeName, quorumValue } from '../state/electorate.js';
 import { mayPropose } from '../state/proposers.js';
 import { touchedBy } from '../state/touched.js';
+import { oldestVersion } from '../versions.js';
 import { adopt, setAside } from './archiving.js';
 import { whyTooNew } from './compatibility.js';
 import { storingIds } from './device-views.js';
 import { isSuperseded } from './forced-quorum.js';
-import { amend, append, commitTo, flawOf, follows, lastIndex, withAllEntries } from './log.js';
+import { amend, append, commitTo, flawOf, follows, isOutdated, lastIndex, withAllEntries } from './log.js';
 import { refuseMessage } from './refusing.js';
 import {
   deviceCounts,
@@ -299,6 +301,13 @@ export function onCommit(replica: Replica, fromId: number, message: Commit, effe
   if (replica.view === null || message.epoch !== replica.view.epoch || fromId !== replica.view.leaderId) return;
   replica.view.isEstablished = true;
   advance(replica, message.commitIndex, effects);
+  if (!isOutdated(replica.log)) return;
+  // A leader of release 0.4.0 would wait for an hour, and admit an older agent meanwhile, which would drive this one out.
+  const command = { type: 'cluster-version', version: oldestVersion } as const;
+  effects.push({
+    type: 'send',
+    message: { type: 'request', requestId: newRequestId(replica.incarnation, 0, null), command },
+  });
 }
 
 /** Recovers from a heartbeat the content of an `ack` or a `commit` that may have been lost. */

@@ -10,7 +10,6 @@ import type { Heartbeat, StateTransfer } from '../protocol/messages.js';
 import { copyState } from '../state/cluster-state.js';
 import { digestOf } from '../state/digest.js';
 import { isQuorum, nodeName, votersOf } from '../state/electorate.js';
-import { lineageSince } from '../state/needed-version.js';
 import { archive } from './archiving.js';
 import { installSnapshot, lastIndex, snapshotOf, withAllEntries } from './log.js';
 import type { Peers } from './membership.js';
@@ -24,12 +23,8 @@ const retryMs = 5_000;
 
 /** Returns this node's part of a heartbeat. */
 export function resyncFieldsOf(replica: Replica): Pick<Heartbeat, 'digest' | 'resyncFrom' | 'isLogHalted'> {
-  const {
-    log,
-    resync: { source },
-    protocol,
-  } = replica;
-  if (protocol < lineageSince) return {};
+  const { log } = replica;
+  const { source } = replica.resync;
   const digest = currentDigest(replica);
   return {
     ...(digest !== null && { digest }),
@@ -74,13 +69,11 @@ export function considerResync(replica: Replica, context: ViewContext, effects: 
     resync.retryAtMs = nowMs + retryMs;
   }
   contain({ bugs, nowMs, effects }, 'reporting', 'digest', () => updateDigest(replica, nowMs));
-  const peers = [...participants.values()];
-  // An older agent would refuse the transfer as malformed.
-  if (view === null || peers.some(({ heartbeat }) => (heartbeat?.protocol ?? 0) < lineageSince)) {
+  if (view === null) {
     resync.source = null;
     return;
   }
-  const members = peers.filter(({ heartbeat }) => heartbeat?.epoch === view.epoch);
+  const members = [...participants.values()].filter(({ heartbeat }) => heartbeat?.epoch === view.epoch);
   const sound = members.filter(({ heartbeat }) => heartbeat?.resyncFrom === undefined);
   // A divergence stays proved when later commits make the digests incomparable.
   if (!resync.source?.hasDiverged || !sound.some(({ nodeId }) => nodeId === resync.source?.nodeId)) {

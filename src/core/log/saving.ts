@@ -8,7 +8,6 @@ import { sometimes } from '../marks.js';
 import type { DurableRecord } from '../protocol/durable-record.js';
 import { type Effect, notice } from '../protocol/effects.js';
 import type { DoViewChange } from '../protocol/messages.js';
-import { storesLineage } from '../state/needed-version.js';
 import { lineageOf } from './lineage.js';
 import { amend, isBlank, lastIndex } from './log.js';
 import { confirmedIn, giveUpHold } from './quorum-hold.js';
@@ -25,7 +24,7 @@ const remeasureMs = 30_000;
 
 export function save(replica: Replica, effects: Effect[]): void {
   const { log, view } = replica;
-  if (view !== null && log.record.lastView?.epoch !== view.epoch && storesLineage(log.committed))
+  if (view !== null && log.record.lastView?.epoch !== view.epoch)
     amend(log, { lastView: { epoch: view.epoch, members: view.members } });
   replica.lastSave = replica.log.record;
   effects.push({ type: 'save', record: replica.lastSave });

@@ -25,8 +25,10 @@ import type {
   StartView,
   StartViewChange,
 } from '../protocol/messages.js';
+import type { Command } from '../state/cluster-state.js';
 import { type Electorate, hasDevice, isDeviceQuorum, isQuorum, namesOf } from '../state/electorate.js';
 import { areForeign } from '../state/lineage.js';
+import { oldestVersion } from '../versions.js';
 import { adopt } from './archiving.js';
 import { isCandidate, whyNotFollow } from './candidates.js';
 import { takesPart } from './compatibility.js';
@@ -44,7 +46,7 @@ import {
   whySuperseded,
 } from './forced-quorum.js';
 import { lineageOf, whyInConflict } from './lineage.js';
-import { enterEpoch, entriesAfter, flawOf, type LogTransfer, lastIndex } from './log.js';
+import { enterEpoch, entriesAfter, flawOf, isOutdated, type LogTransfer, lastIndex } from './log.js';
 import { livePeers, type Peer } from './membership.js';
 import { refuseMessage } from './refusing.js';
 import {
@@ -500,15 +502,20 @@ function viewLog(replica: Replica, { epoch }: Leadership, oldest: number, contex
   return {
     snapshot: needsSnapshot ? record.snapshot : null,
     afterIndex,
-    entries: [...entriesAfter(record, afterIndex), ...firstElectorate(replica, epoch, context)],
+    entries: [...entriesAfter(record, afterIndex), ...firstEntries(replica, epoch, context)],
     commitIndex: record.commitIndex,
   };
 }
 
-/** A log without an electorate is new. Its first entry is the electorate of corosync's configuration. */
-function firstElectorate(replica: Replica, epoch: number, { configured, wallMs }: ViewContext): Entry[] {
-  if (replica.log.electorate !== null) return [];
-  const index = lastIndex(replica.log.record) + 1;
-  const electorate = { ...configured, version: `${epoch}.${index}`, former: null };
-  return [{ index, epoch, command: { type: 'electorate', electorate }, origin: null, wallMs }];
+/**
+ * A log without an electorate is new, and its first entry is the electorate of corosync's configuration. A log of an old
+ * release is raised to `oldestVersion`. No node acts before it has applied these entries.
+ */
+function firstEntries({ log }: Replica, epoch: number, { configured, wallMs }: ViewContext): Entry[] {
+  const index = lastIndex(log.record) + 1;
+  const commands: Command[] = [];
+  if (log.electorate === null)
+    commands.push({ type: 'electorate', electorate: { ...configured, version: `${epoch}.${index}`, former: null } });
+  if (isOutdated(log)) commands.push({ type: 'cluster-version', version: oldestVersion });
+  return commands.map((command, i) => ({ index: index + i, epoch, command, origin: null, wallMs }));
 }

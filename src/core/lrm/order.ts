@@ -15,9 +15,8 @@ import type { Operation } from '../protocol/effects.js';
 import { isShutDown } from '../state/cluster-shutdown.js';
 import { isToBeKilled, type ServiceRecord } from '../state/cluster-state.js';
 import { allRequirementsOf } from '../state/dependencies.js';
-import { managesWorkloads } from '../state/needed-version.js';
 import type { Activity, StopCause } from '../state/stop-order.js';
-import { awaitedDependant, briefMs, isStoppable } from '../state/stop-order.js';
+import { awaitedDependant, isStoppable } from '../state/stop-order.js';
 import type { LocalResource } from './local-resource.js';
 import { cannotStop } from './local-resource.js';
 import { isMine, type Lrm, noteChange, observe, operationOf, type Permission } from './lrm.js';
@@ -62,7 +61,7 @@ function blockerOf(
   const waitedMs = nowMs - (local.request.dueSinceMs ?? nowMs);
   const dependants = dependantsOf(lrm, resource.sid).map(([record, other]) => ({
     record,
-    activity: activityOf(lrm, record, other, permission, waitedMs, nowMs),
+    activity: activityOf(lrm, record, other, permission, nowMs),
   }));
   const awaited = awaitedDependant(cause, dependants, waitedMs);
   if (awaited !== undefined) sometimes('stop-awaits-dependant');
@@ -88,7 +87,6 @@ function activityOf(
   record: ServiceRecord,
   local: LocalResource,
   { standing, isOrderManaged, isInView }: Permission,
-  waitedMs: number,
   nowMs: number,
 ): Activity | null {
   const { stopsAll } = rightsOf[standing];
@@ -104,13 +102,6 @@ function activityOf(
   const isRoutine = standing === 'isolated' && isStopped(local) && operationOf(lrm, local) === 'monitor';
   const mayBeUp = (!isStopped(local) && !isUnanswered(local.request)) || (local.operationId !== null && !isRoutine);
   if (!mayBeUp || !(stopsAll || isEnding)) return null;
-  const isAsked =
-    stopsAll ||
-    record.state === 'request_stop' ||
-    record.state === 'relocate' ||
-    failedRequirement(lrm, record) !== null;
-  // An older leader moves a resource without stopping its dependants.
-  if (!isAsked && waitedMs >= briefMs && lrm.state !== null && !managesWorkloads(lrm.state)) return null;
   const cause = isRunning(local) ? undefined : backOffAt(local.request, nowMs)?.cause;
   return cause === 'last-writes' || cause === 'no-answer' ? 'stalled' : 'active';
 }

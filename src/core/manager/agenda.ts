@@ -57,10 +57,10 @@ export function closeAgenda(round: Round): void {
 
 /** Everything outside the log on which the next step of any resource may depend. */
 function circumstancesOf({ input, placement, steadyBoots }: Round): string {
-  const { leader, usableVersion, unheard, members } = input;
+  const { leader, state, unheard, members } = input;
   const conditionOf = ({ nodeId, unavailable }: PlacementNode): string =>
     `${nodeId} ${unavailable === null} ${steadyBoots.get(nodeId)} ${members.get(nodeId)?.lrm.leaving}`;
-  return `${leader.leaderId} ${leader.epoch} ${usableVersion} ${unheard.size} ${placement.nodes.map(conditionOf)}`;
+  return `${leader.leaderId} ${leader.epoch} ${state.clusterVersion} ${unheard.size} ${placement.nodes.map(conditionOf)}`;
 }
 
 function reported({ answers, down, held, strays, remains }: Round): string[] {

@@ -22,8 +22,6 @@ export type Suspicion = 'suspended' | 'unwatched';
 export interface ManagerInput {
   readonly state: ClusterState;
   readonly electorate: Electorate;
-  /** The newest protocol version whose features the manager may use (§7). */
-  readonly usableVersion: number;
   readonly rules: CompiledRules;
   readonly index: ResourceIndex;
   /** The newest heartbeat of each member of the view, if it was sent in this view. */

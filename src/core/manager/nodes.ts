@@ -17,7 +17,6 @@ import { isMentioned } from '../state/apply/nodes.js';
 import type { ClusterState, Command, NodeRecord, ServiceRecord } from '../state/cluster-state.js';
 import { holdersOf, isFenced, isSameHost, isWaitedFor, provedDead, selfFences } from '../state/cluster-state.js';
 import { isVoter, nodeName } from '../state/electorate.js';
-import { knowsVmNodes } from '../state/needed-version.js';
 import { mayRun } from '../state/service-states.js';
 import { covers } from '../state/withdrawal.js';
 import { isFoundOff, powerFencingLimitMs, presenceOf } from './fence-devices.js';
@@ -47,7 +46,7 @@ function presentNodes(input: ManagerInput): Command[] {
     // it had before; a new node waits until it has one.
     const name = isVoter(electorate, nodeId) ? nodeName(electorate, nodeId) : known?.name;
     if (name === undefined) return [];
-    const vmUuid = knowsVmNodes(state) ? heartbeat.vmUuid : undefined;
+    const { vmUuid } = heartbeat;
     const up: Command = {
       type: 'node-up',
       nodeId,

@@ -12,7 +12,6 @@ import { isShutDown } from '../state/cluster-shutdown.js';
 import { isFenced, provedDead, type ServiceRecord } from '../state/cluster-state.js';
 import { lostRequirement } from '../state/dependencies.js';
 import { fingerprint } from '../state/electorate.js';
-import { resourceSettings } from '../state/settings.js';
 import { lacksStorage } from './health/faults.js';
 import type { ManagerInput } from './input.js';
 
@@ -22,7 +21,7 @@ export interface Unstoppable {
 }
 
 /** The part of the manager's input that this depends on. */
-export type Presence = Pick<ManagerInput, 'state' | 'electorate' | 'members' | 'unheard' | 'loads' | 'usableVersion'>;
+export type Presence = Pick<ManagerInput, 'state' | 'electorate' | 'members' | 'unheard' | 'loads'>;
 
 /** After this many resets within a day, the resource is at fault, not the nodes. */
 const resetsPerDay = 2;
@@ -41,19 +40,11 @@ export function endsByItself(resource: ServiceRecord, loads: Presence['loads']):
   return resource.rescue === 'kill' && !lacksStorage(loads, resource);
 }
 
-/** An older leader ignores the report that a resource has ended, and waits for the reset instead of retrying the stop. */
-const endReportSince = 3;
-
 /** True if its node has found it stopped since the stop failed. Another stop is then likely to succeed. */
 export function hasEnded({ sid, uid, nodeId, bootId }: ServiceRecord, members: Presence['members']): boolean {
   const host = members.get(nodeId ?? 0);
   const answer = host?.bootId === bootId ? host.lrm.results.find((result) => result.sid === sid) : undefined;
-  return answer?.uid === uid && answer.outcome === 'stopped' && isEndHeeded(members);
-}
-
-/** True if any leader would retry the stop of a resource that is reported to have ended. */
-export function isEndHeeded(members: Presence['members']): boolean {
-  return [...members.values()].every(({ protocol = 1 }) => protocol >= endReportSince);
+  return answer?.uid === uid && answer.outcome === 'stopped';
 }
 
 /** True if the resource should run, a stop of it has failed, and its node may be reset because of that. */
@@ -74,7 +65,7 @@ export function asksForReset(resource: ServiceRecord): boolean {
  * resource, perhaps because of hung storage, they are reset one at a time.
  */
 export function nodeToReset(
-  { members, state, electorate, unheard, loads, usableVersion }: Presence,
+  { members, state, electorate, unheard, loads }: Presence,
   resources: readonly ServiceRecord[],
   placement: PlacementContext,
 ): Unstoppable | null {
@@ -95,8 +86,6 @@ export function nodeToReset(
   // Corosync counts votes by its own configuration, which may give the others fewer than the log does.
   const votes = fingerprint(electorate);
   if ([...members.values()].some(({ configured }) => configured !== votes)) return null;
-  // An older leader moves nothing away before the reset, and does not start the resource after it.
-  if (usableVersion < resourceSettings.onStopFailure.since) return null;
   const nodeIds = [...new Set(stuck.map(({ nodeId }) => nodeId ?? 0))].sort((a, b) => a - b);
   for (const nodeId of nodeIds) {
     // No other node would restart those guests.

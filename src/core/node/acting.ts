@@ -16,7 +16,6 @@ import { notice } from '../protocol/effects.js';
 import type { LrmReport } from '../protocol/messages.js';
 import { isShutDown } from '../state/cluster-shutdown.js';
 import { isFenced, type ServiceRecord } from '../state/cluster-state.js';
-import { managesWorkloads } from '../state/needed-version.js';
 import { mayBeReset } from './fenced-boot.js';
 import { forcedStopMs, isHandingOver } from './heartbeat-disk/isolation.js';
 import { type ClusterPart, hasHeartbeatDisk, type LocalNode, type Turn } from './local-node.js';
@@ -142,8 +141,7 @@ export function act(turn: Turn): void {
       caughtUp &&
       acting.standing !== 'isolated' &&
       // Only a shutdown cannot wait for the end of a stall, which may be no more than a ring that is forming.
-      (acting.standing !== 'leaving' || cluster.progress.stalledMs < stalledAfterMs) &&
-      managesWorkloads(state),
+      (acting.standing !== 'leaving' || cluster.progress.stalledMs < stalledAfterMs),
     isLeaving: isLeaving(node),
     isDraining: isLeaving(node) || isShutDown(state) || state.nodes[cluster.selfId]?.maintenance === true,
   };

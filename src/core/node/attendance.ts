@@ -1,6 +1,6 @@
 /** Collects the agents whose votes `mayGoDown` counts (log/usable-votes.ts), and says why a vote is missing. */
 
-import { isTooOld, protocolOf } from '../log/compatibility.js';
+import { isTooOld } from '../log/compatibility.js';
 import { isLive, silentAfterMs } from '../log/membership.js';
 import { type Attendance, canStore, isDeparting, isJoining } from '../log/usable-votes.js';
 import { type Problem, problem } from '../problem.js';
@@ -10,17 +10,14 @@ import { list } from '../text.js';
 import type { ClusterPart, LocalNode } from './local-node.js';
 
 export function attendanceOf({ log }: LocalNode, cluster: ClusterPart): Attendance {
-  const { replica, peers, selfId, electorate, configuration, disk, links, heartbeats } = cluster;
+  const { replica, peers, selfId, electorate, disk, links, heartbeats } = cluster;
   // While corosync forms a ring, it delivers nothing. An agent is silent only if this one has been heard meanwhile.
   const deliveredMs = peers.get(selfId)?.heardMs ?? 0;
   const members = new Map<number, Heartbeat>();
   for (const { nodeId, incarnation } of replica.view?.members ?? replica.grantees) {
     const peer = peers.get(nodeId);
     if (peer?.heartbeat?.incarnation !== incarnation || !isLive(peer, selfId, deliveredMs)) continue;
-    if (isTooOld(replica, peers, nodeId)) continue;
-    // An agent of version 1 does not report the vote of the quorum device.
-    const isAssumed = configuration.deviceIsVoting === true && protocolOf(peer.heartbeat) === 1;
-    members.set(nodeId, isAssumed ? { ...peer.heartbeat, deviceIsVoting: true } : peer.heartbeat);
+    if (!isTooOld(replica, peers, nodeId)) members.set(nodeId, peer.heartbeat);
   }
   const isolated = new Map<number, number[]>();
   for (const [nodeId, { atMs, pulse }] of disk.slots) {

@@ -32,10 +32,9 @@ import {
   type Voter,
   votesOf,
 } from '../state/electorate.js';
-import { renamesNodes } from '../state/needed-version.js';
 import { attendanceOf } from './attendance.js';
 import { newDeviceChecks, newHearing, newPowerMemory } from './fence-devices/memory.js';
-import { type ClusterPart, type Configuration, hasHeartbeatDisk, type LocalNode, type Turn } from './local-node.js';
+import type { ClusterPart, Configuration, LocalNode, Turn } from './local-node.js';
 import { isHolder, isWitness } from './members.js';
 import {
   newActing,
@@ -135,14 +134,7 @@ function newClusterPart(node: LocalNode, derived: Derived): ClusterPart {
     connectedMs: 0,
     newsMs: 0,
     peers: new Map(),
-    replica: newReplica(
-      selfId,
-      incarnation,
-      node.log,
-      hasHeartbeatDisk(node) ? node.options.pulseDisk?.lastView : null,
-      node.options.protocol,
-      node.bugs,
-    ),
+    replica: newReplica(selfId, incarnation, node.log, node.options.protocol, node.bugs),
     lease: newLease(selfId, incarnation, times.budget.leaseMs),
     grants: newGrants(startedMs),
     watchdog: newWatchdogControl(node.options.watchdog?.active ?? false),
@@ -237,7 +229,7 @@ function rename(turn: Turn, present: Electorate): boolean {
   const { node, cluster, effects } = turn;
   const { committed } = node.log;
   const isRenamed = ({ nodeId, name }: Voter): boolean => (committed.nodes[nodeId]?.name ?? name) !== name;
-  if (!renamesNodes(committed) || !cluster.configured.nodes.some(isRenamed)) return false;
+  if (!cluster.configured.nodes.some(isRenamed)) return false;
   const nodes = present.nodes.map((voter) => {
     const configured = cluster.configured.nodes.find(({ nodeId }) => nodeId === voter.nodeId);
     return { ...voter, name: configured?.name ?? voter.name };

@@ -13,7 +13,6 @@ import { isExcluded } from '../log/compatibility.js';
 import { declaresFenced, registeredBoundMs, registrationOf } from '../log/log.js';
 import { isPeerLeaseOnly } from '../log/membership.js';
 import { hasCaughtUp } from '../log/replica.js';
-import type { Heartbeat } from '../protocol/messages.js';
 import { isHeldByOther, limits } from '../state/cluster-state.js';
 import { type Electorate, votersOf } from '../state/electorate.js';
 import { asksForTime, isKeptByOption, isReleasedArmed, isStalled } from './heartbeat-disk/grants.js';
@@ -117,19 +116,6 @@ export function grantFor(node: LocalNode, cluster: ClusterPart, request: LeaseRe
       return reason;
   }
   return null;
-}
-
-/**
- * Until an upgrade is finished, the store cannot have the last view, because older agents could not read it. A restarted
- * agent then learns the members from their heartbeats.
- */
-export function recallMember({ replica }: ClusterPart, nodeId: number, heartbeat: Heartbeat): void {
-  const { begunEpoch, log, grantees } = replica;
-  if (begunEpoch !== 0 || log.record.lastView !== undefined || heartbeat.forcedIndex !== log.committed.forcedIndex)
-    return;
-  const wasMember = (heartbeat.epoch || heartbeat.stored?.epoch || heartbeat.inheritedEpoch) === log.record.viewEpoch;
-  if (wasMember && !grantees.some((member) => member.nodeId === nodeId))
-    replica.grantees = [...grantees, { nodeId, incarnation: heartbeat.incarnation }];
 }
 
 /** Stops echoing the heartbeats of nodes to which no rule can apply any more. */

@@ -19,7 +19,7 @@ import { fingerprint, hasDevice, votersOf } from '../state/electorate.js';
 import { provingLevels } from '../state/fence-devices.js';
 import { withFenceDevices } from './fence-devices/contained.js';
 import { requiredSilenceMs, unheardMs } from './fence-devices/hearing.js';
-import { grantFor, recallMember } from './grants.js';
+import { grantFor } from './grants.js';
 import { leadershipFieldsOf, leadsLast } from './leads-last.js';
 import { type ClusterPart, isLrmBroken, type LocalNode, type Turn } from './local-node.js';
 import { isHolder, isIdleWitness, isInView, isMissing, isWitness } from './members.js';
@@ -207,7 +207,6 @@ function heartbeat(node: LocalNode, cluster: ClusterPart, load: NodeReport | nul
     lrm: lrmReport(node, cluster, nowMs),
     load,
     // Spreads come last: V8 adds every field that follows one by a slow path.
-    ...(replica.stored === null && replica.inheritedEpoch > 0 && { inheritedEpoch: replica.inheritedEpoch }),
     ...(node.options.vmUuid !== undefined && { vmUuid: node.options.vmUuid }),
     ...(replica.slowSaveMs > 0 && { slowSaveMs: replica.slowSaveMs }),
     ...leadershipFieldsOf(node, cluster),
@@ -290,7 +289,6 @@ export function onHeartbeat(turn: Turn, fromId: number, heartbeat: Heartbeat): v
   if (replica.conflicts.has(fromId)) return;
   onRepeated(replica, fromId, heartbeat, turn, effects);
   noteLoads(node, heartbeats, heartbeat);
-  recallMember(cluster, fromId, heartbeat);
   if (grantFor(node, cluster, { fromId, sender: heartbeat, path: 'network', nowMs }) !== null) {
     if (grants.echoes.get(fromId)?.incarnation !== heartbeat.incarnation) heartbeats.isDue = true;
     grant(grants, fromId, heartbeat.incarnation, heartbeat.seq, nowMs);

@@ -5,14 +5,12 @@
  * the usual leader stays. Any choice of leader is safe.
  */
 
-import { protocolOf } from '../log/compatibility.js';
 import { isLive, type Peer } from '../log/membership.js';
 import { type Fitness, isSound } from '../log/replica.js';
 import { sometimes } from '../marks.js';
 import type { BugPart } from '../protocol/bugs.js';
 import { notice } from '../protocol/effects.js';
 import type { Heartbeat } from '../protocol/messages.js';
-import { firstRecordedVersion } from '../versions.js';
 import type { ClusterPart, LocalNode, Turn } from './local-node.js';
 import { isWitness, reportOf } from './members.js';
 import { lacksDeviceVote } from './quorum-device/vote.js';
@@ -46,11 +44,10 @@ export function describeCause(cause: string): string {
   return Object.entries(causes).find(([name]) => name === cause)?.[1] ?? 'it cannot decide';
 }
 
-/** Older agents follow the lowest id, whatever its role. */
 export function leadsLast(node: LocalNode, cluster: ClusterPart): boolean {
   const { givesWay, standsIn } = cluster.replica.fitness;
   const isUnfit = (isWitness(cluster, cluster.selfId) && !standsIn) || lacksDeviceVote(node, cluster);
-  return givesWay || (isUnfit && node.log.committed.clusterVersion !== undefined);
+  return givesWay || isUnfit;
 }
 
 /** Returns this node's part of a heartbeat. `leadsLast` without a cause means that the quorum device's vote is missing. */
@@ -65,23 +62,15 @@ export function leadershipFieldsOf(
   };
 }
 
-export function ignoresLeadsLast({ heartbeat }: Peer): boolean {
-  return heartbeat !== null && protocolOf(heartbeat) < firstRecordedVersion;
-}
-
 /** Must be called after every event, before the heartbeat is sent. */
 export function noteFitness(turn: Turn): void {
-  const { cluster, participants, nowMs } = turn;
+  const { cluster, nowMs } = turn;
   const { fitness, view } = cluster.replica;
   const isLeader = view?.leaderId === cluster.selfId;
   noteFailure(turn, isLeader);
   if (fitness.cause !== null && hasRecovered(turn, isLeader)) fitness.cause = null;
   fitness.standsIn = fitness.cause === null && isWitness(cluster, cluster.selfId) && isOnlyWitnessLeft(turn);
-  fitness.givesWay =
-    fitness.cause !== null &&
-    (!isLeader || nowMs - fitness.failedMs < freshMs) &&
-    hasSuccessor(turn) &&
-    ![...participants.values()].some(ignoresLeadsLast);
+  fitness.givesWay = fitness.cause !== null && (!isLeader || nowMs - fitness.failedMs < freshMs) && hasSuccessor(turn);
 }
 
 function noteFailure(turn: Turn, isLeader: boolean): void {

@@ -20,7 +20,7 @@ import type { Heartbeat } from '../protocol/messages.js';
 import { followElectorate, renewLease, watchLease } from './acting.js';
 import { guardWithoutLrm } from './containment.js';
 import { resetIfFenced } from './fenced-boot.js';
-import { grantFor, type LeaseRequest, recallMember } from './grants.js';
+import { grantFor, type LeaseRequest } from './grants.js';
 import { noteSlot, plainDiskPulse } from './heartbeat-disk/exchange.js';
 import { onOwnHeartbeat, watchHold } from './heartbeats.js';
 import { hearLineage, noteProvisional } from './lineage.js';
@@ -37,7 +37,7 @@ import { limitLease } from './times.js';
  * stay true, and a committed entry stays committed. The others are dropped, as by a crash.
  */
 export function outlivesBug({ type }: Effect): boolean {
-  return type.startsWith('watchdog-') || ['last-words', 'notice', 'applied', 'remember-view'].includes(type);
+  return type.startsWith('watchdog-') || ['last-words', 'notice', 'applied'].includes(type);
 }
 
 /** Takes the place of everything in step.ts. The event may be the one that has thrown there. */
@@ -128,7 +128,6 @@ function hear(
   else optional(turn, 'other logs', compare);
   if (cluster.replica.conflicts.has(fromId)) return;
   if (echo != null) noteEcho(cluster.lease, fromId, echo.incarnation, echo.seq, sender.electorate);
-  if ('enteredEpoch' in sender) optional(turn, 'grants', () => recallMember(cluster, fromId, sender));
   // An exception in a rule for nodes outside the view must not cost the members their leases.
   optional(turn, 'grants', () => {
     if (grantFor(node, cluster, request) !== null) grant(cluster.grants, fromId, sender.incarnation, sender.seq, nowMs);
@@ -197,7 +196,6 @@ function plainHeartbeat({ node, cluster, nowMs }: Turn): Heartbeat {
     },
     load: null,
     bugs: reportsOfBugs(node.bugs),
-    ...(replica.inheritedEpoch > 0 && { inheritedEpoch: replica.inheritedEpoch }),
     ...lineageOf(replica),
   };
 }

@@ -18,7 +18,6 @@ import { sometimes } from '../marks.js';
 import { type Effect, notice } from '../protocol/effects.js';
 import { nodeName, votesOf } from '../state/electorate.js';
 import { areForeign, type Lineage } from '../state/lineage.js';
-import { lineageSince, storesLineage } from '../state/needed-version.js';
 import type { ClusterPart, Turn } from './local-node.js';
 
 /**
@@ -32,7 +31,7 @@ export function hearLineage(
   effects: Effect[],
 ): void {
   const { replica, peers } = cluster;
-  if (replica.protocol < lineageSince || fromId === cluster.selfId) {
+  if (fromId === cluster.selfId) {
     noteForcedIndex(replica, fromId, lineage.forcedIndex);
     return;
   }
@@ -150,8 +149,7 @@ function hasContinued(
   nowMs: number,
 ): boolean {
   const tookPart = replica.forceAskedMs !== null && replica.forceAskedMs >= progress.atMs;
-  if (acting.knownAllSinceMs === null || tookPart || !isHeld(lease, nowMs) || !storesLineage(replica.log.committed))
-    return false;
+  if (acting.knownAllSinceMs === null || tookPart || !isHeld(lease, nowMs)) return false;
   const hasRunLong =
     progress.atMs - acting.knownAllSinceMs >= times.boundMs && nowMs - lease.echoedMs < slowRenewalMs(lease);
   return isForcedIdle || hasRunLong || hasChangedSince(replica.log, forcedIndex);

@@ -6,7 +6,7 @@ import type { Links, Pulse } from '../links/links.js';
 import { type Log, type LogOptions, openLog } from '../log/log.js';
 import { type Membership, newMembership, type Peers, type RingId } from '../log/membership.js';
 import type { InheritedHold } from '../log/quorum-hold.js';
-import type { LastView, Replica, ViewContext } from '../log/replica.js';
+import type { Replica, ViewContext } from '../log/replica.js';
 import type { Lrm } from '../lrm/lrm.js';
 import type { OperationOutcome } from '../lrm/outcome.js';
 import type { Problem } from '../problem.js';
@@ -78,7 +78,7 @@ export interface NodeOptions extends LogOptions {
    * Null if this node cannot have a heartbeat disk (§2.6). With `followsOption`, it has one while the cluster option
    * names one; without, always. Use `hasHeartbeatDisk`.
    */
-  readonly pulseDisk: { readonly lastView: LastView | null; readonly followsOption?: true } | null;
+  readonly pulseDisk: { readonly followsOption?: true } | null;
   /** Earlier resets of this node for resources that it could not stop, oldest first. */
   readonly selfResets: readonly SelfReset[];
   /** When earlier agents of this boot last granted each node a lease, as far as that is known. */

@@ -2,7 +2,6 @@
 
 import { estimatedLeaseMs } from '../fencing/budget.js';
 import type { SilenceReport } from '../fencing/takeover.js';
-import { usableVersion } from '../log/compatibility.js';
 import { awaitsOverruled } from '../log/lineage.js';
 import { committedAfter } from '../log/log.js';
 import { loadsOf } from '../log/membership.js';
@@ -143,7 +142,6 @@ export function managerInput(node: LocalNode, cluster: ClusterPart, nowMs: numbe
   return {
     state: node.log.committed,
     electorate: cluster.electorate,
-    usableVersion: usableVersion(cluster.replica, cluster.peers),
     index,
     rules: index.rules,
     members,

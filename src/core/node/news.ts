@@ -37,7 +37,7 @@ const heartbeatFields = audiencesOf<Heartbeat>({
   ...{ epoch: 'all', enteredEpoch: 'all', storing: 'all', leadsLast: 'all', cannotDecide: 'all' },
   ...{ fenceBoundMs: 'all', electorate: 'all', configured: 'all', deviceIsVoting: 'all', commitIndex: 'leader' },
   ...{ digest: 'none', resyncFrom: 'none', isLogHalted: 'none', bugs: 'none', slowSaveMs: 'none', resetFor: 'none' },
-  ...{ inheritedEpoch: 'none', apart: 'none', wantsNewView: 'none', lastActive: 'none' },
+  ...{ apart: 'none', wantsNewView: 'none', lastActive: 'none' },
   ...{
     clusterId: 'none',
     hosts: 'none',

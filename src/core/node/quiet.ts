@@ -18,7 +18,6 @@ import { awakeOf } from '../lrm/lrm.js';
 import { asksForReset } from '../manager/unstoppable.js';
 import type { Heartbeat } from '../protocol/messages.js';
 import { hasDevice } from '../state/electorate.js';
-import { quietSince } from '../state/needed-version.js';
 import type { ClusterPart, LocalNode } from './local-node.js';
 import { reportOf } from './members.js';
 
@@ -99,14 +98,10 @@ function needsFreshReports({ log }: LocalNode, { heartbeats, lrm }: ClusterPart)
 }
 
 function takesTurns(node: LocalNode, cluster: ClusterPart, nowMs: number): boolean {
-  const { lease, quiet, otherIds, replica } = cluster;
+  const { lease, quiet } = cluster;
   if (!isLarge(cluster) || !doPulsesSuffice(cluster) || nowMs - quiet.deliveredMs > overdueMs) return false;
   if (nowMs - (stampOf(lease, lease.deliveredSeq) ?? -Infinity) > turns * pulseMs + lateMs) return false;
-  if (needsFreshReports(node, cluster)) return false;
-  // A new cluster has no version yet.
-  const version =
-    node.log.committed.clusterVersion ?? Math.min(...otherIds.map((id) => replica.protocols.get(id) ?? 0));
-  return Math.min(version, replica.protocol) >= quietSince;
+  return !needsFreshReports(node, cluster);
 }
 
 function isTurnOfOthers(node: LocalNode, cluster: ClusterPart, nowMs: number): boolean {
@@ -131,7 +126,7 @@ function areAllIdle(node: LocalNode, cluster: ClusterPart, nowMs: number): boole
 function isAllWell(node: LocalNode, cluster: ClusterPart, nowMs: number): boolean {
   const { replica, lease, heartbeats, peers, selfId } = cluster;
   const { committed, record } = node.log;
-  if ((committed.clusterVersion ?? 0) < quietSince || !doPulsesSuffice(cluster)) return false;
+  if (!doPulsesSuffice(cluster)) return false;
   const members = replica.view?.epoch === record.enteredEpoch ? replica.view.members : [];
   return (
     members.length > 1 &&

@@ -7,6 +7,7 @@ import { refuse } from '../log/replication.js';
 import { noteBug } from '../protocol/bugs.js';
 import type { Effect } from '../protocol/effects.js';
 import { isQuorum } from '../state/electorate.js';
+import { standsBack } from './cluster-version.js';
 import { onConfiguration } from './configuration.js';
 import { onCorosyncEvent } from './corosync-events.js';
 import { onAnyPulse, onEvent } from './events.js';
@@ -63,6 +64,7 @@ function handle(node: LocalNode, cluster: ClusterPart, event: NodeEvent, now: No
   noteForce(node, cluster, nowMs);
   if (followUp === 'news') cluster.newsMs = nowMs;
   const turn = newTurn(node, cluster, now, effects);
+  if (standsBack(turn)) return;
   runParts(turn, followUp === 'tick');
   if (hasMadeNews(turn)) cluster.newsMs = nowMs;
 }

@@ -116,8 +116,6 @@ export function earlierBoundMs({ log, options: { bootId } }: LocalNode, selfId: 
 
 /** Stores the bound for the next agent of this boot. Returns true once it is on disk. */
 function storeBound({ node: { log, options }, cluster, effects }: Turn, boundMs: number): boolean {
-  // Older agents could not read the store. They know no cluster option, so a new agent derives the shorter bound itself.
-  if (log.committed.clusterVersion === undefined) return true;
   const { bootId } = options;
   if (log.record.bound?.bootId !== bootId || log.record.bound.boundMs !== boundMs) {
     amend(log, { bound: { bootId, boundMs } });

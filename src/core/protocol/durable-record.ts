@@ -17,7 +17,7 @@ export interface DurableRecord {
    * together they know the newest log, however long they were down (device-views.ts).
    */
   readonly storingIds?: readonly number[];
-  /** The members of the last view, to which a restarted agent keeps granting leases. Absent before cluster version 4. */
+  /** The members of the last view, to which a restarted agent keeps granting leases. */
   readonly lastView?: { readonly epoch: number; readonly members: readonly ViewMember[] };
   /**
    * A forced quorum that this node heard of while its log lacked it, and the node that reported it (forced-quorum.ts).

@@ -5,7 +5,7 @@ import type { ApplyResult, ServiceRecord } from '../state/cluster-state.js';
 import type { PowerAction, PowerTarget } from '../state/fence-devices.js';
 import type { Touched } from '../state/touched.js';
 import type { DurableRecord, ReplacedLog } from './durable-record.js';
-import type { Entry, Message, ViewMember } from './messages.js';
+import type { Entry, Message } from './messages.js';
 
 /**
  * Something that the core asks the agent to do. The core has no I/O of its own: `step` returns a list of effects, and
@@ -18,8 +18,6 @@ export type Effect =
   | { readonly type: 'pulse'; readonly toId: number; readonly pulse: Pulse }
   /** Write the pulse into this node's slot on the heartbeat disk. */
   | { readonly type: 'disk-pulse'; readonly pulse: DiskPulse }
-  /** Store the view for the next agent (`LastView`). A failure only means that it is missing. */
-  | { readonly type: 'remember-view'; readonly epoch: number; readonly members: readonly ViewMember[] }
   /** Stop corosync on this node. `returns` has to survive a reset, together with corosync's configuration. */
   | { readonly type: 'corosync-stop'; readonly returns: number }
   | { readonly type: 'corosync-start' }
@@ -29,6 +27,8 @@ export type Effect =
   | { readonly type: 'archive'; readonly replaced: ReplacedLog }
   /** Pass no more events to the core. Store `record` unless it is null, hand over the watchdog, and have a new agent started. */
   | { readonly type: 'restart'; readonly reason: string; readonly record: DurableRecord | null }
+  /** Pass no more events to the core, leave the process group, and have a new agent started after this time. */
+  | { readonly type: 'leave'; readonly forMs: number }
   /** A command was committed and applied on this node. */
   | { readonly type: 'applied'; readonly entry: Entry; readonly result: ApplyResult; readonly touched: Touched }
   /** A request from this node was refused, and will never be in the log. */

@@ -32,7 +32,7 @@ export interface Snapshot {
   /** `state` is the result of all commands up to and including this index. */
   readonly index: number;
   readonly state: ClusterState;
-  /** See `changedMsOf` in log/log.ts. Absent before cluster version 4, and if users have changed nothing. */
+  /** See `changedMsOf` in log/log.ts. Absent if users have changed nothing. */
   readonly changedMs?: number;
 }
 
@@ -98,7 +98,7 @@ export interface ForeignCopy {
 export interface DownService {
   readonly sid: string;
   readonly detail: string;
-  /** How often it has crashed here in quick succession. Absent if this node has stopped it, and from older agents. */
+  /** How often it has crashed here in quick succession. Absent if this node has stopped it. */
   readonly crashes?: number;
 }
 
@@ -202,7 +202,7 @@ export interface Heartbeat extends Versioned, Lineage, Activity {
   readonly epoch: number;
   readonly enteredEpoch: number;
   readonly commitIndex: number;
-  /** The digest of its state at `commitIndex` (log/resync.ts). Absent while commits keep coming, and before version 4. */
+  /** The digest of its state at `commitIndex` (log/resync.ts). Absent while commits keep coming. */
   readonly digest?: number;
   /** The member that it asks for a `state-transfer`, because its own state has diverged or its log is halted. */
   readonly resyncFrom?: number;
@@ -214,9 +214,7 @@ export interface Heartbeat extends Versioned, Lineage, Activity {
   readonly storing: boolean;
   /** How long its last write took. Absent unless that was slow. */
   readonly slowSaveMs?: number;
-  /** See `Replica`. Present until the sender has stored a view of its own. */
-  readonly inheritedEpoch?: number;
-  /** The sender leads only if no other node can, see log/candidates.ts. Absent while older agents may take part. */
+  /** The sender leads only if no other node can, see log/candidates.ts. */
   readonly leadsLast?: true;
   /** Why the sender is a bad choice as the leader (node/leads-last.ts). Absent if it is not, or lacks the quorum device's vote. */
   readonly cannotDecide?: string;
@@ -228,7 +226,7 @@ export interface Heartbeat extends Versioned, Lineage, Activity {
   readonly deviceIsVoting?: boolean;
   /**
    * Voters that have been in no ring with the sender for this long, while it has had quorum without a gap
-   * (quorum-hold.ts). Only with a quorum device. Older agents do not send it.
+   * (quorum-hold.ts). Only with a quorum device.
    */
   readonly apart?: readonly { readonly nodeId: number; readonly ms: number }[];
   /** See `wantsNewView` in device-views.ts. */
@@ -281,33 +279,33 @@ export interface NodeReport {
   readonly migrationBlockers?: readonly MigrationBlocker[];
   /**
    * This node's resources whose live migration is expected to fail. That rules out optional moves. The manager tries any
-   * other all the same. Absent if there are none, and before protocol 5.
+   * other all the same. Absent if there are none.
    */
   readonly migrationRefusals?: readonly MigrationRefusal[];
   /** Absent while no VM is migrating to the node, see agent/data/arrivals.ts. */
   readonly arrivals?: readonly ArrivalAnswer[];
   /** Absent if the node has no replica that Holdfast promotes. */
   readonly drbd?: readonly DrbdReport[];
-  /** For the agents only (src/incidents/book.ts). Older ones do not send it. */
+  /** For the agents only (src/incidents/book.ts). */
   readonly incidents?: IncidentGossip;
   /**
    * The fence devices that this node cannot use, each with the reason as a clause. For display only. Absent if there
    * are none.
    */
   readonly fenceProblems?: readonly { readonly id: string; readonly problem: string }[];
-  /** For display only (src/status/heartbeat-disk/report.ts). Older agents do not send it. */
+  /** For display only (src/status/heartbeat-disk/report.ts). */
   readonly storage?: StorageReport;
-  /** Absent if the node monitors nothing, and from older agents. */
+  /** Absent if the node monitors nothing. */
   readonly supplies?: HealthReport;
   /** For the agents only (src/proxmox). Absent on other hosts. */
   readonly proxmox?: ProxmoxReport;
-  /** For display and for `holdfast doctor` (agent/host-checks.ts). Older agents do not send it, and answer no request. */
+  /** For display and for `holdfast doctor` (agent/host-checks.ts). */
   readonly host?: HostReport;
   /** Absent while no change waits for the hosts' answers, see agent/inquiries.ts. */
   readonly inquiry?: Inquiry;
   /** Absent while no user's request is being passed between nodes, see agent/forwarding.ts. */
   readonly forwarding?: Exchange<ForwardedRequest, ForwardedReply>;
-  /** Absent if its corosync.conf cannot be read, and before protocol 4. */
+  /** Absent if its corosync.conf cannot be read. */
   readonly conf?: ConfSummary;
   /** Absent unless the option `migration-network` is set, and on Proxmox VE hosts. */
   readonly migration?: MigrationAddress;
@@ -486,7 +484,7 @@ export interface StorageHealth {
   readonly isUnused?: true;
   /** It can be read. Released agents never say so, and their `silentS` is 0 even for storage that refuses them. */
   readonly isRead?: true;
-  /** Absent if it has none, and from released agents. */
+  /** Absent if it has none. */
   readonly locks?: ServerLocks;
 }
 
@@ -528,7 +526,7 @@ export interface HeartbeatDiskReport {
   readonly id: string | null;
   readonly tookMs: number | null;
   readonly problem: string | null;
-  /** For the nodes that cannot read this on the disk. Agents of protocol 2 do not send it. */
+  /** For the nodes that cannot read this on the disk. */
   readonly hearing?: DiskHearing;
 }
 
@@ -566,7 +564,7 @@ export interface Obstacle {
   /**
    * It may start there, and nothing is wrong until it moves. `migration`: a live migration to that node would fail.
    * `start`: it would run there without a medium or a disk. `refusal`: its last start there has failed for no cause that a
-   * check finds, which may have passed unseen. Absent otherwise, and before protocol 5.
+   * check finds, which may have passed unseen. Absent otherwise.
    */
   readonly concerns?: 'migration' | 'start' | 'refusal';
 }

@@ -9,6 +9,6 @@ export interface LastActive {
 }
 
 export interface Activity {
-  /** Null if this agent has seen none active. Agents before protocol 5 do not send it. See agent/double-runs.ts. */
+  /** Null if this agent has seen none active. See agent/double-runs.ts. */
   readonly lastActive?: LastActive | null;
 }

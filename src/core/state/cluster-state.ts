@@ -23,9 +23,9 @@ export interface ClusterState {
   readonly services: Record<string, ServiceRecord>;
   /** Absent until the cluster's first leader has committed one. */
   electorate?: Electorate;
-  /** The protocol version that every agent must speak (§7). Absent below `firstRecordedVersion`. */
+  /** The protocol version that every agent must speak (§7). Absent in a new log, and below version 3. */
   clusterVersion?: number;
-  /** Tells this log from those of other clusters, and never changes. Absent before cluster version 4. */
+  /** Tells this log from those of other clusters, and never changes. Absent until the leader has heard all voters. */
   clusterId?: string;
   /** The log index at which quorum was last forced, see log/forced-quorum.ts. Absent if it never was. */
   forcedIndex?: number;

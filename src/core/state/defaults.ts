@@ -1,7 +1,7 @@
 /** The settings that a resource has unless the operator chooses others. Whatever gives or shows a default asks here. */
 
 import type { ClusterState, ServiceRecord } from './cluster-state.js';
-import { type CommonSettings, omittedSettings, resourceSettings, settingDefaults } from './settings.js';
+import { type CommonSettings, omittedSettings, settingDefaults } from './settings.js';
 
 /**
  * Proxmox VE stops no VM for maintenance, and resets no node for a failed stop. Its hosts run more than Holdfast can see,
@@ -38,7 +38,6 @@ export function defaultsDuringUpgrade(
   unaffected?: ServiceRecord,
 ): CommonSettings {
   const { unsharedDisks } = omittedSettings;
-  const isUnsupported = (state.clusterVersion ?? 0) < resourceSettings.unsharedDisks.since;
   const isInherited = !hasSafeDefaults(state) && unaffected?.unsharedDisks === unsharedDisks;
-  return isUnsupported || isInherited ? { ...defaults, unsharedDisks } : defaults;
+  return isInherited ? { ...defaults, unsharedDisks } : defaults;
 }

@@ -4,7 +4,6 @@ import type { ClusterState, Command, NodeRecord } from './cluster-state.js';
 import { hashOf } from './digest.js';
 import { machineOf } from './fence-devices.js';
 
-/** Agents before version 4 send only `forcedIndex`. */
 export interface Lineage {
   /** Absent until the sender has committed one. */
   readonly clusterId?: string;
@@ -21,11 +20,11 @@ export interface Lineage {
 }
 
 export interface Provisional {
-  /** The nodes that have no vote in the forced log, and to which the sender listens. Agents of version 4 let no others overrule. */
+  /** The nodes that have no vote in the forced log, and to which the sender listens. */
   readonly absentIds: readonly number[];
   /** The sender has no view and no armed watchdog, so it runs nothing by the forced log. */
   readonly isIdle: boolean;
-  /** The sender also listens to the nodes that were removed since. Agents of version 4 do not. */
+  /** The sender also listens to the nodes that were removed since. */
   readonly hearsAll?: true;
 }
 

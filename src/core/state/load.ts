@@ -20,7 +20,7 @@ export interface NodeLoad {
   /** In use, by managed resources or anything else. */
   readonly usedCpus: number;
   readonly usedMemoryBytes: number;
-  /** `usedMemoryBytes` includes them in full. Absent if there are none, and from older agents. */
+  /** `usedMemoryBytes` includes them in full. Absent if there are none. */
   readonly hugePages?: readonly HugePagePool[];
 }
 

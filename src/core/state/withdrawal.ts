@@ -8,7 +8,7 @@ export interface Withdrawal {
   readonly epoch: number;
   /** It covers the resources that were added up to this log index. */
   readonly commitIndex: number;
-  /** It also covers those up to this later index, except for these. Agents before protocol 4 ignore that. */
+  /** It also covers those up to this later index, except for these. */
   readonly unprobed?: { readonly sids: readonly string[]; readonly commitIndex: number };
 }
 

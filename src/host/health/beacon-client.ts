@@ -49,13 +49,13 @@ export class BeaconClient {
     this.#socket = this.#connect();
   }
 
-  /** Sets all lanes on which beacons are sent and received, and the nodes that do not sign theirs. */
-  watch(lanes: readonly Lane[], unsignedNodeIds: readonly number[]): void {
+  /** Sets all lanes on which beacons are sent and received. */
+  watch(lanes: readonly Lane[]): void {
     const words = lanes.flatMap(({ bridge, vlan, port, source, sentTag, heardTags }) => [
       ...[bridge, vlan ?? 0, port, source.replaceAll(':', '')],
       ...[sentTag, ...heardTags],
     ]);
-    const text = `${['unsigned', ...unsignedNodeIds].join(' ')}\n${['lanes', ...words].join(' ')}\n`;
+    const text = `${['lanes', ...words].join(' ')}\n`;
     if (text === this.#settings) return;
     this.#settings = text;
     this.#socket.write(text);

@@ -36,7 +36,6 @@ export class HostGuestNetworks implements GuestNetworks {
   #networks: ReadonlyMap<string, Network | null> = new Map();
   readonly #subnets: Subnets;
   #links: ReadonlyMap<string, SubnetLink | null> = new Map();
-  #unsignedNodeIds: readonly number[] = [];
   /** By network and node id. */
   readonly #heard = new Map<string, Map<number, number>>();
 
@@ -68,8 +67,7 @@ export class HostGuestNetworks implements GuestNetworks {
     this.#send();
   }
 
-  watch(bridges: readonly string[], unsignedNodeIds: readonly number[] = []): void {
-    this.#unsignedNodeIds = unsignedNodeIds;
+  watch(bridges: readonly string[]): void {
     if (!this.#isPolling) this.#poll(bridges);
   }
 
@@ -128,7 +126,7 @@ export class HostGuestNetworks implements GuestNetworks {
       onBeacon: (network, nodeId, heardMs) => this.#hear(network, nodeId, heardMs),
       onProblem: (problem) => this.#report(problem),
     });
-    this.#client.watch(lanes, this.#unsignedNodeIds);
+    this.#client.watch(lanes);
   }
 
   #hear(bridge: string, nodeId: number, heardMs: number): void {

@@ -1,14 +1,12 @@
 /** The heartbeat disk, accessed through holdfast-disk. */
 
 import type { DiskPulse } from '../../core/links/heartbeat-disk.js';
-import type { LastView } from '../../core/log/replica.js';
 import type { Clock } from '../../ports/clock.js';
 import type { ClusterConfiguration } from '../../ports/cluster.js';
 import type { DiskCondition, HeartbeatDisk } from '../../ports/heartbeat-disk.js';
 import { decodeDiskPulse, encodeDiskPulse, highestSlot } from '../../wire/disk-pulse.js';
 import { pulseKey } from '../../wire/pulse.js';
 import { secretOf } from '../corosync/secret.js';
-import { saveLastView } from '../store/last-view.js';
 import { HeartbeatDiskClient } from './client.js';
 import { heartbeatDiskProblem } from './problems.js';
 
@@ -30,9 +28,7 @@ export interface HeartbeatDiskOptions {
   readonly path: string | null;
   /** The Unix socket of holdfast-disk. */
   readonly socket: string;
-  readonly stateDir: string;
   readonly clock: Pick<Clock, 'bootMs'>;
-  readonly log: { error(fields: object, message: string): void };
 }
 
 export class HostHeartbeatDisk implements HeartbeatDisk {
@@ -54,8 +50,6 @@ export class HostHeartbeatDisk implements HeartbeatDisk {
   #heardMs = 0;
   /** The last times at which this node's slot was found overwritten, oldest first. */
   #overwrittenMs: readonly number[] = [];
-  #view: LastView | null = null;
-  #saving: Promise<void> = Promise.resolve();
 
   constructor(options: HeartbeatDiskOptions) {
     this.#options = options;
@@ -91,16 +85,6 @@ export class HostHeartbeatDisk implements HeartbeatDisk {
   get condition(): DiskCondition | null {
     if (this.#condition.path === '') return null;
     return { ...this.#condition, problem: this.#problem(this.#options.clock.bootMs()) };
-  }
-
-  remember(view: LastView): void {
-    const { stateDir, log } = this.#options;
-    this.#view = view;
-    this.#saving = this.#saving.then(async () => {
-      // Newer ones arrived while an earlier one was being written.
-      if (this.#view !== view) return;
-      await saveLastView(stateDir, view).catch((error: Error) => log.error({ err: error }, error.message));
-    });
   }
 
   close(): void {

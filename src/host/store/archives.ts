@@ -15,7 +15,7 @@ import { inSlices, isMissing, readShelved, Shelf } from './shelf.js';
 export const repeatsKept = 4;
 
 /** What else a node remembers of its cluster. The agent that sets a foreign log aside may write these until it ends. */
-const belongings = ['incidents', 'last-view.json'];
+const belongings = ['incidents'];
 /** This file is in an archive until they have been moved there. */
 const claimFile = 'claims-incidents';
 

@@ -6,6 +6,7 @@
  * - `snapshot-INDEX-HASH` holds the cluster state up to that index.
  * - `unusable/` holds the last files that could not be used, for an operator who knows that they are right.
  *   Earlier ones are in `unusable-NUMBER/`.
+ * - `before-upgrade/` holds the last files in a format that is older than `oldestVersion`.
  * - `archive/` holds the logs that were replaced (archives.ts), and `history/` the latest configurations (history.ts).
  *
  * Each file is one line with the format, the length and the SHA-256 of the rest, followed by JSON. It is written in the
@@ -24,18 +25,17 @@ import { HoldfastError } from '../../core/errors.js';
 import { lastIndex, versionOfRecord } from '../../core/log/log.js';
 import type { DurableRecord, ReplacedLog } from '../../core/protocol/durable-record.js';
 import { versionOfState } from '../../core/state/needed-version.js';
-import { firstRecordedVersion, protocolVersion, releaseOf } from '../../core/versions.js';
+import { oldestVersion, protocolVersion, releaseOf } from '../../core/versions.js';
 import type { LoadResult, Store } from '../../ports/store.js';
 import { entryForOlderAgents, snapshotForOlderAgents } from '../../wire/older-agents.js';
-import { entriesSchema, lineage, snapshotSchema } from '../../wire/schema.js';
+import { count, entriesSchema, lineage, shortText, snapshotSchema } from '../../wire/schema.js';
 import { makeDirectory, markOf, storeError, syncDirectory, writeDurably } from '../os/files.js';
 import { FileArchives } from './archives.js';
-import { lastViewSchema } from './last-view.js';
 import { NewerFormat, nullUnlessNewer } from './stored-format.js';
 
-/** Agents of versions 1 and 2 read only format 1. From then on, the format is the protocol version that the content needs. */
+/** The format is the protocol version that the content needs. Every log has fields that agents before `oldestVersion` lack. */
 function formatOf(version: number): number {
-  return version < firstRecordedVersion ? 1 : version;
+  return Math.max(version, oldestVersion);
 }
 
 const logSchema = z.strictObject({
@@ -46,7 +46,9 @@ const logSchema = z.strictObject({
   valid: z.boolean(),
   lost: z.boolean(),
   storingIds: z.array(z.int().nonnegative()).exactOptional(),
-  lastView: lastViewSchema.exactOptional(),
+  lastView: z
+    .object({ epoch: count, members: z.array(z.object({ nodeId: count, incarnation: shortText })) })
+    .exactOptional(),
   overruled: lineage.overruled,
   lastForced: z.strictObject({ index: z.int().nonnegative(), nodeId: z.int().nonnegative() }).exactOptional(),
   bound: z.strictObject({ bootId: z.string(), boundMs: z.int().positive() }).exactOptional(),
@@ -96,6 +98,7 @@ export class FileStore implements Store {
       this.#isDamaged = false;
       // systemd does not sync the directory that it creates. The parent may be on a file system that has no sync.
       if (this.#snapshot === null) await syncDirectory(dirname(this.#directory)).catch(() => undefined);
+      if (this.#snapshot === null) await this.#keepOldFormat();
       const snapshot = await this.#saveSnapshot(record.snapshot);
       const entries = record.entries.map(entryForOlderAgents);
       const version = versionOfRecord(record);
@@ -138,6 +141,19 @@ export class FileStore implements Store {
     // continue alone.
     const { storingIds: _, ...record } = found;
     await this.save(record);
+  }
+
+  /** The first save ends the chance to go back to an old release, so its files are copied first. */
+  async #keepOldFormat(): Promise<void> {
+    const log = await readIfThere(join(this.#directory, 'log'));
+    if (log === null || !(formatIn(log) < oldestVersion)) return;
+    const kept = join(this.#directory, 'before-upgrade');
+    await makeDirectory(kept);
+    const snapshots = (await readdir(this.#directory)).filter((name) => name.startsWith('snapshot-'));
+    for (const name of [...snapshots, 'log']) {
+      const content = await readFile(join(this.#directory, name));
+      await writeDurably(join(kept, name), () => content);
+    }
   }
 
   async #setAside(): Promise<void> {
@@ -229,11 +245,16 @@ function wrap(json: string, version: number): Buffer {
   return Buffer.concat([Buffer.from(`holdfast-${formatOf(version)} ${body.length} ${sha256(body)}\n`), body]);
 }
 
+/** Returns NaN for a file that is not Holdfast's. */
+function formatIn(text: string): number {
+  return Number(/^holdfast-([1-9]\d{0,5}) /.exec(text)?.[1]);
+}
+
 function unwrap(text: string, name: string): unknown {
   const end = text.indexOf('\n');
-  const [kind, length, hash] = text.slice(0, Math.max(end, 0)).split(' ');
+  const [, length, hash] = text.slice(0, Math.max(end, 0)).split(' ');
   const body = text.slice(end + 1);
-  const format = Number(/^holdfast-([1-9]\d{0,5})$/.exec(kind ?? '')?.[1]);
+  const format = formatIn(text);
   if (end < 0 || Number.isNaN(format)) throw new Damage(`${name} is not in Holdfast's format`);
   if (Number(length) !== Buffer.byteLength(body))
     throw new Damage(`${name} should have ${length} bytes but has ${Buffer.byteLength(body)}`);

@@ -72,8 +72,6 @@ function diskLine({ name }: NodeStatus, { pulseDisk }: StatusReport): Line {
       return line('bad', `${path ?? 'It'} is not the disk that the other nodes use`);
     case 'none':
       return line('notable', 'None, although other nodes have one');
-    case 'outdated':
-      return line('notable', 'Its agent is too old to use one');
     case 'unknown':
       return line('plain', 'Unknown: no other node confirms that it is heard there');
   }

@@ -17,14 +17,13 @@ import {
   type ServiceRecord,
   unmanagedIsGone,
 } from '../../core/state/cluster-state.js';
-import { defaultsDuringUpgrade } from '../../core/state/defaults.js';
+import { defaultsDuringUpgrade, proxmoxDefaults } from '../../core/state/defaults.js';
 import { defaultOptions, type RequestedState, resourceSettings, settingDefaults } from '../../core/state/settings.js';
 import { type ClusterView, guestsIn, hostOf, isManaging } from '../cluster-view.js';
 import type { Guest, Snapshot } from '../files/snapshot.js';
 import { isGuest } from '../formats/guests.js';
 import type { PveResource } from '../formats/ha-files.js';
 import type { LostSection } from '../formats/sections.js';
-import { guestPolicies } from '../policies.js';
 import { isProxmoxRule, proxmoxOptions } from './ownership.js';
 
 export interface ConfigurationPlan {
@@ -134,7 +133,7 @@ function planGuest(view: ClusterView, files: Snapshot, resource: PveResource): C
   if (service === undefined) {
     const nodeId = hostOf(view, guest.node)?.nodeId ?? null;
     const defaults = defaultsDuringUpgrade(settingDefaults, view.state);
-    const blank = { ...defaults, ...guestPolicies(view.state), agent: '', parameters: {}, definition: '' };
+    const blank = { ...defaults, ...proxmoxDefaults, agent: '', parameters: {}, definition: '' };
     return { type: 'resource-add', sid, nodeId, mayBeRunning: true, ...blank, ...settings };
   }
   const place = service.state === 'ignored' ? followFile(view, service, guest) : null;

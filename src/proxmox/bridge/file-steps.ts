@@ -8,7 +8,6 @@
 
 import { type Problem, problem } from '../../core/problem.js';
 import { provedDead, type ServiceRecord } from '../../core/state/cluster-state.js';
-import { recordsShutdowns } from '../../core/state/needed-version.js';
 import { type ClusterView, hostOf, isManaging } from '../cluster-view.js';
 import type { Guest, Snapshot } from '../files/snapshot.js';
 import { guestFile } from '../formats/guests.js';
@@ -149,7 +148,7 @@ function hasShutDown(view: ClusterView, node: string): boolean {
   const host = hostOf(view, node);
   const record = view.state.nodes[host?.nodeId ?? 0];
   if (record === undefined) return host === undefined;
-  return (recordsShutdowns(view.state) ? record.shutDownBootId : record.releasedBootId) === record.bootId;
+  return record.shutDownBootId === record.bootId;
 }
 
 function awaitNode({ sid, node }: Guest, { self }: ClusterView): StartStep {

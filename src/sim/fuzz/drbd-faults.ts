@@ -103,8 +103,7 @@ export function withDrbd(plan: FuzzPlan, isWanted = false): FuzzPlan {
   const hosts = plan.nodes.flatMap(({ nodeId, isWitness }) => (isWitness ? [] : nodeId));
   const first = random.pick(hosts);
   const second = random.pick(hosts.filter((each) => each !== first));
-  const isOlder = plan.nodes.some(({ protocol }) => protocol !== undefined);
-  if (!(random.chance(0.15) || isWanted) || first === undefined || second === undefined || isOlder) return plan;
+  if (!(random.chance(0.15) || isWanted) || first === undefined || second === undefined) return plan;
   // The container is the base of a stack, like a resource of type `drbd`.
   const sid = plan.sids.includes('ct:201') && random.chance(0.5) ? 'ct:201' : 'vm:101';
   const nodeIds = [first, second] as const;

@@ -53,7 +53,7 @@ function test(node: number, atMs: number, random: Random): TimedFault[] {
   ];
 }
 
-/** Returns what all nodes have stored at the beginning. */
+/** Returns what all nodes have stored at the beginning. Without hypervisors, it is a log of release 0.1.0, which has no version. */
 export function recordWithDevices(areHypervisors = false): DurableRecord {
   const devices = Array.from({ length: mostNodes }, (_, i) => i + 1).flatMap((nodeId): FenceDevice[] => {
     const agent = areHypervisors ? 'libvirt' : 'fence_ipmilan';

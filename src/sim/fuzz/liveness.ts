@@ -18,10 +18,8 @@ import {
 import { allRequirementsOf } from '../../core/state/dependencies.js';
 import { currentIdsOf } from '../../core/state/drbd.js';
 import { sameVotes } from '../../core/state/electorate.js';
-import { renamesNodes } from '../../core/state/needed-version.js';
 import { mayRun } from '../../core/state/service-states.js';
 import { newestDefinitionOn } from '../../core/state/unstored.js';
-import { protocolVersion } from '../../core/versions.js';
 import {
   couldTake,
   fitsInMemory,
@@ -136,9 +134,6 @@ export class Settling {
     const { state } = this.#world;
     const commands: Command[] = [];
     if (state.disarm !== null) commands.push({ type: 'arm' });
-    // A user's `add` would have been refused until then.
-    if (this.#world.drbd !== null && (state.clusterVersion ?? 0) < protocolVersion)
-      commands.push({ type: 'cluster-version', version: protocolVersion });
     if (isShutDown(state)) commands.push({ type: 'cluster-start', nodeWaitS: 0 });
     for (const { nodeId, maintenance } of Object.values(state.nodes)) {
       if (maintenance) commands.push({ type: 'node-maintenance', nodeId, enabled: false });
@@ -186,22 +181,13 @@ function problem(text: string, pleas: Pleas = {}): Problem {
   return { text, pleas };
 }
 
-function stillPaused({ supplies, trueLog }: World, sid: string): Problem {
-  const movedAt = trueLog.findLastIndex(
-    ({ command }) => command.type === 'service-state' && command.sid === sid && command.state === 'migrate',
-  );
-  const couldRecord = trueLog.slice(0, movedAt).some(({ command }) => command.type === 'cluster-version');
-  const isForgotten = !couldRecord && supplies.suspended.get(sid)?.isAttended === false;
-  return problem(`${sid} has moved, and is still paused`, { 'older-log': isForgotten });
-}
-
 function unsettled(world: World, pleasOf: (sid: string) => Pleas): Problem[] {
   const { state, supplies } = world;
   const rules = rulesInForce(state, world);
   const services = Object.values(state.services).flatMap((service) => {
     const { sid } = service;
     const isPaused = supplies.suspended.has(sid) && world.where(sid).length > 0 && service.state !== 'ignored';
-    const paused = isPaused ? [stillPaused(world, sid)] : [];
+    const paused = isPaused ? [problem(`${sid} has moved, and is still paused`)] : [];
     const own = { ...pleasOf(sid), 'reset-twice': wasResetTwice(world, service) };
     return [...ofService(world, rules, service), ...paused].map(({ text, pleas }) =>
       problem(text, { ...own, ...pleas }),
@@ -263,7 +249,7 @@ function ofNodes(world: World): string[] {
       problems.push(`${name} is ${record?.state ?? 'unknown'}`);
     else if (record.unprotected) problems.push(`${name} still counts as unprotected`);
     else if (record.maintenance) problems.push(`${name} is in maintenance`);
-    else if (renamesNodes(world.state) && record.name !== name) problems.push(`${name} is still called ${record.name}`);
+    else if (record.name !== name) problems.push(`${name} is still called ${record.name}`);
     if (agent?.node.log.record.valid !== true) problems.push(`the store of ${name} does not count`);
     else if (agent.node.log.record.commitIndex < world.invariants.committedIndex) problems.push(`${name} lags behind`);
   }

@@ -496,18 +496,15 @@ function stalledPowerCycle({ random, victim, bystander: node }: Scene): TimedFau
   ];
 }
 
-/** An older node is off while the others are upgraded and begin to use a new option. With the lowest id, it then wants to lead. */
+/** An older node is off while the others are upgraded and may finish the upgrade. With the lowest id, it then wants to lead. */
 function missedUpgrade({ random, plan }: Scene): TimedFault[] {
   const victim = plan.nodes.find(({ protocol }) => protocol !== undefined)?.nodeId ?? 1;
   const others = plan.nodes.filter(({ nodeId }) => nodeId !== victim);
   const leader = others[0]?.nodeId ?? victim;
   const usedMs = 10_000 * others.length + 1.3 * plan.fenceBoundMs;
-  const [sid = ''] = plan.sids;
   return [
-    ...at(0, ask(leader, { type: 'options-set', changes: { isolated: 'stop' } })),
     ...at(1_000, { kind: 'power-off', nodes: [victim] }),
     ...others.flatMap(({ nodeId: node }, i) => at(10_000 * (i + 1), { kind: 'upgrade', node })),
-    ...at(usedMs, ask(leader, { type: 'resource-set', sid, changes: { onStopFailure: 'error' }, unset: [] })),
     ...(random.chance(0.8)
       ? at(usedMs + 1_000, ask(leader, { type: 'cluster-version', version: protocolVersion }))
       : []),

@@ -9,7 +9,6 @@ import type { Fault } from '../faults.js';
 import { Checker } from '../invariants/checker.js';
 import { type Excuse, excuseIn } from '../invariants/excuses.js';
 import { deviceMs, takeoverMs } from '../invariants/promises.js';
-import { checkDryRun } from '../invariants/rules/dry-runs.js';
 import type { FuzzRule, FuzzViolation, Proof } from '../invariants/verdict.js';
 import { SimIncidents } from '../world/incidents.js';
 import { defaultCapacity } from '../world/load-meter.js';
@@ -268,9 +267,7 @@ class FuzzRun {
   async #ask(node: SimNode, command: Command): Promise<void> {
     const { invariants } = this.#world;
     const { verdict } = this.#checker;
-    const answer = this.#world.request(node.name, command);
-    void checkDryRun(this.#world, verdict, node, command, answer);
-    const index = await answer.catch(() => null);
+    const index = await this.#world.request(node.name, command).catch(() => null);
     if (index === null) return;
     this.#checker.changes.noteAcknowledged(command, index);
     verdict.exercised.add('answer-lost');

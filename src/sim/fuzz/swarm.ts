@@ -5,7 +5,7 @@
 
 import type { Command } from '../../core/state/cluster-state.js';
 import type { ClusterOptions } from '../../core/state/settings.js';
-import { protocolVersion } from '../../core/versions.js';
+import { oldestVersion, protocolVersion } from '../../core/versions.js';
 import type { TimedFault } from '../faults.js';
 import { Random } from '../world/time.js';
 import { withAdministration } from './administration.js';
@@ -35,7 +35,7 @@ export interface FuzzMix {
   readonly hasSupplies?: boolean;
   /** The cluster has two nodes and a witness. */
   readonly hasWitness?: boolean;
-  /** One resource is on DRBD, unless the seed has older agents. */
+  /** One resource is on DRBD. */
   readonly hasDrbd?: boolean;
   readonly workload?: Workload;
 }
@@ -109,14 +109,10 @@ function withWitness(plan: FuzzPlan, random: Random): FuzzPlan {
   return { ...plan, nodes: plan.nodes.map((node) => (node.nodeId === witnessId ? { ...node, ...witness } : node)) };
 }
 
-/** A cluster in the middle of an upgrade. Fence devices came with the second version. */
+/** A cluster in the middle of an upgrade. */
 function withOlderAgents(plan: FuzzPlan, random: Random): FuzzPlan {
-  const protocol = random.int(plan.hasFenceDevices || plan.hasPulseDisk ? 2 : 1, protocolVersion - 1);
-  // Older agents do not support a witness, so that node is never one of them.
-  return {
-    ...plan,
-    nodes: plan.nodes.map((node) => (random.chance(0.7) && !node.isWitness ? { ...node, protocol } : node)),
-  };
+  const protocol = random.int(oldestVersion, protocolVersion - 1);
+  return { ...plan, nodes: plan.nodes.map((node) => (random.chance(0.7) ? { ...node, protocol } : node)) };
 }
 
 function withOptions(plan: FuzzPlan, { keepsIsolated, hasOlderAgents }: Features, random: Random): FuzzPlan {

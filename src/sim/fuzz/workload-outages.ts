@@ -12,11 +12,7 @@ const current = { hasOlderAgents: false } as const;
 
 export const workloadOutages = [
   { draw: drawn(degradedNode), needs: { ...current, hasSupplies: true } },
-  {
-    draw: drawn(degradedNode),
-    needs: { hasSupplies: true, hasOlderAgents: true, hasFenceDevices: false, keepsIsolated: false },
-    prepare: withoutClusterVersion,
-  },
+  { draw: drawn(degradedNode), needs: { hasSupplies: true, hasOlderAgents: true } },
   { draw: drawn(sharedOutage), needs: { hasSupplies: true } },
   { draw: drawn(lostRequirement), needs: current },
   { draw: drawn(abandonedMigration), needs: {}, prepare: withLongMigrations },
@@ -31,12 +27,6 @@ export const rareWorkloadOutages = [
 
 function drawn(episode: Episode): (scene: { readonly plan: FuzzPlan; readonly random: Random }) => TimedFault[] {
   return ({ plan, random }) => drawEpisode(episode, plan, random);
-}
-
-/** No log records a version before the third, so the leader has to judge by the agents that it has heard. */
-function withoutClusterVersion(plan: FuzzPlan): FuzzPlan {
-  const nodes = plan.nodes.map((node) => (node.protocol === undefined ? node : { ...node, protocol: 2 }));
-  return { ...plan, nodes };
 }
 
 function withLongMigrations(plan: FuzzPlan): FuzzPlan {

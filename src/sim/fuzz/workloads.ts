@@ -21,8 +21,6 @@ const workloadSalt = 23 * 2 ** 32;
 export function withWorkloads(plan: FuzzPlan, wanted?: Workload): FuzzPlan {
   const random = new Random(plan.seed + workloadSalt);
   const chosen = workloadNames.filter((name) => random.chance(chances[name]) || name === wanted);
-  // Older agents know none of these settings.
-  if (plan.nodes.some(({ protocol }) => protocol !== undefined)) return plan;
   const named: FuzzPlan = { ...plan, sources: [...(plan.sources ?? []), ...chosen] };
   const changed = chosen.reduce((each, name) => workloads[name](each, random), named);
   // An OCF resource cannot be forced off.

@@ -8,7 +8,6 @@ import type { Entry, Message } from '../../core/protocol/messages.js';
 import { isHeldByOther } from '../../core/state/cluster-state.js';
 import { isDeviceQuorum, isDeviceQuorumWithout, isQuorum, isVoter, votersOf } from '../../core/state/electorate.js';
 import { versionNeededBy, versionOfState } from '../../core/state/needed-version.js';
-import { firstRecordedVersion } from '../../core/versions.js';
 import type { Fault } from '../faults.js';
 import { areQuorate } from '../world/network/corosync.js';
 import type { SimNode } from '../world/node.js';
@@ -56,10 +55,8 @@ export class Conditions {
   /** By node, the last view that has begun with it. */
   readonly #views = new Map<number, { readonly epoch: number; readonly bootIds: readonly string[] }>();
   readonly #world: World;
-  /** The nodes that have stored the view of the last commit, or were asked to store a later one. Null: they keep no record. */
+  /** The nodes that have stored the view of the last commit, or were asked to store a later one. Null before the first commit. */
   #lastView: Set<number> | null = null;
-  /** The first view whose members the stores name. Older agents could not read that. */
-  #recordedEpoch = Number.POSITIVE_INFINITY;
   /** By node, until when a slow write to the heartbeat disk may still be in flight. */
   readonly #slowUntilMs = new Map<number, number>();
   /** The protocol version that the true log needs, up to this many entries. */
@@ -133,7 +130,7 @@ export class Conditions {
     const storing = [...this.#world.nodes, ...this.#world.replaced].filter(
       ({ disk }) => (disk.record?.viewEpoch ?? 0) >= epoch,
     );
-    this.#lastView = epoch >= this.#recordedEpoch ? new Set(storing.map(({ nodeId }) => nodeId)) : null;
+    this.#lastView = new Set(storing.map(({ nodeId }) => nodeId));
   }
 
   noteMessage(message: Message): void {
@@ -145,8 +142,6 @@ export class Conditions {
       this.#views.set(nodeId, view);
       this.#lastView?.add(nodeId);
     }
-    if (this.#world.state.clusterVersion !== undefined)
-      this.#recordedEpoch = Math.min(this.#recordedEpoch, message.epoch);
   }
 
   /** Call this after each fault. It may be over before the next sample. */
@@ -213,12 +208,9 @@ export class Conditions {
   mayBeStale(group: Group): boolean {
     if (!this.needsDevice(group)) return false;
     const { state, invariants, nodes } = this.#world;
-    // An older agent that cannot store still claims the newest log, so nothing may be committed without it.
-    const isOlder = ({ nodeId, protocol }: SimNode): boolean =>
-      protocol < firstRecordedVersion && this.present.hasHeld(nodeId) && !this.#writes(this.#world.node(nodeId));
     // An agent that only renews leases can neither say how new its log is, nor notice a gap.
     const isMute = ({ agent }: SimNode): boolean => agent !== null && isLeaseOnly(agent.node);
-    if (nodes.some((node) => isOlder(node) || isMute(node))) return true;
+    if (nodes.some(isMute)) return true;
     const { electorate = { nodes: [], expectedVotes: 0 } } = state;
     const absent = votersOf(electorate).filter(({ nodeId }) => !group.includes(nodeId));
     const hasLastView = this.#lastView !== null && [...this.#lastView].every((nodeId) => group.includes(nodeId));
@@ -284,15 +276,7 @@ export class Conditions {
   }
 
   #isHealthy(node: SimNode): boolean {
-    return this.#isSound(node) && this.#writes(node) && !node.hasBug && !this.#followsBrokenLeader(node);
-  }
-
-  /** Older agents follow the lowest id in their ring, even if it cannot decide. */
-  #followsBrokenLeader({ corosync: { ring } }: SimNode): boolean {
-    const { nodes } = this.#world;
-    if (nodes.every(({ protocol }) => protocol >= firstRecordedVersion)) return false;
-    const members = nodes.filter(({ agent, corosync }) => agent !== null && corosync.ring === ring);
-    return members.some(({ protocol }) => protocol < firstRecordedVersion) && members[0]?.hasBug === true;
+    return this.#isSound(node) && this.#writes(node) && !node.hasBug;
   }
 
   #isSound(node: SimNode): boolean {

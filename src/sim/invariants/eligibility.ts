@@ -1,7 +1,6 @@
 /** Which resources should run, and where they could, by the true log and the rules as the user wrote them. */
 
 import type { ClusterState, NodeRecord, ServiceRecord } from '../../core/state/cluster-state.js';
-import { tracksReplacements } from '../../core/state/needed-version.js';
 import { seeksNode } from '../../core/state/service-states.js';
 import { defaultCapacity } from '../world/load-meter.js';
 import { breachAt, isAt, type RulesInForce } from './rules/placement.js';
@@ -82,10 +81,9 @@ function mayBeReserved(state: ClusterState, service: ServiceRecord, nodeId: numb
 
 /** Returns the removed or changed resources that may be the same workload as one that has yet to run. */
 export function predecessorsOf(state: ClusterState, service: ServiceRecord): ServiceRecord[] {
-  const { uid, addedIndex, replaces = [], agent } = service;
+  const { uid, addedIndex, replaces = [], agent, hasRun } = service;
   const mayBeReplaced = ({ removal, agent: its }: ServiceRecord): boolean =>
     its === agent || (removal === undefined ? uid === addedIndex : [addedIndex, ...replaces].includes(removal.index));
-  const hasRun = tracksReplacements(state) ? service.hasRun : service.isInterrupted || service.state === 'recovery';
   const isInTheWay = (other: ServiceRecord): boolean =>
     other.removing
       ? mayBeReplaced(other)
@@ -114,12 +112,12 @@ export function couldTake(state: ClusterState, rules: RulesInForce, sid: string,
 }
 
 /** True if one node can run all of these resources. In a random run, all nodes are alike. */
-export function fitsInMemory({ options, clusterVersion }: ClusterState, services: readonly ServiceRecord[]): boolean {
+export function fitsInMemory({ options }: ClusterState, services: readonly ServiceRecord[]): boolean {
   const fits = (inHugePages: boolean): boolean =>
     services
       .filter(({ definition }) => definition.includes('<hugepages') === inHugePages)
       .reduce((sum, { memoryMiB }) => sum + memoryMiB * 2 ** 20, 0) <= defaultCapacity.memoryBytes;
-  return options.overcommit || clusterVersion === undefined || (fits(false) && fits(true));
+  return options.overcommit || (fits(false) && fits(true));
 }
 
 /** True if a resource on that node has to run together with another one, which a rule keeps apart from this one. */

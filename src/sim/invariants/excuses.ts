@@ -83,7 +83,6 @@ export const excuses = {
   'supply-on-probation':
     'the better node lost its storage or network, or heard no beacons there, within the last ten minutes',
   'node-keeps-crashing': 'the better node was lost twice or more within two hours',
-  'older-log': 'a VM arrived paused while no agent ran there, and the log of release 0.1.0 has no field for the cause',
 
   // The repair does what only an operator can.
   'operator-starts-corosync': 'after two failed rejoins, a node would stay out of the ring for minutes',

@@ -5,7 +5,6 @@ import type { AgentPorts } from '../../agent/ports.js';
 import { precheckHere } from '../../agent/prechecks.js';
 import { type HostAccess, noHosts } from '../../control/changes/planned-change.js';
 import { blankRecord } from '../../core/log/log.js';
-import type { LastView } from '../../core/log/replica.js';
 import type { AsideMemory, NodeOptions } from '../../core/node/local-node.js';
 import type { DurableRecord } from '../../core/protocol/durable-record.js';
 import type { HostQuestion } from '../../core/protocol/messages.js';
@@ -78,8 +77,6 @@ export class AgentWiring {
   readonly #inside: Inside;
   /** Null: no agent of this boot has had a heartbeat disk yet. */
   #diskProcess: SimDiskProcess | null = null;
-  /** The last view that an agent of this node has stored. */
-  #lastView: LastView | null = null;
   /** What is stored while the agent keeps corosync stopped. */
   aside: AsideMemory | null = null;
   #agentStarts = 0;
@@ -173,10 +170,7 @@ export class AgentWiring {
       aside: this.aside,
       failpoint: this.#host.bugs.failpoint,
       ...(entriesKept !== undefined && { entriesKept }),
-      pulseDisk: this.#diskProcess && {
-        lastView: this.#lastView,
-        ...(this.#host.options.followsDiskOption && { followsOption: true }),
-      },
+      pulseDisk: this.#diskProcess && (this.#host.options.followsDiskOption ? { followsOption: true } : {}),
       selfResets: this.#inside.selfResets.remembered(this.#host.clock.bootMs(), this.#world.timeline.nowMs),
     };
   }
@@ -265,9 +259,6 @@ export class AgentWiring {
         new SimDiskPort(this.#diskProcess, {
           nodeId: this.#host.nodeId,
           deliver: (run) => this.#timer(state, run),
-          remember: (view) => {
-            this.#lastView = view;
-          },
         }),
       corosync: simCorosyncService(this.#host.corosync, this.#world, {
         isUp: () => this.#host.up && this.#host.boots === boots,

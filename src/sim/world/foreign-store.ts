@@ -5,7 +5,6 @@ import type { DurableRecord } from '../../core/protocol/durable-record.js';
 import { apply } from '../../core/state/apply/apply.js';
 import { type Command, emptyState } from '../../core/state/cluster-state.js';
 import type { Electorate } from '../../core/state/electorate.js';
-import { lineageSince } from '../../core/state/needed-version.js';
 import { omittedSettings } from '../../core/state/settings.js';
 
 export interface ForeignStore {
@@ -32,7 +31,7 @@ export function foreignRecord(
     { type: 'electorate', electorate },
     {
       type: 'cluster-version',
-      ...(hasId ? { version: lineageSince, clusterId: 'f'.repeat(16) } : { version: lineageSince - 1 }),
+      ...(hasId ? { version: 4, clusterId: 'f'.repeat(16) } : { version: 3 }),
     },
     ...electorate.nodes.map(
       ({ nodeId, name }): Command => ({

@@ -4,7 +4,6 @@
  */
 
 import type { DiskPulse } from '../../core/links/heartbeat-disk.js';
-import type { LastView } from '../../core/log/replica.js';
 import type { DiskCondition, HeartbeatDisk } from '../../ports/heartbeat-disk.js';
 import type { Random, Scheduler } from './time.js';
 
@@ -120,20 +119,14 @@ export class SimDiskPort implements HeartbeatDisk {
   readonly #deliver: (run: () => void) => void;
   readonly #known = new Map<number, DiskPulse>();
   #handler: (fromId: number, pulse: DiskPulse) => void = () => undefined;
-  readonly remember: (view: LastView) => void;
 
   constructor(
     process: SimDiskProcess,
-    agent: {
-      readonly nodeId: number;
-      readonly deliver: (run: () => void) => void;
-      readonly remember: (view: LastView) => void;
-    },
+    agent: { readonly nodeId: number; readonly deliver: (run: () => void) => void },
   ) {
     this.#process = process;
     this.#nodeId = agent.nodeId;
     this.#deliver = agent.deliver;
-    this.remember = agent.remember;
   }
 
   get condition(): DiskCondition {

@@ -123,15 +123,7 @@ export function heartbeatDiskWarnings(status: HeartbeatDiskStatus | null, kind: 
       `check that ${path} is mounted there and is the same storage`,
     ],
   ] as const;
-  const gaps = [
-    [those('none'), 'has no heartbeat disk', 'have no heartbeat disk', setPath],
-    [
-      those('outdated'),
-      'has an agent without heartbeat disk support',
-      'have agents without heartbeat disk support',
-      'upgrade Holdfast there',
-    ],
-  ] as const;
+  const gaps = [[those('none'), 'has no heartbeat disk', 'have no heartbeat disk', setPath]] as const;
   const about = (some: readonly NodeHeartbeatDisk[]) => ({ subjects: some.map(({ node }) => node) });
   const warnings = [...(kind === 'failed' ? failures : gaps)].flatMap(([some, ofOne, ofMany, remedy]) => {
     if (some.length === 0) return [];

@@ -83,8 +83,7 @@ function claimOf(cluster: Reporters, nodeId: number, usualId: string | undefined
 
 function claimedState(load: NodeReport | null, usualId: string | undefined): NodeHeartbeatDisk['state'] {
   if (load === null) return 'unknown';
-  if (load.storage === undefined) return 'outdated';
-  const { pulseDisk } = load.storage;
+  const pulseDisk = load.storage?.pulseDisk ?? null;
   if (pulseDisk === null) return 'none';
   if (pulseDisk.problem !== null) return 'failed';
   if (pulseDisk.id === null) return 'unknown';
@@ -100,13 +99,7 @@ function hearingOf(cluster: Reporters, nodeId: number): DiskHearing | undefined 
   if (nodeId === selfId) return disk.hearing;
   const { heardIds } = disk.hearing;
   const pulse = heardIds.includes(nodeId) ? disk.slots.get(nodeId)?.pulse : undefined;
-  if (pulse === undefined) return loadOf(cluster, nodeId)?.storage?.pulseDisk?.hearing;
-  if (pulse.hearing !== undefined) return pulse.hearing;
-  // An agent of protocol 2 does not report this. It reads all slots before each write, and its writes arrive here with
-  // the right key. So it hears the nodes that it echoes, as far as their pulses are on this disk: without a network,
-  // the echoes prove that.
-  const echoedIds = pulse.echoes.map((echo) => echo.nodeId);
-  return { heardIds: echoedIds.filter((id) => id === selfId || heardIds.includes(id)), missedIds: [] };
+  return pulse?.hearing ?? loadOf(cluster, nodeId)?.storage?.pulseDisk?.hearing;
 }
 
 /**

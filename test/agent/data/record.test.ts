@@ -42,7 +42,7 @@ class Cluster {
 
   constructor(disks: readonly (DiskLocation | null)[], version = protocolVersion) {
     this.disks = disks;
-    if (version > 2) this.commit({ type: 'cluster-version', version });
+    this.commit({ type: 'cluster-version', version });
     for (const nodeId of [1, 2]) {
       this.commit({ type: 'node-up', nodeId, name: `node${nodeId}`, bootId: `b${nodeId}`, fenceBoundMs: 60_000 });
     }
@@ -203,11 +203,9 @@ t.test('only its last node can say where a disk without a record is', async (t) 
 });
 
 t.test('a VM of an earlier version is named during the upgrade, and protected after it', async (t) => {
-  const cluster = new Cluster([onRoot, onRoot], 2);
-  t.match(await cluster.add(), /not shared .*another node would start it from any file of that name/);
+  const cluster = new Cluster([onRoot, onRoot], 5);
+  await cluster.add({ unsharedDisks: 'warn' });
   cluster.runOn(1);
-  t.same(await cluster.reports(), ['', '']);
-  cluster.commit({ type: 'cluster-version', version: 5 });
   t.match(await cluster.reports(70), [nothing, /^warning: .* is not shared .*once the upgrade is finished/]);
   cluster.commit({ type: 'cluster-version', version: 6 });
   t.match(await cluster.reports(), [nothing, barred]);

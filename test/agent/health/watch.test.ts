@@ -25,7 +25,7 @@ function world() {
   const storage = new Map<string, StorageCondition>();
   const bridges: BridgeCondition[] = [];
   const watched: (readonly string[])[] = [];
-  const asked = { isInUse: (_disk: string): boolean => false, unsigned: [] as readonly number[] };
+  const asked = { isInUse: (_disk: string): boolean => false };
   const peers: Peers = new Map();
   const guests: Pick<Guests, 'healthNeedsOf' | 'versionOfNeeds'> = {
     versionOfNeeds: ({ definition }) => definition,
@@ -44,10 +44,7 @@ function world() {
     },
     guestNetworks: {
       configure: () => undefined,
-      watch: (names, unsigned = []) => {
-        watched.push(names);
-        asked.unsigned = unsigned;
-      },
+      watch: (names) => void watched.push(names),
       conditions: () => bridges,
       close: () => undefined,
     },
@@ -274,15 +271,6 @@ t.test('a node without beacons reports only its carrier', async (t) => {
   bridges[0] = { bridge: 'br0', exists: false, uplinks: [], heardMs: new Map(), isCarrierOnly: true };
   await advance(90_000);
   t.match(report(100_000).supplies?.bridges, [{ downS: 40 }], 'its NIC has gone');
-});
-
-t.test('only released agents may send unsigned beacons', async (t) => {
-  const { peers, asked, advance } = world();
-  peers.set(2, peerWith({ heartbeat: {} }));
-  peers.set(3, peerWith({ nodeId: 3, heartbeat: { protocol: 3 } }));
-  peers.set(4, peerWith({ nodeId: 4 }));
-  await advance(0);
-  t.same(asked.unsigned, [2]);
 });
 
 t.test('an uplink that has its carrier again is not reported as lost', async (t) => {

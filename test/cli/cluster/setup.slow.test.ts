@@ -2,7 +2,7 @@
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import t from 'tap';
-import { needsDeviceVote, whyDeviceIsLost } from '../../../src/cli/cluster/setup.js';
+import { needsDeviceVote } from '../../../src/cli/cluster/setup.js';
 import { debianDefault, SetupNodes } from '../../fixtures/corosync/setup-machines.js';
 import { needsRoot } from '../../fixtures/needs-root.js';
 
@@ -16,11 +16,6 @@ t.test('a node is removed only if the others keep every vote that they need', as
   t.equal(needs(4, 3, 5), false);
   t.equal(needs(4, 2, 5), true);
   t.equal(needs(3, 2, 3), false, 'there is no device');
-  const nodes = [{ nodeId: 1, name: 'node1', addresses: [] }];
-  const statusWith = (protocol: number) => ({ nodes: [{ mode: 'active', protocol } as const, { mode: null }] });
-  t.equal(whyDeviceIsLost({ nodes, deviceAlgorithm: 'ffsplit' }, statusWith(3)), null);
-  t.match(whyDeviceIsLost({ nodes, deviceAlgorithm: 'lms' }, statusWith(3)), /lms/);
-  t.match(whyDeviceIsLost({ nodes }, statusWith(2)), /older agents/);
 });
 
 // Each test has its own lab, and mostly waits for corosync.

@@ -52,7 +52,7 @@ t.test("another node's fault rules out a good verdict on the cluster", async (t)
 
 t.test('a node that was not checked is unknown, and no good line includes it', async (t) => {
   const hosts: readonly CheckedHost[] = [
-    ...(['unreachable', 'outdated', 'late'] as const).map((state) => ({ node: 'node3', state })),
+    ...(['unreachable', 'late'] as const).map((state) => ({ node: 'node3', state })),
     { node: 'node3', state: 'failed', failure: 'it broke' },
   ];
   for (const host of hosts) {

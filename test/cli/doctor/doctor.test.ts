@@ -313,14 +313,6 @@ const faults: readonly (readonly [string, Partial<Facts>, string, Finding['level
     /^upgrade/,
   ],
   [
-    'two releases with one version number',
-    withNodes(node(1, { protocol: 2 }), node(2, { protocol: 2 }), node(3, { protocol: 1 })),
-    'versions',
-    'warning',
-    /0\.1\.0 with protocol 1 on node3/,
-    /^upgrade/,
-  ],
-  [
     'a node that is left out',
     {
       status: {

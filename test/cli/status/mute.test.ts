@@ -87,9 +87,3 @@ t.test('bad input changes nothing', async (t) => {
   t.match(await holdfast('mute', code), { exitCode: 6 });
   t.equal(stored(), '');
 });
-
-t.test('a cluster below version 5 refuses it', async (t) => {
-  const { holdfast, stored } = await start(t, { protocol: 4 });
-  t.match(await holdfast('mute', code), { exitCode: 3, stderr: /upgrade|version/ });
-  t.equal(stored(), '');
-});

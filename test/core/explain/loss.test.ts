@@ -17,6 +17,7 @@ t.test(
   'the resources of a lost node share the remaining memory, and the largest go first if that lets all fit',
   async (t) => {
     const world = new ManagerWorld(3);
+    world.run({ type: 'options-set', changes: { overcommit: true } });
     start(world, 'vm:1', 3, 2_048);
     start(world, 'vm:2', 3, 6_144);
     start(world, 'vm:3', 3, 6_144);
@@ -69,7 +70,6 @@ t.test('a resource finds no node if what it requires finds none', async (t) => {
 
 t.test('a requirement is placed with the priority of its dependant, as in a real failover', async (t) => {
   const world = new ManagerWorld(2);
-  world.run({ type: 'cluster-version', version: 3 });
   start(world, 'vm:db', 2, 4_096);
   start(world, 'vm:other', 2, 3_072);
   world.run(add('vm:app', { memoryMiB: 2_048, priority: 5, requires: ['vm:db'] }));
@@ -80,7 +80,6 @@ t.test('a requirement is placed with the priority of its dependant, as in a real
 
 t.test('a resource that has just started is no part of the memory that its node has reported as used', async (t) => {
   const world = new ManagerWorld(2);
-  world.run({ type: 'cluster-version', version: 3 });
   start(world, 'vm:db', 2, 6_144);
   world.run(add('vm:app', { memoryMiB: 4_096, after: ['vm:db'] }));
   world.run(serviceState(world.state, 'vm:app', 'started', 2));

@@ -138,7 +138,6 @@ t.test('a resource is stopped together with its dependants, and all are interrup
 
 t.test('the memory that a stop releases is counted, although no report has it yet', async (t) => {
   const world = new ManagerWorld(1);
-  world.run({ type: 'cluster-version', version: 3 });
   fill(world, 0);
   start(world, 'ocf:db', 1, 10_240);
   fill(world, 11);
@@ -155,7 +154,7 @@ t.test('arming starts nothing that has kept running, and interrupts what was sto
   world.settle();
   world.run(stop('vm:2'));
   const preview = previewOf(world, { type: 'arm' });
-  t.match(movesOf(preview), ['adopt vm:1 node1']);
+  t.same(movesOf(preview), ['stop vm:2', 'adopt vm:1 node1']);
   t.same(preview.interrupted, ['vm:2']);
 });
 

@@ -4,7 +4,7 @@ import t from 'tap';
 import { mayDeclareFenced } from '../../../src/core/fencing/takeover.js';
 import { append, blankRecord, openLog } from '../../../src/core/log/log.js';
 import { newReplica, type Replica, type ViewContext } from '../../../src/core/log/replica.js';
-import { onAck, onAppend, onRepeated, onStartView, propose } from '../../../src/core/log/replication.js';
+import { onAck, onAppend, onCommit, onRepeated, onStartView, propose } from '../../../src/core/log/replication.js';
 import { considerResync } from '../../../src/core/log/resync.js';
 import { onSaved } from '../../../src/core/log/saving.js';
 import { considerView, onDoViewChange, onStartViewChange } from '../../../src/core/log/view-change.js';
@@ -22,6 +22,7 @@ import { heartbeat } from '../../fixtures/core/heartbeat.js';
 import { recordWith } from '../../fixtures/core/stored-log.js';
 
 const nodes = [1, 2, 3].map((nodeId) => ({ nodeId, name: `node${nodeId}`, votes: 1 }));
+const protocol = protocolVersion;
 const upToDate: DurableRecord = { ...blankRecord(false), valid: true, enteredEpoch: 3 };
 
 function context(nowMs: number): ViewContext {
@@ -60,6 +61,7 @@ function answer(epoch: number, to: number, of: Partial<DoViewChange> = {}): DoVi
   };
   return {
     type: 'do-view-change',
+    protocol,
     epoch,
     to,
     incarnation: 'x',
@@ -77,7 +79,7 @@ function candidate(contextAt = context): { replica: Replica; epoch: number } {
   const asked: Effect[] = [];
   considerView(replica, contextAt(1_000), asked);
   const epoch = replica.leadership?.epoch ?? 0;
-  onStartViewChange(replica, 1, { type: 'start-view-change', epoch }, context(1_000), asked);
+  onStartViewChange(replica, 1, { type: 'start-view-change', epoch, protocol }, context(1_000), asked);
   const own: Effect[] = [];
   onSaved(replica, replica.log.record, 1_000, own);
   for (const message of sent(own))
@@ -98,7 +100,7 @@ t.test('a node that has entered the epoch for another candidate does not count',
 
 t.test('a node takes part only in the view of the candidate that it entered the epoch for', async (t) => {
   const replica = newReplica(3, 'three', openLog(upToDate));
-  onStartViewChange(replica, 1, { type: 'start-view-change', epoch: 5 }, context(0), []);
+  onStartViewChange(replica, 1, { type: 'start-view-change', epoch: 5, protocol }, context(0), []);
   const members = nodes.map(({ nodeId }) => ({ nodeId, incarnation: nodeId === 3 ? 'three' : 'x' }));
   const log = { bootstrap: false, snapshot: null, afterIndex: 0, entries: [], commitIndex: 0 };
   const view: StartView = { type: 'start-view', epoch: 5, members, ...log };
@@ -111,14 +113,14 @@ t.test('a node takes part only in the view of the candidate that it entered the 
 t.test('a node enters an epoch once, and answers only when that is on disk', async (t) => {
   const replica = newReplica(3, 'three', openLog(upToDate));
   const effects: Effect[] = [];
-  onStartViewChange(replica, 1, { type: 'start-view-change', epoch: 5 }, context(0), effects);
+  onStartViewChange(replica, 1, { type: 'start-view-change', epoch: 5, protocol }, context(0), effects);
   t.strictSame(sent(effects), [], 'no answer before the save');
   const first = replica.log.record;
-  onStartViewChange(replica, 2, { type: 'start-view-change', epoch: 6 }, context(0), effects);
+  onStartViewChange(replica, 2, { type: 'start-view-change', epoch: 6, protocol }, context(0), effects);
   t.strictSame(sent(effects), []);
   onSaved(replica, first, 10, effects);
   t.strictSame(sent(effects), [], 'an epoch that was overtaken meanwhile is not answered');
-  onStartViewChange(replica, 1, { type: 'start-view-change', epoch: 6 }, context(0), effects);
+  onStartViewChange(replica, 1, { type: 'start-view-change', epoch: 6, protocol }, context(0), effects);
   t.match(sent(effects), [{ type: 'do-view-change', to: 1, epoch: 6, entered: false }]);
 });
 
@@ -126,7 +128,7 @@ t.test(
   'a member that lacks an entry that its leader has stored leaves the view, since a message was lost',
   async (t) => {
     const replica = newReplica(3, 'three', openLog(upToDate));
-    onStartViewChange(replica, 1, { type: 'start-view-change', epoch: 5 }, context(0), []);
+    onStartViewChange(replica, 1, { type: 'start-view-change', epoch: 5, protocol }, context(0), []);
     const members = nodes.map(({ nodeId }) => ({ nodeId, incarnation: nodeId === 3 ? 'three' : 'x' }));
     const log = { bootstrap: false, snapshot: null, afterIndex: 0, entries: [], commitIndex: 0 };
     onStartView(replica, 1, { type: 'start-view', epoch: 5, members, ...log }, context(0), []);
@@ -150,7 +152,7 @@ t.test('an answer is repeated until the node is in the view', async (t) => {
     considerView(replica, context(nowMs), effects);
     return sent(effects);
   };
-  onStartViewChange(replica, 1, { type: 'start-view-change', epoch: 4 }, context(0), []);
+  onStartViewChange(replica, 1, { type: 'start-view-change', epoch: 4, protocol }, context(0), []);
   const first: Effect[] = [];
   onSaved(replica, replica.log.record, 100, first);
   t.match(sent(first), [{ type: 'do-view-change', epoch: 4, to: 1 }]);
@@ -188,7 +190,7 @@ t.test('a node that does not deliver the newest log is not waited for if the oth
   considerView(replica, context(5_000), effects);
   const next = replica.leadership?.epoch ?? 0;
   t.ok(next > epoch);
-  onStartViewChange(replica, 1, { type: 'start-view-change', epoch: next }, context(5_000), effects);
+  onStartViewChange(replica, 1, { type: 'start-view-change', epoch: next, protocol }, context(5_000), effects);
   onSaved(replica, replica.log.record, 5_000, effects);
   for (const message of sent(effects))
     if (message.type === 'do-view-change') onDoViewChange(replica, 1, message, context(5_000), effects);
@@ -344,7 +346,7 @@ function adopt(
   memberIds: number[],
   log: Pick<StartView, 'entries' | 'commitIndex'>,
 ) {
-  world.at(1_100, { type: 'message', fromId: 2, message: { type: 'start-view-change', epoch: 5 } });
+  world.at(1_100, { type: 'message', fromId: 2, message: { type: 'start-view-change', epoch: 5, protocol } });
   const members = memberIds.map((nodeId) => ({ nodeId, incarnation: nodeId === 1 ? 'one' : `i${nodeId}` }));
   const { commitIndex: afterIndex } = world.node.log.record;
   const base = { type: 'start-view', epoch: 5, members, bootstrap: false, snapshot: null, afterIndex } as const;
@@ -506,8 +508,7 @@ t.test('a node that learns that its boot was declared fenced resets itself', asy
   t.equal(resets(), 1);
 });
 
-t.test('a restarted agent knows the members of its last view, and says so only if no other had begun', async (t) => {
-  const protocol = protocolVersion;
+t.test('a restarted agent knows the members of its last view', async (t) => {
   const stored = { ...recordWith({ type: 'cluster-version', version: protocol }), enteredEpoch: 3 };
   const replica = newReplica(3, 'three', openLog(stored));
   const restarted = (): Replica => newReplica(3, 'successor', openLog(replica.lastSave));
@@ -516,9 +517,17 @@ t.test('a restarted agent knows the members of its last view, and says so only i
   const log = { bootstrap: false, snapshot: null, afterIndex: 1, entries: [], commitIndex: 1 };
   onStartView(replica, 1, { type: 'start-view', epoch: 5, members, ...log }, context(0), []);
   t.strictSame(restarted().grantees, members, 'it renews their leases even without a ring');
-  t.equal(restarted().inheritedEpoch, 5);
-  onStartViewChange(replica, 1, { type: 'start-view-change', epoch: 6, protocol }, context(100), []);
-  t.equal(restarted().inheritedEpoch, 0, 'the next view may have left it out');
+});
+
+t.test('a member asks a leader of release 0.4.0 to raise an old log', async (t) => {
+  for (const version of [4, 5]) {
+    const replica = newReplica(3, 'three', openLog(recordWith({ type: 'cluster-version', version })));
+    replica.view = { epoch: 1, leaderId: 1, members: [], baseIndex: 1, isEstablished: false, storedBy: new Map() };
+    const effects: Effect[] = [];
+    onCommit(replica, 1, { type: 'commit', epoch: 1, commitIndex: 1 }, effects);
+    const asked = sent(effects).flatMap((message) => (message.type === 'request' ? [message.command] : []));
+    t.same(asked, version === 4 ? [{ type: 'cluster-version', version: 5 }] : []);
+  }
 });
 
 t.test(

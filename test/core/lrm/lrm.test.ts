@@ -511,24 +511,6 @@ t.test('each operation gets the timeout of the resource', async (t) => {
   );
 });
 
-t.test('below cluster version 3, a move waits only briefly for a dependant that is not being stopped', async (t) => {
-  const { lrm, state } = world(true);
-  apply(state, add('ocf:b', { requires: ['ocf:a'] }), 4);
-  apply(state, serviceState(state, 'ocf:b', 'started', 1), 5);
-  follow(lrm, state, 5);
-  reconcile(lrm, permission, 0, []);
-  for (const operationId of [...lrm.operations.keys()])
-    onOutcome(lrm, { operationId, outcome: 'running', detail: '', monitorIntervalMs: 60_000 }, 0, []);
-  apply(state, serviceState(state, 'ocf:a', 'relocate', 1), 6);
-  follow(lrm, state, 6);
-  const begun = [1_000, 9_000, 12_000].map((nowMs) => {
-    const effects: Effect[] = [];
-    reconcile(lrm, permission, nowMs, effects);
-    return operations(effects);
-  });
-  t.same(begun, [[], [], ['stop']]);
-});
-
 t.test('a resource that has shut down for a reboot is started at once, however often', async (t) => {
   const { lrm, tick, finish } = world(true);
   tick(0);

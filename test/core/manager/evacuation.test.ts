@@ -1,9 +1,7 @@
 import t from 'tap';
 import { explain } from '../../../src/core/explain/explanation.js';
-import { decide } from '../../../src/core/manager/manager.js';
 import type { BridgeHealth, HealthReport, NodeReport, StorageHealth } from '../../../src/core/protocol/messages.js';
 import type { Command } from '../../../src/core/state/cluster-state.js';
-import { versionNeededBy } from '../../../src/core/state/needed-version.js';
 import type { ClusterOptions } from '../../../src/core/state/settings.js';
 import { add } from '../../fixtures/core/add-resource.js';
 import { lossOf } from '../../fixtures/core/forecasts.js';
@@ -245,16 +243,6 @@ t.test('a silence that cannot be proved does not keep a VM on a node that has lo
   t.same(cluster.next(), ['vm:1 migrate move 2']);
 });
 
-t.test('what an older agent cannot read is written only when the cluster may use it', async (t) => {
-  const cluster = new Cluster(3, 1, 'move');
-  cluster.bridge(1, { downS: 60, deafS: 60 });
-  cluster.reports.set(3, { migratesLive: ['vm'] });
-  t.same(cluster.next(), [], 'node3 speaks version 1');
-  cluster.absent.add(3);
-  cluster.run({ type: 'node-state', nodeId: 3, state: 'unknown' });
-  t.same(cluster.next(), ['vm:1 migrate move 2']);
-});
-
 t.test('the explanation says what a VM lacks, and what follows from that', async (t) => {
   const cluster = new Cluster(2, 1, 'move');
   const explained = (): string => explain(cluster.input(), cluster.service('vm:1')).sentences.join(' ');
@@ -353,16 +341,6 @@ t.test('a VM that has its network does not move to a node that hears no beacons'
   t.same(cluster.next(), [], 'node1 hears one of them, which has not reported that yet');
   cluster.loads.set(3, load(fine));
   t.same(cluster.next(), ['vm:1 migrate move 3']);
-});
-
-t.test('the log marks a migrated VM for resuming only if all agents can read that', async (t) => {
-  for (const usableVersion of [2, 3]) {
-    const cluster = new Cluster(2, 1, 'move');
-    cluster.storage(1, { silentS: 30, error: 'EIO' }, ['vm:1']);
-    cluster.round();
-    cluster.nowMs += 25_000;
-    t.same(decide({ ...cluster.input(), usableVersion }).map(versionNeededBy), [usableVersion]);
-  }
 });
 
 t.test('an evacuation waits until all nodes have reported the same change', async (t) => {

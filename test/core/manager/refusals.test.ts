@@ -9,7 +9,6 @@ import { compileRules } from '../../../src/core/placement/compiled-rules.js';
 import type { Heartbeat, LrmMode, LrmReport, LrmResult } from '../../../src/core/protocol/messages.js';
 import { apply } from '../../../src/core/state/apply/apply.js';
 import type { ClusterState, Command } from '../../../src/core/state/cluster-state.js';
-import { protocolVersion } from '../../../src/core/versions.js';
 import { add } from '../../fixtures/core/add-resource.js';
 import { heartbeat } from '../../fixtures/core/heartbeat.js';
 import { ManagerWorld } from '../../fixtures/core/manager-world.js';
@@ -94,7 +93,6 @@ class ArbitraryCluster {
       members,
       index: indexed(state).index,
       newcomers: new Map(),
-      usableVersion: protocolVersion,
       withdrawn: new Map(),
       unheard: new Set([...this.hosts].filter(([, { presence }]) => presence === 'unheard').map(([id]) => id)),
       silences: new Map(

@@ -1,6 +1,5 @@
 import t from 'tap';
 import { explain } from '../../../src/core/explain/explanation.js';
-import { Round } from '../../../src/core/manager/round.js';
 import { nodeForStart } from '../../../src/core/placement/placement.js';
 import { apply } from '../../../src/core/state/apply/apply.js';
 import { type Command, emptyState } from '../../../src/core/state/cluster-state.js';
@@ -25,21 +24,12 @@ t.test('a failed stop leads to error, and is repeated only when the operator ask
     t.ok(world.settle() < 10, 'the log comes to rest');
     t.match(world.service('ocf:a'), { state: 'error', reason: 'request_stop error' });
   }
-  world.run({ type: 'resource-remove', sid: 'ocf:a', purge: false });
-  t.ok(world.settle() < 10);
+  // The second removal confirms that it may be left running.
+  for (let removal = 0; removal < 2; removal++) {
+    world.run({ type: 'resource-remove', sid: 'ocf:a', purge: false });
+    t.ok(world.settle() < 10);
+  }
   t.equal(world.state.services['ocf:a'], undefined, 'a resource that cannot be stopped can still be removed');
-});
-
-t.test('no node is reset for a resource that it cannot stop while an older agent may lead', async (t) => {
-  const world = new ManagerWorld(3);
-  world.run(add('ocf:a'));
-  world.settle();
-  const { nodeId } = world.service('ocf:a');
-  world.run(serviceState(world.state, 'ocf:a', 'request_stop', nodeId ?? 0));
-  world.run(serviceState(world.state, 'ocf:a', 'error', nodeId ?? 0));
-  t.equal(new Round(world.input()).toReset, null);
-  for (const id of [1, 2, 3]) world.reports.set(id, { lookedThrough: world.index });
-  t.match(new Round(world.input()).toReset, { nodeId, sid: 'ocf:a' });
 });
 
 t.test('a resource starts, stops and is removed as requested', async (t) => {

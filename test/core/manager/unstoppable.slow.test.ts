@@ -8,7 +8,7 @@ import { managerInput } from '../../../src/core/node/manager-turn.js';
 import { apply } from '../../../src/core/state/apply/apply.js';
 import type { Command } from '../../../src/core/state/cluster-state.js';
 import type { ResourceFault } from '../../../src/sim/world/resource-faults.js';
-import { World } from '../../../src/sim/world/world.js';
+import type { World } from '../../../src/sim/world/world.js';
 import { add } from '../../fixtures/core/add-resource.js';
 import { lostIn } from '../../fixtures/corosync/cluster-at-home.js';
 import { clusterWithService, idsOf } from '../../fixtures/sim/simulated-cluster.js';
@@ -96,23 +96,6 @@ t.test('a node is not reset for a resource that it has found stopped since', asy
     t.same(lostIn(world), doesStopWork ? [] : [host.nodeId], 'a stop that fails again still leads to a reset');
     t.same(world.violations, []);
   }
-});
-
-t.test('it is reset all the same under an older leader, which would never retry the stop', async (t) => {
-  const nodes = [1, 2, 3].map((nodeId) => ({ nodeId, name: `node${nodeId}`, ...(nodeId === 1 && { protocol: 2 }) }));
-  const world = new World({ seed: 5, nodes, fenceBoundMs: 15_000 });
-  await world.run(5_000);
-  await ask(world, { ...add('vm:1'), nodeId: 2 });
-  await world.runFor(10_000);
-  world.node(3).powerOff();
-  world.setBehaviour('vm:1', { fault: () => ({ kind: 'fail', detail: 'it hangs in the kernel' }) });
-  await world.runUntil(() => world.state.services['vm:1']?.stopFailed === true, world.nowMs + limitMs);
-  world.node(2).setRunning('vm:1', false);
-  world.setBehaviour('vm:1', null);
-  world.node(2).endAgent(500);
-  world.node(3).powerOn();
-  await world.runFor(60_000);
-  t.same(lostIn(world), [2]);
 });
 
 t.test('a node that is about to reset itself learns at once that its partner has lost the quorum device', async (t) => {

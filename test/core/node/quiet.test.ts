@@ -53,9 +53,7 @@ t.test('pulses do not hide that corosync hangs on all nodes', async (t) => {
 });
 
 t.test('some clusters need every heartbeat', async (t) => {
-  const older = [1, 2, 3].map((nodeId) => ({ nodeId, name: `node${nodeId}`, ...(nodeId === 3 && { protocol: 3 }) }));
   for (const [why, more, nodes] of [
-    ['an older agent', { nodes: older }, 3],
     ['a short lease', { fenceBoundMs: 20_000, tokenMs: 1_000, consensusMs: 1_200 }, 3],
     ['a quorum device', { deviceVotes: 1 }, 2],
   ] as const) {

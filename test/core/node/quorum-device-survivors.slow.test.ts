@@ -174,7 +174,6 @@ t.test("a power-off that coincides with its node's reset is repeated at once", a
   const { world } = await withDevices(1, 2, { deviceVotes: 1 });
   const { bootId } = world.node(2);
   world.partition([[1], [2]]);
-  world.node(2).powerOff();
   const hasReadOff = () => world.node(1).agent?.node.cluster?.power.jobs.get(2)?.attempts[0]?.offReadings === 1;
   t.ok(await world.runUntil(hasReadOff, world.nowMs + 60_000));
   world.node(2).powerOn();

@@ -2,7 +2,6 @@ import t from 'tap';
 import { append, blankRecord, commitTo, openLog } from '../../../src/core/log/log.js';
 import { apply } from '../../../src/core/state/apply/apply.js';
 import { type BatchPart, type ClusterState, emptyState, limits } from '../../../src/core/state/cluster-state.js';
-import { versionNeededBy } from '../../../src/core/state/needed-version.js';
 import { commandSchema } from '../../../src/wire/schema.js';
 import { add } from '../../fixtures/core/add-resource.js';
 
@@ -52,10 +51,9 @@ t.test('the limit on resources holds after a batch, although the log is short', 
   t.match(apply(state, add('vm:more'), 2), { ok: false, code: 'HF_CONFLICT' });
 });
 
-t.test("a batch cannot carry the leader's commands, and released agents never get one", async (t) => {
+t.test("a batch cannot carry the leader's commands", async (t) => {
   const fenced = { type: 'node-fenced', nodeId: 1, bootId: 'b', proof: 'takeover' };
   t.notOk(commandSchema.safeParse({ type: 'batch', parts: [fenced] }).success);
-  t.equal(versionNeededBy({ type: 'batch', parts: [] }), 3);
 });
 
 t.test('a large batch does not stay in the log, all of which is written with each change', async (t) => {

@@ -95,36 +95,72 @@ function hashOf(clusterName: string): string {
   return createHash('sha256').update(`${clusterName}\0`).digest('hex').slice(0, 32);
 }
 
-/** Returns a beacon of a released agent. */
-function packetOf({ nodeId, clusterName = 'office', version = 0x48464201, bridge = 'br0', to, tag }: Packet): Buffer {
-  const numbers = Buffer.alloc(8);
-  numbers.writeUInt32BE(version);
-  numbers.writeUInt32BE(nodeId, 4);
+/** SipHash-2-4 of whole words, with the key of a cluster that has no secret. */
+function signatureOf(data: Buffer): Buffer {
+  let [a, b, c, d] = [0x736f6d6570736575n, 0x646f72616e646f6dn, 0x6c7967656e657261n, 0x7465646279746573n];
+  const word = (value: bigint): bigint => BigInt.asUintN(64, value);
+  const rotate = (value: bigint, bits: bigint): bigint => word((value << bits) | (value >> (64n - bits)));
+  const rounds = (count: number): void => {
+    for (let round = 0; round < count; round++) {
+      [a, c] = [word(a + b), word(c + d)];
+      [a, b, d] = [rotate(a, 32n), rotate(b, 13n) ^ a, rotate(d, 16n) ^ c];
+      [a, c] = [word(a + d), word(c + b)];
+      [c, b, d] = [rotate(c, 32n), rotate(b, 17n) ^ c, rotate(d, 21n) ^ a];
+    }
+  };
+  const parts = Array.from({ length: data.length / 8 }, (_, i) => data.readBigUInt64LE(8 * i));
+  for (const part of [...parts, BigInt(data.length) << 56n]) {
+    d ^= part;
+    rounds(2);
+    a ^= part;
+  }
+  c ^= 0xffn;
+  rounds(4);
+  const signature = Buffer.alloc(8);
+  signature.writeBigUInt64LE(a ^ b ^ c ^ d);
+  return signature;
+}
+
+/** Returns two successive beacons, because the first one of a session does not count. */
+function packetsOf({
+  nodeId,
+  clusterName = 'office',
+  version = 0x48464201,
+  bridge = 'br0',
+  to,
+  tag,
+}: Packet): Buffer[] {
   const head = Buffer.from(`${to ?? 'ffffffffffff'}020000000001${tag ?? ''}88b5`, 'hex');
-  return Buffer.concat([head, numbers, Buffer.from(hashOf(clusterName)), Buffer.from(bridge.padEnd(16, '\0'))]);
+  return [1, 2].map((sequence) => {
+    const signed = Buffer.alloc(72);
+    signed.writeUInt32BE(version);
+    signed.writeUInt32BE(nodeId, 4);
+    signed.write(hashOf(clusterName) + bridge, 8);
+    signed.writeUInt32BE(sequence, 60);
+    return Buffer.concat([head, signed, signatureOf(signed)]);
+  });
 }
 
 t.test('only intact beacons of other nodes of the same cluster, bridge and VLAN are heard', needsRoot, async (t) => {
   const hub = await Switch.start(t);
   const one = await GuestNode.start(t, 1, hub);
   const stranger = await GuestNode.start(t, 2, hub, 'home');
-  one.unsignedNodeIds = stranger.unsignedNodeIds = [1, 11, 12, 13, 14, 15, 16, 17, 18, 99];
   one.poll();
   stranger.poll();
   const packets = [
-    packetOf({ nodeId: 1 }),
-    packetOf({ nodeId: 11, clusterName: 'home' }),
-    packetOf({ nodeId: 12, version: 0x48464202 }),
-    packetOf({ nodeId: 13, bridge: 'br1' }),
-    packetOf({ nodeId: 14, bridge: 'br0x' }),
-    packetOf({ nodeId: 15, tag: '81000005' }),
-    packetOf({ nodeId: 16, to: '020000000002' }),
-    packetOf({ nodeId: 17 }).subarray(0, -1),
-    packetOf({ nodeId: 18 }).subarray(0, 20),
-    // Its agent is not known to be an old one.
-    packetOf({ nodeId: 19 }),
-    packetOf({ nodeId: 99 }),
-  ];
+    packetsOf({ nodeId: 1 }),
+    packetsOf({ nodeId: 11, clusterName: 'home' }),
+    packetsOf({ nodeId: 12, version: 0x48464202 }),
+    packetsOf({ nodeId: 13, bridge: 'br1' }),
+    packetsOf({ nodeId: 14, bridge: 'br0x' }),
+    packetsOf({ nodeId: 15, tag: '81000005' }),
+    packetsOf({ nodeId: 16, to: '020000000002' }),
+    packetsOf({ nodeId: 17 }).map((packet) => packet.subarray(0, -1)),
+    packetsOf({ nodeId: 18 }).map((packet) => packet.subarray(0, 20)),
+    // Release 0.1.0 sent only the part before the VLAN, without a signature.
+    packetsOf({ nodeId: 19 }).map((packet) => packet.subarray(0, -24)),
+    packetsOf({ nodeId: 99 }),
+  ].flat();
   const heardBy = (node: GuestNode) => [...(node.poll()?.heardMs.keys() ?? [])].sort();
   // The first packets may come before the programs listen.
   await hub.send(packets, 5);
@@ -154,22 +190,21 @@ t.test('many nodes send fewer beacons, and a flood does not reach the agent', ne
     },
   );
   t.teardown(() => client.close());
-  const ids = Array.from({ length: 6_000 }, (_, i) => i);
   const lane = { bridge: 'br0', vlan: null, port: 'uplink', source: two.addressOf('uplink'), sentTag: 0 };
-  client.watch([{ ...lane, heardTags: [0, 0] }], ids);
-  one.unsignedNodeIds = ids;
+  client.watch([{ ...lane, heardTags: [0, 0] }]);
   one.poll();
   t.ok(await until(() => times.size > 0));
-  const crowd = Array.from({ length: 50 }, (_, i) => packetOf({ nodeId: 100 + i }));
+  const crowd = Array.from({ length: 50 }, (_, i) => packetsOf({ nodeId: 100 + i })).flat();
   await hub.send(crowd, 2);
   const before = times.size;
   await hub.send(crowd, 8);
   // With 52 nodes, each sends a beacon every 6.5 s.
   t.ok(times.size - before <= 2, `${times.size - before} beacons in 8 s`);
 
+  const flood = Array.from({ length: 2_500 }, (_, i) => packetsOf({ nodeId: 1_000 + i })).flat();
   lines.length = 0;
   const startMs = bootMs();
-  await hub.send(Array.from({ length: 5_000 }, (_, i) => packetOf({ nodeId: 1_000 + i })));
+  await hub.send(flood);
   await sleep(1_000);
   const intervals = 2 + Math.floor((bootMs() - startMs) / 1_000);
   t.ok(lines.length > 0 && lines.length <= 64 * intervals, `${lines.length} lines`);

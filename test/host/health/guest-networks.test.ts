@@ -108,7 +108,7 @@ t.test("the program receives this node's identity, and then each change of the b
     t.ok(await world.watchUntil(bridges, () => networks.conditions().length === bridges.length));
   }
   t.ok(await until(() => received[0] !== before));
-  t.equal(received[0], `${before}unsigned\nlanes ${lane0}\n`, 'the same bridges are not sent again');
+  t.equal(received[0], `${before}lanes ${lane0}\n`, 'the same bridges are not sent again');
 
   networks.configure({ localNodeId: 7, clusterName: 'office' });
   await sleep(100);

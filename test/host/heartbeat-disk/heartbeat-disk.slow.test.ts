@@ -1,5 +1,5 @@
 import { execFileSync } from 'node:child_process';
-import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { monitorEventLoopDelay } from 'node:perf_hooks';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -8,7 +8,6 @@ import type { DiskPulse } from '../../../src/core/links/heartbeat-disk.js';
 import { HostHeartbeatDisk } from '../../../src/host/heartbeat-disk/heartbeat-disk.js';
 import { createHostClock } from '../../../src/host/os/machine.js';
 import { loadNative } from '../../../src/host/os/native.js';
-import { loadLastView } from '../../../src/host/store/last-view.js';
 import type { ClusterConfiguration } from '../../../src/ports/cluster.js';
 import { encodeDiskPulse, slotBytes } from '../../../src/wire/disk-pulse.js';
 import { pulseKey } from '../../../src/wire/pulse.js';
@@ -47,12 +46,9 @@ function pulseOf(number: number): DiskPulse {
 class DiskNode {
   readonly heard: string[] = [];
   readonly disk: HostHeartbeatDisk;
-  readonly stateDir: string;
 
   constructor(t: Test, path: string | null, socket: string) {
-    this.stateDir = t.testdir();
-    const log = { error: (_fields: object, message: string) => t.fail(message) };
-    this.disk = new HostHeartbeatDisk({ path, socket, stateDir: this.stateDir, clock, log });
+    this.disk = new HostHeartbeatDisk({ path, socket, clock });
     this.disk.start((fromId, { number }) => this.heard.push(`${fromId} ${number}`));
     t.teardown(() => this.disk.close());
   }
@@ -294,18 +290,6 @@ t.test('a file of another cluster, and anything that is not a disk, is refused',
     t.ok(await node.has(problem), `${node.disk.condition?.problem}`);
     node.disk.close();
   }
-});
-
-t.test('the last view is kept for the next agent', async (t) => {
-  const { disk, stateDir } = new DiskNode(t, '/missing', '/missing');
-  t.equal(await loadLastView(stateDir), null);
-  const viewOf = (epoch: number) => ({ epoch, members: [{ nodeId: 1, incarnation: 'i' }] });
-  for (const epoch of [1, 2, 3]) disk.remember(viewOf(epoch));
-  const file = join(stateDir, 'last-view.json');
-  t.ok(await until(() => existsSync(file) && readFileSync(file, 'utf8').includes('"epoch":3')));
-  t.strictSame(await loadLastView(stateDir), viewOf(3));
-  writeFileSync(file, '{"epoch":3}');
-  t.equal(await loadLastView(stateDir), null, 'damaged');
 });
 
 t.test("a node without a disk of its own follows the cluster's, and one with its own does not", async (t) => {

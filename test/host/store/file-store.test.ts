@@ -198,11 +198,11 @@ t.test('the store has the oldest format that holds its content, so that a downgr
   const store = await opened(path);
   const all = async () => (await Promise.all((await readdir(path)).map((name) => readFile(join(path, name))))).join();
   await store.save(withEntry(add('vm:1')));
-  t.match(await readFile(join(path, 'log'), 'utf8'), /^holdfast-1 /);
-  t.notMatch(await all(), /onStopFailure|retryErrors/, 'version 1 refuses these even at their defaults');
+  t.match(await readFile(join(path, 'log'), 'utf8'), /^holdfast-5 /);
+  t.notMatch(await all(), /publicParameters/, 'version 5 refuses it even at its default');
   t.strictSame(await new FileStore(path).load(), { outcome: 'loaded', record: withEntry(add('vm:1')) });
-  await store.save(withEntry({ type: 'cluster-version', version: 3 }));
-  t.match(await readFile(join(path, 'log'), 'utf8'), /^holdfast-3 /);
+  await store.save(withEntry({ type: 'cluster-version', version: 6 }));
+  t.match(await readFile(join(path, 'log'), 'utf8'), /^holdfast-6 /);
   t.match(await new FileStore(path).load(), { outcome: 'loaded' });
 });
 

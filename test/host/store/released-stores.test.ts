@@ -1,21 +1,23 @@
 /** Stores that the FileStore of each release wrote, for a simulated cluster that the same release ran. */
 
 import { createHash } from 'node:crypto';
-import { cp, readdir, readFile, writeFile } from 'node:fs/promises';
+import { existsSync, readFileSync } from 'node:fs';
+import { cp, readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
 import t, { type Test } from 'tap';
 import { type ReleaseName, releases } from '../../../scripts/labs/upgrades/releases.js';
-import { blankRecord } from '../../../src/core/log/log.js';
 import { apply } from '../../../src/core/state/apply/apply.js';
 import { digestOf } from '../../../src/core/state/digest.js';
 import { clusterOptions, omittedValueOf, resourceSettings, type Setting } from '../../../src/core/state/settings.js';
+import { oldestVersion } from '../../../src/core/versions.js';
+import { writeDurably } from '../../../src/host/os/files.js';
 import { FileStore } from '../../../src/host/store/file-store.js';
 
-async function opened(t: Test, release: string) {
+async function opened(t: Test, release: ReleaseName) {
   const directory = t.testdir();
-  await cp(new URL(`../../../../test/fixtures/releases/${release}/store`, import.meta.url), directory, {
-    recursive: true,
-  });
+  const source = fileURLToPath(new URL(`../../../../test/fixtures/releases/${release}/store`, import.meta.url));
+  await cp(source, directory, { recursive: true });
   const bodyOf = async (name: string) =>
     JSON.parse((await readFile(join(directory, name), 'utf8')).replace(/.*\n/, ''));
   const { mark: _mark, snapshot, ...log } = await bodyOf('log');
@@ -25,8 +27,21 @@ async function opened(t: Test, release: string) {
     snapshot,
   ]);
 
-  // A checkout is a copy, so the store has to be trusted first.
-  await new FileStore(directory).trustUnusable();
+  // A store records its own inode, which differs in a checkout.
+  await writeDurably(join(directory, 'log'), (mark) => {
+    const body = JSON.stringify({ mark, snapshot, ...log });
+    const format = readFileSync(join(source, 'log'), 'utf8').split(' ', 1);
+    return `${format} ${Buffer.byteLength(body)} ${createHash('sha256').update(body).digest('hex')}\n${body}`;
+  });
+  const contentsIn = (path: string) => Promise.all(['log', snapshot].map((name) => readFile(join(path, name), 'utf8')));
+  const original = await contentsIn(directory);
+  const store = new FileStore(directory);
+  const first = await store.load();
+  if (first.outcome === 'loaded') await store.save(first.record);
+  t.match(await readFile(join(directory, 'log'), 'utf8'), /^holdfast-5 /, 'an older agent refuses it');
+  const kept = join(directory, 'before-upgrade');
+  if (releases[release].protocol >= oldestVersion) t.notOk(existsSync(kept));
+  else t.same(await contentsIn(kept), original);
   const loaded = await new FileStore(directory).load();
   if (loaded.outcome !== 'loaded') throw new Error(`the store of ${release} is ${loaded.outcome}`);
   const { record } = loaded;
@@ -107,19 +122,4 @@ t.test('cluster version 6 leaves no resource of 51e8bbae with unshared-disks war
   apply(state, { type: 'cluster-version', version: 6 }, 1_000);
   t.same(having('refuse').toSorted(), [...warned, ...refused].toSorted());
   t.same(having('replicated'), ['vm:copied']);
-});
-
-t.test('the first save drops the defaults of version 2 from a snapshot, so that 380e5c8 can read it', async (t) => {
-  const directory = t.testdir();
-  await new FileStore(directory).save(blankRecord(false));
-  // 69f8d10b writes all options, and names the snapshot by its content.
-  const wrap = (body: string) =>
-    `holdfast-1 ${body.length} ${createHash('sha256').update(body).digest('hex')}\n${body}`;
-  const [, name = ''] = (await readdir(directory)).sort();
-  await writeFile(join(directory, name), wrap(JSON.stringify(blankRecord(false).snapshot)));
-  const store = new FileStore(directory);
-  const loaded = await store.load();
-  if (loaded.outcome !== 'loaded') throw new Error(`the store is ${loaded.outcome}`);
-  await store.save(loaded.record);
-  for (const file of await readdir(directory)) t.notMatch(await readFile(join(directory, file), 'utf8'), /retryErrors/);
 });

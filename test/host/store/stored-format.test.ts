@@ -7,7 +7,6 @@ import t, { type Test } from 'tap';
 import { HostCorosyncService } from '../../../src/host/corosync/service.js';
 import { decodeToken } from '../../../src/host/corosync/setup.js';
 import { IncidentFile } from '../../../src/host/store/incident-file.js';
-import { loadLastView, saveLastView } from '../../../src/host/store/last-view.js';
 import { ValidationFiles } from '../../../src/host/watchdog/validation-record.js';
 import { completeValidation } from '../../../src/host/watchdog/validation-verdict.js';
 import { ResetFiles, ResetHistory } from '../../../src/resets/history.js';
@@ -25,7 +24,6 @@ async function withFile(t: Test, name: string, content: string, use: (stateDir: 
 }
 
 const readers: Readonly<Record<string, (stateDir: string) => Promise<unknown>>> = {
-  'last-view.json': loadLastView,
   'aside.json': (stateDir) => new HostCorosyncService({ stop: [], start: null }, stateDir).recall(),
   'resets/boot.json': (stateDir) => new ResetFiles(stateDir).loadNotes(),
   'watchdog/run': (stateDir) => completeValidation(new ValidationFiles(stateDir), 0),
@@ -36,15 +34,6 @@ for (const [name, read] of Object.entries(readers)) {
     withFile(t, name, '{"format":2}\n', (stateDir) => t.rejects(read(stateDir), newer)),
   );
 }
-
-t.test('a file is written with its format number, and is read with or without it', async (t) => {
-  const view = { epoch: 3, members: [{ nodeId: 1, incarnation: 'a' }] };
-  const stateDir = t.testdir({ 'last-view.json': JSON.stringify(view) });
-  t.strictSame(await loadLastView(stateDir), view);
-  await saveLastView(stateDir, view);
-  t.strictSame(JSON.parse(await readFile(join(stateDir, 'last-view.json'), 'utf8')), { format: 1, ...view });
-  t.strictSame(await loadLastView(stateDir), view);
-});
 
 for (const content of ['[{"format":2}]', '{"format":2,"resets":[]}']) {
   t.test(`a newer reset history is neither moved aside nor replaced: ${content}`, (t) =>

@@ -56,6 +56,8 @@ t.test('a lost node is powered off, its resource starts elsewhere, and it is pow
   ] as const) {
     for (const seed of seeds) {
       const { world, poweredOff } = await withDevices(seed, 3, tokenMs);
+      // The mean of its random start, so that the limit is one on Holdfast's own time.
+      world.setBehaviour('vm:3', { startMs: [2_000, 2_000] });
       world.networkOff(3);
       const seconds = (await untilElsewhere(world, 3)) ?? Number.POSITIVE_INFINITY;
       t.ok(seconds <= limitS, `seed ${seed}, token ${tokenMs}: elsewhere after ${seconds} s`);

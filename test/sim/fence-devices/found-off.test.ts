@@ -94,14 +94,6 @@ t.test('a device that has misread its node is not asked', async (t) => {
   t.strictSame([readingsOf(world, 3), proofsOn(world, 1)], [[], []]);
 });
 
-t.test('older agents are not sent a proof that they cannot read', async (t) => {
-  const nodes = [1, 2, 3].map((nodeId) => ({ nodeId, name: `node${nodeId}`, ...(nodeId === 2 && { protocol: 3 }) }));
-  const { world } = await withDevices(1, 3, { nodes });
-  world.node(3).powerOff();
-  await untilElsewhere(world, 3);
-  t.strictSame(proofsOn(world, 1), ['device']);
-});
-
 for (const [how, lose, isOff] of [
   ['powered off', (world: World) => world.node(3).powerOff(), true],
   ['only isolated', (world: World) => world.networkOff(3), false],

@@ -38,10 +38,3 @@ t.test('a lost node is powered off once the shortest fence-silence has passed', 
   t.match(world.state.nodes[3]?.power, { phase: String });
   t.not(await untilElsewhere(world, 3), null);
 });
-
-t.test('older agents do not get a fence-silence that they cannot read', async (t) => {
-  const nodes = [1, 2, 3].map((nodeId) => ({ nodeId, name: `node${nodeId}`, ...(nodeId === 3 && { protocol: 2 }) }));
-  const { world } = await withDevices(1, 3, { nodes });
-  t.match(await ask(world, { type: 'options-set', changes: { fenceSilenceS: 3 } }), /below 4\.5 s/);
-  t.equal(await ask(world, { type: 'options-set', changes: { fenceSilenceS: 5 } }), 'done');
-});

@@ -79,8 +79,8 @@ t.test('with fence-silence=60, a node that writes a crash dump is not powered of
   t.equal(await ask(world, { type: 'options-set', changes: { fenceSilenceS: 60 } }), 'done');
   const node = world.node(1).agent?.node;
   t.match(node?.cluster && fenceTimes(node, node.cluster)[0]?.source, /only for nodes without an armed watchdog/);
-  // To the others, a crash kernel is as silent as a node without power.
-  world.node(3).powerOff();
+  // To the others, a crash kernel is as silent as a node without a network, and its power is on.
+  world.networkOff(3);
   const seconds = (await untilElsewhere(world, 3)) ?? Number.POSITIVE_INFINITY;
   t.ok(seconds < 66, `failover after ${seconds} s`);
   await world.runFor(600_000);

@@ -266,16 +266,3 @@ t.test('a node survives the stall that the status names, and not a much longer o
     t.equal(shots.length + world.resets.length > 0, isShot);
   }
 });
-
-t.test('older agents are sent neither a hypervisor nor a UUID', async (t) => {
-  const nodes = [1, 2, 3].map((nodeId) => ({
-    nodeId,
-    name: `node${nodeId}`,
-    isVm: true,
-    ...(nodeId === 2 && { protocol: 4 }),
-  }));
-  const { world } = await withDevices(1, 3, { nodes });
-  const device = { id: 'node3/3', nodeId: 3, level: 3, agent: 'libvirt', parameters: {} };
-  t.match(await ask(world, { type: 'fence-device-set', device, mode: 'add' }), /fencing through a hypervisor/);
-  t.equal(world.state.nodes[3]?.vmUuid, undefined);
-});

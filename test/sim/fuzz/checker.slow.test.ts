@@ -134,11 +134,10 @@ t.test('a node that a BMC has powered off must not stay off, unless it is in mai
 });
 
 t.test('an operator powers a node on if no store has its power cycle any more, and not before', async (t) => {
-  const { world, checker, inject } = await checked(3, withBmcs);
+  const { world, checker } = await checked(3, withBmcs);
   const older = world.nodes.map(({ disk }) => disk.record);
-  inject({ kind: 'power-off', nodes: [3] });
-  t.ok(await world.runUntil(() => world.state.nodes[3]?.power !== undefined, world.nowMs + 30_000));
-  world.node(3).holdOff();
+  world.networkOff(3);
+  t.ok(await world.runUntil(() => !world.node(3).up, world.nowMs + 30_000));
   const needsOperator = [1, 2].map((nodeId) => {
     world.node(nodeId).disk.record = older[nodeId - 1] ?? null;
     checker.check();

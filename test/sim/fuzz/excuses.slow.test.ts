@@ -24,7 +24,7 @@ t.test('a failover is promised although a bystander keeps leaving the ring', asy
 });
 
 t.test('an exception on a node that does not lead excuses nothing, even beside an older agent', async (t) => {
-  const nodes = [1, 2, 3, 4, 5].map((nodeId) => ({ nodeId, name: `node${nodeId}`, protocol: 2 }));
+  const nodes = [1, 2, 3, 4, 5].map((nodeId) => ({ nodeId, name: `node${nodeId}`, protocol: 5 }));
   const { world, inject, run } = await checked(5, { nodes });
   world.setBehaviour('vm:1', { startMs: forEver });
   inject({ kind: 'bug', nodes: [4], bug: { part: 'manager' } });

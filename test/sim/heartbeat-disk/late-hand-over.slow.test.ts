@@ -68,20 +68,13 @@ for (const [what, fault, limitS] of [
 }
 
 const nine = Array.from({ length: 9 }, (_, i) => `ocf:${i}`);
-const withOlderAgent = [1, 2, 3].map((nodeId) => ({
-  nodeId,
-  name: `node${nodeId}`,
-  ...(nodeId === 2 && { protocol: 4 }),
-}));
-
-for (const [what, sids, nodeId, hanging, options] of [
-  ['nine stops', nine, 3, 'stop', {}],
-  ["the probes of nine other nodes' resources", nine, 1, 'monitor', {}],
-  ['a stop, before cluster version 5', ['ocf:db'], 3, 'stop', { nodes: withOlderAgent }],
+for (const [what, sids, nodeId, hanging] of [
+  ['nine stops', nine, 3, 'stop'],
+  ["the probes of nine other nodes' resources", nine, 1, 'monitor'],
 ] as const) {
   t.test(`an unrelated failover waits for only one more lease for ${what}`, async (t) => {
     const resources = [on3('vm:web'), ...sids.map((sid) => ({ ...add(sid), nodeId }))];
-    const { world } = await clusterWith(resources, { hasPulseDisk: true, fenceBoundMs: 60_000, ...options });
+    const { world } = await clusterWith(resources, { hasPulseDisk: true, fenceBoundMs: 60_000 });
     for (const sid of sids) fail(world, sid, (operation) => (operation === hanging ? { kind: 'hang' } : null));
     world.networkOff(3);
     t.ok(await movesWithin(world, 105, 'vm:web'));

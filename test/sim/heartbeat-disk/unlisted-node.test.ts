@@ -25,7 +25,7 @@ t.test('the slot of a dropped voter is still read', async (t) => {
   let read: number[] = [];
   const ignore = (): void => undefined;
   const pulseDisk: HeartbeatDisk = {
-    ...{ condition: null, start: ignore, follow: ignore, write: ignore, remember: ignore, close: ignore },
+    ...{ condition: null, start: ignore, follow: ignore, write: ignore, close: ignore },
     configure: ({ nodes }) => {
       read = nodes.map(({ nodeId }) => nodeId);
     },

@@ -2,13 +2,10 @@
 
 import t from 'tap';
 import type { Command } from '../../../src/core/state/cluster-state.js';
-import { protocolVersion } from '../../../src/core/versions.js';
 import { FaultInjection } from '../../../src/sim/fault-injection.js';
-import type { PlantedBug } from '../../../src/sim/world/bugs.js';
 import type { World } from '../../../src/sim/world/world.js';
 import { clusterAtHome, untilElsewhere } from '../../fixtures/corosync/cluster-at-home.js';
 import { ask } from '../../fixtures/sim/cluster-with-devices.js';
-import { clusterWithService } from '../../fixtures/sim/simulated-cluster.js';
 import { statusOf } from '../../fixtures/sim/simulated-status.js';
 
 const short = { tokenMs: 1_000, consensusMs: 1_200, fenceBoundMs: 20_000, hasPulseDisk: false };
@@ -21,13 +18,6 @@ async function assertSteady(t: { equal: (a: unknown, b: unknown, title: string) 
   const epoch = viewOf(world)?.epoch;
   await world.runFor(200_000);
   t.equal(viewOf(world)?.epoch, epoch, 'no further view begins');
-}
-
-async function upgrade(world: World, nodeId: number, bug?: PlantedBug): Promise<void> {
-  world.node(nodeId).protocol = protocolVersion;
-  if (bug !== undefined) world.node(nodeId).bugs.plant(bug);
-  world.node(nodeId).endAgent(500);
-  await world.runFor(15_000);
 }
 
 for (const bug of [
@@ -45,28 +35,6 @@ for (const bug of [
     t.match(aboutLead(world), [/^node1 leaves the lead to node2, because its decisions have failed repeatedly/]);
     t.strictSame([world.resets, world.violations], [[], []]);
   });
-
-t.test('a new release that halts the log hands over to older agents, from which it can fetch no state', async (t) => {
-  const { world } = await clusterWithService({ seed: 1, nodes: 5, nodeOptions: { protocol: 3 } }, 5);
-  await upgrade(world, 1, { part: 'entry' });
-  t.equal(await ask(world, comment, 'node2'), 'done');
-  t.match(await ask(world, comment, 'node1'), /halted before entry 1 on this node: use another node/);
-  t.match(aboutLead(world), [/^node1 leaves the lead to node2, because its log has halted/]);
-  world.node(5).powerOff();
-  t.ok(await world.runUntil(() => world.where('vm:1').length > 0, world.nowMs + 90_000));
-  world.node(1).bugs.clear();
-  await world.runFor(90_000);
-  t.strictSame([viewOf(world)?.leaderId, aboutLead(world), world.resets, world.violations], [1, [], [], []]);
-});
-
-t.test('it stays the leader, and says why, while an agent could follow no other', async (t) => {
-  const { world } = await clusterWithService({ seed: 1, nodes: 3, nodeOptions: { protocol: 2 } }, 3);
-  await upgrade(world, 2);
-  await upgrade(world, 1, { part: 'entry' });
-  t.match(aboutLead(world), [/^node1 still leads although its log has halted, because the release on node3 cannot/]);
-  await upgrade(world, 3);
-  t.equal(await ask(world, comment, 'node2'), 'done');
-});
 
 t.test('a leader whose state has diverged hands over if no state arrives', async (t) => {
   const world = await clusterAtHome(1, 3, short);

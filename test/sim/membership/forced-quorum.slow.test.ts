@@ -2,7 +2,6 @@
 
 import t from 'tap';
 import { probationMs } from '../../../src/core/node/configuration.js';
-import { protocolVersion } from '../../../src/core/versions.js';
 import type { WorldOptions } from '../../../src/sim/world/options.js';
 import type { World } from '../../../src/sim/world/world.js';
 import { add } from '../../fixtures/core/add-resource.js';
@@ -253,14 +252,6 @@ t.test('a command that the majority has refused is no fork', async (t) => {
   t.match(await refusal, { code: 'HF_NOT_FOUND' });
   await powerOutage(world, 1, 2, 3);
   t.strictSame([world.where('vm:1').length, namesSetAside(world, 1), world.violations], [1, false, []]);
-});
-
-t.test('a forced quorum that finishes an upgrade does not turn the memory limit on', async (t) => {
-  const { world } = await clusterWithService({ seed: 1, nodes: 3, nodeOptions: { protocol: 2 } });
-  world.node(1).protocol = protocolVersion;
-  await powerOutage(world, 1);
-  await force(world, 1);
-  t.equal(world.state.options.overcommit, true);
 });
 
 /** Only the dead node3 has stored that vm:1 has moved from node1 to node2, where it runs. */

@@ -1,11 +1,9 @@
 import t from 'tap';
 import type { BatchPart, Command } from '../../../src/core/state/cluster-state.js';
 import type { ResourceSettings } from '../../../src/core/state/settings.js';
-import { protocolVersion } from '../../../src/core/versions.js';
 import type { World } from '../../../src/sim/world/world.js';
 import { add } from '../../fixtures/core/add-resource.js';
 import { within } from '../../fixtures/sim/cluster-shutdown.js';
-import { install } from '../../fixtures/sim/upgrades.js';
 import { clusterWith, detailOf, hostsOf, request, warningsOf } from '../../fixtures/sim/workloads.js';
 
 const remove = (sid: string): BatchPart => ({ type: 'resource-remove', sid, purge: true });
@@ -174,17 +172,6 @@ for (const isEarlier of [false, true]) {
     },
   );
 }
-
-t.test('a resource that has run before the upgrade does not wait for a removal', async (t) => {
-  const nodes = [1, 2, 3].map((nodeId) => ({ nodeId, name: `node${nodeId}`, protocol: 4 }));
-  const { world } = await clusterWith([add('ocf:a'), add('ocf:b')], { nodes });
-  for (const { nodeId } of nodes) await install(world, nodeId, protocolVersion);
-  await request(world, { type: 'cluster-version', version: protocolVersion }, set('ocf:b', { requested: 'stopped' }));
-  await world.runFor(10_000);
-  world.setBehaviour('ocf:a', { stopMs: [60_000, 60_000] });
-  await request(world, remove('ocf:a'), set('ocf:b', { requested: 'started' }));
-  t.ok(await within(world, 10, () => hostsOf(world, 'ocf:b') !== '-'));
-});
 
 t.test('a resource that is ignored and removed at once keeps running', async (t) => {
   const world = await clusterRunning(add('ocf:a'));

@@ -16,9 +16,6 @@ import { isSteady } from '../services/moves.js';
 import type { Presence } from '../unstoppable.js';
 import { faultsToReport, type HealthFault, healthFaults, isLasting } from './faults.js';
 
-/** The protocol version that introduced the memo `rescue`. */
-const evacuationSince = 2;
-
 /**
  * Other nodes must have been healthy for this long. When storage or a switch recovers from an outage, the nodes detect
  * and report that one after another, and the last ones would appear degraded. Storage is checked every ten seconds, and
@@ -59,9 +56,9 @@ type WayOut = { readonly rescue: EvacuationKind } | { readonly stays: string };
 
 export function evacuationIntents(round: Round): Intent[] {
   expireEvacuations(round);
-  const { state, leader, usableVersion } = round.input;
+  const { state, leader } = round.input;
   const lacks = lacksIn(round);
-  if (state.options.uselessNodes === 'tell' || usableVersion < evacuationSince) return [];
+  if (state.options.uselessNodes === 'tell') return [];
   // If no beacon was ever heard there, the bridge may be on a separate network.
   const lasting = lacks.filter((lack) => lack.better.length > 0 && isLasting(lack));
   const affected = lasting.flatMap(({ sids, nodeId }) =>
@@ -272,8 +269,6 @@ export function whatItLacks(resource: ServiceRecord, round: Round): string | nul
   }
   const cause = whyStuck(situationOf(round.placement, queryOf({ cause: 'evacuation', resource })));
   if (cause !== null) return `${what}, and ${sid} stays there, because ${cause.reason}`;
-  if (round.input.usableVersion < evacuationSince)
-    return `${what}, and ${sid} stays there until all nodes are upgraded`;
   if (resource.failedMoves === 0 || !isHalted(round.input, resource))
     return `${what}, and ${sid} will be evacuated once a node with room has been healthy for long enough`;
   const next =

@@ -7,13 +7,12 @@ import type { PlacementNode } from '../../placement/context.js';
 import type { NodeReport } from '../../protocol/messages.js';
 import type { ClusterState, ServiceRecord } from '../../state/cluster-state.js';
 import { bytesPerMiB } from '../../state/load.js';
-import { managesWorkloads } from '../../state/needed-version.js';
 import { mayRun } from '../../state/service-states.js';
 import { isMeasured, type ManagerInput, resourcesOf } from '../input.js';
 import { hugePageBytes, poolFor } from './huge-pages.js';
 
 export function limitsMemory(state: ClusterState): boolean {
-  return managesWorkloads(state) && !state.options.overcommit;
+  return !state.options.overcommit;
 }
 
 /** A node that has just joined reports its load within this time. One that does not is assumed to have room for what has to move. */

@@ -1,7 +1,6 @@
 /** The one gate before every start that the manager assigns, whatever its cause. */
 
 import type { ServiceRecord } from '../../state/cluster-state.js';
-import { tracksReplacements } from '../../state/needed-version.js';
 import { hasBoundedProbeWait } from '../../state/probes.js';
 import { covers } from '../../state/withdrawal.js';
 import { isNew, mayBeActive } from '../../state/workloads.js';
@@ -55,9 +54,7 @@ function whyIsolated(resource: ServiceRecord, round: Round): string | null {
   const isUnprobed = (nodeId: number): boolean => {
     const withdrawal = withdrawn.get(nodeId);
     if (witnessIds.includes(nodeId) || round.nodeOf(nodeId)?.maintenance !== false) return false;
-    return withdrawal === undefined
-      ? tracksReplacements(round.state) && isNew(round.state, resource)
-      : !covers(withdrawal, resource);
+    return withdrawal === undefined ? isNew(round.state, resource) : !covers(withdrawal, resource);
   };
   const nodeId = hasBoundedProbeWait(resource) ? undefined : isolatedIds.find(isUnprobed);
   if (nodeId === undefined) return null;

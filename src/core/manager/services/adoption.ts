@@ -8,13 +8,12 @@
 
 import { sometimes } from '../../marks.js';
 import { type Command, provedDead, type ServiceMemo, type ServiceRecord } from '../../state/cluster-state.js';
-import { tracksOwnership } from '../../state/needed-version.js';
 import { list } from '../../text.js';
 import { isWanted } from '../input.js';
 import type { Round } from '../round.js';
 import { transition } from '../transitions.js';
 
-/** The target of a migration reports the arrival within this time. Older agents never do. */
+/** The target of a migration reports the arrival within this time. */
 const arrivalMs = 10_000;
 
 /** Decides about a started resource. Returns null while the node that runs it is arming its watchdog. */
@@ -64,13 +63,10 @@ export function whyNotFound(resource: ServiceRecord, round: Round): string | nul
 
 /** Returns what the next transition has to record, if the resource's node has reported that it has vanished. */
 export function vanishingOf(resource: ServiceRecord, round: Round): Partial<ServiceMemo> {
-  return round.answerOfHost(resource)?.hasVanished && tracksOwnership(round.state) ? { hasVanished: true } : {};
+  return round.answerOfHost(resource)?.hasVanished ? { hasVanished: true } : {};
 }
 
-function search(resource: ServiceRecord, round: Round): Command | null {
-  // If the log cannot record that, the resource stays on its node, unless that node is waiting to go down.
-  const staysOnNode = !tracksOwnership(round.state) && round.hostOf(resource)?.lrm.leaving !== true;
-  if (staysOnNode && whyNotFound(resource, round) !== null) return null;
+function search(resource: ServiceRecord, round: Round): Command {
   sometimes('resource-vanished');
   return transition(resource, 'request_stop', vanishedFrom(resource, round), vanishingOf(resource, round));
 }

@@ -6,7 +6,6 @@
 
 import type { LrmResult } from '../../protocol/messages.js';
 import type { ServiceMemo, ServiceRecord } from '../../state/cluster-state.js';
-import { resumeSince } from '../../state/needed-version.js';
 import type { Round } from '../round.js';
 
 /**
@@ -15,13 +14,13 @@ import type { Round } from '../round.js';
  */
 export function resumeAtDeparture({ sid, nodeId }: ServiceRecord, { input }: Round): Partial<ServiceMemo> {
   const supplies = input.loads.get(nodeId ?? 0)?.supplies;
-  if (supplies === undefined || supplies.paused?.includes(sid) || input.usableVersion < resumeSince) return {};
+  if (supplies === undefined || supplies.paused?.includes(sid)) return {};
   return { isToResume: true };
 }
 
 /** Returns what the end of a migration records. What the source saw when the VM left overrides its earlier report. */
-export function resumeAtArrival(resource: ServiceRecord, left: LrmResult, { input }: Round): Partial<ServiceMemo> {
-  if (left.isHalted) return input.usableVersion < resumeSince ? {} : { isToResume: true };
+export function resumeAtArrival(resource: ServiceRecord, left: LrmResult): Partial<ServiceMemo> {
+  if (left.isHalted) return { isToResume: true };
   return left.isWitnessed ? noResume(resource) : {};
 }
 

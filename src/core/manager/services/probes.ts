@@ -6,7 +6,6 @@
 import { sometimes } from '../../marks.js';
 import type { LrmReport } from '../../protocol/messages.js';
 import type { Command, ServiceRecord } from '../../state/cluster-state.js';
-import { reprobesSince, startGateSince } from '../../state/needed-version.js';
 import { hasBoundedProbeWait, needsProbes } from '../../state/probes.js';
 import type { Round } from '../round.js';
 
@@ -17,9 +16,8 @@ const freshMs = 10_000;
 /** Returns the nodes whose probe of the resource is still awaited. */
 export function awaitedProbes(resource: ServiceRecord, round: Round): number[] {
   const { input, probedThrough, lookedThrough } = round;
-  const { state, addedIndex, uid } = resource;
-  // Older agents do not probe again for a failover.
-  const isFresh = needsProbes(resource) && (state !== 'recovery' || input.usableVersion >= startGateSince);
+  const { addedIndex, uid } = resource;
+  const isFresh = needsProbes(resource);
   if (probedThrough >= addedIndex && (!isFresh || lookedThrough >= uid)) return [];
   if (hasBoundedProbeWait(resource) && round.hasWaitedInView(resource, probeWaitMs)) return [];
   const nodes = [...input.members, ...input.newcomers];
@@ -78,7 +76,7 @@ export function probeAgeMs(resource: ServiceRecord, round: Round): number {
 
 /** Returns the command that has every node probe a resource whose start is next; null if its probes are fresh or under way. */
 export function reprobe(resource: ServiceRecord, round: Round): Command | null {
-  if (round.input.usableVersion < reprobesSince || probeAgeMs(resource, round) < freshMs) return null;
+  if (probeAgeMs(resource, round) < freshMs) return null;
   sometimes('probes-repeated');
   return { type: 'service-probe', sid: resource.sid, expectUid: resource.uid };
 }

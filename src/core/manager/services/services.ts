@@ -5,7 +5,6 @@ import { shutDownReason } from '../../state/cluster-shutdown.js';
 import { type Command, isCalledBack, provedDead, type ServiceRecord } from '../../state/cluster-state.js';
 import { allRequirementsOf, lacksOnlyIgnored } from '../../state/dependencies.js';
 import { freezeLimitOf } from '../../state/freeze-limit.js';
-import { forcedStopSince, hasStartGate, managesWorkloads, partialReleaseSince } from '../../state/needed-version.js';
 import { mayRun, type ServiceState, seeksNode } from '../../state/service-states.js';
 import { covers } from '../../state/withdrawal.js';
 import { isWanted, spreadsStarts, wasEvacuated } from '../input.js';
@@ -86,9 +85,8 @@ function hasWithdrawnFrom(
   bootId: string | null,
   round: Round,
 ): boolean {
-  const { input } = round;
-  const withdrawal = input.withdrawn.get(nodeId ?? 0);
-  if (withdrawal?.bootId !== bootId || input.usableVersion < partialReleaseSince) return false;
+  const withdrawal = round.input.withdrawn.get(nodeId ?? 0);
+  if (withdrawal?.bootId !== bootId) return false;
   const isLeftThere = (other: ServiceRecord): boolean =>
     other.bootId === bootId && mayRun(other.state) && !covers(withdrawal, other);
   if ([...round.membersOf(resource), ...allRequirementsOf(round.state, resource)].some(isLeftThere)) return false;
@@ -188,7 +186,6 @@ function whileStarted(resource: ServiceRecord, round: Round): Step {
 /** Returns undefined if the resource should keep running, and null if its dependants have to be stopped first. */
 function stopIfNeeded(resource: ServiceRecord, round: Round): Command | null | undefined {
   const lasting = whyOff(resource, round);
-  // An agent before cluster version 3 stops in any order.
   if (lasting !== null && !runsOnIgnored(resource, round))
     return round.awaitsDependants(resource) ? null : transition(resource, 'request_stop', lasting);
   const reason = interruptedRequirement(resource, round);
@@ -250,13 +247,12 @@ function whileStopping(resource: ServiceRecord, round: Round): Command | null {
   const memo = { ...evacuationOf(resource), ...vanishingOf(resource, round) };
   if (answer?.wasForced) {
     const reason = `${resource.reason}; it did not stop in time, and was forced off`;
-    const flag = round.input.usableVersion < forcedStopSince ? {} : ({ wasForced: true } as const);
-    return transition(resource, 'stopped', reason, { ...memo, ...flag });
+    return transition(resource, 'stopped', reason, { ...memo, wasForced: true });
   }
   if (answer?.outcome === 'stopped') return transition(resource, 'stopped', resource.reason, memo);
   const hasFailed = answer?.outcome === 'error' && !endsWithItsNode(resource, round);
   if (hasFailed) return transition(resource, 'error', answer.detail, memo);
-  if (!round.isStopBlocked(resource) || !hasStartGate(round.state) || !isWanted(resource)) return null;
+  if (!round.isStopBlocked(resource) || !isWanted(resource)) return null;
   const isOnSteadyNode = round.steadyBoots.get(resource.nodeId ?? 0) === resource.bootId;
   const isVoid = isOnSteadyNode && stopIfNeeded(resource, round) === undefined;
   return isVoid ? transition(resource, 'started', 'its stop is no longer needed') : null;
@@ -289,7 +285,7 @@ function whileStopped(resource: ServiceRecord, round: Round): Command | null {
   }
   if (resource.pendingChange !== undefined && !resource.removing) return applyIfStopped(resource, round);
   // Its node has found that it is not running there, so the loss of that node no longer blocks its next start.
-  const isCleared = resource.bootId !== null && isKnownToBeStopped(resource, round) && managesWorkloads(round.state);
+  const isCleared = resource.bootId !== null && isKnownToBeStopped(resource, round);
   return isCleared ? transition(resource, 'stopped', resource.reason) : rehome(resource, round);
 }
 
@@ -343,7 +339,7 @@ function whileMigrating(resource: ServiceRecord, round: Round): Command | null {
     return transition(resource, 'recovery', `${target} was fenced after the move from ${host}`, { nodeId: targetId });
   // Its new node probes it before doing anything else.
   const reason = isCalledBack(resource) ? 'it had already left when its move was cancelled' : resource.reason;
-  const pause = resumeAtArrival(resource, answer, round);
+  const pause = resumeAtArrival(resource, answer);
   return resume(resource, reason, { failedMoves: 0, ...arrivalOn(resource, targetId), ...kept, ...pause });
 }
 

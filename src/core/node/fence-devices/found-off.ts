@@ -13,7 +13,6 @@ import { sometimes } from '../../marks.js';
 import type { NodeRecord } from '../../state/cluster-state.js';
 import { nodeName } from '../../state/electorate.js';
 import { provingLevels } from '../../state/fence-devices.js';
-import { foundOffSince } from '../../state/needed-version.js';
 import type { ClusterPart, Turn } from '../local-node.js';
 import { isHolder, isWitness } from '../members.js';
 import { failuresOf, send, statusLimitMs } from './calls.js';
@@ -31,8 +30,7 @@ const restMs = 30_000;
 /** Called after every event, on every node. */
 export function readSilentNodes(turn: Turn): void {
   const { node, cluster, nowMs } = turn;
-  const { fenceDevices, clusterVersion = 0 } = node.log.committed;
-  if (fenceDevices === undefined || clusterVersion < foundOffSince) return;
+  if (node.log.committed.fenceDevices === undefined) return;
   for (const readings of cluster.power.readings.values()) continueReading(turn, readings);
   for (const nodeId of nodesToPing(node, cluster, nowMs)) readHolder(turn, nodeId);
   if (cluster.replica.leadership === null) return;

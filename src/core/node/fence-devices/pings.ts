@@ -5,16 +5,13 @@
 
 import { overdueMs, type Pulse } from '../../links/links.js';
 import type { Effect } from '../../protocol/effects.js';
-import { pingsSince } from '../../state/needed-version.js';
 import type { ClusterPart, LocalNode } from '../local-node.js';
 import { linkReports } from '../pulses.js';
 import { networkMs, requiredSilenceMs } from './hearing.js';
 
 /** Returns the nodes whose pulse is overdue, until the leader has had time to act on their silence. */
 export function nodesToPing(node: LocalNode, cluster: ClusterPart, nowMs: number): number[] {
-  const { fenceDevices, clusterVersion = 0 } = node.log.committed;
-  // An older agent would take a ping for a pulse, and overlook the loss of the real one.
-  if (fenceDevices === undefined || clusterVersion < pingsSince) return [];
+  if (node.log.committed.fenceDevices === undefined) return [];
   const untilMs = requiredSilenceMs(node, cluster) + cluster.times.budget.rideThroughMs;
   return cluster.otherIds.filter((nodeId) => {
     const heardMs = networkMs(cluster, nodeId);

@@ -8,7 +8,6 @@ import { powerLimitMs } from '../../manager/fence-devices.js';
 import { notice } from '../../protocol/effects.js';
 import { type Command, isSameHost, type NodeRecord } from '../../state/cluster-state.js';
 import { devicesOf, type FenceDevice, machineOf, type PowerStep } from '../../state/fence-devices.js';
-import { recordsCancellations } from '../../state/needed-version.js';
 import { attendanceOf } from '../attendance.js';
 import type { Turn } from '../local-node.js';
 import { isInView, memberIds } from '../members.js';
@@ -97,7 +96,7 @@ class Validation {
     const text = `the test power-off of ${name} is cancelled, because ${why}`;
     notice(this.#turn.effects, 'node', 'warn', text, { nodeId });
     const step = enterPhase(nodeId, this.#job.cycle, this.#job.isInherited ? 'undo' : 'done');
-    return [recordsCancellations(this.#turn.node.log.committed) ? { ...step, isCancelled: true } : step];
+    return [{ ...step, isCancelled: true }];
   }
 
   #awaitPowerOff(attempt: PowerOff): Command[] {

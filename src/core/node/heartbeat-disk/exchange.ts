@@ -11,7 +11,6 @@ import { leads } from '../../log/replica.js';
 import type { Effect } from '../../protocol/effects.js';
 import { provedDead, type ServiceRecord } from '../../state/cluster-state.js';
 import { isVoter } from '../../state/electorate.js';
-import { tracksReplacements } from '../../state/needed-version.js';
 import { isNew } from '../../state/workloads.js';
 import { grantFor } from '../grants.js';
 import { hearLineage, hearRemoved } from '../lineage.js';
@@ -46,10 +45,6 @@ export function writeDiskPulse(node: LocalNode, cluster: ClusterPart, seq: numbe
       ...(cannotRestart(cluster) && { cannotRestart: true }),
     } satisfies Partial<DiskPulse>),
   });
-  if (view !== null && view.epoch > disk.rememberedEpoch) {
-    disk.rememberedEpoch = view.epoch;
-    effects.push({ type: 'remember-view', epoch: view.epoch, members: view.members });
-  }
 }
 
 /** Returns the next pulse with only what leases need. */
@@ -96,7 +91,7 @@ function ledView(node: LocalNode, cluster: ClusterPart, epoch: number): LedView 
   );
   // A first start waits for the probe of every isolated node, which only a withdrawal reports.
   const isFirstStart = (resource: ServiceRecord): boolean =>
-    resource.state === 'request_start' && tracksReplacements(committed) && isNew(committed, resource);
+    resource.state === 'request_start' && isNew(committed, resource);
   const asksAll = outsideIds.length > 0 && Object.values(committed.services).some(isFirstStart);
   const holderIds = outsideIds.filter((nodeId) => asksAll || isHolder(node, cluster, nodeId));
   return { epoch, memberIds: memberIds(cluster), targetIds: outsideIds.filter(isTarget), holderIds };

@@ -28,7 +28,6 @@ import { allStopped, isSomethingRunning } from '../../lrm/report.js';
 import { isUnanswered } from '../../lrm/request.js';
 import { sometimes } from '../../marks.js';
 import { notice } from '../../protocol/effects.js';
-import { partialReleaseSince } from '../../state/needed-version.js';
 import type { Withdrawal } from '../../state/withdrawal.js';
 import { type ClusterPart, isLrmBroken, type LocalNode, type Turn } from '../local-node.js';
 import { hasCurrentView, isHolder, isInView } from '../members.js';
@@ -200,7 +199,7 @@ function holdsBackFailover(node: LocalNode, cluster: ClusterPart): boolean {
  */
 function leftByLateHandOver(node: LocalNode, cluster: ClusterPart): string[] | null {
   const { isolation, lrm } = cluster;
-  if (isolation.late === null || (node.log.committed.clusterVersion ?? 0) < partialReleaseSince) return null;
+  if (isolation.late === null) return null;
   const left = unstoppedIn(lrm);
   const areListable = left.every((sid) => lrm.mine.has(sid) || isForeignProbe(node, lrm, sid));
   return knowsWhatMayRun(node, cluster) && areListable && left.length <= mostUnprobed ? left : null;

@@ -9,14 +9,12 @@
  */
 
 import { isHeld } from '../../fencing/lease.js';
-import { protocolOf } from '../../log/compatibility.js';
 import { type Peer, silentAfterMs } from '../../log/membership.js';
 import { unprovedMs } from '../../log/quorum-hold.js';
 import { deviceCounts } from '../../log/replica.js';
 import type { Heartbeat } from '../../protocol/messages.js';
 import { isHeldByOther } from '../../state/cluster-state.js';
 import { hasDevice } from '../../state/electorate.js';
-import { firstRecordedVersion } from '../../versions.js';
 import type { ClusterPart, LocalNode, Turn } from '../local-node.js';
 
 /** After `silentAfterMs` without a proof of quorum, an agent restarts its takeover timers. The margin covers clock drift. */
@@ -60,12 +58,12 @@ export function noteWaiver(
   nowMs: number,
 ): void {
   const self = cluster.peers.get(cluster.selfId);
-  if (self === undefined || !grantsByListening(self) || protocolOf(heartbeat) < firstRecordedVersion) return;
+  if (self === undefined || !grantsByListening(self)) return;
   // The silence towards a node id has to count for the host that had it before. The new one runs nothing.
   if (hasDevice(cluster.electorate) && !isHeldByOther(log.committed, fromId, heartbeat.bootId))
     cluster.grants.waivedMs.set(fromId, nowMs);
 }
 
 function grantsByListening({ heartbeat }: Peer): boolean {
-  return heartbeat?.epoch === 0 && protocolOf(heartbeat) >= firstRecordedVersion;
+  return heartbeat?.epoch === 0;
 }

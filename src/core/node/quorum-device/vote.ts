@@ -23,14 +23,11 @@ export function reportsNoDeviceVote(cluster: ClusterPart, nodeId: number): boole
   return report?.leadsLast === true && report.cannotDecide === undefined;
 }
 
-/**
- * True if the leader of this node's view is in its ring, and has the vote. Older agents do not report whether they have
- * it.
- */
+/** True if the leader of this node's view is in its ring, and has the vote. */
 export function followsDeviceVote(node: LocalNode, { replica, peers, electorate, selfId }: ClusterPart): boolean {
   const leaderId = replica.view?.leaderId ?? selfId;
   const heartbeat = peers.get(leaderId)?.heartbeat;
   if (leaderId === selfId || heartbeat == null || heartbeat.leadsLast) return false;
   const isInRing = node.membership.quorum?.members.includes(leaderId) === true;
-  return isInRing && hasDevice(electorate) && node.log.committed.clusterVersion !== undefined;
+  return isInRing && hasDevice(electorate);
 }

@@ -9,7 +9,7 @@ import { awakeOf, hastenMonitor, operationOf } from '../../lrm/lrm.js';
 import { prospectOf } from '../../manager/health/evacuation.js';
 import { lacksStorage } from '../../manager/health/faults.js';
 import { Round } from '../../manager/round.js';
-import { asksForReset, isEndHeeded, type Presence } from '../../manager/unstoppable.js';
+import { asksForReset, type Presence } from '../../manager/unstoppable.js';
 import { sometimes } from '../../marks.js';
 import { notice } from '../../protocol/effects.js';
 import type { ServiceRecord } from '../../state/cluster-state.js';
@@ -52,8 +52,7 @@ export function resetIfUnstoppable({ node, cluster, nowMs, effects }: Turn): voi
   const next = new Round(input).toReset;
   const [local, service] = [lrm.resources.get(next?.sid ?? ''), input.state.services[next?.sid ?? '']];
   // The round knows only what corosync has delivered, and this node may know better.
-  const isOver =
-    local === undefined || service === undefined || (isFoundEnded(local, service) && isEndHeeded(input.members));
+  const isOver = local === undefined || service === undefined || isFoundEnded(local, service);
   if (next?.nodeId !== selfId || isOver || cluster.heartbeats.report?.otherGuests !== 0) {
     unstoppable.due = null;
     return;

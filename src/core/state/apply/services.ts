@@ -18,7 +18,7 @@ import {
   hasStartGate,
   managesWorkloads,
   needsDataEvidence,
-  reprobesSince,
+  repeatsProbes,
   tracksOwnership,
   tracksReplacements,
 } from '../needed-version.js';
@@ -87,8 +87,8 @@ function isInterruption(state: ClusterState, before: ServiceRecord, { state: nex
 }
 
 /** A resource that is relocated after a failed start has been down, unlike one that is stopped for its move. */
-function leavesWhileDown({ clusterVersion = 0 }: ClusterState, { running }: ServiceRecord, { state }: Move): boolean {
-  return state === 'relocate' && !running && clusterVersion >= reprobesSince;
+function leavesWhileDown(cluster: ClusterState, { running }: ServiceRecord, { state }: Move): boolean {
+  return state === 'relocate' && !running && repeatsProbes(cluster);
 }
 
 function endsSearch({ state, requested }: ServiceRecord, command: Move): boolean {

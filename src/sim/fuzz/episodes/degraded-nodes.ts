@@ -15,9 +15,9 @@ function supply(node: number, isStorage: boolean, works: boolean): Fault[] {
 
 /** More VMs have to leave a node than may move at once. Another node may be off, or the fault follows them. */
 export function degradedNode(scene: Scene): TimedFault[] {
-  const { random, plan, nodeIds, node } = scene;
+  const { random, nodeIds, node } = scene;
   const isStorage = random.chance(0.6);
-  const isOff = random.chance(plan.nodes.some(({ protocol }) => protocol !== undefined) ? 0.8 : 0.2);
+  const isOff = random.chance(0.2);
   const follows = !isOff && random.chance(0.55);
   const swap = nodeIds.flatMap((each) => supply(each, isStorage, each === node));
   return [

@@ -6,7 +6,6 @@
 import { typeOf } from '../../../core/names.js';
 import { isLrmBroken } from '../../../core/node/local-node.js';
 import type { ServiceRecord } from '../../../core/state/cluster-state.js';
-import { partialReleaseSince } from '../../../core/state/needed-version.js';
 import { needsStorageAndNetwork, storageOf } from '../../world/health.js';
 import type { SimNode } from '../../world/node.js';
 import { requirementsOf } from '../eligibility.js';
@@ -271,9 +270,8 @@ function handOverMs(facts: OutageFacts): number {
   // A node that has not heard of the resource does not know that it is down.
   if (busy.some((each) => related.includes(each) || commitIndex < service.addedIndex))
     return lateHandOverMs + longestBoundMs;
-  const isAllOrNothing = (world.state.clusterVersion ?? 0) < partialReleaseSince;
   const isTooMuch = Math.max(busy.length, stuckCount) > mostLeftOut;
-  return isTooMuch || busy.some((each) => isAllOrNothing || each.nodeId !== nodeId) ? longestBoundMs : 0;
+  return isTooMuch || busy.some((each) => each.nodeId !== nodeId) ? longestBoundMs : 0;
 }
 
 // ---- queues ----

@@ -56,8 +56,7 @@ export class DegradedNodeChecker {
     const pleas = outage.sample(steady ? [facts, { ...facts, group: steady }] : [facts], history.elapsedMs);
     if (steady === undefined || nodeId === null || !steady.includes(nodeId)) return;
     const refuge = this.#refuges(service, steady).find((id) => world.supplies.healthyForMs(sid, id) >= promisedMs);
-    // An agent of the first version cannot read an evacuation in the log.
-    if (refuge === undefined || world.nodes.some(({ protocol }) => protocol < 2)) return;
+    if (refuge === undefined) return;
     const text = `${sid} has stayed on degraded node ${nodeId} for ${Math.round(promisedMs / 1_000)} s, although node ${refuge} could take it`;
     this.#verdict.alarm('no-evacuation', text, pleas);
   }

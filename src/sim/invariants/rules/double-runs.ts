@@ -107,8 +107,7 @@ export class DoubleRunChecker {
     const { network, pulseDisk } = this.#world;
     const isClean = network.lossOf(nodeId) + network.lossOf(node.nodeId) === 0 && !network.options.blocksPulses;
     const isOnDisk = (id: number): boolean => this.#conditions.onDisk.hasHeld(id, knownMs);
-    // On the disk, an agent below version 5 does not say that it runs something.
-    const sharesDisk = pulseDisk !== null && node.protocol >= 5 && isOnDisk(nodeId) && isOnDisk(node.nodeId);
+    const sharesDisk = pulseDisk !== null && isOnDisk(nodeId) && isOnDisk(node.nodeId);
     const isInQuorum = this.#conditions.healthyQuorums(knownMs).some((group) => group.includes(nodeId));
     return isInQuorum && ((isClean && network.isLinked(node.nodeId, nodeId)) || sharesDisk);
   }

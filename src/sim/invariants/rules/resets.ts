@@ -3,7 +3,6 @@
 import { isHeld } from '../../../core/fencing/lease.js';
 import type { Entry } from '../../../core/protocol/messages.js';
 import type { ServiceRecord } from '../../../core/state/cluster-state.js';
-import { partialReleaseSince } from '../../../core/state/needed-version.js';
 import type { SimNode } from '../../world/node.js';
 import type { Reset } from '../../world/options.js';
 import type { World } from '../../world/world.js';
@@ -62,8 +61,7 @@ export class ResetChecker {
     const { state } = this.#world;
     const node = this.#world.nodes.find((each) => each.bootId === bootId);
     if (node?.up && !node.isDelayed) this.#outliving.add(bootId);
-    if (node?.up && !node.isWatchdogArmed && node.loads.haveGuestsRun && node.protocol >= 5)
-      this.#fencedIdle.add(bootId);
+    if (node?.up && !node.isWatchdogArmed && node.loads.haveGuestsRun) this.#fencedIdle.add(bootId);
     if (node === undefined || this.#diskQuorumWith(nodeId) === undefined) return;
     const isUncovered = ({ sid, nodeId: hostId, targetId, addedIndex }: ServiceRecord): boolean =>
       [hostId, targetId].includes(nodeId) && (addedIndex > node.commitIndex || this.#hasJustFailed(sid));
@@ -109,13 +107,12 @@ export class ResetChecker {
       disk.record?.entries.some(({ command }) => command.type === 'node-fenced' && command.bootId === bootId) === true;
     const { state, nodes } = this.#world;
     const isFenced = state.nodes[nodeId]?.fencedBootIds.includes(bootId) === true || nodes.some(hasDeclaration);
-    const isAwaited = !this.#heedsCleanUp && state.services[reset.forSid ?? '']?.stopFailed === true;
     const { unmanagedGuests, guestsSinceMs } = this.#world.node(nodeId).loads;
     const hasGuests = unmanagedGuests > 0 && reset.atMs - guestsSinceMs > countedMs;
     const mayRunSome = reset.ran.length + (reset.stuckSinceMs?.size ?? 0) > 0;
     const isEmpty = reset.ran.every((sid) => state.services[sid]?.bootId !== bootId) && (mayRunSome || !hasGuests);
     const pleas: Pleas = {
-      unstoppable: reset.forSid !== null && (reset.unstopped.includes(reset.forSid) || isAwaited),
+      unstoppable: reset.forSid !== null && reset.unstopped.includes(reset.forSid),
       'fenced-while-empty': isFenced && isEmpty && !this.#needlesslyFenced.has(bootId),
     };
     if (hasGuests && !mayRunSome) this.#checkFenced(reset);
@@ -149,12 +146,7 @@ export class ResetChecker {
     const alarm = (harm: string) =>
       this.#verdict.alarm('reset-avoidable', `${node} resets itself for ${forSid}, ${harm}`);
     if (voluntary.guestsMs > noticedMs) alarm('and kills unmanaged guests');
-    if (voluntary.cleanMs > noticedMs && this.#heedsCleanUp) alarm('which an operator has cleaned up');
-  }
-
-  /** Before version 3, a leader waits for the reset whatever the node has found. */
-  get #heedsCleanUp(): boolean {
-    return this.#world.nodes.every(({ protocol }) => protocol >= 3);
+    if (voluntary.cleanMs > noticedMs) alarm('which an operator has cleaned up');
   }
 
   #checkNetwork({ nodeId, node, why }: Reset, pleas: Pleas): void {
@@ -233,13 +225,10 @@ export class ResetChecker {
   /** @param stuck the resources that the node has not been able to stop or to probe */
   #holdsBackFailover(nodeId: number, ran: readonly string[], stuck: readonly string[]): boolean {
     const left = new Set([...ran, ...stuck]);
-    const { services, clusterVersion = 0 } = this.#world.state;
+    const { services } = this.#world.state;
     const own = Object.values(services).filter((service) => service.nodeId === nodeId);
     const hasForeign = ran.some((sid) => !own.some((service) => service.sid === sid));
-    const isAllOrNothing =
-      (clusterVersion < partialReleaseSince && own.some(({ sid }) => left.has(sid))) ||
-      left.size > mostLeftOut ||
-      hasForeign;
+    const isAllOrNothing = left.size > mostLeftOut || hasForeign;
     return (
       left.size > 0 && isAllOrNothing && own.some(({ sid, requested }) => requested === 'started' && !left.has(sid))
     );

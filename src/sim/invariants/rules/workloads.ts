@@ -6,7 +6,6 @@ import type { Entry } from '../../../core/protocol/messages.js';
 import type { Command, ServiceRecord } from '../../../core/state/cluster-state.js';
 import { partsOf } from '../../../core/state/cluster-state.js';
 import { allRequirementsOf } from '../../../core/state/dependencies.js';
-import { defersChanges, hasStartGate, tracksReplacements } from '../../../core/state/needed-version.js';
 import type { SimNode } from '../../world/node.js';
 import type { BegunOperation, TruthChange } from '../../world/options.js';
 import { migratesLive } from '../../world/resources.js';
@@ -38,7 +37,6 @@ interface Removed {
   /** The running resources that required it. */
   readonly dependants: Set<string>;
   /** It was removed in a cluster version that records its successors. */
-  readonly isTracked: boolean;
 }
 
 interface LastOperation {
@@ -103,29 +101,25 @@ export class WorkloadChecker {
       // An operator has taken the order into their own hands.
       if (part.type === 'resource-remove' || part.type === 'service-forget') this.#removed.delete(part.sid);
       if (part.type === 'resource-set' && part.changes.requested === 'ignored') this.#removed.delete(part.sid);
-      // A successor that is renamed again passes its wait on. An older log cannot record that.
-      if (part.type === 'resource-remove' && tracksReplacements(this.#world.state))
-        for (const each of this.#removed.values())
-          if (each.isTracked && each.added.includes(part.sid)) each.added.push(...added);
+      // A successor that is renamed again passes its wait on.
+      if (part.type === 'resource-remove')
+        for (const each of this.#removed.values()) if (each.added.includes(part.sid)) each.added.push(...added);
       if (part.type === 'resource-add')
-        for (const each of this.#removed.values())
-          if (each.isTracked && isSameWorkload(each.record, part)) each.added.push(part.sid);
+        for (const each of this.#removed.values()) if (isSameWorkload(each.record, part)) each.added.push(part.sid);
       if (part.type === 'resource-set' && part.changes.requires !== undefined)
         for (const { dependants } of this.#removed.values()) dependants.delete(part.sid);
     }
     for (const part of parts) {
       const old = part.type === 'resource-remove' ? before[part.sid] : undefined;
-      const isTracked = tracksReplacements(this.#world.state);
-      const isLeftAlone = isTracked && (old?.state === 'freeze' || old?.state === 'ignored');
+      const isLeftAlone = old?.state === 'freeze' || old?.state === 'ignored';
       if (old === undefined || !(old.state === 'started' || isLeftAlone) || old.removing || old.requested === 'ignored')
         continue;
       // The same batch has told Holdfast to leave it running.
       if (this.#world.state.services[old.sid]?.requested === 'ignored') continue;
-      if (this.#world.state.clusterVersion === undefined || !this.#placed.has(old.sid)) continue;
-      // An older log cannot record them.
+      if (!this.#placed.has(old.sid)) continue;
       const dependants = [...this.#placed.keys()].filter((sid) => before[sid]?.requires.includes(old.sid));
-      const ordered = new Set(hasStartGate(this.#world.state) && !isLeftAlone ? dependants : []);
-      this.#removed.set(old.sid, { record: old, added: [...added], dependants: ordered, isTracked });
+      const ordered = new Set(isLeftAlone ? [] : dependants);
+      this.#removed.set(old.sid, { record: old, added: [...added], dependants: ordered });
     }
   }
 
@@ -142,13 +136,13 @@ export class WorkloadChecker {
     const { state } = this.#world;
     const [started, now] = [this.#startedAs.get(sid), state.services[sid]];
     if (started === undefined) return;
-    if (now === undefined || before?.requested === 'ignored' || !defersChanges(state)) this.#startedAs.delete(sid);
+    if (now === undefined || before?.requested === 'ignored') this.#startedAs.delete(sid);
     else if (!isDeepStrictEqual(now.parameters, started.parameters) && this.#stillRuns(sid))
       this.#verdict.alarm('order-broken', `${sid} gets new parameters, while it still runs`, this.#pleasOf(sid));
   }
 
   #checkForgotten(sid: string): void {
-    if (this.#removed.get(sid)?.isTracked && this.#stillRuns(sid) && this.#world.state.services[sid] === undefined)
+    if (this.#removed.has(sid) && this.#stillRuns(sid) && this.#world.state.services[sid] === undefined)
       this.#verdict.alarm('order-broken', `${sid} is forgotten, while it still runs`, this.#pleasOf(sid));
   }
 
@@ -284,11 +278,7 @@ export class WorkloadChecker {
     const hostId = this.#placed.get(dependant.sid);
     if (hostId === undefined || dependant.nodeId !== hostId || dependant.state === 'ignored') return;
     const host = this.#world.node(hostId);
-    if (
-      host !== node &&
-      (this.#world.state.clusterVersion === undefined || !this.#isSettled([node.nodeId, hostId], settledMs))
-    )
-      return;
+    if (host !== node && !this.#isSettled([node.nodeId, hostId], settledMs)) return;
     this.#verdict.alarm('order-broken', `${node.name} stops ${sid} while ${dependant.sid} runs on ${host.name}`, {
       ...this.#pleasOf(dependant.sid),
       unstoppable: host.hasFailedToStop(dependant.sid) || dependant.state === 'error',

@@ -2,10 +2,8 @@
 
 import t from 'tap';
 import { previewCommands } from '../../../../src/core/explain/preview.js';
-import type { ManagerInput } from '../../../../src/core/manager/input.js';
 import { probeWaitMs } from '../../../../src/core/manager/services/probes.js';
 import type { Command } from '../../../../src/core/state/cluster-state.js';
-import { protocolVersion } from '../../../../src/core/versions.js';
 import { add } from '../../../fixtures/core/add-resource.js';
 import { MoveScene } from '../../../fixtures/core/move-scene.js';
 import { apart, restrict } from '../../../fixtures/core/placement-world.js';
@@ -13,13 +11,6 @@ import { apart, restrict } from '../../../fixtures/core/placement-world.js';
 const [waiting, rival, holder] = ['vm:1', 'vm:2', 'vm:3'];
 const stop: Command = { type: 'resource-set', sid: holder, changes: { requested: 'stopped' }, unset: [] };
 const drain = (nodeId: number): Command => ({ type: 'node-maintenance', nodeId, enabled: true });
-
-/** Older agents do not probe again. */
-class Scene extends MoveScene {
-  override input(): ManagerInput {
-    return { ...super.input(), usableVersion: protocolVersion };
-  }
-}
 
 /** Each gives the rival a reason to take node1 when that becomes free. */
 const rivals: Readonly<Record<string, (scene: MoveScene) => void>> = {
@@ -38,7 +29,7 @@ const rivals: Readonly<Record<string, (scene: MoveScene) => void>> = {
 
 /** Returns a cluster in which the holder runs on node1, where the other two want to be. */
 function contest(addRival: (scene: MoveScene) => void): MoveScene {
-  const scene = new Scene([], waiting);
+  const scene = new MoveScene([], waiting);
   scene.start(holder, 1);
   scene.run(drain(3), drain(4), add(waiting, { priority: 1 }));
   addRival(scene);
@@ -84,7 +75,7 @@ for (const [name, addRival] of Object.entries(rivals)) {
 }
 
 t.test('the order in which the first probes end does not decide between two starts', async (t) => {
-  const scene = new Scene([], waiting);
+  const scene = new MoveScene([], waiting);
   holdProbe(scene);
   scene.run(add(waiting, { priority: 1 }), add(rival), add(holder, { requested: 'stopped' }));
   scene.run(drain(2), drain(3), drain(4));

@@ -241,18 +241,6 @@ t.test('a snapshot stays if its commit is slow after many others, or if a file i
   t.same([a.snapshots, await textsOn(a)], [['applied', 'slow'], []]);
 });
 
-t.test('until an upgrade is finished, a definition holds nothing that older agents do not know', async (t) => {
-  const { cluster, a } = await runningVm(t, vmXml(), (cluster) => {
-    cluster.carriesState = false;
-    takeSnapshot(cluster.owner.domain, 'one');
-  });
-  t.same(cluster.state, {});
-  t.match(await a.check(), [{ text: /snapshots: finish the upgrade/, preventsMigration: true }]);
-  cluster.carriesState = true;
-  await cluster.sync();
-  t.same([Object.keys(cluster.state), await a.check()], [['snapshots'], []]);
-});
-
 t.test('an edit right after an addition counts', async (t) => {
   const cluster = new VmCluster(t);
   const [a] = cluster.nodes;

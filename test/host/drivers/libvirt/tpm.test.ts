@@ -23,7 +23,6 @@ import { resourceTable } from '../../../../src/control/configuration/export.js';
 import { assert } from '../../../../src/core/errors.js';
 import { apply } from '../../../../src/core/state/apply/apply.js';
 import { type Command, limits } from '../../../../src/core/state/cluster-state.js';
-import { storesTpm, versionNeededBy } from '../../../../src/core/state/needed-version.js';
 import { hasRoomForTpm } from '../../../../src/core/state/settings-size.js';
 import { tpmClaimUidOf, tpmSourceOf } from '../../../../src/core/state/tpm.js';
 import { Libvirt } from '../../../../src/host/drivers/libvirt/libvirt.js';
@@ -61,6 +60,7 @@ class Cluster {
 }
 
 class Node {
+  readonly connect: () => void;
   readonly driver: VmDriver;
   readonly libvirt = new Libvirt(busTo(new FakeLibvirt()));
   readonly file: string;
@@ -94,17 +94,19 @@ class Node {
       warn: (text) => this.warnings.push(text),
       times: { pollMs: 1 },
     });
-    this.driver.vms.definitions.tpm.connect(
-      {
-        isAvailable: () => storesTpm(cluster.state),
-        hasRoom: (_, data) => hasRoomForTpm(cluster.state, sid, data),
-        put: async (_, state, claimUid) => {
-          if (this.isIsolated) throw new Error('there is no quorum');
-          cluster.commit({ type: 'service-tpm-changed', sid, tpm: { ...state, nodeId }, claimUid });
+    this.connect = () =>
+      this.driver.vms.definitions.tpm.connect(
+        {
+          hasRoom: (_, data) => hasRoomForTpm(cluster.state, sid, data),
+          put: async (_, state, claimUid) => {
+            if (this.isIsolated) throw new Error('there is no quorum');
+            cluster.commit({ type: 'service-tpm-changed', sid, tpm: { ...state, nodeId }, claimUid });
+          },
         },
-      },
-      neverMs,
-    );
+        neverMs,
+      );
+    // Releases before 0.3.0 stored no state.
+    if (cluster.state.clusterVersion !== 3) this.connect();
   }
 
   get resource(): ResourceDefinition {
@@ -300,14 +302,10 @@ t.test('after an upgrade, the state of a stopped VM comes from its last node, an
   await b.change();
   b.assign('stopped');
   t.ok(b.driver.vms.definitions.tpm.isUnstored(b.resource));
-  cluster.commit({ type: 'cluster-version', version: 4 });
+  cluster.commit({ type: 'cluster-version', version: 5 });
+  for (const node of [a, b]) node.connect();
   for (const node of [b, a, b]) await node.sync();
   t.same(b.content, first);
-  const tpm = { id: '', data: '', nodeId: 1 };
-  t.same(
-    [versionNeededBy({ ...add(sid), tpm }), versionNeededBy({ type: 'service-tpm-changed', sid, tpm, claimUid: null })],
-    [4, 4],
-  );
 });
 
 t.test('a start without a stored state warns, and the original outlasts many moves', async (t) => {
@@ -315,7 +313,8 @@ t.test('a start without a stored state warns, and the original outlasts many mov
   await a.stop();
   t.equal(await b.start(), 'running');
   t.match(b.warnings, [/the cluster has none from its last run/]);
-  cluster.commit({ type: 'cluster-version', version: 4 });
+  cluster.commit({ type: 'cluster-version', version: 5 });
+  for (const node of [a, b]) node.connect();
   for (let move = 0; move < 20; move++) {
     await a.sync();
     await a.change();
@@ -419,7 +418,7 @@ for (const isRecorded of [true, false]) {
     const { cluster, a, b } = await start(t);
     delete cluster.state.services[sid];
     const command = { ...add(sid, { definition }), nodeId: 1 };
-    const { added, warnings } = withTpmOn(b.context, b.driver, command, 1);
+    const { added, warnings } = withTpmOn(b.driver, command, 1);
     t.match(warnings, [/TPM state is not stored/]);
     cluster.commit(isRecorded ? added : command);
     await b.change();
@@ -433,20 +432,19 @@ for (const isRecorded of [true, false]) {
   });
 }
 
-for (const [version, size, warning] of [
-  [4, 600, /^$/],
-  [4, 60_000, /keep that key/],
-  [3, 600, /finish the upgrade/],
+for (const [size, warning] of [
+  [600, /^$/],
+  [60_000, /keep that key/],
 ] as const) {
-  t.test(`add stores the state, or warns and starts the VM here: version ${version}, ${size} bytes`, async (t) => {
-    const { cluster, a } = await start(t, version);
+  t.test(`add stores the state, or warns and starts the VM here: ${size} bytes`, async (t) => {
+    const { cluster, a } = await start(t);
     delete cluster.state.services[sid];
     await a.change(size);
     const { command, warnings } = await planAdd(a.context, { sid });
     t.match(warnings.filter((text) => text.includes('TPM state')).join(), warning);
     cluster.commit(command);
     const { nodeId, tpm } = cluster.service;
-    t.same([nodeId, tpm?.nodeId], [tpm?.data ? null : 1, version === 4 ? 1 : undefined]);
+    t.same([nodeId, tpm?.nodeId], [tpm?.data ? null : 1, 1]);
   });
 }
 

@@ -46,11 +46,11 @@ export async function missingMedia({ requirements }: VmHost, vm: Vm): Promise<Fi
 }
 
 /** Returns the media that only this node has, as far as it can tell alone. */
-export async function localMedia({ disks, files, definitions }: VmHost, domain: Domain): Promise<Problem[]> {
+export async function localMedia({ disks, files }: VmHost, domain: Domain): Promise<Problem[]> {
   const remarks: Problem[] = [];
   for (const image of optionalOf(domain)) {
     if (!(await disks.isLocal(image.file))) continue;
-    if (definitions.state.mayCarryAll && (await isSeed(image.file, files).catch(() => false))) continue;
+    if (await isSeed(image.file, files).catch(() => false)) continue;
     const cause = `${wordsFor(image)} is on this node's own disk, so a move to a node without that file drops it`;
     remarks.push(problem(cause, remedyFor(domain, image)));
   }

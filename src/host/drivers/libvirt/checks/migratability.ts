@@ -57,8 +57,7 @@ async function whyImmovable(
   if (definitions.tpm.isShared(vm.resource.sid) && !(await handsOverLock(runVirsh)))
     return ['its TPM state is on shared storage, and this swtpm cannot hand over its lock', relocate];
   if (definitions.state.hasAllSnapshots(vm) || (await libvirt.countSnapshots(path)) === 0) return null;
-  const upgrade = definitions.state.carriesAll ? '' : 'finish the upgrade of the cluster, or ';
-  return ['it has snapshots', `${upgrade}delete them before maintenance on its node`];
+  return ['it has snapshots', 'delete them before maintenance on its node'];
 }
 
 async function handsOverLock(run: CommandRunner): Promise<boolean> {

@@ -59,7 +59,7 @@ async function awaitJob(host: VmHost, vm: Vm, { cancelled, onProgress }: MoveWat
     if (job === null) return;
     last = job;
     await sleep(jobPolls * host.times.pollMs);
-    if (host.nowMs() - storedMs < storeMs || !host.definitions.state.carriesAll) continue;
+    if (host.nowMs() - storedMs < storeMs) continue;
     storedMs = host.nowMs();
     const path = await host.libvirt.findByUuid(domain.uuid);
     if (path !== null) await storeNewest(host, vm, path);
@@ -102,7 +102,6 @@ async function withStateHandedOver(
 ): Promise<DriverOutcome> {
   const { libvirt } = host;
   const { state } = host.definitions;
-  if (!state.carriesAll) return work();
   const listed = await libvirt.snapshotPaths(path);
   const copy = await storeNewest(host, given, path);
   if (copy === null) return work();

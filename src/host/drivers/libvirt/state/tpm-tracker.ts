@@ -230,7 +230,7 @@ export class TpmTracker implements Follower, TpmKeeper {
     const followed = this.#followedOf(vm);
     const { seen, checked, archived, isToArchive } = followed;
     const isWanted = isSource(vm)
-      ? this.#store?.isAvailable() && !this.#isThrottled(followed)
+      ? this.#store !== null && !this.#isThrottled(followed)
       : isToArchive && !seen?.isShared;
     if (!isWanted) return 0;
     if (seen === null || seen.id !== vm.domain.tpmId) return 1;
@@ -249,7 +249,7 @@ export class TpmTracker implements Follower, TpmKeeper {
     return this.#inTurn(given, given.domain.tpmId, async (vm, id, followed) => {
       const { sid, tpm } = vm.resource;
       const store = this.#store;
-      if (!store?.isAvailable() || (!isSource(vm) && claimUid === null)) return;
+      if (store === null || (!isSource(vm) && claimUid === null)) return;
       try {
         const file = await this.#read(vm, id, isForced);
         if (file === followed.checked) return;

@@ -28,14 +28,9 @@ export class VmState {
     this.#store = store;
   }
 
-  /** False while older agents may read the definition, which know only UEFI variables in it. */
+  /** False outside the agent, as in `holdfast doctor`, where nothing can be stored. */
   get carriesAll(): boolean {
-    return this.#store?.carriesState() ?? false;
-  }
-
-  /** The same, for a driver that may be outside the agent, as in `holdfast doctor`. */
-  get mayCarryAll(): boolean {
-    return this.#store?.carriesState() ?? true;
+    return this.#store !== null;
   }
 
   /** Resolves when the cluster has committed the change. */
