@@ -1,7 +1,6 @@
 /** `npm run bench:peer`: measures Debian's Pacemaker and Holdfast side by side, on lab clusters of three nodes. */
 
 import { availableParallelism, loadavg } from 'node:os';
-import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { machines } from '../cluster/lab.js';
 import { createdToken, defaultToken, shortestToken } from '../cluster/packaged.js';
@@ -144,19 +143,19 @@ async function measureFew(packages: string, prepared: Prepared): Promise<void> {
 /** These rows need the CPU, so only one cluster runs at a time. Each run has a new one, with its resources spread evenly. */
 async function measureMany(packages: string, prepared: Prepared): Promise<void> {
   const setup = { ...created, resources: 'many' } as const;
-  const measure = (contender: Contender) =>
+  const measure = (contender: Contender, isLast: boolean) =>
     using(`${dummyNames.length} resources`, [contender], async () => {
       await startMany(contender, wants('start-200') ? note : () => undefined);
-      if (wants('idle-200')) {
+      if (wants('idle-200') && isLast) {
         await sleep(settleMs);
-        await idle(contender, dummyNames.length, note);
-        await status(contender, dummyNames.length, note);
+        for (let i = 0; i < runs; i++) await idle(contender, dummyNames.length, note);
+        for (let i = 0; i < runs; i++) await status(contender, dummyNames.length, note);
       }
       if (wants('failover-200')) await failOverMany(contender, note);
     });
-  for (let i = 0; i < runs && wants('start-200', 'idle-200', 'failover-200'); i++) {
-    await measure(new Pacemaker(setup, packages));
-    await measure(new Holdfast(setup, prepared));
+  for (let left = wants('start-200', 'failover-200') ? runs : Number(wants('idle-200')); left > 0; left--) {
+    await measure(new Pacemaker(setup, packages), left === 1);
+    await measure(new Holdfast(setup, prepared), left === 1);
   }
 }
 
@@ -175,8 +174,7 @@ async function measureWithSystemd(): Promise<void> {
 async function main(): Promise<boolean> {
   const loadBefore = load();
   const build = await unpackedPackage(say);
-  const node = (await run(join(build, 'bin/node'), ['--version'])).trim();
-  const host = { cores: availableParallelism(), loadBefore, node };
+  const host = { cores: availableParallelism(), loadBefore, node: process.version };
   const packages = await cachedPackages(say, 'pacemaker', pacemakerPackages);
   const pacemaker = /^Version: (.*)/m.exec(await run('apt-cache', ['show', '--no-all-versions', 'pacemaker']))?.[1];
   const withBmcs = options.only.some((row) => !['no-bmc', 'systemd-200', 'vms-50'].includes(row))

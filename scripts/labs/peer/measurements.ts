@@ -90,8 +90,8 @@ export async function shortCuts(contender: Contender, row: string, runs: number,
 
 // --- costs
 
-/** After work, Node compiles and collects garbage for a while. */
-export const settleMs = 20_000;
+/** For minutes after its start, Node still compiles and collects garbage. */
+export const settleMs = 480_000;
 /** A multiple of the monitor interval, so that each window has the same number of monitors. */
 export const idleMs = 20_000;
 const statusCalls = 5;
