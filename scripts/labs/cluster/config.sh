@@ -2,8 +2,7 @@
 settings='N NODE TOKEN COEF PING EXTRA_TOTEM EXTRA_QUORUM BOUND KAPPA WATCHDOG NOAGENT AGENT AGENT_ENV NODE_FLAGS AGENT_NICE DISK_NICE SCHED_RR RESTART_MS BOOT_DELAY_MS DISK_KB PULSE_DISK BMC QDEVICE EXTRA_DEVICE WITNESS PROXMOX LOG_LEVEL PRELOAD PAUSABLE'
 
 default_settings() {
-  NODE=$(readlink -f "$(type -P node)") || die 'Node is missing: run scripts/setup'
-  [ -z "${BUILD:-}" ] || [ ! -x "$BUILD/bin/node" ] || NODE=$(readlink -f "$BUILD/bin/node")
+  NODE=$(readlink -f "$callers_node") || die 'Node is missing: run scripts/setup'
   : "${TOKEN:=1000}" "${COEF:=0}" "${PING:=100}" "${EXTRA_TOTEM:=}" "${EXTRA_QUORUM:=}" "${BOUND:=18000}" "${KAPPA:=}" "${WATCHDOG:=}"
   : "${NOAGENT:=}" "${AGENT:=$root/dist/bundle/bin/holdfastd.js}" "${AGENT_ENV:=}" "${RESTART_MS:=300}" "${BOOT_DELAY_MS:=3000}" "${DISK_KB:=16384}" "${PULSE_DISK:=}" "${BMC:=}" "${LOG_LEVEL:=info}"
   : "${QDEVICE:=}" "${EXTRA_DEVICE:=}" "${WITNESS:=}" "${PROXMOX:=}"
