@@ -44,7 +44,8 @@
         "native/addon/spawn.cc",
         "native/addon/system.cc"
       ],
-      "include_dirs": ["<!@(node -p \"require('node-addon-api').include\")"],
+      # A Node whose libuv is a shared library has uv.h beside its own headers.
+      "include_dirs": ["<!@(node -p \"require('node-addon-api').include\")", "<(node_root_dir)/include"],
       "defines": ["NAPI_VERSION=9", "NAPI_DISABLE_CPP_EXCEPTIONS", "NODE_ADDON_API_DISABLE_DEPRECATED", "NODE_API_SWALLOW_UNTHROWABLE_EXCEPTIONS"],
       "ldflags": ["-Wl,-z,nodelete"],
       "libraries": ["-lcpg", "-lquorum", "-lvotequorum", "-lcmap"]
