@@ -129,7 +129,7 @@ export const differences: readonly Difference[] = [
   {
     scenario: 'service-ignore2',
     pve: 'It fences the node on which the resource was ignored, although no watchdog was armed there that could have reset it.',
-    holdfast: { services: { '*': '* request_start' }, fenced: [] },
+    holdfast: { services: { '*': '* request_start' }, fenced: [], reset: [] },
     why: 'A node that only runs ignored resources has no armed watchdog, so waiting does not prove that they have stopped. The resource waits until its node is back and reports that it is not running there.',
     predicted: true,
   },
