@@ -41,7 +41,7 @@ const options = {
   banner: { js: prologue },
   // A script that the launcher runs has `require`, but no `import()`.
   supported: { 'dynamic-import': false },
-  target: 'node20',
+  target: 'node18',
   logLevel: 'warning',
   minifyWhitespace: true,
   minifySyntax: true,
@@ -79,7 +79,7 @@ for (const { path, text } of launched.outputFiles) {
   const source = text.replace(/[\u0080-\uffff]/g, escaped);
   writeFileSync(path, `// ${createHash('sha256').update(source).digest('hex')}\n${source}`);
 }
-execFileSync(process.execPath, ['scripts/bytecode.mjs', outdir]);
+execFileSync(process.execPath, ['scripts/bytecode.mjs', outdir, 'src/package/holdfast.service']);
 
 // The addon is compiled with the headers of node-addon-api.
 writeNotices('programs', [...packagesIn(programs.metafile, launched.metafile), resolve('node_modules/node-addon-api')]);

@@ -1,17 +1,19 @@
-// `node scripts/bytecode.mjs DIRECTORY` stores the bytecode of the bundles in DIRECTORY, for src/host/launcher.ts. It
-// serves only the version of Node that runs this, and for holdfastd only the options of Node in its unit.
+// `node scripts/bytecode.mjs DIRECTORY UNIT` stores the bytecode of the bundles in DIRECTORY, for src/host/launcher.ts. It
+// serves only the version of Node that runs this, and for holdfastd only the options of Node in the file UNIT. So the
+// Debian package runs this on each host.
 import { execFileSync } from 'node:child_process';
-import { readFileSync, writeFileSync } from 'node:fs';
+import { fsyncSync, openSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { resolve } from 'node:path';
 import { setFlagsFromString } from 'node:v8';
 import { Script } from 'node:vm';
 
-const [, self, directory, name] = process.argv;
+const [, self, directory, unitFile, name] = process.argv;
 if (name === undefined) {
-  const unit = readFileSync(new URL('../src/package/holdfast.service', import.meta.url), 'utf8');
+  const unit = readFileSync(unitFile, 'utf8');
   const options = { holdfast: [], 'holdfast-status': [], holdfastd: /^ExecStart=.*/m.exec(unit)[0].match(/--\S+/g) };
-  for (const [each, own] of Object.entries(options)) execFileSync(process.execPath, [...own, self, directory, each]);
+  for (const [each, own] of Object.entries(options))
+    execFileSync(process.execPath, [...own, self, directory, unitFile, each]);
 } else {
   const filename = resolve(directory, `${name}.main.js`);
   const source = readFileSync(filename, 'latin1');
@@ -21,9 +23,14 @@ if (name === undefined) {
   const script = new Script(source, { filename });
   if (name === 'holdfast-status') setFlagsFromString('--lazy');
   process.on('exit', () => {
-    writeFileSync(resolve(directory, `${name}.bytecode`), Buffer.concat([stamp, script.createCachedData()]));
+    // V8 does not notice bytecode that a power loss has damaged.
+    const file = resolve(directory, `${name}.bytecode`);
+    const descriptor = openSync(`${file}.new`, 'w', 0o644);
+    writeFileSync(descriptor, Buffer.concat([stamp, script.createCachedData()]));
+    fsyncSync(descriptor);
+    renameSync(`${file}.new`, file);
   });
   // V8 compiles a function when it is first called. This calls those that every start needs.
-  process.argv.splice(2, 2, '--version');
+  process.argv.splice(2, 3, '--version');
   script.runInThisContext()(createRequire(filename), filename);
 }

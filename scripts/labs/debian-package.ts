@@ -14,12 +14,19 @@ export async function buildPackage(version = ''): Promise<string> {
   return `${root}${/^package: (\S+\.deb)$/m.exec(said)?.[1] ?? 'no package'}`;
 }
 
-/** Returns a directory with the package's programs and its Node, which `scripts/lab` accepts as `BUILD`. */
+/** Returns a directory with the package's programs and their bytecode, which `scripts/lab` accepts as `BUILD`. */
 export function unpackedPackage(say: Say): Promise<string> {
   mkdirSync(cacheDirectory, { recursive: true });
   return alone(cacheDirectory, say, async () => {
     const file = await buildPackage();
-    const unpack = async (to: string) => void (await run('dpkg-deb', ['--extract', file, to]));
-    return join(await cached(say, 'holdfast-package', [hashOf(file)], unpack), 'usr/lib/holdfast');
+    const unpack = async (to: string) => {
+      await run('dpkg-deb', ['--extract', file, to]);
+      const paths = ['holdfast/scripts/bytecode.mjs', 'holdfast/dist/bundle/bin', 'systemd/system/holdfast.service'];
+      await run(
+        process.execPath,
+        paths.map((path) => join(to, 'usr/lib', path)),
+      );
+    };
+    return join(await cached(say, 'holdfast-package', [hashOf(file), process.version], unpack), 'usr/lib/holdfast');
   });
 }

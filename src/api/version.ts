@@ -2,7 +2,6 @@
 
 import { readFileSync } from 'node:fs';
 
-/** Agents of version 0.1.0 do not send it. */
 export const versionHeader = 'holdfast-version';
 
 const manifest: unknown = JSON.parse(readFileSync(new URL('../../../package.json', import.meta.url), 'utf8'));
@@ -11,3 +10,6 @@ const manifest: unknown = JSON.parse(readFileSync(new URL('../../../package.json
 export const packageVersion = String(
   typeof manifest === 'object' && manifest !== null && Reflect.get(manifest, 'version'),
 );
+
+/** What `--version` prints. */
+export const versionText = `${packageVersion}\nNode.js ${process.versions.node}`;

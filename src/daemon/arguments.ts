@@ -1,5 +1,5 @@
 import { parseArgs } from 'node:util';
-import { packageVersion as version } from '../api/version.js';
+import { versionText } from '../api/version.js';
 import { HoldfastError } from '../core/errors.js';
 import { type Config, defaultConfigFile, loadConfig } from '../host/config.js';
 import { HostCorosyncService } from '../host/corosync/service.js';
@@ -31,7 +31,7 @@ export function parseArguments(args: readonly string[]): {
   try {
     const { help, version: wantsVersion, ...rest } = parseArgs({ args: [...args], options }).values;
     if (!help && !wantsVersion) return rest;
-    process.stdout.write(`${help ? usage : version}\n`);
+    process.stdout.write(`${help ? usage : versionText}\n`);
     process.exit(0);
   } catch (error) {
     throw new HoldfastError('HF_ARGUMENT', `${(error as Error).message}: 'holdfastd --help' lists the options`);

@@ -24,7 +24,7 @@ export function recordsToDrop(all: readonly IncidentRecord[], nowMs: number): re
 function excess(records: readonly IncidentRecord[], limit: number): readonly IncidentRecord[] {
   if (records.length <= limit) return [];
   const newer = new Map<string, number>();
-  const ranked = records.toReversed().map((record) => {
+  const ranked = [...records].reverse().map((record) => {
     const subject = subjectOf(record);
     const count = newer.get(subject) ?? 0;
     newer.set(subject, count + 1);

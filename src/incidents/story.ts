@@ -155,7 +155,7 @@ function joined(parts: readonly (string | null)[]): string | null {
 }
 
 function inOrder(steps: Incident['steps']): Incident['steps'] {
-  return steps.toSorted((a, b) => a.atMs - b.atMs);
+  return [...steps].sort((a, b) => a.atMs - b.atMs);
 }
 
 function unconfirmedPowerOff({ powerOffAskedMs, proved }: IncidentRecord): string | null {

@@ -977,5 +977,5 @@ t.test('help and version', async (t) => {
   t.match(await run(['rules', 'help', 'set']), { exitCode: 0, stdout: /^Usage: holdfast rules set / });
   t.match(await run(['help', 'start']), { exitCode: 0, stdout: /^Usage: holdfast enable\|start / });
   t.match(await run(['help']), { exitCode: 0, stdout: /^Usage: holdfast .*Exit codes:/s });
-  t.match(await run(['--version']), { exitCode: 0, stdout: /^\d+\.\d+\.\d+\n$/ });
+  t.match(await run(['--version']), { exitCode: 0, stdout: /^\d+\.\d+\.\d+\nNode\.js \d+\.\d+\.\d+\n$/ });
 });

@@ -125,7 +125,8 @@ t.test('each library in the programs is a dependency, so that an audit of what s
 
 t.test('the commands and the simulator run', async (t) => {
   const { version } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8')) as { version: string };
-  for (const name of ['holdfast', 'ha-manager']) t.equal(installed(name, '--version').stdout, `${version}\n`);
+  for (const name of ['holdfast', 'ha-manager'])
+    t.equal(installed(name, '--version').stdout, `${version}\nNode.js ${process.versions.node}\n`);
   const scenario = join(root, 'test/scenarios/together-started');
   t.match(installed('holdfast', 'simulate', scenario).stdout, /vm:103 +node2 +started/);
 });

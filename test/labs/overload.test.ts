@@ -6,7 +6,7 @@ import { leastMarginMs } from '../../scripts/labs/cluster/records.js';
 import { planOverload } from '../../scripts/labs/faults/overload-plan.js';
 
 t.test('the agent gets the options and the priority of its unit, and no more', async (t) => {
-  const unit = `ExecStart=/usr/lib/holdfast/bin/node --a --b=1 \\
+  const unit = `ExecStart=/usr/bin/node --a --b=1 \\
   /usr/lib/holdfast/dist/bundle/bin/holdfastd.js
 # Environment=OLD=1
 Environment=A=1 B=2

@@ -84,7 +84,7 @@ const recipe = debianWith(
   'minbase',
   [
     ...['systemd', 'systemd-sysv', 'dbus', 'libpam-systemd', 'udev', 'iproute2', 'procps', 'iputils-arping'],
-    ...['corosync', 'resource-agents', 'python3-minimal', 'libstdc++6', 'locales', 'libvirt-l10n'],
+    ...['corosync', 'resource-agents', 'python3-minimal', 'nodejs', 'locales', 'libvirt-l10n'],
     ...['systemd-container', 'libvirt-daemon-system', 'libvirt-clients', 'libvirt-dbus'],
     ...['qemu-system-x86', 'qemu-utils', 'fence-agents', 'ipmitool'],
     ...['postgresql', 'psmisc', 'kmod', 'e2fsprogs'],

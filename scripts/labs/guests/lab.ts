@@ -389,7 +389,7 @@ export class GuestLab extends Cluster {
     );
     const service = readFileSync(join(root, 'src/package/holdfast.service'), 'utf8');
     // Node is not in the checkout.
-    write(`${units}/holdfast.service`, service.replace('/usr/lib/holdfast/bin/node', '/usr/local/bin/node'));
+    write(`${units}/holdfast.service`, service.replace('/usr/bin/node', '/usr/local/bin/node'));
     write(`${units}/holdfast.service.d/share.conf`, agentShare);
     write(`${units}/agent-share.service`, agentShareService);
     // Those with which the agent monitors VM storage and networks.

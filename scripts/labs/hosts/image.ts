@@ -42,7 +42,7 @@ const recipe = [
     ...['qemu-system-x86', 'qemu-utils', 'qemu-block-extra', 'ovmf', 'swtpm', 'swtpm-tools'],
     ...['nfs-common', 'open-iscsi', 'multipath-tools', 'lvm2', 'thin-provisioning-tools', 'drbd-utils'],
     ...['nfs-kernel-server', 'tgt'],
-    ...['corosync', 'libvotequorum8', 'resource-agents', 'fence-agents-ipmilan', 'ipmitool'],
+    ...['corosync', 'libvotequorum8', 'nodejs', 'resource-agents', 'fence-agents-ipmilan', 'ipmitool'],
   ]),
   '--dpkgopt=force-unsafe-io',
 ];

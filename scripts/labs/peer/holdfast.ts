@@ -25,7 +25,7 @@ export class Holdfast extends Contender {
 
   constructor(setup: Setup, { build, withBmcs }: Prepared) {
     super(setup, { BUILD: build, ...(setup.hasBmcs ? withBmcs : { PULSE_DISK: '1' }) });
-    this.statusCommand = [join(build, 'bin/node'), join(build, 'dist/bundle/bin/holdfast.js'), 'status'];
+    this.statusCommand = [process.execPath, join(build, 'dist/bundle/bin/holdfast.js'), 'status'];
   }
 
   async up(): Promise<void> {

@@ -22,7 +22,7 @@ const recipe = [
   ...debianWith('minbase', [
     ...['systemd-sysv', 'libpam-systemd', 'udev', 'kmod', 'dbus', 'iproute2', 'procps', 'openssh-server', 'cloud-init'],
     ...['linux-image-amd64', 'tiny-initramfs', 'syslinux', 'syslinux-common', 'mtools', 'dosfstools', 'fdisk'],
-    ...['corosync', 'libvotequorum8', 'resource-agents', 'iputils-arping'],
+    ...['corosync', 'libvotequorum8', 'nodejs', 'resource-agents', 'iputils-arping'],
   ]),
   '--dpkgopt=force-unsafe-io',
 ];

@@ -2,7 +2,7 @@
 
 import { basename } from 'node:path';
 import { Command, CommanderError, Option } from 'commander';
-import { packageVersion } from '../../api/version.js';
+import { versionText } from '../../api/version.js';
 import { type ErrorCode, HoldfastError } from '../../core/errors.js';
 import { nearestName } from '../../core/names.js';
 import { parseBoolean } from '../../core/state/settings.js';
@@ -83,7 +83,7 @@ function createProgram(
 ): Command {
   const program = new Command(name)
     .description('High availability for VMs, containers and services on a corosync cluster')
-    .version(packageVersion, '--version', 'show the version')
+    .version(versionText, '--version', 'show the versions of Holdfast and Node.js')
     .helpOption('-h, --help', 'show this help')
     .option('--json', 'print one JSON value (watch: one per line), also for errors: {"error":{"code","message"}}')
     .addOption(

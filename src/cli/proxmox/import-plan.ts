@@ -247,7 +247,7 @@ class Planner {
     }
     const order = [names.groups, names.resources, names.rules, names.datacenter];
     const place = ({ file }: Note): number => order.indexOf(file);
-    return { steps, present, notes: notes.toSorted((a, b) => place(a) - place(b) || a.line - b.line) };
+    return { steps, present, notes: [...notes].sort((a, b) => place(a) - place(b) || a.line - b.line) };
   }
 }
 
@@ -307,12 +307,12 @@ function byName(a: { readonly name: string }, b: { readonly name: string }): num
 }
 
 function sortedNodes(group: Group): unknown {
-  return { ...group, nodes: group.nodes.toSorted(byName) };
+  return { ...group, nodes: [...group.nodes].sort(byName) };
 }
 
 function sortedRule(rule: Rule): unknown {
-  const resources = rule.resources.toSorted();
+  const resources = [...rule.resources].sort();
   return rule.type === 'node-affinity'
-    ? { ...rule, resources, nodes: rule.nodes.toSorted(byName) }
+    ? { ...rule, resources, nodes: [...rule.nodes].sort(byName) }
     : { ...rule, resources };
 }

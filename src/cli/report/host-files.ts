@@ -77,7 +77,16 @@ export async function journalOf(unit: string): Promise<string> {
   return text.slice(0, bytes).split('\n').slice(0, -1).reverse().join('\n');
 }
 
-const packages = ['holdfast', 'corosync', 'libknet1*', 'systemd', 'libvirt-daemon', 'qemu-system-*', 'pve-manager'];
+const packages = [
+  'holdfast',
+  'nodejs',
+  'corosync',
+  'libknet1*',
+  'systemd',
+  'libvirt-daemon',
+  'qemu-system-*',
+  'pve-manager',
+];
 
 export async function packageVersions(): Promise<string> {
   const text = await outputOf(

@@ -31,7 +31,7 @@ export async function decisions(filter: DecisionFilter, options: CommonOptions):
   const given = Object.entries(filter).filter(([, value]) => value !== undefined);
   const query = new URLSearchParams(Object.fromEntries(given.map(([name, value]) => [name, String(value)]))).toString();
   const render = (answer: Reads['/v1/decisions']) =>
-    answer.decisions.toReversed().map((decision) => renderDecision(decision, paint));
+    [...answer.decisions].reverse().map((decision) => renderDecision(decision, paint));
   const { decisions: found, knownSinceMs } = await show(options, '/v1/decisions', render, { query });
   if (found.length === 0) warn('no decision matches');
   // Without a filter, the user does not expect all of them.

@@ -19,7 +19,7 @@ const tones: Readonly<Record<Task['state'], Tone>> = {
 export async function tasks(options: CommonOptions): Promise<ExitCode> {
   const paint = paintFor();
   await show(options, '/v1/tasks', ({ tasks: all }) =>
-    all.length === 0 ? ['no task is known'] : all.toReversed().map((task) => renderTask(task, paint)),
+    all.length === 0 ? ['no task is known'] : [...all].reverse().map((task) => renderTask(task, paint)),
   );
   return exitCodes.done;
 }

@@ -40,7 +40,7 @@ export function renderOnTerminal(report: StatusReport, paint: Paint, screen: Scr
   const hint = paint('faint', 'scroll up for more');
   const groups = alarmsOf(report, paint);
   const kept = chosen(groups, screen.rows - 1 - heightOf([hint, verdict], screen), screen);
-  const all = groups.toReversed().flat();
+  const all = [...groups].reverse().flat();
   const above = all.filter((line) => !kept.has(line));
   return [
     ...above,
@@ -64,7 +64,7 @@ function alarmsOf(report: StatusReport, paint: Paint): Alarms {
     (each) => shownWarnings(report).includes(each) || (each.level !== 'note' && each.incidentId === undefined),
   );
   // Only the first ones are named, so those that are merely starting come last.
-  const services = report.services.toSorted((a, b) => Number(isUnderWay(a, report)) - Number(isUnderWay(b, report)));
+  const services = [...report.services].sort((a, b) => Number(isUnderWay(a, report)) - Number(isUnderWay(b, report)));
   const incidents = renderUnseen(report, paint);
   return [
     warningLines(warnings, paint, ['problem']),

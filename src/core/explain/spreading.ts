@@ -106,7 +106,7 @@ function unitsOf(round: Round, interrupts: boolean): Unit[] {
     const isLive = members.every((member) => movesLive(member, round.hostOf(member)));
     const interruption = isLive || interrupts ? null : 'it would be interrupted, which needs --interrupt';
     const obstacle = members.every(({ autoRebalance }) => autoRebalance) ? interruption : 'it has auto-rebalance=0';
-    return [{ ...set, sids: set.sids.toSorted(compareSids), targets: new Set(set.targets), isLive, obstacle }];
+    return [{ ...set, sids: [...set.sids].sort(compareSids), targets: new Set(set.targets), isLive, obstacle }];
   });
   return units.sort((a, b) => Number(b.isLive) - Number(a.isLive) || compareSids(a.sids[0] ?? '', b.sids[0] ?? ''));
 }
@@ -154,8 +154,8 @@ function gainOf(unit: Unit, target: PlacementNode, measure: Measure): number {
  */
 function bestMove(units: readonly Unit[], available: readonly PlacementNode[], measure: Measure) {
   // The nodes are sorted by name, and the sort is stable.
-  const emptiestFirst = available.toSorted((a, b) => loadAt(a, measure) - loadAt(b, measure));
-  for (const source of emptiestFirst.toReversed()) {
+  const emptiestFirst = [...available].sort((a, b) => loadAt(a, measure) - loadAt(b, measure));
+  for (const source of [...emptiestFirst].reverse()) {
     const here = units.filter((unit) => unit.source === source);
     for (const target of emptiestFirst) {
       const candidates = here

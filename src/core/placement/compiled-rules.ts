@@ -86,7 +86,7 @@ function setsOf({ services, groups }: RuleInput, choices: readonly NodeChoice[],
 
 /** Returns the first note about each rule, sorted by rule. */
 function firstPerRule(notes: readonly RuleNote[]): RuleNote[] {
-  const byRule = new Map(notes.toReversed().map((note) => [note.ruleId, note]));
+  const byRule = new Map([...notes].reverse().map((note) => [note.ruleId, note]));
   return [...byRule.values()].sort((a, b) => compareText(a.ruleId, b.ruleId));
 }
 

@@ -123,7 +123,7 @@ function arrange(search: Search, queue: readonly ColocationSet[], plan: Plan): R
   if (set === undefined) return firstMoves(context, plan);
   const here = context.placesOf(set);
   const situation = situationIn(context, set);
-  for (const node of nodesFor(context, set).toSorted((a, b) => turnOf(situation, a) - turnOf(situation, b))) {
+  for (const node of [...nodesFor(context, set)].sort((a, b) => turnOf(situation, a) - turnOf(situation, b))) {
     const { nodeId } = node;
     if (here.has(nodeId) || vetoOf(situation, node, solvedByLeaving) !== undefined) continue;
     if (!takeSteps(context, set, stepsForStarts)) return null;

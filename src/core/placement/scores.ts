@@ -75,7 +75,7 @@ class Spread {
       this.squares += share * share;
       let rank = 0;
       for (const other of this.fullest) if (shareOf(other) >= share) rank++;
-      if (rank < 3) this.fullest = this.fullest.toSpliced(rank, 0, node).slice(0, 3);
+      if (rank < 3) this.fullest = [...this.fullest.slice(0, rank), node, ...this.fullest.slice(rank, 2)];
     }
   }
 

@@ -96,7 +96,7 @@ export function lostRequirement(
   service: ServiceRecord,
   known: Findings = new Map(),
 ): string | null {
-  for (const first of service.requires.toReversed()) {
+  for (const first of [...service.requires].reverse()) {
     const problem = firstFinding(state, first, (sid) => obstacleTo(state, sid), known);
     if (problem !== null) return obstacleTo(state, first) ?? `it requires ${first}, which cannot run: ${problem}`;
   }

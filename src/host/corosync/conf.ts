@@ -280,7 +280,7 @@ export function withoutNode({ text, nodes, version }: CorosyncConf, name: string
     throw new HoldfastError('HF_NOT_FOUND', `there is no node ${name} in corosync.conf: the nodes are ${names}`);
   }
   const rest = write(file, new Map(sections.map((section) => [section, ''])));
-  return withVersion({ ...parseConf(rest), nodes: nodes.toSpliced(number, 1) }, version + 1);
+  return withVersion({ ...parseConf(rest), nodes: nodes.filter((_, at) => at !== number) }, version + 1);
 }
 
 export function withVersion({ text, nodes }: CorosyncConf, version: number): CorosyncConf {

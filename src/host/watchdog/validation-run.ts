@@ -242,7 +242,7 @@ async function petOften({ device, sleep, wanted }: RunPorts): Promise<readonly n
 }
 
 function summary(durationsMs: readonly number[]) {
-  const sorted = durationsMs.toSorted((a, b) => a - b);
+  const sorted = [...durationsMs].sort((a, b) => a - b);
   const at = (index: number) => sorted[index] ?? 0;
   return { count: sorted.length, medianMs: at(Math.floor(sorted.length / 2)), maxMs: at(sorted.length - 1) };
 }

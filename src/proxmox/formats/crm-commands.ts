@@ -50,5 +50,6 @@ export function withStateStopped(text: string, sid: string): string {
   let end = heading + 1;
   while (/^(\s+\S|#)/.test(lines[end] ?? '')) end++;
   const at = lines.findIndex((line, index) => index > heading && index < end && /^\s+state\s/.test(line));
-  return lines.toSpliced(at < 0 ? end : at, at < 0 ? 0 : 1, '\tstate stopped').join('\n');
+  lines.splice(at < 0 ? end : at, at < 0 ? 0 : 1, '\tstate stopped');
+  return lines.join('\n');
 }

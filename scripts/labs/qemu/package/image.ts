@@ -16,7 +16,7 @@ import {
 import { rootModules } from '../images.js';
 
 const recipe = debianWith('minbase', [
-  ...['systemd', 'systemd-sysv', 'dbus', 'kmod', 'iproute2', 'procps', 'busybox-static', 'corosync', 'libstdc++6'],
+  ...['systemd', 'systemd-sysv', 'dbus', 'kmod', 'iproute2', 'procps', 'busybox-static', 'corosync', 'nodejs'],
 ]);
 /** Runs in the root. Timers, consoles, generators and SysV scripts would only take time from the guests. */
 const setup = `

@@ -292,7 +292,7 @@ export function withdrawal(node: LocalNode, cluster: ClusterPart): DiskPulse['wi
   const { record, committed } = node.log;
   const { commitIndex } = record;
   const addedIndexOf = (sid: string): number => committed.services[sid]?.addedIndex ?? 1;
-  const oldestFirst = unprobed.toSorted((a, b) => addedIndexOf(a) - addedIndexOf(b));
+  const oldestFirst = [...unprobed].sort((a, b) => addedIndexOf(a) - addedIndexOf(b));
   const indexBefore = (sid?: string): number =>
     sid === undefined ? commitIndex : Math.min(commitIndex, addedIndexOf(sid) - 1);
   // It does not vouch for anything that is as new as the first probe that no longer fits into the list.

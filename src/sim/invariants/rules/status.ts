@@ -45,7 +45,7 @@ export function checkStatus(world: World, verdict: Verdict, pleasOf: (sid: strin
 /** Returns the task that has last changed each resource. A node that has fetched a snapshot lacks that of some. */
 function latestTasks(world: World, { agent }: SimNode, { services }: StatusReport): Task[] {
   const all = agent?.tasks.list(agent.node.log.committed, () => services) ?? [];
-  const latest = new Map(all.toReversed().map((task) => [task.sid, task]));
+  const latest = new Map([...all].reverse().map((task) => [task.sid, task]));
   return [...latest.values()].filter(
     ({ sid, index }) => index === null || index > (world.state.services[sid]?.uid ?? index),
   );

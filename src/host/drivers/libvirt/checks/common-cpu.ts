@@ -43,7 +43,7 @@ export async function mixedCpus(
   if (first === undefined || cpus.every(({ hostModel }) => hostModel === first.hostModel)) return null;
   const cause = "the nodes' CPUs differ, so a VM with host-model or host-passthrough may be unable to migrate";
   let best = { model: '', features: -1 };
-  for (const model of first.usable.toSorted(compareText)) {
+  for (const model of [...first.usable].sort(compareText)) {
     if (!cpus.every(({ usable }) => usable.includes(model))) continue;
     const features = await libvirt.countCpuFeatures(first.arch, model).catch(() => 0);
     if (features > best.features) best = { model, features };
