@@ -42,7 +42,7 @@ t.test('an hour has 30 restarts and 6 switch reboots, and the shortest test has 
   const times = planOverload(60, [1, 2, 3], 1).map(({ atMs }) => atMs);
   t.same(
     times,
-    times.toSorted((a, b) => a - b),
+    [...times].sort((a, b) => a - b),
   );
 });
 

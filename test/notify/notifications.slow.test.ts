@@ -347,7 +347,7 @@ t.test('second copies that are found together share one alert, which lasts until
   await world.runFor(60_000);
   t.equal(sent.length, 1);
   t.ok(sids.length > 1);
-  t.same(sent[0]?.resources.toSorted(), sids.toSorted());
+  t.same([...(sent[0]?.resources ?? [])].sort(), [...sids].sort());
   world.setBehaviour(stuck, null);
   await world.runFor(15_000);
   t.same(

@@ -155,7 +155,7 @@ export async function administration(lab: GuestLab, step: Step): Promise<void> {
     if (!stackSids.every((sid) => said.includes(`${sid} is running`))) throw new Error(said);
   });
   await step('the resources are removed, and the cluster is as it was', async () => {
-    for (const sid of sids.toReversed()) await sh(1, `holdfast remove ${sid} --wait`);
+    for (const sid of [...sids].reverse()) await sh(1, `holdfast remove ${sid} --wait`);
     await removeHeartbeatDisk(lab);
     await cluster('rename', 'hv2', 'node2');
   });

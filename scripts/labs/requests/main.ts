@@ -71,7 +71,7 @@ const results = (all[0] ?? []).map(({ name }) => {
   return { name, costs, misses: missesOf(costs), worstMs: costs.at(-1)?.cpuMs ?? 0 };
 });
 const rows = results
-  .toSorted((a, b) => b.worstMs - a.worstMs)
+  .sort((a, b) => b.worstMs - a.worstMs)
   .map(({ name, costs, misses }) => [
     name,
     [...new Set(costs.map((cost) => cost?.status))].join(),

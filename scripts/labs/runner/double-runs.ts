@@ -12,7 +12,7 @@ export interface Span {
  * @param lateMs a sign of life may be seen this long after it was given
  */
 export function overlaps(spans: readonly Span[], lateMs = 0): string[] {
-  const sorted = spans.toSorted((a, b) => a.fromMs - b.fromMs);
+  const sorted = [...spans].sort((a, b) => a.fromMs - b.fromMs);
   return sorted.flatMap((later, i) =>
     sorted
       .slice(0, i)

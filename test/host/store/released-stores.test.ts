@@ -118,8 +118,8 @@ t.test('cluster version 6 leaves no resource of 51e8bbae with unshared-disks war
   const having = (value: string) =>
     Object.values(state.services).flatMap(({ sid, unsharedDisks }) => (unsharedDisks === value ? sid : []));
   const [warned, refused] = [having('warn'), having('refuse')];
-  t.same(warned.toSorted(), ['ct:cache', 'ct:shop', 'ocf:db', 'ocf:fs', 'ocf:spare', 'vm:chosen', 'vm:inherited']);
+  t.same([...warned].sort(), ['ct:cache', 'ct:shop', 'ocf:db', 'ocf:fs', 'ocf:spare', 'vm:chosen', 'vm:inherited']);
   apply(state, { type: 'cluster-version', version: 6 }, 1_000);
-  t.same(having('refuse').toSorted(), [...warned, ...refused].toSorted());
+  t.same(having('refuse').sort(), [...warned, ...refused].sort());
   t.same(having('replicated'), ['vm:copied']);
 });

@@ -107,7 +107,7 @@ function isBranch(node: ts.Node, parent: ts.Node): boolean {
 function inserted(text: string, insertions: readonly (readonly [number, string])[]): string {
   let result = '';
   let from = 0;
-  for (const [offset, addition] of insertions.toSorted(([a], [b]) => a - b)) {
+  for (const [offset, addition] of [...insertions].sort(([a], [b]) => a - b)) {
     result += text.slice(from, offset) + addition;
     from = offset;
   }

@@ -67,7 +67,7 @@ export class Situations {
 
   noteOutcome({ proofs, excuses, simulatedMs }: FuzzOutcome): void {
     for (const name of excuses) this.#reach(`excuse ${name}`, simulatedMs);
-    this.#reach(`state proofs ${proofs.toSorted().join(' ')}`, simulatedMs);
+    this.#reach(`state proofs ${[...proofs].sort().join(' ')}`, simulatedMs);
   }
 }
 
