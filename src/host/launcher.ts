@@ -7,8 +7,12 @@
 
 import { existsSync, readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
+import { setDefaultAutoSelectFamily } from 'node:net';
 import { fileURLToPath } from 'node:url';
 import { Script } from 'node:vm';
+
+// Node.js 18 would try only the first address of a name, so a probe of `localhost` would fail on a server without IPv6.
+setDefaultAutoSelectFamily(true);
 
 const called = fileURLToPath(import.meta.url).replace(/\.js$/, '');
 const program = process.argv[2] === 'status' && existsSync(`${called}-status.main.js`) ? `${called}-status` : called;

@@ -1,7 +1,7 @@
 /** The bundle of the command line, and its stored bytecode. */
 
 import { execFileSync } from 'node:child_process';
-import { cpSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import t from 'tap';
 import { packageFile } from '../../src/host/package-files.js';
@@ -38,4 +38,13 @@ t.test('the declarations of the commands load no zod', async (t) => {
     await import(${JSON.stringify(packageFile('dist/src/control/fields.js'))});
     console.log(before, '__zod_globalRegistry' in globalThis);`;
   t.equal(execFileSync(process.execPath, ['--input-type=module', '-e', program], { encoding: 'utf8' }), 'false true\n');
+});
+
+t.test('the programs run on Node.js 18', async (t) => {
+  const directory = packageFile('dist/bundle/bin');
+  for (const name of readdirSync(directory).filter((each) => each.endsWith('.js')))
+    t.same(readFileSync(join(directory, name), 'latin1').match(/\.(toSorted|toReversed|toSpliced)\(/g), null, name);
+  const atExit = 'import net from "net"; process.on("exit", () => console.log(net.getDefaultAutoSelectFamily()))';
+  const args = ['--import', `data:text/javascript,${atExit}`, join(directory, 'holdfast.js'), '--version'];
+  t.match(execFileSync(process.execPath, args, { encoding: 'utf8' }), /\ntrue\n$/, 'they try all addresses of a name');
 });

@@ -1,7 +1,7 @@
 /** The file with the values of a configuration's secrets: one key for each. */
 
 import { existsSync } from 'node:fs';
-import { realpath, rename, rm, stat, writeFile } from 'node:fs/promises';
+import { open, realpath, rename, rm, stat } from 'node:fs/promises';
 import type { Secrets } from '../../control/configuration/references.js';
 import { HoldfastError } from '../../core/errors.js';
 import { TomlFile } from './toml-file.js';
@@ -41,6 +41,12 @@ export async function writeSecretsFile(path: string, secrets: Secrets): Promise<
 /** Others may be able to write to the directory, so the temporary file must be a new one. */
 async function replace(path: string, text: string): Promise<void> {
   const temporary = `${path}.${process.pid}`;
-  await writeFile(temporary, text, { flag: 'wx', mode: 0o600, flush: true });
+  const file = await open(temporary, 'wx', 0o600);
+  try {
+    await file.writeFile(text);
+    await file.sync();
+  } finally {
+    await file.close();
+  }
   await rename(temporary, path).finally(() => rm(temporary, { force: true }));
 }

@@ -45,7 +45,8 @@ export async function readAttribute(folder: string, name: string): Promise<strin
   try {
     const file = await open(join(folder, name), 'r');
     try {
-      const { buffer, bytesRead } = await file.read(Buffer.alloc(maxAttributeBytes));
+      // Without a length, Node.js 18 reads nothing.
+      const { buffer, bytesRead } = await file.read(Buffer.alloc(maxAttributeBytes), 0, maxAttributeBytes);
       return buffer.toString('utf8', 0, bytesRead).trim();
     } finally {
       await file.close();
