@@ -13,7 +13,7 @@ if (name === undefined) {
   const unit = readFileSync(unitFile, 'utf8');
   const options = { holdfast: [], 'holdfast-status': [], holdfastd: /^ExecStart=.*/m.exec(unit)[0].match(/--\S+/g) };
   for (const [each, own] of Object.entries(options))
-    execFileSync(process.execPath, [...own, self, directory, unitFile, each]);
+    execFileSync(process.execPath, [...own, self, directory, unitFile, each], { stdio: 'pipe' });
 } else {
   const filename = resolve(directory, `${name}.main.js`);
   const source = readFileSync(filename, 'latin1');

@@ -40,5 +40,6 @@ t.test(
       encoding: 'utf8',
     });
     t.equal(relations.trim(), '');
+    t.match(execFileSync('dpkg-deb', ['--field', file, 'Pre-Depends'], { encoding: 'utf8' }), /^nodejs /);
   },
 );
