@@ -29,6 +29,7 @@ function repository(t: { teardown(end: () => void): void }, programs: Readonly<R
   program(runner, counted);
   program(sanitizers, '');
   program(mutants, '');
+  program('dist/scripts/labs/debian-node/main.js', '');
   program(guests, `console.log('ok     one');`);
   for (const [path, text] of Object.entries(programs)) program(path, text);
   cpSync(join(root, 'scripts', 'test'), join(dir, 'scripts', 'test'));
@@ -57,7 +58,10 @@ t.test('it counts what passed and failed, and says what was skipped', async (t) 
   t.same(await outcome({}, '--all'), [0, ['ok     one', '5 passed, 0 failed']]);
   t.match(await outcome({}), [
     0,
-    [/^left out: 0 slow suites, the planted bugs, the sanitizers and the QEMU guests/, '4 passed, 0 failed'],
+    [
+      /^left out: 0 slow suites, Debian's Node.js, the planted bugs, the sanitizers and the QEMU guests/,
+      '4 passed, 0 failed',
+    ],
   ]);
   t.match(await outcome({}, '--all', 'a'), [2, [/the only option is --all/]]);
   t.same(await outcome({}, 'a'), [0, [total, '4 passed, 0 failed']]);
