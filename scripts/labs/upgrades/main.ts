@@ -1,7 +1,7 @@
 /** `npm run upgrades`: rolling upgrades from the releases to this checkout, on real corosync. */
 
 import { availableParallelism } from 'node:os';
-import { oldestVersion } from '../../../src/core/versions.js';
+import { oldestVersion, protocolVersion } from '../../../src/core/versions.js';
 import { loadNative } from '../../../src/host/os/native.js';
 import { Lab, machines } from '../cluster/lab.js';
 import { chosenNames, columns, readOptions, root, seconds, wholeNumber } from '../command.js';
@@ -128,8 +128,10 @@ async function main(): Promise<boolean> {
   const { boottimeMs } = loadNative();
   const all: Job[] = [];
   for (const release of from) {
-    const isOlder = releases[release].protocol < oldestVersion;
-    const names = only.filter((name) => 'isForOlder' in scenarios[name] === isOlder);
+    const { protocol } = releases[release];
+    const applies = ({ isForOlder, needsNewProtocol }: Scenario): boolean =>
+      protocol < oldestVersion ? isForOlder === true : !isForOlder && (!needsNewProtocol || protocol < protocolVersion);
+    const names = only.filter((name) => applies(scenarios[name]));
     if (names.length === 0) continue;
     const build = await buildOf(release, say);
     all.push(...names.map((name) => ({ release, name, build })));

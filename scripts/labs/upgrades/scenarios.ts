@@ -10,6 +10,8 @@ export interface Scenario {
   readonly note: string;
   /** It is for the releases that cannot share a cluster with this checkout. All others are for those that can. */
   readonly isForOlder?: true;
+  /** It needs a release whose agents are excluded once the upgrade is finished. */
+  readonly needsNewProtocol?: true;
   /** The node that goes off. Where the release has fence devices, its BMC is validated. */
   readonly subject: number;
   /** The nodes that run a resource at first. */
@@ -119,6 +121,7 @@ function returnsOld(late: number): Scenario {
   const [asked = 0] = others;
   return {
     note: `node${late} is off during the upgrade, and returns old both before and after the upgrade is finished`,
+    needsNewProtocol: true,
     subject: late,
     busy: others,
     course: async (rollout) => {
@@ -162,8 +165,9 @@ function losesPower(note: string, upgraded: readonly number[]): Scenario {
 
 /** The version must not have risen by itself, because that ends the chance to downgrade. */
 async function finish(rollout: Rollout, ...options: readonly string[]): Promise<void> {
-  const version = async (): Promise<number> => (await rollout.status()).versions?.cluster ?? 0;
-  if ((await version()) > oldestVersion) throw new Error(`the cluster version is ${await version()} already`);
+  const version = async (): Promise<number> => (await rollout.status()).versions.cluster;
+  if ((await version()) > Math.max(oldestVersion, rollout.release.protocol))
+    throw new Error(`the cluster version is ${await version()} already`);
   await rollout.mustRun(await rollout.leader(), 'upgrade', 'finish', ...options);
   await until('the cluster version to rise', async () => (await version()) === protocolVersion, patienceMs);
   await rollout.untilAllCommit();
@@ -171,7 +175,7 @@ async function finish(rollout: Rollout, ...options: readonly string[]): Promise<
 
 /** A cluster gets its id when the upgrade is finished. */
 export async function expectOneClusterId(rollout: Rollout): Promise<void> {
-  if ((await rollout.status()).versions?.cluster !== protocolVersion) return;
+  if ((await rollout.status()).versions.cluster !== protocolVersion) return;
   const haveOne = async (): Promise<boolean> => {
     const stores = await Promise.all(all.map(async (node) => (await rollout.lab.status(node))?.store));
     return stores.every(
@@ -182,6 +186,7 @@ export async function expectOneClusterId(rollout: Rollout): Promise<void> {
 }
 
 async function expectFinishRefused(rollout: Rollout, asked: number): Promise<void> {
+  if (rollout.release.protocol === protocolVersion) return;
   const { code, out, err } = await rollout.cli(asked, '--json', 'upgrade', 'finish');
   if (code !== 3) throw new Error(`'holdfast upgrade finish' was not refused, but ended with ${code}: ${err || out}`);
 }
