@@ -328,8 +328,7 @@ export interface VersionStatus {
 
 export interface StatusReport {
   readonly version: string;
-  /** Absent in the answers of 0.1.0. */
-  readonly versions?: VersionStatus;
+  readonly versions: VersionStatus;
   /** Wall clock of this node when it made the report. */
   readonly wallMs: number;
   readonly cluster: {

@@ -5,7 +5,6 @@ import type { StatusReport, VersionStatus } from '../../status/report.js';
 import type { CommonOptions } from '../kit/agent-client.js';
 import { ask } from '../kit/answers.js';
 import { changing, common, type Finish, run } from '../kit/command-line.js';
-import { unsupportedByAgent } from '../kit/older-agent.js';
 import { type ExitCode, exitCodes, print, printable, printJson } from '../kit/output.js';
 
 export function addUpgradeCommands(program: Command, finish: Finish): void {
@@ -26,7 +25,6 @@ export function addUpgradeCommands(program: Command, finish: Finish): void {
 async function showUpgrade({ socket, json }: CommonOptions): Promise<ExitCode> {
   const status = await ask(socket, '/v1/status');
   const { versions } = status;
-  if (versions === undefined) throw unsupportedByAgent();
   const nodes = status.nodes.map(({ name, version, protocol = null }) => ({ name, version, protocol }));
   if (json) await printJson({ ...versions, nodes });
   else await print([...nodeLines(status, versions), upgradeSentence(versions)].map(printable).join('\n'));

@@ -227,7 +227,7 @@ export const checks: Readonly<Record<string, readonly Check[]>> = {
       name: 'versions',
       isClusterWide: true,
       good: ({ status }) =>
-        `all reachable agents have version ${status?.version}${status?.versions === undefined ? '' : `; ${upgradeSentence(status.versions)}`}`,
+        `all reachable agents have version ${status?.version}${status == null ? '' : `; ${upgradeSentence(status.versions)}`}`,
       unknown: withoutCorosync,
       find: checkVersions,
     },

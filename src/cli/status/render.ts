@@ -224,7 +224,7 @@ function lrmLine(node: NodeStatus, report: StatusReport, paint: Paint, verbose: 
   if (node.power !== null) facts.push(paint('notable', `being powered ${node.power} by its fence devices`));
   if (node.staying.length > 0)
     facts.push(paint('bad', `${list(node.staying.map(({ sid }) => printable(sid)))} cannot leave`));
-  if (report.versions?.leftOut.includes(node.name)) facts.push(paint('bad', 'excluded until it is upgraded'));
+  if (report.versions.leftOut.includes(node.name)) facts.push(paint('bad', 'excluded until it is upgraded'));
   if (node.storeOk === false) facts.push(paint('bad', 'cannot write to its disk'));
   if (verbose) facts.push(...loadOf(node));
   facts.push(...viewOf(node, report));

@@ -63,7 +63,7 @@ export class HostCorosyncService implements CorosyncService {
 
   async stop(memory: AsideMemory): Promise<void> {
     await makeDirectory(this.#stateDir);
-    // Format 1 is written without its number, because agents of version 0.1.0 reject an unknown field in this file.
+    // Format 1 has no number.
     await writeDurably(this.#file, () => JSON.stringify(memory));
     await run('stop', this.#commands.stop);
   }

@@ -241,7 +241,7 @@ const tokenSchema = z.strictObject({
 
 /** Encodes everything that another node needs, including the key, as one word. */
 export function encodeToken({ conf, key, with: others }: Installation): string {
-  // Format 1 is written without its number, because version 0.1.0 rejects an unknown field in a token.
+  // Format 1 has no number.
   const content = { conf: conf.text, key: key && Buffer.from(key).toString('base64'), with: others };
   return prefix + deflateSync(JSON.stringify(content), { level: 9 }).toString('base64url');
 }

@@ -19,7 +19,7 @@ export function isSameBoot(a: string | null | undefined, b: string | null | unde
  * Returns the id under which the first agent of this boot has run. With any other, the cluster would take this node for
  * a new host and grant it no lease, and the armed watchdog would reset it.
  * @param current the id by the present machine id
- * @param noted the id in the last agent's notes, which is all that agents before protocol version 4 leave
+ * @param noted the id in the last agent's notes, for when the runtime directory has lost it
  * @param runtimeDirectory in memory, so it also works while a full disk takes no notes
  */
 export async function pinBootId(current: string, noted: string | null, runtimeDirectory: string): Promise<string> {
