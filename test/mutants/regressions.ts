@@ -127,8 +127,8 @@ export const regressions: Readonly<Record<string, Regression>> = {
   'slow-foreign-probe': {
     title: "an isolated node hands over although its probe of another node's resource outlasts its lease",
     file: 'src/core/node/heartbeat-disk/isolation.ts',
-    code: '|| lrm.unknown.size > mostUnprobed',
-    replacement: '|| lrm.unknown.size > 0',
+    code: 'if (lrm.unknown.size > mostUnprobed && ',
+    replacement: 'if (lrm.unknown.size > 0 && ',
   },
   'slow-ocf-stop': {
     title: 'an isolated node keeps a short lease until the stop of an OCF resource has ended',
