@@ -9,6 +9,12 @@ import { packageFile } from '../../src/host/package-files.js';
 const root = t.testdir();
 for (const path of ['package.json', 'dist/bundle/bin'])
   cpSync(packageFile(path), join(root, path), { recursive: true });
+// The build may have used another Node.js.
+execFileSync(process.execPath, [
+  packageFile('scripts/bytecode.mjs'),
+  join(root, 'dist/bundle/bin'),
+  packageFile('src/package/holdfast.service'),
+]);
 const file = (name: string): string => join(root, 'dist/bundle/bin', name);
 const help = (): string => execFileSync(process.execPath, [file('holdfast.js'), '--help'], { encoding: 'utf8' });
 

@@ -51,7 +51,7 @@ t.test("another program's lock is respected, and the server's own is released wh
 t.test('a late write is dropped, and an expired lock is left alone', async (t) => {
   const leapingClock = `data:text/javascript,${encodeURIComponent(`
     let ms = 0;
-    performance.now = () => (ms += ${10 * answerMs});
+    Object.defineProperty(performance, 'now', { value: () => (ms += ${10 * answerMs}) });
     // The second reading of this clock is the one before the rename.
     const real = process.hrtime.bigint;
     let calls = 0;

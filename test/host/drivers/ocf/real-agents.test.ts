@@ -28,7 +28,9 @@ if (skip !== false) {
 } else if (own === undefined) {
   const namespace = readlinkSync('/proc/self/ns/net');
   const file = fileURLToPath(import.meta.url);
-  t.spawn('unshare', ['--mount', '--net', '--propagation', 'private', process.execPath, file], {
+  // tap would add its loader, which does not run on Node.js 18.
+  const node = ['env', '--unset=NODE_OPTIONS', process.execPath];
+  t.spawn('unshare', ['--mount', '--net', '--propagation', 'private', ...node, file], {
     env: { ...process.env, [marker]: namespace },
   });
 } else {
