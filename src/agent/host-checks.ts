@@ -4,9 +4,11 @@
  * and no findings are sent unless someone asks.
  */
 
-import { isLive } from '../core/log/membership.js';
+import { protocolOf } from '../core/log/compatibility.js';
+import { isLive, type Peer } from '../core/log/membership.js';
 import type { ClusterPart } from '../core/node/local-node.js';
 import type { HostAnswer, HostFinding, HostReport } from '../core/protocol/messages.js';
+import { oldestVersion } from '../core/versions.js';
 import type { Clock } from '../ports/clock.js';
 import type { CheckedHost } from '../status/report.js';
 import { hostLimits } from '../wire/codec.js';
@@ -28,6 +30,11 @@ export const answerMs = checkMs + 5_000;
 export type Askable = Pick<ClusterPart, 'peers' | 'selfId'> & {
   readonly electorate: Pick<ClusterPart['electorate'], 'nodes'>;
 };
+
+/** An agent that is too old to take part counts as powered off. */
+export function canAnswer(peer: Peer | undefined, selfId: number, nowMs: number): boolean {
+  return peer?.heartbeat != null && isLive(peer, selfId, nowMs) && protocolOf(peer.heartbeat) >= oldestVersion;
+}
 
 interface Question {
   readonly id: string;
@@ -94,9 +101,7 @@ export class HostChecks {
         const { findings, failure } = answer;
         return failure === undefined ? { node, state: 'checked', findings } : { node, state: 'failed', failure };
       }
-      if (peer === undefined || !isLive(peer, selfId, this.#ports.clock.bootMs()))
-        return { node, state: 'unreachable' };
-      return { node, state: 'late' };
+      return { node, state: canAnswer(peer, selfId, this.#ports.clock.bootMs()) ? 'late' : 'unreachable' };
     });
   }
 

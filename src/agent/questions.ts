@@ -3,12 +3,9 @@
  * sent unless someone asks.
  */
 
-import { protocolOf } from '../core/log/compatibility.js';
-import { isLive } from '../core/log/membership.js';
 import type { Exchange, NodeReport } from '../core/protocol/messages.js';
-import { oldestVersion } from '../core/versions.js';
 import type { Clock } from '../ports/clock.js';
-import type { Askable } from './host-checks.js';
+import { type Askable, canAnswer } from './host-checks.js';
 
 export interface QuestionPorts {
   readonly clock: Clock;
@@ -124,10 +121,7 @@ export class Questions<Question, Reply> {
       const reported = peer?.load && partOf(peer.load)?.replies.find((each) => each.id === id);
       const reply = nodeId === selfId ? this.#replies.get(id) : reported;
       if (reply) return { node, reply, isFinal: true };
-      const canReply =
-        peer?.heartbeat != null &&
-        isLive(peer, selfId, this.#ports.clock.bootMs()) &&
-        protocolOf(peer.heartbeat) >= oldestVersion;
+      const canReply = canAnswer(peer, selfId, this.#ports.clock.bootMs());
       return { node, reply: null, isFinal: nodeId !== selfId && !canReply };
     });
   }

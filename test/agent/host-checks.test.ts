@@ -39,10 +39,10 @@ function world(checks: Readonly<Record<number, () => Promise<readonly HostFindin
     return new HostChecks({ clock, incarnation: `run${nodeId}`, watchdog: null, check });
   };
   const agents = [agent(1), agent(2), agent(3)] as const;
-  const states = new Map<number, 'silent'>();
+  const states = new Map<number, 'older' | 'silent'>();
   const send = (nodeId: number, host: HostReport) => {
-    const load = { ...bare, host };
-    const [bytes = new Uint8Array()] = encode({ ...heartbeat(nodeId), load }, 1, 1e6);
+    const own = states.get(nodeId) === 'older' ? { protocol: 2, load: bare } : { load: { ...bare, host } };
+    const [bytes = new Uint8Array()] = encode({ ...heartbeat(nodeId), ...own }, 1, 1e6);
     const decoded = new Decoder().decode('', bytes);
     if (decoded.type !== 'message' || decoded.message.type !== 'heartbeat') throw new Error(JSON.stringify(decoded));
     const { message } = decoded;
@@ -115,10 +115,10 @@ t.test('a busy host may take 100 s for its checks', async (t) => {
   t.ok(answerMs < serverLimits.mutationMs, 'the socket waits for the latest answer');
 });
 
-t.test('nobody waits for a silent agent', async (t) => {
+t.test('nobody waits for an older or a silent agent', async (t) => {
   const { run, ask, states } = world({});
   await run(1);
-  states.set(2, 'silent').set(3, 'silent');
+  states.set(2, 'older').set(3, 'silent');
   await run(4);
   t.same(await ask(1), [
     { node: 'node2', state: 'unreachable' },
