@@ -271,6 +271,9 @@ class Simulation {
         return;
       case 'request':
         this.#ask(command.text, command.command);
+        // Proxmox VE's `delete` also gives up a resource that cannot be stopped. Holdfast has to be told twice for that.
+        if (command.command.type === 'resource-remove' && this.#world.state.services[command.command.sid]?.stopFailed)
+          this.#ask(command.text, command.command);
         return;
       case 'add':
         if (command.runs) this.#world.node(command.node).setRunning(command.sid, true);
@@ -313,7 +316,8 @@ class Simulation {
     const goDown = (text: string): void => {
       if (!node.up || node.bootId !== bootId) return;
       this.#say('info', 'hardware', text);
-      this.#world.after(0, () => {
+      // The rest of the system takes a moment to stop. Until then, corosync's ring is whole, and a failover can begin.
+      this.#world.after(1_000, () => {
         if (node.bootId !== bootId) return;
         node.powerOff();
         if (kind === 'reboot') this.#powerOn(name);
