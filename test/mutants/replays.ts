@@ -92,4 +92,5 @@ export const replays: Readonly<Record<string, string>> = {
   'edit-during-migration': 'the target of a migration keeps the edit that has come with the VM',
   'trial-without-memory-limit': 'the guests of a trial use their memory where placement follows that use',
   'resumed-drbd-primary': 'a primary that resumes after its failover stays frozen, and does not use its stale replica',
+  'stop-after-migration-by-hand': 'a stop on the node that a VM has left is not a needless one',
 };

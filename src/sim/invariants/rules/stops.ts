@@ -85,6 +85,10 @@ export class StopChecker {
     if (before.state !== 'started' || !before.running) return;
     if (command.state !== 'request_stop' && command.state !== 'relocate') return;
     const { sid } = before;
+    // It was migrated by hand, so a stop on its former node interrupts nothing.
+    const hosts = this.#world.where(sid);
+    if (command.state === 'request_stop' && hosts.length > 0 && hosts.every(({ nodeId }) => nodeId !== before.nodeId))
+      return;
     const bases = allRequirementsOf(this.#world.state, before).filter((each) => matesOf(sid, rules).includes(each.sid));
     const isLive = [before, ...bases].every(
       (each) => migratesLive(typeOf(each.sid)) && each.sid !== this.#world.drbd?.sid,
