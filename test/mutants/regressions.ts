@@ -582,4 +582,10 @@ export const regressions: Readonly<Record<string, Regression>> = {
     code: ' && isEnforced(cluster.watchdog)) return false;',
     replacement: ') return false;',
   },
+  'back-after-its-share': {
+    title: 'a node that returns late in a cluster shutdown with a deadline still stops its resources in order',
+    file: 'src/core/manager/cluster-shutdown.ts',
+    code: ' || isBeingForced(resource, round)',
+    replacement: '',
+  },
 };

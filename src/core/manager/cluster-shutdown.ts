@@ -71,13 +71,19 @@ export function isPending(resource: ServiceRecord, round: Round): boolean {
 }
 
 /** Returns those that have not used up their share of the deadline. A stop that hangs cannot be forced. */
-function inTime(pending: readonly ServiceRecord[], { deadlineS }: ClusterShutdown, { input }: Round) {
+function inTime(pending: readonly ServiceRecord[], { deadlineS }: ClusterShutdown, round: Round) {
   if (deadlineS === null) return pending;
-  const { state, shutdownAgeMs = 0 } = input;
-  const below = levelsBelow(state, resourcesOf(input));
+  const { state, shutdownAgeMs = 0 } = round.input;
+  const below = levelsBelow(state, resourcesOf(round.input));
   const levels = 1 + Math.max(0, ...below.values());
   const endMs = ({ sid }: ServiceRecord): number => (1 - (below.get(sid) ?? 0) / levels) * deadlineS * 1_000;
-  return pending.filter((resource) => shutdownAgeMs < endMs(resource) + forcingMs);
+  return pending.filter((resource) => shutdownAgeMs < endMs(resource) + forcingMs || isBeingForced(resource, round));
+}
+
+/** A node that was unreachable during its share can only begin the stop when it is back. */
+function isBeingForced(resource: ServiceRecord, round: Round): boolean {
+  if (round.hostOf(resource) === undefined) return false;
+  return resource.state === 'request_stop' ? !round.hasWaitedInView(resource, forcingMs) : resource.state === 'started';
 }
 
 /** Returns, for each resource, a pending one that has to stop before it. */
