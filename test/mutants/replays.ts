@@ -93,4 +93,7 @@ export const replays: Readonly<Record<string, string>> = {
   'trial-without-memory-limit': 'the guests of a trial use their memory where placement follows that use',
   'resumed-drbd-primary': 'a primary that resumes after its failover stays frozen, and does not use its stale replica',
   'stop-after-migration-by-hand': 'a stop on the node that a VM has left is not a needless one',
+  'recovery-after-failed-migration': 'a resource that has failed is recovered at once, whatever its migrations did',
+  'resumed-overcommitted-node': 'the starts that end on a resumed node after its failover say nothing about placement',
+  'first-start-and-full-slot': 'a first start waits for an isolated node with more stuck stops than its slot can list',
 };

@@ -42,7 +42,7 @@ export const excuses = {
   'broken-driver': 'it has not failed over, and a node whose driver throws cannot say whether it runs there',
   'unprotected-owner': 'it may be on a lost node that had no armed watchdog, so only an operator can prove it dead',
   'isolated-node-unasked':
-    'it has never run, and may be running unmanaged on an isolated node that has not heard of it, keeps its resources, has a new agent, or has more slow probes than its slot can list',
+    'it has never run, and may be running unmanaged on an isolated node that has not heard of it, keeps its resources, has a new agent, or has more slow probes or stuck stops than its slot can list',
   'late-hand-over':
     'its isolated node is still stopping or probing a resource from which it cannot be released separately',
   'broken-owner': 'its node is reachable, and after an exception only a reset could prove that it is not running there',

@@ -245,8 +245,9 @@ function awaitsIsolatedNode({ world, conditions, service, group }: OutageFacts):
     agent?.node.cluster?.acting.hasKnownAll === false;
   const probes = [...world.resources.pending].filter((each) => each.operation === 'monitor' && each.isAlive());
   const isOlder = (sid: string): boolean => (world.state.services[sid]?.addedIndex ?? 0) <= service.addedIndex;
-  // A slot has room for only so many pending probes. An idle node still vouches for what is older than the rest.
-  const isSlotFull = ({ nodeId, isWatchdogArmed }: SimNode): boolean =>
+  // A slot has room for only so many pending probes or stops. An idle node still vouches for what is older than the rest.
+  const isSlotFull = ({ nodeId, isWatchdogArmed, stuckCount }: SimNode): boolean =>
+    (isWatchdogArmed && stuckCount > mostLeftOut) ||
     probes.filter((each) => each.nodeId === nodeId && (isWatchdogArmed || isOlder(each.sid))).length > mostLeftOut;
   const isIsolated = (node: SimNode): boolean =>
     node.agent !== null && !group.includes(node.nodeId) && conditions.mayBeOnDisk(node);

@@ -54,7 +54,9 @@ export class BackOffChecker {
     }
     const isMove = old.state === 'started' && (now.state === 'migrate' || now.state === 'relocate');
     const members = membersOf({ ...state, services: before }, rules, old);
-    const backsOff = isMove && !members.some((member) => this.#cannotWait(member));
+    // Its node has given it up, so it is down.
+    const isRecovery = members.some((member) => (state.services[member.sid]?.failedStarts ?? 0) > member.failedStarts);
+    const backsOff = isMove && !isRecovery && !members.some((member) => this.#cannotWait(member));
     if (backsOff) this.#check(now);
     if (!backsOff || now.state !== 'migrate') this.#failures.delete(sid);
   }

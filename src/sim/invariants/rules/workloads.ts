@@ -298,7 +298,7 @@ export class WorkloadChecker {
   #checkMemory({ sid, memoryMiB }: ServiceRecord, node: SimNode): void {
     const { state } = this.#world;
     // What was placed with `overcommit` may be restarted where it is.
-    if (memoryMiB === 0 || this.#overcommitted.has(node.nodeId)) return;
+    if (memoryMiB === 0 || this.#overcommitted.has(node.nodeId) || !this.#stillRuns(sid)) return;
     this.#verdict.exercised.add('node-overfilled');
     const here = [...this.#placed].flatMap(([each, nodeId]) =>
       nodeId === node.nodeId ? (state.services[each] ?? []) : [],
