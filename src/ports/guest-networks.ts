@@ -14,8 +14,9 @@ export interface GuestNetworks {
   /**
    * Sets the networks to monitor, as in `HealthNeeds`. Each call also checks their uplinks, so it must be called every few
    * seconds.
+   * @param floatingIps decide between several interfaces on one subnet
    */
-  watch(bridges: readonly string[]): void;
+  watch(bridges: readonly string[], floatingIps?: readonly string[]): void;
   /** Returns the latest conditions of these networks. One that has not been checked yet is missing. */
   conditions(): readonly BridgeCondition[];
   close(): void;

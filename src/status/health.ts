@@ -7,7 +7,6 @@ import {
   faultsToReport,
   type HealthFault,
   healthFaults,
-  lastingS,
   oldFaults,
   readOnlyError,
   wordsForLack,
@@ -89,12 +88,19 @@ export function healthWarnings(lost: readonly HealthFaultStatus[]): Found[] {
   });
 }
 
-export const reportedAfterMs = lastingS * 1_000;
+/** Returns for how long this node's oldest fault has lasted at least. */
+export function ownFaultAgeMs(cluster: ClusterPart | null): number {
+  return 1_000 * Math.max(0, ...ownFaults(cluster).map(({ lastsS }) => lastsS ?? 0));
+}
+
+function ownFaults(cluster: ClusterPart | null): HealthFault[] {
+  const own = cluster?.peers.get(cluster.selfId);
+  return own?.load == null ? [] : oldFaults(new Map([[own.nodeId, own.load]])).filter(({ isUnused }) => !isUnused);
+}
 
 /** Only the node's own report counts: its fault does not end when other nodes leave, or when corosync delivers nothing. */
 export function hasOwnFault(cluster: ClusterPart | null): boolean {
-  const own = cluster?.peers.get(cluster.selfId);
-  return own?.load == null || oldFaults(new Map([[own.nodeId, own.load]])).some(({ isUnused }) => !isUnused);
+  return cluster?.peers.get(cluster.selfId)?.load == null || ownFaults(cluster).length > 0;
 }
 
 /**

@@ -43,6 +43,8 @@ interface Known {
   readonly version: unknown;
   readonly readMs: number;
   readonly supplies: HealthNeeds;
+  /** Null unless it is a floating IP. */
+  readonly address: string | null;
 }
 
 export interface HealthPorts {
@@ -139,7 +141,10 @@ export class HealthWatch {
     if (around !== undefined) this.#takeIn(around, identity.localNodeId, nowMs);
     this.#watchDisks(identity.localNodeId);
     guestNetworks?.configure(identity);
-    guestNetworks?.watch(this.#needed('bridges'));
+    guestNetworks?.watch(
+      this.#needed('bridges'),
+      [...this.#known.values()].flatMap(({ address }) => address ?? []),
+    );
     this.#networks.note(guestNetworks?.conditions() ?? [], nowMs);
     this.#advancedMs = nowMs;
   }
@@ -191,7 +196,12 @@ export class HealthWatch {
         ?.guests?.healthNeedsOf(service)
         .catch(() => nothing);
       const supplies = subnet === null ? (ofGuest ?? nothing) : { disks: [], bridges: [subnet] };
-      this.#known.set(service.sid, { version, readMs: nowMs, supplies });
+      this.#known.set(service.sid, {
+        version,
+        readMs: nowMs,
+        supplies,
+        address: driverOf(service)?.addressOf?.(service) ?? null,
+      });
     }
     this.#isReading = false;
     this.#hasReadAll = unread.length <= readAtOnce;

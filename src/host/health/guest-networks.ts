@@ -67,8 +67,8 @@ export class HostGuestNetworks implements GuestNetworks {
     this.#send();
   }
 
-  watch(bridges: readonly string[]): void {
-    if (!this.#isPolling) this.#poll(bridges);
+  watch(bridges: readonly string[], floatingIps: readonly string[] = []): void {
+    if (!this.#isPolling) this.#poll(bridges, floatingIps);
   }
 
   conditions(): BridgeCondition[] {
@@ -102,9 +102,9 @@ export class HostGuestNetworks implements GuestNetworks {
     this.#client = null;
   }
 
-  async #poll(names: readonly string[]): Promise<void> {
+  async #poll(names: readonly string[], floatingIps: readonly string[]): Promise<void> {
     this.#isPolling = true;
-    this.#links = await this.#subnets.read(names.filter(isSubnet));
+    this.#links = await this.#subnets.read(names.filter(isSubnet), floatingIps);
     const bridges = names.filter((name) => !isSubnet(name));
     this.#networks = await readNetworks(bridges, this.#options.host ?? thisHost);
     this.#isPolling = false;

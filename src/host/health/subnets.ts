@@ -8,7 +8,11 @@ import { isIP, SocketAddress } from 'node:net';
 import { endianness } from 'node:os';
 import { join } from 'node:path';
 import ipaddr from 'ipaddr.js';
+import * as z from 'zod';
 import type { Uplink } from '../../ports/guest-networks.js';
+import { isSameAddress } from '../os/own-addresses.js';
+import type { CommandRunner } from '../os/process.js';
+import { runProgram } from '../os/programs.js';
 import { linksOf } from './bridges.js';
 
 interface Route {
@@ -24,6 +28,9 @@ export interface SubnetLink {
 
 /** RTF_GATEWAY, RTF_REJECT and RTF_LOCAL (linux/route.h, linux/ipv6_route.h). */
 const notOnLink = 0x2 | 0x200 | 0x8000_0000;
+const interfacesSchema = z.array(
+  z.object({ ifname: z.string(), addr_info: z.array(z.object({ local: z.string(), prefixlen: z.int() })) }),
+);
 const interfaceRule = /^(?!\.)[^\s/:]{1,15}$/;
 
 /**
@@ -45,15 +52,20 @@ export function subnetName(address: string, length: number | null, device: strin
 export class Subnets {
   readonly #sys: string;
   readonly #proc: string;
+  readonly #run: CommandRunner | undefined;
   #links: ReadonlyMap<string, SubnetLink | null> = new Map();
 
-  constructor(sys: string, proc: string) {
+  constructor(sys: string, proc: string, run?: CommandRunner) {
+    this.#run = run;
     this.#sys = sys;
     this.#proc = proc;
   }
 
   /** Returns the link of each subnet; null if this node has not been seen on it. Never rejects. */
-  async read(names: readonly string[]): Promise<ReadonlyMap<string, SubnetLink | null>> {
+  async read(
+    names: readonly string[],
+    floatingIps: readonly string[] = [],
+  ): Promise<ReadonlyMap<string, SubnetLink | null>> {
     const links = new Map<string, SubnetLink | null>();
     const byDevice = new Map<string, readonly Uplink[] | null>();
     const linkOf = async (device: string): Promise<SubnetLink> => {
@@ -61,9 +73,14 @@ export class Subnets {
       return { device, uplinks: byDevice.get(device) ?? [] };
     };
     const routes = names.length === 0 ? [] : await this.#routes();
+    let holders: readonly Route[] | undefined;
     for (const name of names) {
+      const devices = devicesOf(name, routes);
+      // Which of them a resource agent takes depends on its release.
+      if (new Set(devices).size > 1) holders ??= await this.#holdersOf(floatingIps);
+      const holder = holders?.find((each) => devices.includes(each.device) && isIn(each.first, name));
       const known = this.#links.get(name)?.device;
-      const device = deviceOf(name, routes) ?? known;
+      const device = holder?.device ?? devices[0] ?? known;
       // systemd-networkd and NetworkManager remove the routes of a link without a carrier. A wider one may match then.
       const last = known === undefined ? null : await linkOf(known);
       const isLost = last !== null && last.uplinks.length > 0 && !last.uplinks.some(({ hasCarrier }) => hasCarrier);
@@ -71,6 +88,17 @@ export class Subnets {
     }
     this.#links = links;
     return links;
+  }
+
+  /** Returns a host route for each of the addresses that this node has. /proc does not say where an IPv4 address is. */
+  async #holdersOf(addresses: readonly string[]): Promise<Route[]> {
+    const call = { file: 'ip', args: ['-json', '-brief', 'address'], timeoutMs: 2_000, keepBytes: 4 * 1024 * 1024 };
+    const listed = runProgram(call, this.#run).then(({ stdout }) => interfacesSchema.parse(JSON.parse(stdout)));
+    return (await listed.catch(() => [])).flatMap(({ ifname: device, addr_info }) =>
+      addr_info
+        .filter(({ local }) => addresses.some((each) => isSameAddress(each, local)))
+        .map(({ local, prefixlen: length }) => ({ device, first: ipaddr.parse(local), length })),
+    );
   }
 
   /** Returns the routes to directly connected networks. */
@@ -95,14 +123,23 @@ export class Subnets {
   }
 }
 
-/** Like the resource agents, it takes the narrowest route that covers the subnet. */
-function deviceOf(name: string, routes: readonly Route[]): string | undefined {
+function isIn(address: Route['first'], name: string): boolean {
+  const [first, length] = ipaddr.parseCIDR(name.split('@', 1)[0] ?? '');
+  return address.kind() === first.kind() && address.match(first, length);
+}
+
+/** Returns the interfaces whose routes cover the subnet, the narrowest first, as the resource agents prefer it. */
+function devicesOf(name: string, routes: readonly Route[]): string[] {
   const [, address = '', length, device] = /^(.*?)\/(\d+)(?:@(.*))?$/.exec(name) ?? [];
-  if (device !== undefined || !ipaddr.isValid(address)) return device;
+  if (device !== undefined) return [device];
+  if (!ipaddr.isValid(address)) return [];
   const first = ipaddr.parse(address);
   const covers = (route: Route): boolean =>
     route.first.kind() === first.kind() && route.length <= Number(length) && first.match(route.first, route.length);
-  return routes.filter(covers).sort((a, b) => b.length - a.length)[0]?.device;
+  return routes
+    .filter(covers)
+    .sort((a, b) => b.length - a.length)
+    .map((route) => route.device);
 }
 
 /** /proc/net/route prints each address as a number in the host's byte order. */

@@ -5,7 +5,7 @@ import { stallOf } from '../../core/node/progress.js';
 import { risksOf } from '../../core/node/risks.js';
 import type { NodeRecord } from '../../core/state/cluster-state.js';
 import { list, plural } from '../../core/text.js';
-import { hasOwnFault, reportedAfterMs } from '../health.js';
+import { hasOwnFault, ownFaultAgeMs } from '../health.js';
 import type { ReportInput } from '../input.js';
 import { ifNodeFails } from '../verdicts/failure.js';
 import { outageOf } from './quorum.js';
@@ -127,7 +127,7 @@ export const supplyLost: Notice = {
   ...ofNode(0, '', 'can use its storage and networks again'),
   title: lostSupplyTitle,
   isUnknown: ({ node }) => hasOwnFault(node.cluster),
-  ageMs: () => reportedAfterMs,
+  ageMs: ({ node }) => ownFaultAgeMs(node.cluster),
 };
 export const paused = { ...lastingOnNode('has VMs that an I/O error has paused', 300), coveredBy: 'supply-lost' };
 /** The agent of the next boot does not know this alert. `node-lost` ends when the node is back. */

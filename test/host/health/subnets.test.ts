@@ -26,9 +26,11 @@ function host(t: Test) {
   write('proc/net/route', header, viaRouter, wide, narrow);
   write('proc/net/ipv6_route', ...routes6);
   for (const device of ['eth0', 'eth1']) write(`sys/class/net/${device}/carrier`, '1');
-  const subnets = new Subnets(join(root, 'sys'), join(root, 'proc'));
-  const linkOf = async (name: string): Promise<string | null> => {
-    const link = (await subnets.read([name])).get(name);
+  const stdout = JSON.stringify([{ ifname: 'eth1', addr_info: [{ local: '192.0.2.7', prefixlen: 24 }] }]);
+  const ip = async () => ({ kind: 'exit', status: 0, stdout, stderr: '', truncated: false }) as const;
+  const subnets = new Subnets(join(root, 'sys'), join(root, 'proc'), ip);
+  const linkOf = async (name: string, addresses: readonly string[] = []): Promise<string | null> => {
+    const link = (await subnets.read([name], addresses)).get(name);
     return link ? `${link.device} ${link.uplinks.map(({ hasCarrier }) => (hasCarrier ? 'up' : 'down'))}` : null;
   };
   return { write, linkOf };
@@ -71,4 +73,18 @@ t.test('an interface is remembered while it has no carrier, although its route i
   t.equal(await linkOf('192.0.2.0/24'), 'eth1 down');
   write('sys/class/net/eth1/carrier', '1');
   t.equal(await linkOf('192.0.2.0/24'), 'eth0 up', 'the address has moved to another interface');
+});
+
+t.test('the label of an interface is no part of its name', async (t) => {
+  const parameters = { ip: '192.0.2.7', cidr_netmask: '24', nic: 'eth0:0' };
+  t.equal(subnetOf({ sid: 'ocf:ip', agent: 'ocf:heartbeat:IPaddr2', parameters, definition: '' }), '192.0.2.0/24@eth0');
+});
+
+t.test('of two interfaces on a subnet, the one that has the address is watched', async (t) => {
+  const { write, linkOf } = host(t);
+  write('proc/net/route', header, narrow.replace('eth1', 'eth0'), narrow);
+  t.same(
+    [await linkOf('192.0.2.0/24', ['192.0.2.7']), await linkOf('192.0.2.0/24', ['192.0.2.8'])],
+    ['eth1 up', 'eth0 up'],
+  );
 });

@@ -155,6 +155,9 @@ export class OcfDriver implements ResourceDriver {
   async check(definition: ResourceDefinition): Promise<readonly Finding[]> {
     try {
       await findAgent(this.#directories.ocfRoot, checkDefinition(definition));
+      // The link of an address that is in use is monitored, and may lose its routes with its carrier.
+      const lack = definition.place === 'here' ? null : await lackOfInterface(definition);
+      if (lack !== null) return [{ text: lack, prevents: true }];
       return this.#systemd === undefined ? [] : await findBootUnit(this.#systemd, definition);
     } catch (error) {
       if (!(error instanceof HoldfastError)) throw error;

@@ -26,8 +26,13 @@ export function addressOf({ agent, parameters }: ResourceDefinition): string | n
 }
 
 export function subnetOf(resource: ResourceDefinition): string | null {
-  const [address, { cidr_netmask = '', nic }] = [addressOf(resource), resource.parameters];
-  return address === null ? null : subnetName(address, prefixLengthOf(cidr_netmask), nic || null);
+  const [address, { cidr_netmask = '' }] = [addressOf(resource), resource.parameters];
+  return address === null ? null : subnetName(address, prefixLengthOf(cidr_netmask), interfaceOf(resource));
+}
+
+/** `nic` may have a label, as in `eth0:0`. */
+function interfaceOf({ parameters }: ResourceDefinition): string | null {
+  return parameters.nic?.split(':', 1)[0] || null;
 }
 
 /** The agents also accept a netmask such as 255.255.255.0. */
@@ -52,14 +57,14 @@ export function refuseMalformedAddress(resource: ResourceDefinition): void {
  * @param root prefix of /sys and /proc, for tests
  */
 export async function lackOfInterface(resource: ResourceDefinition, root = '/'): Promise<string | null> {
-  const [address, { cidr_netmask = '', nic }] = [addressOf(resource), resource.parameters];
+  const [address, nic, { cidr_netmask = '' }] = [addressOf(resource), interfaceOf(resource), resource.parameters];
   if (address === null || address.startsWith('127.')) return null;
   if (nic && !existsSync(join(root, 'sys/class/net', nic)))
     return 'the interface in its parameter nic does not exist: correct that';
   const subnet = nic && cidr_netmask ? null : subnetName(address, prefixLengthOf(cidr_netmask), null);
   const links = await new Subnets(join(root, 'sys'), join(root, 'proc')).read(subnet === null ? [] : [subnet]);
   if (subnet === null || links.get(subnet)) return null;
-  return `no interface is on the subnet of ${address}: correct the address, or give both nic and cidr_netmask`;
+  return `no interface is on the subnet of ${address}: check the cable, correct the address, or give both nic and cidr_netmask`;
 }
 
 /** Returns why the address must not float, with a remedy; null if it may. The agent would adopt it, and delete it with a stop. */
