@@ -29,6 +29,7 @@ import { EventLog } from './event-log.js';
 import type { HealthWatch } from './health/watch.js';
 import type { Decision } from './history.js';
 import { HostMonitors } from './host-monitors.js';
+import { Interruptions } from './interruptions.js';
 import type { AgentLoop } from './loop.js';
 import { Messenger } from './messenger.js';
 import { Operations } from './operations.js';
@@ -61,6 +62,7 @@ export class Agent {
   readonly #events: EventLog;
   readonly #succession: Succession;
   readonly #doubleRuns: DoubleRuns;
+  readonly #interruptions: Interruptions;
   readonly #shutdown = new ShutdownPreparation(() => this.#watchdogCommands?.done ?? Promise.resolve());
   #revision = 0;
   #connected = false;
@@ -97,6 +99,7 @@ export class Agent {
     this.#onFailure = onFailure;
     this.#events = new EventLog(this.node, ports, this.counts);
     this.#doubleRuns = new DoubleRuns(this.node, ports.incidents, this.counts, this.#events, wasIdle);
+    this.#interruptions = new Interruptions(this.node, ports.incidents, ports.clock);
     this.#archiveReports = new ArchiveReports(this.node, ports, (notice) => this.#events.notice(notice));
     this.#startRulings =
       ports.startGuard && new StartRulings(ports.startGuard, (sid) => this.checks.dataRefusalOf(sid));
@@ -190,6 +193,7 @@ export class Agent {
       if (this.#startRulings)
         this.#report('start guard', () => this.#startRulings?.follow(this.node, effects, now.bootMs));
       this.#report('double runs', () => this.#doubleRuns.follow(event, effects, now.bootMs));
+      this.#report('incidents', () => this.#interruptions.follow(event, effects));
       this.#carryOutAll(effects);
       const tickAtMs = now.bootMs + this.#nextTickMs(now.bootMs);
       if (event.type === 'tick' || tickAtMs < this.#tickAtMs) this.#planTick(tickAtMs, now.bootMs);

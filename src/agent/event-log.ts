@@ -115,7 +115,7 @@ export class EventLog {
       wallMs,
       level: isFault(command) ? 'warn' : 'info',
       text: describe(command, (nodeId) => this.nodeName(nodeId)),
-      detail: { ...flat(command), ...originOf(entry), ...sidsOf(command) },
+      detail: { ...flat(command), ...originOf(entry), ...sidsOf(command), ...forceOf(command) },
     };
   }
 
@@ -160,6 +160,10 @@ export class EventLog {
 function sidsOf(command: Command): { readonly sids?: string } {
   const sids = command.type === 'batch' ? command.parts.flatMap((part) => ('sid' in part ? part.sid : [])) : [];
   return sids.length === 0 ? {} : { sids: [...new Set(sids)].slice(0, partsLogged).join(' ') };
+}
+
+function forceOf(command: Command): { readonly wasForced?: true } {
+  return command.type === 'service-state' && command.memo.wasForced ? { wasForced: true } : {};
 }
 
 function originOf({ index, epoch, command, origin }: Entry) {

@@ -24,6 +24,7 @@ import type { AgentLog } from './event-log.js';
 import type { Forwarding } from './forwarding.js';
 import type { HostChecks } from './host-checks.js';
 import type { Inquiries } from './inquiries.js';
+import type { InterruptionBook } from './interruptions.js';
 import type { ReportPorts } from './node-report.js';
 
 export interface AgentPorts extends ArchivePorts {
@@ -41,7 +42,7 @@ export interface AgentPorts extends ArchivePorts {
   /** Null if loads are not measured, in which case placement only counts resources. */
   readonly loads: LoadMeter | null;
   /** Records the incidents. If absent, none are recorded. */
-  readonly incidents?: Pick<IncidentBook, 'follow' | 'news' | 'hear'> & DoubleRunBook;
+  readonly incidents?: Pick<IncidentBook, 'follow' | 'news' | 'hear'> & DoubleRunBook & InterruptionBook;
   /** If absent, DRBD is not promoted. */
   readonly drbd?: Drbd;
   /** If absent, VM storage is not monitored. */

@@ -21,6 +21,7 @@ import type { AgentDescription, ResourceDriver } from '../ports/resource-driver.
 import { type ShutdownStatus, shutdownStatus } from '../status/cluster-shutdown.js';
 import { diskReport } from '../status/heartbeat-disk/report.js';
 import type { AgentEvent, DiskReport, LossReport, StatusReport } from '../status/report.js';
+import { withRestarts } from '../status/restart-tasks.js';
 import type { Task } from '../status/tasks.js';
 import { ClusterChanges } from './changes/cluster-changes.js';
 import { type ForcedQuorumPlan, forcedQuorumPlan } from './changes/forced-quorum.js';
@@ -49,7 +50,7 @@ import { inPlace, type Workers } from './workers.js';
 export interface Reports extends NodeReports {
   readonly testNotifications: () => Promise<readonly ChannelReport[]>;
   /** Absent if they are not recorded. */
-  readonly incidents?: Pick<IncidentBook, 'tell' | 'changes' | 'acknowledge'>;
+  readonly incidents?: Pick<IncidentBook, 'all' | 'tell' | 'changes' | 'acknowledge'>;
 }
 
 export class LocalControl implements AgentControl {
@@ -233,7 +234,8 @@ export class LocalControl implements AgentControl {
 
   /** @param status the present one, if the caller has it already */
   tasks(status?: StatusReport): readonly Task[] {
-    return this.#agent.tasks.list(this.#state, () => (status ?? this.reports.status()).services);
+    const tasks = this.#agent.tasks.list(this.#state, () => (status ?? this.reports.status()).services);
+    return withRestarts(tasks, this.reports.incidents?.all() ?? []);
   }
 
   incidents(sinceMs: number): readonly Incident[] {

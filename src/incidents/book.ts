@@ -40,6 +40,8 @@ const mostOutdated = 1_000;
 /** A node that releases its resources because it is shutting down is off within this time. */
 const shutdownMs = 60_000;
 
+const repeatingKinds: ReadonlySet<string> = new Set(['services', 'trouble', 'restart', 'forced-stop']);
+
 /** A record changes with each resource that recovers, so its text and hash are computed lazily. */
 interface Kept {
   readonly record: IncidentRecord;
@@ -135,6 +137,11 @@ export class IncidentBook {
     this.#saveSoon(record.id);
   }
 
+  /** For a record that may repeat an earlier failure. */
+  putInSeries(record: IncidentRecord): void {
+    this.put(this.#inSeries(record));
+  }
+
   /** Processes the next committed command. A restarted agent sees the last ones again. */
   follow(committed: Committed): void {
     const { index, epoch, wallMs } = committed.entry;
@@ -148,7 +155,7 @@ export class IncidentBook {
     all: () => this.all(),
     open: () => this.open(),
     lastWith: (sid) => this.#lastWith(sid),
-    put: (record) => this.put(this.#inSeries(record)),
+    put: (record) => this.putInSeries(record),
   };
 
   /** Each `holdfast start` calls this and adds a record, so `all` would have to sort every time. */
@@ -161,7 +168,7 @@ export class IncidentBook {
 
   /** A record is a repeat or not from its start, unless more resources join it. */
   #inSeries(record: IncidentRecord): IncidentRecord {
-    if (record.kind !== 'services' && record.kind !== 'trouble') return record;
+    if (!repeatingKinds.has(record.kind)) return record;
     const known = this.#kept.get(record.id)?.record;
     if (known !== undefined && subjectOf(known) === subjectOf(record))
       return known.series === undefined ? record : { ...record, series: known.series };

@@ -40,8 +40,13 @@ export function seriesFor(record: IncidentRecord, all: readonly IncidentRecord[]
       subjectOf(each) === subject,
   );
   if (before === undefined) return undefined;
-  const { id, atMs, count } = before.series ?? { ...before, count: 1 };
-  return { id, atMs, count: count + 1 };
+  const { id, atMs, count } = before.series ?? { ...before, count: timesOf(before) };
+  return { id, atMs, count: count + timesOf(record) };
+}
+
+/** One record may stand for several restarts by a supervisor. */
+export function timesOf({ restart }: IncidentRecord): number {
+  return restart?.count ?? 1;
 }
 
 export function idOf({ lead }: Folded): string {

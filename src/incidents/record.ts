@@ -14,6 +14,7 @@ export const recordLimits = {
   /** Starts after an outage that are listed individually. */
   starts: 10,
   textCharacters: 300,
+  idCharacters: 320,
 } as const;
 
 const instant = z.number().min(0).max(8.64e15);
@@ -50,6 +51,17 @@ const doubleRunSchema = z.object({
   sids: z.array(z.string().regex(sidPattern)),
 });
 
+const restartSchema = z.object({
+  cause: text,
+  /** What has restarted the resource, if Holdfast has not, and how often since the last record. */
+  supervisor: z.exactOptional(name),
+  count: z.int().min(1),
+  /** How far the log of its node went. */
+  index: z.int().min(0),
+  /** Absent while the resource is down. Null: it is no longer supposed to run. */
+  runsOn: z.exactOptional(name.nullable()),
+});
+
 const userSchema = z.object({ user: name, node: name });
 
 /**
@@ -58,11 +70,12 @@ const userSchema = z.object({ user: name, node: name });
  */
 const recordSchema = z.looseObject({
   /** The log index of its first command, or the id of a notification about something that is not in the log. */
-  id: z.string().min(1).max(320),
+  id: z.string().min(1).max(recordLimits.idCharacters),
   /**
    * `node`: a node was lost. `services`: resources have failed. `trouble`: another fault. `change`: a user change.
    * `outage`: the whole cluster was down; it begins when a user shuts it down, or else when it is back, and ends when
    * the resources are running again. `archive`: the log of a node was replaced. `double-run`: see double-runs.ts.
+   * `restart` and `forced-stop`: see interruptions.ts.
    */
   kind: z.string().max(64),
   atMs: instant,
@@ -95,7 +108,7 @@ const recordSchema = z.looseObject({
   parts: z.exactOptional(z.array(z.string().max(320))),
   /** It repeats a failure: the id and the start of the first one, and how many there have been with this one. */
   series: z.exactOptional(z.object({ id: z.string().min(1).max(320), atMs: instant, count: z.int().min(2) })),
-  /** The node had announced its shutdown. */
+  /** The node had announced its shutdown, or the interruption of a resource is no failure of its own. */
   isPlanned: z.exactOptional(z.boolean()),
   /** Since when the node is known to run nothing, and how. */
   proved: z.exactOptional(z.object({ atMs: instant, proof: z.string().max(64) })),
@@ -104,6 +117,7 @@ const recordSchema = z.looseObject({
   /** The boot was still running resources this long after it was declared fenced. */
   outlivedMs: z.exactOptional(instant),
   doubleRun: z.exactOptional(doubleRunSchema),
+  restart: z.exactOptional(restartSchema),
   /** The last notification about a double run that has been sent. */
   notified: z.exactOptional(z.enum(['problem', 'solved'])),
   /** When the node came back, and whether it had rebooted. */
@@ -122,7 +136,7 @@ const recordSchema = z.looseObject({
   text: z.exactOptional(text),
   /** The command type of a user change. */
   command: z.exactOptional(z.string().max(64)),
-  /** The resource that was changed. */
+  /** The resource that was changed or interrupted. */
   sid: z.exactOptional(z.string().regex(sidPattern)),
   by: z.exactOptional(userSchema),
   acknowledged: z.exactOptional(userSchema.extend({ atMs: instant })),
@@ -148,8 +162,19 @@ export function isFailure({ kind, isPlanned, outlivedMs, services = {} }: Incide
 }
 
 /** What a record is about. Records with the same subject are repeats of each other. */
-export function subjectOf({ kind, node, services = {}, text, by, command, proved }: IncidentRecord): string {
+export function subjectOf({
+  kind,
+  node,
+  services = {},
+  text,
+  by,
+  command,
+  proved,
+  sid,
+  isPlanned,
+}: IncidentRecord): string {
   if (kind === 'change') return `${kind} ${by?.user} ${command}`;
+  if (sid !== undefined) return `${kind} ${node} ${sid} ${isPlanned === true}`;
   if (kind === 'node') return `${kind} ${node} ${proved !== undefined}`;
   return `${kind} ${node} ${text} ${Object.keys(services).sort().join(' ')}`;
 }

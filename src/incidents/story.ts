@@ -4,7 +4,8 @@ import { isProof, proofWords } from '../core/fencing/proofs.js';
 import { sortedUnique } from '../core/names.js';
 import { counted, durationText, list, plural } from '../core/text.js';
 import { doubleRunText, likelyCause } from './double-runs.js';
-import { endOf, type Folded, type FoldedOutage, idOf, isFailed, stoppedMs } from './fold.js';
+import { endOf, type Folded, type FoldedOutage, idOf, isFailed, stoppedMs, timesOf } from './fold.js';
+import { aftermathOf } from './interruptions.js';
 import { lossText } from './lost-changes.js';
 import { type Fate, type IncidentRecord, type Observation, recordLimits } from './record.js';
 
@@ -47,7 +48,7 @@ export function incidentFrom(folded: Folded): Incident {
       : lead.series
         ? seriesStory(folded, lead.series)
         : storyOf(lead)),
-    count: lead.series?.count ?? 1,
+    count: lead.series?.count ?? timesOf(lead),
     node,
     resources: sortedUnique(sids),
     change: lead.command ?? null,
@@ -209,6 +210,7 @@ function consequences(record: IncidentRecord, beganMs: number): (string | null)[
   return [
     runs.length === 0 ? null : `${whoRuns(runs)} again${placesOf(runs)} after ${durationText(lastOf(runs) - beganMs)}`,
     down.length === 0 ? null : `${whoRuns(down, 'not')} yet`,
+    aftermathOf(record),
     dependantsOf(record),
     wrongProofOf(record),
     record.archive === undefined ? null : lossText(record.node, record.archive.name, record.archive),
@@ -266,6 +268,8 @@ function stepsOf(record: IncidentRecord): Incident['steps'] {
     return record.doubleRun.sids.map((sid) => ({ atMs, text: `${sid} may have run on both ${node} and another node` }));
   if (kind === 'trouble' && series !== undefined)
     return [{ atMs, text: text ?? '' }, ...(endedMs === null ? [] : [{ atMs: endedMs, text: 'resolved' }])];
+  const aftermath = aftermathOf(record);
+  if (aftermath !== null) return series === undefined ? [] : [{ atMs, text: `${text}; ${aftermath}` }];
   const steps = Object.entries(record.services ?? {}).flatMap(([sid, fate]) => [
     ...failureOf(sid, fate),
     ...(fate.state === 'runs' ? [{ atMs: fate.atMs, text: `${sid} is running again on ${fate.node}` }] : []),

@@ -71,7 +71,7 @@ const patienceMs = 15_000;
 /** The resources of a lost node have this long to start elsewhere. Those that take longer are named as not running. */
 const recoveryMs = 120_000;
 /** Resources that fail together share one notification. */
-const gatherMs = 10_000;
+export const gatherMs = 10_000;
 export const maxLines = 10;
 
 /** Returns the alert that begins with a committed command, as the event stream describes it; null if none does. */

@@ -23,6 +23,7 @@ import { archiveAlert } from './archives.js';
 import { shutdownAlert } from './cluster-shutdown.js';
 import { DoubleRunMessages } from './double-runs.js';
 import { duplicateAlert } from './duplicates.js';
+import { interruptionAlert } from './interruptions.js';
 import { WarningAlerts } from './warnings.js';
 
 export interface NotificationOptions {
@@ -130,12 +131,12 @@ export class Notifications {
     }
     // Entries from views without this node were reported by the members of those views. Other events have no epoch.
     const sender = this.#leaders.get(Number(detail.epoch));
-    if (sender === undefined && detail.duplicate === undefined) return;
+    if (sender === undefined && (detail.duplicate ?? detail.interruption) === undefined) return;
     const isKnown = ({ isNotified, alert }: Followed): boolean =>
       (isNotified ? alert.repeats?.(detail) : alert.covers?.(detail)) === true;
     if (this.#followed.some(isKnown)) return;
     if (sender === undefined) {
-      const own = duplicateAlert(this.#name, detail);
+      const own = duplicateAlert(this.#name, detail) ?? interruptionAlert(this.#name, detail);
       if (own !== null) this.#follow(`${this.#name}-${this.#options.clock.wallMs()}-${detail.sid}`, own, this.#self);
       return;
     }

@@ -24,7 +24,7 @@ export interface Task {
   /** Wall clock of the leader. Null if this node's log does not reach back that far. */
   readonly beganMs: number | null;
   readonly endedMs: number | null;
-  /** The index of the log entry that has ended it; null while it is in progress. */
+  /** The index of the log entry that has ended it, or of the last one before a restart in place; null while it is in progress. */
   readonly index: number | null;
   /** The user whose request began it; null if Holdfast has decided it. */
   readonly user: string | null;

@@ -73,6 +73,9 @@ const lrmReport = z.object({
   down: z.exactOptional(
     z.array(z.object({ sid, detail: z.string().max(16_384), crashes: z.exactOptional(count) })).max(limits.services),
   ),
+  crashing: z.exactOptional(
+    z.array(z.object({ sid, detail: z.string().max(16_384), crashes: count })).max(limits.services),
+  ),
   held: z.exactOptional(
     z.array(z.object({ sid, by: sid, role: z.enum(['requirement', 'dependant']) })).max(limits.services),
   ),

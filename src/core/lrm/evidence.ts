@@ -11,7 +11,13 @@ export type Outcome =
    * `isProbeOverdue`: that time is over, so its dependants no longer wait.
    * `hasJob`: a stop for a move has not begun, because it would abort a user's job or leave an edit behind.
    */
-  | { readonly outcome: 'running'; readonly awaitsProbe?: true; readonly isProbeOverdue?: true; readonly hasJob?: true }
+  | {
+      readonly outcome: 'running';
+      readonly awaitsProbe?: true;
+      readonly isProbeOverdue?: true;
+      readonly hasJob?: true;
+      readonly restarts?: SupervisedRestarts;
+    }
   /**
    * No part of it was found running here. `hasVanished`: it ran here and was not seen to stop, so it may have been
    * migrated to any node. It must not be restarted before the other nodes have probed it.
@@ -40,6 +46,15 @@ export type Outcome =
    * about the resource either. Retries fail as well until an operator fixes that.
    */
   | { readonly outcome: 'unable' };
+
+/** Since the last operation, the resource has crashed, and something other than Holdfast has restarted it. */
+export interface SupervisedRestarts {
+  readonly count: number;
+  /** Such as `systemd`. */
+  readonly supervisor: string;
+  /** Of the last crash, as a clause. */
+  readonly cause: string;
+}
 
 export type OperationOutcome = Outcome & {
   readonly operationId: number;

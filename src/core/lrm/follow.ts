@@ -189,6 +189,7 @@ function addResource(lrm: Lrm, resource: ServiceRecord): void {
 function forgetRun(lrm: Lrm, local: LocalResource): void {
   if (hasVanished(local)) observe(lrm, local, 'disowned');
   local.restarts = 0;
+  local.supervised = null;
   local.startedMs = null;
   local.moveDeadline = null;
 }

@@ -1,6 +1,7 @@
 /** What this node knows about one resource. */
 
 import type { ServiceRecord } from '../state/cluster-state.js';
+import type { SupervisedRestarts } from './evidence.js';
 import { hasGivenUpStopping, type LocalRequest, newRequest } from './request.js';
 import { type Condition, hasVanished, isRunning, isStopped, isWarmingUp, type ObservedState } from './states.js';
 
@@ -35,6 +36,8 @@ export interface LocalResource {
   /** Crashes and restarts since it last ran for ten minutes. */
   restarts: number;
   runningSinceMs: number;
+  /** Its supervisor has restarted it in this run, and it is not stable yet. `count`: how often since the last notice. */
+  supervised: (SupervisedRestarts & { readonly noticeMs: number }) | null;
   /** When its last start here ended, and when it was last found to have crashed; null if that has not happened. */
   startedMs: number | null;
   crashedMs: number | null;
@@ -70,6 +73,7 @@ export function newLocalResource(record: ServiceRecord): LocalResource {
     nextMonitorMs: 0,
     restarts: 0,
     runningSinceMs: 0,
+    supervised: null,
     startedMs: null,
     crashedMs: null,
     moveDeadline: null,
@@ -89,7 +93,8 @@ export function isSettled(local: LocalResource, resource: ServiceRecord): boolea
 export function simplyRuns(local: LocalResource, resource: ServiceRecord): boolean {
   const { blocker, storageWait, failure } = local.request;
   const isDelayed = blocker !== null || storageWait !== null || isWarmingUp(local) || local.moveDeadline === 'passed';
-  return isSettled(local, resource) && failure === null && !isInDoubt(local) && !isDelayed && !local.isProbeOverdue;
+  const isUnwell = local.isProbeOverdue || local.supervised !== null;
+  return isSettled(local, resource) && failure === null && !isInDoubt(local) && !isDelayed && !isUnwell;
 }
 
 /** True if a stop has failed. The resource is still monitored, because it may end, or an operator may clean up. */

@@ -9,6 +9,7 @@
 import { type Effect, notice, type Operation } from '../protocol/effects.js';
 import { isCalledBack, isToBeKilled, type ServiceRecord } from '../state/cluster-state.js';
 import { monitorIntervalOf } from '../state/settings.js';
+import { countCrashes, followSupervisor, type Interruption, restartPauseOf } from './crashes.js';
 import { afterDuplicateStop, afterProbe, answerRivals } from './duplicates.js';
 import type { OperationOutcome, Outcome } from './evidence.js';
 import type { LocalResource } from './local-resource.js';
@@ -29,18 +30,13 @@ import {
 import type { BackOff } from './request.js';
 import { finish, giveUp, isUnanswered } from './request.js';
 import type { Observation } from './states.js';
-import { conditionOf, isRunning, isStopped, seenRunning } from './states.js';
+import { conditionOf, isDown, isRunning, isStopped, seenRunning } from './states.js';
 
 export type { OperationOutcome, Outcome };
 
 /** Delay before the second start attempt. It doubles with each further attempt. */
 const retryMs = 1_000;
 const longestRetryMs = 60_000;
-/** Delay before restarting a resource that has crashed for the second time. It doubles each time. */
-const restartPauseMs = 5_000;
-const longestRestartPauseMs = 300_000;
-/** A resource that has run for this long counts as healthy again. */
-const stableMs = 600_000;
 /** Delay after an operation that could not begin, or could not determine whether a resource is running here. */
 const heldUpRetryMs = 5_000;
 /** Delay before the second probe of a resource that has vanished. */
@@ -84,6 +80,10 @@ export function onOutcome(lrm: Lrm, reported: OperationOutcome, nowMs: number, e
   local.checkedMs = nowMs;
   local.nextMonitorMs =
     nowMs + (freshness === 'changed' ? changeGapMs : monitorIntervalOf(resource ?? {}, outcome.monitorIntervalMs));
+  if (resource !== undefined && isMine(lrm, resource) && outcome.outcome !== 'unclear') {
+    const seen = operation === 'monitor' && outcome.outcome === 'running' ? outcome : null;
+    followSupervisor(local, seen?.restarts, seen !== null, nowMs, effects);
+  }
   interpret({ lrm, local, resource, operation, outcome, nowMs, effects });
   local.detail = detailAfter(local, resource, operation, outcome);
   const condition = conditionOf(local);
@@ -103,7 +103,8 @@ export function onOutcome(lrm: Lrm, reported: OperationOutcome, nowMs: number, e
 }
 
 function isSteady(local: LocalResource, resource: ServiceRecord): boolean {
-  return isSettled(local, resource) && !isInDoubt(local) && local.request.storageWait === null && !local.isProbeOverdue;
+  const isUnwell = local.isProbeOverdue || local.supervised !== null;
+  return isSettled(local, resource) && !isInDoubt(local) && local.request.storageWait === null && !isUnwell;
 }
 
 const handlers = { monitor: afterMonitor, start: afterStart, stop: afterStop, migrate: afterMigrate } as const;
@@ -165,6 +166,17 @@ function backOff({ local, nowMs }: Result, cause: BackOff['cause'], forMs: numbe
 
 function tell({ local: { sid }, effects }: Result, level: 'info' | 'warn' | 'error', text: string): void {
   notice(effects, 'service', level, text, { sid });
+}
+
+function tellOf(
+  { local: { sid, restarts }, outcome, effects }: Result,
+  interruption: Interruption,
+  text: string,
+): void {
+  const isCrash = interruption === 'crash' || interruption === 'found-down';
+  // Drivers begin their messages with the operation and the resource.
+  const cause = outcome.detail.replace(`monitor of ${sid}: `, '').replace(`stop of ${sid}: `, '') || 'it has ended';
+  notice(effects, 'service', 'warn', text, { sid, interruption, cause, ...(isCrash && { crashes: restarts }) });
 }
 
 /** Records what a monitor has found after a failed stop. The reset of this node waits for that. */
@@ -291,13 +303,17 @@ function awaitStorage(result: Result, waitMs: number, wasWaiting: boolean): void
  * stop.
  */
 function awaitLastWrites(result: Result, waitMs: number): void {
-  const { local } = result;
-  observe(result.lrm, local, 'killed');
+  const { lrm, local, resource, operation, nowMs } = result;
+  const hasCrashed = operation === 'monitor' && isRunning(local) && resource !== undefined && isMine(lrm, resource);
+  observe(lrm, local, 'killed');
   backOff(result, 'last-writes', waitMs);
   local.request.ending = { wasForced: true };
   local.request.storageWait = `it may have writes in flight (${result.outcome.detail})`;
   const text = `${local.sid} was killed while its storage was hung, and may have writes in flight, so it counts as stopped only in ${Math.ceil(waitMs / 1_000)} s`;
-  tell(result, 'warn', text);
+  if (hasCrashed) {
+    countCrashes(local, 1, nowMs);
+    tellOf(result, 'crash', text);
+  } else tell(result, 'warn', text);
 }
 
 function afterMonitor(result: Result): void {
@@ -324,6 +340,7 @@ function afterMonitor(result: Result): void {
   }
   if (before === 'unknown' && local.state === 'broken')
     tell(result, 'warn', `cannot determine whether ${local.sid} is running here: ${outcome.detail}`);
+  if (before === 'unknown' && isOwn && isUnexpectedlyDown(result, resource)) afterUnseenCrash(result);
   if (before !== 'running') return;
   if (local.state === 'crashed' || local.state === 'failed') afterCrash(result);
   else if (isStopped(local) && !isVanishing(result))
@@ -339,21 +356,35 @@ function observationOf(result: Result): Observation {
   return outcome.outcome === 'unable' || wasStopped ? 'seen-stopped' : 'seen-failed';
 }
 
+function isUnexpectedlyDown(result: Result, { state, running }: ServiceRecord): boolean {
+  const { local, outcome } = result;
+  const hasEndedWell = outcome.outcome === 'stopped' && outcome.isRebooting === true;
+  const isNews = local.lastKnown === null || local.lastKnown === 'running';
+  return state === 'started' && running && isNews && isDown(local) && !hasEndedWell;
+}
+
+/** It has crashed while this agent could not see it, for instance during the agent's restart. */
+function afterUnseenCrash(result: Result): void {
+  countCrashes(result.local, 1, result.nowMs);
+  tellOf(result, 'found-down', `${result.local.sid} should be running here, but is not (${result.outcome.detail})`);
+}
+
 function afterCrash(result: Result): void {
   const { lrm, local, resource, outcome, nowMs } = result;
-  if (nowMs - local.runningSinceMs >= stableMs) local.restarts = 0;
-  local.restarts++;
+  countCrashes(local, 1, nowMs);
   local.crashedMs = nowMs;
   // It is restarted after these monitors, see order.ts.
   for (const sid of resource?.requires ?? []) {
     const required = lrm.resources.get(sid);
     if (required !== undefined) hastenMonitor(lrm, required);
   }
-  const pauseMs = local.restarts < 2 ? 0 : Math.min(longestRestartPauseMs, restartPauseMs * 2 ** (local.restarts - 2));
+  const pauseMs = restartPauseOf(local);
   backOff(result, 'failure', pauseMs);
   const when = pauseMs === 0 ? '' : ` in ${pauseMs / 1_000} s, since this has happened ${local.restarts} times`;
   const next = resource?.state === 'started' ? `: restarting it${when}` : '';
-  tell(result, 'warn', `${local.sid} is no longer running properly (${outcome.detail})${next}`);
+  const text = `${local.sid} is no longer running properly (${outcome.detail})${next}`;
+  if (resource !== undefined && isMine(lrm, resource)) tellOf(result, 'crash', text);
+  else tell(result, 'warn', text);
 }
 
 function afterStart(result: Result): void {
@@ -389,7 +420,9 @@ function afterStop(result: Result): void {
     if (resource?.state !== 'started') request.backOff = null;
     if (isAsked && (resource.state === 'request_stop' || resource.state === 'relocate')) finish(request);
     if (outcome.wasForced) request.ending = { wasForced: true };
-    if (request.ending.wasForced) tell(result, 'warn', `${sid} did not stop in time, and was forced off`);
+    const isRequested = resource !== undefined && (resource.stopTimeoutS === 0 || isToBeKilled(resource));
+    if (request.ending.wasForced)
+      tellOf(result, isRequested ? 'requested-kill' : 'forced-stop', `${sid} did not stop in time, and was forced off`);
     else tell(result, 'info', `${sid} has stopped`);
     return;
   }

@@ -6,6 +6,7 @@ import { type Effect, notice, type Operation } from '../protocol/effects.js';
 import { isShutDown } from '../state/cluster-shutdown.js';
 import { type ClusterState, isCalledBack, isToBeKilled, type ServiceRecord } from '../state/cluster-state.js';
 import { levelsBelow } from '../state/dependencies.js';
+import type { Interruption } from './crashes.js';
 import type { LocalResource } from './local-resource.js';
 import { hasFailedToStop, isSettled, simplyRuns } from './local-resource.js';
 import {
@@ -387,5 +388,8 @@ function announce(
   const reason = isRequested ? resource.reason : ownReason;
   // The reason in the log is that of the first start. Why it has stopped since was logged then.
   const text = operation === 'start' && resource.running ? ` again${attempt}` : `${attempt}: ${reason}`;
-  notice(effects, 'service', 'info', `${announcements[operation]} ${sid}${text}`, { sid, operation });
+  const interruption: Interruption = 'requirement-failed';
+  const isInterrupted = !isRequested && ownReason === reasonToRestart && failed !== null && isRunning(local);
+  const detail = { sid, operation, ...(isInterrupted && { interruption, cause: reason }) };
+  notice(effects, 'service', 'info', `${announcements[operation]} ${sid}${text}`, detail);
 }

@@ -133,17 +133,21 @@ export function answersOf(lrm: Lrm): string {
   return [...news.strays, ...left, ...hidden, ...ended, ...all, rest].join('\n');
 }
 
-/** Returns the resources here that wait for others or for storage, that others wait for, and whose migration time is up. */
+/**
+ * Returns the resources here that wait for others or for storage, that others wait for, whose migration time is up, and that
+ * their supervisor keeps restarting.
+ */
 function delaysOf(
   lrm: Lrm,
   among: readonly ServiceRecord[],
-): Pick<LrmReport, 'held' | 'warmingUp' | 'probesOverdue' | 'outOfTime' | 'storageWaits'> {
+): Pick<LrmReport, 'held' | 'warmingUp' | 'probesOverdue' | 'outOfTime' | 'storageWaits' | 'crashing'> {
   const held: HeldService[] = [];
   const warmingUp: string[] = [];
   const probesOverdue: string[] = [];
   const outOfTime: string[] = [];
   const storageWaits: { sid: string; detail: string }[] = [];
-  for (const { sid } of among) {
+  const crashing: Required<DownService>[] = [];
+  for (const { sid, maxCrashes } of among) {
     const local = lrm.resources.get(sid);
     if (local === undefined) continue;
     const { blocker, storageWait } = local.request;
@@ -152,6 +156,9 @@ function delaysOf(
     if (local.isProbeOverdue) probesOverdue.push(sid);
     if (local.moveDeadline === 'passed') outOfTime.push(sid);
     if (storageWait !== null) storageWaits.push({ sid, detail: storageWait });
+    const { supervised, restarts: crashes } = local;
+    if (supervised !== null && (crashes > 1 || maxCrashes === 1))
+      crashing.push({ sid, detail: supervised.cause.slice(0, limits.obstacleText), crashes });
   }
   return {
     ...(held.length > 0 && { held }),
@@ -159,6 +166,7 @@ function delaysOf(
     ...(probesOverdue.length > 0 && { probesOverdue }),
     ...(outOfTime.length > 0 && { outOfTime }),
     ...(storageWaits.length > 0 && { storageWaits }),
+    ...(crashing.length > 0 && { crashing }),
   };
 }
 

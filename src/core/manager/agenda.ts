@@ -63,8 +63,8 @@ function circumstancesOf({ input, placement, steadyBoots }: Round): string {
   return `${leader.leaderId} ${leader.epoch} ${state.clusterVersion} ${unheard.size} ${placement.nodes.map(conditionOf)}`;
 }
 
-function reported({ answers, down, held, strays, remains }: Round): string[] {
-  return [...answers.values(), down, held, strays, remains].flatMap((bySid) => [...bySid.keys()]);
+function reported({ answers, down, crashing, held, strays, remains }: Round): string[] {
+  return [...answers.values(), down, crashing, held, strays, remains].flatMap((bySid) => [...bySid.keys()]);
 }
 
 /** Adds those that rules tie to these resources, and all their requirements and dependants. */

@@ -36,6 +36,7 @@ export class Round {
   readonly answers = new Map<number, ReadonlyMap<string, LrmResult>>();
   /** What the nodes report about the resources that are assigned to them, by sid. See `LrmReport`. */
   readonly down = new Map<string, DownService>();
+  readonly crashing = new Map<string, DownService>();
   readonly held = new Map<string, HeldService>();
   readonly warmingUp = new Set<string>();
   /** All members have probed every resource that was added up to this log index. */
@@ -99,6 +100,7 @@ export class Round {
     // A report about a resource that the node no longer owns is stale.
     const owns = (sid: string): boolean => this.state.services[sid]?.nodeId === nodeId;
     for (const down of lrm.down ?? []) if (owns(down.sid)) this.down.set(down.sid, down);
+    for (const each of lrm.crashing ?? []) if (owns(each.sid)) this.crashing.set(each.sid, each);
     for (const held of lrm.held ?? []) if (owns(held.sid)) this.held.set(held.sid, held);
     for (const sid of lrm.warmingUp ?? []) if (owns(sid)) this.warmingUp.add(sid);
     const node = this.nodeOf(nodeId);

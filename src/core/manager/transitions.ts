@@ -38,6 +38,10 @@ export function arrivalOn({ maintenanceNodeId }: ServiceRecord, nodeId: number |
   return maintenanceNodeId === nodeId ? { nodeId, maintenanceNodeId: null } : { nodeId };
 }
 
+export function forcedReason(reason: string): string {
+  return `${reason}; it did not stop in time, and was forced off`;
+}
+
 export function isToBeIgnored({ requested }: ServiceRecord): boolean {
   return requested === 'ignored';
 }

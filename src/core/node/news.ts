@@ -56,7 +56,7 @@ const reportFields = audiencesOf<LrmReport>({
   // The revision stands for the lists.
   ...{ results: 'none', strays: 'none', remains: 'none', unseen: 'none', down: 'none', held: 'none' },
   ...{ warmingUp: 'none', probesOverdue: 'none', storageWaits: 'none', outOfTime: 'none', migratesLive: 'none' },
-  ...{ overdue: 'none', looking: 'none', awaitsReboot: 'none' },
+  ...{ overdue: 'none', crashing: 'none', looking: 'none', awaitsReboot: 'none' },
 });
 
 /** The compiler demands a decision for each new field. */

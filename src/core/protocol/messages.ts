@@ -125,6 +125,8 @@ export interface LrmReport {
    * Resources that run here according to the log, but are down and waiting for their restart. Absent if there are none.
    */
   readonly down?: readonly DownService[];
+  /** Resources that run, but have recently crashed more than once, or as often as `maxCrashes` allows. Absent if none. */
+  readonly crashing?: readonly Required<DownService>[];
   /**
    * Resources whose start or stop waits for another one (lrm/order.ts). Absent if there are none, as are the next
    * fields.

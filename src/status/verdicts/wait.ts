@@ -58,6 +58,7 @@ export class Wait {
   readonly #setbacks = new Map<string, Setback>();
   /** The resources that were seen warming up, and have not been ready since. */
   readonly #warmed = new Set<string>();
+  readonly #forced = new Set<string>();
   /** By every name that a node has had during the wait. */
   readonly #nodeIds = new Map<string, number>();
 
@@ -68,8 +69,9 @@ export class Wait {
   /** @param events those since the last call, which were read before the status */
   judge(events: readonly AgentEvent[], status: StatusReport): Outcome[] {
     const { goals, index: firstIndex } = this.#expectation;
-    for (const { sid, reason, state, index } of events.map(({ detail }) => detail)) {
+    for (const { sid, reason, state, index, wasForced } of events.map(({ detail }) => detail)) {
       if (typeof sid !== 'string' || typeof reason !== 'string' || Number(index) <= firstIndex) continue;
+      if (wasForced === true) this.#forced.add(sid);
       if (this.#setbacks.get(sid)?.isError !== true) this.#setbacks.set(sid, { isError: state === 'error', reason });
     }
     for (const { name, nodeId } of status.nodes) if (!this.#nodeIds.has(name)) this.#nodeIds.set(name, nodeId);
@@ -80,7 +82,8 @@ export class Wait {
       else if (service !== undefined && isReady(service)) this.#warmed.delete(sid);
       const seen = { status, service, setback: this.#setbacks.get(sid), wasWarmingUp: this.#warmed.has(sid) };
       const [result, words] = judge('node' in goal ? { ...goal, node: this.#nameNow(goal.node, status) } : goal, seen);
-      return { sid, result, state: service?.state ?? null, node: service?.node ?? null, text: `${sid} ${words}` };
+      const how = result === 'done' && this.#forced.has(sid) ? ', after it was forced off' : '';
+      return { sid, result, state: service?.state ?? null, node: service?.node ?? null, text: `${sid} ${words}${how}` };
     });
   }
 

@@ -45,6 +45,18 @@ export function unknownWarnings(cluster: ClusterPart, { node: { log } }: ReportI
   return [...reported, ...vanished.map(({ sid, reason }) => warning(replica.view?.leaderId ?? 0, sid, reason))];
 }
 
+/** A resource that Holdfast restarts is reported while it is down, which is most of the time. */
+export function crashWarnings(cluster: ClusterPart): Found[] {
+  return memberIds(cluster).flatMap((nodeId) => {
+    const { down = [], crashing = [] } = reportOf(cluster, nodeId)?.lrm ?? {};
+    const node = nodeName(cluster.electorate, nodeId);
+    return [...down, ...crashing].flatMap(({ sid, crashes = 0, detail }) => {
+      const cause = `${sid} has crashed ${crashes} times in a row on ${node} (${detail})`;
+      return crashes < 2 ? [] : { ...problem(cause, "see 'holdfast incidents'"), node, subjects: [sid] };
+    });
+  });
+}
+
 export function overdueWarnings(cluster: ClusterPart): Found[] {
   return memberIds(cluster).flatMap((nodeId) => {
     const overdue = reportOf(cluster, nodeId)?.lrm.overdue;

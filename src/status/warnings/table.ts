@@ -102,6 +102,7 @@ export const warningTable = {
 
   'resource-duplicate': { about: 'services', level: 'problem', find: inCluster((cluster, { node }) => duplicateWarnings(node.log.committed, cluster)), limit: [10, "see 'holdfast incidents'"], notify: 'resource-duplicate is sent when the copy is found' },
   'resource-unknown': { about: 'services', level: 'problem', find: inCluster(resources.unknownWarnings), limit: inStatus, notify: notices.unknownState },
+  'resource-crashing': { about: 'services', level: 'warning', find: inCluster(resources.crashWarnings), limit: [5, "see 'holdfast incidents'"], notify: { ...lasting('Resources keep crashing', 120), since: 6 } },
   'resource-check-failed': { about: 'services', level: 'problem', find: inCluster(resources.findingsOfChecks), limit: inCheck, notify: lasting('The checks have found faults in resources') },
   'definition-unstored': { about: 'services', level: 'problem', find: ({ node }) => resources.unstoredWarnings(node), limit: inCheck, notify: { ...lasting('The cluster cannot store the newest definition or state of a VM', 60), since: 6 } },
   'supply-lost': { about: 'services', level: 'problem', find: inCluster((cluster, { node, nowMs }) => healthWarnings(lostSupplies(node.log.committed, cluster, nowMs))), notify: notices.supplyLost },

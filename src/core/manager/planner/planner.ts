@@ -8,6 +8,7 @@ import { sometimes } from '../../marks.js';
 import { type NodeSelection, selectNode } from '../../placement/placement.js';
 import type { Urgency } from '../../placement/query.js';
 import type { Command, ServiceRecord } from '../../state/cluster-state.js';
+import { isToBeKilled } from '../../state/cluster-state.js';
 import { allRequirementsOf, prioritiesOf, waitsFor } from '../../state/dependencies.js';
 import { seeksNode } from '../../state/service-states.js';
 import { unacceptedOf } from '../../state/unstored.js';
@@ -16,7 +17,7 @@ import { limitsMemory } from '../memory/limit.js';
 import type { Round } from '../round.js';
 import { resumeAtDeparture } from '../services/pauses.js';
 import { keepsNodeWhileProbed, reprobe } from '../services/probes.js';
-import { arrivalOn, evacuationOf, transition } from '../transitions.js';
+import { arrivalOn, evacuationOf, forcedReason, transition } from '../transitions.js';
 import { backOffLeftMs } from './back-off.js';
 import { type Cause, causes, type Intent, isIntent, queryOf, type Step } from './intents.js';
 import { overrideReservations, reserveMemory } from './reservations.js';
@@ -179,7 +180,14 @@ export function assignment(resource: ServiceRecord, round: Round, nodeId: number
   assert(seeksNode(resource.state) || resource.state === 'relocate', `${resource.sid} is started in ${resource.state}`);
   round.placement.assign(resource.sid, nodeId);
   round.noteBoot(resource.sid);
-  return transition(resource, 'started', reason, { ...arrivalOn(resource, nodeId), ...evacuationOf(resource) });
+  const force = wasForcedOff(resource, round) && ({ wasForced: true } as const);
+  const changes = { ...arrivalOn(resource, nodeId), ...evacuationOf(resource), ...force };
+  return transition(resource, 'started', force ? forcedReason(reason) : reason, changes);
+}
+
+/** The reason for the kill of a VM on hung storage says that already. */
+function wasForcedOff(resource: ServiceRecord, round: Round): boolean {
+  return resource.state === 'relocate' && !isToBeKilled(resource) && round.answerOfHost(resource)?.wasForced === true;
 }
 
 // ---- moves ----

@@ -14,11 +14,12 @@ export const stableNodeMs = 2 * 3_600_000;
 const nextTourMs = 3_600_000;
 
 /**
- * Moves a resource that has crashed as often as `maxCrashes` allows. Until it can move, its node keeps restarting it.
+ * Moves a resource that has crashed as often as `maxCrashes` allows. Until it can move, its node or its supervisor keeps
+ * restarting it.
  */
 export function leaveAfterCrashes(resource: ServiceRecord, round: Round): Intent | null {
   const { sid, nodeId, maxCrashes } = resource;
-  const { crashes = 0, detail = '' } = round.down.get(sid) ?? {};
+  const { crashes = 0, detail = '' } = round.down.get(sid) ?? round.crashing.get(sid) ?? {};
   if (maxCrashes === 0 || crashes < maxCrashes || nodeId === null) return null;
   const earlier = round.ageMs(resource) < nextTourMs ? resource.failedNodeIds : [];
   const failedNodeIds = [...earlier, nodeId].slice(-limits.failedNodesKept);

@@ -15,7 +15,15 @@ import { assignment } from '../planner/planner.js';
 import { awaitsReboot, whyNotReplaced } from '../planner/start-gate.js';
 import type { Round } from '../round.js';
 import type { Changes } from '../transitions.js';
-import { arrivalOn, asRequested, evacuationOf, ignore, isToBeIgnored, transition } from '../transitions.js';
+import {
+  arrivalOn,
+  asRequested,
+  evacuationOf,
+  forcedReason,
+  ignore,
+  isToBeIgnored,
+  transition,
+} from '../transitions.js';
 import { afterVanishing, awaitArrival, vanishedFrom, vanishingOf } from './adoption.js';
 import { awaitsItsNode } from './cluster-start.js';
 import { leaveAfterCrashes } from './crashes.js';
@@ -245,10 +253,8 @@ function whileStopping(resource: ServiceRecord, round: Round): Command | null {
   if (isLost(resource, round)) return fence(resource, round);
   const answer = round.answerOfHost(resource);
   const memo = { ...evacuationOf(resource), ...vanishingOf(resource, round) };
-  if (answer?.wasForced) {
-    const reason = `${resource.reason}; it did not stop in time, and was forced off`;
-    return transition(resource, 'stopped', reason, { ...memo, wasForced: true });
-  }
+  if (answer?.wasForced)
+    return transition(resource, 'stopped', forcedReason(resource.reason), { ...memo, wasForced: true });
   if (answer?.outcome === 'stopped') return transition(resource, 'stopped', resource.reason, memo);
   const hasFailed = answer?.outcome === 'error' && !endsWithItsNode(resource, round);
   if (hasFailed) return transition(resource, 'error', answer.detail, memo);

@@ -46,7 +46,12 @@ export function Tasks({ view, choose }: { view: View; choose: (choice: Choice) =
             </thead>
             <tbody>
               {ordered.slice(0, shown).map((task) => (
-                <Row key={`${task.sid} ${task.kind} ${task.index}`} view={view} task={task} choose={choose} />
+                <Row
+                  key={`${task.sid} ${task.kind} ${task.index} ${task.beganMs}`}
+                  view={view}
+                  task={task}
+                  choose={choose}
+                />
               ))}
             </tbody>
           </table>

@@ -1,0 +1,46 @@
+/** The alerts about resources of this node that have crashed or were forced off. */
+
+import { list, plural } from '../core/text.js';
+import { oneLine } from '../resets/report.js';
+import type { AgentEvent } from '../status/report.js';
+import { type Alert, gatherMs, maxLines } from './alerts.js';
+
+type Detail = AgentEvent['detail'];
+
+const crashed = {
+  event: 'resource-crashed',
+  verb: ['has crashed', 'have crashed'],
+  next: "See 'holdfast incidents' for the restart.",
+} as const;
+const forcedOff = {
+  event: 'resource-forced-off',
+  verb: ['was forced off', 'were forced off'],
+  next: 'Unwritten data is lost.',
+} as const;
+
+/** Of a crash loop, only the first crash counts. The warning `resource-crashing` covers the rest. */
+function kindOf({ interruption, crashes, count = 1 }: Detail): typeof crashed | typeof forcedOff | null {
+  if (interruption === 'forced-stop') return forcedOff;
+  return interruption !== undefined && crashes === count ? crashed : null;
+}
+
+/** Returns the alert that begins with this event of the node `name`; null if none does. */
+export function interruptionAlert(name: string, first: Detail): Alert | null {
+  const kind = kindOf(first);
+  if (kind === null) return null;
+  const { event, verb, next } = kind;
+  const causes = new Map<string, string>();
+  const covers = (detail: Detail): boolean => {
+    if (kindOf(detail) === kind) causes.set(String(detail.sid), String(detail.cause));
+    return kindOf(detail) === kind;
+  };
+  covers(first);
+  const account = () => {
+    const resources = [...causes.keys()];
+    const lines = [...causes].slice(0, maxLines).map(([sid, cause]) => oneLine(`${sid}: ${cause}`));
+    const title = `${list(resources)} ${plural(resources.length, verb[0], verb[1])} on ${name}`;
+    return { title, more: [...lines, next].join('\n'), resources, isProblem: false };
+  };
+  const begin = (ageMs: number) => (ageMs < gatherMs ? null : account());
+  return { event, node: name, isLocal: true, begin, isOver: () => false, end: account, covers };
+}
