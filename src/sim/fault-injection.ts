@@ -142,6 +142,12 @@ export class FaultInjection {
         this.#died.add(fault.sid);
         die(world, fault.sid, fault.isRebooting === true);
         break;
+      case 'supervised-crash':
+        for (const { bootId } of world.where(fault.sid)) world.resources.supervisor.crash(bootId, fault, world.nowMs);
+        break;
+      case 'guest-reboots':
+        if (world.where(fault.sid).length > 0) world.resources.reboot(fault.sid, fault.forMs, world.nowMs);
+        break;
       case 'left-over':
         leaveParts(world, world.node(fault.on), fault.sid);
         break;

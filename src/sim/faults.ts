@@ -118,6 +118,10 @@ export type Fault =
   | { readonly kind: 'drbd'; readonly node: number; readonly what: DrbdFault }
   /** `isRebooting`: a user has shut it down, which is no failure. */
   | { readonly kind: 'resource-dies'; readonly sid: string; readonly isRebooting?: true }
+  /** It crashes, and its supervisor has restarted it before anyone looks. */
+  | { readonly kind: 'supervised-crash'; readonly sid: string; readonly count: number }
+  /** It stays active, and is not ready for this long, which each later start takes too. */
+  | { readonly kind: 'guest-reboots'; readonly sid: string; readonly forMs: number }
   /** Parts of a resource that runs nowhere are left on the node, until it is stopped there. */
   | { readonly kind: 'left-over'; readonly on: number; readonly sid: string }
   /** The resource fails if it runs on this node, and cannot be stopped there until a reset or a clean-up. */

@@ -38,6 +38,10 @@ export function describeFault(fault: Fault): string {
       return describeConf(fault);
     case 'resource-dies':
       return `${fault.sid} ${fault.isRebooting ? 'shuts down to reboot' : 'dies'}`;
+    case 'supervised-crash':
+      return `${fault.sid} crashes ${fault.count === 1 ? 'once' : `${fault.count} times`}, and its supervisor restarts it`;
+    case 'guest-reboots':
+      return `the guest of ${fault.sid} reboots, which takes ${fault.forMs} ms`;
     case 'left-over':
       return `parts of ${fault.sid} are left on node${fault.on}`;
     case 'bad-message':

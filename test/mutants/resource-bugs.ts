@@ -472,4 +472,16 @@ export const resourceBugs: Readonly<Record<string, Bug>> = {
     code: ' || (isInSync && !currentIds.includes(peerId))',
     replacement: '',
   },
+  'supervised-restart-unrecorded': {
+    flaw: 'A restart by a supervisor is counted, and is no incident.',
+    file: 'src/core/lrm/crashes.ts',
+    code: 'if (count > 0 && (',
+    replacement: 'if (count < 0 && (',
+  },
+  'restart-unrecorded': {
+    flaw: 'A restart in place is only logged.',
+    file: 'src/core/lrm/outcome.ts',
+    code: "if (resource !== undefined && isMine(lrm, resource)) tellOf(result, 'crash', text);",
+    replacement: "if (resource === undefined) tellOf(result, 'crash', text);",
+  },
 };

@@ -28,6 +28,7 @@ import { MemoryOrderChecker } from './rules/memory-order.js';
 import type { RulesInForce } from './rules/placement.js';
 import { PlacementChecker, rulesInForce } from './rules/placement.js';
 import { ResetChecker } from './rules/resets.js';
+import { RestartChecker } from './rules/restarts.js';
 import { checkStopTime } from './rules/stop-times.js';
 import { StopChecker } from './rules/stops.js';
 import { TargetChecker } from './rules/targets.js';
@@ -73,6 +74,7 @@ export class Checker {
   readonly #stops: StopChecker;
   readonly #targets: TargetChecker;
   readonly #data: DataChecker;
+  readonly #restarts: RestartChecker;
   readonly #backOff: BackOffChecker;
   readonly #memoryOrder: MemoryOrderChecker;
   /** The rules in force, and the entries after which they were derived. */
@@ -117,6 +119,7 @@ export class Checker {
     this.#evacuations = new EvacuationChecker(world, verdict);
     this.#doubleRuns = new DoubleRunChecker(world, conditions, verdict, incidents, (sid) => this.pleasOf(sid));
     this.#data = new DataChecker(world, verdict, (sid) => this.pleasOf(sid));
+    this.#restarts = new RestartChecker(world, conditions, verdict, incidents);
     this.#backOff = new BackOffChecker(world, verdict);
     this.#memoryOrder = new MemoryOrderChecker(world, conditions, verdict, failedMs);
     this.#targets = new TargetChecker(world, conditions, verdict);
@@ -135,6 +138,7 @@ export class Checker {
     this.#decisions.check();
     this.#checkOutages();
     this.#doubleRuns.check();
+    this.#restarts.check();
     this.power.check();
     this.workloads.check();
   }
@@ -147,6 +151,7 @@ export class Checker {
     this.#failover.noteFault(fault);
     this.#checkOutages();
     this.#backOff.noteFault(fault);
+    this.#restarts.noteFault(fault);
     this.power.noteFault(fault);
     this.#doubleRuns.noteFault(fault);
     this.changes.watchDisks();
@@ -224,6 +229,7 @@ export class Checker {
     this.#doubleRuns.noteOperation(begun);
     this.workloads.noteOperation(begun);
     this.#stops.noteOperation(begun);
+    this.#restarts.noteOperation(begun);
     checkStopTime(this.#world, this.verdict, begun);
   }
 
@@ -246,6 +252,7 @@ export class Checker {
     this.workloads.noteTruth(change);
     this.#doubleRuns.noteTruth(change);
     this.#data.noteTruth(change);
+    this.#restarts.noteTruth(change);
     if (runs) return;
     this.#stops.sample(this.#rules);
     this.#endedMs.set(`${sid}/${nodeId}`, this.#world.nowMs);

@@ -20,6 +20,8 @@ const fuzzRules = [
   'wrong-stop-time',
   /** The manager has moved a resource before the back-off after its failed migration was over. */
   'move-too-soon',
+  /** A resource was restarted after a crash, and a node has no incident for that. */
+  'restart-unrecorded',
   /** In a settled cluster, the status of a node contradicts what truly runs. */
   'status-untrue',
   /** A running resource is no longer monitored, because other operations take all workers. */

@@ -16,6 +16,7 @@ import { SimDiskLocations } from './disk-locations.js';
 import { drbdDevice, type SimDrbd } from './drbd.js';
 import { healthNeedsOf, isFloatingIp, needsStorageAndNetwork, type SimHealth, storageOf, subnet } from './health.js';
 import type { OperationCall, ResourceFault, SimOperation } from './resource-faults.js';
+import { SimSupervisor } from './supervisor.js';
 import type { Random, Range, Scheduler } from './time.js';
 
 export interface ResourceBehaviour {
@@ -96,6 +97,7 @@ export class SimResources {
   /** When each resource with a health probe was last started, and from when on a start leaves it broken. */
   readonly #startedMs = new Map<string, number>();
   readonly #brokenSinceMs = new Map<string, number>();
+  readonly supervisor = new SimSupervisor();
   readonly disks = new SimDiskLocations();
   /** The drivers have preflight checks, which cost time. */
   readonly hasChecks: boolean;
@@ -139,6 +141,11 @@ export class SimResources {
 
   noteStart(sid: string, nowMs: number): void {
     if (this.traits.has(sid) || this.#brokenSinceMs.has(sid)) this.#startedMs.set(sid, nowMs);
+  }
+
+  reboot(sid: string, readyMs: number, nowMs: number): void {
+    this.traits.set(sid, { ...this.traits.get(sid), readyMs });
+    this.noteStart(sid, nowMs);
   }
 
   neverGetsReady(sid: string): boolean {
@@ -377,7 +384,10 @@ class SimDriver implements ResourceDriver {
     const { resources, timeline, nodeId } = this.#world;
     if (operation === 'start' && this.type === 'vm' && resources.isUnfit(resource.sid, nodeId))
       this.#refusedStarts.add(resource.sid);
-    const result = this.#run(operation, resource, timeoutMs);
+    const plain = this.#run(operation, resource, timeoutMs);
+    const result = resources.supervisor.lastCrashMs.has(resource.sid)
+      ? plain.then((found) => resources.supervisor.read(this.#world, resource.sid, operation, found))
+      : plain;
     const hasProbe =
       operation !== 'stop' && (resources.traits.has(resource.sid) || resources.neverGetsReady(resource.sid));
     return hasProbe ? result.then((found) => resources.probed(found, resource, timeline.nowMs)) : result;

@@ -220,6 +220,22 @@ export function crashLoop(scene: Scene): TimedFault[] {
   ];
 }
 
+/** A supervisor hides the crashes of a resource, or its guest reboots, while another one requires it. */
+export function selfRestarts(scene: Scene): TimedFault[] {
+  const { random, node, other } = scene;
+  const [sid, client] = [oneOf(random, 'ct:411', 'vm:411'), 'ct:412'];
+  const restart = (): Fault =>
+    random.chance(0.7)
+      ? { kind: 'supervised-crash', sid, count: oneOf(random, 1, 1, 2, 40) }
+      : { kind: 'guest-reboots', sid, forMs: random.int(5_000, 30_000) };
+  return [
+    ...at(0, add(scene, sid, node, { maxCrashes: random.int(0, 3) })),
+    ...at(0, add(scene, client, oneOf(random, node, other), { requires: [sid] })),
+    ...Array.from({ length: random.int(1, 4) }, (_, i) => at(8_000 + 11_000 * i, restart())).flat(),
+    ...(random.chance(0.3) ? mishap(scene, node, random.int(8_000, 40_000)) : []),
+  ];
+}
+
 /** A resource cannot be stopped, and a user asks why the one that it requires does not stop either. */
 export function stuckDependant(scene: Scene): TimedFault[] {
   const { random, node, other } = scene;

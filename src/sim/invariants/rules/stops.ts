@@ -24,6 +24,8 @@ import { breachAt, isAt } from './placement.js';
 const causeLastsMs = 60_000;
 /** The longest back-off before a failed resource is tried again. */
 const failureLastsMs = 300_000;
+/** A resource that its supervisor has restarted counts as stable after ten minutes, from the monitor that has found that. */
+const crashLastsMs = 720_000;
 
 export class StopChecker {
   readonly #world: World;
@@ -133,10 +135,11 @@ export class StopChecker {
     return isTroubled || requirements.some((each) => this.#isTroubled(each) || isInterrupted(each));
   }
 
-  #isTroubled({ sid, nodeId }: ServiceRecord, isStarting = false): boolean {
+  #isTroubled({ sid, nodeId, maxCrashes }: ServiceRecord, isStarting = false): boolean {
     const world = this.#world;
     const host = world.nodes.find((node) => node.nodeId === nodeId);
     const hasFailed = world.nowMs - (this.#failedMs.get(sid) ?? Number.NEGATIVE_INFINITY) < failureLastsMs;
+    const crashedMs = world.resources.supervisor.lastCrashMs.get(sid) ?? Number.NEGATIVE_INFINITY;
     const isLeaving = host?.agent?.stopRequest != null && host.agent.stopRequest !== 'restart';
     // What was killed counts as running until its last writes have arrived.
     const isKilled = host?.writesUntilMs.has(sid) === true;
@@ -144,6 +147,7 @@ export class StopChecker {
     const isDead = world.where(sid).every((node) => node.isPaused && node !== host);
     return (
       hasFailed ||
+      (maxCrashes > 0 && world.nowMs - crashedMs < crashLastsMs) ||
       world.resources.neverGetsReady(sid) ||
       host?.hasFailedToStop(sid) === true ||
       isLeaving ||
