@@ -22,6 +22,8 @@ export function describe(command: Command, name: Name): string {
       return `the removal of ${command.sid} was requested${command.purge ? ', including references to it in rules and dependencies' : ''}`;
     case 'resource-stop':
       return `a stop of ${command.sid} was requested${stopWithin(command.timeoutS)}`;
+    case 'resource-pause-probe':
+      return `the health probe of ${command.sid} was ${command.untilMs === null ? 'resumed' : 'paused'}`;
     case 'resource-restart':
       return `a restart of ${command.sid} was requested`;
     case 'resource-move':

@@ -146,3 +146,6 @@ export const pathNames: Readonly<
   agent: { what: 'resource agent', rule: agentRule, schema: agent },
   device: { what: 'fence device', rule: deviceRule, schema: device },
 };
+
+/** Milliseconds since 1970. */
+export const instant = integer(0, Date.UTC(9_999, 0));

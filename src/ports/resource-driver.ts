@@ -45,6 +45,10 @@ export interface ResourceDefinition
    * leave it alone, with the outcome `running` and `hasJob`: the manager may have decided before it knew of that.
    */
   readonly sparesJob?: true;
+  /** It is being stopped because its health probe has failed, so it may be unable to shut down. */
+  readonly hasFailedProbe?: true;
+  /** See `ServiceRecord`. */
+  readonly probePausedUntilMs?: number;
 }
 
 /**
@@ -273,6 +277,8 @@ export type DriverOutcome = Outcome & {
    * soon as the storage works. If it was so when it migrated away, its new node has to resume it.
    */
   readonly paused?: 'storage' | 'other';
+  /** The guest has rebooted since the last operation. */
+  readonly hasRebooted?: true;
   /** Present if the definition was edited on this node. It replaces the one in the cluster. */
   readonly definition?: string;
   /** With `definition`: what has changed. */
@@ -402,6 +408,8 @@ export interface ResourceDriver {
    * resource, and changes nothing. Resolves with null if it finds nothing.
    */
   precheck?(definition: ResourceDefinition, timeoutMs: number): Promise<Precheck | null>;
+  /** A start reads files that an operator edits for a restart. So its node's `precheck` comes before that. */
+  readonly readsFilesAtStart?: true;
   /** Runs its health probe once. Resolves with the reason for a failure; null on success, or if the probe cannot be launched. */
   tryProbe?(definition: ResourceDefinition, timeoutMs: number): Promise<string | null>;
   /** Returns the DRBD devices that it opens, which the agent then promotes. Must not block, and is called often. */

@@ -148,6 +148,8 @@ export interface ServiceStatus {
   readonly requires?: readonly string[];
   /** A restart was requested, and it has not stopped yet. Absent if not. */
   readonly isRestarting?: true;
+  /** Wall clock. Absent unless its health probe is paused now. */
+  readonly probePausedUntilMs?: number;
   /** Its new agent or parameters apply only once it has stopped. Absent if not. */
   readonly hasPendingChange?: true;
   /** It is being removed from the cluster. Absent if not. */

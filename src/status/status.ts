@@ -29,6 +29,7 @@ import { levelInStack } from '../core/state/dependencies.js';
 import { nodeName, type Votes } from '../core/state/electorate.js';
 import { hypervisorsOf } from '../core/state/fence-devices.js';
 import { mayRun, needsFencing, serviceStates } from '../core/state/service-states.js';
+import { durationText } from '../core/text.js';
 import type { Protection } from '../ports/watchdog.js';
 import { blockedIn } from './blocked.js';
 import { drbdStatus } from './drbd.js';
@@ -72,6 +73,7 @@ export function statusReport(input: ReportInput): StatusReport {
   const whyWaits = orElse(waitsOf(undefined), gaps, () => waitsOf(round));
   const details = {
     titleOf: input.titleOf,
+    wallMs: input.wallMs,
     whyWaits: (service: ServiceRecord) => orElse(null, gaps, () => whyWaits(service)),
     staying: new Map([
       ...orElse([], gaps, () => (round ? [...misplacedResources(round)] : [])),
@@ -294,7 +296,7 @@ function takeoverIn({ node, nowMs }: ReportInput, cluster: ClusterPart, nodeId: 
 function serviceStatus(cluster: ClusterPart | null, service: ServiceRecord, details: Details): ServiceStatus {
   const name = (nodeId: number | null): string | null =>
     nodeId === null || cluster === null ? null : nodeName(cluster.electorate, nodeId);
-  const { order, state, comment } = service;
+  const { order, state, comment, probePausedUntilMs = 0 } = service;
   const title = details.titleOf?.(service.sid) ?? '';
   // The search for a vanished VM ends when the operator stops it.
   const isSought = service.hasVanished === true && service.requested === 'started';
@@ -306,6 +308,7 @@ function serviceStatus(cluster: ClusterPart | null, service: ServiceRecord, deta
     state,
     requested: configuredState(service),
     ...(service.isRestarting && { isRestarting: true }),
+    ...(probePausedUntilMs > details.wallMs && { probePausedUntilMs }),
     ...(service.pendingChange && { hasPendingChange: true }),
     group: service.group,
     ...(title !== '' && { title }),
@@ -395,7 +398,9 @@ function serviceDetail(
       const ended = reported(cluster, service, 'down');
       const isHandedOver = cluster !== null && service.nodeId === cluster.selfId && isIsolated(cluster);
       if (ended !== undefined) return isHandedOver ? 'stopped, because this node is isolated' : `restarting: ${ended}`;
-      const warming = whyUnready(cluster, service);
+      const pausedMs = (service.probePausedUntilMs ?? 0) - details.wallMs;
+      const warming =
+        pausedMs > 0 ? `its health probe is paused for ${durationText(pausedMs)}` : whyUnready(cluster, service);
       const facts = [warming, pauseOf(host?.load?.supplies, service.sid), staying.get(service.sid)].filter(Boolean);
       return facts.join('; ') || (service.running ? null : 'starting');
     }
@@ -415,6 +420,7 @@ function serviceDetail(
 
 /** What the records of individual resources do not say. */
 interface Details {
+  readonly wallMs: number;
   readonly whyWaits: WhyWaits;
   readonly titleOf: ReportInput['titleOf'];
   /** For each resource that cannot leave its node, the reason in words. */

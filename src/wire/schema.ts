@@ -270,6 +270,7 @@ export const commandSchema: z.ZodType<Command> = z.discriminatedUnion('type', [
     timeoutS: z.int().min(0).max(86_400).nullable(),
   }),
   z.strictObject({ type: z.literal('resource-restart'), sid }),
+  z.strictObject({ type: z.literal('resource-pause-probe'), sid, untilMs: count.nullable() }),
   z.strictObject({
     type: z.literal('resource-move'),
     sid,
@@ -414,6 +415,7 @@ const serviceRecord = z.strictObject({
   revision,
   isInterrupted: z.exactOptional(z.literal(true)),
   isRestarting: z.exactOptional(z.literal(true)),
+  probePausedUntilMs: z.exactOptional(count),
   pendingChange: z.exactOptional(z.strictObject({ agent: shortText, parameters })),
   isProbing: z.exactOptional(z.literal(true)),
   mayBeResized: z.exactOptional(z.literal(true)),

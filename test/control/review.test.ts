@@ -200,7 +200,7 @@ const changes: readonly Change[] = [
 
 /** These change nothing that a file holds, except that a mute sets an option. */
 const operations =
-  /\/(retry|restart|migrate|cancel|relocate|accept-\w+|arm|disarm|force-quorum|finish)$|^\/v1\/(nodes|cluster|warnings)\//;
+  /\/(retry|restart|migrate|cancel|relocate|accept-\w+|\w+-probe|arm|disarm|force-quorum|finish)$|^\/v1\/(nodes|cluster|warnings)\//;
 
 t.test('the list has every change of the configuration', async (t) => {
   const covered = new Set(changes.map(({ path }) => path));

@@ -261,6 +261,10 @@ const examples: { readonly [T in Command['type']]: readonly Omit<Extract<Command
   ],
   'resource-remove': [{ sid: 'vm:100', purge: true }],
   'resource-restart': [{ sid: 'vm:100' }],
+  'resource-pause-probe': [
+    { sid: 'vm:100', untilMs: Date.UTC(2_100, 0) },
+    { sid: 'vm:100', untilMs: null },
+  ],
   'resource-stop': [
     { sid: 'vm:100', timeoutS: null },
     { sid: 'vm:100', timeoutS: 0 },

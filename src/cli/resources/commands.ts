@@ -36,6 +36,7 @@ import {
 import { readParameters } from '../kit/parameters.js';
 import { checkTyped, isGuest } from '../proxmox/ha-manager.js';
 import { check } from './check.js';
+import { addProbeCommands } from './probe.js';
 
 const requested = { kind: 'requested' } as const;
 
@@ -233,6 +234,7 @@ function addStateCommands(program: Command, finish: Finish): void {
   addRetryCommand(program, finish);
   addStopCommand(program, finish);
   addRestartCommand(program, finish);
+  if (!isHaManager(program)) addProbeCommands(program, finish);
 }
 
 function addRestartCommand(program: Command, finish: Finish): void {

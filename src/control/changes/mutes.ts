@@ -6,17 +6,16 @@ import { nearestName } from '../../core/names.js';
 import { limits } from '../../core/state/cluster-state.js';
 import { isInForce, type Mute, parseMutes, showMutes } from '../../status/warnings/mutes.js';
 import { isWarningCode, warningTable } from '../../status/warnings/table.js';
-import { integer } from '../fields.js';
+import { instant } from '../fields.js';
 import { type ChangeContext, type PlannedChange, planned } from './planned-change.js';
 
 const subject = z.string().regex(/^[^\s,\p{C}]{1,256}$/u, { error: 'must be the name of a node, resource or device' });
-const lastWallMs = Date.UTC(9_999, 0);
 
 export const unmuteBody = z.strictObject({
   code: z.string().max(64),
   subjects: z.array(subject).max(1_000).default([]),
 });
-export const muteBody = unmuteBody.extend({ untilMs: z.exactOptional(integer(0, lastWallMs)) });
+export const muteBody = unmuteBody.extend({ untilMs: z.exactOptional(instant) });
 
 export function planMute(
   context: ChangeContext,

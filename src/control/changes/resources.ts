@@ -154,6 +154,11 @@ export function planStop(context: ChangeContext, name: string, timeoutS: number 
   return planned(sid, { type: 'resource-stop', sid, timeoutS });
 }
 
+export function planPauseProbe({ state }: ChangeContext, name: string, untilMs: number | null): PlannedChange {
+  const { sid } = serviceNamed(state, name);
+  return planned(sid, { type: 'resource-pause-probe', sid, untilMs });
+}
+
 export function planRestart({ state }: ChangeContext, name: string): PlannedChange {
   const { sid } = serviceNamed(state, movedFor(state, name));
   return planned(sid, { type: 'resource-restart', sid });

@@ -9,7 +9,18 @@ import { defaultNodeWaitS, longestShutdownWaitS } from '../../core/state/cluster
 import { noChannels } from '../../core/state/cluster-state.js';
 import { clusterOptions, resourceSettings } from '../../core/state/settings.js';
 import { clusterOf, managerInputOf } from '../controlled-agent.js';
-import { boolean, command, integer, level, type NameKind, node, optionalShapeOf, webhook, word } from '../fields.js';
+import {
+  boolean,
+  command,
+  instant,
+  integer,
+  level,
+  type NameKind,
+  node,
+  optionalShapeOf,
+  webhook,
+  word,
+} from '../fields.js';
 import { newSid, settingOf } from '../known-names.js';
 import { type BodySchema, parseBody } from '../parse-body.js';
 import { planRetry } from '../retry.js';
@@ -23,7 +34,7 @@ import { muteBody, planMute, planUnmute, unmuteBody } from './mutes.js';
 import { planCancel, planConfirmOff, planMaintenance, planMoveAfterJob } from './nodes.js';
 import { type PlannedChange, planned, type RowContext } from './planned-change.js';
 import { planGroupAdd, planGroupRemove, planGroupSet, planRuleAdd, planRuleRemove, planRuleSet } from './policies.js';
-import { planAdd, planRemove, planRestart, planSet, planStop } from './resources.js';
+import { planAdd, planPauseProbe, planRemove, planRestart, planSet, planStop } from './resources.js';
 import { refuseUnmanagedGuests } from './unmanaged-guests.js';
 import { planAcceptOlder, refuseUnconfirmedOlder } from './unstored.js';
 import { planFinishUpgrade } from './upgrade.js';
@@ -105,6 +116,18 @@ const rows = {
     subject: 'sid',
     body: empty,
     plan: planRestart,
+  }),
+  '/v1/resources/{sid}/pause-probe': row({
+    description: 'pauses its health probe: {untilMs}',
+    subject: 'sid',
+    body: z.strictObject({ untilMs: instant }),
+    plan: (context, sid, { untilMs }) => planPauseProbe(context, sid, untilMs),
+  }),
+  '/v1/resources/{sid}/resume-probe': row({
+    description: 'resumes its health probe',
+    subject: 'sid',
+    body: empty,
+    plan: (context, sid) => planPauseProbe(context, sid, null),
   }),
   '/v1/resources/{sid}/migrate': row({
     description: 'moves it to {node}, live if its type allows it',

@@ -159,7 +159,7 @@ export interface ServiceMemo {
    * false, which is never stored.
    */
   readonly isToResume?: boolean;
-  /** It is stopped because it was forced off. The flag lasts until its next transition. Absent if not. */
+  /** It was forced off before this transition. The flag lasts until its next transition. Absent if not. */
   readonly wasForced?: true;
 }
 
@@ -244,6 +244,8 @@ export interface ServiceRecord extends ResourceSettings, ServiceMemo {
   readonly isProbing?: true;
   /** It is requested to stop only for a restart, and to start again once it has. Absent if not. */
   readonly isRestarting?: true;
+  /** Its health probe is not run before this time of its node's wall clock. Absent unless an operator has paused it. */
+  readonly probePausedUntilMs?: number;
   /** What it gets as soon as it has stopped (pending-change.ts). It may contain secrets. Absent if nothing. */
   readonly pendingChange?: Pick<ResourceSettings, 'agent' | 'parameters'>;
   /** Absent unless it is being removed. In cluster version 4, also absent unless a node held it at that time. */
@@ -381,6 +383,8 @@ export type SingleCommand =
   | { readonly type: 'resource-stop'; readonly sid: string; readonly timeoutS: number | null }
   /** Stops it as `resource-stop` does, and so after its dependants. Then the requested state is `started` again. */
   | { readonly type: 'resource-restart'; readonly sid: string }
+  /** Null ends the pause. */
+  | { readonly type: 'resource-pause-probe'; readonly sid: string; readonly untilMs: number | null }
   | { readonly type: 'resource-move'; readonly sid: string; readonly kind: Order['kind']; readonly nodeId: number }
   | { readonly type: 'group-set'; readonly group: Group; readonly mode: 'add' | 'set' }
   | { readonly type: 'group-remove'; readonly name: string }

@@ -16,6 +16,7 @@ export const newerOptions = Object.entries(clusterOptions).filter(([, { since }]
 const commandsSince: Readonly<Partial<Record<Command['type'], number>>> = {
   'service-unstored': 6,
   'resource-accept-older': 6,
+  'resource-pause-probe': 6,
 };
 
 /** A log from before version 3 does not record its version. */
@@ -84,7 +85,12 @@ export function versionNeededBy(command: Command): number {
 function needsOfFields(command: Command): Need[] {
   switch (command.type) {
     case 'resource-add':
-      return [...needsOfSettings(command), ...needsOfValues(command), ...needsOfLocations(command.diskLocations ?? [])];
+      return [
+        ...needsOfType(command),
+        ...needsOfSettings(command),
+        ...needsOfValues(command),
+        ...needsOfLocations(command.diskLocations ?? []),
+      ];
     case 'resource-set':
       return newerSettings
         .filter(([name]) => Object.hasOwn(command.changes, name))
@@ -103,6 +109,10 @@ function needsOfFields(command: Command): Need[] {
     default:
       return [];
   }
+}
+
+function needsOfType({ sid }: { readonly sid: string }): Need[] {
+  return sid.startsWith('compose:') ? [{ version: 6, feature: 'a Compose project' }] : [];
 }
 
 function needsOfLocations(locations: readonly DiskLocation[]): Need[] {

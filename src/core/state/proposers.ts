@@ -15,6 +15,7 @@ const proposers: Readonly<Record<Exclude<Command['type'], 'node-fenced' | 'node-
   'resource-remove': 'user',
   'resource-stop': 'user',
   'resource-restart': 'user',
+  'resource-pause-probe': 'user',
   'resource-move': 'user',
   'resource-accept-older': 'user',
   'group-set': 'user',

@@ -51,8 +51,13 @@ export function withProbes(
       return isMissing ? [...found, { text, prevents: false }] : found;
     },
     run: async (operation, definition, timeoutMs) => {
+      const mayHang = operation === 'stop' && timeoutMs === undefined && probes.hasFailed(definition);
       if (operation !== 'monitor') probes.forget(definition.sid);
-      const result = await driver.run(operation, definition, timeoutMs);
+      const result = await driver.run(
+        operation,
+        mayHang ? { ...definition, hasFailedProbe: true } : definition,
+        timeoutMs,
+      );
       if (operation === 'stop' || result.outcome !== 'running') return result;
       return probes.check(definition, result, operation === 'start');
     },
@@ -95,11 +100,13 @@ function withDefaults(definition: ResourceDefinition) {
 
 type RunningResult = OperationResult & { readonly outcome: 'running' };
 
-/** The health of a resource since it was started or found running here. */
+/** The health of a resource since it was started, has rebooted, or was found running here. */
 interface Health {
   /** The probe setting. If it changes, the record is reset. */
   readonly probe: string;
   readonly sinceMs: number;
+  /** How often a reboot or a restart by its supervisor has renewed the grace period since the last success. */
+  renewals: number;
   hasSucceeded: boolean;
   /** Consecutive failed probes. Those during the start do not count. */
   failures: number;
@@ -120,6 +127,8 @@ const earlyMs = 500;
 const lateMs = 10_000;
 /** The record of a resource that is no longer monitored is kept for this long, which exceeds any interval. */
 const keptMs = 2 * 3_600_000;
+/** An update may take several reboots. A guest that does not get past its boot loader reboots without end. */
+const mostRenewals = 3;
 
 class Probes {
   /** Lets the core monitor at once, so that dependants do not wait for the next interval. */
@@ -143,17 +152,21 @@ class Probes {
     this.#healths.delete(sid);
   }
 
+  hasFailed(definition: ResourceDefinition): boolean {
+    return (this.#healths.get(definition.sid)?.failures ?? 0) >= withDefaults(definition).probeFailures;
+  }
+
   /** Takes the result of a start or a monitor that found the resource running, and returns it or a probe failure. */
   check(definition: ResourceDefinition, result: RunningResult, isStart: boolean): OperationResult {
     const { probe: text, probeIntervalS, probeFailures, probeStartS } = withDefaults(definition);
-    const { sid } = definition;
+    const { sid, probePausedUntilMs = 0 } = definition;
     const probe = parseProbe(text);
-    if (probe === null || result.paused) {
+    if (probe === null || result.paused || probePausedUntilMs > Date.now()) {
       this.forget(sid);
       return result;
     }
     const nowMs = this.#now();
-    const health = this.#healthOf(sid, text, nowMs);
+    const health = this.#healthOf(sid, text, nowMs, (result.hasRebooted ?? result.restarts) !== undefined);
     const intervalMs = probeIntervalS * 1_000;
     // Resources are not monitored while the cluster is disarmed or has no quorum. An old failure says nothing about the
     // present.
@@ -189,15 +202,16 @@ class Probes {
     return limitMs < probeTimeoutS * 1_000 && this.#now() - startMs >= 0.9 * limitMs ? null : failure;
   }
 
-  #healthOf(sid: string, probe: string, nowMs: number): Health {
+  #healthOf(sid: string, probe: string, nowMs: number, isNewRun: boolean): Health {
     const known = this.#healths.get(sid);
-    if (known?.probe === probe) return known;
+    const isKnown = known?.probe === probe;
+    if (isKnown && (!isNewRun || known.renewals >= mostRenewals)) return known;
     for (const [other, { sinceMs, begunMs }] of this.#healths) {
       if (nowMs - Math.max(sinceMs, begunMs) > keptMs) this.forget(other);
     }
     const never = Number.NEGATIVE_INFINITY;
     const counts = { hasSucceeded: false, failures: 0, reason: '', begunMs: never, endedMs: never, isHeldUp: false };
-    const health: Health = { probe, sinceMs: nowMs, ...counts };
+    const health: Health = { probe, sinceMs: nowMs, renewals: isKnown ? known.renewals + 1 : 0, ...counts };
     this.#healths.set(sid, health);
     return health;
   }
@@ -230,6 +244,7 @@ class Probes {
       const isFirst = !health.hasSucceeded && this.#healths.get(sid) === health;
       health.hasSucceeded = true;
       health.failures = 0;
+      health.renewals = 0;
       if (isFirst) this.onFirstSuccess(sid);
     } else if (health.hasSucceeded || (!isEarly && health.endedMs - health.sinceMs >= probeStartS * 1_000)) {
       health.failures++;

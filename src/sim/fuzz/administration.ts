@@ -39,6 +39,8 @@ const changes: Readonly<Record<ChangePath, (scene: Scene) => Drawn>> = {
   '/v1/resources/{sid}/retry': ofResource,
   '/v1/resources/{sid}/stop': ofResource,
   '/v1/resources/{sid}/restart': ofResource,
+  '/v1/resources/{sid}/pause-probe': ({ sid }) => ({ name: sid, body: { untilMs: Date.UTC(2_100, 0) } }),
+  '/v1/resources/{sid}/resume-probe': ofResource,
   '/v1/resources/{sid}/migrate': move,
   '/v1/resources/{sid}/cancel': ofResource,
   '/v1/resources/{sid}/relocate': move,

@@ -19,11 +19,11 @@ const running: OperationResult = { outcome: 'running', detail: 'it runs', durati
 
 /** A resource that always runs. By default, a single failed probe counts, even during the start. */
 function resource(settings: Partial<ResourceDefinition>, run?: CommandRunner) {
-  const state = { nowMs: 0, result: running, told: [] as string[] };
+  const state = { nowMs: 0, result: running, told: [] as string[], given: null as ResourceDefinition | null };
   const inner: ResourceDriver = {
     type: 'ocf',
     validate: async () => undefined,
-    run: async () => state.result,
+    run: async (_operation, given) => Object.assign(state, { given }).result,
     migrate: async () => ({ ...running, outcome: 'stopped' }),
     monitorIntervalMs: async () => 20_000,
   };
@@ -409,4 +409,54 @@ t.test('a probe can be tried once, without counting against the resource', async
   t.equal(await driver.tryProbe?.({ ...definition, probe: "command:/usr/bin/test 'a b' = 'a b'" }, 30_000), null);
   t.type(await driver.tryProbe?.({ ...definition, probe: 'command:/bin/false' }, 30_000), 'string');
   t.equal((await monitor()).outcome, 'running');
+});
+
+/** A resource whose probe has succeeded once, and fails from then on. */
+async function brokenAfterSuccess() {
+  const probe = { status: 0 };
+  const run: CommandRunner = async () => ({ kind: 'exit', ...probe, stdout: '', stderr: '', truncated: false });
+  const made = resource({ probe: 'command:/bin/probe', probeFailures: 3, probeStartS: 300 }, run);
+  await made.monitor();
+  probe.status = 1;
+  /** Returns for how many seconds it counts as running. @param newsAt what a monitor finds after that many seconds */
+  const survivedS = async (newsAt: (seconds: number) => Partial<OperationResult> | null): Promise<number> => {
+    for (let seconds = 0; seconds < 2_000; seconds += 10) {
+      made.state.result = Object.assign({ ...running }, newsAt(seconds));
+      if ((await made.monitor()).outcome === 'failed') return seconds;
+    }
+    return Number.POSITIVE_INFINITY;
+  };
+  return { ...made, survivedS };
+}
+
+t.test('a reboot or a restart by a supervisor renews the grace period, but only three times in a row', async (t) => {
+  const restarts = { count: 1, supervisor: 'systemd', cause: '' };
+  const after = async (newsAt: (seconds: number) => object | null) => (await brokenAfterSuccess()).survivedS(newsAt);
+  const survived = await Promise.all([
+    after(() => null),
+    after((seconds) => (seconds === 20 ? { hasRebooted: true } : null)),
+    after((seconds) => (seconds === 20 ? { restarts } : null)),
+    after((seconds) => (seconds % 100 === 0 ? { hasRebooted: true } : null)),
+  ]);
+  t.same(survived, [30, 350, 350, 530]);
+});
+
+t.test('a paused probe fails nothing, and gets a new grace period when the pause ends', async (t) => {
+  const { monitor, survivedS } = await brokenAfterSuccess();
+  for (let round = 0; round < 5; round++) t.same(await monitor({ probePausedUntilMs: Date.now() + 60_000 }), running);
+  t.match(await monitor({ probePausedUntilMs: Date.now() - 1 }), { awaitsProbe: true });
+  t.equal(await survivedS(() => null), 320);
+});
+
+t.test('a stop without a timeout is told that the probe has failed', async (t) => {
+  for (const [isBroken, timeoutMs, expected] of [
+    [true, undefined, true],
+    [true, 9, undefined],
+    [false, undefined, undefined],
+  ] as const) {
+    const { state, driver, definition, survivedS } = await brokenAfterSuccess();
+    if (isBroken) await survivedS(() => null);
+    await driver.run('stop', definition, timeoutMs);
+    t.equal(state.given?.hasFailedProbe, expected);
+  }
 });

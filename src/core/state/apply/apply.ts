@@ -42,6 +42,7 @@ import {
   dropOrder,
   forgetService,
   orderMove,
+  pauseProbe,
   removeResource,
   restartResource,
   setResource,
@@ -122,6 +123,8 @@ function dispatch(state: ClusterState, command: Command, index: number): ApplyRe
       return removeResource(state, command, index);
     case 'resource-stop':
       return stopResource(state, command);
+    case 'resource-pause-probe':
+      return pauseProbe(state, command.sid, command.untilMs);
     case 'resource-restart':
       return restartResource(state, command.sid);
     case 'resource-move':

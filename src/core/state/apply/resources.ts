@@ -52,6 +52,7 @@ type Flag =
   | 'wasForced'
   | 'isInterrupted'
   | 'isRestarting'
+  | 'probePausedUntilMs'
   | 'pendingChange'
   | 'removal'
   | 'isProbing'
@@ -345,6 +346,16 @@ export function restartResource(state: ClusterState, sid: string): ApplyResult {
   const obstacle = whyNoRestart(state, service);
   if (obstacle !== null) return refuse('HF_CONFLICT', `${sid} cannot be restarted, because ${obstacle}`);
   state.services[sid] = { ...service, requested: 'stopped', isRestarting: true, stopTimeoutS: null };
+  return done;
+}
+
+export function pauseProbe(state: ClusterState, sid: string, untilMs: number | null): ApplyResult {
+  const service = state.services[sid];
+  if (service === undefined) return noSuchResource(sid);
+  if (service.probe === '' && untilMs !== null)
+    return refuse('HF_CONFLICT', `${sid} has no health probe to pause: see 'holdfast config ${sid}'`);
+  state.services[sid] =
+    untilMs === null ? without(service, ['probePausedUntilMs']) : { ...service, probePausedUntilMs: untilMs };
   return done;
 }
 
