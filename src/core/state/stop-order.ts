@@ -30,7 +30,7 @@ export type Activity =
   /** It may be active, and nothing says that anyone is going to stop it. */
   | 'uncertain';
 
-/** `long`: five minutes beyond the dependants' own timeouts. */
+/** `long`: beyond the dependants' own timeouts, or the five minutes that a VM gets by default. */
 type Limit = 'none' | 'brief' | 'long' | 'unlimited';
 
 /** A recovery waits only briefly. A dependant that has lost its storage server may be unable to stop until that is back. */

@@ -1,4 +1,4 @@
-/** Probes a VM through its QEMU guest agent, which needs no network. */
+/** Probes a VM and shuts it down through its QEMU guest agent, which needs no network. */
 
 import type { CommandRunner } from '../../os/process.js';
 import { runProgram } from '../../os/programs.js';
@@ -38,4 +38,13 @@ export async function pingGuestAgent(run: CommandRunner, uuid: string, timeoutMs
   );
   if (end.kind !== 'exit') throw new Error(`virsh failed: ${end.failure}`);
   return end.status === 0 ? null : (end.stderr.split('\n')[0] ?? '').replace(/^error: /, '');
+}
+
+/**
+ * Never rejects, and says nothing about the result. It runs virsh, because the call lasts until the guest is off, and
+ * libvirt-dbus has only a few threads for all VMs.
+ */
+export async function requestShutdown(run: CommandRunner, uuid: string): Promise<void> {
+  const args = ['shutdown', uuid, '--mode', 'agent'];
+  await runProgram({ file: 'virsh', args, timeoutMs: virshMs }, run).catch(() => undefined);
 }

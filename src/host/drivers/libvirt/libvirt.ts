@@ -95,6 +95,8 @@ const expandFeatures = 1;
 const acpiPowerButton = 1;
 /** VIR_DOMAIN_JOB_NONE. */
 const noJob = 0;
+/** VIR_DOMAIN_STATS_BLOCK. */
+const blockStatistics = 32;
 /** VIR_DOMAIN_JOB_OPERATION_MIGRATION_OUT. */
 const migrationOut = 5;
 /** VIR_DOMAIN_EVENT_DEFINED and VIR_DOMAIN_EVENT_UNDEFINED. The others are state changes. */
@@ -140,6 +142,17 @@ export class Libvirt {
       member: 'DomainEvent',
       onSignal: (_, [path, event]) => listener(String(path), !definitionEvents.includes(event)),
       onRenewed,
+    });
+  }
+
+  onReboot(listener: (path: string) => void): void {
+    const onSignal = (_: string, __: readonly unknown[], path: string): void => listener(path);
+    this.#bus.watch({
+      sender: service,
+      interface: `${service}.Domain`,
+      member: 'Reboot',
+      onSignal,
+      onRenewed: () => undefined,
     });
   }
 
@@ -264,6 +277,13 @@ export class Libvirt {
     const [job] = await this.#ask(domainMethod(path, 'GetJobStats', 'u', 0));
     const [, statistics] = job as [number, Readonly<Record<string, unknown>>];
     return statistics;
+  }
+
+  /** Returns how many bytes the guest has written to all its disks. */
+  async writtenBytesOf(path: string): Promise<number> {
+    const [statistics] = await this.#call(domainMethod(path, 'GetStats', 'uu', blockStatistics, 0));
+    const counters = Object.entries(statistics as Readonly<Record<string, unknown>>);
+    return counters.reduce((sum, [name, value]) => sum + (name.endsWith('.wr.bytes') ? Number(value) : 0), 0);
   }
 
   /** True if the VM's memory was saved here. Its next start would resume from that state. */

@@ -14,6 +14,7 @@ import type { MigrationFacts } from './operations/migration-route.js';
 import { RoutineMonitors } from './operations/routine-monitors.js';
 import type { FindControlGroup } from './qemu-process.js';
 import { QueuedStarts } from './queued-starts.js';
+import { Reboots } from './reboots.js';
 import { RunNotes } from './run-notes.js';
 import { HostFiles } from './state/host-files.js';
 import { TpmFiles } from './state/tpm-files.js';
@@ -60,6 +61,8 @@ export interface VmTimes {
   readonly queuedMs: number;
   /** A guest that has not shut down by then is powered off, unless the stop has its own timeout. */
   readonly stopMs: number;
+  /** The same for a guest whose health probe has failed, and that writes nothing. */
+  readonly hungMs: number;
   /** The kill of a VM that has lost its storage has failed if libvirt does not answer for this long. */
   readonly killMs: number;
   /** The power button is pressed again after this time, because a guest that is still booting ignores it. */
@@ -72,7 +75,8 @@ export interface VmTimes {
 const defaultTimes: VmTimes = {
   startMs: 60_000,
   queuedMs: 60_000,
-  stopMs: 60_000,
+  stopMs: 300_000,
+  hungMs: 60_000,
   killMs: 40_000,
   pressAgainMs: 10_000,
   pollMs: 500,
@@ -111,6 +115,7 @@ export function createVmHost(libvirt: Libvirt, options: VmDriverOptions, onState
     lastWrites: new LastWrites(notesDirectory),
     /** The VMs that this agent has seen running since their last start or departure. */
     seenRunning: new Set<string>(),
+    reboots: new Reboots(libvirt),
     jobs: new JobBlockers(),
     answers: new Answers(root, nowMs),
     queuedStarts: new QueuedStarts(notesDirectory, times.queuedMs, nowMs),

@@ -89,7 +89,11 @@ export async function operate(
   // Once libvirt has answered, a start may have begun, even if libvirt-dbus has disappeared since.
   const classifyError = (error: unknown): DriverOutcome =>
     hasAnswered && isMissing(error) ? unclear(error.message) : failure(error);
-  const result = await carryOut(operation, resource.sid, attempt, classifyError);
+  const noteReboot = (outcome: DriverOutcome): DriverOutcome =>
+    outcome.outcome === 'running' && host.reboots.take(host.definitions.parse(resource).domain.uuid)
+      ? { ...outcome, hasRebooted: true }
+      : outcome;
+  const result = await carryOut(operation, resource.sid, () => attempt().then(noteReboot), classifyError);
   // A job that begins changes the status file.
   if (isRoutine && !host.jobs.has(resource.sid)) return result;
   const vm = result.outcome === 'running' && isAssigned(resource) ? host.definitions.recordOf(resource.sid) : undefined;

@@ -8,6 +8,7 @@ import { digestOf } from '../definitions/ledger.js';
 import { changeOf, unreadable } from '../definitions/ownership.js';
 import { orderlyEnds, stallOf } from '../domain-states.js';
 import { isUnreadable, unlessRefused } from '../errors.js';
+import { hasGuestAgentChannel, requestShutdown } from '../guest-agent.js';
 import { offBy } from '../libvirt.js';
 import type { VmHost } from '../vm-host.js';
 import { afterEnd, makePersistent, trackIfPossible, unpause } from './observation.js';
@@ -54,24 +55,45 @@ async function whyEditStays({ definitions }: VmHost, given: Vm): Promise<string 
 }
 
 export async function stop(host: VmHost, vm: Vm, path: string, killFromMs: number): Promise<DriverOutcome> {
+  const hangs = vm.resource.hasFailedProbe ? await watchForHang(host, path) : async () => false;
   let pressedMs = Number.NEGATIVE_INFINITY;
+  let request: Promise<void> | null = null;
   for (;;) {
     const status = await host.libvirt.statusOf(path);
     const { state, reason } = status;
     if (state === 'off') {
+      // The request must not reach the next run.
+      await request;
       return afterEnd(host, vm, status, 'it is off', reason !== offBy.unknown && !orderlyEnds.has(reason));
     }
     await host.queuedStarts.remove(vm.domain.uuid);
     host.seenRunning.add(vm.resource.sid);
     const nowMs = performance.now();
-    if (nowMs >= killFromMs || state === 'crashed' || stallOf(status)?.isHung) return powerOff(host, vm, path);
+    const isHopeless = state === 'crashed' || stallOf(status)?.isHung;
+    if (nowMs >= killFromMs || isHopeless || (await hangs())) return powerOff(host, vm, path);
     if (nowMs - pressedMs >= host.times.pressAgainMs) {
       pressedMs = nowMs;
       await unpause(host, path, status);
       await host.libvirt.pressPowerButton(path).catch(unlessRefused);
+      // Windows often ignores the button.
+      if (hasGuestAgentChannel(vm.resource.definition))
+        request ??= requestShutdown(host.runVirsh, vm.domain.uuid).then(() => {
+          request = null;
+        });
     }
     await sleep(Math.min(host.times.pollMs, killFromMs - nowMs));
   }
+}
+
+/** Returns a test for a guest that has written nothing in the first `hungMs` from now. A hung QEMU does not answer. */
+async function watchForHang({ libvirt, times }: VmHost, path: string): Promise<() => Promise<boolean>> {
+  const written = (): Promise<number | null> => libvirt.writtenBytesOf(path).catch(() => null);
+  const [dueMs, before] = [performance.now() + times.hungMs, await written()];
+  let hangs: boolean | undefined;
+  return async () => {
+    if (performance.now() >= dueMs) hangs ??= (await written()) === before;
+    return hangs === true;
+  };
 }
 
 export async function powerOff(host: VmHost, vm: Vm, path: string): Promise<DriverOutcome> {
