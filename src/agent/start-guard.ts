@@ -111,7 +111,9 @@ export class StartRulings {
     const isAsked = service.targetBootId === node.options.bootId && needsDataEvidence(committed);
     const cause = service.unsharedDisks === 'refuse' && !isAsked ? this.#dataRefusalOf(sid) : undefined;
     const arrival = cause !== undefined && { arrivalRefusal: `${sid} cannot migrate here, because ${cause}` };
-    this.#rulings.set(sid, { sid, definition: service.definition, verdict, refusal, ...volumes, ...arrival });
+    const { definition, parameters } = service;
+    const unit = parameters.unit !== undefined && { unit: parameters.unit };
+    this.#rulings.set(sid, { sid, definition, verdict, refusal, ...unit, ...volumes, ...arrival });
     if (verdict !== (node.cluster && isMine(node.cluster.lrm, service) ? 'allow' : 'refuse')) this.#unsettled.add(sid);
   }
 }

@@ -1,5 +1,6 @@
 /** Opens what this node has stored, and connects the adapters that exist before its agent does. */
 
+import { existsSync } from 'node:fs';
 import type { Logger } from 'pino';
 import { blankRecord, openLog } from '../core/log/log.js';
 import type { LocalNode } from '../core/node/local-node.js';
@@ -8,12 +9,14 @@ import type { ClusterState } from '../core/state/cluster-state.js';
 import type { Config } from '../host/config.js';
 import { PulseSocket } from '../host/corosync/pulse-socket.js';
 import { HostCorosyncService } from '../host/corosync/service.js';
+import type { Systemd } from '../host/drivers/systemd/systemd.js';
 import { pinBootId } from '../host/os/boot-id.js';
 import { createHostClock, readBootId, volatileWarning } from '../host/os/machine.js';
 import type { Native } from '../host/os/native.js';
 import { HostStartGuard } from '../host/start-guard.js';
 import { FileStore } from '../host/store/file-store.js';
 import { IncidentFile } from '../host/store/incident-file.js';
+import { guardGenerators } from '../host/unit-guard.js';
 import { IncidentBook } from '../incidents/book.js';
 import { doubleRunText, likelyCause } from '../incidents/double-runs.js';
 import type { Clock } from '../ports/clock.js';
@@ -45,8 +48,8 @@ export async function openAdapters({ config, native, log }: Basics, node: () => 
   const corosync = new HostCorosyncService(config.corosync, config.stateDir);
   const record = await loadRecord(store, config.stateDir, log);
   await store.archives.open((error) => log.warn({ err: error }, error.message));
-  const startGuard = createStartGuard(config, log);
   const host = connectHost(config);
+  const startGuard = createStartGuard(config, host.systemd, log);
   const state = (): ClusterState => openLog(record).committed;
   const proxmox = await createProxmox({
     config,
@@ -94,10 +97,14 @@ async function openHistories(resetFiles: ResetFiles, { stateDir }: Config, clock
 }
 
 /** The guard's script cannot read the configuration, and uses the directories of the unit. */
-function createStartGuard(config: Config, log: Logger): HostStartGuard {
+function createStartGuard(config: Config, systemd: Systemd, log: Logger): HostStartGuard {
+  // The generator's condition names this directory.
+  const guardsUnits =
+    runtimeDirectoryOf(config) === '/run/holdfast' && guardGenerators.some((path) => existsSync(path));
   return new HostStartGuard({
     runtimeDirectory: runtimeDirectoryOf(config),
     stateDirectory: process.env.STATE_DIRECTORY ?? config.stateDir,
+    unitList: guardsUnits ? { file: '/etc/holdfast/guarded-units', reload: () => systemd.reload() } : null,
     onProblem: (problem) => log.warn({}, problem),
   });
 }

@@ -10,11 +10,14 @@ import { join } from 'node:path';
 import { typeOf } from '../core/names.js';
 import type { StartGuard, StartRuling } from '../ports/start-guard.js';
 import { writeDurably } from './os/files.js';
+import { UnitGuard, type UnitGuardOptions } from './unit-guard.js';
 
 export interface HostStartGuardOptions {
   /** On tmpfs. Survives a restart of the agent, but not a reboot. */
   readonly runtimeDirectory: string;
   readonly stateDirectory: string;
+  /** Default: units are not guarded. */
+  readonly unitList?: UnitGuardOptions['list'];
   /** Called once for each new fault. */
   readonly onProblem: (text: string) => void;
 }
@@ -27,6 +30,8 @@ function keyOf({ sid, definition }: Pick<StartRuling, 'sid' | 'definition'>): st
 }
 
 export class HostStartGuard implements StartGuard {
+  readonly units: UnitGuard;
+  readonly #permits: string;
   readonly #refused: string;
   readonly #migrated: string;
   readonly #withoutData: string;
@@ -45,7 +50,9 @@ export class HostStartGuard implements StartGuard {
   #storedList: string | null = null;
   #storing: Promise<void> | null = null;
 
-  constructor({ runtimeDirectory, stateDirectory, onProblem }: HostStartGuardOptions) {
+  constructor({ runtimeDirectory, stateDirectory, unitList = null, onProblem }: HostStartGuardOptions) {
+    this.#permits = join(runtimeDirectory, 'start-guard', 'may-start');
+    this.units = new UnitGuard({ directory: this.#permits, list: unitList, onProblem });
     this.#refused = join(runtimeDirectory, 'start-guard', 'refused');
     this.#migrated = join(runtimeDirectory, 'start-guard', 'migrated');
     this.#withoutData = join(runtimeDirectory, 'start-guard', 'without-data');
@@ -55,7 +62,7 @@ export class HostStartGuard implements StartGuard {
 
   /** Resolves when the list for the next boot has been stored, or has failed to be. */
   get stored(): Promise<void> {
-    return this.#storing ?? Promise.resolve();
+    return Promise.all([this.#storing, this.units.stored]).then(() => undefined);
   }
 
   enforce(rulings: readonly StartRuling[]): void {
@@ -70,6 +77,7 @@ export class HostStartGuard implements StartGuard {
       if (ruling.verdict === 'prepare') this.#preparing.set(ruling.sid, key);
     }
     this.#attempt(this.#refused, () => this.#writeRefusals(byKey));
+    this.#attempt(this.#permits, () => this.units.enforce(rulings));
     this.#attempt(this.#withoutData, () => this.#writeArrivalRefusals(byKey));
     this.#wantedList = [...byKey]
       .map(([key, { sid, volumes }]) => `${key} ${sid}${volumes === undefined ? '' : ` ${volumes}`}\n`)

@@ -6,6 +6,8 @@ export interface StartRuling {
   readonly sid: string;
   /** See core/state/settings.ts. */
   readonly definition: string;
+  /** The parameter of that name, if the resource has one. */
+  readonly unit?: string;
   /**
    * `keep`: this node owns the resource, and nothing shows whether it has run here since it was assigned. An earlier
    * `allow` in this boot still holds, even from an earlier agent.

@@ -395,7 +395,7 @@ export class GuestLab extends Cluster {
     // Those with which the agent monitors VM storage and networks.
     const helpers = ['holdfast-probe', 'holdfast-beacon'];
     const helperUnits = helpers.flatMap((each) => [`${each}.socket`, `${each}@.service`]);
-    for (const name of [...helperUnits, 'holdfast-disk.socket', 'holdfast-disk.service']) {
+    for (const name of [...helperUnits, 'holdfast-disk.socket', 'holdfast-disk.service', 'holdfast-override.service']) {
       write(`${units}/${name}`, readFileSync(join(root, 'src/package', name), 'utf8'));
     }
     const packaged = (name: string) => readFileSync(join(root, 'src/package', name));
@@ -403,6 +403,7 @@ export class GuestLab extends Cluster {
       write(`/etc/libvirt/hooks/${kind}.d/holdfast`, packaged('start-guard-hook'), 0o755);
     }
     write(`${units}/systemd-nspawn@.service.d/holdfast.conf`, packaged('start-guard.conf'));
+    write('/etc/systemd/system-generators/holdfast-start-guard', packaged('start-guard-generator'), 0o755);
     write(`${units}/corosync.service.d/holdfast.conf`, packaged('corosync-restart.conf'));
     write('/etc/needrestart/conf.d/holdfast.conf', packaged('needrestart.conf'));
     write(`${units}/holdfast-deps.target`, packaged('holdfast-deps.target'));

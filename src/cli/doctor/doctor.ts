@@ -128,7 +128,8 @@ async function moveProblems(
 async function guardProblems(status: StatusReport | null): Promise<Facts['startGuardProblems']> {
   // Proxmox VE itself keeps `qm` and `pct` from starting a managed guest.
   if (status?.proxmox !== undefined) return null;
-  const types = status?.services.map(({ sid }) => typeOf(sid)).filter((type) => type === 'vm' || type === 'ct') ?? [];
+  const types =
+    status?.services.map(({ sid }) => typeOf(sid)).filter((type) => ['vm', 'ct', 'unit'].includes(type)) ?? [];
   // The override is meant for when the agent does not answer.
   if (status === null && existsSync('/var/lib/holdfast/start-guard')) return startGuardProblems(['vm']);
   return types.length === 0 ? null : startGuardProblems(types);

@@ -5,6 +5,7 @@ import { access, readFile, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Problem } from '../../core/problem.js';
 import { problem } from '../../core/problem.js';
+import { guardGenerators } from '../../host/unit-guard.js';
 import { outputOf } from './corosync-facts.js';
 
 const script = '/usr/lib/holdfast/src/package/start-guard';
@@ -33,6 +34,7 @@ export async function startGuardProblems(types: readonly string[], root = '/', p
     await access(join(root, hook), constants.X_OK).catch(() => missing.push(hook));
   }
   if (types.includes('ct') && !dropIns.some(has)) missing.push(...dropIns.slice(0, 1));
+  if (types.includes('unit') && !guardGenerators.some(has)) missing.push(...guardGenerators.slice(0, 1));
   const problems: Problem[] = [];
   if (missing.length > 0) {
     const text = `nothing prevents a second start on this node, because these files are missing or not executable (${missing.join(', ')})`;

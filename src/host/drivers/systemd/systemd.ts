@@ -123,6 +123,11 @@ export class Systemd {
   async disable(unit: string): Promise<void> {
     // The second call is for units that are enabled until the next boot.
     for (const isRuntime of [false, true]) await this.#manage('DisableUnitFiles', 'asb', [unit], isRuntime);
+    await this.reload();
+  }
+
+  /** As `systemctl daemon-reload` does. */
+  async reload(): Promise<void> {
     await this.#manage('Reload', '');
   }
 
