@@ -18,7 +18,7 @@ const dataDirectory = `${mountPoint}/data`;
 const psql = ['psql', '--host', serviceAddress, '--username', 'postgres', '--no-align', '--tuples-only', '--command'];
 
 /** Debian keeps pg_ctl and initdb out of the search path. */
-function programsOf(lab: GuestLab, node: number): string {
+export function programsOf(lab: GuestLab, node: number): string {
   const [version] = readdirSync(lab.inside(node, '/usr/lib/postgresql'));
   return `/usr/lib/postgresql/${version}/bin`;
 }
@@ -61,6 +61,9 @@ export async function addStack(lab: GuestLab): Promise<void> {
     'fstype=ext4',
     '--check-level',
     '20',
+    // Each node has its own loop device for the disk, so nothing shows that it is the same.
+    '--unshared-disks',
+    'replicated',
   );
   await add('ocf:ip', 'IPaddr2', `ip=${serviceAddress}`, 'cidr_netmask=24');
   await add('ocf:pg', 'pgsql', ...paths, 'socketdir=/run/postgresql', '--stop-timeout', '180');
@@ -71,7 +74,7 @@ export async function expectBootWarnings(lab: GuestLab): Promise<void> {
   const units = 'postgresql.service postgresql@.service';
   const warned = async (agent: string, ...parameters: readonly string[]) =>
     /systemd would start (\S+)/.exec(
-      await lab.run(1, 'holdfast', 'add', 'ocf:x', '--agent', agent, ...parameters, '--dry-run'),
+      await lab.shell(1, `holdfast add ocf:x --agent ${agent} ${parameters.join(' ')} --dry-run 2>&1 || :`),
     )?.[1];
   const named = async () =>
     [

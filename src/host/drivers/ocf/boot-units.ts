@@ -1,6 +1,7 @@
 /**
  * Finds the unit with which systemd would start at boot what an OCF resource runs. Debian enables the unit of a daemon when
- * its package is installed. That may be meant as a second instance, so the finding is only advice.
+ * its package is installed. That may be meant as a second instance, so the finding is only advice. A mount on the
+ * same directory cannot be.
  */
 
 import { existsSync } from 'node:fs';
@@ -78,7 +79,7 @@ async function firstAtBoot(systemd: Systemd, units: readonly string[]): Promise<
       state.load === 'loaded' && (await startsAnything(systemd, state)) && (await findBootStart(systemd, state.id));
     if (!start) continue;
     const harm = `systemd would start ${state.id} whenever the node boots, so it may run twice (${start.reason})`;
-    return [{ ...problem(harm, start.remedy), prevents: false, isAdvisory: true }];
+    return [{ ...problem(harm, start.remedy), prevents: false, ...(!unit.endsWith('.mount') && { isAdvisory: true }) }];
   }
   return [];
 }

@@ -49,5 +49,5 @@ t.test('a line in fstab is found, but not the mount of the resource itself', asy
   fake.add(unit, { properties: { ...needed, UnitFileState: ['s', ''] } });
   t.same(await found('Filesystem', { directory }), []);
   fake.add(unit, { properties: { ...needed, UnitFileState: ['s', 'generated'] } });
-  t.match(await found('Filesystem', { directory }), [{ text: /noauto/ }]);
+  t.match(await found('Filesystem', { directory }), [{ text: /noauto/, isAdvisory: undefined }]);
 });
