@@ -48,7 +48,7 @@ export function newSid(name: string, agent: string): string {
   if (name.includes(':')) return name;
   if (/^\d+$/.test(name)) return `vm:${name}`;
   if (agent !== '') return `ocf:${name}`;
-  const text = `${name} could mean vm:${name}, ct:${name} or unit:${name}: use the full name, or name its --agent`;
+  const text = `${name} could mean vm:${name}, ct:${name}, compose:${name} or unit:${name}: use the full name, or name its --agent`;
   throw new HoldfastError('HF_ARGUMENT', text);
 }
 

@@ -9,6 +9,10 @@ import { migrateUriOf } from '../core/state/settings.js';
 import type { Config } from '../host/config.js';
 import { configuredNodes } from '../host/corosync/conf-watch.js';
 import { HostDrbd } from '../host/drbd/drbd.js';
+import { ComposeDriver } from '../host/drivers/containers/compose-driver.js';
+import { ContainerDisks } from '../host/drivers/containers/container-data.js';
+import { Docker } from '../host/drivers/containers/docker.js';
+import { UnitContainers } from '../host/drivers/containers/unit-containers.js';
 import { Bus } from '../host/drivers/dbus/bus.js';
 import { DrbdDriver } from '../host/drivers/drbd-driver.js';
 import { withProbes } from '../host/drivers/health-probes.js';
@@ -66,7 +70,14 @@ export function createDrivers(
   const committed = () => node().log.committed;
   const warn = (text: string) => log.warn({}, text);
   const storage = new Storage(run);
-  const units = { storage, notesDirectory: operationsDirectory, resources: () => Object.values(committed().services) };
+  const [docker, disks] = [new Docker(systemd), new ContainerDisks(storage, run)];
+  const containers = new UnitContainers(systemd, docker, disks, run);
+  const units = {
+    storage,
+    run,
+    notesDirectory: operationsDirectory,
+    resources: () => Object.values(committed().services),
+  };
   const unchangedVms = new UnchangedVms(bus);
   const guestDrivers = proxmox?.drivers ?? [
     new ContainerDriver(systemd, bus, units),
@@ -92,7 +103,15 @@ export function createDrivers(
       clusterNodes: configuredNodes,
       onLeftover: warn,
     }),
-    new UnitDriver(systemd, units),
+    new UnitDriver(systemd, { ...units, containers, guard: guard.units }),
+    new ComposeDriver({
+      docker,
+      disks,
+      run,
+      notesDirectory: operationsDirectory,
+      permitOf: (sid) => guard.units.permitOf(sid),
+      unitsFor: (directory) => containers.unitsFor(directory),
+    }),
     new DrbdDriver(drbd, () => sleep(1_000)),
     ...guestDrivers,
   ].map(

@@ -774,7 +774,7 @@ t.test('invalid arguments are refused, and nothing is done', async (t) => {
     [['add', 'ocf:web', '--agent', 'ocf:a:b', '--max-restart', '1.5'], /--max-restart must be an integer/],
     [['add', 'ocf:web', '--agent', 'ocf:a:b', '--comment'], /argument missing/],
     [['add', 'ocf:web', '--agent', 'ocf:a:b', '--comment', 'x'.repeat(4_097)], /comment must be at most 4096 bytes/],
-    [['add', 'x'], /x could mean vm:x, ct:x or unit:x: use the full name, or name its --agent/],
+    [['add', 'x'], /x could mean vm:x, ct:x, compose:x or unit:x: use the full name, or name its --agent/],
     [['add', 'vm:1', '--failback', 'maybe'], /--failback must be 0 or 1, not "maybe"/],
     [['add', 'vm:1', '--cpus', '-1'], /argument missing|must be a number from 0 to 4096/],
     [['add', 'vm:1', '--priority', '1001'], /--priority must be an integer from -1000 to 1000/],

@@ -10,6 +10,7 @@ const driver: ResourceDriver = {
   run: () => Promise.reject(new Error('the simulator runs it')),
   monitorIntervalMs: async () => 10_000,
   addressOf: ({ parameters }) => parameters.ip ?? null,
+  readsFilesAtStart: true,
 };
 
 /** ocf:ip runs on node2. Node N has the address N, and only the nodes from N on have an interface for `farN`. */
@@ -52,6 +53,17 @@ t.test('new parameters need one node that can start them', async (t) => {
   const cluster = await start(t);
   t.match(await cluster.holdfast('set', 'ocf:ip', 'ip=far4'), { exitCode: 3, stderr: /stay down: .*no interface/ });
   t.match(await cluster.holdfast('set', 'ocf:ip', 'ip=far3'), { exitCode: 0 });
+});
+
+t.test('a restart is refused if its own node cannot read its files', async (t) => {
+  const cluster = await start(t);
+  t.match(await cluster.holdfast('restart', 'ocf:ip', '--dry-run'), { exitCode: 0 });
+  const precheck: ResourceDriver['precheck'] = async () => ({ effect: 'obstacle', problem: 'a typo' });
+  Object.assign(cluster.world.node(2).drivers.get('ocf') ?? {}, { precheck });
+  t.match(await cluster.holdfast('restart', 'ocf:ip'), {
+    exitCode: 3,
+    stderr: /could not start again on node2: a typo/,
+  });
 });
 
 t.test('a new probe is tried on the node that runs the resource', async (t) => {

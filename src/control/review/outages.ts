@@ -7,6 +7,7 @@ import { HoldfastError } from '../../core/errors.js';
 import { isInService, noOutages, outagesOf } from '../../core/explain/outages.js';
 import type { ManagerInput } from '../../core/manager/input.js';
 import { typeOf } from '../../core/names.js';
+import type { PrecheckedResource } from '../../core/protocol/messages.js';
 import { apply } from '../../core/state/apply/apply.js';
 import { type ClusterState, type Command, copyState, isBatchPart } from '../../core/state/cluster-state.js';
 import { allRequirementsOf } from '../../core/state/dependencies.js';
@@ -45,15 +46,29 @@ export async function harmsOf(context: RowContext, commands: readonly Command[],
   const restarted = new Set(changed.flatMap(({ sid, replaced }) => (replaced ? sid : [])));
   const first = forecast(withAnswers(input, restarted, []));
   const arriving = [...first.arrivals].flatMap(([sid, to]) => (restarted.has(sid) ? [] : arrivalOf(after, sid, to)));
+  const reread = stopping.flatMap((command) => rereadBy(context, command));
+  const isReread = (sid: string): boolean => reread.some((each) => each.sid === sid);
   const members = [...input.members.keys(), ...input.newcomers.keys()];
-  const answers = await askHostsAbout(context, [...changed, ...arriving], members);
+  const answers = await askHostsAbout(
+    context,
+    [...changed, ...arriving.filter(({ sid }) => !isReread(sid)), ...reread],
+    members,
+  );
   const hasObstacles = answers.some(({ effect }) => effect === 'obstacle');
   const { lasting } = hasObstacles ? forecast(withAnswers(input, restarted, answers)) : first;
   const found = [
-    ...answers.flatMap((answer) => (answer.effect === 'obstacle' ? [] : { ...answer, text: wordsFor(answer, state) })),
+    ...answers.flatMap((answer) =>
+      answer.effect === 'obstacle' && !isReread(answer.sid) ? [] : { ...answer, text: wordsFor(answer, state) },
+    ),
     ...Array.from(lasting, ([sid, reason]) => ({ sid, text: staysDown(sid, reason) })),
   ];
   return attributed(found, commands, stopping, after);
+}
+
+/** Returns what its node should try before a restart. The other nodes usually have the same files, or no better ones. */
+function rereadBy({ drivers, state }: RowContext, command: Command): PrecheckedResource | [] {
+  if (command.type !== 'resource-restart' || !drivers.get(typeOf(command.sid))?.readsFilesAtStart) return [];
+  return arrivalOf(state, command.sid, state.services[command.sid]?.nodeId ?? 0);
 }
 
 /** Blames the command that names the resource or one of its requirements, or else the first that may stop any. */
@@ -118,6 +133,7 @@ function wordsFor({ sid, nodeId, effect, problem }: HostAnswer, { nodes }: Clust
   const node = nodes[nodeId]?.name ?? 'this node';
   if (effect === 'unprobed')
     return staysDown(sid, `${node} cannot tell whether it runs there (${problem}), so repair its monitor there first`);
+  if (effect === 'obstacle') return `${sid} could not start again on ${node}: ${problem}`;
   if (effect === 'harm') return `${node} refuses ${sid}: ${problem}`;
   return `the new probe of ${sid} fails on ${node} (${problem}), and would get it restarted: correct it, or add --force`;
 }

@@ -17,6 +17,7 @@ import {
   type LocatedDisks,
   type RecordedLocation,
   type Sameness,
+  volumeIn,
 } from './disk-locations.js';
 import { needsDataEvidence } from './needed-version.js';
 
@@ -72,7 +73,7 @@ export function doubtsAbout(owner: DiskOwner, located: LocatedDisks, site: DataS
  * only the node that has run it or recorded it may drop a path from them.
  */
 export function unboundOf(owner: DiskOwner, located: LocatedDisks, { nodeId }: DataSite): RecordedLocation[] {
-  if (typeOf(owner.sid) !== 'ct') return [];
+  if (!['ct', 'compose', 'unit'].includes(typeOf(owner.sid))) return [];
   // A missing file is listed like a directory.
   const isListed = (path: string): boolean => located.has(path) || located.has(`${path}/`);
   const mayDrop = (entry: RecordedLocation): boolean => entry.nodeId === nodeId || owner.lastRun?.nodeId === nodeId;
@@ -126,6 +127,8 @@ export function unlocatedRefusal({ unsharedDisks }: DiskOwner, { message }: Erro
 // ---- words ----
 
 export function wordsForDisk(location: Pick<DiskLocation, 'path' | 'content'>): string {
+  const volume = volumeIn(location.path);
+  if (volume !== null) return `its volume ${volume}`;
   const what = location.content ? 'backing file' : isDirectory(location) ? 'directory' : 'disk';
   return `its ${what} ${location.path}`;
 }
@@ -165,10 +168,13 @@ function wordsFor(doubt: DataDoubt, owner: DiskOwner, site: DataSite): readonly 
   if (kind === 'unbound')
     return [
       `${site.node} would start it without ${disk}`,
-      `give it the same image and .nspawn file as on ${recorded.node}, or, ${accept}`,
+      `give it the same image and ${typeOf(owner.sid) === 'ct' ? '.nspawn file' : 'mounts'} as on ${recorded.node}, or, ${accept}`,
     ];
   if (kind === 'missing')
     return [`${disk} is missing on ${site.node} (it was on ${recorded.storage})`, `mount or restore it, or, ${accept}`];
+  // An anonymous volume has no other record.
+  if (isPresumed(recorded) && volumeIn(recorded.path) !== null)
+    return [`${disk} is not shared (${recorded.node} has it on its own storage)`, remedyForUnshared(owner.sid)];
   if (isPresumed(recorded))
     return [`${recorded.node} has yet to record where ${disk} is`, `wait for that node, or, ${accept}`];
   if (recorded.content && found?.content) {

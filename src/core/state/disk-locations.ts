@@ -19,7 +19,7 @@ export const storageKinds = ['root', 'local', 'bound', 'network', 'device', 'unk
  * under the same name.
  */
 export interface DiskLocation {
-  /** As the definition names it: a path, or `POOL/VOLUME`. A directory ends with a slash. */
+  /** As the definition names it: a path, `POOL/VOLUME`, or a `volumePath`. A directory ends with a slash. */
   readonly path: string;
   readonly kind: (typeof storageKinds)[number];
   /** For display, to follow "it is on": `nas:/vms`. */
@@ -85,9 +85,22 @@ export function awaitsMount({ isEmpty }: DiskLocation, owner: DiskOwner): boolea
   return isEmpty === true && dependsOnOthers(owner);
 }
 
-/** Returns an entry that stands for whatever this node has under the path. The node replaces it with what it finds. */
+/** Stands for whatever a node has under a path, or will create there. */
+export const ownStorage: Omit<DiskLocation, 'path'> = { kind: 'root', storage: 'its own storage', id: '', inode: '' };
+
+/** Returns an entry for that. The node replaces it with what it finds. */
 export function presumedOn(nodeId: number, node: string, path: string): RecordedLocation {
-  return { path, kind: 'root', storage: 'its own storage', id: '', inode: '', nodeId, node };
+  return { path, ...ownStorage, nodeId, node };
+}
+
+/** Nodes know the volume of a container by its name. Its directory may differ between them. */
+export function volumePath(name: string): string {
+  return `volume:${name}/`;
+}
+
+/** Returns null if the path is that of anything else. */
+export function volumeIn(path: string): string | null {
+  return /^volume:(.*)\/$/s.exec(path)?.[1] ?? null;
 }
 
 export function isPresumed({ kind, inode }: DiskLocation): boolean {

@@ -79,8 +79,12 @@ function traitsOfNew(resource: ServiceRecord, foundOn: number | undefined): stri
   ];
 }
 
-/** A unit's name does not say what it runs: it may be an alias, a wrapper, or the daemon of a resource agent. */
-const confusableTypes: Readonly<Record<string, readonly string[]>> = { unit: ['unit', 'ocf'], ocf: ['unit'] };
+/** A unit's name does not say what it runs: it may be an alias, a wrapper, the daemon of a resource agent, or Compose. */
+const confusableTypes: Readonly<Record<string, readonly string[]>> = {
+  unit: ['unit', 'ocf', 'compose'],
+  ocf: ['unit'],
+  compose: ['unit'],
+};
 
 /** Another agent for the same workload is given some of the same values, such as an address or a path. */
 function traitsOfSettings({ agent, parameters, diskLocations = [] }: ServiceRecord): string[] {

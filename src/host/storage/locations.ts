@@ -39,6 +39,24 @@ export async function locatePath(storage: Storage, path: string): Promise<Locate
   return entryOf(path, await identityOf(await storage.volumeOf(path)));
 }
 
+/** True if what is below the path does not outlast a boot. */
+export function isVolatile(path: string): boolean {
+  return /^\/(dev|proc|run|sys|var\/run)(\/|$)/.test(path);
+}
+
+/** @param asFile where it is if it is no directory */
+export async function locateBindSource(storage: Storage, source: string, asFile = source): Promise<LocatedEntry> {
+  const directory = await locatePath(storage, `${source}/`);
+  const file = directory[1] === null ? await locatePath(storage, asFile) : null;
+  return file?.[1] ? file : directory;
+}
+
+/** For a source of mount(8) that is no path. Returns null for a file system without storage, such as tmpfs. */
+export function serverIn(source: string): Identity | null {
+  if (!/^\/\/|:/.test(source)) return null;
+  return { kind: 'network', storage: source, id: `export:${source.replace(/\/+$/, '')}`, inode: '' };
+}
+
 const tagDirectories: Readonly<Record<string, string>> = {
   UUID: 'by-uuid',
   LABEL: 'by-label',

@@ -1,6 +1,9 @@
 /** Checks whether systemd starts a unit at boot. Such a unit would run outside Holdfast's control. */
 
+import { problem } from '../../../core/problem.js';
+import type { Finding } from '../../../ports/resource-driver.js';
 import type { Systemd } from './systemd.js';
+import { namesIn } from './workload.js';
 
 export interface BootStart {
   /** Completes the sentence "nginx.service would start at boot, because ...". */
@@ -23,6 +26,36 @@ interface UnitFile {
   readonly triggers: readonly string[];
   /** Units that pull it in. */
   readonly others: readonly string[];
+}
+
+/** @param isGuarded systemd skips its start on a node that does not own it */
+export async function bootFindings(systemd: Systemd, unit: string, isGuarded: boolean): Promise<Finding[]> {
+  if (isGuarded) return unit.endsWith('.mount') ? earlyUsersOf(systemd, unit) : [];
+  const start = await findBootStart(systemd, unit);
+  if (start === null) return [];
+  const cause = `systemd would start it whenever the node boots, even if it runs elsewhere (${start.reason})`;
+  return [{ ...problem(cause, start.remedy), prevents: false, ...(start.fix && { fix: start.fix }) }];
+}
+
+/** A skipped start does not fail a dependant, which would then write to the empty mount point. */
+async function earlyUsersOf(systemd: Systemd, mount: string): Promise<Finding[]> {
+  const target = await systemd.defaultTarget();
+  for (const user of (await readUnit(systemd, mount)).others) {
+    if (
+      user.endsWith('.target') ||
+      (await isGuardedUnit(systemd, user)) ||
+      !(await startsAtBoot(systemd, user, target))
+    )
+      continue;
+    const cause = `${user} needs it, and would start without it whenever the node boots`;
+    return [{ ...problem(cause, `run 'systemctl disable ${user}', or add that unit first`), prevents: false }];
+  }
+  return [];
+}
+
+/** See src/package/start-guard-generator. */
+async function isGuardedUnit(systemd: Systemd, unit: string): Promise<boolean> {
+  return (await namesIn(systemd, await systemd.stateOf(unit), 'Wants')).includes('holdfast-override.service');
 }
 
 /** Returns why and how a unit starts at boot, or null if it does not. */

@@ -3,17 +3,21 @@
 import { join } from 'node:path';
 import * as z from 'zod';
 import type { LocatedDisks } from '../../../core/state/disk-locations.js';
-import { entryOf, identifyMountSource, locatePath, pathOfMountSource } from '../../storage/locations.js';
+import {
+  entryOf,
+  identifyMountSource,
+  isVolatile,
+  locateBindSource,
+  pathOfMountSource,
+  serverIn,
+} from '../../storage/locations.js';
 import type { Storage } from '../../storage/storage.js';
-import type { Identity } from '../../storage/volume.js';
 import type { Systemd } from './systemd.js';
 import { valuesIn } from './unit-files.js';
 
 const machines = '/var/lib/machines';
 /** systemd-nspawn trusts `Bind=` only in these, and reads the first file that it finds. */
 const settingsDirectories = ['/etc/systemd/nspawn', '/run/systemd/nspawn'];
-/** What is below these does not outlast a boot. */
-const volatilePath = /^\/(dev|proc|run|sys|var\/run)(\/|$)/;
 
 /** Each node has its own unit file, which may name another device, so the entry has the name of the unit. */
 export async function locateMount(systemd: Systemd, storage: Storage, unit: string): Promise<LocatedDisks> {
@@ -26,12 +30,6 @@ export async function locateMount(systemd: Systemd, storage: Storage, unit: stri
   return new Map([entryOf(unit, path === null ? serverIn(source) : await identifyMountSource(storage, path))]);
 }
 
-/** Returns null for a file system without storage, such as tmpfs. */
-function serverIn(source: string): Identity | null {
-  if (!/^\/\/|:/.test(source)) return null;
-  return { kind: 'network', storage: source, id: `export:${source.replace(/\/+$/, '')}`, inode: '' };
-}
-
 /**
  * @param image the path that systemd-machined has for it; null if it has none
  * @param root prefix of /etc and /run, for tests
@@ -42,16 +40,12 @@ export async function locateContainer(
   image: string | null,
   root: string,
 ): Promise<LocatedDisks> {
-  const locateSource = async (source: string, asFile = source) => {
-    const directory = await locatePath(storage, `${source}/`);
-    const file = directory[1] === null ? await locatePath(storage, asFile) : null;
-    return file?.[1] ? file : directory;
-  };
+  const locateSource = (source: string, asFile = source) => locateBindSource(storage, source, asFile);
   const files = settingsDirectories.map((directory) => join(root, directory, `${name}.nspawn`));
   const binds = (await valuesIn(files, 'Bind')).map((bind) =>
     (bind.split(/(?<!\\):/, 1)[0] ?? '').replaceAll('\\:', ':'),
   );
-  const kept = binds.filter((source) => source.startsWith('/') && !volatilePath.test(source));
+  const kept = binds.filter((source) => source.startsWith('/') && !isVolatile(source));
   const own = image === null ? locateSource(join(machines, name), join(machines, `${name}.raw`)) : locateSource(image);
   return new Map(await Promise.all([own, ...kept.map((source) => locateSource(source.replace(/\/+$/, '')))]));
 }

@@ -10,7 +10,6 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { HoldfastError } from '../../../core/errors.js';
-import { problem } from '../../../core/problem.js';
 import type { LocatedDisks } from '../../../core/state/disk-locations.js';
 import type { Workloads } from '../../../ports/resource-driver.js';
 import {
@@ -23,13 +22,18 @@ import {
   runsTwice,
   type UsageReader,
 } from '../../../ports/resource-driver.js';
+import { type CommandRunner, runChild } from '../../os/process.js';
 import { Storage } from '../../storage/storage.js';
+import type { UnitGuard } from '../../unit-guard.js';
+import type { UnitContainers } from '../containers/unit-containers.js';
 import { DBusError } from '../dbus/messages.js';
 import { carryOut, forcedOff, nameOf, running, stopped, unable, unclear } from '../outcomes.js';
 import { sinceBootMs, TimeNotes } from '../time-notes.js';
-import { findBootStart } from './boot-start.js';
+import { bootFindings } from './boot-start.js';
 import { controlGroupUsage } from './control-group.js';
+import { whyBusy } from './mount-users.js';
 import { type Part, partsOf } from './parts.js';
+import { Supervision } from './supervision.js';
 import { isSilence, type Systemd, type UnitState } from './systemd.js';
 import { locateMount } from './unit-data.js';
 import { namesIn, whyStopFailed, workloadOf, workloadRemarks } from './workload.js';
@@ -57,6 +61,12 @@ export interface UnitDriverOptions {
   readonly resources?: () => readonly ResourceDefinition[];
   /** Default: one that runs its programs as child processes. */
   readonly storage?: Storage;
+  /** Finds the processes that keep a mount busy. */
+  readonly run?: CommandRunner;
+  /** Absent: the containers of units are not followed. */
+  readonly containers?: UnitContainers;
+  /** Absent: nothing keeps systemd from starting a unit. */
+  readonly guard?: Pick<UnitGuard, 'guardsUnits' | 'noteParts'>;
   readonly times?: Partial<UnitTimes>;
 }
 
@@ -67,6 +77,8 @@ const monitorIntervalMs = 120_000;
 const monitorMs = 30_000;
 /** systemd itself restarts many units that have exited. It gets this long to do so. */
 const restartMs = 10_000;
+/** The processes of a dependant that has just stopped may need a moment to let go of a mount. */
+const unmountAttempts = 3;
 /** The limit for units without a timeout. */
 const longestMs = 3_600_000;
 
@@ -95,14 +107,6 @@ interface StopLimit {
   readonly killFromMs: number;
 }
 
-/** The exit codes that systemd uses for a program that it could not run (systemd.exec(5)). A retry would fail too. */
-const unrunnable: ReadonlyMap<number, string> = new Map([
-  [200, 'its working directory is missing'],
-  [203, 'its program is missing or cannot be run'],
-  [216, 'its group does not exist on this node'],
-  [217, 'its user does not exist on this node'],
-]);
-
 export class UnitDriver implements ResourceDriver {
   readonly type: string = 'unit';
   readonly workloads: Workloads = {
@@ -121,6 +125,8 @@ export class UnitDriver implements ResourceDriver {
    * All resources that were ever monitored here, by the path of their unit, since any of them may be started manually.
    */
   readonly #monitored = new Map<string, string>();
+  readonly #options: Pick<UnitDriverOptions, 'run' | 'containers' | 'guard'>;
+  readonly #supervision: Supervision;
   readonly #notes: TimeNotes;
   /** Whether each unit has a note; absent until this agent has seen the unit. */
   readonly #noted = new Map<string, boolean>();
@@ -134,6 +140,8 @@ export class UnitDriver implements ResourceDriver {
     this.controlGroups = options.controlGroups ?? '/sys/fs/cgroup';
     this.#times = { ...defaultTimes, ...options.times };
     this.#resources = options.resources ?? (() => []);
+    this.#options = options;
+    this.#supervision = new Supervision(systemd, options.notesDirectory ?? null);
     this.#notes = new TimeNotes(options.notesDirectory ?? null, 'unit');
   }
 
@@ -154,21 +162,21 @@ export class UnitDriver implements ResourceDriver {
     const obstacle = await this.problemOf(definition);
     if (obstacle !== null) return prevented(obstacle);
     const twice = definition.place === 'elsewhere' && runs(state) ? [runsTwice] : [];
-    const start = await findBootStart(this.systemd, unit);
-    if (start === null) return twice;
-    const atBoot = problem(
-      `systemd would start it whenever the node boots, even if it runs elsewhere (${start.reason})`,
-      start.remedy,
-    );
-    return [...twice, { ...atBoot, prevents: false, ...(start.fix === undefined ? {} : { fix: start.fix }) }];
+    const { containers, guard } = this.#options;
+    const ofContainers = (await containers?.findingsOn(await containers.read(definition.sid, unit, state))) ?? [];
+    return [...twice, ...(await bootFindings(this.systemd, unit, guard?.guardsUnits === true)), ...ofContainers];
   }
 
   hasDisks({ sid, parameters }: ResourceDefinition): boolean {
-    return (parameters.unit ?? sid).endsWith('.mount') && existsSync(this.#systemdDirectory);
+    const { unit = nameOf(sid) } = parameters;
+    const mayHaveAny = unit.endsWith('.mount') || this.#options.containers?.mayRunAny(unit) === true;
+    return mayHaveAny && existsSync(this.#systemdDirectory);
   }
 
   async locateDisks(definition: ResourceDefinition): Promise<LocatedDisks> {
-    return locateMount(this.systemd, this.storage, this.unitOf(definition));
+    const [unit, { containers }] = [this.unitOf(definition), this.#options];
+    if (containers === undefined || unit.endsWith('.mount')) return locateMount(this.systemd, this.storage, unit);
+    return containers.locate(await containers.read(definition.sid, unit, await this.systemd.stateOf(unit)), definition);
   }
 
   async #overlapsOf(definition: ResourceDefinition): Promise<readonly string[]> {
@@ -179,7 +187,9 @@ export class UnitDriver implements ResourceDriver {
     const related = (await isWrapper(state)) ? await this.#ownPartNames(state) : [];
     for (const name of await namesIn(this.systemd, state, 'PartOf'))
       if (await isWrapper(await this.systemd.stateOf(name))) related.push(name);
-    return [unit, ...(await namesIn(this.systemd, state, 'Names')), ...related];
+    const { containers } = this.#options;
+    const projects = containers?.workloadsOf(await containers.read(definition.sid, unit, state)) ?? [];
+    return [unit, ...(await namesIn(this.systemd, state, 'Names')), ...related, ...projects];
   }
 
   async remarks(definition: ResourceDefinition): Promise<readonly string[]> {
@@ -222,6 +232,7 @@ export class UnitDriver implements ResourceDriver {
 
   onChange(listener: (sid: string) => void): void {
     this.#listener = listener;
+    this.#options.containers?.onChange(listener);
   }
 
   async monitorIntervalMs(): Promise<number> {
@@ -276,40 +287,59 @@ export class UnitDriver implements ResourceDriver {
     const unit = this.unitOf(definition);
     if (!existsSync(this.#systemdDirectory)) return unable('systemd is not running on this node');
     if (operation === 'monitor') {
-      const monitor = this.#monitor(unit, definition.sid, timeoutMs);
+      const monitor = this.#monitor(unit, definition, timeoutMs);
       return timeoutMs === undefined ? monitor : unlessLate(monitor, timeoutMs + this.#times.answerMs);
     }
-    return operation === 'start' ? this.#start(unit, definition, timeoutMs) : this.#stop(unit, definition, timeoutMs);
+    if (operation === 'start') return this.#start(unit, definition, timeoutMs);
+    const startMs = performance.now();
+    const outcome = await this.#stop(unit, definition, timeoutMs);
+    if (outcome.outcome !== 'stopped') return outcome;
+    await this.#supervision.forget(unit);
+    const leftMs = timeoutMs === undefined ? undefined : timeoutMs - (performance.now() - startMs);
+    const ofContainers = (await this.#options.containers?.stop(unit, leftMs)) ?? outcome;
+    return outcome.wasForced && ofContainers.outcome === 'stopped' ? outcome : ofContainers;
   }
 
   // ---- the operations ----
 
-  async #monitor(unit: string, sid: string, timeoutMs?: number): Promise<DriverOutcome> {
+  async #monitor(unit: string, definition: ResourceDefinition, timeoutMs?: number): Promise<DriverOutcome> {
+    const { sid } = definition;
     const endMs = performance.now() + (timeoutMs ?? monitorMs);
     const isSettled = (state: UnitState) => runs(state) || (!state.hasJob && state.active !== 'deactivating');
     const isDecided = (state: UnitState) => isSettled(state) && !this.isBeingGuarded(state);
     let state = await this.#waitFor(unit, isDecided, endMs, timeoutMs !== undefined);
     if (state.sub === 'auto-restart') {
+      await this.#supervision.noteCrash(unit, state);
       const restartedMs = Math.min(performance.now() + restartMs, timeoutMs === undefined ? Infinity : endMs);
       state = await this.systemd.waitFor(unit, ({ sub }) => sub !== 'auto-restart', restartedMs);
     }
     this.#follow(sid, state.path);
     await this.#note(state);
-    if (runs(state)) return running;
+    const [container] = (await this.#options.containers?.watch(sid, unit, state)) ?? [];
+    if (runs(state)) return { ...running, ...(await this.#supervision.restartsOf(unit, state)) };
     this.#running.delete(state.path);
     if (!isSettled(state)) return unclear('systemd is still starting or stopping it');
     const ofParts = await this.#monitorParts(sid, state, endMs, timeoutMs !== undefined);
     if (ofParts !== null) return ofParts;
+    // Any part of a second copy has to be stopped.
+    if (container !== undefined && definition.place === 'elsewhere') return running;
+    if (container !== undefined)
+      return { outcome: 'failed', detail: `it is not running, but its container ${container} is` };
     if (state.active === 'inactive') return stopped('it is not running');
     const doubt = await this.#doubtAboutStop(state);
     if (doubt !== null) return { outcome: 'failed', detail: doubt };
-    const { detail } = await this.#reason(unit, state);
+    const { detail } = await this.#supervision.endingOf(unit, state);
     return (await this.#isOver(unit, state)) ? stopped(detail) : { outcome: 'failed', detail };
   }
 
   /** Returns null if all parts of a unit that is not running have stopped too. */
   async #monitorParts(sid: string, whole: UnitState, endMs: number, isPatient: boolean): Promise<DriverOutcome | null> {
-    for (const part of await this.#partsOf(whole)) {
+    const parts = await this.#partsOf(whole);
+    this.#options.guard?.noteParts(
+      sid,
+      parts.flatMap(({ state, isOwn }) => (isOwn ? state.id : [])),
+    );
+    for (const part of parts) {
       if (part.isOwn) this.#monitored.set(part.state.path, sid);
       if (!counts(part)) continue;
       const { id } = part.state;
@@ -389,9 +419,10 @@ export class UnitDriver implements ResourceDriver {
       state = await this.systemd.stateOf(unit);
     }
     await this.#note(state);
-    if (runs(state)) return running;
+    // Restarts count from here on.
+    if (runs(state)) return this.#supervision.restartsOf(unit, state).then(() => running);
     this.#running.delete(state.path);
-    const { detail, isLasting } = await this.#reason(unit, state);
+    const { detail, isLasting } = await this.#supervision.endingOf(unit, state);
     const isOver = isLasting && (await this.#isOver(unit, state));
     // Its parts may have started without it.
     const hasParts = isOver && (await this.#monitorParts(definition.sid, state, 0, false)) !== null;
@@ -464,6 +495,8 @@ export class UnitDriver implements ResourceDriver {
       else if (attempt > 1 && definition !== null) await this.urge(definition);
       const againMs = performance.now() + this.#times.stopAgainMs;
       state = await this.systemd.waitFor(unit, isDown, Math.min(againMs, isLate ? giveUpMs : killFromMs));
+      if (attempt >= unmountAttempts && kindOf(state) === kinds.mount && state.active === 'active' && !state.hasJob)
+        return { outcome: 'error', detail: await whyBusy(this.systemd, this.#options.run ?? runChild, state) };
     }
     // A unit can be configured to leave processes behind (KillMode). They would conflict with those on another node.
     const left = (isOwn && isDown(state)) || isKilled ? await this.#endProcesses(unit, giveUpMs) : [];
@@ -522,20 +555,6 @@ export class UnitDriver implements ResourceDriver {
   async #isOver(unit: string, state: UnitState): Promise<boolean> {
     return state.active === 'failed' && (await this.systemd.processes(unit)).length === 0;
   }
-
-  /** Explains why a unit is not running. `isLasting`: another start would fail too. */
-  async #reason(unit: string, state: UnitState): Promise<{ readonly detail: string; readonly isLasting: boolean }> {
-    const more = `see 'journalctl -u ${unit}'`;
-    if (state.active === 'inactive') {
-      const detail = `it exited on its own, or a dependency is missing: ${more}`;
-      return { detail, isLasting: false };
-    }
-    const kind = kindOf(state);
-    const result = String(await this.systemd.property(state, kind.name, 'Result'));
-    const status = kind === kinds.service ? Number(await this.systemd.property(state, kind.name, 'ExecMainStatus')) : 0;
-    const obstacle = result === 'exit-code' ? unrunnable.get(status) : undefined;
-    return { detail: `${obstacle ?? describeResult(result, status)}: ${more}`, isLasting: obstacle !== undefined };
-  }
 }
 
 /**
@@ -590,11 +609,4 @@ function unitsOf({ sid, parameters }: ResourceDefinition): string[] {
 function kindOf({ id }: UnitState): (typeof kinds)[keyof typeof kinds] | typeof scopeKind {
   if (id.endsWith('.scope')) return scopeKind;
   return id.endsWith('.mount') ? kinds.mount : kinds.service;
-}
-
-function describeResult(result: string, status: number): string {
-  if (result === 'exit-code')
-    return status === 0 ? 'one of its commands failed' : `its program exited with status ${status}`;
-  if (result === 'signal' || result === 'core-dump') return `its program was killed by signal ${status}`;
-  return `systemd reports the result '${result}'`;
 }

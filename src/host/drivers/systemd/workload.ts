@@ -53,6 +53,14 @@ async function commandsOf(systemd: Systemd, state: UnitState, name: string): Pro
   }));
 }
 
+/** Returns the words of each start command. Those of a shell are split, and may be several commands. */
+export async function startWordsOf(systemd: Systemd, state: UnitState): Promise<(readonly string[])[]> {
+  if (!state.id.endsWith('.service') || state.load !== 'loaded') return [];
+  return (await commandsOf(systemd, state, 'ExecStart')).map(({ words }) =>
+    launchers.has(basename(words[0] ?? '')) ? words.join(' ').split(/[\s;&|()'"]+/) : words,
+  );
+}
+
 function clientIn({ words }: UnitCommand): string[] {
   const [program = ''] = words;
   const line = words.join(' ');

@@ -13,10 +13,17 @@ import { ParameterFields, SettingFields, Touched } from './resource-fields.js';
 const typeNames: Readonly<Record<string, string>> = {
   vm: 'VM',
   ct: 'container',
+  compose: 'Compose project',
   unit: 'systemd unit',
   ocf: 'OCF resource agent',
 };
-const nameExamples: Readonly<Record<string, string>> = { vm: '100', ct: 'web', unit: 'nginx', ocf: 'web' };
+const nameExamples: Readonly<Record<string, string>> = {
+  vm: '100',
+  ct: 'web',
+  compose: 'wiki',
+  unit: 'nginx',
+  ocf: 'web',
+};
 
 interface AddFormProps {
   readonly view: View;
@@ -86,6 +93,11 @@ export function AddForm({ view, propose, connection }: AddFormProps) {
       <label>
         Name <input name="name" required placeholder={nameExamples[type] ?? ''} />
       </label>
+      {type === 'compose' && (
+        <label>
+          Directory <input name="parameter.directory" required placeholder="/srv/wiki" />
+        </label>
+      )}
       {agent !== '' && <Described description={description} values={{}} />}
       <NodeField nodes={view.nodes} any="any node" />
       <details>

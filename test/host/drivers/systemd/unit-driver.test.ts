@@ -696,7 +696,7 @@ t.test('needrestart finds a file for each unit that runs here', async (t) => {
   const newDriver = () => new UnitDriver(systemd, { systemdDirectory: tmpdir(), notesDirectory });
   fake.add('nginx.service');
   await newDriver().run('start', nginx);
-  t.same(readdirSync(notesDirectory), ['unit-nginx.service']);
+  t.same(readdirSync(notesDirectory), ['restarts-unit-nginx.service', 'unit-nginx.service']);
   await newDriver().run('stop', nginx);
   t.same(readdirSync(notesDirectory), []);
 });

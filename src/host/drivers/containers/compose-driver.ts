@@ -1,0 +1,281 @@
+/**
+ * Runs Docker Compose projects from unchanged files.
+ *
+ * Docker keeps restarting a container by its policy, and Holdfast counts that. The start guard decides whether Docker may: see
+ * `bringUp`. A project is stopped and never taken down, because its containers alone refer to their anonymous volumes.
+ */
+
+import { isAbsolute, resolve } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { HoldfastError } from '../../../core/errors.js';
+import type { SupervisedRestarts } from '../../../core/lrm/evidence.js';
+import { problem } from '../../../core/problem.js';
+import { dependsOnOthers, type LocatedDisks } from '../../../core/state/disk-locations.js';
+import {
+  type DriverOutcome,
+  type Finding,
+  isAssigned,
+  type OperationResult,
+  type Precheck,
+  type ResourceDefinition,
+  type ResourceDriver,
+  type ResourceOperation,
+  type Workloads,
+} from '../../../ports/resource-driver.js';
+import type { CommandRunner } from '../../os/process.js';
+import { carryOut, nameOf, running, stopped, unable, unclear } from '../outcomes.js';
+import { RestartCounts } from '../restart-counts.js';
+import { TimeNotes } from '../time-notes.js';
+import { bringUp, type ComposeCall, composeLabels, dataOf, type Project, resolveProject } from './compose.js';
+import type { ContainerDisks } from './container-data.js';
+import type { Container, Docker } from './docker.js';
+import { endOf, faultOf, serviceContainers } from './project-health.js';
+import { stopContainers } from './stopping.js';
+
+/** Times that tests shorten, milliseconds. */
+export interface ComposeTimes {
+  /** A start may have to pull images. */
+  readonly startMs: number;
+  /** A project has started once none of its containers has ended for this long. */
+  readonly proveMs: number;
+  /** The same after one has. Many services exit until their database is up, and rely on their restart policy. */
+  readonly settleMs: number;
+  /** Docker, or an operator's `docker compose up`, gets this long to start a container again. */
+  readonly restartMs: number;
+  readonly pollMs: number;
+}
+
+export interface ComposeDriverOptions {
+  readonly docker: Docker;
+  readonly disks: ContainerDisks;
+  readonly run: CommandRunner;
+  /** Returns the file that the start guard keeps while the resource may start here. */
+  readonly permitOf: (sid: string) => string;
+  /** Returns the managed units that run the project in this directory. */
+  readonly unitsFor?: (directory: string) => readonly string[];
+  readonly notesDirectory?: string;
+  readonly times?: Partial<ComposeTimes>;
+}
+
+const defaultTimes: ComposeTimes = {
+  startMs: 600_000,
+  proveMs: 1_000,
+  settleMs: 10_000,
+  restartMs: 5_000,
+  pollMs: 250,
+};
+/** Docker reports every change. This interval catches missed events. */
+const monitorIntervalMs = 60_000;
+const nameRule = /^[a-z0-9][a-z0-9_-]*$/;
+
+export function projectWorkload(directory: string): string {
+  return `the Compose project in ${directory}`;
+}
+
+export class ComposeDriver implements ResourceDriver {
+  readonly type = 'compose';
+  readonly readsFilesAtStart = true;
+  readonly workloads: Workloads = {
+    of: (resource) => projectWorkload(callOf(resource).directory),
+    overlapsOf: async (resource) => this.#options.unitsFor?.(callOf(resource).directory) ?? [],
+  };
+  readonly #options: ComposeDriverOptions;
+  readonly #times: ComposeTimes;
+  readonly #restarts: RestartCounts;
+  /** When a container of each project was last seen to have started. */
+  readonly #starts: TimeNotes;
+  readonly #running = new Set<string>();
+
+  constructor(options: ComposeDriverOptions) {
+    this.#options = options;
+    this.#times = { ...defaultTimes, ...options.times };
+    this.#restarts = new RestartCounts(options.notesDirectory ?? null, 'container');
+    this.#starts = new TimeNotes(options.notesDirectory ?? null, 'compose');
+  }
+
+  async validate(resource: ResourceDefinition): Promise<void> {
+    callOf(resource);
+  }
+
+  async check(resource: ResourceDefinition): Promise<readonly Finding[]> {
+    try {
+      const [{ services }, all] = [await this.#resolve(resource), await this.#containersOf(resource)];
+      const active = serviceContainers(all).flatMap(({ isActive, labels }) =>
+        isActive ? labels[composeLabels.service] : [],
+      );
+      const unlisted = active.find((name = '') => !Object.hasOwn(services, name));
+      if (unlisted === undefined || resource.place !== 'being-added') return [];
+      const remedy = 'set COMPOSE_PROFILES in its .env file, name its files with file=, or stop that service';
+      return [
+        { ...problem(`its running service ${unlisted} would be left out of its next start`, remedy), prevents: false },
+      ];
+    } catch (error) {
+      return [{ text: lastingMessageOf(error), prevents: true }];
+    }
+  }
+
+  async precheck(resource: ResourceDefinition): Promise<Precheck | null> {
+    const message = await this.#resolve(resource).then(() => null, lastingMessageOf);
+    if (message === null) return null;
+    // Where it does not run, its files may be on storage that a requirement mounts.
+    const mayAppear = dependsOnOthers(resource) && !this.#running.has(resource.sid);
+    return mayAppear ? null : { effect: 'obstacle', problem: message };
+  }
+
+  async locateDisks(resource: ResourceDefinition): Promise<LocatedDisks> {
+    const project = await this.#resolve(resource).catch(lastingMessageOf);
+    return this.#options.disks.locate('docker', typeof project === 'string' ? null : dataOf(project), resource);
+  }
+
+  onChange(listener: (sid: string) => void): void {
+    this.#options.docker.onEvent((event) => {
+      const project = event?.[composeLabels.project];
+      for (const sid of event === null ? this.#running : project === undefined ? [] : [`compose:${project}`])
+        listener(sid);
+    });
+  }
+
+  async monitorIntervalMs(): Promise<number> {
+    return monitorIntervalMs;
+  }
+
+  async run(operation: ResourceOperation, resource: ResourceDefinition, timeoutMs?: number): Promise<OperationResult> {
+    const operations = {
+      start: () => this.#start(resource, timeoutMs ?? this.#times.startMs),
+      stop: () => stopContainers(this.#options.docker, () => this.#containersOf(resource), timeoutMs),
+      monitor: () => this.#monitor(resource),
+    };
+    const result = await carryOut(operation, resource.sid, operations[operation], failure);
+    if (result.outcome === 'running') this.#running.add(resource.sid);
+    else if (result.outcome === 'stopped') this.#running.delete(resource.sid);
+    return result;
+  }
+
+  /** Under another name, `docker compose up` by hand would start a second project on the same data. */
+  async #resolve(resource: ResourceDefinition): Promise<Project> {
+    const project = await resolveProject(this.#options.run, callOf(resource));
+    if (project.name === nameOf(resource.sid)) return project;
+    const remedy = `add it as compose:${project.name}, or set COMPOSE_PROJECT_NAME=${nameOf(resource.sid)} in its .env file`;
+    throw new HoldfastError('HF_ARGUMENT', problem(`Compose calls this project ${project.name}`, remedy));
+  }
+
+  #containersOf({ sid }: ResourceDefinition): Promise<Container[]> {
+    return this.#options.docker.list({ label: [`${composeLabels.project}=${nameOf(sid)}`] });
+  }
+
+  async #start(resource: ResourceDefinition, timeoutMs: number): Promise<DriverOutcome> {
+    const { run, permitOf } = this.#options;
+    const endMs = performance.now() + timeoutMs;
+    const project = await this.#resolve(resource);
+    const end = await bringUp(run, callOf(resource), project, permitOf(resource.sid), endMs - performance.now());
+    if (end.failure !== null) return { outcome: 'failed', detail: `'docker compose up' has failed (${end.failure})` };
+    // Its containers exist now, so no error may pass for a start that has not begun.
+    return this.#settle(resource, endMs).catch(({ message }: Error) => ({ outcome: 'error', detail: message }));
+  }
+
+  async #settle(resource: ResourceDefinition, endMs: number): Promise<DriverOutcome> {
+    const { proveMs, settleMs, pollMs } = this.#times;
+    for (let [restarts, settledMs] = [0, performance.now() + proveMs]; ; await sleep(pollMs)) {
+      const containers = serviceContainers(await this.#containersOf(resource));
+      const fault = faultOf(containers, () => false);
+      if (fault !== null) return { outcome: 'failed', detail: fault };
+      const total = containers.reduce((sum, each) => sum + each.restarts, 0);
+      const [worst] = [...containers].sort((a, b) => b.restarts - a.restarts);
+      if (total !== restarts || containers.some(({ isRestarting }) => isRestarting))
+        settledMs = performance.now() + settleMs;
+      restarts = total;
+      if (performance.now() >= (total === 0 ? Math.min(settledMs, endMs) : settledMs)) {
+        await this.#restartsIn(resource, containers);
+        return running;
+      }
+      if (worst !== undefined && (performance.now() >= endMs || worst.restarts > mostRestartsInStart))
+        return { outcome: 'failed', detail: endOf(worst) };
+    }
+  }
+
+  async #monitor(resource: ResourceDefinition): Promise<DriverOutcome> {
+    const { docker } = this.#options;
+    const { restartMs, pollMs } = this.#times;
+    const isExpected = isAssigned(resource) && this.#running.has(resource.sid);
+    for (const endMs = performance.now() + restartMs; ; await sleep(pollMs)) {
+      const all = await this.#containersOf(resource);
+      // Those that were created by hand lack the permit.
+      for (const each of all) if (each.policy !== 'no' && !isGuarded(each)) await docker.clearPolicy(each);
+      const isActive = all.some((each) => each.isActive);
+      // Any part of a second copy has to be stopped.
+      if (resource.place === 'elsewhere') return isActive ? running : stopped('it is not running');
+      if (!isActive && !isAssigned(resource)) return stopped('it is not running');
+      const containers = serviceContainers(all);
+      const fault = await this.#faultIn(await this.#withPolicies(resource, containers));
+      if (fault === null) return { ...running, ...(await this.#restartsIn(resource, containers)) };
+      if (!isExpected || performance.now() >= endMs)
+        return isActive ? { outcome: 'failed', detail: fault } : stopped(fault);
+    }
+  }
+
+  /** An adopted container has lost its policy, which says whether it may end. */
+  async #withPolicies(resource: ResourceDefinition, containers: readonly Container[]): Promise<readonly Container[]> {
+    if (containers.every((each) => each.isActive || isGuarded(each))) return containers;
+    const project = await this.#resolve(resource).catch(() => null);
+    const policyOf = ({ labels }: Container) =>
+      project?.services[labels[composeLabels.service] ?? '']?.restart?.split(':', 1)[0];
+    return containers.map((each) => (isGuarded(each) ? each : { ...each, policy: policyOf(each) ?? 'no' }));
+  }
+
+  async #faultIn(containers: readonly Container[]): Promise<string | null> {
+    if (containers.every(({ isActive }) => isActive)) return faultOf(containers, () => false);
+    const { fromMs, toMs } = await this.#options.docker.lastRestart();
+    return faultOf(containers, ({ endedMs }) => fromMs > 0 && endedMs >= fromMs && endedMs <= toMs);
+  }
+
+  /** A crash often takes other containers with it, so only the one with the most restarts counts. */
+  async #restartsIn(
+    { sid }: ResourceDefinition,
+    containers: readonly Container[],
+  ): Promise<{ restarts?: SupervisedRestarts }> {
+    const counts = await Promise.all(containers.map(({ name, restarts }) => this.#restarts.since(name, restarts)));
+    const count = Math.max(0, ...counts);
+    const [beforeMs, startedMs] = [await this.#starts.get(sid), Math.max(...containers.map((each) => each.startedMs))];
+    if (startedMs !== beforeMs) await this.#starts.set(sid, startedMs);
+    const worst = count === 0 ? undefined : containers[counts.indexOf(count)];
+    if (worst !== undefined) return { restarts: { count, supervisor: 'Docker', cause: endOf(worst) } };
+    if (beforeMs === null || startedMs <= beforeMs) return {};
+    const { fromMs } = await this.#options.docker.lastRestart();
+    const wasInterrupted = beforeMs < fromMs && fromMs < startedMs;
+    return wasInterrupted ? { restarts: { count: 1, supervisor: 'Docker', cause: 'Docker itself was restarted' } } : {};
+  }
+}
+
+function isGuarded({ labels }: Container): boolean {
+  return labels[composeLabels.services] !== undefined;
+}
+
+/** Docker doubles its delay from 0.1 s, so these take about 100 s. */
+const mostRestartsInStart = 10;
+
+/** @throws HF_ARGUMENT if the definition is invalid */
+function callOf({ sid, agent, parameters }: ResourceDefinition): ComposeCall {
+  const refuse = (sentence: string) => new HoldfastError('HF_ARGUMENT', `${sid} ${sentence}`);
+  const { directory = '', file, ...others } = parameters;
+  const [unknown] = Object.keys(others);
+  if (!nameRule.test(nameOf(sid)))
+    throw refuse("is not a valid project name: Compose accepts lower-case letters, digits, '-' and '_'");
+  if (agent !== '') throw refuse(`needs no resource agent: omit '${agent}'`);
+  if (unknown !== undefined) throw refuse(`has no parameter ${unknown}: it takes directory and file`);
+  if (!isAbsolute(directory))
+    throw refuse(`needs the absolute path of its project: add directory=/srv/${nameOf(sid)}, for example`);
+  return { directory: resolve(directory), options: (file?.split(',') ?? []).flatMap((each) => ['--file', each]) };
+}
+
+/** Rethrows an error that says nothing about the project. */
+function lastingMessageOf(error: unknown): string {
+  if (!(error instanceof HoldfastError) || error.code === 'HF_BUSY') throw error;
+  return error.message;
+}
+
+/** What is missing or invalid stays so. Docker may answer again. */
+function failure(error: unknown): DriverOutcome {
+  const { message } = error as Error;
+  const isLasting = error instanceof HoldfastError && (error.code === 'HF_ARGUMENT' || error.code === 'HF_NOT_FOUND');
+  return isLasting ? unable(message) : unclear(message);
+}
