@@ -15,7 +15,10 @@ import { cephChecks } from './ceph/checks.js';
 import { cephFaults } from './ceph/scenario.js';
 import { cockpit } from './cockpit/scenario.js';
 import { cockpitPackages } from './cockpit/session.js';
-import { containerPackages, containers } from './containers.js';
+import { compose } from './containers/compose.js';
+import { containerPackages } from './containers/engines.js';
+import { otherStarts } from './containers/other-starts.js';
+import { containers } from './containers/recipes.js';
 import { degradedNodes, falseAlarms } from './degraded-nodes.js';
 import { fault, faults, obstacles } from './faults.js';
 import { guestAgent } from './guest-agent.js';
@@ -82,6 +85,8 @@ export const scenarios: readonly Scenario[] = [
   { name: 'administration', packages: administrationPackages, run: administration },
   // Debian 12 has no Quadlet.
   { name: 'containers', debian: 13, packages: containerPackages, run: containers },
+  { name: 'compose', debian: 13, packages: containerPackages, run: compose },
+  { name: 'other-starts', debian: 13, isQuick: true, packages: containerPackages, run: otherStarts },
   { name: 'tpm', isQuick: true, packages: ['swtpm', 'swtpm-tools'], run: tpm },
   { name: 'start-guard', isQuick: true, run: startGuard },
   { name: 'backups', isQuick: true, packages: backupPackages, run: backups },

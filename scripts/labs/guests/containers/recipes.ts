@@ -1,37 +1,17 @@
 /** Runs the recipes of holdfast-containers(7) with the real Podman and Docker. */
 
-import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
-import { dirname, join } from 'node:path';
-import { root, until } from '../command.js';
-import type { Step } from '../steps.js';
-import { patienceMs } from './guests.js';
-import type { GuestLab } from './lab.js';
-
-export const containerPackages = ['podman', 'crun', 'docker.io', 'docker-cli', 'docker-compose'];
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { root, until } from '../../command.js';
+import type { Step } from '../../steps.js';
+import { patienceMs } from '../guests.js';
+import type { GuestLab } from '../lab.js';
+import { image, setUpEngines, writeOnAll } from './engines.js';
 
 const sid = 'unit:web.service';
 const unitFile = '/etc/systemd/system/web.service';
-/** The container's only process. Its command line shows from outside where it runs. */
-const program = ['/bin/sh', '-c', 'trap exit TERM; while :; do busybox sleep 1; done', 'lab-web'];
-
-const runtime = '/usr/local/bin/lab-runc';
-
-/** The nodes are containers themselves, on an overlay, and without cgroup controllers, netfilter or keyrings. */
-const settings = {
-  '/etc/docker/daemon.json': JSON.stringify({
-    'storage-driver': 'vfs',
-    iptables: false,
-    ip6tables: false,
-    bridge: 'none',
-    runtimes: { lab: { path: runtime } },
-    'default-runtime': 'lab',
-  }),
-  [runtime]: `#!/bin/bash\nfor word; do words+=("$word"); [ "$word" != create ] || words+=(--no-new-keyring); done\nexec runc "\${words[@]}"\n`,
-  '/etc/containers/storage.conf':
-    '[storage]\ndriver = "vfs"\nrunroot = "/run/containers/storage"\ngraphroot = "/var/lib/containers/storage"\n',
-  '/etc/containers/containers.conf': '[containers]\nkeyring = false\npids_limit = 0\ndefault_sysctls = []\n',
-  '/srv/web/compose.yaml': 'services:\n  web:\n    image: localhost/web\n    network_mode: host\n',
-};
+/** As published files have, it has a restart policy. */
+const composeFile = `services:\n  web:\n    image: ${image}\n    network_mode: host\n    restart: unless-stopped\n`;
 
 function recipes() {
   const manual = readFileSync(join(root, 'src/man/holdfast-containers.7.md'), 'utf8');
@@ -46,43 +26,17 @@ function recipes() {
 export async function containers(lab: GuestLab, step: Step): Promise<void> {
   const nodes = [1, 2];
   const sh = async (node: number, script: string) => (await lab.shell(node, script)).trim();
-  const write = (file: string, text: string) => {
-    for (const node of lab.machines) {
-      mkdirSync(dirname(lab.inside(node, file)), { recursive: true });
-      writeFileSync(lab.inside(node, file), text);
-    }
-  };
   const reload = () => Promise.all(lab.machines.map((node) => sh(node, 'systemctl daemon-reload')));
   const pidOn = (node: number) => sh(node, "pgrep --oldest --full '^/bin/sh .* lab-web$' || :");
   const expectOn = async (...expected: readonly number[]) => {
     const found = (await Promise.all(nodes.map(async (node) => ((await pidOn(node)) === '' ? [] : node)))).flat();
     if (found.join() !== expected.join()) throw new Error(`the container runs on the nodes [${found}]`);
   };
-  await step('Podman and Docker get an image', async () => {
-    for (const [file, text] of Object.entries(settings)) write(file, text);
-    for (const node of nodes) {
-      await sh(node, `chmod +x ${runtime}`);
-      // The controller that the lab lists for libvirt cannot be enabled.
-      await sh(node, 'systemctl start cgroup-controllers; umount /sys/fs/cgroup/cgroup.controllers');
-      await sh(
-        node,
-        'systemctl reset-failed; systemctl restart docker; tar -C /srv/guests/container -cf /run/web.tar .',
-      );
-      for (const engine of ['podman', 'docker'])
-        await lab.run(
-          node,
-          engine,
-          'import',
-          '--change',
-          `CMD ${JSON.stringify(program)}`,
-          '/run/web.tar',
-          'localhost/web',
-        );
-    }
-  });
+  await step('Podman and Docker get an image', () => setUpEngines(lab));
+  writeOnAll(lab, '/srv/web/compose.yaml', composeFile);
   for (const { name, engine, file, text } of recipes()) {
     await step(`${name}: the container starts, moves, and is restarted after a crash`, async () => {
-      write(file, text);
+      writeOnAll(lab, file, text);
       await reload();
       const said = await sh(1, `holdfast add ${sid} --node node1 --wait 2>&1`);
       if (said.includes('warning')) throw new Error(`the recipe gets a warning: ${said}`);
