@@ -44,6 +44,8 @@ export async function containers(lab: GuestLab, step: Step): Promise<void> {
       await sh(1, `holdfast relocate ${sid} node2 --wait`);
       await until('the container', async () => (await pidOn(2)) !== '', patienceMs);
       await expectOn(2);
+      const policies = "docker ps --quiet | xargs -r docker inspect --format '{{.HostConfig.RestartPolicy.Name}}'";
+      await until('its policy to go', async () => ['', 'no'].includes(await sh(2, policies)), patienceMs);
       const crashed = await pidOn(2);
       await sh(2, `kill -KILL ${crashed}`);
       await until('a restart', async () => ![crashed, ''].includes(await pidOn(2)), patienceMs);

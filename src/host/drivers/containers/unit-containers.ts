@@ -86,9 +86,16 @@ export class UnitContainers {
     return this.#disks.locate('docker', project && dataOf(project), resource);
   }
 
-  /** Keeps Docker from starting them at boot, and returns the names of those that run. */
-  async watch(sid: string, unit: string, state: UnitState): Promise<string[]> {
-    return this.#watch(await this.read(sid, unit, state));
+  /**
+   * Keeps Docker from starting them at boot. Returns the names of those that run without their unit.
+   * @param isRunning the unit is. A hung Docker must not hold up its monitor then
+   */
+  async watch(sid: string, unit: string, state: UnitState, isRunning: boolean): Promise<string[]> {
+    const names = this.#watch(await this.read(sid, unit, state));
+    if (!isRunning) return names;
+    // The next monitor tries again.
+    names.catch(() => undefined);
+    return [];
   }
 
   /** Stops what the unit has left behind. Returns null if that is nothing. */

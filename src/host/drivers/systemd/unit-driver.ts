@@ -315,7 +315,7 @@ export class UnitDriver implements ResourceDriver {
     }
     this.#follow(sid, state.path);
     await this.#note(state);
-    const [container] = (await this.#options.containers?.watch(sid, unit, state)) ?? [];
+    const [container] = (await this.#options.containers?.watch(sid, unit, state, runs(state))) ?? [];
     if (runs(state)) return { ...running, ...(await this.#supervision.restartsOf(unit, state)) };
     this.#running.delete(state.path);
     if (!isSettled(state)) return unclear('systemd is still starting or stopping it');

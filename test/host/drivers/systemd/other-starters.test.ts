@@ -132,6 +132,13 @@ t.test('a policy on which a unit relies is kept, and is a finding', async (t) =>
   }
 });
 
+t.test('a hung Docker does not hold up the monitor of a running unit', async (t) => {
+  const { docker, units, addRunning } = await start(t);
+  addRunning('docker run --name web a').active = 'active';
+  docker.isHung = true;
+  t.match(await units.run('monitor', web, 1_000), { outcome: 'running' });
+});
+
 t.test('the volumes of a unit are located, and a unit without containers has no disks', async (t) => {
   const { units, addRunning } = await start(t);
   addRunning('podman run -v data:/data a');
