@@ -15,7 +15,7 @@ import { interruptionRecord, type Restart } from '../incidents/interruptions.js'
 import type { IncidentRecord } from '../incidents/record.js';
 import type { Clock } from '../ports/clock.js';
 
-export type InterruptionBook = Pick<IncidentBook, 'open' | 'put' | 'putInSeries'>;
+export type InterruptionBook = Pick<IncidentBook, 'open' | 'put' | 'putInSeries' | 'spread'>;
 
 export class Interruptions {
   readonly #node: LocalNode;
@@ -56,6 +56,7 @@ export class Interruptions {
     });
     this.#awaitsStart ||= record.endedMs === null;
     book.putInSeries(record);
+    book.spread();
   }
 
   /** Every node does this, because the one that has recorded a crash may never come back. */

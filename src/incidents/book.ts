@@ -142,6 +142,11 @@ export class IncidentBook {
     this.put(this.#inSeries(record));
   }
 
+  /** Call it after a record that no other node can derive from the log. That saves two rounds of digests. */
+  spread(): void {
+    this.#differs = true;
+  }
+
   /** Processes the next committed command. A restarted agent sees the last ones again. */
   follow(committed: Committed): void {
     const { index, epoch, wallMs } = committed.entry;

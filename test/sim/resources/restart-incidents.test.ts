@@ -36,6 +36,9 @@ async function start(settings: Parameters<typeof add>[1] = {}) {
 t.test('a crash is an incident and a task on all nodes, and is notified once', async (t) => {
   const { world, sent, inject, records, told } = await start();
   inject({ kind: 'resource-dies', sid });
+  while (records(2).length === 0) await world.runFor(100);
+  await world.runFor(10_500);
+  t.equal(records(1).length, 1, 'with the next report');
   await world.runFor(60_000);
   for (const nodeId of [1, 2, 3]) {
     t.match(told(nodeId), { length: 1, 0: { node: 'node2', resources: [sid], count: 1 } });

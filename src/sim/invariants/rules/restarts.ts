@@ -11,7 +11,8 @@ import type { Verdict } from '../verdict.js';
 
 /** One record covers a minute of a crash loop, and is made by the next monitor. */
 const recordedMs = 120_000;
-const gossipMs = 20_000;
+/** Reports are ten seconds apart, and corosync delivers none while it forms a ring. */
+const gossipMs = 40_000;
 
 /** What one agent has to record of one resource. */
 interface Debt {
