@@ -96,4 +96,5 @@ export const replays: Readonly<Record<string, string>> = {
   'recovery-after-failed-migration': 'a resource that has failed is recovered at once, whatever its migrations did',
   'resumed-overcommitted-node': 'the starts that end on a resumed node after its failover say nothing about placement',
   'first-start-and-full-slot': 'a first start waits for an isolated node with more stuck stops than its slot can list',
+  'long-boot-queue': 'a cluster gets the time that `max-booting` makes its VMs take',
 };

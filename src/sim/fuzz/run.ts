@@ -8,7 +8,7 @@ import { FaultInjection } from '../fault-injection.js';
 import type { Fault } from '../faults.js';
 import { Checker } from '../invariants/checker.js';
 import { type Excuse, excuseIn } from '../invariants/excuses.js';
-import { deviceMs, takeoverMs } from '../invariants/promises.js';
+import { bootingMs, deviceMs, takeoverMs } from '../invariants/promises.js';
 import type { FuzzRule, FuzzViolation, Proof } from '../invariants/verdict.js';
 import { SimIncidents } from '../world/incidents.js';
 import { defaultCapacity } from '../world/load-meter.js';
@@ -184,8 +184,9 @@ class FuzzRun {
     this.#repair();
     const ask = (node: SimNode, command: Command): Promise<void> => this.#ask(node, command);
     const settling = new Settling({ world, verdict, pleasOf: (sid) => checker.pleasOf(sid), ask });
-    const onByMs = world.nowMs + longestOffMs + 2 * deviceMs(world);
-    const untilMs = world.nowMs + this.#settleLimitMs();
+    const dueMs = world.nowMs + bootQueueMs(world);
+    const onByMs = dueMs + longestOffMs + 2 * deviceMs(world);
+    const untilMs = dueMs + this.#settleLimitMs();
     while (this.#isOpen && !settling.isDone && world.nowMs < untilMs) {
       if (world.nowMs >= onByMs) settling.checkAllRun();
       for (const node of world.nodes)
@@ -278,6 +279,12 @@ class FuzzRun {
       `${node.name} answered that ${command.type} is entry ${index}, but that entry is another one`,
     );
   }
+}
+
+/** Under `max-booting`, the VMs may all have to take their turns. */
+function bootQueueMs({ state: { options, services } }: World): number {
+  const vms = Object.keys(services).filter((sid) => sid.startsWith('vm:')).length;
+  return options.maxBooting === 0 ? 0 : Math.ceil(vms / options.maxBooting) * bootingMs;
 }
 
 function asksForReboot({ agent }: SimNode): boolean {

@@ -51,3 +51,6 @@ export function leaseMs(fenceBoundMs: number): number {
 
 /** A withdrawal can leave out this many resources. */
 export const mostLeftOut = 8;
+
+/** Under `max-booting`, a VM keeps its turn for 30 s after its start. */
+export const bootingMs = 35_000;

@@ -9,7 +9,7 @@ import type { ServiceRecord } from '../../../core/state/cluster-state.js';
 import { needsStorageAndNetwork, storageOf } from '../../world/health.js';
 import type { SimNode } from '../../world/node.js';
 import { requirementsOf } from '../eligibility.js';
-import { deviceMs, mostLeftOut, newViewMs, probeWaitMs, startMs } from '../promises.js';
+import { bootingMs, deviceMs, mostLeftOut, newViewMs, probeWaitMs, startMs } from '../promises.js';
 import { lateOffMs, recoveredMs } from './history.js';
 import type { OutageExcuse, OutageFacts } from './outage.js';
 
@@ -29,8 +29,6 @@ const dependantWaitMs = 10_000;
 const lateHandOverMs = 600_000;
 /** A node counts as up for this long after its last write to the heartbeat disk. */
 const slotLifeMs = 12_000;
-/** Under `max-booting`, a VM keeps its turn for 30 s after its start. */
-const bootingMs = 35_000;
 /** The next monitor sees the first good health probe. */
 const probeSeenMs = 12_000;
 
