@@ -4,6 +4,7 @@ import { isIP } from 'node:net';
 import { dirname } from 'node:path';
 import { HoldfastError } from '../../../core/errors.js';
 import { parseXml, plainText, type XmlElement, XmlError } from '../../os/xml.js';
+import { hostPathsOf, type Need } from './host-paths.js';
 import { bytesOf } from './units.js';
 
 export interface Domain {
@@ -78,13 +79,6 @@ export interface Tuning {
   readonly hugePages: { readonly sizesKiB: readonly number[]; readonly isForAllMemory: boolean } | null;
 }
 
-export interface Need {
-  /** One of these has to exist. */
-  readonly files: readonly string[];
-  /** What is missing and, after the last colon, the remedy. */
-  readonly problem: string;
-}
-
 /** What QEMU has to emulate. */
 export interface Hardware {
   /** `kvm` or `qemu`. */
@@ -135,7 +129,10 @@ export function readDomain(definition: string): Domain {
     secrets: devices.flatMap(secretsOf),
     filters: devices.map((device) => attributeOf(childOf(device, 'filterref'), 'filter')).filter((name) => name !== ''),
     tuning: readTuning(root),
-    needs: [...firmware.needs, ...devices.flatMap((device) => [...needsOf(device, name, devices), ...romOf(device)])],
+    needs: [
+      ...firmware.needs,
+      ...devices.flatMap((device) => [...needsOf(device, name, devices), ...romOf(device), ...hostPathsOf(device)]),
+    ],
     usbDevices: devices.flatMap(usbDevicesOf),
     variablesFile: firmware.variablesFile,
     tpmId: tpmIdOf(devices, uuid),
@@ -211,7 +208,7 @@ export function forgottenMedium(device: XmlElement, devices: readonly XmlElement
   return isForgotten && !source?.attributes.has('startupPolicy') ? (source ?? null) : null;
 }
 
-function readDisk(disk: XmlElement): Disk {
+export function readDisk(disk: XmlElement): Disk {
   const source = childOf(disk, 'source')?.attributes;
   if (source?.has('protocol')) return { file: null, pool: null, network: disk };
   const pool = source?.get('pool') ?? null;
