@@ -332,8 +332,8 @@ export class Libvirt {
   }
 
   /** Returns libvirt's version as 1 000 000 × major + 1 000 × minor + micro. */
-  async version(): Promise<number> {
-    const method = this.#connectMethod('Get', 'ss', `${service}.Connect`, 'LibVersion');
+  async version(of: 'LibVersion' | 'Version' = 'LibVersion'): Promise<number> {
+    const method = this.#connectMethod('Get', 'ss', `${service}.Connect`, of);
     return Number((await this.#ask({ ...method, interface: 'org.freedesktop.DBus.Properties' }))[0]);
   }
 

@@ -29,6 +29,32 @@ t.test('the other nodes compare the CPU with which a VM runs, until it is restar
   t.same(await b.check(), []);
 });
 
+t.test('what its own node lacks too is no obstacle', async (t) => {
+  const { cluster, a, b } = await runningVm(t, vmXml('', hostModel));
+  a.domain.live = vmXml('', expanded);
+  for (const node of [a, b]) node.refusals.set('hypervisor-cpu-compare', 'unknown CPU feature: new');
+  await cluster.sync();
+  t.same(await b.check(), []);
+});
+
+t.test('a VM with several cores does not migrate to a QEMU that would add the flag ht', async (t) => {
+  const cpu = (check: string, cores: number, more = '') =>
+    `<cpu mode='custom' check='${check}'><model>Nehalem</model><topology sockets='2' cores='${cores}' threads='1'/>${more}</cpu>`;
+  for (const [cores, more, qemuVersion, count] of [
+    [2, '', 10_000_000, 1],
+    [2, '', 7_002_000, 0],
+    [1, '', 10_000_000, 0],
+    [2, "<feature policy='require' name='ht'/>", 10_000_000, 0],
+  ] as const)
+    await t.test(`${cores} cores${more}, to ${qemuVersion}`, async (t) => {
+      const { cluster, a, b } = await runningVm(t, vmXml('', cpu('none', cores)));
+      a.domain.live = vmXml('', cpu('full', cores, more));
+      b.libvirt.qemuVersion = qemuVersion;
+      await cluster.sync();
+      t.equal((await b.check()).filter(({ text }) => text.includes('CPU flag ht')).length, count);
+    });
+});
+
 t.test('a libvirt that does not answer has refused nothing', async (t) => {
   const { cluster, a, b } = await runningVm(t, vmXml('', hostModel));
   a.domain.live = vmXml('', expanded);

@@ -17,6 +17,8 @@ const advice = { prevents: false, isAdvisory: true } as const;
 const relocate = "use 'holdfast relocate', which restarts it";
 /** The first libvirt that migrates virtiofs, as it numbers its versions. */
 const virtiofsSince = 10_005_000;
+/** The first QEMU that reports the flag `ht` of a guest with several cores. */
+const htSince = 10_000_000;
 
 /** @param path null if libvirt does not know the VM here */
 export async function migrationFindings(host: VmHost, vm: Vm, path: string | null, isOff: boolean): Promise<Finding[]> {
@@ -100,7 +102,7 @@ async function missingDevices({ preflight }: VmHost, { cluster, domain }: Vm, { 
   return (await textsOf(readDomain(withDevices(cluster.xml, devices)))).filter((text) => !known.includes(text));
 }
 
-async function lackingHardware(host: VmHost, { domain }: Vm, { cpu, machine }: Running): Promise<string[]> {
+async function lackingHardware(host: VmHost, { domain }: Vm, { cpu, machine, lacksHt }: Running): Promise<string[]> {
   const { hardware } = domain;
   const {
     preflight: { capabilities },
@@ -109,6 +111,8 @@ async function lackingHardware(host: VmHost, { domain }: Vm, { cpu, machine }: R
   } = host;
   const hasMachine = machine === null || (await capabilities.problemWith({ ...hardware, machine, cpu: null })) === null;
   if (!hasMachine) return [`it still runs with the machine type ${machine}, which QEMU here lacks: ${relocate}`];
+  if (lacksHt && (await host.libvirt.version('Version')) >= htSince)
+    return [`it has several cores, and the newer QEMU here would add the CPU flag ht: ${relocate}`];
   const key = `${hardware.type} ${hardware.arch} ${cpu}`;
   const lack = cpu === null ? null : await answers.to(key, () => virsh.whyCpuIsLacking(cpu, hardware));
   const remedy = "give it the CPU model that 'holdfast doctor' names, and restart it";

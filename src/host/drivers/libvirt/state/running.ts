@@ -13,6 +13,9 @@ import type { Kind, Subject } from './kind.js';
 /** The devices that need something of their host. */
 const hostBound = ['disk', 'interface', 'hostdev', 'filesystem', 'shmem'];
 
+/** QEMU hides the first from a migratable guest, and derives the others from its topology. */
+const ofNoHost = ['invtsc', 'ht', 'topoext', 'cmp_legacy'];
+
 export const runningConfiguration: Kind = {
   home: 'none',
   rereadMs: 600_000,
@@ -26,12 +29,28 @@ export const runningConfiguration: Kind = {
     const [defined, root] = [parseXml(vm.cluster.xml), parseXml(live)];
     const machine = attribute(childOf(root, 'os'), 'type', 'machine') ?? '';
     const type = [machine, ''].includes(vm.domain.hardware.machine) ? '' : `<type machine='${machine}'/>`;
-    const [cpu, devices] = [await cpuOf(subject, defined, root, live), extraDevices(vm.cluster.xml, live)];
-    const isSame = type + cpu + devices === '';
-    return isSame ? null : Buffer.from(`<running>${type}${cpu}<devices>${devices}</devices></running>`);
+    const [cpu, devices] = [await comparableCpuOf(subject, defined, root, live), extraDevices(vm.cluster.xml, live)];
+    const flags = cpu + (demandsNoHt(childOf(root, 'cpu')) ? '<no-ht/>' : '');
+    const isSame = type + flags + devices === '';
+    return isSame ? null : Buffer.from(`<running>${type}${flags}<devices>${devices}</devices></running>`);
   },
   place: async () => null,
 };
+
+/** A comparison that the VM's own node fails says nothing about any other. */
+async function comparableCpuOf(subject: Subject, defined: XmlElement, root: XmlElement, live: string): Promise<string> {
+  const { virsh, vm, stored } = subject;
+  const cpu = await cpuOf(subject, defined, root, live);
+  const isKnown = cpu === '' || runningIn(stored).cpu === cpu;
+  return isKnown || (await virsh.whyCpuIsLacking(cpu, vm.domain.hardware)) === null ? cpu : '';
+}
+
+/** True if the guest has several cores, has not got the flag for that, and libvirt would refuse a CPU that has. */
+function demandsNoHt(cpu: XmlElement | undefined): boolean {
+  const perSocket = ['dies', 'cores', 'threads'].some((name) => Number(attribute(cpu, 'topology', name)) > 1);
+  const hasFlag = childrenOf(cpu, 'feature').some(({ attributes }) => attributes.get('name') === 'ht');
+  return cpu?.attributes.get('check') === 'full' && perSocket && !hasFlag;
+}
 
 /** Returns the CPU of a running VM as libvirt's `<cpu>`; empty if its definition already names it. */
 async function cpuOf({ vm: { domain }, libvirt }: Subject, defined: XmlElement, root: XmlElement, live: string) {
@@ -48,9 +67,8 @@ async function cpuOf({ vm: { domain }, libvirt }: Subject, defined: XmlElement, 
 }
 
 function modelOf(cpu: XmlElement | undefined, xml: string): string {
-  // QEMU hides invtsc from a migratable guest.
   const isPart = ({ name, attributes }: XmlElement): boolean =>
-    ['model', 'vendor', 'feature'].includes(name) && attributes.get('name') !== 'invtsc';
+    ['model', 'vendor', 'feature'].includes(name) && !ofNoHost.includes(attributes.get('name') ?? '');
   const parts = (cpu?.children ?? []).filter(isPart).map((part) => textOf(part, xml));
   return parts.length === 0 ? '' : `<cpu mode='custom' match='exact'>${parts.join('')}</cpu>`;
 }
@@ -83,6 +101,8 @@ export function extraDevices(definition: string, live: string): string {
 export interface Running {
   /** Null if its definition names its CPU. */
   readonly cpu: string | null;
+  /** See `demandsNoHt`. */
+  readonly lacksHt: boolean;
   /** Null unless its definition was given another machine type since its start. */
   readonly machine: string | null;
   /** The XML of the devices that its definition lacks. */
@@ -96,6 +116,7 @@ export function runningIn(state: Buffer | null): Running {
   const devices = devicesOf(root).map((device) => textOf(device, xml));
   return {
     cpu: cpu === undefined ? null : textOf(cpu, xml),
+    lacksHt: childOf(root, 'no-ht') !== undefined,
     machine: attribute(root, 'type', 'machine') ?? null,
     devices: devices.join(''),
   };
