@@ -171,6 +171,21 @@ t.test('a start drops the checkpoints whose bitmaps a crash has lost, and no oth
   t.same(b.checkpoints, kept);
 });
 
+t.test("so it does if the disk is a pool's volume", async (t) => {
+  const disk =
+    "<disk type='volume' device='disk'><driver type='qcow2'/><source pool='vms' volume='b'/><target dev='vdb'/></disk>";
+  const pool = "<poolstate><pool type='dir'><target><path>/srv</path></target></pool></poolstate>";
+  const { cluster, a, b } = await runningVm(t, vmXml(disk), ({ nodes }) => {
+    for (const node of nodes) node.write('/run/libvirt/storage/vms.xml', pool);
+  });
+  a.checkpoints.push(
+    checkpoint('lost').replace('</d', "<disks><disk name='vdb' checkpoint='bitmap' bitmap='lost'/></disks></d"),
+  );
+  putIntoPath(t)('qemu-img', `echo '[{"format": "qcow2", "format-specific": {"data": {}}}]'`);
+  await moves.failover(cluster, b);
+  t.same([cluster.isRunning, b.checkpoints], [true, []]);
+});
+
 t.test('a node that returns brings back no snapshot that the VM no longer has', async (t) => {
   const { cluster, a, b } = await runningVm(t);
   takeSnapshot(a.domain, 'deleted');
@@ -293,6 +308,18 @@ for (const [name, format] of Object.entries(formats))
     t.same([seedOn(a), seedOn(b)], ['changed', 'changed'], 'a missing file is restored');
     t.notMatch(JSON.stringify(definitionFormat.write(cluster.definition, () => '')), /holdfast:/);
   });
+
+t.test('a VM that is built again under its name replaces the seed of its predecessor', async (t) => {
+  const { cluster, a, b } = await runningVm(t, vmXml(drive(file)), ({ owner }) =>
+    owner.write(file, image(formats.iso, 'first')),
+  );
+  await cluster.stop();
+  for (const { driver } of [a, b]) driver.vms.definitions.retain(new Set());
+  a.write(file, image(formats.iso, 'second'));
+  await cluster.add();
+  await cluster.sync();
+  t.same([seedOn(a), seedOn(b), await textsOn(b)], ['second', 'second', []]);
+});
 
 t.test('a seed never replaces the file of another VM, and holds up no start', async (t) => {
   const { cluster, a, b } = await runningVm(t, vmXml(drive(file)), ({ nodes }) => {

@@ -70,18 +70,8 @@ export class Requirements {
     return (await Promise.all(disks.map((disk) => this.fileOf(disk)))).filter((file) => file !== null);
   }
 
-  /** Returns the file or block device of a disk; null if it has none, or the pool of its volume is not active. */
-  async fileOf({ file, pool }: Disk): Promise<string | null> {
-    if (file === null || pool === null) return file;
-    try {
-      const status = parseXml(await readFile(join(this.#root, activePools, `${pool}.xml`), 'utf8'));
-      const definition = childOf(status, 'pool');
-      const directory = childOf(childOf(definition, 'target'), 'path')?.text.trim();
-      const hasFiles = ['dir', 'fs', 'netfs', 'logical'].includes(definition?.attributes.get('type') ?? '');
-      return hasFiles && directory ? join(directory, file) : null;
-    } catch {
-      return null;
-    }
+  fileOf(disk: Disk): Promise<string | null> {
+    return fileOf(disk, this.#root);
   }
 
   async missingFiles(paths: readonly string[]): Promise<string[]> {
@@ -108,4 +98,18 @@ export class Requirements {
 /** True for files of the kernel and of running programs, which always answer. */
 function isInMemory(file: string): boolean {
   return /^\/(sys|run)\//.test(file);
+}
+
+/** Returns the file or block device of a disk; null if it has none, or the pool of its volume is not active. */
+export async function fileOf({ file, pool }: Disk, root: string): Promise<string | null> {
+  if (file === null || pool === null) return file;
+  try {
+    const status = parseXml(await readFile(join(root, activePools, `${pool}.xml`), 'utf8'));
+    const definition = childOf(status, 'pool');
+    const directory = childOf(childOf(definition, 'target'), 'path')?.text.trim();
+    const hasFiles = ['dir', 'fs', 'netfs', 'logical'].includes(definition?.attributes.get('type') ?? '');
+    return hasFiles && directory ? join(directory, file) : null;
+  } catch {
+    return null;
+  }
 }

@@ -68,6 +68,10 @@ export function digestOf(content: string | Buffer): string {
   return createHash('sha256').update(content).digest('base64url').slice(0, 22);
 }
 
+function formerKey(sid: string): string {
+  return `former ${sid}`;
+}
+
 /** If the file is lost or cannot be written, the cluster's definition wins and a differing copy is reported. */
 export class Ledger {
   readonly #directory: string | null;
@@ -103,10 +107,18 @@ export class Ledger {
     await this.update(sid, { state: lineage === undefined ? others : { ...others, [kind]: lineage } });
   }
 
+  /** Returns the digest of what a removed VM of that name has left on this node. Only its seed stays. */
+  async leftBy(sid: string, kind: string): Promise<string | undefined> {
+    return (await this.get(formerKey(sid)))?.state?.[kind]?.agreed;
+  }
+
   async retain(sids: ReadonlySet<string>): Promise<void> {
     const entries = await this.#load();
-    const gone = [...entries.keys()].filter((sid) => !sids.has(sid));
-    for (const sid of gone) entries.delete(sid);
+    const gone = [...entries].filter(([sid]) => !sids.has(sid) && !sid.startsWith(formerKey('')));
+    for (const [sid, { state }] of gone) {
+      entries.delete(sid);
+      if (state?.seed) entries.set(formerKey(sid), { baseline: null, saved: [], state: { seed: state.seed } });
+    }
     if (gone.length > 0) await this.#save(entries);
   }
 

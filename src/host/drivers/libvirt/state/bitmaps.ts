@@ -5,7 +5,7 @@
 
 import { z } from 'zod';
 import { parseXml, plainText, type XmlElement } from '../../../os/xml.js';
-import { childOf, devicesOf } from '../domain.js';
+import { childOf, devicesOf, readDisk } from '../domain.js';
 import { attribute, childrenOf } from '../elements.js';
 import type { HostFiles } from './host-files.js';
 
@@ -35,8 +35,8 @@ export async function lostCheckpoints(records: readonly string[], xml: string, f
 
 /** Returns those of the whole backing chain; null if the disk is no local qcow2 image. */
 async function bitmapsOf(disk: XmlElement, files: HostFiles): Promise<string[] | null> {
-  const file = attribute(disk, 'source', 'file') ?? attribute(disk, 'source', 'dev');
-  if (file === undefined || attribute(disk, 'driver', 'type') !== 'qcow2') return null;
+  const file = await files.fileOf(readDisk(disk));
+  if (file === null || attribute(disk, 'driver', 'type') !== 'qcow2') return null;
   const chain = chainSchema.parse(JSON.parse(await files.describeQcow2(file)));
   return chain.flatMap(
     (image) => ('format-specific' in image && image['format-specific'].data.bitmaps?.map(({ name }) => name)) || [],

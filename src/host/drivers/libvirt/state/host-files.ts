@@ -9,6 +9,8 @@ import { gunzip, gzip } from 'node:zlib';
 import { type CommandRunner, runChild } from '../../../os/process.js';
 import { runProgram } from '../../../os/programs.js';
 import { Inspections, lastLineOf } from '../../../storage/inspections.js';
+import { fileOf } from '../checks/requirements.js';
+import type { Disk } from '../domain.js';
 import { maxStateBytes } from './encoding.js';
 import { sharedTypes } from './tpm-files.js';
 
@@ -46,6 +48,10 @@ export class HostFiles {
   /** True if all nodes see this very file. */
   async isShared(file: string): Promise<boolean> {
     return sharedTypes.test((await this.#inspect(['stat', '--file-system', '--format=%T'], file)).stdout);
+  }
+
+  fileOf(disk: Disk): Promise<string | null> {
+    return fileOf(disk, this.#root);
   }
 
   /** Returns what qemu-img says of an image and its backing files, as JSON. It takes no lock. */

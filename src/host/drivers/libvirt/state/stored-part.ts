@@ -169,7 +169,8 @@ export class StoredPart implements Follower {
     if (mayStore && !isMissing && (isNewest || isDerived(subject, lineage)))
       return this.#accept(subject, local, roomLeft);
     if (role === 'unowned' || (home === 'file-of-run' && moment !== 'start')) return {};
-    const origin: Origin = lineage === undefined ? 'foreign' : lineage.agreed === digest ? 'outdated' : 'stale';
+    const known = [lineage?.agreed, await this.#options.ledger.leftBy(vm.resource.sid, this.#name)];
+    const origin: Origin = known.includes(digest) ? 'outdated' : lineage === undefined ? 'foreign' : 'stale';
     // If this fails halfway, what is here afterwards must not count as a change, nor be cleared again.
     if (home === 'libvirt') await this.#options.ledger.setLineage(vm.resource.sid, this.#name, undefined);
     const finding = await this.#kind.place(subject, local, origin).catch(({ message }: Error): Finding => {
