@@ -171,11 +171,13 @@ export function resourceTable(state: ClusterState, service: ServiceRecord, drive
   const requires = service.requires.filter((each) => !passing.requires.includes(each));
   const after = service.after.filter((each) => !passing.after.includes(each));
   const written = definition === '' ? undefined : driver?.vms?.format.write(literal(definition), hide);
+  // A size that is written counts as the operator's, and no longer follows the definition.
+  const size = written && driver?.vms?.format.sizeOf(definition);
   return {
     ...(agent !== '' && { agent }),
     ...(requested !== 'started' && { state: requested }),
     ...(node !== undefined && { node }),
-    ...settingsTable({ ...service, requires, after }, defaultsFor(driver, state, service), hide),
+    ...settingsTable({ ...service, requires, after }, { ...defaultsFor(driver, state, service), ...size }, hide),
     ...(Object.keys(parameters).length > 0 && {
       parameters: parametersTable(parameters, (name, value) => isSecret(name, value, marks), hide),
     }),
@@ -190,10 +192,8 @@ function settingsTable(service: ServiceRecord, defaults: CommonSettings, hide: H
   const table: Record<string, Value> = {};
   for (const [name, { flag, type }] of Object.entries<ResourceSetting>(resourceSettings)) {
     const value: Value | null = Reflect.get(service, name);
-    // Without them, `apply` would take the size from the definition.
-    const isSize = service.definition !== '' && (name === 'cpus' || name === 'memoryMiB');
     const isDefault = value === Reflect.get(defaults, name) || (Array.isArray(value) && value.length === 0);
-    if (value === null || (isDefault && !isSize)) continue;
+    if (value === null || isDefault) continue;
     if (typeof value !== 'string') table[flag] = value;
     else table[flag] = type === 'probe' ? probeText(literal(value), hide) : literal(value);
   }

@@ -158,6 +158,19 @@ t.test("a VM's definition can change, but not its disks or its UEFI variables", 
   t.match(await apply('[resources."vm:web"]'), { stdout: 'nothing to change\n' });
 });
 
+t.test("a VM's size follows its exported definition, unless an operator has set it", async (t) => {
+  const { world, apply, cluster } = await start(t, everything);
+  const holdfast = cluster.holdfast.bind(cluster);
+  const exported = async (): Promise<string> => (await holdfast('export')).stdout;
+  await holdfast('set', 'vm:web', '--cpus', '2', '--memory', '512');
+  t.notMatch(await exported(), /^(cpus|memory) =/m);
+  await holdfast('set', 'vm:web', '--cpus', '1');
+  t.match(await exported(), /^cpus = 1$/m);
+  const grown = (await exported()).replace('>512<', '>4096<');
+  t.match(await apply(grown, '--yes'), { exitCode: 0 });
+  t.match(world.state.services['vm:web'], { cpus: 1, memoryMiB: 4096 });
+});
+
 t.test('a file gives the same result however it was saved', async (t) => {
   const { apply } = await start(t, everything);
   const windows = everything.replaceAll('\n', '\r\n');
