@@ -2,6 +2,7 @@
 
 import { awakeOf } from '../core/lrm/lrm.js';
 import { asksForReset } from '../core/manager/unstoppable.js';
+import type { MigrationLinks } from '../core/migration-links.js';
 import { deviceProblems } from '../core/node/fence-devices/checks.js';
 import type { ClusterPart, LocalNode } from '../core/node/local-node.js';
 import type { ConfSummary, NodeReport, ProxmoxReport, SharedStorage } from '../core/protocol/messages.js';
@@ -33,6 +34,8 @@ export interface ReportPorts {
   readonly corosyncConf?: () => ConfSummary | null;
   /** Returns an address of this node in the network, other than the floating ones; null if it has none. */
   readonly addressIn?: (network: string, floating: readonly string[]) => string | null;
+  /** Its result is the same object until it changes. */
+  readonly migrationLinks?: { advance(): MigrationLinks | undefined };
   readonly log: { warn(detail: object, text: string): void };
 }
 
@@ -100,10 +103,18 @@ export class NodeReporter {
     if (!base) return null;
     const migrationBlockers = this.#checks.migrationBlockers();
     const migrationRefusals = this.#checks.migrationRefusals(this.#node.log.committed);
+    const migrationLinks = this.#ports.migrationLinks?.advance();
     const [drbd, arrivals] = [this.#parts.drbd?.reports, this.#parts.arrivals?.report];
     const isSame = base.host === host && base.inquiry === inquiry && base.forwarding === forwarding;
     const hasSameMoves = base.migrationBlockers === migrationBlockers && base.migrationRefusals === migrationRefusals;
-    if (isSame && hasSameMoves && base.drbd === drbd && base.arrivals === arrivals) return due;
+    if (
+      isSame &&
+      hasSameMoves &&
+      base.migrationLinks === migrationLinks &&
+      base.drbd === drbd &&
+      base.arrivals === arrivals
+    )
+      return due;
     const {
       inquiry: _inquiry,
       forwarding: _forwarding,
@@ -120,6 +131,7 @@ export class NodeReporter {
       ...(forwarding && { forwarding }),
       ...(migrationBlockers && { migrationBlockers }),
       ...(migrationRefusals && { migrationRefusals }),
+      ...(migrationLinks && { migrationLinks }),
       ...(drbd && { drbd }),
       ...(arrivals && { arrivals }),
     };

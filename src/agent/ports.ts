@@ -60,6 +60,8 @@ export interface AgentPorts extends ArchivePorts {
   readonly corosyncConf?: () => ConfSummary | null;
   /** If absent, this node does not use the option `migration-network`. */
   readonly addressIn?: NonNullable<ReportPorts['addressIn']>;
+  /** If absent, this node neither sets up nor tests its connections for live migration. */
+  readonly migrationLinks?: NonNullable<ReportPorts['migrationLinks']>;
   /** If absent, nothing prevents other programs from starting a resource here. */
   readonly startGuard?: StartGuard;
   /** If absent, an agent knows nothing of its predecessor. */

@@ -4,7 +4,7 @@ import { sharingRemarks } from '../agent/data/record.js';
 import { HoldfastError } from '../core/errors.js';
 import { isExpectedToFail } from '../core/explain/obstacles.js';
 import { isUsable } from '../core/fencing/watchdog-control.js';
-import { compareText } from '../core/names.js';
+import { compareText, typeOf } from '../core/names.js';
 import { nameOfChoice } from '../core/placement/rules.js';
 import { textsOf } from '../core/problem.js';
 import type { ClusterState, ServiceRecord } from '../core/state/cluster-state.js';
@@ -12,6 +12,7 @@ import { mayRun } from '../core/state/service-states.js';
 import { newestDefinitionOn, unstoredProblem } from '../core/state/unstored.js';
 import type { Finding, ResourceDefinition, ResourceDriver } from '../ports/resource-driver.js';
 import type { Protection } from '../ports/watchdog.js';
+import { brokenLinkWarnings } from '../status/migration-network.js';
 import { type InspectedAgent, isWitnessNode, lacksOf, obstaclesOf, refuseIfClosed } from './controlled-agent.js';
 import { agentNamed, driverOf } from './drivers.js';
 import { fixFindings, fixFlaw } from './fixes.js';
@@ -75,6 +76,8 @@ export async function checkResource(
   const refusals = ownRefusals(agent);
   const unstored = known?.unstored && unstoredProblem(log.committed, sid, known.unstored);
   if (unstored !== undefined) warnings.push(unstored.text);
+  const sourceIds = typeOf(sid) === 'vm' ? [known?.nodeId ?? cluster?.selfId ?? 0] : [];
+  if (cluster !== null) warnings.push(...textsOf(brokenLinkWarnings(cluster, sourceIds)));
   const forbidding = (nodeId: number): Objection[] => [
     ...ruleRefusals(agent, sid, nodeId),
     ...((newestDefinitionOn(known) ?? nodeId) === nodeId

@@ -24,6 +24,7 @@ import type { Store } from '../ports/store.js';
 import { ResetFiles, ResetHistory } from '../resets/history.js';
 import { runtimeDirectoryOf } from './config.js';
 import { connectHost, createDrivers } from './drivers.js';
+import { Migration } from './migration.js';
 import { nodeOptions } from './node-options.js';
 import { asObserver, createProxmox } from './proxmox.js';
 import { findWatchdog, isIdle } from './watchdog.js';
@@ -61,7 +62,8 @@ export async function openAdapters({ config, native, log }: Basics, node: () => 
   });
   const isObserving = proxmox?.isManaging === false;
   const watchdog = await findWatchdog(config, native, clock, log, notesOfThisBoot, isObserving);
-  const drivers = createDrivers(config, node, host, startGuard, proxmox, log);
+  const migration = new Migration(config, node, clock, host.run, (text) => log.warn({}, text));
+  const drivers = createDrivers(config, node, host, { guard: startGuard, migration }, proxmox, log);
   const memory = { bootId, aside: await corosync.recall(), lastNotes };
   const own = nodeOptions(config, watchdog, drivers, clock, memory);
   const options = isObserving ? asObserver(own) : own;
@@ -73,6 +75,7 @@ export async function openAdapters({ config, native, log }: Basics, node: () => 
     record,
     corosync,
     startGuard,
+    migration,
     host,
     proxmox,
     isObserving,

@@ -54,7 +54,7 @@ export function agentPorts(
       },
     }),
     sharedStorage: () => proxmox?.withStorage(foundStorage()) ?? foundStorage(),
-    ...(proxmox === null ? { addressIn } : { proxmox: () => proxmox.report }),
+    ...(proxmox === null ? { addressIn, migrationLinks: adapters.migration.links } : { proxmox: () => proxmox.report }),
     corosyncConf: watchConf(),
     powerOff: powerOffHost,
     successorNote: successorNoteIn(runtimeDirectoryOf(config)),

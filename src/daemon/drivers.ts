@@ -5,7 +5,6 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { Logger } from 'pino';
 import type { LocalNode } from '../core/node/local-node.js';
 import { defaultsOf } from '../core/state/defaults.js';
-import { migrateUriOf } from '../core/state/settings.js';
 import type { Config } from '../host/config.js';
 import { configuredNodes } from '../host/corosync/conf-watch.js';
 import { HostDrbd } from '../host/drbd/drbd.js';
@@ -17,7 +16,6 @@ import { Bus } from '../host/drivers/dbus/bus.js';
 import { DrbdDriver } from '../host/drivers/drbd-driver.js';
 import { withProbes } from '../host/drivers/health-probes.js';
 import { Libvirt } from '../host/drivers/libvirt/libvirt.js';
-import type { MigrationFacts } from '../host/drivers/libvirt/operations/migration-route.js';
 import { UnchangedVms } from '../host/drivers/libvirt/unchanged-vms.js';
 import { VmDriver } from '../host/drivers/libvirt/vm-driver.js';
 import { OcfDriver } from '../host/drivers/ocf/driver.js';
@@ -32,6 +30,7 @@ import type { HostStartGuard } from '../host/start-guard.js';
 import { Storage } from '../host/storage/storage.js';
 import type { Drbd } from '../ports/drbd.js';
 import type { ResourceDriver } from '../ports/resource-driver.js';
+import type { Migration } from './migration.js';
 
 export interface HostServices {
   readonly bus: Bus;
@@ -60,10 +59,10 @@ export function connectHost({ socket }: Config): HostServices {
  * @param proxmox its drivers replace those for libvirt and systemd-nspawn
  */
 export function createDrivers(
-  { ocfRoot, migrateUri, stateDir }: Config,
+  { ocfRoot, stateDir }: Config,
   node: () => LocalNode,
   { bus, systemd, operationsDirectory, services, run, drbd }: HostServices,
-  guard: HostStartGuard,
+  { guard, migration }: { readonly guard: HostStartGuard; readonly migration: Migration },
   proxmox: { readonly drivers: readonly ResourceDriver[] } | null,
   log: Logger,
 ): ReadonlyMap<string, ResourceDriver> {
@@ -82,8 +81,8 @@ export function createDrivers(
   const guestDrivers = proxmox?.drivers ?? [
     new ContainerDriver(systemd, bus, units),
     new VmDriver(new Libvirt(unchangedVms, { hasMigrated: (uuid) => guard.hasMigrated(uuid) }), {
-      migrateUri: () => migrateUriOf(migrateUri, committed().options),
-      migrationFacts: () => migrationFactsOf(node()),
+      migrateUri: migration.uri,
+      migrationFacts: migration.facts,
       unchangedVms,
       run,
       notesDirectory: operationsDirectory,
@@ -119,13 +118,4 @@ export function createDrivers(
       proxmox === null ? driver : Object.assign(driver, { defaults: defaultsOf(driver.type, true) }),
   );
   return new Map(drivers.map((driver) => [driver.type, withProbes(driver, run, undefined, warn)]));
-}
-
-function migrationFactsOf({ log, cluster }: LocalNode): MigrationFacts {
-  const { nodes, options } = log.committed;
-  const reportOf = (name: string) => {
-    const nodeId = Object.values(nodes).find((each) => each.name === name)?.nodeId ?? 0;
-    return nodeId === cluster?.selfId ? cluster.heartbeats.report : cluster?.peers.get(nodeId)?.load;
-  };
-  return { options, node: nodes[cluster?.selfId ?? 0]?.name ?? 'this node', reportOf };
 }

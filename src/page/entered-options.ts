@@ -36,6 +36,7 @@ export const optionHelp: Readonly<Partial<Record<OptionName, string>>> = {
   mutedWarnings: 'The warnings that are muted, as `holdfast mute` writes them',
   migrateUri: 'The libvirt URI for live migration; empty for ssh',
   migrationNetwork: 'The network for live migration, such as 10.1.0.0/24; empty for that of the host names',
+  migrationTrusted: 'Migrate unencrypted, because the network is trusted',
   migrationMiBPerS: 'MiB/s for each live migration; 0 is unlimited',
 };
 

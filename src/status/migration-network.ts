@@ -1,5 +1,6 @@
-/** Warns of the nodes that cannot use the migration network, before a migration needs it. */
+/** Warns of the nodes that cannot use the migration network or reach each other, before a migration needs that. */
 
+import { brokenLink } from '../core/migration-links.js';
 import { missingAddress } from '../core/migration-network.js';
 import { typeOf } from '../core/names.js';
 import type { ClusterPart } from '../core/node/local-node.js';
@@ -17,4 +18,13 @@ export function migrationNetworkWarnings({ options, services }: ClusterState, cl
     return { ...prefixed(`VMs cannot be live-migrated to or from ${node}, because `, missing), node };
   });
   return found.length > 0 && Object.keys(services).some((sid) => typeOf(sid) === 'vm') ? found : [];
+}
+
+/** @param sourceIds default: all members */
+export function brokenLinkWarnings(cluster: ClusterPart, sourceIds = memberIds(cluster)): Found[] {
+  return sourceIds.flatMap((nodeId) => {
+    const [node, links] = [nodeName(cluster.electorate, nodeId), cluster.peers.get(nodeId)?.load?.migrationLinks];
+    const found = (links?.broken ?? []).flatMap((each) => brokenLink(node, links, each.node) ?? []);
+    return found.map((each) => ({ ...each, node }));
+  });
 }

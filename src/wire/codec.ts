@@ -274,6 +274,14 @@ const migrationBlocker = z.object({
   reason: z.string().max(limits.obstacleText),
   remedy: z.exactOptional(z.string().max(limits.obstacleText)),
 });
+/** It goes into the files of ssh. */
+const sshKey = z.string().regex(/^ssh-ed25519 [A-Za-z0-9+/=]{1,200}$/);
+const linkText = z.string().max(limits.obstacleText);
+const migrationLinks = z.object({
+  login: z.exactOptional(z.object({ key: sshKey, hostKey: sshKey, address: shortText })),
+  port: z.exactOptional(z.int().min(1).max(65_535)),
+  broken: z.array(z.object({ node: shortText, reason: linkText, remedy: linkText })).max(limits.members),
+});
 const migrationRefusal = migrationBlocker.extend({
   targets: z.exactOptional(z.array(z.string().max(limits.text)).max(limits.members)),
 });
@@ -337,6 +345,7 @@ const nodeReport = z.object({
   inquiry: z.exactOptional(inquiry),
   forwarding: z.exactOptional(forwarding),
   conf: z.exactOptional(z.object({ version: z.number(), digest: shortText })),
+  migrationLinks: z.exactOptional(migrationLinks),
   migration: z.exactOptional(z.object({ network: shortText, address: z.union([z.ipv4(), z.ipv6()]).nullable() })),
 });
 

@@ -404,6 +404,9 @@ export class GuestLab extends Cluster {
     }
     write(`${units}/systemd-nspawn@.service.d/holdfast.conf`, packaged('start-guard.conf'));
     write('/etc/systemd/system-generators/holdfast-start-guard', packaged('start-guard-generator'), 0o755);
+    write('/usr/sbin/holdfast-ssh', packaged('holdfast-ssh'), 0o755);
+    write('/usr/lib/sysusers.d/holdfast.conf', packaged('holdfast.sysusers'));
+    write(`${units}/systemd-sysusers.service.d/lab.conf`, '[Unit]\nConditionNeedsUpdate=\n');
     write(`${units}/corosync.service.d/holdfast.conf`, packaged('corosync-restart.conf'));
     write('/etc/needrestart/conf.d/holdfast.conf', packaged('needrestart.conf'));
     write(`${units}/holdfast-deps.target`, packaged('holdfast-deps.target'));

@@ -26,6 +26,7 @@ import { hungRestart } from './hung-restart.js';
 import type { GuestLab } from './lab.js';
 import { many } from './many.js';
 import { migrationNetwork } from './migration-network.js';
+import { migrationTrust, sshPackages } from './migration-trust.js';
 import { noReset } from './no-reset.js';
 import { operations, shutdown } from './operations.js';
 import { randomAdmin } from './random-admin/scenario.js';
@@ -91,6 +92,8 @@ export const scenarios: readonly Scenario[] = [
   { name: 'start-guard', isQuick: true, run: startGuard },
   { name: 'backups', isQuick: true, packages: backupPackages, run: backups },
   { name: 'random-admin', isQuick: true, run: randomAdmin },
+  // It removes a node, so it comes last.
+  { name: 'migration-trust', isQuick: true, packages: sshPackages, run: migrationTrust },
 ];
 
 /** A busy host may need this long for what usually takes some seconds. */

@@ -108,6 +108,7 @@ function proxmoxWarnings({ cluster }: LocalNode, changes: Partial<ClusterOptions
   if (cluster?.heartbeats.report?.proxmox === undefined) return [];
   const settings = [
     ['migrationNetwork', 'migration: network=CIDR'],
+    ['migrationTrusted', 'migration: type=insecure'],
     ['migrationMiBPerS', 'bwlimit: migration=KIB_PER_S'],
   ] as const;
   return settings

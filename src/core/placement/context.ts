@@ -7,6 +7,7 @@
 import { assert } from '../errors.js';
 import type { MigrationBlocker } from '../migration-blocker.js';
 import { compareText } from '../names.js';
+import type { Problem } from '../problem.js';
 import type { ReplicaState } from '../state/drbd.js';
 import type { NodeLoad, ServiceLoad } from '../state/load.js';
 import { type MemoryLack, type PlacementPool, Pools } from './pools.js';
@@ -40,6 +41,8 @@ export interface PlacementNode {
   readonly migrationObstacles?: ReadonlyMap<string, string> | undefined;
   /** By resource, why its live migration from this node would fail. */
   readonly migrationRefusals?: ReadonlyMap<string, Omit<MigrationBlocker, 'sid'>> | undefined;
+  /** Returns why no VM can migrate from it to that node; null if nothing is known. */
+  readonly brokenLinkTo?: (node: string) => Problem | null;
   /** What keeps resources on it, by sid. */
   readonly migrationBlockers?: ReadonlyMap<string, Omit<MigrationBlocker, 'sid'>> | undefined;
   /** Returns its DRBD replica of a resource: null if it has none, and undefined if the resource needs none. */

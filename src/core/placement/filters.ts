@@ -3,6 +3,8 @@
  * `explain`, dry runs and refusals print what it returns. See README.md.
  */
 
+import { typeOf } from '../names.js';
+import { withoutRemedy } from '../problem.js';
 import { remedyForReplica, wordsForReplica } from '../state/drbd.js';
 import { list } from '../text.js';
 import { headingFor, isPresentOn, type NodeFault, type PlacedResource, type PlacementNode, sizeOf } from './context.js';
@@ -179,6 +181,9 @@ function migrationObstacle(situation: Situation, node: PlacementNode, member: Pl
   const obstacle = node.migrationObstacles?.get(sid);
   if (obstacle !== undefined)
     return because(`${node.name} reports${whose} that ${obstacle}`, `fix that on ${node.name}`);
+  // The last test may be minutes old, and an operator may just have fixed the cause.
+  const link = typeOf(sid) === 'vm' && query.urgency !== 'requested' && context.node(nodeId)?.brokenLinkTo?.(node.name);
+  if (link) return because(withoutRemedy(link), link.remedy);
   // It holds for all nodes alike, so it does not help to choose one.
   const refusal = query.urgency === 'optional' ? context.node(nodeId)?.migrationRefusals?.get(sid) : undefined;
   return refusal === undefined

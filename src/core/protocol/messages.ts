@@ -7,6 +7,7 @@
 import type { ErrorCode } from '../errors.js';
 import type { DiskHearing } from '../links/heartbeat-disk.js';
 import type { MigrationBlocker, MigrationRefusal } from '../migration-blocker.js';
+import type { MigrationLinks } from '../migration-links.js';
 import type { MigrationAddress } from '../migration-network.js';
 import type { Problem } from '../problem.js';
 import type { Activity } from '../state/activity.js';
@@ -311,6 +312,8 @@ export interface NodeReport {
   readonly conf?: ConfSummary;
   /** Absent unless the option `migration-network` is set, and on Proxmox VE hosts. */
   readonly migration?: MigrationAddress;
+  /** Absent on a node without libvirt, and before version 6. */
+  readonly migrationLinks?: MigrationLinks;
 }
 
 /** Whether the target of a live migration has the VM's data. */

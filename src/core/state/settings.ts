@@ -456,6 +456,8 @@ export const clusterOptions = {
   },
   /** For each live migration; 0 for no limit. */
   migrationMiBPerS: { type: 'integer', min: 0, max: 1_000_000, default: 0, pveName: 'migration-bandwidth', since: 5 },
+  /** Live migrations send the guest's memory unencrypted, which is faster. */
+  migrationTrusted: { type: 'boolean', default: false, pveName: 'migration-trusted', since: 6 },
   /** `holdfast mute` writes it, and only status/warnings/mutes.ts reads it. */
   mutedWarnings: {
     type: 'text',
@@ -506,9 +508,9 @@ export const defaultOptions: ClusterOptions = valuesOf(clusterOptions, (row) => 
 /** The settings of a resource whose log entry names none. A cluster of any version accepts them. */
 export const omittedSettings: CommonSettings = valuesOf(resourceSettings, omittedValueOf);
 
-/** Returns the URI for a migration from a node. @param own the one in its holdfast.conf, which overrides the cluster's */
+/** Returns the URI that an administrator has set for a node; empty if none. @param own the one in its holdfast.conf, which overrides the cluster's */
 export function migrateUriOf(own: string | null, { migrateUri }: Partial<ClusterOptions>): string {
-  return own ?? (migrateUri || 'qemu+ssh://{node}/system');
+  return own ?? migrateUri ?? '';
 }
 
 export function omittedValueOf(row: Setting): Values[Setting['type']] {

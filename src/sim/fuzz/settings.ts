@@ -40,6 +40,7 @@ const optionValues: Values & Partial<Record<keyof typeof clusterOptions, readonl
   migrateUri: ['', 'qemu+ssh://{node}/system'],
   migrationNetwork: ['', '192.0.2.0/24'],
   migrationMiBPerS: [0, 100],
+  migrationTrusted: [false, true],
 };
 
 export function someSettings(random: Random, sids: readonly string[]): object {

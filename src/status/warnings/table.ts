@@ -22,7 +22,7 @@ import { type DiskFault, heartbeatDiskWarnings } from '../heartbeat-disk/report.
 import { heartbeatDiskStatus } from '../heartbeat-disk/verdict.js';
 import { othersIsolated } from '../isolation.js';
 import { lossWarnings } from '../losses.js';
-import { migrationNetworkWarnings } from '../migration-network.js';
+import { brokenLinkWarnings, migrationNetworkWarnings } from '../migration-network.js';
 import { observingWarning, proxmoxWarnings } from '../proxmox.js';
 import { bugWarnings, leadershipWarnings, logConflicts, slowDiskWarnings } from '../replicas.js';
 import { versionWarnings } from '../upgrade.js';
@@ -113,6 +113,7 @@ export const warningTable = {
   'storage-unmonitored': { about: 'services', level: 'warning', find: ({ unwatched }) => unwatched && { ...unwatched, isLocal: true }, notify: lastingOnNode('does not monitor all VM storage') },
   'monitors-overdue': { about: 'services', level: 'warning', find: inCluster(resources.overdueWarnings), notify: lastingOnNode('detects crashes late') },
   'migration-refused': { about: 'moves', level: 'warning', find: inCluster(resources.refusalWarnings), limit: inCheck, notify: noLoss },
+  'migration-link-broken': { about: 'moves', level: 'warning', find: inCluster((cluster) => brokenLinkWarnings(cluster)), limit: [3, "see 'holdfast check SID'"], notify: noLoss },
   'migration-network-missing': { about: 'moves', level: 'warning', find: inCluster((cluster, { node }) => migrationNetworkWarnings(node.log.committed, cluster)), notify: noLoss },
   'node-crashing': { about: 'nodes', level: 'warning', find: ({ node }) => nodes.crashWarnings(node), notify: byNodeLost },
   'no-failover-target': { about: 'services', level: 'warning', find: ({ node, losses }) => lossWarnings(node, losses, 'nowhere'), notify: noSpare('Resources have no failover target') },

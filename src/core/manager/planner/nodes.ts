@@ -1,6 +1,7 @@
 /** Describes the cluster's nodes to placement: what the log and their reports say about each. */
 
 import type { LastReport } from '../../log/membership.js';
+import { brokenLink } from '../../migration-links.js';
 import { migrationAddressIn } from '../../migration-network.js';
 import { typeOf } from '../../names.js';
 import type { MissingPart, NodeFault, PlacementNode, Replica, Unavailability } from '../../placement/context.js';
@@ -67,6 +68,7 @@ export function placementNodes(
       migrationRefusals: new Map(
         report?.migrationRefusals?.flatMap((each) => (each.targets ? [] : [[each.sid, each]])),
       ),
+      brokenLinkTo: (target) => brokenLink(name, report?.migrationLinks, target),
       replicaOf: (sid) => replicaOn(nodeId, sid, input),
       missingPartOf: (sid) => missingOn(nodeId, sid, input),
       faults: (isStale ? staleFaults(nodeId) : faults.get(nodeId)) ?? [],

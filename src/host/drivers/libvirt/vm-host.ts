@@ -1,5 +1,6 @@
 /** Creates the parts that all operations and checks on the VMs of this node share. */
 
+import { loneNode, type MigrationFacts } from '../../migration/routes.js';
 import { type CommandRunner, runChild } from '../../os/process.js';
 import { Storage } from '../../storage/storage.js';
 import { LastWrites } from '../last-writes.js';
@@ -10,7 +11,6 @@ import { Ownership } from './definitions/ownership.js';
 import { VmDisks } from './disks/vm-disks.js';
 import { JobBlockers } from './jobs.js';
 import type { Libvirt } from './libvirt.js';
-import type { MigrationFacts } from './operations/migration-route.js';
 import { RoutineMonitors } from './operations/routine-monitors.js';
 import type { FindControlGroup } from './qemu-process.js';
 import { QueuedStarts } from './queued-starts.js';
@@ -22,7 +22,7 @@ import type { UnchangedVms } from './unchanged-vms.js';
 import { Virsh } from './virsh.js';
 
 export interface VmDriverOptions {
-  /** Returns the libvirt URI of a migration target. `{node}` stands for the node's name. */
+  /** Returns the libvirt URI of a migration target. `{node}` stands for the node's name. Empty: the default. */
   readonly migrateUri: () => string;
   /** Default: libvirt chooses the network, and there is no bandwidth limit. */
   readonly migrationFacts?: () => MigrationFacts;
@@ -97,7 +97,7 @@ export function createVmHost(libvirt: Libvirt, options: VmDriverOptions, onState
   return {
     libvirt,
     migrateUri,
-    migrationFacts: options.migrationFacts,
+    migrationFacts: options.migrationFacts ?? (() => loneNode),
     routine: new RoutineMonitors(options.unchangedVms),
     root,
     runVirsh,

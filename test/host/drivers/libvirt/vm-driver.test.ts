@@ -748,7 +748,7 @@ t.test('obstacles to migration are known before maintenance', async (t) => {
     [
       'warning',
       {
-        text: /^VMs cannot be live-migrated to node3, .*Host key verification failed.*: run 'virsh --connect qemu\+ssh:\/\/node3/,
+        text: /^VMs cannot be live-migrated to node3, .*Host key verification failed.*: run "virsh --connect 'qemu\+ssh:\/\/node3/,
       },
     ],
   ]);

@@ -1,8 +1,12 @@
 /** Finds obstacles to moving VMs, before maintenance or a node failure exposes them. */
 
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
 import type { Problem } from '../../../../core/problem.js';
 import { prefixed, problem } from '../../../../core/problem.js';
 import { list } from '../../../../core/text.js';
+import { clusterUri, isPlainUri, rootUri, uriFor } from '../../../migration/routes.js';
+import { trustDirectory } from '../../../migration/trust.js';
 import { type CommandRunner, runChild } from '../../../os/process.js';
 import { runProgram } from '../../../os/programs.js';
 import { lastLineOf } from '../../../storage/inspections.js';
@@ -14,7 +18,7 @@ import { type HostCpu, hostCpuIn, mixedCpus } from './common-cpu.js';
 const connectMs = 30_000;
 
 export interface MoveSettings {
-  /** See holdfast.conf(5). */
+  /** See holdfast.conf(5). Empty: the default. */
   readonly migrateUri: string;
   /** The names of the other nodes that are online. */
   readonly nodes: readonly string[];
@@ -44,7 +48,11 @@ export async function findMoveProblems(
     // If the local libvirt does not answer, the agent's own checks report it.
     ...sids.map((sid) => remarksOn(sid).catch(() => [])),
   ]);
-  return found.flat();
+  const plain = problem(
+    'live migrations are not encrypted, because their URI is qemu+tcp',
+    'unset that, or use qemu+tls',
+  );
+  return [...found.flat(), ...(isPlainUri(migrateUri) ? [['note', plain] as const] : [])];
 }
 
 async function problemsWithNodes(
@@ -55,7 +63,7 @@ async function problemsWithNodes(
 ): Promise<MoveProblem[]> {
   const [own, ...others] = await Promise.all([
     askHost('this node', 'qemu:///system', run),
-    ...nodes.map((node) => askHost(node, migrateUri.replace('{node}', node), run)),
+    ...nodes.map((node) => askOther(node, migrateUri, run)),
   ]);
   const hosts = [own, ...others];
   const twins = [...new Set(hosts.flatMap(({ uuid }) => uuid ?? []))].flatMap((uuid) => {
@@ -79,6 +87,13 @@ interface Host {
   readonly failure?: Problem;
 }
 
+async function askOther(node: string, configured: string, run: CommandRunner): Promise<Host> {
+  const isSetUp = configured === '' && existsSync(join(trustDirectory, 'ssh_config'));
+  const first = await askHost(node, uriFor(isSetUp ? clusterUri : configured || rootUri, node), run);
+  const second = isSetUp && first.failure ? await askHost(node, uriFor(rootUri, node), run) : first;
+  return second.failure ? first : second;
+}
+
 /** Connects as the local libvirt would. */
 async function askHost(node: string, uri: string, run: CommandRunner): Promise<Host> {
   const end = await runProgram(
@@ -97,7 +112,7 @@ async function askHost(node: string, uri: string, run: CommandRunner): Promise<H
     return { node, uuid: /<host>\s*<uuid>([^<]+)/.exec(end.stdout)?.[1], cpu: hostCpuIn(end.stdout) };
   }
   const why = end.failure ?? 'its answer is not understood';
-  const remedy = `run 'virsh --connect ${uri} hostname' as root, and fix what it reports`;
+  const remedy = `run "virsh --connect '${uri}' hostname" as root, and fix what it reports`;
   const what = `VMs cannot be live-migrated to ${node}, because its libvirt is unreachable (${why})`;
   return { node, failure: problem(what, remedy) };
 }

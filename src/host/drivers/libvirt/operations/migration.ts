@@ -3,6 +3,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { settingDefaults } from '../../../../core/state/settings.js';
 import type { DriverOutcome, MoveWatch, ResourceDefinition } from '../../../../ports/resource-driver.js';
+import { routeTo } from '../../../migration/routes.js';
 import { runProgram } from '../../../os/programs.js';
 import { stopped } from '../../outcomes.js';
 import { type Vm, withXml } from '../definitions/definition.js';
@@ -13,7 +14,6 @@ import { unlessRefused } from '../errors.js';
 import { type MoveProgress, offBy } from '../libvirt.js';
 import type { Copy } from '../state/kind.js';
 import type { VmHost } from '../vm-host.js';
-import { routeTo } from './migration-route.js';
 import { awaitedJob, makePersistent, stateOf, trackIfPossible } from './observation.js';
 
 /** The core cancels a migration after its timeout. virsh is killed this much later, in case libvirt does not react. */
@@ -142,14 +142,13 @@ async function transfer(
 ): Promise<DriverOutcome> {
   const { resource, domain } = vm;
   const { uuid } = domain;
-  const route = await routeTo(targetNode, host.migrationFacts, host.times.pollMs);
+  const route = await routeTo(targetNode, host.migrateUri(), host.migrationFacts, host.times.pollMs);
   if ('refusal' in route) return { ...before, detail: route.refusal };
-  const uri = host.migrateUri().replace('{node}', targetNode);
   // While a migration call over D-Bus is in progress, libvirt-dbus delays nearly all other calls.
   const virsh = runProgram(
     {
       file: 'virsh',
-      args: ['migrate', '--live', '--p2p', '--persistent', uuid, uri, ...autoConverge, ...route.args],
+      args: ['migrate', '--live', '--p2p', '--persistent', uuid, route.uri, ...autoConverge, ...route.args],
       timeoutMs: (resource.timeoutMigrateS ?? settingDefaults.timeoutMigrateS) * 1_000 + migrationGraceMs,
       killGraceMs: 5_000,
     },

@@ -2,11 +2,11 @@
 
 import type { NetworkInterfaceInfo } from 'node:os';
 import t from 'tap';
-import { allowedValues, clusterOptions, parseValue } from '../../../../src/core/state/settings.js';
-import { type MigrationFacts, routeTo } from '../../../../src/host/drivers/libvirt/operations/migration-route.js';
-import type { CommandRunner } from '../../../../src/host/os/process.js';
-import { addressIn } from '../../../../src/host/os/routes.js';
-import { nodeWithVm, vmWith } from '../../../fixtures/host/storage-host.js';
+import { allowedValues, clusterOptions, parseValue } from '../../../src/core/state/settings.js';
+import { clusterUri, loneNode, type MigrationFacts, routeTo, uriFor } from '../../../src/host/migration/routes.js';
+import type { CommandRunner } from '../../../src/host/os/process.js';
+import { addressIn } from '../../../src/host/os/routes.js';
+import { nodeWithVm, vmWith } from '../../fixtures/host/storage-host.js';
 
 const network = '192.0.2.0/24';
 
@@ -17,7 +17,12 @@ function facts(migrationNetwork: string, migrationMiBPerS: number, ...addresses:
     const former = { network: '198.51.100.0/24', address: '198.51.100.2' };
     return { migration: address === undefined ? former : { network: migrationNetwork, address } };
   };
-  return { options: { migrationNetwork, migrationMiBPerS }, node: 'node1', reportOf };
+  return {
+    ...loneNode,
+    options: { migrationNetwork, migrationMiBPerS, migrationTrusted: true },
+    node: 'node1',
+    reportOf,
+  };
 }
 
 t.test('only a network that hosts can compare addresses with is accepted', async (t) => {
@@ -47,14 +52,14 @@ t.test("a node's address is in the network, and is neither floating nor link-loc
 });
 
 t.test('virsh gets the address of the target, and the bandwidth', async (t) => {
-  const argsFor = (known: MigrationFacts) => routeTo('node2', () => known, 1);
-  t.same(await argsFor(facts('', 0)), { args: [] });
-  t.same(await argsFor(facts('', 80)), { args: ['--bandwidth', '80'] });
-  t.same(await argsFor(facts('2001:db8::/64', 0, '2001:db8::1', '2001:db8::2')), {
+  const argsFor = (known: MigrationFacts) => routeTo('node2', '', () => known, 1);
+  t.match(await argsFor(facts('', 0)), { args: { length: 0 } });
+  t.hasStrict(await argsFor(facts('', 80)), { args: ['--bandwidth', '80'] });
+  t.hasStrict(await argsFor(facts('2001:db8::/64', 0, '2001:db8::1', '2001:db8::2')), {
     args: ['--migrateuri', 'tcp://[2001:db8::2]', '--listen-address', '2001:db8::2'],
   });
   const reports = [facts(network, 0), facts(network, 0, '192.0.2.1')];
-  const late = await routeTo('node2', () => reports.shift() ?? facts(network, 0, '192.0.2.1', '192.0.2.2'), 1);
+  const late = await routeTo('node2', '', () => reports.shift() ?? facts(network, 0, '192.0.2.1', '192.0.2.2'), 1);
   t.match(late, { args: { 1: 'tcp://192.0.2.2' } }, 'it waits for the reports on a network that was just set');
 });
 
@@ -80,4 +85,34 @@ t.test('a migration never takes another network', async (t) => {
   known = facts(network, 80, '192.0.2.1', '192.0.2.2');
   await driver.migrate(vm, 'node2');
   t.match(calls, [/^migrate .* --migrateuri tcp:\/\/192.0.2.2 --listen-address 192.0.2.2 --bandwidth 80$/]);
+});
+
+t.test("the guest's memory is encrypted unless the network is trusted, and takes the migration network", async (t) => {
+  const untrusted = (known: MigrationFacts) => () => ({
+    ...known,
+    options: { ...known.options, migrationTrusted: false },
+  });
+  const tunnel = { args: ['--tunnelled'], qemuHost: null };
+  t.same(await routeTo('node2', '', untrusted(facts('', 0)), 1), { uri: 'qemu+ssh://node2/system', ...tunnel });
+  const inNetwork = untrusted(facts('2001:db8::/64', 0, '2001:db8::1', '2001:db8::2'));
+  t.same(await routeTo('node2', 'qemu+tls://{node}/system', inNetwork, 1), {
+    uri: 'qemu+tls://[2001:db8::2]/system',
+    ...tunnel,
+  });
+  t.match(await routeTo('node2', 'qemu+tcp://{node}/system', untrusted(facts('', 0)), 1), { qemuHost: 'node2' });
+});
+
+t.test("the cluster's own login comes first, unless only root's works or a URI is configured", async (t) => {
+  const login = { key: '', hostKey: '', address: '192.0.2.2' };
+  const [own, ofRoot] = [uriFor(clusterUri, 'node2'), 'qemu+ssh://node2/system'];
+  for (const [configured, failed, uri] of [
+    ['', [], own],
+    ['', [own], ofRoot],
+    ['', [own, ofRoot], own],
+    ['qemu+ssh://{node}/system', [], ofRoot],
+  ] as const) {
+    const reportOf = () => ({ migrationLinks: { login, broken: [] } });
+    const hasFailed = (each: string): boolean => failed.some((one) => one === each);
+    t.match(await routeTo('node2', configured, () => ({ ...loneNode, reportOf, hasFailed }), 1), { uri });
+  }
 });

@@ -1,0 +1,190 @@
+/** Keeps this node's trust in the others up to date, and tests the way to each as a live migration would take it. */
+
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
+import { isDeepStrictEqual } from 'node:util';
+import type { MigrationLinks } from '../../core/migration-links.js';
+import { migrationAddressIn } from '../../core/migration-network.js';
+import { limits } from '../../core/state/cluster-state.js';
+import type { CommandRunner } from '../os/process.js';
+import { runProgram } from '../os/programs.js';
+import { lastLineOf } from '../storage/inspections.js';
+import { QemuPort, whyUnreachable } from './qemu-port.js';
+import { isPlainUri, type MigrationFacts, type Route, routesTo } from './routes.js';
+import { MigrationTrust } from './trust.js';
+
+export interface Surroundings extends MigrationFacts {
+  /** See `routesTo`. */
+  readonly configured: string;
+  readonly hasVms: boolean;
+  /** The other nodes of the cluster. `bootId` is null for one that is not heard. */
+  readonly others: readonly { readonly nodeId: number; readonly name: string; readonly bootId: string | null }[];
+}
+
+export interface LinkOptions {
+  /** Returns null while this node is in no cluster. */
+  readonly ask: () => Surroundings | null;
+  /** Returns this node's first address in corosync.conf. */
+  readonly ownAddress: () => Promise<string | undefined>;
+  /** Runs virsh outside the sandbox, where root's ssh keys are. */
+  readonly run: CommandRunner;
+  readonly warn: (text: string) => void;
+  readonly nowMs?: () => number;
+  /** For tests. */
+  readonly root?: string;
+}
+
+/** The last test of a connection. */
+interface Test {
+  /** What it depends on. If that changes, it is repeated at once. */
+  readonly basis: string;
+  readonly failure: string | null;
+  /** In a row. */
+  readonly failures: number;
+  readonly dueMs: number;
+}
+
+type Broken = Omit<MigrationLinks['broken'][number], 'node'>;
+
+const passMs = 2_000;
+const hostMs = 30_000;
+/**
+ * The delay after so many failures. Each login is logged on the other node, and a tool such as fail2ban would take quick
+ * failures for an attack.
+ */
+const delaysMs = { libvirt: [600_000, 10_000, 60_000, 300_000], port: [30_000, 5_000, 10_000] } as const;
+/** The other node may have been just about to learn this one's key, or to restart libvirt. */
+const leastFailures = 2;
+const connectMs = 30_000;
+
+export class HostMigrationLinks {
+  readonly #options: Required<LinkOptions>;
+  readonly #trust: MigrationTrust;
+  readonly #port: QemuPort;
+  /** By URI, or by host for QEMU's port. */
+  readonly #tests = new Map<string, Test>();
+  readonly #testing = new Set<string>();
+  /** Undefined if libvirt is not installed. */
+  #report: MigrationLinks | undefined;
+  #own: Pick<MigrationLinks, 'login'> | null = null;
+  #passMs = Number.NEGATIVE_INFINITY;
+  #hostMs = Number.NEGATIVE_INFINITY;
+  #isPassing = false;
+  #problem = '';
+
+  constructor({ nowMs = () => performance.now(), root = '/', ...options }: LinkOptions) {
+    this.#options = { nowMs, root, ...options };
+    this.#trust = new MigrationTrust(root);
+    this.#port = new QemuPort(root);
+  }
+
+  /** Starts what is due. Returns the same object until it changes. */
+  advance(): MigrationLinks | undefined {
+    const nowMs = this.#options.nowMs();
+    if (!this.#isPassing && nowMs - this.#passMs >= passMs) {
+      [this.#isPassing, this.#passMs] = [true, nowMs];
+      void this.#pass(nowMs)
+        .catch(({ message }: Error) => this.#warnOnce(`live migration cannot be set up on this node: ${message}`))
+        .finally(() => {
+          this.#isPassing = false;
+        });
+    }
+    return this.#report;
+  }
+
+  hasFailed(uri: string): boolean {
+    return (this.#tests.get(uri)?.failures ?? 0) > 0;
+  }
+
+  async #pass(nowMs: number): Promise<void> {
+    if (nowMs - this.#hostMs >= hostMs) {
+      this.#hostMs = nowMs;
+      this.#own = await this.#readHost();
+    }
+    const [own, now] = [this.#own, this.#own && this.#options.ask()];
+    if (own === null || now === null) return;
+    if (own.login !== undefined)
+      await this.#trust.trust(now.others.map((each) => ({ ...each, login: loginOf(each.name, now) })));
+    const isDirect = now.hasVms && (now.options.migrationTrusted || isPlainUri(now.configured));
+    if (!isDirect) this.#port.close();
+    const port = isDirect ? await this.#port.listen() : null;
+    const broken = (now.hasVms ? now.others : []).flatMap(({ name, bootId }) => {
+      const found = bootId === null ? null : this.#whyBroken(name, bootId, now);
+      return found === null ? [] : { node: name, reason: cut(found.reason), remedy: cut(found.remedy) };
+    });
+    const report = { ...own, ...(port !== null && { port }), broken };
+    if (!isDeepStrictEqual(report, this.#report)) this.#report = report;
+  }
+
+  async #readHost(): Promise<Pick<MigrationLinks, 'login'> | null> {
+    const { root, ownAddress } = this.#options;
+    if (!existsSync(join(root, 'run/libvirt'))) return null;
+    const [keys, address] = [await this.#trust.ownKeys(), await ownAddress()];
+    return keys === null || address === undefined ? {} : { login: { ...keys, address } };
+  }
+
+  /** A node without libvirt takes no VMs, and one of the previous release does not say whether it has that. */
+  #whyBroken(node: string, bootId: string, now: Surroundings): Broken | null {
+    const links = now.reportOf(node)?.migrationLinks;
+    const routes = routesTo(node, now.configured, now);
+    if (links === undefined || !Array.isArray(routes)) return null;
+    const basis = JSON.stringify([bootId, loginOf(node, now), now.reportOf(now.node)?.migrationLinks?.login]);
+    const failures: Broken[] = [];
+    for (const route of routes) {
+      const test = this.#test(route.uri, basis, delaysMs.libvirt, () => this.#connect(route));
+      if (test === null) return links.port === undefined ? null : this.#whyPortIsClosed(route, links.port, bootId);
+      const remedy = `run "virsh --connect '${route.uri}' hostname" as root on ${now.node}, and fix what it reports`;
+      if (test.failures >= leastFailures)
+        failures.push({ reason: `its libvirt is unreachable (${test.failure})`, remedy });
+    }
+    const [first = null] = failures.length === routes.length ? failures : [];
+    const lacksLogin = first !== null && now.configured === '' && routes.length === 1;
+    return lacksLogin ? { ...first, remedy: 'install openssh-server on both' } : first;
+  }
+
+  #whyPortIsClosed({ qemuHost }: Route, port: number, bootId: string): Broken | null {
+    const test =
+      qemuHost && this.#test(qemuHost, `${bootId} ${port}`, delaysMs.port, () => whyUnreachable(qemuHost, port));
+    if (!test || test.failures < leastFailures) return null;
+    const reason = `QEMU's port ${port} on ${qemuHost} is unreachable (${test.failure})`;
+    return { reason, remedy: "open QEMU's migration ports in its firewall, by default TCP 49152 to 49215" };
+  }
+
+  /** Repeats the test in the background if it is due. Returns the last one if that has failed. */
+  #test(key: string, basis: string, delays: readonly number[], attempt: () => Promise<string | null>): Test | null {
+    const { nowMs } = this.#options;
+    const last = this.#tests.get(key)?.basis === basis ? this.#tests.get(key) : undefined;
+    if (!this.#testing.has(key) && nowMs() >= (last?.dueMs ?? Number.NEGATIVE_INFINITY)) {
+      this.#testing.add(key);
+      const note = (failure: string | null): void => {
+        const failures = failure === null ? 0 : (last?.failures ?? 0) + 1;
+        this.#tests.set(key, { basis, failure, failures, dueMs: nowMs() + (delays[failures] ?? delays.at(-1) ?? 0) });
+        this.#testing.delete(key);
+      };
+      void attempt().then(note, ({ message }: Error) => note(message));
+    }
+    return last?.failure ? last : null;
+  }
+
+  async #connect({ uri }: Route): Promise<string | null> {
+    const call = { name: 'check:migration', file: 'virsh', args: ['--connect', uri, 'hostname'] };
+    return (await runProgram({ ...call, timeoutMs: connectMs, explain: lastLineOf }, this.#options.run)).failure;
+  }
+
+  #warnOnce(text: string): void {
+    if (text !== this.#problem) this.#options.warn(text);
+    this.#problem = text;
+  }
+}
+
+/** The connection carries the guest's memory, so it has to take the migration network. */
+function loginOf(node: string, { reportOf, options }: MigrationFacts) {
+  const report = reportOf(node);
+  if (report?.migrationLinks === undefined) return undefined;
+  const { login } = report.migrationLinks;
+  return login ? { ...login, address: migrationAddressIn(report, options.migrationNetwork) ?? login.address } : null;
+}
+
+function cut(text: string): string {
+  return text.slice(0, limits.obstacleText);
+}
