@@ -12,7 +12,9 @@ import type { LocalNode } from '../core/node/local-node.js';
 import { managerInput } from '../core/node/manager-turn.js';
 import { memberIds } from '../core/node/members.js';
 import { problem } from '../core/problem.js';
+import { selfFences } from '../core/state/cluster-state.js';
 import { nodeName } from '../core/state/electorate.js';
+import { provingLevels } from '../core/state/fence-devices.js';
 import type { LossReport, NodeLoss } from './report.js';
 import type { Found } from './warnings/found.js';
 
@@ -150,7 +152,8 @@ export function lossReport(input: ManagerInput, nodeId: number, attendance: Atte
   const baseline = new Forecast(input);
   const { displaced, forecast } = finished(lossSteps(input, nodeId));
   const own = new Set(displaced.map(({ sid }) => sid));
-  const failsOver = isSafe && own.size > 0;
+  const unfenced = whyNotFenced(input, nodeId);
+  const failsOver = isSafe && own.size > 0 && unfenced === null;
   if (failsOver) {
     finished(baseline.begin());
     finished(baseline.settle());
@@ -166,9 +169,17 @@ export function lossReport(input: ManagerInput, nodeId: number, attendance: Atte
     resources: displaced.map((each) => ({
       ...each,
       ...(delayed.has(each.sid) && { isDelayed: true }),
+      ...(unfenced !== null && { node: null, lacksMemory: false, reason: unfenced }),
       ...(!isSafe && noQuorum),
     })),
     moves,
     interrupted: interruptedBy(moves, input.state),
   };
+}
+
+/** Returns null if a watchdog or a fence device would prove the node dead. */
+function whyNotFenced({ state }: ManagerInput, nodeId: number): string | null {
+  const record = state.nodes[nodeId];
+  if (record === undefined || selfFences(record) || provingLevels(state, nodeId, record.bootId).length > 0) return null;
+  return `nothing can fence ${record.name}, so it would wait for 'holdfast confirm-off ${record.name}'`;
 }

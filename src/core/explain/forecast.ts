@@ -11,6 +11,7 @@ import { longestDelayMs } from '../manager/planner/back-off.js';
 import { ResourceIndex } from '../manager/resource-index.js';
 import { movesTriedBeforeStop } from '../manager/services/moves.js';
 import type { MigrationRefusal } from '../migration-blocker.js';
+import { brokenLink } from '../migration-links.js';
 import { missingAddress } from '../migration-network.js';
 import type { NodeSelection } from '../placement/placement.js';
 import { problem } from '../problem.js';
@@ -80,7 +81,13 @@ export class Forecast {
     const reported = [...present.members].flatMap(([nodeId, { lrm }]) =>
       lrm.strays.map((sid) => [sid, nodeId] as const),
     );
-    this.#strays = new Map([...reported, ...found]);
+    // Nobody probes an ignored resource, but the log knows where it was left running.
+    const ignored = Object.values(present.state.services).flatMap((each) =>
+      isLeftRunning(each, present.state) && present.members.has(each.nodeId ?? 0)
+        ? [[each.sid, each.nodeId ?? 0] as const]
+        : [],
+    );
+    this.#strays = new Map([...ignored, ...reported, ...found]);
   }
 
   /** Only the leader knows for how long a resource has been waiting. This assumes that it is long, and starts those timers. */
@@ -167,7 +174,20 @@ export class Forecast {
     const isAsBefore = (sid: string): boolean => (this.state.services[sid]?.uid ?? firstIndex) < firstIndex;
     const warmingUp = this.#waitedMs > 0 ? [] : (report.warmingUp ?? []).filter(isAsBefore);
     const all = Number.MAX_SAFE_INTEGER;
-    const lrm = { ...report, results, strays, warmingUp, mode, probedThrough: all, lookedThrough: all, active: true };
+    // In a disarmed cluster, no node says whether it could run resources.
+    const isArmed = this.#present.state.disarm?.phase === 'disarmed' && !isDisarmed;
+    const canRun = report.canRun || (isArmed && !report.leaving && !this.#present.witnessIds.includes(nodeId));
+    const lrm = {
+      ...report,
+      results,
+      strays,
+      warmingUp,
+      mode,
+      canRun,
+      probedThrough: all,
+      lookedThrough: all,
+      active: true,
+    };
     return { ...heartbeat, commitIndex: all, lrm };
   }
 
@@ -208,6 +228,9 @@ export class Forecast {
     if (refusal !== undefined) return problem(refusal.reason, refusal.remedy).text;
     const found = this.#reportedOn(targetId, sid).find(({ concerns }) => concerns === 'migration');
     if (found !== undefined) return `${this.nameOf(targetId)} reports that ${found.text}`;
+    const { migrationLinks } = this.#present.loads.get(nodeId ?? 0) ?? {};
+    const link = brokenLink(this.nameOf(nodeId) ?? '', migrationLinks, this.nameOf(targetId) ?? '');
+    if (link !== null) return link.text;
     const ends = [nodeId, targetId].map((id) => [this.nameOf(id) ?? '', this.#present.loads.get(id ?? 0)] as const);
     return missingAddress(this.state.options.migrationNetwork, ends)?.text ?? this.#obstacleOn(targetId, sid);
   }
@@ -260,11 +283,19 @@ export function interruptedBy(moves: readonly PreviewedMove[], state: ClusterSta
   const runs = (sid: string): boolean => {
     const resource = state.services[sid];
     return (
-      resource !== undefined && (resource.running || resource.state === 'migrate' || isKeptByDisarm(resource, state))
+      resource !== undefined &&
+      (resource.running ||
+        resource.state === 'migrate' ||
+        isKeptByDisarm(resource, state) ||
+        isLeftRunning(resource, state))
     );
   };
   const stops = moves.filter(({ how, isPending }) => !isPending && (how === 'stop' || how === 'relocate'));
   return [...new Set(stops.map(({ sid }) => sid))].filter(runs);
+}
+
+function isLeftRunning({ state, nodeId, bootId }: ServiceRecord, { nodes }: ClusterState): boolean {
+  return state === 'ignored' && bootId !== null && nodes[nodeId ?? 0]?.bootId === bootId;
 }
 
 /** A resource that `disarm` has frozen keeps running, although nothing monitors it. */
