@@ -97,4 +97,6 @@ export const replays: Readonly<Record<string, string>> = {
   'resumed-overcommitted-node': 'the starts that end on a resumed node after its failover say nothing about placement',
   'first-start-and-full-slot': 'a first start waits for an isolated node with more stuck stops than its slot can list',
   'long-boot-queue': 'a cluster gets the time that `max-booting` makes its VMs take',
+  'replaced-host-hands-over': 'a stop on a replaced host is judged by that host, and not by its successor',
+  'storage-fault-across-pause': 'a pause does not count towards the time for which a node has known of a fault',
 };

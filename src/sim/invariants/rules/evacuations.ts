@@ -48,6 +48,8 @@ export class EvacuationChecker {
   readonly #chosenIds = new Map<string, number>();
   /** A node watches only the storage and the networks that some resource needs. Also by sid, since when it exists. */
   readonly #needed: Spans<string>;
+  /** By node id, when it was last seen paused. */
+  readonly #pausedMs = new Map<number, number>();
 
   constructor(world: World, verdict: Verdict) {
     this.#world = world;
@@ -61,6 +63,7 @@ export class EvacuationChecker {
 
   /** Call this every two seconds. */
   sample(): void {
+    for (const { nodeId, isPaused } of this.#world.nodes) if (isPaused) this.#pausedMs.set(nodeId, this.#world.nowMs);
     const needs = Object.keys(this.#world.state.services).flatMap(needsOf);
     for (const name of [...storages, 'uplink', 'carrier']) this.#needed.note(name, needs.includes(name));
     for (const sid of Object.keys(this.#world.state.services)) this.#needed.note(sid, true);
@@ -153,6 +156,8 @@ export class EvacuationChecker {
 
   /** Returns what the resource needs and the node has lacked for so long that the others must know. */
   #longLost(sid: string, nodeId: number): string[] {
+    // No time has passed for a paused node.
+    if (this.#world.nowMs - (this.#pausedMs.get(nodeId) ?? Number.NEGATIVE_INFINITY) < noticedMs) return [];
     const outages = this.#outages(nodeId);
     return needsOf(sid).filter((name) => (outages.get(name) ?? 0) >= noticedMs);
   }

@@ -15,7 +15,10 @@ export function checkStopTime(
   { nodeId, sid, operation, limitMs }: BegunOperation,
 ): void {
   if (operation !== 'stop') return;
-  const node = world.node(nodeId);
+  // A host that was replaced may still run under the same id.
+  const node =
+    world.replaced.find((each) => each.nodeId === nodeId && each.stopsAll && each.running.has(sid)) ??
+    world.node(nodeId);
   // A node cannot grant a time that it has not learned of yet.
   const known = node.agent?.node.log.committed.services[sid];
   if (known === undefined) return;
