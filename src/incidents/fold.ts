@@ -58,19 +58,31 @@ export function fold(all: readonly IncidentRecord[], nowMs: number): readonly Fo
   const nodes = new Map(all.filter(({ kind }) => kind === 'node').map((record) => [record.id, record]));
   const outages = all.flatMap((record) => (record.kind === 'outage' ? foldOutage(record, nodes) : []));
   const inOutage = new Set(outages.flatMap(({ records }) => records));
+  const failures = all.filter(({ kind }) => kind === 'services');
   const groups = new Map<string, IncidentRecord[]>();
   for (const record of all) {
     if (record.kind === 'outage' || inOutage.has(record) || isBrief(record, nowMs)) continue;
-    const id = record.series?.id ?? record.id;
+    const failure = failureAfter(record, failures);
+    const id = (failure ?? record).series?.id ?? (failure ?? record).id;
     const group = groups.get(id);
     if (group === undefined) groups.set(id, [record]);
-    else group.push(record);
+    else if (failure === undefined) group.push(record);
+    else group.unshift(record);
   }
   const rest = [...groups.values()].flatMap((records): Folded[] => {
     const lead = records.at(-1);
     return lead === undefined ? [] : [{ form: 'series', lead, records }];
   });
   return [...rest, ...outages].sort((a, b) => a.lead.atMs - b.lead.atMs);
+}
+
+/** A crash whose restart has failed is the beginning of that failure, and no incident of its own. */
+function failureAfter(crash: IncidentRecord, failures: readonly IncidentRecord[]): IncidentRecord | undefined {
+  const { restart, sid = '', series, endedMs } = crash;
+  if (restart === undefined || restart.supervisor !== undefined || series !== undefined) return undefined;
+  return failures.find(
+    ({ id, atMs, services = {} }) => Number(id) > restart.index && atMs <= (endedMs ?? atMs) && sid in services,
+  );
 }
 
 function isBrief({ kind, endedMs, atMs, proved, services }: IncidentRecord, nowMs: number): boolean {

@@ -39,15 +39,15 @@ export function incidentFrom(folded: Folded): Incident {
   const { lead, records } = folded;
   const { kind, node, sid, by, acknowledged } = lead;
   const sids = sid === undefined ? records.flatMap(resourcesOf) : [sid];
+  const story =
+    folded.form === 'outage' ? outageStory(folded) : lead.series ? seriesStory(folded, lead.series) : storyOf(lead);
+  const crashes = records.filter((each) => each.restart !== undefined && kind !== each.kind);
   return {
     id: idOf(folded),
     kind: kind === 'change' ? 'change' : isFailed(folded) ? 'failure' : 'note',
     endedMs: endOf(folded),
-    ...(folded.form === 'outage'
-      ? outageStory(folded)
-      : lead.series
-        ? seriesStory(folded, lead.series)
-        : storyOf(lead)),
+    ...story,
+    steps: [...crashes.map(({ atMs, text = '' }) => ({ atMs, text })), ...story.steps],
     count: lead.series?.count ?? timesOf(lead),
     node,
     resources: sortedUnique(sids),

@@ -136,7 +136,7 @@ export class Notifications {
       (isNotified ? alert.repeats?.(detail) : alert.covers?.(detail)) === true;
     if (this.#followed.some(isKnown)) return;
     if (sender === undefined) {
-      const own = duplicateAlert(this.#name, detail) ?? interruptionAlert(this.#name, detail);
+      const own = duplicateAlert(this.#name, detail) ?? interruptionAlert(this.#known.node, this.#name, detail);
       if (own !== null) this.#follow(`${this.#name}-${this.#options.clock.wallMs()}-${detail.sid}`, own, this.#self);
       return;
     }

@@ -162,6 +162,7 @@ t.test('a resource that a user has retried is tracked until it runs', async (t) 
   }
   t.match(kept[0]?.told, [new RegExp(`^${sid} failed.* ${sid} was running again on node\\d after \\d+ s$`)]);
   t.equal(kept[0]?.told.length, 1);
+  t.match(kept[2]?.book.tell(0)[0]?.steps[0], { text: `${sid} failed on node1: it has ended` }, 'with the crash');
 });
 
 t.test('a failure soon after an agent restart is a separate incident', async (t) => {
