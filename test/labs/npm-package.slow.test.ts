@@ -68,10 +68,11 @@ t.test('it has what it needs, and neither tests nor labs', async (t) => {
       'src/package',
       'src/package/drbd-fence-peer',
       'src/package/drbd-unit.conf',
+      'src/package/holdfast-override.service',
       'src/package/lvm-volume',
       'src/package/proxmox-helper',
       'src/package/proxmox-helper.licence',
-      ...['', '-hook', '.conf'].map((end) => `src/package/start-guard${end}`),
+      ...['', '-generator', '-hook', '.conf'].map((end) => `src/package/start-guard${end}`),
     ],
   );
   const { man, bin } = JSON.parse(readFileSync(join(place, 'package.json'), 'utf8')) as Record<string, object>;

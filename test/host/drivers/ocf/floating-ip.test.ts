@@ -1,4 +1,7 @@
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import t from 'tap';
+import { OcfDriver } from '../../../../src/host/drivers/ocf/driver.js';
 import {
   guardedOutcome,
   lackOfInterface,
@@ -47,5 +50,14 @@ t.test('an address needs a route to its subnet, or an interface and a prefix', a
   t.equal(await lackOfInterface(ip('192.0.2.7'), root), null);
   t.match(await lackOfInterface(ip('198.51.100.7', { cidr_netmask: '24' }), root), /no interface is on the subnet/);
   t.equal(await lackOfInterface(ip('198.51.100.7', { cidr_netmask: '24', nic: 'eth0' }), root), null);
+  t.equal(await lackOfInterface(ip('192.0.2.7', { nic: 'eth0:0' }), root), null);
   t.match(await lackOfInterface(ip('192.0.2.7', { nic: 'eht0' }), root), /nic does not exist/);
+});
+
+t.test('a node without an interface for the address says so before its start, unless it has the address', async (t) => {
+  const ocfRoot = t.testdir({ 'resource.d': { heartbeat: {} } });
+  writeFileSync(join(ocfRoot, 'resource.d/heartbeat/IPaddr2'), '#!/bin/sh\n', { mode: 0o755 });
+  const [driver, address] = [new OcfDriver({ ocfRoot }), ip('192.0.2.7', { nic: 'unplugged0' })];
+  t.match(await driver.check(address), [{ text: /nic does not exist/, prevents: true }]);
+  t.same(await driver.check({ ...address, place: 'here' }), []);
 });
