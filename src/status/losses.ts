@@ -177,9 +177,10 @@ export function lossReport(input: ManagerInput, nodeId: number, attendance: Atte
   };
 }
 
-/** Returns null if a watchdog or a fence device would prove the node dead. */
+/** Returns null if a watchdog or a fence device would prove the node dead. A disarmed cluster waits in any case. */
 function whyNotFenced({ state }: ManagerInput, nodeId: number): string | null {
   const record = state.nodes[nodeId];
-  if (record === undefined || selfFences(record) || provingLevels(state, nodeId, record.bootId).length > 0) return null;
+  if (state.disarm !== null || record === undefined) return null;
+  if (selfFences(record) || provingLevels(state, nodeId, record.bootId).length > 0) return null;
   return `nothing can fence ${record.name}, so it would wait for 'holdfast confirm-off ${record.name}'`;
 }
