@@ -482,7 +482,7 @@ t.test('explanations, decisions, rules, groups and options', async (t) => {
     ['rules list --type node-affinity', /^$/],
     [
       'options',
-      /^ha=static\n.*\nfreeze-limit=0\nmax_workers=4\nretry-errors=1\nisolated=keep\nfence-bound=60\nfence-silence=4.5\non-degraded=migrate\novercommit=0\nmax-booting=0\nheartbeat-disk=\nmigrate-uri=\nmigration-network=\nmigration-bandwidth=0\nmuted-warnings=\n$/s,
+      /^ha=static\n.*\nfreeze-limit=0\nmax_workers=4\nretry-errors=1\nisolated=keep\nfence-bound=60\nfence-silence=4.5\non-degraded=migrate\novercommit=0\nmax-booting=0\nheartbeat-disk=\nmigrate-uri=\nmigration-network=\nmigration-bandwidth=0\nmigration-trusted=0\nmuted-warnings=\n$/s,
     ],
     ['config --type vm', /^vm:100\n/],
     ['config --type ct', /^$/],

@@ -477,6 +477,7 @@ t.test('groups, rules and options', async (t) => {
     'migrate-uri=',
     'migration-network=',
     'migration-bandwidth=0',
+    'migration-trusted=0',
     'muted-warnings=',
   ]);
 });

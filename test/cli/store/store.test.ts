@@ -42,9 +42,10 @@ t.test('the stores of all releases are exported', async (t) => {
   for (const release of ['380e5c8', '69f8d10b'])
     t.match(await exported(release), { exitCode: 0, stdout: /comment = "last"/ });
   for (const release of ['ed1af5eb', '75c6278a', '51e8bbae']) {
-    // Those releases printed UEFI variables in place, and named no node for storage without an identity.
+    // Those releases printed UEFI variables in place and each definition's own size, and named no node for storage without an identity.
     const written = readFileSync(released(`${release}/export.toml`), 'utf8');
     const hidden = written
+      .replace(/^cpus = (\d+)\nmemory = (\d+)\n(?=(?:(?!\n\[).)*<memory unit='MiB'>\2<.*?<vcpu>\1<)/gms, '')
       .replace('"G2kA+I2UqI0="', `"\${secret:vm:web/uefi-variables}"`)
       .replace('[resources."vm:raid"]\n', '$&node = "node1"\n');
     t.equal((await exported(release)).stdout, hidden);
