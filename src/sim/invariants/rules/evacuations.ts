@@ -133,7 +133,9 @@ export class EvacuationChecker {
 
   /** True if the node has watched that storage or network for long enough, and has reported since the resource was added. */
   #mustKnow(sid: string, nodeId: number, name: string): boolean {
-    const hasWatched = (id: number): boolean => this.#world.nowMs - this.#world.node(id).agentSinceMs >= noticedMs;
+    // No time has passed for a paused node.
+    const hasWatched = (id: number): boolean =>
+      this.#world.nowMs - Math.max(this.#world.node(id).agentSinceMs, this.#pausedMs.get(id) ?? 0) >= noticedMs;
     // A network that every node may have lost prevents no start, so another node must have had the time to find it.
     const isCompared =
       !isNetwork(name) ||
@@ -156,8 +158,6 @@ export class EvacuationChecker {
 
   /** Returns what the resource needs and the node has lacked for so long that the others must know. */
   #longLost(sid: string, nodeId: number): string[] {
-    // No time has passed for a paused node.
-    if (this.#world.nowMs - (this.#pausedMs.get(nodeId) ?? Number.NEGATIVE_INFINITY) < noticedMs) return [];
     const outages = this.#outages(nodeId);
     return needsOf(sid).filter((name) => (outages.get(name) ?? 0) >= noticedMs);
   }
