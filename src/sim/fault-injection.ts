@@ -8,7 +8,7 @@ import { hasBoundedProbeWait } from '../core/state/probes.js';
 import { tpmClaimUidOf } from '../core/state/tpm.js';
 import { protocolVersion } from '../core/versions.js';
 import { die, leaveParts, startByHand, startSecondCopy, swapDisk, vanish } from './by-hand.js';
-import { bmcBehaviours, diskBehaviours, type Fault, nodesIn, type ResourceFaultKind } from './faults.js';
+import { bmcBehaviours, diskBehaviours, type Fault, newNameOf, nodesIn, type ResourceFaultKind } from './faults.js';
 import { matesOf } from './invariants/eligibility.js';
 import { divergedGroup } from './invariants/invariants.js';
 import { Lies } from './invariants/lies.js';
@@ -424,7 +424,7 @@ export class FaultInjection {
     for (const { disk } of world.nodes) disk.tornRate = 0;
     const nodes = listed.map(({ nodeId, name }) => ({
       nodeId,
-      name: renamed.includes(nodeId) ? `${name}-new` : name,
+      name: renamed.includes(nodeId) ? newNameOf(name) : name,
       votes: votes[nodeId] ?? 0,
     }));
     const on = world.nodes.filter(({ nodeId }) => !except.includes(nodeId)).map(({ name }) => name);

@@ -273,3 +273,8 @@ export const bmcBehaviours = {
   'very-slow': { lagMs: 30_000 },
   'shared-nic': { linkOutageMs: 25_000 },
 } as const satisfies Readonly<Record<string, Partial<BmcBehaviour> | null>>;
+
+/** The name that `corosync-conf` gives to a node that it renames. */
+export function newNameOf(name: string): string {
+  return `${name}-new`;
+}

@@ -99,4 +99,6 @@ export const replays: Readonly<Record<string, string>> = {
   'long-boot-queue': 'a cluster gets the time that `max-booting` makes its VMs take',
   'replaced-host-hands-over': 'a stop on a replaced host is judged by that host, and not by its successor',
   'storage-fault-across-pause': 'a pause does not count towards the time for which a node has known of a fault',
+  'restart-on-renamed-node': 'the incident of a restart on a renamed node has its new name',
+  'recovery-while-ring-forms': 'the ten seconds that a recovery waits for a dependant may pass while a ring forms',
 };

@@ -42,6 +42,8 @@ export class Conditions {
   readonly voted: Spans<number>;
   /** By `linkOf`: the link is good in both directions. */
   readonly linked: Spans<string>;
+  /** By `linkOf`: both are in one ring that delivers. */
+  readonly inRing: Spans<string>;
   /** By `linkOf`: both are healthy, and have been in one ring since a view began with both. */
   readonly #together: Spans<string>;
   /** The quorum device votes for its partition, and that makes a quorum. */
@@ -73,6 +75,7 @@ export class Conditions {
     this.onDisk = new Spans(world);
     this.voted = new Spans(world);
     this.linked = new Spans(world);
+    this.inRing = new Spans(world);
     this.#together = new Spans(world);
     this.#quorate = new Spans(world);
     this.#holding = new Spans(world);
@@ -103,6 +106,7 @@ export class Conditions {
         const [link, isLinked] = [linkOf(nodeId, other.nodeId), this.#areLinked(node, other)];
         this.linked.note(link, isLinked);
         const isInRing = corosync.ring?.whole === true && corosync.ring === other.corosync.ring;
+        this.inRing.note(link, isInRing);
         if (corosync.ring !== other.corosync.ring) this.#viewed.delete(link);
         this.#together.note(
           link,

@@ -1,7 +1,7 @@
 /** Checks that every unplanned restart becomes an incident, on its node and on all that work together with it. */
 
 import type { Agent } from '../../../agent/agent.js';
-import type { Fault } from '../../faults.js';
+import { type Fault, newNameOf } from '../../faults.js';
 import type { SimIncidents } from '../../world/incidents.js';
 import type { SimNode } from '../../world/node.js';
 import type { BegunOperation, TruthChange } from '../../world/options.js';
@@ -114,9 +114,10 @@ export class RestartChecker {
 
   #totalOn(nodeId: number, { name }: SimNode, sid: string): number {
     const records = this.#incidents.get(nodeId)?.lastBook?.all() ?? [];
-    return records.reduce(
-      (sum, each) => sum + (each.sid === sid && each.node === name ? (each.restart?.count ?? 0) : 0),
-      0,
-    );
+    // A record has the name that the node had at the time.
+    const names = [name, newNameOf(name)];
+    return records
+      .filter((each) => each.sid === sid && names.some((known) => known === each.node))
+      .reduce((sum, { restart }) => sum + (restart?.count ?? 0), 0);
   }
 }

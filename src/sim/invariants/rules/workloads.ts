@@ -10,7 +10,7 @@ import type { SimNode } from '../../world/node.js';
 import type { BegunOperation, TruthChange } from '../../world/options.js';
 import { migratesLive } from '../../world/resources.js';
 import type { World } from '../../world/world.js';
-import type { Conditions } from '../conditions.js';
+import { type Conditions, linkOf } from '../conditions.js';
 import { fitsInMemory } from '../eligibility.js';
 import type { Pleas } from '../excuses.js';
 import { Spans } from '../spans.js';
@@ -279,11 +279,14 @@ export class WorkloadChecker {
     if (hostId === undefined || dependant.nodeId !== hostId || dependant.state === 'ignored') return;
     const host = this.#world.node(hostId);
     if (host !== node && !this.#isSettled([node.nodeId, hostId], settledMs)) return;
+    // The wait also runs out while a ring forms, when the log cannot ask for the stop.
+    const hasWaited =
+      this.#stopping.hasHeld(dependant.sid, recoveryMs) ||
+      !this.#conditions.inRing.hasHeld(linkOf(node.nodeId, hostId), recoveryMs);
     this.#verdict.alarm('order-broken', `${node.name} stops ${sid} while ${dependant.sid} runs on ${host.name}`, {
       ...this.#pleasOf(dependant.sid),
       unstoppable: host.hasFailedToStop(dependant.sid) || dependant.state === 'error',
-      'recovery-waited':
-        host !== node && this.#lacksRequirement(sid) && this.#stopping.hasHeld(dependant.sid, recoveryMs),
+      'recovery-waited': host !== node && this.#lacksRequirement(sid) && hasWaited,
       disarmed: host !== node && dependant.state === 'freeze' && this.#world.state.disarm !== null,
     });
   }
