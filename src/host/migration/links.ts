@@ -135,11 +135,11 @@ export class HostMigrationLinks {
       if (test === null) return links.port === undefined ? null : this.#whyPortIsClosed(route, links.port, bootId);
       const remedy = `run "virsh --connect '${route.uri}' hostname" as root on ${now.node}, and fix what it reports`;
       if (test.failures >= leastFailures)
-        failures.push({ reason: `its libvirt is unreachable (${test.failure})`, remedy });
+        failures.push({ reason: `libvirt on ${node} is unreachable (${test.failure})`, remedy });
     }
     const [first = null] = failures.length === routes.length ? failures : [];
     const lacksLogin = first !== null && now.configured === '' && routes.length === 1;
-    return lacksLogin ? { ...first, remedy: 'install openssh-server on both' } : first;
+    return lacksLogin ? { ...first, remedy: 'install openssh-server on both nodes' } : first;
   }
 
   #whyPortIsClosed({ qemuHost }: Route, port: number, bootId: string): Broken | null {

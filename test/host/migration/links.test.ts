@@ -66,7 +66,9 @@ t.test('a login that keeps failing is reported, retried seldom, and tried at onc
   const { state, links, untilBroken } = node(t);
   state.status = 1;
   t.ok((await untilBroken(1)) >= 10, 'one failure is not enough');
-  t.match(links.advance()?.broken, [{ reason: /libvirt is unreachable.*denied/, remedy: /install openssh-server/ }]);
+  t.match(links.advance()?.broken, [
+    { reason: /libvirt on 127.0.0.1 is unreachable.*denied/, remedy: /install openssh-server/ },
+  ]);
   t.ok(links.hasFailed('qemu+ssh://127.0.0.1/system'));
   for (; state.nowMs < 600_000; state.nowMs += 2_000) await sleep(links.advance() && 1);
   t.ok(state.logins <= 4, `${state.logins} logins in ten minutes`);
