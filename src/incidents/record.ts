@@ -107,7 +107,9 @@ const recordSchema = z.looseObject({
   /** The ids of the node losses in an outage. */
   parts: z.exactOptional(z.array(z.string().max(320))),
   /** It repeats a failure: the id and the start of the first one, and how many there have been with this one. */
-  series: z.exactOptional(z.object({ id: z.string().min(1).max(320), atMs: instant, count: z.int().min(2) })),
+  series: z.exactOptional(
+    z.object({ id: z.string().min(1).max(recordLimits.idCharacters), atMs: instant, count: z.int().min(2) }),
+  ),
   /** The node had announced its shutdown, or the interruption of a resource is no failure of its own. */
   isPlanned: z.exactOptional(z.boolean()),
   /** Since when the node is known to run nothing, and how. */

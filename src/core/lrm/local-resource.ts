@@ -93,8 +93,12 @@ export function isSettled(local: LocalResource, resource: ServiceRecord): boolea
 export function simplyRuns(local: LocalResource, resource: ServiceRecord): boolean {
   const { blocker, storageWait, failure } = local.request;
   const isDelayed = blocker !== null || storageWait !== null || isWarmingUp(local) || local.moveDeadline === 'passed';
-  const isUnwell = local.isProbeOverdue || local.supervised !== null;
-  return isSettled(local, resource) && failure === null && !isInDoubt(local) && !isDelayed && !isUnwell;
+  return isSettled(local, resource) && failure === null && !isInDoubt(local) && !isDelayed && !isUnwell(local);
+}
+
+/** True if it runs, but its health probe is overdue, or its supervisor has recently restarted it. */
+export function isUnwell({ isProbeOverdue, supervised }: LocalResource): boolean {
+  return isProbeOverdue || supervised !== null;
 }
 
 /** True if a stop has failed. The resource is still monitored, because it may end, or an operator may clean up. */

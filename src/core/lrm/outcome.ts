@@ -13,7 +13,7 @@ import { countCrashes, followSupervisor, type Interruption, restartPauseOf } fro
 import { afterDuplicateStop, afterProbe, answerRivals } from './duplicates.js';
 import type { OperationOutcome, Outcome } from './evidence.js';
 import type { LocalResource } from './local-resource.js';
-import { hasFailedToStop, isFoundEnded, isInDoubt, isSettled } from './local-resource.js';
+import { hasFailedToStop, isFoundEnded, isInDoubt, isSettled, isUnwell } from './local-resource.js';
 import {
   hastenMonitor,
   isHere,
@@ -103,8 +103,7 @@ export function onOutcome(lrm: Lrm, reported: OperationOutcome, nowMs: number, e
 }
 
 function isSteady(local: LocalResource, resource: ServiceRecord): boolean {
-  const isUnwell = local.isProbeOverdue || local.supervised !== null;
-  return isSettled(local, resource) && !isInDoubt(local) && local.request.storageWait === null && !isUnwell;
+  return isSettled(local, resource) && !isInDoubt(local) && local.request.storageWait === null && !isUnwell(local);
 }
 
 const handlers = { monitor: afterMonitor, start: afterStart, stop: afterStop, migrate: afterMigrate } as const;

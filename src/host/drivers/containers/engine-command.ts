@@ -6,20 +6,25 @@ import type { ComposeCall } from './compose.js';
 import type { ContainerData, Engine, Mount } from './container-data.js';
 
 /** `endsWithContainer`: the unit ends with any of its containers, which therefore need no restart policy. */
-export type EngineCommand = {
-  readonly endsWithContainer: boolean;
-} /** `policy`: its restart policy. Its `name` is empty if the engine chooses one. */ & (
-  | ({ readonly kind: 'run'; readonly engine: Engine; readonly policy: string } & ContainerData)
-  /** Without `services`, it runs all. */
-  | {
-      readonly kind: 'compose';
-      readonly call: ComposeCall;
-      readonly projectDirectory: string;
-      readonly project: string | undefined;
-      readonly file: string | undefined;
-      readonly services: readonly string[];
-    }
-);
+export type EngineCommand = { readonly endsWithContainer: boolean } & (RunCommand | ComposeCommand);
+
+/** Its `name` is empty if the engine chooses one. */
+interface RunCommand extends ContainerData {
+  readonly kind: 'run';
+  readonly engine: Engine;
+  /** Its restart policy. */
+  readonly policy: string;
+}
+
+export interface ComposeCommand {
+  readonly kind: 'compose';
+  readonly call: ComposeCall;
+  readonly projectDirectory: string;
+  readonly project: string | undefined;
+  readonly file: string | undefined;
+  /** Empty if it runs all. */
+  readonly services: readonly string[];
+}
 
 const text = { type: 'string' } as const;
 const texts = { type: 'string', multiple: true } as const;

@@ -14,10 +14,8 @@ import { composeLabels, dataOf, type Project, resolveProject } from './compose.j
 import { projectWorkload } from './compose-driver.js';
 import type { ContainerDisks } from './container-data.js';
 import { type Container, type Docker, DockerError } from './docker.js';
-import { type EngineCommand, engineCommandIn } from './engine-command.js';
+import { type ComposeCommand, type EngineCommand, engineCommandIn } from './engine-command.js';
 import { stopContainers } from './stopping.js';
-
-type ComposeCommand = EngineCommand & { readonly kind: 'compose' };
 
 export class UnitContainers {
   readonly #systemd: Systemd;
