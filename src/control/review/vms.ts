@@ -7,6 +7,7 @@ import { hostLimits } from '../../wire/codec.js';
 import { partsIn, type Scene } from './scene.js';
 
 export async function reviewVms(scene: Scene): Promise<void> {
+  scene.warn(...understatedSizes(scene));
   const added = partsIn(scene, 'resource-add').filter(({ definition }) => definition !== '');
   for (let at = 0; at < added.length; at += hostLimits.sightings) {
     const slice = added.slice(at, at + hostLimits.sightings);
@@ -33,4 +34,17 @@ export async function reviewVms(scene: Scene): Promise<void> {
       scene.refuse(part, new HoldfastError('HF_CONFLICT', `${part.sid} was not added, because ${cause}: ${remedy}`));
     }
   }
+}
+
+/** An old export may have the size that a VM had then. */
+function understatedSizes(scene: Scene): string[] {
+  return partsIn(scene, 'resource-set').flatMap(({ sid, changes: { memoryMiB = 0, definition } }) => {
+    const xml = definition ?? scene.state.services[sid]?.definition ?? '';
+    const format = memoryMiB > 0 && xml !== '' ? scene.drivers.get(typeOf(sid))?.vms?.format : undefined;
+    const definedMiB = format?.sizeOf(xml).memoryMiB ?? 0;
+    const remedy = `'holdfast set ${sid} --unset memory' makes it follow the definition`;
+    return memoryMiB < definedMiB
+      ? `${sid} counts as ${memoryMiB} MiB, although it has ${definedMiB} MiB: ${remedy}`
+      : [];
+  });
 }

@@ -142,6 +142,57 @@ t.test('a change that is not stored in time is stored late or archived, and neve
   t.match(readFileSync(join(directory, '002.xml'), 'utf8'), /<name>lost</);
 });
 
+for (const when of ['before', 'after'])
+  t.test(
+    `the probe before a start stores a new snapshot of a VM that is off, ${when} it has changed its node`,
+    async (t) => {
+      const { cluster, a, b } = await runningVm(t);
+      await cluster.stop();
+      takeSnapshot(a.domain, 'offline');
+      if (when === 'after') {
+        // Its own attempt comes too late for the log, because the start has been requested.
+        [cluster.owner, cluster.isStalled] = [b, true];
+        await a.sync();
+        cluster.isStalled = false;
+      }
+      t.match(await a.driver.run('monitor', a.resource()), { outcome: 'stopped' });
+      await cluster.startOn(b);
+      t.same(b.snapshots, ['offline']);
+    },
+  );
+
+const withMemory = (xml: string, memoryMiB: number) =>
+  xml.replace(/<memory.*?<\/memory>/, `<memory unit='MiB'>${memoryMiB}</memory>`);
+
+const shrinkings = {
+  async virsh(cluster: VmCluster, { libvirt, domain }: VmNode) {
+    libvirt.define(withMemory(domain.definition, 256));
+    await cluster.sync(cluster.owner);
+  },
+  async 'virsh, and found by a monitor'(cluster: VmCluster, node: VmNode) {
+    node.libvirt.define(withMemory(node.domain.definition, 256));
+    cluster.commit(await node.driver.run('monitor', node.resource()));
+  },
+  async apply(cluster: VmCluster) {
+    const text = withMemory(definitionFormat.write(cluster.definition, () => '').text, 256);
+    cluster.commit(definitionFormat.read({ text, variables: null }, cluster.definition));
+    cluster.definedIndex = cluster.index;
+  },
+};
+
+for (const [how, shrink] of Object.entries(shrinkings))
+  t.test(`a running VM that is shrunk with ${how} counts with its old size until it has stopped`, async (t) => {
+    const { cluster, a } = await runningVm(t, withMemory(vmXml(), 8_192));
+    const counted = () => definitionFormat.sizeOf(cluster.definition).memoryMiB;
+    await shrink(cluster, a);
+    t.match(cluster.definition, '>256</memory>');
+    t.equal(counted(), 8_192, 'at once');
+    await cluster.sync();
+    t.equal(counted(), 8_192);
+    await cluster.stop();
+    t.equal(counted(), 256);
+  });
+
 t.test('a start drops the checkpoints whose bitmaps a crash has lost, and no others', async (t) => {
   const disk =
     "<disk type='file' device='disk'><driver type='qcow2'/><source file='/b.img'/><target dev='vdb'/></disk>";
@@ -309,6 +360,15 @@ for (const [name, format] of Object.entries(formats))
     t.notMatch(JSON.stringify(definitionFormat.write(cluster.definition, () => '')), /holdfast:/);
   });
 
+t.test("a seed gets a directory of its own among libvirt's images", async (t) => {
+  const own = '/var/lib/libvirt/images/db/seed.img';
+  const { b } = await runningVm(t, vmXml(drive(own)), ({ nodes }) => {
+    nodes[0].write(own, image(formats.iso, 'secret'));
+    nodes[1].write('/var/lib/libvirt/images/other.img', '');
+  });
+  t.same([existsSync(join(b.root, own)), await textsOn(b)], [true, []]);
+});
+
 t.test('a VM that is built again under its name replaces the seed of its predecessor', async (t) => {
   const { cluster, a, b } = await runningVm(t, vmXml(drive(file)), ({ owner }) =>
     owner.write(file, image(formats.iso, 'first')),
@@ -332,7 +392,9 @@ t.test('a seed never replaces the file of another VM, and holds up no start', as
   t.same([seedOn(a), seedOn(b)], ['own', 'other']);
   rmSync(join(a.root, 'srv'), { recursive: true });
   await cluster.sync();
-  t.match(await a.check(), [{ text: /seed cannot be restored on this node/, prevents: false }]);
+  t.match(await a.check(), [
+    { text: /seed cannot be restored on this node.*srv does not exist: create or mount it/, prevents: false },
+  ]);
   t.match(await moves.relocation(cluster, a), { outcome: 'running' });
   t.match(await textsOn(a), [/seed cannot be restored on this node/]);
 });

@@ -4,6 +4,7 @@ import { HoldfastError } from '../../../../core/errors.js';
 import type { DefinitionFormat } from '../../../../ports/resource-driver.js';
 import { XmlError } from '../../../os/xml.js';
 import { readDomain } from '../domain.js';
+import { sizeOf, withSizeOf } from '../state/running-size.js';
 import { fitting, indented, joinDefinition, splitDefinition, withXml } from './definition.js';
 import { describeChange, isCompletion, outlineOf, replacedDisk } from './differences.js';
 import { digestOf } from './ledger.js';
@@ -24,10 +25,7 @@ export const definitionFormat: DefinitionFormat = {
 
   outlineOf,
 
-  sizeOf(definition) {
-    const { cpus, memoryMiB } = readDomain(definition);
-    return { cpus, memoryMiB };
-  },
+  sizeOf,
 
   write(definition, hide) {
     const { xml, state } = splitDefinition(definition);
@@ -48,10 +46,11 @@ export const definitionFormat: DefinitionFormat = {
     }
     // The guest changes its UEFI variables, so those in a file are only for a new cluster.
     const before = splitDefinition(current);
-    if (before.xml === xml) return { definition: current, cpus, memoryMiB };
+    if (before.xml === xml) return { definition: current, ...sizeOf(current) };
     refuseOtherData(readDomain(current).uuid === uuid ? replacedDisk(before.xml, xml) : 'UUID');
     const after = withXml({ domain: readDomain(current), cluster: before }, xml).cluster;
-    return { definition: fitting(joinDefinition(after)), cpus, memoryMiB, summary: describeChange(before, after) };
+    const definition = fitting(withSizeOf(current, joinDefinition(after)));
+    return { definition, ...sizeOf(definition), summary: describeChange(before, after) };
   },
 };
 

@@ -22,6 +22,7 @@ import { HoldfastError } from '../../../../core/errors.js';
 import type { UnstoredPart } from '../../../../core/state/unstored.js';
 import type {
   Custody,
+  DefinitionChange,
   DefinitionKeeper,
   DefinitionStore,
   DefinitionSync,
@@ -228,6 +229,29 @@ export class Ownership implements DefinitionKeeper {
       ...(change !== null && { change }),
       ...(isCurrent && { unstored: this.state.unstoredOf(vm) }),
     };
+  }
+
+  /** Returns the snapshots and edits that the VM has got here since it was stopped; null if the cluster has them all. */
+  async changeWhileOff(given: Vm): Promise<DefinitionChange | null> {
+    if (!this.state.carriesAll) return null;
+    const { vm, xml, path, lateState } = await this.track(given, 'follow');
+    const edited = withXml(vm, xml);
+    const isOwn = path !== null && custodyOf(vm.resource).role === 'owner';
+    const copy = { vm: edited, path, isOff: true, hasExecuted: false };
+    const state = isOwn ? await this.state.withNewestSnapshots(copy) : (lateState ?? edited.cluster.state);
+    return changeOf(vm.cluster, { xml, state });
+  }
+
+  /** Returns an edit together with how the run differs from it, so that a VM that has shrunk never counts as small. */
+  async editWhileRunning(vm: Vm, xml: string, path: string): Promise<DefinitionChange | null> {
+    if (xml === vm.cluster.xml) return null;
+    const state = await this.state.withRunningConfiguration({
+      vm: withXml(vm, xml),
+      path,
+      isOff: false,
+      hasExecuted: true,
+    });
+    return changeOf(vm.cluster, { xml, state });
   }
 
   show({ definition }: ResourceDefinition): string {
@@ -658,10 +682,7 @@ function namesakeOf(name: string): string {
 }
 
 /** Returns null if there is no difference that the cluster has room to store. */
-export function changeOf(
-  before: ClusterDefinition,
-  wanted: ClusterDefinition,
-): NonNullable<DefinitionSync['change']> | null {
+export function changeOf(before: ClusterDefinition, wanted: ClusterDefinition): DefinitionChange | null {
   const isSame = ({ xml, state }: ClusterDefinition): boolean =>
     xml === before.xml && stateKinds.every((kind) => state[kind] === before.state[kind]);
   if (isSame(wanted)) return null;

@@ -4,13 +4,11 @@ import type { DriverOutcome } from '../../../../ports/resource-driver.js';
 import { isAssigned } from '../../../../ports/resource-driver.js';
 import { running, unclear } from '../../outcomes.js';
 import type { Vm } from '../definitions/definition.js';
-import { withXml } from '../definitions/definition.js';
-import { changeOf } from '../definitions/ownership.js';
 import { isMoving, orderlyEnds, stallOf } from '../domain-states.js';
 import { unlessRefused } from '../errors.js';
 import { type DomainStatus, type Libvirt, pausedBy } from '../libvirt.js';
 import type { VmHost } from '../vm-host.js';
-import { afterEnd, stateOf, trackIfPossible, unpause } from './observation.js';
+import { afterEnd, stateOf, trackIfPossible, unpause, whyUncommitted } from './observation.js';
 
 export async function monitor(host: VmHost, given: Vm, path: string, asked: Libvirt): Promise<DriverOutcome> {
   const { sid, place, isCalledBack, isToResume } = given.resource;
@@ -20,6 +18,7 @@ export async function monitor(host: VmHost, given: Vm, path: string, asked: Libv
   // An earlier agent began the migration.
   if (result === isMoving && isCalledBack) await host.libvirt.abortMigration(path).catch(unlessRefused);
   if (result.outcome === 'stopped') {
+    if (place === 'nowhere') await storeLastChanges(host, given);
     return afterEnd(host, given, status, result.detail, place === 'here' && !orderlyEnds.has(status.reason));
   }
   await host.runs.follow(given.resource, status);
@@ -44,7 +43,13 @@ export async function monitor(host: VmHost, given: Vm, path: string, asked: Libv
   // Its snapshots and checkpoints are here before anyone is told that it has arrived.
   if (place === 'nowhere' && given.resource.custody?.role === 'unsettled' && status.state === 'running')
     await host.definitions.state.follow({ vm, path, isOff: false, hasExecuted: true }, 'arrival');
-  return { ...(isArrival ? running : result), ...changeOf(vm.cluster, withXml(vm, xml).cluster) };
+  return { ...(isArrival ? running : result), ...(await host.definitions.editWhileRunning(vm, xml, path)) };
+}
+
+/** This may be the probe before a start on another node. No event tells of a snapshot of a VM that is off. */
+async function storeLastChanges(host: VmHost, vm: Vm): Promise<void> {
+  const change = await host.definitions.changeWhileOff(vm).catch(() => null);
+  if (change !== null) await whyUncommitted(host, vm, change);
 }
 
 /** Tries to make a stalled VM execute again. Returns null if it has not stalled. */

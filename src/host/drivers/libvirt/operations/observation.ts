@@ -1,4 +1,5 @@
-import type { DriverOutcome } from '../../../../ports/resource-driver.js';
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { DefinitionChange, DriverOutcome } from '../../../../ports/resource-driver.js';
 import { stopped, unclear } from '../../outcomes.js';
 import type { Vm } from '../definitions/definition.js';
 import { changeOf, type Purpose } from '../definitions/ownership.js';
@@ -46,6 +47,18 @@ export function trackIfPossible(
   purpose: Purpose,
 ): Promise<{ readonly vm: Vm; readonly xml: string }> {
   return host.definitions.track(vm, purpose).catch(() => ({ vm, xml: vm.cluster.xml }));
+}
+
+/** An operation waits no longer for a commit, because an isolated node must stop its VMs before its lease ends. */
+const commitMs = 3_000;
+
+/** Has the cluster store a change. Returns why that has failed; null if it is committed. */
+export function whyUncommitted({ definitions }: VmHost, vm: Vm, change: DefinitionChange): Promise<string | null> {
+  const stored = definitions.state.commit(vm.resource.sid, change).then(
+    () => null,
+    ({ message }: Error) => message,
+  );
+  return Promise.race([stored, sleep(commitMs, 'the cluster has not answered in time', { ref: false })]);
 }
 
 /** A transient VM would vanish in a stop. A migration would turn its live XML into its definition, without pending edits. */

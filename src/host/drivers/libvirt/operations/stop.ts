@@ -11,12 +11,10 @@ import { isUnreadable, unlessRefused } from '../errors.js';
 import { hasGuestAgentChannel, requestShutdown } from '../guest-agent.js';
 import { offBy } from '../libvirt.js';
 import type { VmHost } from '../vm-host.js';
-import { afterEnd, makePersistent, trackIfPossible, unpause } from './observation.js';
+import { afterEnd, makePersistent, trackIfPossible, unpause, whyUncommitted } from './observation.js';
 
 /** A VM that was powered off disappears within this time, unless its process hangs in the kernel. */
 const destroyedMs = 30_000;
-/** A move waits no longer for the commit of an edit, because an isolated node must stop its VMs before its lease ends. */
-const commitMs = 3_000;
 
 /** Another node may start it as soon as the result is known, so the result carries the last edits. */
 export async function stopCleanly(host: VmHost, given: Vm, path: string, killFromMs: number): Promise<DriverOutcome> {
@@ -39,19 +37,14 @@ export async function stopCleanly(host: VmHost, given: Vm, path: string, killFro
  * Stores the last edit before the VM is stopped for a move. Returns why that has failed; null if the move may go ahead. The
  * log may not know of the edit yet, and below cluster version 6 it cannot.
  */
-async function whyEditStays({ definitions }: VmHost, given: Vm): Promise<string | null> {
+async function whyEditStays(host: VmHost, given: Vm): Promise<string | null> {
   const { status, digest } = custodyOf(given.resource).unstoredEdit ?? {};
   const accepted = status === 'accepted' ? digest : null;
-  const tracked = await definitions.track(given, 'leave').catch((error: Error) => error);
+  const tracked = await host.definitions.track(given, 'leave').catch((error: Error) => error);
   if (tracked instanceof Error) return isUnreadable(tracked) && accepted === unreadable.digest ? null : tracked.message;
   const { vm, xml } = tracked;
   const change = changeOf(vm.cluster, withXml(vm, xml).cluster);
-  if (change === null || accepted === digestOf(xml)) return null;
-  const stored = definitions.state.commit(vm.resource.sid, change).then(
-    () => null,
-    ({ message }: Error) => message,
-  );
-  return Promise.race([stored, sleep(commitMs, 'the cluster has not answered in time', { ref: false })]);
+  return change === null || accepted === digestOf(xml) ? null : whyUncommitted(host, vm, change);
 }
 
 export async function stop(host: VmHost, vm: Vm, path: string, killFromMs: number): Promise<DriverOutcome> {

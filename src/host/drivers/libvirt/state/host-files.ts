@@ -3,7 +3,7 @@
  * and gzip is installed on every host.
  */
 
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
 import { gunzip, gzip } from 'node:zlib';
 import { type CommandRunner, runChild } from '../../../os/process.js';
@@ -15,14 +15,18 @@ import { maxStateBytes } from './encoding.js';
 import { sharedTypes } from './tpm-files.js';
 
 const limitMs = 10_000;
+/** An exit status of `put`. */
+const noDirectory = 66;
 
 /**
  * The new file belongs to the owner of its directory, whose links root must not follow. It replaces the old one atomically.
- * A missing directory may be a file system that is not mounted, so it is not created.
+ * A missing directory may be on a file system that is not mounted, so it is created only in libvirt's own directory of images.
  */
-const put = `umask 077; new="$0.new"; rm -f "$new"
+const put = `dir=$(dirname "$0"); case $(dirname "$dir") in */var/lib/libvirt/images) mkdir --parents --mode=711 "$dir" ;; esac
+[ -d "$dir" ] || exit ${noDirectory}
+umask 077; new="$0.new"; rm -f "$new"
 base64 --decode | gzip --decompress | dd of="$new" conv=excl,fsync status=none &&
-chown --no-dereference --reference="$(dirname "$0")" "$new" && mv --no-target-directory "$new" "$0"`;
+chown --no-dereference --reference="$dir" "$new" && mv --no-target-directory "$new" "$0"`;
 const get = '[ ! -e "$1" ] || head --bytes="$0" "$1" | gzip --fast | base64 --wrap=0';
 
 export class HostFiles {
@@ -72,6 +76,8 @@ export class HostFiles {
       },
       this.#run,
     );
+    if (end.kind === 'exit' && end.status === noDirectory)
+      throw new Error(`${dirname(file)} does not exist: create or mount it`);
     if (end.failure !== null) throw new Error(`${file} cannot be written: ${end.failure}`);
   }
 

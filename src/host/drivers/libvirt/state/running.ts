@@ -1,14 +1,15 @@
 /**
- * How a running VM differs from its definition: the CPU that libvirt has chosen for it, and the devices that were attached
- * with `--live` only. A live migration needs these on its target, so the other nodes check them too.
+ * How a running VM differs from its definition: its size, the CPU that libvirt has chosen for it, and the devices that were
+ * attached with `--live` only. A live migration needs these on its target, so the other nodes check them too.
  */
 
 import { parseXml, type XmlElement } from '../../../os/xml.js';
 import { edited, unindented } from '../definitions/definition.js';
 import { labelOf, sourceOf } from '../definitions/differences.js';
-import { childOf, devicesOf } from '../domain.js';
+import { childOf, devicesOf, readDomain } from '../domain.js';
 import { attribute, childrenOf } from '../elements.js';
 import type { Kind, Subject } from './kind.js';
+import { asDefined, withRunningSize } from './running-size.js';
 
 /** The devices that need something of their host. */
 const hostBound = ['disk', 'interface', 'hostdev', 'filesystem', 'shmem'];
@@ -24,18 +25,22 @@ export const runningConfiguration: Kind = {
   async read(subject) {
     const { vm, path, isOff, stored, libvirt } = subject;
     // It usually gets the same CPU again, so a restart need not change the log.
-    if (isOff || path === null) return stored;
+    if (isOff || path === null) return stateOf(withRunningSize(stored?.toString() ?? asDefined, null, vm.domain));
     const live = unindented(await libvirt.liveXmlOf(path));
     const [defined, root] = [parseXml(vm.cluster.xml), parseXml(live)];
     const machine = attribute(childOf(root, 'os'), 'type', 'machine') ?? '';
     const type = [machine, ''].includes(vm.domain.hardware.machine) ? '' : `<type machine='${machine}'/>`;
     const [cpu, devices] = [await comparableCpuOf(subject, defined, root, live), extraDevices(vm.cluster.xml, live)];
     const flags = cpu + (demandsNoHt(childOf(root, 'cpu')) ? '<no-ht/>' : '');
-    const isSame = type + flags + devices === '';
-    return isSame ? null : Buffer.from(`<running>${type}${flags}<devices>${devices}</devices></running>`);
+    const running = `<running>${type}${flags}<devices>${devices}</devices></running>`;
+    return stateOf(withRunningSize(running, readDomain(live), vm.domain));
   },
   place: async () => null,
 };
+
+function stateOf(running: string): Buffer | null {
+  return running === asDefined ? null : Buffer.from(running);
+}
 
 /** A comparison that the VM's own node fails says nothing about any other. */
 async function comparableCpuOf(subject: Subject, defined: XmlElement, root: XmlElement, live: string): Promise<string> {

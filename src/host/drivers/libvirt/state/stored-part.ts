@@ -211,7 +211,7 @@ export class StoredPart implements Follower {
     const kept = before && !isRenewed && ranElsewhereIndex <= before.index ? before : { ancestors: [], index };
     const all = [...new Set([...kept.ancestors.filter((each) => !digests.includes(each)), ...digests])];
     // A file that changes while the VM belongs to another node may be that of another VM.
-    const ancestors = role === 'other' ? [] : all.slice(-ancestorsKept);
+    const ancestors = role === 'other' && this.#kind.home !== 'libvirt' ? [] : all.slice(-ancestorsKept);
     await this.#options.ledger.setLineage(vm.resource.sid, this.#name, { agreed, ancestors, index: kept.index });
   }
 

@@ -100,6 +100,16 @@ export class VmState {
     await this.#gather(vm, { snapshots }, (row) => row.forget(vm).then(() => undefined));
   }
 
+  withNewestSnapshots(copy: Copy): Promise<StoredState> {
+    const { snapshots } = this.#rows;
+    return this.#gather(copy.vm, { snapshots }, (row, roomLeft) => row.follow(copy, 'leave', roomLeft));
+  }
+
+  withRunningConfiguration(copy: Copy): Promise<StoredState> {
+    const rows = this.carriesAll ? { running: this.#rows.running } : {};
+    return this.#gather<Follower>(copy.vm, rows, (row, roomLeft) => row.follow(copy, 'sync', roomLeft));
+  }
+
   /** A migration has failed, and the VM is still here. */
   async restoreSnapshots(copy: Copy): Promise<void> {
     const { snapshots } = this.#rows;
