@@ -25,7 +25,7 @@ export class Inquiries {
   constructor(ports: InquiryPorts) {
     this.#questions = new Questions(ports, {
       partOf: ({ inquiry }) => inquiry,
-      isFor: () => true,
+      isFor: (question, node) => !('node' in question) || question.node === node,
       reply: async (question) => ({ sightings: await ports.examine(question).then(withinLimits, () => null) }),
     });
   }

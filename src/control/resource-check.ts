@@ -13,10 +13,12 @@ import { newestDefinitionOn, unstoredProblem } from '../core/state/unstored.js';
 import type { Finding, ResourceDefinition, ResourceDriver } from '../ports/resource-driver.js';
 import type { Protection } from '../ports/watchdog.js';
 import { brokenLinkWarnings } from '../status/migration-network.js';
+import { type HostAccess, noHosts } from './changes/planned-change.js';
 import { type InspectedAgent, isWitnessNode, lacksOf, obstaclesOf, refuseIfClosed } from './controlled-agent.js';
 import { agentNamed, driverOf } from './drivers.js';
 import { fixFindings, fixFlaw } from './fixes.js';
 import { newSid, serviceNamed } from './known-names.js';
+import { testMigrationLinks } from './migration-links.js';
 
 /** The resource to check. Those that are already managed need only their sid. */
 export interface CheckRequest {
@@ -53,6 +55,7 @@ export async function checkResource(
   agent: InspectedAgent,
   drivers: ReadonlyMap<string, ResourceDriver>,
   request: CheckRequest,
+  hosts: HostAccess = noHosts,
 ): Promise<{ readonly report: CheckReport; readonly fixed: Redefinition | null }> {
   const { sid: given, agent: typed = '', parameters = {}, fix = false } = request;
   const { cluster, log } = agent.node;
@@ -77,7 +80,9 @@ export async function checkResource(
   const unstored = known?.unstored && unstoredProblem(log.committed, sid, known.unstored);
   if (unstored !== undefined) warnings.push(unstored.text);
   const sourceIds = typeOf(sid) === 'vm' ? [known?.nodeId ?? cluster?.selfId ?? 0] : [];
-  if (cluster !== null) warnings.push(...textsOf(brokenLinkWarnings(cluster, sourceIds)));
+  warnings.push(...(await testMigrationLinks(agent, hosts, sourceIds)));
+  // The agent's copy in a worker has been replaced by now.
+  if (agent.node.cluster !== null) warnings.push(...textsOf(brokenLinkWarnings(agent.node.cluster, sourceIds)));
   const forbidding = (nodeId: number): Objection[] => [
     ...ruleRefusals(agent, sid, nodeId),
     ...((newestDefinitionOn(known) ?? nodeId) === nodeId

@@ -41,7 +41,7 @@ export function createWork(ports: WorkPorts) {
     export: () => documents.export(),
     previewDocument: (request: ApplyRequest) => documents.preview(request),
     planDocument: (request: ApplyRequest) => documents.plan(request),
-    check: (request: CheckRequest) => checkResource(agent, ports.drivers, request),
+    check: (request: CheckRequest) => checkResource(agent, ports.drivers, request, ports.hosts),
     explain: (sid: string) => explanationOf(agent, sid),
     loss: (node: string) => lossOf(ports, node),
     spread: (interrupts: boolean) => spreadOf(agent, interrupts),

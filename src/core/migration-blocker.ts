@@ -5,6 +5,8 @@ export interface MigrationBlocker {
   readonly reason: string;
   /** Absent if it ends by itself. */
   readonly remedy?: string;
+  /** How an operator ends it sooner, as a clause. */
+  readonly shortcut?: string;
 }
 
 /** Why the live migration of a resource is expected to fail. It can still be relocated. */

@@ -25,21 +25,22 @@ export type Exchanges = ReturnType<typeof createExchanges>;
 
 /** Returns the parts that put questions to the other nodes, and answer theirs. */
 export function createExchanges(
-  { drivers, host, options, watchdog, clock }: Adapters,
+  { drivers, host, options, watchdog, clock, migration }: Adapters,
   settings: { readonly configFile: string | undefined; readonly socket: string },
   node: () => LocalNode,
   serveForwarded: (request: ForwardedRequest) => Promise<unknown>,
 ) {
   const { incarnation } = options;
   const doctorSettings = { ...settings, run: host.run };
+  const self = (): PrecheckingNode => {
+    const { cluster } = node();
+    return { selfId: cluster?.selfId ?? null, isWitness: cluster !== null && isIdleWitness(cluster) };
+  };
   return {
     doctor: clusterDoctor(doctorSettings),
     hostChecks: createHostChecks(doctorSettings, incarnation, watchdog.info, clock),
     forwarding: new Forwarding({ clock, incarnation }, serveForwarded),
-    inquiries: createInquiries(drivers, host.run, incarnation, clock, (): PrecheckingNode => {
-      const { cluster } = node();
-      return { selfId: cluster?.selfId ?? null, isWitness: cluster !== null && isIdleWitness(cluster) };
-    }),
+    inquiries: createInquiries(drivers, host.run, incarnation, clock, self, migration.links),
   };
 }
 

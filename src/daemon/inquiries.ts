@@ -5,6 +5,7 @@ import { type PrecheckingNode, precheckHere } from '../agent/prechecks.js';
 import type { HostQuestion, Sighting } from '../core/protocol/messages.js';
 import { inspectDisk } from '../host/heartbeat-disk/inspection.js';
 import { heartbeatDiskProblem, sandboxProblem } from '../host/heartbeat-disk/problems.js';
+import type { HostMigrationLinks } from '../host/migration/links.js';
 import type { CommandRunner } from '../host/os/process.js';
 import { isService } from '../host/os/systemd-notify.js';
 import type { Clock } from '../ports/clock.js';
@@ -16,10 +17,13 @@ export function createInquiries(
   incarnation: string,
   clock: Clock,
   self: () => PrecheckingNode,
+  links: Pick<HostMigrationLinks, 'testNow'>,
 ): Inquiries {
   const examine = async (question: HostQuestion): Promise<readonly Sighting[]> => {
     if (question.kind === 'vms') return (await drivers.get('vm')?.vms?.sightingsOf(question.vms)) ?? [];
     if (question.kind === 'precheck') return precheckHere(drivers, question.resources, self());
+    if (question.kind === 'migration-links')
+      return (await links.testNow()).map(({ node, reason }) => ({ about: node, problem: reason }));
     const { path, clusterName } = question;
     const hidden = isService() ? sandboxProblem(path) : null;
     if (hidden !== null) return [{ about: 'hidden', problem: hidden }];

@@ -224,6 +224,7 @@ const hostQuestion = z.discriminatedUnion('kind', [
     vms: z.array(z.object({ sid, uuid: shortText, disks: z.array(z.string()) })).max(hostLimits.sightings),
   }),
   z.object({ kind: z.literal('heartbeat-disk'), path: longText, clusterName: shortText }),
+  z.object({ kind: z.literal('migration-links'), node: shortText }),
   z.object({ kind: z.literal('precheck'), resources: z.array(precheckedResource).max(hostLimits.sightings) }),
 ]);
 const sighting = z.object({
@@ -273,6 +274,7 @@ const migrationBlocker = z.object({
   sid,
   reason: z.string().max(limits.obstacleText),
   remedy: z.exactOptional(z.string().max(limits.obstacleText)),
+  shortcut: z.exactOptional(z.string().max(limits.obstacleText)),
 });
 /** It goes into the files of ssh. */
 const sshKey = z.string().regex(/^ssh-ed25519 [A-Za-z0-9+/=]{1,200}$/);

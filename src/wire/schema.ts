@@ -25,6 +25,7 @@ const nodeName = z.string().regex(loggedNodeNamePattern);
 const identifier = z.string().refine(isIdentifier);
 const parameterName = z.string().regex(parameterNamePattern);
 const members = z.array(sid).max(limits.members);
+const announcedRestarts = z.exactOptional(z.array(sid).max(limits.services));
 export const parameters = z
   .record(parameterName, longText)
   .refine((record) => Object.keys(record).length <= limits.parameters);
@@ -277,7 +278,7 @@ export const commandSchema: z.ZodType<Command> = z.discriminatedUnion('type', [
     kind: z.enum(['migrate', 'relocate']),
     nodeId: count,
   }),
-  z.strictObject({ type: z.literal('node-maintenance'), nodeId: count, enabled: z.boolean() }),
+  z.strictObject({ type: z.literal('node-maintenance'), nodeId: count, enabled: z.boolean(), announcedRestarts }),
   z.strictObject({ type: z.literal('disarm'), mode: z.enum(['freeze', 'ignore']) }),
   z.strictObject({ type: z.literal('arm') }),
   z.strictObject({ type: z.literal('cluster-shutdown'), ...shutdownSettings }),
@@ -387,6 +388,7 @@ const nodeRecord = z.strictObject({
   hasFailedReading: z.exactOptional(z.literal(true)),
   vmUuid: z.exactOptional(shortText),
   power: z.exactOptional(z.strictObject({ ...power, phase: z.enum(powerPhases) })),
+  announcedRestarts,
   isValidationCancelled: z.exactOptional(z.literal(true)),
   crashes: z.exactOptional(count),
 });

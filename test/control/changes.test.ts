@@ -2,7 +2,8 @@
 
 import t from 'tap';
 import { Checks } from '../../src/agent/checks.js';
-import { planCancel, planConfirmOff, planMaintenance, planMove } from '../../src/control/changes/nodes.js';
+import { planMaintenance } from '../../src/control/changes/maintenance.js';
+import { planCancel, planConfirmOff, planMove } from '../../src/control/changes/nodes.js';
 import {
   type ChangeContext,
   noHosts,
@@ -515,10 +516,10 @@ t.test(
 
 t.test('maintenance and confirm-off are refused where they change nothing', async (t) => {
   const cluster = new Cluster();
-  t.throws(() => planMaintenance(cluster.context, 'node2', false), { code: 'HF_EXISTS' });
-  cluster.apply(planMaintenance(cluster.context, 'node2', true).command);
+  await t.rejects(planMaintenance(cluster.context, 'node2', false), { code: 'HF_EXISTS' });
+  cluster.apply((await planMaintenance(cluster.context, 'node2', true)).command);
   t.equal(cluster.state.nodes[2]?.maintenance, true);
-  t.throws(() => planMaintenance(cluster.context, 'node2', true), { code: 'HF_EXISTS' });
+  await t.rejects(planMaintenance(cluster.context, 'node2', true), { code: 'HF_EXISTS' });
   t.throws(() => planConfirmOff(cluster.context, 'node3'), { code: 'HF_CONFLICT', message: /node3 is online/ });
   cluster.apply({ type: 'node-state', nodeId: 3, state: 'unknown' });
   cluster.living.add(3);

@@ -1,5 +1,6 @@
 import t from 'tap';
-import { planConfirmOff, planMaintenance } from '../../src/control/changes/nodes.js';
+import { planMaintenance } from '../../src/control/changes/maintenance.js';
+import { planConfirmOff } from '../../src/control/changes/nodes.js';
 import type { ChangeContext } from '../../src/control/changes/planned-change.js';
 import { knownNode } from '../../src/control/known-nodes.js';
 import { apply } from '../../src/core/state/apply/apply.js';
@@ -32,7 +33,7 @@ const contextOf = (state: ClusterState) =>
 t.test('a name means the node that has it now', async (t) => {
   const state = reinstalled(back);
   t.equal(knownNode(state, 'node3').nodeId, 4);
-  t.match(planMaintenance(contextOf(state), 'node3', true), {
+  t.match(await planMaintenance(contextOf(state), 'node3', true), {
     command: { nodeId: 4 },
     subject: 'node3',
   });

@@ -67,9 +67,9 @@ export function addShutdown(program: Command, finish: Finish): void {
       new Argument('[kind]', 'what the node will do afterwards').choices(['reboot', 'poweroff']).default('poweroff'),
     )
     .action(async (kind: string, _options, command: Command) => {
-      const { withQuorumWarnings, reportWhatStops } = await import('./shutdown-risks.js');
+      const { withDelayWarnings, reportWhatStops } = await import('./shutdown-risks.js');
       const options = common(command);
       await reportWhatStops(options, kind);
-      finish(await withQuorumWarnings(options, (await import('./shutdown.js')).shutdown(kind, options)));
+      finish(await withDelayWarnings(options, (await import('./shutdown.js')).shutdown(kind, options)));
     });
 }

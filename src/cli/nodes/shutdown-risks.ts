@@ -5,10 +5,8 @@ import { warn } from '../kit/output.js';
 /** Most shutdowns are prepared within this time. */
 const usualMs = 5_000;
 
-/**
- * Prints the quorum warnings while a shutdown is prepared. One of them appears if the other nodes still need this one.
- */
-export async function withQuorumWarnings<Answer>(
+/** Prints what a shutdown waits for: the other nodes still need this one, or a VM fails to migrate and is about to be stopped. */
+export async function withDelayWarnings<Answer>(
   { socket }: Pick<CommonOptions, 'socket'>,
   shutdown: Promise<Answer>,
   pollMs: number = usualMs,
@@ -19,7 +17,9 @@ export async function withQuorumWarnings<Answer>(
   const printed = new Set<string>();
   while (await sleep(pollMs, true, { signal: done.signal }).catch(() => false)) {
     const report = await new AgentClient(socket).get('/v1/status').catch(() => null);
-    const texts = (report?.warnings ?? []).flatMap(({ about, text }) => (about === 'quorum' ? text : []));
+    const texts = (report?.warnings ?? []).flatMap(({ about, code, text }) =>
+      about === 'quorum' || code === 'resource-blocked' ? text : [],
+    );
     for (const text of texts) if (!printed.has(text) && !done.signal.aborted) warn(text);
     for (const text of texts) printed.add(text);
   }

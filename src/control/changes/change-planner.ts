@@ -3,6 +3,7 @@
 import { HoldfastError } from '../../core/errors.js';
 import { objectionIn, type Preview, previewCommands } from '../../core/explain/preview.js';
 import { mayGoDown } from '../../core/log/usable-votes.js';
+import { typeOf } from '../../core/names.js';
 import { attendanceOf } from '../../core/node/attendance.js';
 import { livesOutside } from '../../core/node/heartbeat-disk/exchange.js';
 import type { Problem } from '../../core/problem.js';
@@ -17,6 +18,7 @@ import {
   obstaclesOf,
   refuseIfClosed,
 } from '../controlled-agent.js';
+import { testMigrationLinks } from '../migration-links.js';
 import { interruptions } from '../review/interruptions.js';
 import { harmsOf, refusalFor } from '../review/outages.js';
 import { review } from '../review/review.js';
@@ -93,8 +95,10 @@ export class ChangePlanner {
     const made = accepted.filter(({ unchanged }) => !unchanged);
     const steps = [made.map(({ command }) => command), made.flatMap(({ then }) => then ?? [])];
     const found = new Map(made.flatMap((change) => [...(change.found ?? [])]));
+    const sourceIds = made.flatMap(({ command }) => sourceOfMigration(this.#state, command) ?? []);
+    const untested = await testMigrationLinks(this.#agent, this.#ports.hosts, sourceIds);
     const preview = previewCommands(managerInputOf(this.#agent), steps, found);
-    const warnings = accepted.flatMap((change) => change.warnings);
+    const warnings = [...accepted.flatMap((change) => change.warnings), ...untested];
     const stops = interruptions(managerInputOf(this.#agent), steps[0] ?? [], preview);
     return { ...preview, warnings: distinct([...warnings, ...stops, ...preview.warnings]), refusals };
   }
@@ -202,6 +206,11 @@ export class ChangePlanner {
       isReal,
     };
   }
+}
+
+function sourceOfMigration({ services }: ClusterState, command: Command): number | null {
+  const vm = command.type === 'resource-move' && command.kind === 'migrate' ? services[command.sid] : undefined;
+  return vm?.running && typeOf(vm.sid) === 'vm' ? vm.nodeId : null;
 }
 
 /** Each search for a similar name visits all resources, so a list gets only so many. */

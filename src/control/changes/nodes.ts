@@ -1,7 +1,6 @@
 /** Checks requested moves, and requested changes to nodes, and turns them into commands. */
 
 import { HoldfastError } from '../../core/errors.js';
-import { consequenceOf } from '../../core/log/usable-votes.js';
 import { typeOf } from '../../core/names.js';
 import { compileRules } from '../../core/placement/compiled-rules.js';
 import type { ColocationSet } from '../../core/placement/rules.js';
@@ -12,37 +11,12 @@ import { isRestartPending } from '../../core/state/apply/resources.js';
 import type { ClusterState, NodeRecord, Order, ServiceRecord } from '../../core/state/cluster-state.js';
 import { lostRequirement } from '../../core/state/dependencies.js';
 import { mayRun, type ServiceState } from '../../core/state/service-states.js';
-import { list } from '../../core/text.js';
 import { serviceNamed } from '../known-names.js';
 import { knownNode, nameById } from '../known-nodes.js';
 import { type ChangeContext, type PlannedChange, planned, ruleInput } from './planned-change.js';
 import { movedFor } from './stacks.js';
 import { tpmWarnings } from './tpm.js';
 import { refuseColdMove } from './unstored.js';
-
-export function planMaintenance(context: ChangeContext, node: string, enabled: boolean): PlannedChange {
-  const { nodeId, name, maintenance } = knownNode(context.state, node);
-  if (maintenance === enabled) {
-    throw new HoldfastError(
-      'HF_EXISTS',
-      `${name} is ${enabled ? 'already' : 'not'} in maintenance: nothing was changed`,
-    );
-  }
-  const risk = enabled ? riskOfMaintenance(context, nodeId) : null;
-  return planned(name, { type: 'node-maintenance', nodeId, enabled }, risk === null ? [] : [risk]);
-}
-
-/** Returns a warning if this node and those already in maintenance cannot be powered off together; null if they can. */
-function riskOfMaintenance({ state, mayGoDown }: ChangeContext, nodeId: number): string | null {
-  const present = Object.values(state.nodes).filter((node) => node.nodeId === nodeId || node.state === 'online');
-  const idle = present.filter((node) => node.nodeId === nodeId || node.maintenance);
-  const prospect = idle.length === present.length ? null : mayGoDown(idle.map((node) => node.nodeId));
-  if (prospect === null || prospect.isSafe) return null;
-  const names = list(idle.map(({ name }) => name));
-  const remedy = "run 'holdfast disarm' before you power off the last of them, or wait until other nodes are back";
-  const what = idle.length === 1 ? `${names} is powered off` : `${names} are powered off together`;
-  return `if ${what}, ${consequenceOf(prospect, 'the other nodes')}: ${remedy}`;
-}
 
 export function planConfirmOff({ state, livesOutside }: ChangeContext, node: string): PlannedChange {
   const record = knownNode(state, node);

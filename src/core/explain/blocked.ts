@@ -4,9 +4,11 @@
  */
 
 import { isWanted, type ManagerInput, movesLive, resourcesOf } from '../manager/input.js';
-import { backOffLeftMs } from '../manager/planner/back-off.js';
+import { backOffLeftMs, failedRounds } from '../manager/planner/back-off.js';
 import { queryOf } from '../manager/planner/intents.js';
+import { mayBeRelocated } from '../manager/planner/planner.js';
 import type { Round } from '../manager/round.js';
+import { attemptsLeft } from '../manager/services/moves.js';
 import { evictionOf } from '../placement/objections.js';
 import { situationOf } from '../placement/query.js';
 import { whyStuck } from '../placement/reasons.js';
@@ -14,6 +16,7 @@ import { type Problem, problem } from '../problem.js';
 import { isShutDown } from '../state/cluster-shutdown.js';
 import type { ServiceRecord } from '../state/cluster-state.js';
 import { lacksOnlyIgnored } from '../state/dependencies.js';
+import { counted, durationText } from '../text.js';
 
 interface Cause {
   /** A clause that could follow "because". */
@@ -22,7 +25,14 @@ interface Cause {
   readonly remedy?: string | undefined;
   /** A failed move is retried within this time. */
   readonly retryInS?: number;
+  /** What the operator can do instead of waiting, as a clause. */
+  readonly shortcut?: string;
+  /** When it is stopped and restarted on another node, if its migrations keep failing. It follows "restarted". */
+  readonly restart?: string;
 }
+
+/** A migration that has failed this often is unlikely to succeed without an operator. */
+const hopelessRounds = 3;
 
 export interface BlockedResource extends Cause {
   readonly sid: string;
@@ -110,7 +120,9 @@ function whyNoOtherNode(resource: ServiceRecord, { placement }: Round): Cause | 
 function awaitedBlocker(resource: ServiceRecord, round: Round): Cause | null {
   for (const { sid } of [resource, ...round.membersOf(resource)]) {
     const blocker = round.placement.node(resource.nodeId)?.migrationBlockers?.get(sid);
-    if (blocker !== undefined) return { reason: sid === resource.sid ? blocker.reason : `${sid}: ${blocker.reason}` };
+    if (blocker === undefined) continue;
+    const { reason, shortcut } = blocker;
+    return { reason: sid === resource.sid ? reason : `${sid}: ${reason}`, ...(shortcut !== undefined && { shortcut }) };
   }
   return null;
 }
@@ -129,7 +141,19 @@ function whyNotMoved(resource: ServiceRecord, round: Round): Cause | null {
   const leftMs = isMoved ? backOffLeftMs(failed, round.input) : 0;
   if (cause !== null || leftMs === 0) return cause;
   const reason = `its next move is delayed (${failed === resource ? '' : `${failed.sid}: `}${failed.reason})`;
-  return { reason, retryInS: Math.ceil(leftMs / 1_000) };
+  const retryInS = Math.ceil(leftMs / 1_000);
+  return { reason, retryInS, ...(movesLive(failed, round.hostOf(failed)) && afterFailedMigration(failed, round)) };
+}
+
+/** Says whether the drain is going to restart a VM that fails to migrate, or leaves that to the operator. */
+function afterFailedMigration(vm: ServiceRecord, round: Round): Omit<Cause, 'reason'> {
+  if (mayBeRelocated(vm, round)) {
+    const left = Math.max(1, attemptsLeft(vm, round));
+    const failures = counted(left, 'more attempt fails', 'more attempts fail');
+    return { restart: `if ${failures}, or ${durationText(vm.timeoutMigrateS * 1_000)} after the first` };
+  }
+  const shortcut = `restart it on another node with 'holdfast relocate ${vm.sid} NODE'`;
+  return failedRounds(vm, round.input) < hopelessRounds ? { shortcut } : { remedy: `fix that, or ${shortcut}` };
 }
 
 function whyErrorStays(resource: ServiceRecord, round: Round): Cause | null {
@@ -151,8 +175,11 @@ function whyErrorStays(resource: ServiceRecord, round: Round): Cause | null {
     : { reason, remedy: `run 'holdfast disable ${sid}'` };
 }
 
-export function sentenceOn({ sid, reason, remedy, retryInS }: BlockedResource, node: string): Problem {
+export function sentenceOn(blocked: BlockedResource, node: string): Problem {
+  const { sid, reason, remedy, retryInS, shortcut, restart } = blocked;
   if (remedy !== undefined) return problem(`${sid} cannot leave ${node}, because ${reason}`, remedy);
   const wait = retryInS === undefined ? 'wait' : `wait for the next attempt within ${retryInS} s`;
-  return problem(`${sid} cannot leave ${node} yet, because ${reason}`, wait);
+  const cause = `${sid} cannot leave ${node} yet, because ${reason}`;
+  if (restart !== undefined) return problem(cause, `${wait}; it is restarted on another node ${restart}`);
+  return problem(cause, shortcut === undefined ? wait : `${wait}, or ${shortcut}`);
 }

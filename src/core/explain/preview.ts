@@ -1,5 +1,6 @@
 /** Previews a change: forecasts the cluster with it and without it, and reports the difference. */
 
+import { healthFaults } from '../manager/health/faults.js';
 import { isWanted, type ManagerInput, resourcesOf } from '../manager/input.js';
 import { Round } from '../manager/round.js';
 import { objectionToRequest } from '../manager/services/moves.js';
@@ -33,6 +34,8 @@ export interface Preview {
   readonly unplaced: readonly { readonly sid: string; readonly reason: string }[];
   /** Resources that would be blocked on a node being drained, unless they are blocked already. */
   readonly staying: readonly (BlockedResource & { readonly node: string })[];
+  /** New resources that may end up elsewhere, because a degraded node has not checked them yet. Absent if there are none. */
+  readonly unchecked?: readonly string[];
   /** For instance rules that would no longer be in force. */
   readonly warnings: readonly string[];
 }
@@ -81,6 +84,7 @@ export function previewCommands(
   );
   const moves = causedMoves(forecast, baseline);
   const unsettled = forecast.hasSettled ? [] : ['the cluster would not settle: some resources would keep moving'];
+  const unchecked = uncheckedArrivals(present, moves);
   return {
     refused: null,
     ...changesOf(state, baseline.state, forecast),
@@ -88,8 +92,10 @@ export function previewCommands(
     interrupted: interruptedBy(moves, state),
     unplaced: newlyUnplaced(anyway, final, named),
     staying: newlyBlocked(anyway, final),
+    ...(unchecked.length > 0 && { unchecked: unchecked.map(({ sid }) => sid) }),
     warnings: [
-      ...migrationWarnings(forecast, baseline),
+      ...unchecked.map(({ warning }) => warning),
+      ...unmigratedIn(forecast).flatMap(({ sid, warning }) => (baseline.failedMigrations.has(sid) ? [] : warning)),
       ...newly(withheldFailbacks, anyway, final).map(([sid, cause]) => `${sid} stays where it is, because ${cause}`),
       ...arrivalWarnings(present, moves),
       ...jobWarnings(present, moves),
@@ -138,13 +144,42 @@ function newlyUnplaced(before: Round, after: Round, named: ReadonlySet<string>):
 
 const offStates: readonly string[] = ['stopped', 'error'];
 
-function migrationWarnings({ failedMigrations, moves }: Forecast, baseline: Forecast): string[] {
+/** A VM that no live migration gets off its node. */
+export interface Unmigrated {
+  readonly sid: string;
+  readonly isRestarted: boolean;
+  readonly warning: string;
+}
+
+/** Returns the VMs that the command would have to move, and that would fail to migrate. */
+export function unmigratedAfter(present: ManagerInput, command: Command): Unmigrated[] {
+  const forecast = new Forecast(present);
+  finished(forecast.begin());
+  forecast.apply(command);
+  finished(forecast.settle());
+  return unmigratedIn(forecast);
+}
+
+function unmigratedIn({ failedMigrations, moves }: Forecast): Unmigrated[] {
+  const lastMoves = new Map(moves.map((move) => [move.sid, move]));
   return [...failedMigrations].flatMap(([sid, cause]) => {
-    if (baseline.failedMigrations.has(sid)) return [];
-    const last = moves.findLast((move) => move.sid === sid);
+    const last = lastMoves.get(sid);
     if (last?.how === 'migrate') return [];
-    const fate = last?.how === 'relocate' ? `is restarted on ${last.to} after several attempts` : 'stays where it is';
-    return `${sid} ${fate}, because ${cause}`;
+    const isRestarted = last?.how === 'relocate';
+    const fate = isRestarted ? `is restarted on ${last.to} after several attempts` : 'stays where it is';
+    return { sid, isRestarted, warning: `${sid} ${fate}, because ${cause}` };
+  });
+}
+
+/** A node checks whether a resource needs the storage or network that it has lost only once that resource is added. */
+function uncheckedArrivals({ loads, state }: ManagerInput, moves: readonly PreviewedMove[]) {
+  const degraded = new Set(healthFaults(loads).map(({ nodeId }) => state.nodes[nodeId]?.name));
+  return moves.flatMap(({ sid, how, to }) => {
+    if (how !== 'start' || sid in state.services || !degraded.has(to ?? '')) return [];
+    return {
+      sid,
+      warning: `${sid} starts on another node than ${to} if it needs the storage or network that ${to} has lost`,
+    };
   });
 }
 

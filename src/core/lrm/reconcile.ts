@@ -4,7 +4,13 @@ import { assert } from '../errors.js';
 import { typeOf } from '../names.js';
 import { type Effect, notice, type Operation } from '../protocol/effects.js';
 import { isShutDown } from '../state/cluster-shutdown.js';
-import { type ClusterState, isCalledBack, isToBeKilled, type ServiceRecord } from '../state/cluster-state.js';
+import {
+  type ClusterState,
+  isCalledBack,
+  isToBeKilled,
+  mayRestartForMaintenance,
+  type ServiceRecord,
+} from '../state/cluster-state.js';
 import { levelsBelow } from '../state/dependencies.js';
 import type { Interruption } from './crashes.js';
 import type { LocalResource } from './local-resource.js';
@@ -154,7 +160,8 @@ function followClocks(lrm: Lrm, sid: string, permission: Permission, nowMs: numb
   if (before === null && !isWarmingUp(local)) lrm.timed.delete(sid);
   if (before === null) return readyMs;
   // Otherwise each attempt has the whole timeout.
-  const isOneDeadline = resource.onMigrateFailure === 'wait' ? permission.isLeaving : permission.isDraining;
+  const mayRestart = lrm.state !== null && mayRestartForMaintenance(lrm.state, resource);
+  const isOneDeadline = mayRestart ? permission.isDraining : permission.isLeaving;
   if (!isOneDeadline && operationOf(lrm, local) !== 'migrate') local.moveDeadline = null;
   // Waiting for a job is no failed attempt. A node that is about to go down cannot wait for ever.
   else if (local.awaitsJob && !permission.isLeaving && before !== 'passed')

@@ -364,6 +364,8 @@ export interface HostGuest {
 export type HostQuestion =
   | { readonly kind: 'vms'; readonly vms: readonly VmOutline[] }
   | { readonly kind: 'heartbeat-disk'; readonly path: string; readonly clusterName: string }
+  /** Only that node is asked. It tests its connections now, and replies with the nodes to which its VMs cannot migrate. */
+  | { readonly kind: 'migration-links'; readonly node: string }
   | { readonly kind: 'precheck'; readonly resources: readonly PrecheckedResource[] };
 
 /** A resource as a change would leave it. */

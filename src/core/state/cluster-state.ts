@@ -95,6 +95,8 @@ export interface NodeRecord {
   readonly fencedBootIds: readonly string[];
   /** The operator wants the node drained. This survives reboots. */
   readonly maintenance: boolean;
+  /** When the maintenance began, the operator was told that these VMs cannot migrate, and will be restarted. Absent if none. */
+  readonly announcedRestarts?: readonly string[];
   /**
    * The boot in which the node reported that it runs nothing and will start nothing more; null once it is online again.
    */
@@ -169,6 +171,15 @@ export type EvacuationKind = (typeof rescues)[number];
 /** Must it be killed, because its storage is hung on its node and works elsewhere? */
 export function isToBeKilled({ state, rescue }: ServiceRecord): boolean {
   return state === 'relocate' && rescue === 'kill';
+}
+
+/** True if maintenance may restart the VM on another node once it has failed to migrate live. */
+export function mayRestartForMaintenance(
+  { nodes }: ClusterState,
+  { sid, nodeId, onMigrateFailure }: ServiceRecord,
+): boolean {
+  if (onMigrateFailure !== 'announced') return onMigrateFailure === 'relocate';
+  return nodes[nodeId ?? 0]?.announcedRestarts?.includes(sid) === true;
 }
 
 /** Returns the state that the operator has configured, which a restart overrides for a moment. */
@@ -392,7 +403,12 @@ export type SingleCommand =
   | { readonly type: 'rule-remove'; readonly id: string }
   | { readonly type: 'options-set'; readonly changes: Partial<ClusterOptions> }
   | { readonly type: 'channels-set'; readonly channels: Channels }
-  | { readonly type: 'node-maintenance'; readonly nodeId: number; readonly enabled: boolean }
+  | {
+      readonly type: 'node-maintenance';
+      readonly nodeId: number;
+      readonly enabled: boolean;
+      readonly announcedRestarts?: readonly string[];
+    }
   | { readonly type: 'disarm'; readonly mode: Disarm['mode'] }
   | { readonly type: 'arm' }
   /** Stops all resources, without changing their requested states. */

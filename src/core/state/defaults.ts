@@ -1,5 +1,6 @@
 /** The settings that a resource has unless the operator chooses others. Whatever gives or shows a default asks here. */
 
+import { typeOf } from '../names.js';
 import type { ClusterState, ServiceRecord } from './cluster-state.js';
 import { type CommonSettings, omittedSettings, settingDefaults } from './settings.js';
 
@@ -20,7 +21,7 @@ export function defaultsOf(type: string, isProxmox: boolean): CommonSettings {
   return { ...settingDefaults, ...(isGuest ? proxmoxDefaults : { onStopFailure: proxmoxDefaults.onStopFailure }) };
 }
 
-/** From this cluster version on, a resource has `unshared-disks warn` only if the operator has chosen that. */
+/** From this cluster version on, only an operator gives a resource `unshared-disks warn` or `on-migrate-failure relocate`. */
 export const safeDefaultsSince = 6;
 
 export function hasSafeDefaults({ clusterVersion = 0 }: ClusterState): boolean {
@@ -28,7 +29,7 @@ export function hasSafeDefaults({ clusterVersion = 0 }: ClusterState): boolean {
 }
 
 /**
- * Returns the defaults for a cluster whose upgrade may not be finished. They differ in a value that the end of the
+ * Returns the defaults for a cluster whose upgrade may not be finished. They differ in values that the end of the
  * upgrade corrects, and that an export therefore must not present as the operator's choice.
  * @param unaffected an existing resource of a type to which earlier releases did not apply `unshared-disks`
  */
@@ -37,7 +38,23 @@ export function defaultsDuringUpgrade(
   state: ClusterState,
   unaffected?: ServiceRecord,
 ): CommonSettings {
-  const { unsharedDisks } = omittedSettings;
-  const isInherited = !hasSafeDefaults(state) && unaffected?.unsharedDisks === unsharedDisks;
-  return isInherited ? { ...defaults, unsharedDisks } : defaults;
+  if (hasSafeDefaults(state)) return defaults;
+  const { unsharedDisks, onMigrateFailure } = omittedSettings;
+  return {
+    ...defaults,
+    ...(unaffected?.unsharedDisks === unsharedDisks && { unsharedDisks }),
+    ...(defaults.onMigrateFailure === 'announced' && { onMigrateFailure }),
+  };
+}
+
+/** Returns the resource as the end of that upgrade leaves it. The state does not show whether a value was inherited or chosen. */
+export function withSafeDefaults(resource: ServiceRecord): ServiceRecord {
+  const { sid, definition, unsharedDisks, onMigrateFailure } = resource;
+  // Only Proxmox VE has VMs without a definition, and there `relocate` was never the default.
+  const isChosen = typeOf(sid) === 'vm' && definition === '';
+  return {
+    ...resource,
+    ...(unsharedDisks === 'warn' && { unsharedDisks: 'refuse' }),
+    ...(onMigrateFailure === 'relocate' && !isChosen && { onMigrateFailure: 'announced' }),
+  };
 }

@@ -57,6 +57,8 @@ export const recordsUnstored = from(6);
 
 const evidenceNeed: Need = { version: 6, feature: 'the evidence for the data of a resource' };
 
+const announcementNeed: Need = { version: 6, feature: '--on-migrate-failure announced' };
+
 /** A start needs evidence for its data. Every resource then has `lastRun`, and its locations may have all fields. */
 export const needsDataEvidence = from(evidenceNeed.version);
 
@@ -65,6 +67,9 @@ export const sealedSince = 6;
 
 /** The version from which agents try a change before it is made (agent/prechecks.ts). */
 export const prechecksSince = 6;
+
+/** The version from which agents test their connections for live migration when they are asked to. */
+export const migrationLinksSince = 6;
 
 /** The newest feature that a command uses. */
 export interface Need {
@@ -102,6 +107,8 @@ function needsOfFields(command: Command): Need[] {
         .map(([, { since, pveName }]) => ({ version: since, feature: `the option ${pveName}` }));
     case 'service-disks-located':
       return needsOfLocations(command.diskLocations);
+    case 'node-maintenance':
+      return command.announcedRestarts === undefined ? [] : [announcementNeed];
     case 'batch':
       return command.parts.map(needOf);
     case 'cluster-version':
@@ -119,8 +126,11 @@ function needsOfLocations(locations: readonly DiskLocation[]): Need[] {
   return locations.some(({ backends, content }) => backends ?? content) ? [evidenceNeed] : [];
 }
 
-function needsOfValues({ probe = '' }: Partial<ResourceSettings>): Need[] {
-  return hasQuotedWords(probe) ? [{ version: 6, feature: 'a probe with quotes' }] : [];
+function needsOfValues({ probe = '', onMigrateFailure }: Partial<ResourceSettings>): Need[] {
+  return [
+    ...(hasQuotedWords(probe) ? [{ version: 6, feature: 'a probe with quotes' }] : []),
+    ...(onMigrateFailure === 'announced' ? [announcementNeed] : []),
+  ];
 }
 
 function needsOfSettings(command: Command & { type: 'resource-add' }): Need[] {

@@ -302,10 +302,11 @@ export const resourceSettings = {
   },
   onMigrateFailure: {
     type: 'choice',
-    words: ['relocate', 'wait'],
-    default: 'relocate',
+    words: ['announced', 'relocate', 'wait'],
+    default: 'announced',
+    omittedMeans: 'relocate',
     flag: 'on-migrate-failure',
-    help: 'if it cannot migrate live off a node in maintenance: stop it and start it elsewhere, or keep trying',
+    help: "if it cannot migrate live off a node in maintenance: restart it elsewhere only if 'maintenance enable' has announced that, always, or never",
     since: 4,
   },
   unsharedDisks: {

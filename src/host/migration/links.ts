@@ -41,7 +41,7 @@ interface Test {
   readonly failure: string | null;
   /** In a row. */
   readonly failures: number;
-  readonly dueMs: number;
+  readonly endedMs: number;
 }
 
 type Broken = Omit<MigrationLinks['broken'][number], 'node'>;
@@ -56,6 +56,8 @@ const delaysMs = { libvirt: [600_000, 10_000, 60_000, 300_000], port: [30_000, 5
 /** The other node may have been just about to learn this one's key, or to restart libvirt. */
 const leastFailures = 2;
 const connectMs = 30_000;
+/** A dry run is often followed by the real command, which needs no test of its own. */
+const freshMs = 5_000;
 
 export class HostMigrationLinks {
   readonly #options: Required<LinkOptions>;
@@ -63,13 +65,16 @@ export class HostMigrationLinks {
   readonly #port: QemuPort;
   /** By URI, or by host for QEMU's port. */
   readonly #tests = new Map<string, Test>();
-  readonly #testing = new Set<string>();
+  readonly #testing = new Map<string, Promise<void>>();
   /** Undefined if libvirt is not installed. */
   #report: MigrationLinks | undefined;
   #own: Pick<MigrationLinks, 'login'> | null = null;
   #passMs = Number.NEGATIVE_INFINITY;
   #hostMs = Number.NEGATIVE_INFINITY;
-  #isPassing = false;
+  /** The nodes that the cluster had when `#own` was read. */
+  #members = '';
+  #testsBegun = 0;
+  #passing: Promise<void> | null = null;
   #problem = '';
 
   constructor({ nowMs = () => performance.now(), root = '/', ...options }: LinkOptions) {
@@ -80,28 +85,48 @@ export class HostMigrationLinks {
 
   /** Starts what is due. Returns the same object until it changes. */
   advance(): MigrationLinks | undefined {
-    const nowMs = this.#options.nowMs();
-    if (!this.#isPassing && nowMs - this.#passMs >= passMs) {
-      [this.#isPassing, this.#passMs] = [true, nowMs];
-      void this.#pass(nowMs)
-        .catch(({ message }: Error) => this.#warnOnce(`live migration cannot be set up on this node: ${message}`))
-        .finally(() => {
-          this.#isPassing = false;
-        });
-    }
+    if (this.#options.nowMs() - this.#passMs >= passMs) void this.#beginPass();
     return this.#report;
+  }
+
+  /** Repeats all tests that are not fresh, and each first failure. Resolves once `advance` has the result. */
+  async testNow(): Promise<MigrationLinks['broken']> {
+    const staleMs = this.#options.nowMs() - freshMs;
+    for (let begun = -1; begun !== this.#testsBegun; ) {
+      begun = this.#testsBegun;
+      await Promise.all([this.#passing, ...this.#testing.values()]);
+      for (const [key, test] of this.#tests) {
+        const isDue = test.endedMs < staleMs || (test.failures > 0 && test.failures < leastFailures);
+        if (isDue) this.#tests.set(key, { ...test, endedMs: Number.NEGATIVE_INFINITY });
+      }
+      await this.#beginPass();
+    }
+    return this.#report?.broken ?? [];
   }
 
   hasFailed(uri: string): boolean {
     return (this.#tests.get(uri)?.failures ?? 0) > 0;
   }
 
+  #beginPass(): Promise<void> {
+    this.#passMs = this.#options.nowMs();
+    this.#passing ??= this.#pass(this.#passMs)
+      .catch(({ message }: Error) => this.#warnOnce(`live migration cannot be set up on this node: ${message}`))
+      .finally(() => {
+        this.#passing = null;
+      });
+    return this.#passing;
+  }
+
   async #pass(nowMs: number): Promise<void> {
-    if (nowMs - this.#hostMs >= hostMs) {
-      this.#hostMs = nowMs;
+    const now = this.#options.ask();
+    // Until it joins, a node has the address in Debian's sample file, which is that of the loopback.
+    const members = JSON.stringify([now?.node, now?.others.map(({ nodeId }) => nodeId)]);
+    if (nowMs - this.#hostMs >= hostMs || members !== this.#members) {
+      [this.#hostMs, this.#members] = [nowMs, members];
       this.#own = await this.#readHost();
     }
-    const [own, now] = [this.#own, this.#own && this.#options.ask()];
+    const own = this.#own;
     if (own === null || now === null) return;
     if (own.login !== undefined)
       await this.#trust.trust(now.others.map((each) => ({ ...each, login: loginOf(each.name, now) })));
@@ -154,14 +179,18 @@ export class HostMigrationLinks {
   #test(key: string, basis: string, delays: readonly number[], attempt: () => Promise<string | null>): Test | null {
     const { nowMs } = this.#options;
     const last = this.#tests.get(key)?.basis === basis ? this.#tests.get(key) : undefined;
-    if (!this.#testing.has(key) && nowMs() >= (last?.dueMs ?? Number.NEGATIVE_INFINITY)) {
-      this.#testing.add(key);
+    const isDue = last === undefined || nowMs() >= last.endedMs + (delays[last.failures] ?? delays.at(-1) ?? 0);
+    if (isDue && !this.#testing.has(key)) {
+      this.#testsBegun++;
       const note = (failure: string | null): void => {
         const failures = failure === null ? 0 : (last?.failures ?? 0) + 1;
-        this.#tests.set(key, { basis, failure, failures, dueMs: nowMs() + (delays[failures] ?? delays.at(-1) ?? 0) });
+        this.#tests.set(key, { basis, failure, failures, endedMs: nowMs() });
         this.#testing.delete(key);
       };
-      void attempt().then(note, ({ message }: Error) => note(message));
+      this.#testing.set(
+        key,
+        attempt().then(note, ({ message }: Error) => note(message)),
+      );
     }
     return last?.failure ? last : null;
   }

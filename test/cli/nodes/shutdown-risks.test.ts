@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import t from 'tap';
 import { output } from '../../../src/cli/kit/output.js';
-import { withQuorumWarnings } from '../../../src/cli/nodes/shutdown-risks.js';
+import { withDelayWarnings } from '../../../src/cli/nodes/shutdown-risks.js';
 
 t.test('while a shutdown is prepared, each quorum warning is printed once', async (t) => {
   // A path in a socket address has at most 107 bytes.
@@ -32,8 +32,8 @@ t.test('while a shutdown is prepared, each quorum warning is printed once', asyn
   const { write } = output.stderr;
   t.teardown(() => Object.assign(output.stderr, { write }));
   Object.assign(output.stderr, { write: (text: string) => printed.push(text) });
-  t.equal(await withQuorumWarnings({ socket }, shutdown, 1), 7);
+  t.equal(await withDelayWarnings({ socket }, shutdown, 1), 7);
   t.match(printed, [/this node is not powered off yet/]);
   t.equal(printed.length, 1);
-  await t.rejects(withQuorumWarnings({ socket }, Promise.reject(new Error('refused')), 1), { message: 'refused' });
+  await t.rejects(withDelayWarnings({ socket }, Promise.reject(new Error('refused')), 1), { message: 'refused' });
 });

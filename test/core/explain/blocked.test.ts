@@ -116,11 +116,11 @@ t.test('a failed move is retried, and asking when has no side effects', async (t
   world.run(maintenance(2));
   world.settle();
   const expected =
-    /^vm:1 cannot leave node2 yet, because its next move is delayed \(its move to node\d failed: migrate running\): wait for the next attempt within \d+ s$/;
+    /^vm:1 cannot leave node2 yet, because its next move is delayed \(its move to node\d failed: migrate running\): wait for the next attempt within \d+ s; it is restarted on another node if 7 more attempts fail, or 20 min after the first$/;
   t.match(blockedOn2(world), [expected]);
-  t.match(blockedOn2(world), [/next attempt within 10 s$/]);
+  t.match(blockedOn2(world), [/next attempt within 10 s;/]);
   world.nowMs += 4_000;
-  t.match(blockedOn2(world), [/next attempt within 6 s$/]);
+  t.match(blockedOn2(world), [/next attempt within 6 s;/]);
   world.leader.changeLeader(1);
   blockedOn2(world);
   t.equal(world.leader.inOffice.peekMs('vm:1', world.state.services['vm:1']?.uid, world.nowMs), null);

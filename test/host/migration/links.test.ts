@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import t, { type Test } from 'tap';
 import type { MigrationLinks } from '../../../src/core/migration-links.js';
-import { HostMigrationLinks } from '../../../src/host/migration/links.js';
+import { HostMigrationLinks, type Surroundings } from '../../../src/host/migration/links.js';
 import { QemuPort, whyUnreachable } from '../../../src/host/migration/qemu-port.js';
 import { loneNode } from '../../../src/host/migration/routes.js';
 import { MigrationTrust, trustDirectory } from '../../../src/host/migration/trust.js';
@@ -88,4 +88,31 @@ t.test("QEMU's port is tested if the memory goes there", async (t) => {
   ofPeer.close();
   await untilBroken(1);
   t.match(links.advance()?.broken, [{ reason: `port ${port} on 127.0.0.1 is unreachable (ECONNREFUSED)` }]);
+});
+
+t.test('a test on request replaces an old result, whether the link has broken or has been repaired', async (t) => {
+  const { state, links } = node(t);
+  t.same([await links.testNow(), await links.testNow(), state.logins], [[], [], 1], 'a fresh one is not repeated');
+  Object.assign(state, { status: 1, nowMs: 6_000 });
+  t.match(await links.testNow(), [{ reason: /denied/ }]);
+  t.same([links.advance()?.broken.length, state.logins], [1, 3]);
+  Object.assign(state, { status: 0, nowMs: 12_000 });
+  t.same(await links.testNow(), []);
+});
+
+t.test('a node that joins reports its new address at once', async (t) => {
+  const state = { address: '127.0.0.1', others: [] as Surroundings['others'] };
+  t.intercept(MigrationTrust.prototype, 'ownKeys', { value: async () => loginOf(1) });
+  const links = new HostMigrationLinks({
+    root: t.testdir({ run: { libvirt: {} } }),
+    ask: () => ({ ...loneNode, configured: '', hasVms: false, others: state.others }),
+    ownAddress: async () => state.address,
+    run: () => Promise.reject(),
+    warn: (text) => t.fail(text),
+    nowMs: () => 0,
+  });
+  await links.testNow();
+  Object.assign(state, { address: '192.0.2.1', others: [{ nodeId: 2, name: 'node2', bootId: null }] });
+  await links.testNow();
+  t.equal(links.advance()?.login?.address, '192.0.2.1');
 });

@@ -8,7 +8,7 @@ import { sometimes } from '../../marks.js';
 import { type NodeSelection, selectNode } from '../../placement/placement.js';
 import type { Urgency } from '../../placement/query.js';
 import type { Command, ServiceRecord } from '../../state/cluster-state.js';
-import { isToBeKilled } from '../../state/cluster-state.js';
+import { isToBeKilled, mayRestartForMaintenance } from '../../state/cluster-state.js';
 import { allRequirementsOf, prioritiesOf, waitsFor } from '../../state/dependencies.js';
 import { seeksNode } from '../../state/service-states.js';
 import { unacceptedOf } from '../../state/unstored.js';
@@ -267,7 +267,7 @@ function moversOf(intent: Intent, targetId: number, round: Round): Map<ServiceRe
 
 /** True if the resource is stopped once it has failed to migrate live. A node that is about to go down cannot wait. */
 export function mayBeRelocated(resource: ServiceRecord, round: Round): boolean {
-  const waits = resource.onMigrateFailure === 'wait' || unacceptedOf(resource) !== undefined;
+  const waits = !mayRestartForMaintenance(round.state, resource) || unacceptedOf(resource) !== undefined;
   return waits ? round.isNodeLeaving(resource) : round.isDrained(resource);
 }
 

@@ -155,8 +155,13 @@ function drain(resource: ServiceRecord, { name, unavailable }: PlacementNode, ro
 function cannotWait(member: ServiceRecord, targetId: number, round: Round): boolean {
   if (!mayBeRelocated(member, round)) return false;
   if (isOutOfTime(member, round)) return true;
+  return attemptsLeft(member, round) === 0 && failedTargetsOf(round.input, member.sid).includes(targetId);
+}
+
+/** Returns how many more live migrations may fail before a resource that `mayBeRelocated` is stopped. */
+export function attemptsLeft(member: ServiceRecord, round: Round): number {
   const tries = movesTriedBeforeStop[round.isNodeLeaving(member) ? 'leaving' : 'maintenance'];
-  return failedRounds(member, round.input) >= tries && failedTargetsOf(round.input, member.sid).includes(targetId);
+  return Math.max(0, tries - failedRounds(member, round.input));
 }
 
 /** Brings together a set that runs on several nodes. */

@@ -144,7 +144,7 @@ function dispatch(state: ClusterState, command: Command, index: number): ApplyRe
     case 'batch':
       return applyBatch(state, command.parts, index);
     case 'node-maintenance':
-      return setMaintenance(state, command.nodeId, command.enabled);
+      return setMaintenance(state, command);
     case 'disarm':
       return disarm(state, command.mode, index);
     case 'disarmed':

@@ -51,6 +51,7 @@ export function raiseNode(state: ClusterState, command: Command & { type: 'node-
     // Nothing runs in a new boot yet, and nothing will be started in it without a watchdog.
     unprotected: sameBoot && (old?.unprotected ?? false),
     ...(vmUuid !== undefined && { vmUuid }),
+    ...(sameBoot && old.announcedRestarts && { announcedRestarts: old.announcedRestarts }),
     ...(old?.power === undefined ? {} : { power: old.power }),
     ...(old?.isValidationCancelled && old.state !== 'gone' && { isValidationCancelled: true }),
     ...(old?.crashes !== undefined && old.state !== 'gone' && { crashes: old.crashes }),
@@ -217,12 +218,14 @@ function withoutReadings({ isSuspended: _, hasFailedReading: _failed, ...rest }:
   return rest;
 }
 
-export function setMaintenance(state: ClusterState, nodeId: number, enabled: boolean): ApplyResult {
+export function setMaintenance(state: ClusterState, command: Command & { type: 'node-maintenance' }): ApplyResult {
+  const { nodeId, enabled, announcedRestarts } = command;
   const node = state.nodes[nodeId];
   if (node === undefined) return noSuchNode(nodeId);
   // Resources would move there just before it is powered off.
   if (!enabled && node.power !== undefined) return refuse('HF_BUSY', powerCycleInProgress(node.name));
-  state.nodes[nodeId] = { ...node, maintenance: enabled };
+  const { announcedRestarts: _, ...rest } = node;
+  state.nodes[nodeId] = { ...rest, maintenance: enabled, ...(enabled && announcedRestarts && { announcedRestarts }) };
   // An operator who ends maintenance is assumed to have repaired the node.
   return node.maintenance && !enabled ? forgetCrashes(state, nodeId) : done;
 }

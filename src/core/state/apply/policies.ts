@@ -12,7 +12,7 @@ import {
   refuse,
   type ServiceRecord,
 } from '../cluster-state.js';
-import { hasSafeDefaults } from '../defaults.js';
+import { hasSafeDefaults, withSafeDefaults } from '../defaults.js';
 import { isFreezeLimitChosen, settleFreezeLimit } from '../freeze-limit.js';
 import {
   carriesVmState,
@@ -147,10 +147,8 @@ export function raiseVersion(state: ClusterState, version: number, clusterId?: s
   if (!wasTracked && tracksReplacements(state))
     for (const service of Object.values(state.services).filter(seemsToHaveRun))
       state.services[service.sid] = { hasRun: true, ...service };
-  // The state does not show whether `warn` was inherited or chosen, and a wrong guess would lose data.
   if (!hadSafeDefaults && hasSafeDefaults(state))
-    for (const service of Object.values(state.services))
-      if (service.unsharedDisks === 'warn') state.services[service.sid] = { ...service, unsharedDisks: 'refuse' };
+    for (const service of Object.values(state.services)) state.services[service.sid] = withSafeDefaults(service);
   settleFreezeLimit(state, wasLimitChosen);
   if (!neededEvidence && needsDataEvidence(state))
     for (const service of Object.values(state.services)) state.services[service.sid] = withLastRun(service);

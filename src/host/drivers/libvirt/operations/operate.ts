@@ -97,6 +97,7 @@ export async function operate(
   // A job that begins changes the status file.
   if (isRoutine && !host.jobs.has(resource.sid)) return result;
   const vm = result.outcome === 'running' && isAssigned(resource) ? host.definitions.recordOf(resource.sid) : undefined;
-  host.jobs.note(resource.sid, vm === undefined ? null : await awaitedJob(host, vm.domain).catch(() => null));
+  const job = vm === undefined ? null : await awaitedJob(host, vm.domain).catch(() => null);
+  host.jobs.note(resource.sid, job, vm?.domain.name);
   return result;
 }

@@ -1,0 +1,53 @@
+/** Plans the maintenance of a node. Its command names the VMs that may be restarted, and its answer announces each of them. */
+
+import { HoldfastError } from '../../core/errors.js';
+import { unmigratedAfter } from '../../core/explain/preview.js';
+import { consequenceOf } from '../../core/log/usable-votes.js';
+import { movesLive } from '../../core/manager/input.js';
+import { hasSafeDefaults } from '../../core/state/defaults.js';
+import { list } from '../../core/text.js';
+import { managerInputOf } from '../controlled-agent.js';
+import { knownNode } from '../known-nodes.js';
+import { testMigrationLinks } from '../migration-links.js';
+import { type ChangeContext, type PlannedChange, planned } from './planned-change.js';
+
+export async function planMaintenance(context: ChangeContext, node: string, enabled: boolean): Promise<PlannedChange> {
+  const { state, agent } = context;
+  const { nodeId, name, maintenance } = knownNode(state, node);
+  if (maintenance === enabled) {
+    throw new HoldfastError(
+      'HF_EXISTS',
+      `${name} is ${enabled ? 'already' : 'not'} in maintenance: nothing was changed`,
+    );
+  }
+  const command = { type: 'node-maintenance', nodeId, enabled } as const;
+  if (!enabled) return planned(name, command);
+  const risk = riskOfMaintenance(context, nodeId) ?? [];
+  const host = agent?.node.cluster?.peers.get(nodeId)?.heartbeat ?? undefined;
+  const vms = Object.values(state.services).filter(
+    (each) => (each.targetId ?? each.nodeId) === nodeId && movesLive(each, host),
+  );
+  // An older agent would refuse the announcement.
+  if (agent === undefined || vms.length === 0 || !hasSafeDefaults(state)) return planned(name, command, [risk].flat());
+  const untested = await testMigrationLinks(agent, context.hosts, [nodeId]);
+  const candidates = new Set(vms.flatMap(({ sid, onMigrateFailure }) => (onMigrateFailure === 'announced' ? sid : [])));
+  const input = { ...managerInputOf(agent), state };
+  const unmigrated = unmigratedAfter(input, { ...command, announcedRestarts: [...candidates] });
+  const announcedRestarts = unmigrated.flatMap(({ sid, isRestarted }) =>
+    isRestarted && candidates.has(sid) ? sid : [],
+  );
+  const warnings = [risk, untested, unmigrated.map(({ warning }) => warning)].flat();
+  return planned(name, { ...command, ...(announcedRestarts.length > 0 && { announcedRestarts }) }, warnings);
+}
+
+/** Returns a warning if this node and those already in maintenance cannot be powered off together; null if they can. */
+function riskOfMaintenance({ state, mayGoDown }: ChangeContext, nodeId: number): string | null {
+  const present = Object.values(state.nodes).filter((node) => node.nodeId === nodeId || node.state === 'online');
+  const idle = present.filter((node) => node.nodeId === nodeId || node.maintenance);
+  const prospect = idle.length === present.length ? null : mayGoDown(idle.map((node) => node.nodeId));
+  if (prospect === null || prospect.isSafe) return null;
+  const names = list(idle.map(({ name }) => name));
+  const remedy = "run 'holdfast disarm' before you power off the last of them, or wait until other nodes are back";
+  const what = idle.length === 1 ? `${names} is powered off` : `${names} are powered off together`;
+  return `if ${what}, ${consequenceOf(prospect, 'the other nodes')}: ${remedy}`;
+}
