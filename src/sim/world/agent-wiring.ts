@@ -274,6 +274,7 @@ export class AgentWiring {
       fenceDevices: this.#world.bmcs.portFor(this.#host.name, state.deliver),
       drivers,
       inquiries,
+      migrationLinks: { advance: () => resources.migrationLinksOf(nodeId) },
       ...(drbd && { drbd: drbd.portFor(this.#host.nodeId, state.deliver) }),
       loads: this.#host.loads,
       ...(this.#host.options.incidents === undefined ? {} : { incidents: this.#host.options.incidents(inLoop) }),

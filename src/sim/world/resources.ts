@@ -1,6 +1,7 @@
 /** The simulated resources: how long their operations take, and what goes wrong with them. */
 
 import type { MigrationBlocker } from '../../core/migration-blocker.js';
+import type { MigrationLinks } from '../../core/migration-links.js';
 import type { Failpoint } from '../../core/protocol/bugs.js';
 import type {
   MoveWatch,
@@ -97,6 +98,8 @@ export class SimResources {
   /** When each resource with a health probe was last started, and from when on a start leaves it broken. */
   readonly #startedMs = new Map<string, number>();
   readonly #brokenSinceMs = new Map<string, number>();
+  /** By node id. */
+  readonly #migrationLinks = new Map<number, { readonly links: MigrationLinks; readonly toIds: readonly number[] }>();
   readonly supervisor = new SimSupervisor();
   readonly disks = new SimDiskLocations();
   /** The drivers have preflight checks, which cost time. */
@@ -195,10 +198,24 @@ export class SimResources {
     return undefined;
   }
 
+  /** From now on no migration works from the first node of a pair to the second, and the first one reports that. */
+  breakLinks(pairs: readonly (readonly [fromId: number, toId: number])[], nameOf: (nodeId: number) => string): void {
+    for (const [fromId] of pairs) {
+      const toIds = pairs.flatMap(([from, to]) => (from === fromId ? to : []));
+      const broken = toIds.map((toId) => ({ node: nameOf(toId), reason: 'simulated: ssh fails', remedy: 'repair it' }));
+      this.#migrationLinks.set(fromId, { links: { broken }, toIds });
+    }
+  }
+
+  migrationLinksOf(nodeId: number): MigrationLinks | undefined {
+    return this.#migrationLinks.get(nodeId)?.links;
+  }
+
   fault(call: OperationCall): ResourceFault | null {
     const { sid, operation, nodeId, targetId, runs } = call;
     const { refusesMigration, unmigratableToId } = this.traits.get(sid) ?? {};
-    if (operation === 'migrate' && (refusesMigration || unmigratableToId === targetId))
+    const isCutOff = this.#migrationLinks.get(nodeId)?.toIds.includes(targetId ?? 0);
+    if (operation === 'migrate' && (refusesMigration || unmigratableToId === targetId || isCutOff))
       return { kind: 'fail', detail: refusal };
     const isBlocked = operation === 'migrate' && this.blockingId(sid) === nodeId;
     const hostId = operation === 'start' && !runs ? nodeId : targetId;

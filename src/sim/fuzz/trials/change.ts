@@ -1,33 +1,13 @@
 /** Compares the dry run of a change with its real effect, and the result of `--wait` with what truly runs. */
 
-import { parseMutation } from '../../../control/changes/table.js';
+import { type ChangePath, type Mutation, parseMutation } from '../../../control/changes/table.js';
 import type { LocalControl } from '../../../control/local-control.js';
-import { HoldfastError } from '../../../core/errors.js';
-import { type Preview, previewCommands } from '../../../core/explain/preview.js';
+import type { Preview } from '../../../core/explain/preview.js';
 import { type Goal, goalsOf, isOver, type Outcome, resultOfAll, Wait } from '../../../status/verdicts/wait.js';
 import type { SimNode } from '../../world/node.js';
-import { addition, bystanders, type changes, type Trial } from './draw.js';
+import { addition, bystanders, type Trial } from './draw.js';
+import { type Request, requests } from './requests.js';
 import { describePlace, type Places, pick, type Stage } from './stage.js';
-
-type Request = readonly [path: Parameters<typeof parseMutation>[0], name: string, body: object, goal?: Goal];
-
-const requested: Goal = { kind: 'requested' };
-
-const requests: Readonly<Record<(typeof changes)[number], (sid: string, node: string) => Request>> = {
-  stop: (sid) => ['/v1/resources/{sid}/stop', sid, {}, requested],
-  enable: (sid) => ['/v1/resources/{sid}/enable', sid, {}, requested],
-  restart: (sid) => ['/v1/resources/{sid}/restart', sid, {}, requested],
-  migrate: (sid, node) => ['/v1/resources/{sid}/migrate', sid, { node }, { kind: 'moved', node }],
-  relocate: (sid, node) => ['/v1/resources/{sid}/relocate', sid, { node }, { kind: 'moved', node }],
-  remove: (sid) => ['/v1/resources/{sid}/remove', sid, { purge: true }, { kind: 'removed' }],
-  add: (sid) => ['/v1/resources', '', { sid: 'vm:790', memoryMiB: 32_768, after: [sid] }, requested],
-  pin: (sid, name) => [
-    '/v1/rules',
-    '',
-    { id: 'pin', type: 'node-affinity', resources: [sid], nodes: [{ name }], strict: true },
-  ],
-  drain: (_sid, node) => ['/v1/nodes/{node}/maintenance', node, { enabled: true }],
-};
 
 const bystanderMs = 86_400_000;
 /** A drain retries a refused migration for 21 minutes, and some more for each further node. */
@@ -37,30 +17,38 @@ const orderWaitMs = 300_000;
 /** A monitor sees the first good probe, and a heartbeat reports it. */
 const lagMs = 15_000;
 
-export async function tryChange(stage: Stage, trial: Trial & { readonly kind: keyof typeof requests }): Promise<void> {
+export async function tryChange(stage: Stage, trial: Trial & { readonly kind: ChangePath }): Promise<void> {
   const { world, upNodes } = stage;
   const [by, target] = [pick(upNodes, trial.by), pick(upNodes, trial.node)];
-  const sid = pick(
-    Object.keys(world.state.services)
-      .filter((each) => !bystanders.includes(each))
-      .sort(),
-    trial.resource,
-  );
+  const sids = Object.keys(world.state.services)
+    .filter((each) => !bystanders.includes(each))
+    .sort();
+  const [sid, otherSid] = [pick(sids, trial.resource), pick(sids, trial.resource + 1)];
   const control = by && stage.controlOf(by);
-  if (!by || !control || target === undefined || sid === undefined) return;
-  if (trial.hasBystander) await beginBystanders(stage, by);
-  if (trial.breaksProbe && trial.kind === 'restart') world.resources.breakProbe(sid, world.nowMs);
-  const [path, name, body, goal] = requests[trial.kind](sid, target.name);
-  const change = await control.changes.plan(parseMutation(path, name, body)).catch(unlessRefused);
-  const input = by.agent?.managerInput();
-  if (change === null || change.unchanged || !input) return;
-  const preview = previewCommands(input, [[change.command]]);
+  if (!by || !control || target === undefined || sid === undefined || otherSid === undefined) return;
+  const request = requests[trial.kind]({ sid, otherSid, node: target.name, variant: trial.variant ?? 0 });
+  if (!(await prepare(stage, by, request))) return;
+  // In a cluster that is disarmed or shut down, the bystanders would wait for the change.
+  if (trial.hasBystander && world.state.disarm === null && world.state.shutdown === undefined)
+    await beginBystanders(stage, by);
+  if (trial.breaksProbe && trial.kind === '/v1/resources/{sid}/restart') world.resources.breakProbe(sid, world.nowMs);
+  const mutation = mutationOf(trial.kind, request);
+  const preview = await stage.answerTo(control.changes.preview(mutation));
+  const change = await stage.answerTo(control.changes.plan(mutation));
+  const what = `${trial.kind} of ${sid} (${target.name})`;
+  if (preview?.refused === null && change === null && stage.isOpen)
+    stage.run.verdict.alarm('dry-run-differs', `the dry run of ${what} was accepted, and the change refused`);
+  if (change === null || change.unchanged || preview === null) return;
+  // What `--wait` does while the cluster cannot act is not a question of these trials.
+  const goal = stage.isHealthy ? request.goal : undefined;
   const isDelayed = preview.moves.some((move) => move.isDelayed && !move.isPending && !bystanders.includes(move.sid));
   // The forecast takes the bystander's probe to have succeeded by then, and cannot know better.
   if (isDelayed && trial.hasBystander) return;
+  // The preview says so itself: a degraded node checks a resource only once that is added.
+  if (preview.unchecked !== undefined) return;
   const before = stage.watch();
   // The removal of an ignored resource leaves it running.
-  const isLeftRunning = trial.kind === 'remove' && world.state.services[sid]?.requested === 'ignored';
+  const isLeftRunning = goal?.kind === 'removed' && world.state.services[sid]?.requested === 'ignored';
   const index = preview.refused === null ? await stage.commit(by, change.command) : null;
   if (index === null) return;
   const goals = goalsOf(preview.moves);
@@ -73,15 +61,25 @@ export async function tryChange(stage: Stage, trial: Trial & { readonly kind: ke
   const usualMs = limitMs.usual + (isDoomed && isOrdered ? orderWaitMs : 0);
   await stage.settle(isDelayed && !isDoomed ? limitMs.delayed : usualMs, isDue, () => waiter?.poll());
   if (!stage.isOpen) return;
-  const what = `${trial.kind} ${sid} (${target.name})`;
   // No preview knows that a probe will fail.
   if (!isDoomed) comparePreview(stage, what, preview, expected);
   if (!isLeftRunning) waiter?.compare(what, [...new Set([change.subject, ...stage.interrupted])], goal);
 }
 
-function unlessRefused(error: unknown): null {
-  if (error instanceof HoldfastError) return null;
-  throw error;
+function mutationOf(path: ChangePath, { name = '', body = {} }: Request): Mutation {
+  return parseMutation(path, name, body);
+}
+
+/** Makes the changes that the request needs. Resolves with false if the cluster is not at rest afterwards. */
+async function prepare(stage: Stage, by: SimNode, { before = [] }: Request): Promise<boolean> {
+  for (const [path, request] of before) {
+    if (!(await prepare(stage, by, request))) return false;
+    const control = stage.controlOf(by);
+    const change = control && (await stage.answerTo(control.changes.plan(mutationOf(path, request))));
+    if (change && !change.unchanged) await stage.commit(by, change.command);
+    if (!(await stage.settle(limitMs.usual)) || !stage.isPredictable) return false;
+  }
+  return true;
 }
 
 async function beginBystanders(stage: Stage, by: SimNode): Promise<void> {
@@ -92,11 +90,11 @@ async function beginBystanders(stage: Stage, by: SimNode): Promise<void> {
   await stage.settle(60_000);
 }
 
-function expectedPlaces(before: Places, { before: was, after }: Preview): Places {
+function expectedPlaces(before: Places, { before: was, after, interrupted = [] }: Preview): Places {
   const places = new Map(before);
   for (const [sid, { state, node }] of Object.entries(after)) {
     if (state === 'started' && node !== null) places.set(sid, node);
-    else places.delete(sid);
+    else if (interrupted.includes(sid)) places.delete(sid);
   }
   for (const [sid, { state }] of Object.entries(was)) if (!(sid in after) && state !== 'ignored') places.delete(sid);
   return places;

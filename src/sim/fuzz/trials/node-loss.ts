@@ -26,8 +26,11 @@ function longestBoundMs({ world }: Stage): number {
 }
 
 /** Returns the node that is asked, and another one. */
-function nodesOf(stage: Stage, trial: Trial): { readonly by: SimNode; readonly victim: SimNode } | null {
-  const victim = pick(stage.upNodes, trial.node);
+function nodesOf(
+  stage: Stage,
+  trial: Trial,
+  victim = pick(stage.upNodes, trial.node),
+): { readonly by: SimNode; readonly victim: SimNode } | null {
   const by = pick(
     stage.upNodes.filter((node) => node !== victim),
     trial.by,
@@ -35,9 +38,10 @@ function nodesOf(stage: Stage, trial: Trial): { readonly by: SimNode; readonly v
   return by === undefined || victim === undefined ? null : { by, victim };
 }
 
-export async function tryLoss(stage: Stage, trial: Trial): Promise<void> {
+/** @param subject the node that is lost; absent: the trial picks one */
+export async function tryLoss(stage: Stage, trial: Trial, subject?: SimNode): Promise<void> {
   const { world, run } = stage;
-  const nodes = nodesOf(stage, trial);
+  const nodes = nodesOf(stage, trial, subject);
   const control = nodes && stage.controlOf(nodes.by);
   const report = nodes && control?.work.loss(nodes.victim.name);
   if (!report?.verdict || nodes === null) return;

@@ -1,6 +1,7 @@
 /** What all trials share: the settled world, a user's view of it, and what truly happens meanwhile. */
 
 import { LocalControl } from '../../../control/local-control.js';
+import { HoldfastError } from '../../../core/errors.js';
 import type { Command, ServiceRecord } from '../../../core/state/cluster-state.js';
 import type { Fault } from '../../faults.js';
 import type { Verdict } from '../../invariants/verdict.js';
@@ -36,6 +37,8 @@ export class Stage {
   readonly interrupted = new Set<string>();
   /** False once the run has been cut short. What has not happened by then proves nothing. */
   isOpen = true;
+  /** False once a trial has brought about one of the `conditions`. */
+  isHealthy = true;
   #watched: Places = new Map();
 
   constructor(run: Run) {
@@ -66,6 +69,19 @@ export class Stage {
     this.isOpen = await this.run.pass(pollMs);
     for (const sid of this.#watched.keys()) if (this.world.where(sid).length === 0) this.interrupted.add(sid);
     return this.isOpen;
+  }
+
+  /** Lets time pass while an agent works on a request. Resolves with null if it refuses, or does not answer. */
+  async answerTo<Answer>(request: Promise<Answer>): Promise<Answer | null> {
+    let isPending = true;
+    const answer = request
+      .catch((error: unknown) => (error instanceof HoldfastError ? null : Promise.reject(error)))
+      .finally(() => {
+        isPending = false;
+      });
+    await Promise.race([answer, new Promise(setImmediate)]);
+    for (let left = 200; isPending && left > 0 && (await this.step()); left--);
+    return isPending ? null : answer;
   }
 
   /** Resolves with the log index, or null if the command is refused or not committed in time. */
@@ -110,7 +126,9 @@ export class Stage {
   get isPredictable(): boolean {
     const { state, resources, supplies, nowMs } = this.world;
     const isOnProbation = (sid: string): boolean =>
-      this.upNodes.some(({ nodeId }) => supplies.healthyForMs(sid, nodeId) < Math.min(nowMs, probationMs));
+      this.upNodes
+        .map(({ nodeId }) => supplies.healthyForMs(sid, nodeId))
+        .some((healthyMs) => healthyMs > 0 && healthyMs < Math.min(nowMs, probationMs));
     // Only the leader knows when the wait for one in `after` ends.
     const isDown = (sid: string): boolean => this.world.where(sid).length === 0;
     return (
@@ -119,7 +137,7 @@ export class Stage {
           !(now === 'request_start' && after.some(isDown)) &&
           now !== 'error' &&
           failedMoves === 0 &&
-          rescue === undefined &&
+          (rescue === undefined || !this.isHealthy) &&
           !removing &&
           !this.run.isErratic(sid) &&
           !isOnProbation(sid),

@@ -5,9 +5,10 @@ import type { ServiceRecord } from '../../../core/state/cluster-state.js';
 import { bytesPerMiB } from '../../../core/state/load.js';
 import type { World } from '../../world/world.js';
 import { tryChange } from './change.js';
+import { conditions } from './conditions.js';
 import type { Trials } from './draw.js';
 import { tryLoss, tryPowerOff } from './node-loss.js';
-import { type Run, Stage } from './stage.js';
+import { pick, type Run, Stage } from './stage.js';
 
 const settleMs = 400_000;
 
@@ -22,12 +23,18 @@ function fillMemory(world: World, { sid, memoryMiB = 0 }: { readonly sid: string
   if (memoryBytes > 0 && !limitsMemory(world.state)) world.loads.set(sid, { maxMemoryBytes: memoryBytes, memoryBytes });
 }
 
-export async function runTrials(run: Run, { layout, traits, steps }: Trials): Promise<void> {
+async function comesToRest(stage: Stage): Promise<boolean> {
+  const isWorking = (): boolean => stage.upNodes.every(({ agent }) => agent?.node.cluster?.replica.view != null);
+  return isWorking() && (await stage.settle(settleMs)) && isWorking() && stage.isPredictable;
+}
+
+export async function runTrials(run: Run, { layout, traits, brokenLinks = [], steps }: Trials): Promise<void> {
   const stage = new Stage(run);
   const { world } = run;
   const [node] = stage.upNodes;
   if (node === undefined) return;
   for (const [sid, each] of Object.entries(traits)) world.resources.traits.set(sid, each);
+  world.resources.breakLinks(brokenLinks, (nodeId) => world.state.nodes[nodeId]?.name ?? `node${nodeId}`);
   const erratic = Object.values(world.state.services).filter((each) => run.isErratic(each.sid) || mayTimeOut(each));
   for (const { sid } of erratic) await stage.commit(node, { type: 'resource-remove', sid, purge: true });
   // The dynamic scheduler ranks nodes by what a guest turns out to use once it runs, which no forecast can know.
@@ -40,10 +47,15 @@ export async function runTrials(run: Run, { layout, traits, steps }: Trials): Pr
   }
   for (const trial of steps) {
     for (const fault of trial.faults ?? []) run.inject(fault);
-    const isWorking = (): boolean => stage.upNodes.every(({ agent }) => agent?.node.cluster?.replica.view != null);
-    if (!isWorking() || !(await stage.settle(settleMs)) || !isWorking() || !stage.isPredictable) return;
+    if (!(await comesToRest(stage))) return;
+    const subject = trial.condition && pick(stage.upNodes, trial.node);
+    if (trial.condition && subject) {
+      stage.isHealthy = false;
+      await conditions[trial.condition](stage, subject);
+      if (!(await comesToRest(stage))) return;
+    }
     const { kind } = trial;
-    if (kind === 'loss') await tryLoss(stage, trial);
+    if (kind === 'loss') await tryLoss(stage, trial, subject);
     else if (kind === 'power-off') await tryPowerOff(stage, trial);
     else await tryChange(stage, { ...trial, kind });
     // No forecast knows how long a health probe takes.

@@ -186,8 +186,10 @@ export class StopChecker {
 
   #hasCauseToRelocate(member: ServiceRecord, resource: ServiceRecord): boolean {
     const { state } = this.#world;
+    const { maintenance = false, announcedRestarts = [] } = state.nodes[member.nodeId ?? 0] ?? {};
+    const isAllowed = { announced: announcedRestarts.includes(member.sid), relocate: true, wait: false };
     const isDrained =
-      state.nodes[member.nodeId ?? 0]?.maintenance === true ||
+      (maintenance && isAllowed[member.onMigrateFailure]) ||
       Object.values(state.services).some(({ stopFailed }) => stopFailed);
     const isNeeded = member === resource || resource.requires.includes(member.sid);
     return (

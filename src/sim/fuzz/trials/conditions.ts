@@ -1,0 +1,23 @@
+/** The states, other than healthy, in which a trial finds the cluster. */
+
+import type { SimNode } from '../../world/node.js';
+import type { Stage } from './stage.js';
+
+/** Longer than any run. */
+const neverMs = 86_400_000;
+/** The evacuation of a degraded node has begun by then. */
+const evacuationMs = 90_000;
+
+/** Each resolves once it has been brought about, on that node if it concerns one. */
+export const conditions = {
+  frozen: (stage, node) => stage.commit(node, { type: 'disarm', mode: 'freeze' }),
+  ignored: (stage, node) => stage.commit(node, { type: 'disarm', mode: 'ignore' }),
+  degraded: ({ run }, { nodeId }) => {
+    run.inject({ kind: 'uplink', node: nodeId, how: 'unplugged' });
+    return run.pass(evacuationMs);
+  },
+  /** Its resources keep running without a watchdog, so no wait can fence it. */
+  unfenced: async ({ run }, { nodeId }) => run.inject({ kind: 'stop-service', node: nodeId, restartMs: neverMs }),
+} as const satisfies Record<string, (stage: Stage, node: SimNode) => Promise<unknown>>;
+
+export type Condition = keyof typeof conditions;
