@@ -10,6 +10,26 @@ export const sshPackages = ['openssh-server', 'openssh-client'];
 const sid = 'vm:trusted';
 const login = 'ssh -F /run/holdfast/migration/ssh_config -l holdfast-migration';
 
+/** Makes the nodes migrate over ssh, as they do outside the lab. Their image has the same host keys for all. */
+export async function useDefaultUri(lab: GuestLab): Promise<void> {
+  for (const node of lab.machines) {
+    await lab.shell(
+      node,
+      `sed -i /^migrateUri/d /etc/holdfast/holdfast.conf
+      rm /etc/ssh/ssh_host_*; ssh-keygen -A; systemctl restart ssh holdfast`,
+    );
+    await lab.untilWhole(patienceMs);
+  }
+}
+
+/** Returns what opens them again. */
+export async function closeQemuPorts(lab: GuestLab, node: number): Promise<() => Promise<unknown>> {
+  const nft = (rules: string) => lab.inHub('nsenter', '--target', String(lab.pid(node)), '--net', 'nft', rules);
+  const table = 'add table inet lab; add chain inet lab in { type filter hook input priority 0; }';
+  await nft(`${table}; add rule inet lab in tcp dport 49152-49215 reject`);
+  return () => nft('delete table inet lab');
+}
+
 export async function migrationTrust(lab: GuestLab, step: Step): Promise<void> {
   const sh = (node: number, script: string): Promise<string> => lab.shell(node, script);
   const reaches = async (from: number, to: number): Promise<boolean> => {
@@ -29,14 +49,7 @@ export async function migrationTrust(lab: GuestLab, step: Step): Promise<void> {
       2 * patienceMs,
     );
   await step('the nodes get the default URI, and trust each other by themselves', async () => {
-    for (const node of lab.machines) {
-      await sh(
-        node,
-        `cd /etc/holdfast; cp holdfast.conf lab.conf; sed -i /^migrateUri/d holdfast.conf
-        rm /etc/ssh/ssh_host_*; ssh-keygen -A; systemctl restart ssh holdfast`,
-      );
-      await lab.untilWhole(patienceMs);
-    }
+    await useDefaultUri(lab);
     await until(
       'the logins',
       async () => (await reaches(1, 2)) && (await reaches(2, 1)) && (await reaches(3, 1)),
@@ -61,14 +74,12 @@ export async function migrationTrust(lab: GuestLab, step: Step): Promise<void> {
   await step("on a trusted network it migrates directly, and a firewall before QEMU's ports is reported", async () => {
     await sh(1, 'holdfast options migration-trusted=1');
     await migrate(1);
-    const table = 'add table inet lab; add chain inet lab in { type filter hook input priority 0; }';
-    const nft = (rules: string) => lab.inHub('nsenter', '--target', String(lab.pid(2)), '--net', 'nft', rules);
-    await nft(`${table}; add rule inet lab in tcp dport 49152-49215 reject`);
+    const open = await closeQemuPorts(lab, 2);
     await untilStatus("from node1 to node2, because QEMU's port", true);
     await sh(1, 'holdfast options migration-trusted=0');
     await untilStatus("QEMU's port", false);
     await migrate(2);
-    await nft('delete table inet lab');
+    await open();
   });
   await step('a node with an unknown host key is not trusted', async () => {
     await sh(

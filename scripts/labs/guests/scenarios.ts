@@ -91,7 +91,7 @@ export const scenarios: readonly Scenario[] = [
   { name: 'tpm', isQuick: true, packages: ['swtpm', 'swtpm-tools'], run: tpm },
   { name: 'start-guard', isQuick: true, run: startGuard },
   { name: 'backups', isQuick: true, packages: backupPackages, run: backups },
-  { name: 'random-admin', isQuick: true, run: randomAdmin },
+  { name: 'random-admin', isQuick: true, packages: sshPackages, run: randomAdmin },
   // It removes a node, so it comes last.
   { name: 'migration-trust', isQuick: true, packages: sshPackages, run: migrationTrust },
 ];

@@ -9,6 +9,7 @@ import { removePrograms } from '../guests/removed-programs.js';
 import { step } from '../steps.js';
 import { fenceDevices } from './fence-devices.js';
 import { pulseDisk } from './heartbeat-disk.js';
+import { install, join } from './installation.js';
 
 /** The nodes have no real watchdog, and libvirt accepts VMs from other nodes without a password. */
 const labConf = `migrateUri = "qemu+tcp://{node}/system"
@@ -139,17 +140,4 @@ export async function life(lab: GuestLab, first: string, second: string): Promis
       patienceMs,
     );
   });
-}
-
-/** Runs `holdfast cluster join` on these nodes, with the token that another command has printed. */
-async function join(lab: GuestLab, nodes: readonly number[], said: string): Promise<void> {
-  const token = /holdfast-[\w-]{50,}/.exec(said)?.[0];
-  if (token === undefined) throw new Error(`there is no token in: ${said}`);
-  // They wait for each other.
-  await Promise.all(nodes.map((node) => lab.run(node, 'sh', '-c', `echo ${token} | holdfast cluster join`)));
-}
-
-async function install(lab: GuestLab, node: number, file: string): Promise<void> {
-  copyFileSync(file, lab.shared('holdfast.deb'));
-  await lab.run(node, 'apt-get', 'install', '-y', '/shared/holdfast.deb');
 }

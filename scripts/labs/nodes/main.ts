@@ -9,21 +9,36 @@ import { conclude, runLab, runScenario } from '../runner/runner.js';
 import { print, step } from '../steps.js';
 import { life } from './life.js';
 import { tryMachine } from './machine.js';
+import { migration, migrationPackages } from './migration.js';
 
-const usage = `usage: npm run nodes -- [--debian VERSION]
+const usage = `usage: npm run nodes -- [--debian VERSION] [--migration]
 
 Builds the Debian package, installs it on three nodes with systemd, and makes a cluster of them. Then it shows
 failover, upgrades, shutdowns, power cuts, and the removal of a node. At the end, the agent is killed and upgraded on a
 VM whose watchdog is hardware to it. Needs root and Debian on x86-64.
   --debian VERSION   the Debian of the nodes, 12 or 13 (12)
+  --migration        shows live migration instead: out of the box, with firewalld, and what its encryption costs
 Exits with 0 only if everything held.`;
 
 await runLab('nodes', async () => {
-  const debian = readOptions('nodes', usage, { debian: { type: 'string' } }, (values) => debianVersion(values.debian));
+  const { debian, showsMigration } = readOptions(
+    'nodes',
+    usage,
+    { debian: { type: 'string' }, migration: { type: 'boolean' } },
+    (values) => ({
+      debian: debianVersion(values.debian),
+      showsMigration: values.migration === true,
+    }),
+  );
+  const say = (sentence: string) => print(`nodes: ${sentence}`);
+  if (showsMigration) {
+    const file = await step('the package is built', () => buildPackage('0.5.0'));
+    const lab = new GuestLab(await prepareImages(say, { debian, packages: migrationPackages }), 3, { isBare: true });
+    return conclude('nodes', await runScenario(lab, () => migration(lab, file)));
+  }
   const packages = await step('the package is built, and one with a newer version', async () => {
     return [await buildPackage('0.5.0'), await buildPackage('0.5.1')] as const;
   });
-  const say = (sentence: string) => print(`nodes: ${sentence}`);
   const images = await prepareImages(say, { debian });
   const lab = new GuestLab(images, 3, { isBare: true });
   const held = conclude('nodes', await runScenario(lab, () => life(lab, ...packages)));

@@ -111,7 +111,7 @@ async function externalSnapshot(step: Step, node: number): Promise<boolean> {
   const vda = join(dirname(vm.disks[0]), `overlay${number}.qcow2`);
   // libvirt goes by the live disks of a VM that runs.
   const xml = await hosts.virsh(node, 'dumpxml', vm.accepted.uuid);
-  const others = ['vdb', 'vdc'].filter((target) => xml?.includes(`<target dev='${target}'`));
+  const others = ['vdb', 'vdc', 'vdd'].filter((target) => xml?.includes(`<target dev='${target}'`));
   const skipped = others.flatMap((target) => ['--diskspec', `${target},snapshot=no`]);
   const options = ['--disk-only', '--atomic', '--no-metadata', '--diskspec', `vda,file=${vda}`, ...skipped];
   const said = await hosts.virsh(node, 'snapshot-create-as', vm.accepted.uuid, `backup${number}`, ...options);

@@ -10,6 +10,8 @@ import { realCommands } from './real-actions.js';
 /** Both Debian 12 and 13 have these. libvirt 11 adds devices to the second that libvirt 9 refuses. */
 const machineTypes = ['pc-i440fx-7.2', 'pc-q35-7.2', 'pc-q35-7.2'];
 
+const severalCores = "<vcpu>2</vcpu><cpu mode='host-model'><topology sockets='1' cores='2' threads='1'/></cpu>";
+
 /** How often each action was carried out, by its name. Commands that libvirt has refused do not count. */
 export type Tally = Map<string, number>;
 
@@ -100,10 +102,11 @@ async function addVm(hosts: Hosts, number: number, machineType: string): Promise
   const bus = machineType.includes('q35') ? 'sata' : 'ide';
   const drive = `<disk type='file' device='cdrom'><driver name='qemu' type='raw'/><target dev='${mediumDrive}' bus='${bus}'/></disk>`;
   // The QEMU of Debian 13 gives it features that Debian 12 lacks.
-  const cpu = hosts.real && number === machineTypes.length ? "<cpu mode='host-model'/>" : '';
+  const cpu = hosts.real && number === machineTypes.length ? severalCores : '';
+  const devices = (number === 2 && (await hosts.real?.createDevices(`${name}d`))) || '';
   const xml = `<domain type='qemu'><name>${name}</name><uuid>${uuid}</uuid><memory>32768</memory>
     <os><type arch='x86_64' machine='${machineType}'>hvm</type></os><features><acpi/></features>${cpu}
-    <devices>${ports}<memballoon model='none'/>${diskXml(disks[0], 'vda')}${hosts.real ? drive : ''}</devices></domain>`;
+    <devices>${ports}<memballoon model='none'/>${diskXml(disks[0], 'vda')}${hosts.real ? drive : ''}${devices}</devices></domain>`;
   // The first VM is defined everywhere, as under other cluster managers.
   const owner = hosts.nodes[(number - 1) % hosts.nodes.length] ?? 1;
   for (const node of number === 1 ? hosts.nodes : [owner]) await hosts.define(node, xml);

@@ -135,8 +135,6 @@ function judge(
   if (processes !== (vm.isWanted ? `${owner}` : '')) return `QEMU is on [${processes}], and status names node${owner}`;
   const lost = problemWithEdit(hosts, vm, stored);
   if (lost !== null) return lost;
-  if (size?.cpus !== stored.cpus || size.memoryMiB !== stored.memoryKiB / 1_024)
-    return `it counts as ${JSON.stringify(size)}, and its definition is ${JSON.stringify(stored)}`;
   const defined = where((view) => own(vm, view.defined));
   const isUndefined = vm.isUndefined && !vm.isWanted && defined === '';
   if (defined !== `${owner}` && !isUndefined) return `it is defined on [${defined}], and its owner is node${owner}`;
@@ -148,6 +146,9 @@ function judge(
   const wrong = vm.snapshots.find(({ name, exists }) => exists === !view.snapshots.includes(`${stored.name}/${name}`));
   if (wrong !== undefined) return `its owner ${wrong.exists ? 'lacks the' : 'has the deleted'} snapshot ${wrong.name}`;
   const [live] = own(vm, view.running);
+  const { cpus, memoryKiB } = live ?? stored;
+  if (size?.cpus !== Math.max(cpus, stored.cpus) || size.memoryMiB !== Math.max(memoryKiB, stored.memoryKiB) / 1_024)
+    return `it counts as ${JSON.stringify(size)}, runs as ${JSON.stringify(live)}, and is defined as ${JSON.stringify(stored)}`;
   // It may have booted just before the edit of this step.
   const isAccepted =
     live?.vda === stored.vda && [stored.memoryKiB, vm.accepted.memoryKiB, vm.liveKiB].includes(live.memoryKiB);

@@ -65,7 +65,10 @@ async function disagreement(hosts: Hosts, real: RealHosts, move: Move, preview: 
   if (fails) {
     real.count('announced failure');
     if (isLive) return `has migrated live to node${to}`;
-    return checked.some((text) => /migrat/.test(text)) ? null : 'cannot migrate, and check names no obstacle';
+    if (to !== from && !preview.interrupted?.includes(vm.sid)) return `was restarted on node${to} without notice`;
+    return checked.some((text) => /migrat|is missing/.test(text))
+      ? null
+      : 'cannot migrate, and check names no obstacle';
   }
   real.count(move.isLive ? 'announced live migration' : 'announced relocation');
   if (to === from) return `is still on node${from}`;

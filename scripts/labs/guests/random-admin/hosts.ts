@@ -20,6 +20,9 @@ export interface HostView {
   readonly snapshots: readonly string[];
 }
 
+export const obstructions = ['ssh stopped', 'ports closed', 'serial device missing'] as const;
+export type Obstruction = (typeof obstructions)[number];
+
 /** What only hosts with a real libvirt offer. */
 export interface RealHosts {
   /** Writes a file that all nodes see, and returns its path. */
@@ -29,6 +32,10 @@ export interface RealHosts {
   check(node: number, sid: string): Promise<CheckReport>;
   /** Returns null if the change is refused. */
   preview(node: number, path: string, body: object): Promise<Preview | null>;
+  /** Returns the XML of a disk that is a volume of a pool, and of a serial device, both of which every node has. */
+  createDevices(name: string): Promise<string>;
+  /** Keeps VMs from arriving on the node, at least some. Returns what repairs it. */
+  obstruct(node: number, how: Obstruction): Promise<() => Promise<unknown>>;
   /** Counts a kind of forecast that was compared with libvirt. */
   count(kind: string): void;
 }

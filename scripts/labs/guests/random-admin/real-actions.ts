@@ -10,7 +10,7 @@ import {
   type Step,
 } from './actions.js';
 import { type Snapshot, settle, type Vm } from './checker.js';
-import { factsOf, mediumDrive, type RealHosts, writableOf } from './hosts.js';
+import { factsOf, mediumDrive, obstructions, type RealHosts, writableOf } from './hosts.js';
 
 /** Time in which a move that did not wait would have ended a backup. */
 const backupMs = 5_000;
@@ -31,6 +31,7 @@ export function realCommands(real: RealHosts): CommandRow[] {
     { name: 'eject', weight: 2, run: eject },
     { name: 'attach-disk --live', weight: 5, run: using(attachLive) },
     { name: 'announced move', weight: 14, run: announcedMove, isAlone: true },
+    { name: 'obstructed move', weight: 10, run: using(obstructedMove), isAlone: true },
   ];
 }
 
@@ -183,5 +184,25 @@ async function attachLive(real: RealHosts, { hosts, random, vm, number }: Step, 
 async function announcedMove(step: Step, node: number): Promise<boolean> {
   const move = step.random.pick(moves.flatMap((each) => Array.from({ length: each.weight }, () => each)));
   await (await move?.begin({ ...step, order: 'fault' }, node))?.();
+  return true;
+}
+
+/** A node trusts its last test of a connection for five seconds. */
+const retestMs = 2_000;
+
+/** A move is announced and made while one of the other nodes, or both, cannot take the VM. */
+async function obstructedMove(real: RealHosts, step: Step): Promise<boolean> {
+  const { hosts, random, vm, vms, other } = step;
+  const how = random.pick(obstructions) ?? 'ssh stopped';
+  const isAll = how !== 'serial device missing' && random.chance(0.4);
+  const repairs = [];
+  for (const node of isAll ? hosts.nodes.filter((each) => each !== vm.owner) : [other])
+    repairs.push(await real.obstruct(node, how));
+  real.count(how);
+  await hosts.sleep(retestMs);
+  await announcedMove(step, vm.owner);
+  for (const repair of repairs) await repair();
+  // Until a node tests again, it would avoid the others.
+  for (const { sid } of vms) await real.check(vm.owner, sid);
   return true;
 }

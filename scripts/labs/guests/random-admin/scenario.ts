@@ -9,11 +9,13 @@ import type { Preview } from '../../../../src/core/explain/preview.js';
 import { print, type Step } from '../../steps.js';
 import { createBootDisk } from '../boot-sector.js';
 import type { GuestLab } from '../lab.js';
+import { closeQemuPorts, useDefaultUri } from '../migration-trust.js';
 import { images, mountImages } from '../shared-images.js';
 import { administer, type Tally } from './administrator.js';
-import type { Hosts, HostView, RealHosts, Size } from './hosts.js';
+import { diskXml, type Hosts, type HostView, type Obstruction, type RealHosts, type Size } from './hosts.js';
 
 const snapshots = '/var/lib/libvirt/qemu/snapshot';
+const serialDirectory = '/var/log/serial';
 
 export async function randomAdmin(
   lab: GuestLab,
@@ -21,6 +23,7 @@ export async function randomAdmin(
   options: { readonly seed: number; readonly steps: number },
 ) {
   await step('the nodes mount shared storage', () => mountImages(lab));
+  await step('they migrate over ssh', () => useDefaultUri(lab));
   const hosts = new LabHosts(lab);
   const tally = await step(`${options.steps} steps of a random administrator with seed ${options.seed}`, () =>
     administer(hosts, options.seed, options.steps, print),
@@ -78,6 +81,31 @@ class LabHosts implements Hosts, RealHosts {
     const file = join(isShared ? images : '/var/lib/libvirt/images', name);
     const format = name.endsWith('.qcow2') ? 'qcow2' : 'raw';
     return (await this.#run(node, 'qemu-img', 'create', '-f', format, file, '1M')) === null ? null : file;
+  }
+
+  async createDevices(name: string): Promise<string> {
+    await this.createImage(1, `${name}.qcow2`, true);
+    const pool = `virsh pool-define-as lab dir --target ${images}; virsh pool-autostart lab; virsh pool-start lab`;
+    for (const node of this.nodes) await this.#lab.shell(node, `${pool}; mkdir ${serialDirectory}`);
+    const volume = diskXml('', 'vdd')
+      .replace("type='file'", "type='volume'")
+      .replace("file=''", `pool='lab' volume='${name}.qcow2'`);
+    return `${volume}<serial type='file'><source path='${serialDirectory}/${name}'/></serial>`;
+  }
+
+  async obstruct(node: number, how: Obstruction): Promise<() => Promise<unknown>> {
+    const lab = this.#lab;
+    if (how === 'ports closed') {
+      await lab.shell(node, 'holdfast options migration-trusted=1');
+      const open = await closeQemuPorts(lab, node);
+      return () => open().then(() => lab.shell(node, 'holdfast options migration-trusted=0'));
+    }
+    const [harm, repair] =
+      how === 'ssh stopped'
+        ? ['systemctl stop ssh.socket ssh', 'systemctl start ssh']
+        : [`mv ${serialDirectory} ${serialDirectory}.gone`, `mv ${serialDirectory}.gone ${serialDirectory}`];
+    await lab.shell(node, harm);
+    return () => lab.shell(node, repair);
   }
 
   share(name: string, content: string): string {
