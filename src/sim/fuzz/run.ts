@@ -210,8 +210,9 @@ class FuzzRun {
     if (trials === undefined || !this.#isOpen) return;
     let checkedMs = world.nowMs;
     const pass = async (ms: number): Promise<boolean> => {
-      await world.runFor(ms);
-      if (world.nowMs - checkedMs >= sliceMs) {
+      for (let leftMs = ms; leftMs > 0 && this.#isOpen; leftMs -= sliceMs) {
+        await world.runFor(Math.min(leftMs, sliceMs));
+        if (world.nowMs - checkedMs < sliceMs) continue;
         checkedMs = world.nowMs;
         this.#check();
       }

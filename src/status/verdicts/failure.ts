@@ -29,7 +29,7 @@ export function ifNodeFails(report: StatusReport, node: NodeStatus): FailureVerd
   };
   const { maxBooting } = report.options;
   const queue = hasVms && maxBooting > 0 ? [`VMs wait for their turn to boot (max-booting is ${maxBooting})`] : [];
-  const [outcome, text] = clusterFate(report) ?? nodeFate(node, facts, queue);
+  const [outcome, text] = clusterFate(report) ?? quorumFate(report, node) ?? nodeFate(node, facts, queue);
   return { outcome, text, ...facts, afterMs: outcome === 'failover' ? facts.afterMs : null };
 }
 
@@ -46,16 +46,20 @@ export function clusterFate(report: StatusReport): Fate | null {
     : null;
 }
 
-function nodeFate(
-  { quorumLeft, othersKeepLeases, failover, services }: NodeStatus,
-  facts: Facts,
-  delays: readonly string[],
-): Fate {
+/** Returns null unless the quorum ends with the node. */
+function quorumFate({ nodes }: StatusReport, { name, quorumLeft, othersKeepLeases }: NodeStatus): Fate | null {
+  if (quorumLeft !== 'none') return null;
+  const consequence = consequenceOf({ keepsLeases: othersKeepLeases === true }, 'the other nodes');
+  if (othersKeepLeases) return ['no-commit', consequence];
+  const spared = nodes.flatMap((each) =>
+    each.name !== name && each.unprotected && each.services > 0 ? each.name : [],
+  );
+  const exception = spared.length === 0 ? '' : `, except on ${list(spared)}, which no watchdog would reset`;
+  return ['no-quorum', consequence + exception];
+}
+
+function nodeFate({ quorumLeft, failover, services }: NodeStatus, facts: Facts, delays: readonly string[]): Fate {
   const { fenceMs, stranded, onlyReplicas } = facts;
-  if (quorumLeft === 'none') {
-    const consequence = consequenceOf({ keepsLeases: othersKeepLeases === true }, 'the other nodes');
-    return [othersKeepLeases ? 'no-commit' : 'no-quorum', consequence];
-  }
   if (failover === undefined || quorumLeft === null) return ['unknown', 'the agent is too old to tell'];
   const served = onlyReplicas.filter((sid) => !stranded.includes(sid));
   const drbd = served.length === 0 ? [] : [`the only current DRBD replica of ${list(served)} is lost`];

@@ -48,6 +48,7 @@ export async function tryLoss(stage: Stage, trial: Trial, subject?: SimNode): Pr
   const { victim } = nodes;
   const { outcome, fenceMs } = report.verdict;
   const [before, lostMs, boots] = [stage.watch(), world.nowMs, victim.boots];
+  const unprotected = Object.values(world.state.nodes).flatMap((node) => (node.unprotected ? node.name : []));
   const alarm = (text: string): void => run.verdict.alarm('forecast-differs', `without ${victim.name}, ${text}`);
   run.inject({ kind: 'power-off', nodes: [victim.nodeId] });
   const waitMs = outcome === 'no-quorum' ? longestBoundMs(stage) + aftermathMs : (fenceMs ?? 0) + slack.lateMs;
@@ -60,7 +61,11 @@ export async function tryLoss(stage: Stage, trial: Trial, subject?: SimNode): Pr
   const others = [...before].flatMap(([sid, node]) => (node === victim.name ? [] : sid));
   const stopped = others.filter((sid) => stage.interrupted.has(sid));
   if (outcome === 'no-quorum') {
-    const survivor = others.find((sid) => !stopped.includes(sid) && world.state.services[sid]?.state !== 'ignored');
+    // The verdict excepts the nodes that no watchdog would reset.
+    const isExcepted = (sid: string): boolean => unprotected.includes(before.get(sid) ?? '');
+    const survivor = others.find(
+      (sid) => !stopped.includes(sid) && !isExcepted(sid) && world.state.services[sid]?.state !== 'ignored',
+    );
     if (survivor !== undefined) alarm(`${survivor} keeps running, although the quorum was said to end`);
     return;
   }
