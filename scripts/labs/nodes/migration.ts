@@ -86,11 +86,11 @@ export async function migration(lab: GuestLab, file: string): Promise<void> {
 
 /** Restarts the VM with more memory, into which QEMU loads random data. */
 async function addBallast(lab: GuestLab, node: number): Promise<void> {
-  const loader = `loader,file=/storage/ballast,addr=${128 * 2 ** 20},force-raw=on`;
+  const loader = `loader,file=/shared/ballast,addr=${128 * 2 ** 20},force-raw=on`;
   const device = `<commandline xmlns="http://libvirt.org/schemas/domain/qemu/1.0"><arg value="-device"/><arg value="${loader}"/></commandline>`;
   await lab.shell(
     node,
-    `head --bytes=${ballastMiB}M /dev/urandom >/storage/ballast; chmod 644 /storage/ballast
+    `head --bytes=${ballastMiB}M /dev/urandom >/shared/ballast; chmod 644 /shared/ballast
     virsh setmaxmem mover ${ballastMiB + 256}M --config; virsh setmem mover ${ballastMiB + 256}M --config
     virsh dumpxml mover --inactive | sed 's|</domain>|${device}&|' | virsh define /dev/stdin
     holdfast restart ${sid} --wait; sleep 20`,
