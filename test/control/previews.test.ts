@@ -55,7 +55,10 @@ t.test('a migration that libvirt would refuse is not promised', async (t) => {
   await world.runFor(150_000);
   const drain = await preview('maintenance enable node2');
   t.match(drain, /relocate vm:1 node2 -> node\d, minutes later.*\ninterrupted: vm:1\nnot interrupted: vm:2\n/s);
-  t.match(drain, /vm:1 is restarted on node\d after several attempts, because it has snapshots: delete them/);
+  t.match(
+    drain,
+    /vm:1 will be restarted on node\d once its migration has failed, because it has snapshots: delete them/,
+  );
   t.match(await preview('migrate vm:1 node3'), /no resource would move.*vm:1 stays where it is, because it has snap/s);
   const rule = await preview('rules add node-affinity r --resources vm:1,vm:2 --nodes node3');
   t.match([/migrate vm:1/.test(rule), /migrate vm:2/.test(rule), rule], [false, true, /it has snapshots/]);

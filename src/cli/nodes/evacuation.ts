@@ -1,5 +1,6 @@
 /** Evacuates a node, and follows the verdict on whether it may be powered off. */
 
+import type { ChangeAnswer } from '../../api/answers.js';
 import { HoldfastError } from '../../core/errors.js';
 import type { StatusReport } from '../../status/report.js';
 import { awaitsResync, maySwitchOff, type PowerOffAnswer, whyNeeded } from '../../status/verdicts/power-off.js';
@@ -93,15 +94,17 @@ function maintenance(name: string, enabled: boolean) {
 
 /** Returns false if someone else has begun it since the last status. It is then theirs to end. */
 async function beginMaintenance({ client, name, timeoutMs, say }: Validation): Promise<boolean> {
+  let begun: ChangeAnswer | null;
   try {
-    await commitStep(client, maintenance(name, true), timeoutMs);
+    begun = await commitStep(client, maintenance(name, true), timeoutMs);
   } catch (error) {
     const code = error instanceof HoldfastError ? error.code : null;
     if (code === 'HF_EXISTS') return false;
     if (code !== 'HF_OUTCOME_UNKNOWN') throw error;
-    await retried(client, maintenance(name, true), timeoutMs).catch(unlessMade);
+    begun = await retried(client, maintenance(name, true), timeoutMs).catch(unlessMade);
   }
   await say(`${name} is being evacuated: its resources move to other nodes`);
+  for (const warning of begun?.warnings ?? []) await say(warning);
   return true;
 }
 

@@ -37,7 +37,7 @@ export async function emptyAndWait(given: string, wanted: Change, options: WaitO
   const unready = answer.maySwitchOff === true ? [...readiness.pending, ...readiness.failed] : [];
   const last = unready.length === 0 ? answer : { ...answer, answer: emptyBut(name, readiness), unready };
   const final = last.maySwitchOff === null ? unfinished(last, isInterrupted) : last;
-  if (json) await printJson(final);
+  if (json) await printJson({ ...final, warnings: [...new Set([...warnings, ...final.warnings])] });
   else await printAnswer(final);
   if (final.maySwitchOff === true && unready.length === 0) return exitCodes.done;
   return isInterrupted ? exitCodes.interrupted : exitCodes.failed;

@@ -1,4 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
+import { sentenceOn } from '../../core/explain/blocked.js';
+import { durationText } from '../../core/text.js';
 import { AgentClient, type CommonOptions } from '../kit/agent-client.js';
 import { warn } from '../kit/output.js';
 
@@ -16,14 +18,31 @@ export async function withDelayWarnings<Answer>(
   shutdown.then(end, end);
   const printed = new Set<string>();
   while (await sleep(pollMs, true, { signal: done.signal }).catch(() => false)) {
-    const report = await new AgentClient(socket).get('/v1/status').catch(() => null);
-    const texts = (report?.warnings ?? []).flatMap(({ about, code, text }) =>
-      about === 'quorum' || code === 'resource-blocked' ? text : [],
-    );
-    for (const text of texts) if (!printed.has(text) && !done.signal.aborted) warn(text);
-    for (const text of texts) printed.add(text);
+    for (const { key, text } of await delaysOf(new AgentClient(socket)).catch(() => [])) {
+      if (!printed.has(key) && !done.signal.aborted) warn(text);
+      printed.add(key);
+    }
   }
   return shutdown;
+}
+
+/** A key stays the same while the countdown in its text runs. */
+async function delaysOf(client: AgentClient): Promise<{ readonly key: string; readonly text: string }[]> {
+  const { warnings, nodes, services, local } = await client.get('/v1/status');
+  const own = nodes.find(({ name }) => name === local.name);
+  const migrating = services.filter(({ state, node }) => state === 'migrate' && node === local.name);
+  const resources = migrating.length === 0 ? [] : (await client.get('/v1/resources')).resources;
+  return [
+    ...warnings.flatMap(({ about, text }) => (about === 'quorum' ? { key: text, text } : [])),
+    ...(own?.staying ?? []).map((each) => ({
+      key: each.sid + each.restart,
+      text: sentenceOn(each, local.name ?? '').text,
+    })),
+    ...resources.flatMap(({ sid, timeoutMigrateS }) => {
+      const text = `${sid} is still migrating: it is restarted on another node if that takes longer than ${durationText(timeoutMigrateS * 1_000)}`;
+      return migrating.some((each) => each.sid === sid) ? { key: text, text } : [];
+    }),
+  ];
 }
 
 /**

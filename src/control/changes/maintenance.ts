@@ -5,6 +5,7 @@ import { unmigratedAfter } from '../../core/explain/preview.js';
 import { consequenceOf } from '../../core/log/usable-votes.js';
 import { movesLive } from '../../core/manager/input.js';
 import { hasSafeDefaults } from '../../core/state/defaults.js';
+import { allRequirementsOf } from '../../core/state/dependencies.js';
 import { list } from '../../core/text.js';
 import { managerInputOf } from '../controlled-agent.js';
 import { knownNode } from '../known-nodes.js';
@@ -31,12 +32,18 @@ export async function planMaintenance(context: ChangeContext, node: string, enab
   if (agent === undefined || vms.length === 0 || !hasSafeDefaults(state)) return planned(name, command, [risk].flat());
   const untested = await testMigrationLinks(agent, context.hosts, [nodeId]);
   const candidates = new Set(vms.flatMap(({ sid, onMigrateFailure }) => (onMigrateFailure === 'announced' ? sid : [])));
+  // A VM that is to wait would be restarted with what it requires.
+  for (const vm of Object.values(state.services))
+    if (vm.onMigrateFailure === 'wait') for (const { sid } of allRequirementsOf(state, vm)) candidates.delete(sid);
   const input = { ...managerInputOf(agent), state };
   const unmigrated = unmigratedAfter(input, { ...command, announcedRestarts: [...candidates] });
   const announcedRestarts = unmigrated.flatMap(({ sid, isRestarted }) =>
     isRestarted && candidates.has(sid) ? sid : [],
   );
-  const warnings = [risk, untested, unmigrated.map(({ warning }) => warning)].flat();
+  const veto = announcedRestarts
+    .slice(0, 1)
+    .map((sid) => `to keep a VM running instead, run 'holdfast set ${sid} --on-migrate-failure wait'`);
+  const warnings = [risk, untested, unmigrated.map(({ warning }) => warning), veto].flat();
   return planned(name, { ...command, ...(announcedRestarts.length > 0 && { announcedRestarts }) }, warnings);
 }
 

@@ -165,8 +165,9 @@ function unmigratedIn({ failedMigrations, moves }: Forecast): Unmigrated[] {
   return [...failedMigrations].flatMap(([sid, cause]) => {
     const last = lastMoves.get(sid);
     if (last?.how === 'migrate') return [];
-    const isRestarted = last?.how === 'relocate';
-    const fate = isRestarted ? `is restarted on ${last.to} after several attempts` : 'stays where it is';
+    // A VM is also stopped and started with one that it requires.
+    const isRestarted = last?.how === 'relocate' || last?.how === 'start';
+    const fate = isRestarted ? `will be restarted on ${last.to} once its migration has failed` : 'stays where it is';
     return { sid, isRestarted, warning: `${sid} ${fate}, because ${cause}` };
   });
 }

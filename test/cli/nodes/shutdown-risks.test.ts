@@ -6,7 +6,7 @@ import t from 'tap';
 import { output } from '../../../src/cli/kit/output.js';
 import { withDelayWarnings } from '../../../src/cli/nodes/shutdown-risks.js';
 
-t.test('while a shutdown is prepared, each quorum warning is printed once', async (t) => {
+t.test('while a shutdown is prepared, what it waits for is printed once', async (t) => {
   // A path in a socket address has at most 107 bytes.
   const directory = mkdtempSync(join(tmpdir(), 'holdfast-'));
   t.teardown(() => rmSync(directory, { recursive: true }));
@@ -20,11 +20,15 @@ t.test('while a shutdown is prepared, each quorum warning is printed once', asyn
     { about: 'quorum', text: 'this node is not powered off yet' },
     { about: 'watchdog', text: 'something else' },
   ];
-  const server = createServer((_request, response) => {
+  const server = createServer(({ url }, response) => {
+    if (url === '/v1/resources') return response.end('{"resources":[{"sid":"vm:1","timeoutMigrateS":1200}]}');
     asked += 1;
-    if (asked === 3) end(7);
-    if (asked === 2) response.destroy();
-    else response.end(JSON.stringify({ warnings, nodes: [], services: [] }));
+    if (asked === 4) end(7);
+    if (asked === 2) return response.destroy();
+    const blocked = { sid: 'vm:2', reason: 'it failed', retryInS: 30 - asked, restart: 'if 1 more attempt fails' };
+    const nodes = ['a', 'b'].map((name) => ({ name, staying: [blocked] }));
+    const services = [{ sid: 'vm:1', state: 'migrate', node: 'a' }];
+    return response.end(JSON.stringify({ local: { name: 'a' }, warnings, nodes, services }));
   });
   await new Promise<void>((listening) => server.listen(socket, listening));
   t.teardown(() => server.close());
@@ -33,7 +37,7 @@ t.test('while a shutdown is prepared, each quorum warning is printed once', asyn
   t.teardown(() => Object.assign(output.stderr, { write }));
   Object.assign(output.stderr, { write: (text: string) => printed.push(text) });
   t.equal(await withDelayWarnings({ socket }, shutdown, 1), 7);
-  t.match(printed, [/this node is not powered off yet/]);
-  t.equal(printed.length, 1);
+  t.match(printed, [/this node is not powered off yet/, /vm:2 cannot leave a yet/, /vm:1 is still .* than 20 min/]);
+  t.equal(printed.length, 3);
   await t.rejects(withDelayWarnings({ socket }, Promise.reject(new Error('refused')), 1), { message: 'refused' });
 });

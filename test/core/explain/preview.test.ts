@@ -38,7 +38,9 @@ t.test('a VM that its host refuses to migrate is announced as restarted', async 
   const preview = previewOf(world, drain);
   t.same(movesOf(preview), ['relocate vm:1 node2 later']);
   t.same(preview.interrupted, ['vm:1']);
-  t.same(preview.warnings, ['vm:1 is restarted on node2 after several attempts, because it has a snapshot: delete it']);
+  t.same(preview.warnings, [
+    'vm:1 will be restarted on node2 once its migration has failed, because it has a snapshot: delete it',
+  ]);
 
   const requested = previewOf(world, { type: 'resource-move', sid: 'vm:1', kind: 'migrate', nodeId: 2 });
   t.match(requested, { moves: { length: 0 }, warnings: [/^vm:1 stays where it is, because it has a snapshot/] });

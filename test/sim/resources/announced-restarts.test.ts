@@ -55,7 +55,7 @@ t.test('a restart that was announced takes place, and the status says when', asy
   await breakLinks();
   t.match(
     await run('maintenance enable node2'),
-    /vm:1 is restarted on node\d after several attempts, because .*ssh fails/,
+    /vm:1 will be restarted on node\d once its migration has failed, because .*ssh fails/,
   );
   t.match(
     await statusAfterFailure(),
@@ -108,4 +108,20 @@ t.test('a shutdown cannot wait, and says when it stops the VM', async (t) => {
   t.match(await statusAfterFailure(), /it is restarted on another node if \d more attempts? fails?/);
   await world.runFor(300_000);
   t.match(nodeOfVm(), /^node[13]$/);
+});
+
+t.test('a script learns of the restart, too', async (t) => {
+  const { run, breakLinks } = await start(t);
+  await breakLinks();
+  t.match(await run('maintenance enable node2 --wait --json'), /vm:1 will be restarted/);
+});
+
+t.test("a VM is not restarted if that would restart one with 'wait'", async (t) => {
+  const { world, run, breakLinks, nodeOfVm } = await start(t);
+  await Promise.all([world.request(1, { ...add('vm:2'), nodeId: 2 }), world.runFor(20_000)]);
+  await run('set vm:2 --requires vm:1 --on-migrate-failure wait');
+  await breakLinks();
+  t.notMatch(await run('maintenance enable node2'), /restart/);
+  await world.runFor(hourMs / 2);
+  t.equal(nodeOfVm(), 'node2');
 });
