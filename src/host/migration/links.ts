@@ -2,10 +2,12 @@
 
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
 import type { MigrationLinks } from '../../core/migration-links.js';
 import { migrationAddressIn } from '../../core/migration-network.js';
 import { limits } from '../../core/state/cluster-state.js';
+import { durationText } from '../../core/text.js';
 import type { CommandRunner } from '../os/process.js';
 import { runProgram } from '../os/programs.js';
 import { lastLineOf } from '../storage/inspections.js';
@@ -30,6 +32,8 @@ export interface LinkOptions {
   readonly run: CommandRunner;
   readonly warn: (text: string) => void;
   readonly nowMs?: () => number;
+  /** How long `testNow` waits for a login. A firewall that drops its packets would outlast the request. */
+  readonly patienceMs?: number;
   /** For tests. */
   readonly root?: string;
 }
@@ -59,13 +63,21 @@ const connectMs = 30_000;
 /** A dry run is often followed by the real command, which needs no test of its own. */
 const freshMs = 5_000;
 
+/** A test that is under way. */
+interface Attempt {
+  readonly ended: Promise<void>;
+  /** Counts it as a broken link until it has ended. */
+  readonly giveUp: () => void;
+  isOverdue: boolean;
+}
+
 export class HostMigrationLinks {
   readonly #options: Required<LinkOptions>;
   readonly #trust: MigrationTrust;
   readonly #port: QemuPort;
   /** By URI, or by host for QEMU's port. */
   readonly #tests = new Map<string, Test>();
-  readonly #testing = new Map<string, Promise<void>>();
+  readonly #testing = new Map<string, Attempt>();
   /** Undefined if libvirt is not installed. */
   #report: MigrationLinks | undefined;
   #own: Pick<MigrationLinks, 'login'> | null = null;
@@ -77,8 +89,8 @@ export class HostMigrationLinks {
   #passing: Promise<void> | null = null;
   #problem = '';
 
-  constructor({ nowMs = () => performance.now(), root = '/', ...options }: LinkOptions) {
-    this.#options = { nowMs, root, ...options };
+  constructor({ nowMs = () => performance.now(), root = '/', patienceMs = 6_000, ...options }: LinkOptions) {
+    this.#options = { nowMs, root, patienceMs, ...options };
     this.#trust = new MigrationTrust(root);
     this.#port = new QemuPort(root);
   }
@@ -94,7 +106,8 @@ export class HostMigrationLinks {
     const staleMs = this.#options.nowMs() - freshMs;
     for (let begun = -1; begun !== this.#testsBegun; ) {
       begun = this.#testsBegun;
-      await Promise.all([this.#passing, ...this.#testing.values()]);
+      await this.#passing;
+      await this.#awaitAttempts();
       for (const [key, test] of this.#tests) {
         const isDue = test.endedMs < staleMs || (test.failures > 0 && test.failures < leastFailures);
         if (isDue) this.#tests.set(key, { ...test, endedMs: Number.NEGATIVE_INFINITY });
@@ -102,6 +115,13 @@ export class HostMigrationLinks {
       await this.#beginPass();
     }
     return this.#report?.broken ?? [];
+  }
+
+  async #awaitAttempts(): Promise<void> {
+    const awaited = [...this.#testing.values()].filter(({ isOverdue }) => !isOverdue);
+    const all = Promise.all(awaited.map(({ ended }) => ended));
+    await Promise.race([all, sleep(this.#options.patienceMs, null, { ref: false })]);
+    for (const attempt of this.#testing.values()) if (awaited.includes(attempt)) attempt.giveUp();
   }
 
   hasFailed(uri: string): boolean {
@@ -182,15 +202,21 @@ export class HostMigrationLinks {
     const isDue = last === undefined || nowMs() >= last.endedMs + (delays[last.failures] ?? delays.at(-1) ?? 0);
     if (isDue && !this.#testing.has(key)) {
       this.#testsBegun++;
+      let failures = (last?.failures ?? 0) + 1;
       const note = (failure: string | null): void => {
-        const failures = failure === null ? 0 : (last?.failures ?? 0) + 1;
-        this.#tests.set(key, { basis, failure, failures, endedMs: nowMs() });
-        this.#testing.delete(key);
+        this.#tests.set(key, { basis, failure, failures: failure === null ? 0 : failures, endedMs: nowMs() });
       };
-      this.#testing.set(
-        key,
-        attempt().then(note, ({ message }: Error) => note(message)),
-      );
+      const running: Attempt = {
+        ended: attempt()
+          .then(note, ({ message }: Error) => note(message))
+          .finally(() => this.#testing.delete(key)),
+        giveUp: () => {
+          [running.isOverdue, failures] = [true, Math.max(failures, leastFailures)];
+          note(`no answer within ${durationText(this.#options.patienceMs)}`);
+        },
+        isOverdue: false,
+      };
+      this.#testing.set(key, running);
     }
     return last?.failure ? last : null;
   }

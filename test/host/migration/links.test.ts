@@ -34,7 +34,7 @@ t.test('a key reaches only libvirt, lasts while its node is silent, and ends wit
 });
 
 /** node1 has libvirt and no ssh server, and tests node2. */
-function node(t: Test, configured = '') {
+function node(t: Test, configured = '', login: () => Promise<unknown> = async () => null) {
   const state = { nowMs: 0, status: 0, logins: 0, bootId: 'first', peer: { broken: [] } as MigrationLinks };
   const links = new HostMigrationLinks({
     root: t.testdir({ run: { libvirt: {} } }),
@@ -48,10 +48,12 @@ function node(t: Test, configured = '') {
     ownAddress: async () => '192.0.2.1',
     run: async () => {
       state.logins++;
+      await login();
       return { kind: 'exit', status: state.status, stdout: '', stderr: 'denied', truncated: false };
     },
     warn: (text) => t.fail(text),
     nowMs: () => state.nowMs,
+    patienceMs: 500,
   });
   /** Returns the seconds until the report has so many broken links. */
   const untilBroken = async (count: number): Promise<number> => {
@@ -98,6 +100,14 @@ t.test('a test on request replaces an old result, whether the link has broken or
   t.same([links.advance()?.broken.length, state.logins], [1, 3]);
   Object.assign(state, { status: 0, nowMs: 12_000 });
   t.same(await links.testNow(), []);
+});
+
+t.test('a login that gets no answer counts as broken until it has succeeded', async (t) => {
+  const answered = new AbortController();
+  const { links, untilBroken } = node(t, '', () => sleep(60_000, null, answered).catch(() => null));
+  t.match(await links.testNow(), [{ reason: /no answer within/ }]);
+  answered.abort();
+  await untilBroken(0);
 });
 
 t.test('a node that joins reports its new address at once', async (t) => {
