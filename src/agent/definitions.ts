@@ -8,7 +8,7 @@ import { hasCaughtUp } from '../core/log/replica.js';
 import { typeOf } from '../core/names.js';
 import type { LocalNode } from '../core/node/local-node.js';
 import { type Command, isCalledBack, isToBeKilled, limits, type ServiceRecord } from '../core/state/cluster-state.js';
-import { recordsUnstored } from '../core/state/needed-version.js';
+import { recordsUnstored, runningSizeSince, versionOfState } from '../core/state/needed-version.js';
 import { mayRun } from '../core/state/service-states.js';
 import { hasRoomForTpm, refuseTooLarge, roomForDefinition } from '../core/state/settings-size.js';
 import { type TpmState, tpmClaimUidOf, tpmSourceOf } from '../core/state/tpm.js';
@@ -77,6 +77,7 @@ function custodyOf({ cluster, log }: LocalNode, service: ServiceRecord): Custody
     ranElsewhereIndex: lastRun === undefined || lastRun.nodeId === selfId ? 0 : lastRun.uid,
     definedIndex,
     lateEdit: isHeld ? 'wait' : 'store',
+    ...(versionOfState(log.committed) < runningSizeSince && { isSizeAsDefined: true }),
     isTpmSource: tpmSourceOf(service) === selfId,
     tpmClaimUid: selfId === undefined || isUnsettled ? null : tpmClaimUidOf(service, selfId),
   };

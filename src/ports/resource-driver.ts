@@ -88,6 +88,8 @@ export interface Custody {
    * any node may start the VM without it.
    */
   readonly unstoredEdit?: { readonly digest: string; readonly status: 'here' | 'elsewhere' | 'accepted' };
+  /** Some agents would take the size of a run for the operator's choice, so only that of the definition counts. */
+  readonly isSizeAsDefined?: true;
   /** This node has the newest TPM state, see `tpmSourceOf`. */
   readonly isTpmSource?: boolean;
   /** See `tpmClaimUidOf`. */
@@ -181,9 +183,14 @@ export interface DefinitionFormat {
   /**
    * Returns `current` itself as the definition if nothing differs, and otherwise also a summary without secrets.
    * @param current the stored definition; null for a new resource
+   * @param keepsSize it runs with the size that it has, whatever the new definition says
    * @throws HoldfastError if the text is invalid, or would make the resource use other data than it does now
    */
-  read(written: WrittenDefinition, current: string | null): FoundResource & { readonly summary?: string };
+  read(
+    written: WrittenDefinition,
+    current: string | null,
+    keepsSize?: boolean,
+  ): FoundResource & { readonly summary?: string };
 }
 
 /** The settings that a driver finds when a resource is added. */

@@ -3,7 +3,9 @@
 import { isDeepStrictEqual } from 'node:util';
 import { HoldfastError } from '../../core/errors.js';
 import { type BatchPart, configuredState, type ServiceRecord } from '../../core/state/cluster-state.js';
+import { runningSizeSince, versionOfState } from '../../core/state/needed-version.js';
 import { asConfigured } from '../../core/state/pending-change.js';
+import { mayRun } from '../../core/state/service-states.js';
 import { type ResourceSettings, settingsOf } from '../../core/state/settings.js';
 import type { DefinitionFormat, FoundResource, ResourceDriver } from '../../ports/resource-driver.js';
 import { withDiskLocations } from '../changes/data.js';
@@ -46,7 +48,7 @@ export async function planResource(
   if (wanted.agent === '' && driver.agents !== undefined)
     throw new HoldfastError('HF_ARGUMENT', `${sid} needs a resource agent: add one, such as agent = "IPaddr2"`);
   const agent = await agents.fullName(driver, wanted.agent);
-  const { summary, ...found } = await definitionOf(driver, wanted, known);
+  const { summary, ...found } = await definitionOf(context, driver, wanted);
   const settings = {
     ...defaultsFor(driver, context.state, known),
     definition: '',
@@ -77,10 +79,11 @@ function revisionAfter(known: ServiceRecord, wanted: WantedResource, summary: st
 
 /** A resource keeps its definition unless the document has one. A new one gets it from this node, as with `add`. */
 async function definitionOf(
+  { state }: ChangeContext,
   driver: ResourceDriver,
   { sid, definition, markedDefinition, variables }: WantedResource,
-  known: ServiceRecord | undefined,
 ): Promise<Partial<FoundResource> & { readonly summary?: string }> {
+  const known = state.services[sid];
   if (definition === undefined) {
     if (variables !== undefined)
       throw new KeyError(
@@ -97,7 +100,9 @@ async function definitionOf(
     const format = driver.vms?.format;
     if (format === undefined)
       throw new HoldfastError('HF_ARGUMENT', `only libvirt VMs have a definition: remove that of ${sid}`);
-    const found = format.read({ text: definition, variables: variables ?? null }, known?.definition ?? null);
+    const runs = known !== undefined && mayRun(known.state) && known.state !== 'fence';
+    const keepsSize = runs && versionOfState(state) >= runningSizeSince;
+    const found = format.read({ text: definition, variables: variables ?? null }, known?.definition ?? null, keepsSize);
     if (markedDefinition !== undefined) refuseShownSecret(format, markedDefinition);
     return found;
   } catch (error) {

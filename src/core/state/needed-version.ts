@@ -71,6 +71,9 @@ export const prechecksSince = 6;
 /** The version from which agents test their connections for live migration when they are asked to. */
 export const migrationLinksSince = 6;
 
+/** The version from which a running VM counts with the size of its run. */
+export const runningSizeSince = 6;
+
 /** The newest feature that a command uses. */
 export interface Need {
   readonly version: number;

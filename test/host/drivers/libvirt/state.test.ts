@@ -175,7 +175,7 @@ const shrinkings = {
   },
   async apply(cluster: VmCluster) {
     const text = withMemory(definitionFormat.write(cluster.definition, () => '').text, 256);
-    cluster.commit(definitionFormat.read({ text, variables: null }, cluster.definition));
+    cluster.commit(definitionFormat.read({ text, variables: null }, cluster.definition, true));
     cluster.definedIndex = cluster.index;
   },
 };
@@ -192,6 +192,12 @@ for (const [how, shrink] of Object.entries(shrinkings))
     await cluster.stop();
     t.equal(counted(), 256);
   });
+
+t.test('a VM that does not run counts with its new size at once, even if its node is down', async (t) => {
+  const { cluster } = await runningVm(t, withMemory(vmXml(), 8_192));
+  const text = withMemory(definitionFormat.write(cluster.definition, () => '').text, 256);
+  t.equal(definitionFormat.read({ text, variables: null }, cluster.definition, false).memoryMiB, 256);
+});
 
 t.test('a start drops the checkpoints whose bitmaps a crash has lost, and no others', async (t) => {
   const disk =

@@ -32,7 +32,7 @@ export const definitionFormat: DefinitionFormat = {
     return { text: `${withoutSecrets(indented(xml), hide)}\n`, variables: state.variables ?? null };
   },
 
-  read({ text, variables }, current) {
+  read({ text, variables }, current, keepsSize = false) {
     const xml = fitting(storedXml(text));
     const { uuid, cpus, memoryMiB } = readDomain(xml);
     if (memoryMiB === 0) {
@@ -49,7 +49,7 @@ export const definitionFormat: DefinitionFormat = {
     if (before.xml === xml) return { definition: current, ...sizeOf(current) };
     refuseOtherData(readDomain(current).uuid === uuid ? replacedDisk(before.xml, xml) : 'UUID');
     const after = withXml({ domain: readDomain(current), cluster: before }, xml).cluster;
-    const definition = fitting(withSizeOf(current, joinDefinition(after)));
+    const definition = fitting(withSizeOf(keepsSize ? current : null, joinDefinition(after)));
     return { definition, ...sizeOf(definition), summary: describeChange(before, after) };
   },
 };

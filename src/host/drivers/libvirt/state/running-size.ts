@@ -25,11 +25,14 @@ export function sizeOf(definition: string): Size {
   return { cpus: Math.max(defined.cpus, Number(cpus)), memoryMiB: Math.max(defined.memoryMiB, Number(memoryMiB)) };
 }
 
-/** Returns an operator's new definition, which counts with the size of the old one until its owner finds the VM off. */
-export function withSizeOf(before: string, definition: string): string {
+/**
+ * Returns an operator's new definition, which counts with the size of the old one until its owner finds the VM off.
+ * @param before null if the VM does not run
+ */
+export function withSizeOf(before: string | null, definition: string): string {
   const { xml, state } = splitDefinition(definition);
   const was = runningOf(state.running);
-  const running = withRunningSize(was, sizeOf(before), readDomain(xml));
+  const running = withRunningSize(was, before === null ? null : sizeOf(before), readDomain(xml));
   if (running === was) return definition;
   return joinDefinition({ xml, state: { ...state, running: brotliCompressSync(running).toString('base64') } });
 }
