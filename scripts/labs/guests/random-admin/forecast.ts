@@ -74,8 +74,8 @@ async function disagreement(hosts: Hosts, real: RealHosts, move: Move, preview: 
   if (to === from) return `is still on node${from}`;
   if (move.isLive && !isLive) return `was restarted on node${to}`;
   if (check.nodes.find(({ node }) => node === `node${to}`)?.canRun !== true) return `runs on node${to}`;
-  if (isLive && checked.some((text) => /cannot (migrate here|be live-migrated)/.test(text)))
-    return `has migrated live to node${to}`;
+  const obstacle = new RegExp(`cannot (migrate here|be live-migrated(?! from node\\d to node[^${to}]))`);
+  if (isLive && checked.some((text) => obstacle.test(text))) return `has migrated live to node${to}`;
   const kept = filesOf(liveXml(hosts, vm, to) ?? '<domain/>');
   const expected = new Set([...files, ...(isLive ? [] : [vm.accepted.medium ?? []].flat())]);
   for (const file of [...expected].filter((each) => !kept.includes(each))) {
