@@ -16,6 +16,7 @@ import { addNotifyCommands } from './notify/commands.js';
 import { addBalance } from './placement/commands.js';
 import { addCrmCommands, addImport, addProxmoxCommands } from './proxmox/commands.js';
 import { addReport } from './report/commands.js';
+import { addSignOff } from './sign-off/commands.js';
 import { addSimulate } from './simulate/commands.js';
 import { addMuteCommands, addUi, addWhy } from './status/commands.js';
 import { addStoreCommands } from './store/commands.js';
@@ -29,6 +30,7 @@ export function addLocalCommands(program: Command, finish: Finish): void {
   const watchdog = program.command('watchdog').description("list and validate this node's watchdogs");
   addWatchdogList(watchdog, finish);
   addWatchdogValidate(watchdog, finish);
+  if (!isHaManager(program)) addSignOff(program, finish);
   addUi(program, finish);
   addSimulate(program, finish);
   program

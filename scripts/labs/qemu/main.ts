@@ -11,7 +11,7 @@ import { print } from '../steps.js';
 import { type Choice, type DriverResult, runDrivers } from './bench.js';
 import { rangeText, seconds } from './checker.js';
 import { type ClusterResult, runCluster } from './cluster-part.js';
-import { cases, drivers, neverResets } from './drivers.js';
+import { cases, drivers, itco, neverResets } from './drivers.js';
 import { prepareImages } from './images.js';
 import { packageCases, runPackage } from './package/part.js';
 import { runValidation, type ValidationResult } from './validate-part.js';
@@ -42,7 +42,8 @@ Exits with 0 only if every expectation held, and with 77 if this host can run no
 
 Drivers: ${driverNames.join(', ')}
 Cases of the part drivers: ${caseNames.join(', ')}
-Cases of the part package: DRIVER/fencing, i6300esb/validated, i6300esb/restart, i6300esb/panic, softdog/noboot`;
+Cases of the part package: DRIVER/fencing, i6300esb/validated, i6300esb/restart, i6300esb/panic, softdog/noboot,
+  i6300esb/sign-off, ${itco.name}/sign-off, ${neverResets.name}/sign-off, i6300esb/power-losses`;
 
 /** The lab ends after this time, plus some for each cut. An emulated processor needs half of it at most. */
 const limitMinutes = 240;

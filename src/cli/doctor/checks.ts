@@ -78,6 +78,8 @@ interface Check {
     | 'start-guard';
   /** Every node would find the same, except through `findHere`. Otherwise, each node has its own result. */
   readonly isClusterWide?: true;
+  /** It is a part of `doctor --host`, and of a sign-off. */
+  readonly needsNoCluster?: true;
   /** Returns false if there is nothing to check, and so nothing to report. Default: true. */
   readonly isNeeded?: (facts: Facts) => boolean;
   /** Describes the state if nothing was found. */
@@ -119,6 +121,7 @@ export const checks: Readonly<Record<string, readonly Check[]>> = {
   Daemons: [
     {
       name: 'agent',
+      needsNoCluster: true,
       good: ({ status }) => `holdfastd ${status?.version} is running`,
       find: ({ agentProblems }) => asLines('problem', agentProblems),
     },
@@ -129,6 +132,7 @@ export const checks: Readonly<Record<string, readonly Check[]>> = {
     },
     {
       name: 'boot',
+      needsNoCluster: true,
       good: () => 'systemd starts the agent at boot',
       unknown: ({ unitState }) => (unitState === null ? 'systemd is not running here' : null),
       find: ({ unitState }) => {
@@ -141,6 +145,7 @@ export const checks: Readonly<Record<string, readonly Check[]>> = {
   Fencing: [
     {
       name: 'watchdog',
+      needsNoCluster: true,
       isNeeded: runsResources,
       good: ({ watchdogs }) => `${watchdogs.choice?.device} resets the node, and no other program uses it`,
       find: checkWatchdog,
@@ -148,6 +153,7 @@ export const checks: Readonly<Record<string, readonly Check[]>> = {
     },
     {
       name: 'sleep',
+      needsNoCluster: true,
       isNeeded: runsResources,
       good: () => 'systemd neither suspends nor hibernates the node',
       unknown: ({ sleepModes }) => (sleepModes === null ? 'systemd-logind does not answer' : null),
@@ -272,6 +278,7 @@ export const checks: Readonly<Record<string, readonly Check[]>> = {
   Hosts: [
     {
       name: 'store',
+      needsNoCluster: true,
       good: () => 'the cluster state can be stored, and is kept across a reset',
       remedy: 'free up space in stateDir, or repair its disk',
       unknown: withoutAgent,
@@ -292,11 +299,13 @@ export const checks: Readonly<Record<string, readonly Check[]>> = {
     },
     {
       name: 'permissions',
+      needsNoCluster: true,
       good: () => "only root can change the configuration and the store, or read corosync's key",
       find: ({ files }) => files.flatMap((file) => asLines('problem', fileProblem(file))),
     },
     {
       name: 'clock',
+      needsNoCluster: true,
       good: () => 'it is synchronized',
       unknown: ({ isClockSynchronized }) => (isClockSynchronized === null ? 'timedatectl does not answer' : null),
       find: ({ isClockSynchronized }) => {
@@ -336,6 +345,14 @@ export function diagnose(facts: Facts): readonly Finding[] {
       ];
       return found.some(rulesOutGood) ? found : [verdict(check, facts), ...found];
     });
+}
+
+/** Returns the findings that matter before this host joins a cluster. */
+export function diagnoseHost(facts: Facts): readonly Finding[] {
+  const names: readonly string[] = Object.values(checks).flatMap((group) =>
+    group.flatMap(({ name, needsNoCluster }) => (needsNoCluster ? name : [])),
+  );
+  return diagnose(facts).filter(({ check }) => names.includes(check));
 }
 
 export function rulesOutGood({ level, missing, isMuted }: HostFinding): boolean {

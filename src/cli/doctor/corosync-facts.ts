@@ -19,15 +19,20 @@ export interface CorosyncFacts {
 /** Enough for the nodes and links of the largest cluster. */
 const maxOutputBytes = 262_144;
 
-export async function corosyncFacts(): Promise<
-  CorosyncFacts & { readonly confPath: string; readonly keyPath: string }
-> {
+export async function readCorosyncConf() {
   // Corosync itself uses this variable.
   const confPath = process.env.COROSYNC_MAIN_CONFIG_FILE ?? '/etc/corosync/corosync.conf';
-  const { corosyncConf, confProblem } = await readPart(confPath, 'head', maxOutputBytes).then(
+  const found = await readPart(confPath, 'head', maxOutputBytes).then(
     ({ text }) => corosyncConfiguration(text),
     () => ({ corosyncConf: null, confProblem: null }),
   );
+  return { ...found, confPath };
+}
+
+export async function corosyncFacts(): Promise<
+  CorosyncFacts & { readonly confPath: string; readonly keyPath: string }
+> {
+  const { corosyncConf, confProblem, confPath } = await readCorosyncConf();
   const keyPath = corosyncConf?.keyFile ?? join(dirname(confPath), 'authkey');
   return { corosyncConf, confProblem, neighbours: await outputOf('corosync-cfgtool', '-n'), confPath, keyPath };
 }

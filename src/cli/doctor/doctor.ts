@@ -22,7 +22,7 @@ import { printAnswer } from '../kit/answers.js';
 import { asResult } from '../kit/failures.js';
 import { type ExitCode, exitCodes, paintFor, withProgress } from '../kit/output.js';
 import { readWatchdogs } from '../watchdog/list.js';
-import type { Facts, FileFacts, Finding } from './checks.js';
+import { diagnoseHost, type Facts, type FileFacts, type Finding } from './checks.js';
 import { diagnoseCluster } from './cluster.js';
 import { type CorosyncFacts, corosyncFacts, linkAddresses, outputOf } from './corosync-facts.js';
 import { askHypervisors } from './hypervisors.js';
@@ -39,15 +39,22 @@ export interface DoctorOptions {
   readonly config: string | undefined;
   /** The other nodes are not asked. */
   readonly isLocal: boolean;
+  /** Only the checks that need no cluster. */
+  readonly isHostOnly?: boolean;
 }
 
 export async function doctor(options: DoctorOptions): Promise<ExitCode> {
   if (process.getuid?.() !== 0) {
     throw new HoldfastError('HF_FORBIDDEN', 'only root can run all checks: run this as root');
   }
-  const findings = diagnoseCluster(await withProgress('the checks', collect(options)));
+  const checked = options.isHostOnly ? hostFindings(options) : collect(options).then(diagnoseCluster);
+  const findings = await withProgress('the checks', checked);
   await printAnswer(findings, options.json, () => renderFindings(findings, paintFor()));
   return exitCodeFor(findings);
+}
+
+export async function hostFindings(options: Omit<DoctorOptions, 'isLocal'>): Promise<readonly Finding[]> {
+  return diagnoseHost(await collect({ ...options, isLocal: true }));
 }
 
 export function exitCodeFor(findings: readonly Finding[]): ExitCode {

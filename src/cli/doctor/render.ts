@@ -54,7 +54,7 @@ function summaryOf(findings: readonly Finding[]): string {
   return missing.length === 0 ? faults : `${faults}; not set up: ${printable(missing.join(', '))}`;
 }
 
-function renderFinding(finding: Finding | Outlook, paint: Paint): readonly string[] {
+export function renderFinding(finding: Finding | Outlook, paint: Paint): readonly string[] {
   const { check, level, text, remedy, missing, isMuted } = finding;
   const kind = missing ? 'missing' : isMuted ? 'muted' : level;
   const [mark, tone] = marks['survives' in finding ? finding.survives : kind];

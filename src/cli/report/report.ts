@@ -20,6 +20,7 @@ import {
   warn,
   withEscapedControls,
 } from '../kit/output.js';
+import { SignOffRecords } from '../sign-off/record.js';
 import { archiveOf } from './archive.js';
 import { corosyncConf, holdfastConf, journalOf, packageVersions, type Redacted } from './host-files.js';
 import { redacted, Scrubber } from './scrubber.js';
@@ -92,7 +93,8 @@ function cannotWrite(path: string, { code }: NodeJS.ErrnoException): HoldfastErr
 }
 
 async function collect(options: ReportOptions, run: Run): Promise<Collected> {
-  const socket = options.socket ?? loadConfigOrDefaults(options.config).config.socket;
+  const { config } = loadConfigOrDefaults(options.config);
+  const socket = options.socket ?? config.socket;
   const client = new AgentClient(socket);
   const missing: Missing[] = [];
   const attempt = <Result>(name: string, get: Promise<Result>): Promise<Result | null> =>
@@ -145,6 +147,10 @@ async function collect(options: ReportOptions, run: Run): Promise<Collected> {
   await add('doctor.txt', command('doctor', ...withConfig));
   await add('resets.txt', command('why', '--all', ...withConfig));
   await add('last-reset.txt', command('why', ...withConfig));
+  await add('watchdogs.txt', command('watchdog', 'list', ...withConfig));
+  await add('validations.txt', command('watchdog', 'validate', '--all', ...withConfig));
+  if ((await new SignOffRecords(config.stateDir).all().catch(() => [])).length > 0)
+    await add('sign-off.txt', command('sign-off', '--all'));
   const system = `holdfast ${packageVersion}\nnode ${process.versions.node}\nlinux ${release()} ${arch()}\n`;
   await add(
     'versions.txt',

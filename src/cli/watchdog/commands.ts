@@ -34,6 +34,7 @@ export function addWatchdogValidate(watchdog: Command, finish: Finish): void {
         'crash',
       ]),
     )
+    .addOption(new Option('--all', 'only show the results of all validations').implies({ result: true }))
     .addOption(
       new Option('--ssh', 'validate each node that needs it in turn, over ssh as root, and this one last').conflicts([
         'result',
@@ -62,13 +63,14 @@ export function addWatchdogValidate(watchdog: Command, finish: Finish): void {
     .action(
       async (
         device: string | undefined,
-        { config, yes, result, again, timeout, ssh, load, crash },
+        { config, yes, result, all, again, timeout, ssh, load, crash },
         command: Command,
       ) => {
         const { validateWatchdog } = await import('./validate.js');
         const how = {
           yes: yes === true,
           result: result === true,
+          all: all === true,
           again: again === true,
           timeoutS: timeout ?? null,
           loadS: load,

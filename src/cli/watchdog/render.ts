@@ -146,14 +146,17 @@ export interface Use {
   readonly effectiveMs: number;
   /** The timeout that another validation would test; null if that is the one that was tested. */
   readonly untestedTimeoutS: number | null;
+  /** The length of a load test that does not hold for that timeout. */
+  readonly untestedLoadS?: number;
 }
 
-export function renderUse({ timeoutS, effectiveMs, untestedTimeoutS }: Use): string[] {
+export function renderUse({ timeoutS, effectiveMs, untestedTimeoutS, untestedLoadS }: Use): string[] {
+  const load = untestedLoadS === undefined ? '' : ` --load ${untestedLoadS}`;
   const gain =
     untestedTimeoutS === timeoutS ? 'that timeout' : `${untestedTimeoutS} s, which suits the fence bound better`;
   return [
     `the agent uses a timeout of ${timeoutS} s, and allows ${seconds(effectiveMs)} from the last pet to the reset`,
-    ...(untestedTimeoutS === null ? [] : [`run 'holdfast watchdog validate --again' to test ${gain}`]),
+    ...(untestedTimeoutS === null ? [] : [`run 'holdfast watchdog validate --again${load}' to test ${gain}`]),
   ];
 }
 

@@ -15,6 +15,7 @@ import {
 } from '../../host/watchdog/validation-record.js';
 import type { Completion } from '../../host/watchdog/validation-verdict.js';
 import { AgentClient } from '../kit/agent-client.js';
+import { printAnswer } from '../kit/answers.js';
 import { type ExitCode, exitCodes, paintFor, print, printJson } from '../kit/output.js';
 import { renderUse, renderValidation, type Use } from './render.js';
 
@@ -47,6 +48,16 @@ export async function showLast(device: string | undefined, options: ReportOption
       ? "no watchdog of this node has been validated: run 'holdfast watchdog validate'"
       : `${device} has never been validated: run 'holdfast watchdog validate ${device}'`;
   throw new HoldfastError('HF_NOT_FOUND', never);
+}
+
+export async function showHistory({ json, config }: ReportOptions): Promise<ExitCode> {
+  const validations = await new ValidationFiles(config.stateDir).history();
+  await printAnswer({ validations }, json, () =>
+    validations.length === 0
+      ? ['no watchdog of this node has been validated']
+      : validations.flatMap((each) => renderValidation(each, null, paintFor())),
+  );
+  return exitCodes.done;
 }
 
 function subjectOf(recordPath: string): string {
@@ -92,7 +103,7 @@ export async function showVerdict(validation: Validation, options: ReportOptions
   return isValid && (validation.crash?.result ?? 'resets') === 'resets' ? exitCodes.done : exitCodes.failed;
 }
 
-async function useOf(known: KnownWatchdog, validation: Validation, options: ReportOptions): Promise<Use | null> {
+export async function useOf(known: KnownWatchdog, validation: Validation, options: ReportOptions): Promise<Use | null> {
   const { kappa, problem } = trustIn(known.device, known, options.config.watchdog);
   if (kappa === null || problem !== null) return null;
   const boundMs = await fenceBoundMs(options);
@@ -102,5 +113,6 @@ async function useOf(known: KnownWatchdog, validation: Validation, options: Repo
     timeoutS,
     effectiveMs: timeoutS * kappa * 1_000,
     untestedTimeoutS: wantedS === validation.timeoutS ? null : wantedS,
+    ...(validation.load && wantedS < (validation.timeoutS ?? 0) && { untestedLoadS: validation.load.seconds }),
   };
 }

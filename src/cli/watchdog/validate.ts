@@ -3,19 +3,13 @@
  * the same command derives the verdict from the record of the run.
  */
 
-import { spawn } from 'node:child_process';
-import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
-import { constants, hostname, release, setPriority } from 'node:os';
-import { dirname } from 'node:path';
+import { hostname } from 'node:os';
 import { createInterface } from 'node:readline/promises';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { HoldfastError } from '../../core/errors.js';
 import { type Config, loadConfig } from '../../host/config.js';
 import { isSameBoot } from '../../host/os/boot-id.js';
-import { createHostClock, readBootId } from '../../host/os/machine.js';
-import { loadNative } from '../../host/os/native.js';
-import { crashKernel, startLoad } from '../../host/watchdog/burn-in.js';
+import { readBootId } from '../../host/os/machine.js';
 import {
   findConfiguredWatchdog,
   type KnownWatchdog,
@@ -24,21 +18,13 @@ import {
   watchdogAt,
 } from '../../host/watchdog/choice.js';
 import { minValidationTimeoutS, timeoutToTestS } from '../../host/watchdog/timing.js';
-import { createValidationDevice, ValidationOutput, ValidationWitness } from '../../host/watchdog/validation-ports.js';
-import {
-  type Begin,
-  type Board,
-  boardClockErrorMs,
-  type RunFile,
-  type Validation,
-  ValidationFiles,
-} from '../../host/watchdog/validation-record.js';
-import { type Interruption, type RunEnd, runValidation } from '../../host/watchdog/validation-run.js';
-import { completeValidation, conclude, processStart } from '../../host/watchdog/validation-verdict.js';
+import { type Board, type Validation, ValidationFiles } from '../../host/watchdog/validation-record.js';
+import { completeValidation } from '../../host/watchdog/validation-verdict.js';
 import { type ExitCode, printable, warn } from '../kit/output.js';
 import { leftArmed } from './list.js';
 import { refusalOfCrash, refusalOfDevice, refusalOfDirectory, refuseIfInUse } from './refusals.js';
-import { fenceBoundMs, type ReportOptions, showCompletion, showLast, showVerdict } from './report.js';
+import { fenceBoundMs, type ReportOptions, showCompletion, showHistory, showLast, showVerdict } from './report.js';
+import { firstStep, type Plan, runTest, timeoutWithinLimits } from './run.js';
 
 export interface ValidateOptions {
   readonly json: boolean;
@@ -50,6 +36,8 @@ export interface ValidateOptions {
   readonly yes: boolean;
   /** Only shows the last verdict. */
   readonly result: boolean;
+  /** With `result`, shows the earlier verdicts too. */
+  readonly all?: boolean;
   /** Resets the node even if this boot already follows a validation. */
   readonly again: boolean;
   /** Null for the one that the agent will use. */
@@ -69,6 +57,7 @@ export async function validateWatchdog(device: string | undefined, options: Vali
   for (const warning of await leftArmed((await knownWatchdogs(stateDir)).watchdogs, stateDir)) warn(warning);
   const before = await completeValidation(files, Date.now());
   const report = { json: options.json, config, socket: options.socket ?? config.socket };
+  if (options.all) return showHistory(report);
   if (before.outcome === 'under-way') return showCompletion(before, report);
   if (before.outcome !== 'none' && !isNewRun(before.outcome === 'verdict' ? before.validation : null, options)) {
     if (!options.result)
@@ -106,13 +95,8 @@ async function begin(device: string | undefined, options: ValidateOptions, repor
   const now = await find(known.device, report.config);
   await refuseIfInUse(socket, stateDir, bootId);
   await refuseUnusable(now.known, stateDir, options);
-  return run(await firstStep(now.known, now.board, bootId, plan.timeoutS), now.known, plan, report);
-}
-
-export interface Plan {
-  readonly timeoutS: number;
-  readonly loadS?: number | undefined;
-  readonly crashes?: boolean | undefined;
+  const first = await firstStep(now.known, now.board, bootId, plan.timeoutS);
+  return showCompletion(await runTest(first, now.known, plan, stateDir), report);
 }
 
 export function planOf(
@@ -179,162 +163,34 @@ export interface Terminal {
 }
 
 /** @throws HF_ARGUMENT unless the host name was typed */
-export async function confirm(
+export function confirm(
   { device, identity, nowayout }: KnownWatchdog,
   { timeoutS, loadS, crashes }: Plan,
-  { input, output }: Terminal,
+  terminal: Terminal,
 ): Promise<void> {
-  if (input.isTTY !== true)
-    throw new HoldfastError('HF_ARGUMENT', 'the validation resets this node: add --yes to confirm');
-  const terminal = createInterface({ input, output });
-  const question = [
+  const warning = [
     `${device} (${printable(identity)}) will RESET THIS NODE (${hostname()}), without a shutdown,`,
     `${timeoutS} s or ${2 * timeoutS} s after the last pet, which follows ${loadS === undefined ? 'in a few seconds' : `after ${loadS} s of full load`}.`,
     ...(crashes
       ? ['The KERNEL IS CRASHED then. If the watchdog fails, the node hangs until you reset it by hand.']
       : []),
     ...(nowayout ? ['Its driver has nowayout set: once it is open, nothing can prevent the reset.'] : []),
-    'Type the name of this node to continue: ',
-  ].join('\n');
+  ];
+  return askForHostName('the validation', warning, terminal);
+}
+
+/** @throws HF_ARGUMENT unless the host name was typed */
+export async function askForHostName(
+  what: string,
+  warning: readonly string[],
+  { input, output }: Terminal,
+): Promise<void> {
+  if (input.isTTY !== true) throw new HoldfastError('HF_ARGUMENT', `${what} resets this node: add --yes to confirm`);
+  const terminal = createInterface({ input, output });
+  const question = [...warning, 'Type the name of this node to continue: '].join('\n');
   // Ctrl-C and Ctrl-D reject the prompt. At the end of a pipe it never settles.
   const closed = once(terminal, 'close').then(() => '');
   const answer = await Promise.race([terminal.question(question).catch(() => ''), closed]);
   terminal.close();
   if (answer.trim() !== hostname()) throw new HoldfastError('HF_ARGUMENT', 'not confirmed: nothing was done');
-}
-
-async function firstStep(known: KnownWatchdog, board: Board, bootId: string, timeoutS: number): Promise<Begin> {
-  const { device, driver, kind, identity, instance, validation: earlier } = known;
-  const clock = createHostClock(loadNative());
-  return {
-    ...{ step: 'begin', run: randomBytes(8).toString('hex'), device, driver, kind, identity, ...board, bootId },
-    ...{ kernel: release(), ...(instance !== undefined && { instance }), ...(earlier && { earlier }) },
-    ...{ pid: process.pid, pidStarted: (await processStart(process.pid)) ?? '' },
-    ...{ bootMs: clock.bootMs(), wallMs: clock.wallMs(), timeoutAskedS: timeoutWithinLimits(timeoutS, known) },
-  };
-}
-
-/**
- * Adjusts a timeout to the limits of the driver.
- * @throws HF_WATCHDOG if the driver allows only timeouts that are too short to measure
- */
-export function timeoutWithinLimits(timeoutS: number, { device, minTimeoutS, maxTimeoutS }: KnownWatchdog): number {
-  const wantedS = Math.max(timeoutS, minTimeoutS);
-  const setS = maxTimeoutS > 0 ? Math.min(wantedS, maxTimeoutS) : wantedS;
-  if (setS >= Math.min(timeoutS, minValidationTimeoutS)) return setS;
-  throw new HoldfastError(
-    'HF_WATCHDOG',
-    `${device} accepts no timeout of ${minValidationTimeoutS} s or more, and shorter ones cannot be measured: name another device`,
-  );
-}
-
-/** Runs the validation. Returns only if the node was not reset. */
-async function run(begin: Begin, known: KnownWatchdog, plan: Plan, report: ReportOptions): Promise<ExitCode> {
-  const files = new ValidationFiles(report.config.stateDir);
-  const file = await files.begin(begin);
-  const signals = new Signals();
-  const failure = await drive(begin, known, { plan, file, signals, path: files.runPath }).then(
-    () => null,
-    (error: unknown) => ({ error }),
-  );
-  signals.stop();
-  file.close();
-  const facts = { bootId: begin.bootId, bootWallMs: begin.wallMs - begin.bootMs, bootStatus: null };
-  const concluded = files.run().then((steps) => conclude(files, steps ?? [], facts));
-  if (failure === null) return showCompletion(await concluded, report);
-  await concluded.catch(() => undefined);
-  throw failure.error;
-}
-
-interface Drive {
-  readonly plan: Plan;
-  readonly file: RunFile;
-  readonly signals: Signals;
-  readonly path: string;
-}
-
-/** The time for the last lines to reach a slow terminal. */
-const maxLastWordsMs = 1_000;
-
-async function drive(begin: Begin, known: KnownWatchdog, { plan, file, signals, path }: Drive): Promise<RunEnd> {
-  const native = loadNative();
-  const output = new ValidationOutput();
-  const say = (text: string) => output.say(printable(text));
-  say(`validating ${begin.device} (${begin.identity}); the record is ${path}`);
-  raisePriority();
-  await flushDisks(() => signals.wanted !== null);
-  return runValidation(
-    { ...known, timeoutS: begin.timeoutAskedS, isKappaKnown: begin.earlier?.verdict === 'resets' },
-    {
-      device: createValidationDevice({ device: begin.device }, native),
-      clock: { bootMs: () => native.boottimeMs(), wallMs: () => Date.now() },
-      boardClockErrorMs: () => boardClockErrorMs(Date.now()),
-      sleep: (ms) => sleep(ms),
-      append: (step) => file.append(step),
-      say,
-      wanted: () => signals.wanted,
-      witness: new ValidationWitness(path),
-      ...(plan.loadS !== undefined && { load: { seconds: plan.loadS, start: () => startLoad(dirname(path)) } }),
-      ...(plan.crashes && { crash: () => crashKernel() }),
-    },
-  ).finally(() => Promise.race([output.flushed(), sleep(maxLastWordsMs)]));
-}
-
-/**
- * Flushes all caches to disk, since the reset would lose them. Returns early if `isWanted` returns true.
- * @param program replaces `sync` in tests
- * @throws HF_STORE
- */
-export async function flushDisks(isWanted: () => boolean, program = 'sync'): Promise<void> {
-  // In a process group of its own, so that Ctrl-C reaches only this process.
-  const flushing = spawn(program, { stdio: 'ignore', detached: true });
-  let ended: string | null = null;
-  flushing.on('error', ({ message }) => {
-    ended = message;
-  });
-  flushing.on('exit', (code, signal) => {
-    ended = code === 0 ? '' : `it exited with ${code ?? signal}`;
-  });
-  while (ended === null && !isWanted()) await sleep(20);
-  flushing.unref();
-  // Ctrl-C can still kill `sync` before it has left this process group. That is not an error.
-  if (ended !== null && ended !== '' && !isWanted())
-    throw new HoldfastError(
-      'HF_STORE',
-      `cannot flush the caches to disk (${program}: ${ended}): check the file systems`,
-    );
-}
-
-/** Keeps other processes from delaying the timestamps in the record. */
-function raisePriority(): void {
-  try {
-    setPriority(constants.priority.PRIORITY_HIGHEST);
-  } catch {
-    // Some containers do not allow it. The timestamps may then be late.
-  }
-}
-
-/** Turns signals into a request to end the validation. Ignores SIGHUP, because a lost connection must not end it. */
-class Signals {
-  wanted: Interruption | null = null;
-  readonly #listeners = {
-    SIGINT: () => this.#want({ reason: 'ended by Ctrl-C (SIGINT)', final: false }),
-    SIGTERM: () => this.#want({ reason: 'ended by SIGTERM, as by a shutdown', final: true }),
-    SIGQUIT: () => this.#want({ reason: 'ended by SIGQUIT', final: false }),
-    // A stopped process would write no timestamps, just like a node that was reset.
-    SIGTSTP: () => this.#want({ reason: 'ended by Ctrl-Z (SIGTSTP)', final: false }),
-    SIGHUP: () => undefined,
-  } as const;
-
-  constructor() {
-    for (const [name, listener] of Object.entries(this.#listeners)) process.on(name, listener);
-  }
-
-  stop(): void {
-    for (const [name, listener] of Object.entries(this.#listeners)) process.off(name, listener);
-  }
-
-  #want(interruption: Interruption): void {
-    if (this.wanted?.final !== true) this.wanted = interruption;
-  }
 }

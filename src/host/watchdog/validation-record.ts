@@ -6,6 +6,7 @@
  * - Each `.json` file holds the last verdict on one watchdog, and its content says on which. It is named after the device
  *   at that time, such as `watchdog0.json`, where older agents look for it. It is named after the hardware if another
  *   watchdog has taken that name, or if an older agent would misread it.
+ * - `history` has the verdicts that newer ones have replaced, for the operator and for a sign-off. The agent does not read it.
  */
 
 import {
@@ -26,7 +27,7 @@ import { basename, dirname, join } from 'node:path';
 import { promisify } from 'node:util';
 import { z } from 'zod';
 import { HoldfastError } from '../../core/errors.js';
-import { readAttribute, readPart, storeError, writeDurably } from '../os/files.js';
+import { makeDirectory, readAttribute, readPart, storeError, writeDurably } from '../os/files.js';
 import { NewerFormat, nullUnlessNewer, parseStored, withFormat } from '../store/stored-format.js';
 import { type Hardware, hardwareName, isSameHardware } from './identity.js';
 
@@ -306,6 +307,17 @@ export class ValidationFiles {
     return (await this.records()).results;
   }
 
+  /** Returns all verdicts that can be read, the oldest first. */
+  async history(): Promise<readonly Validation[]> {
+    const directory = join(this.#directory, 'history');
+    const paths = (await namesIn(directory))
+      .filter((name) => name.endsWith('.json'))
+      .map((name) => join(directory, name));
+    const kept = await Promise.all(paths.map(async (path) => parsed(resultSchema, path, await contentOf(path)) ?? []));
+    const byRun = new Map([...kept.flat(), ...(await this.results())].map((each) => [each.run, each]));
+    return [...byRun.values()].sort((a, b) => Date.parse(a.when) - Date.parse(b.when));
+  }
+
   async writeResult(result: Validation): Promise<void> {
     await stored(this.#directory, async () => {
       await mkdir(this.#directory, { recursive: true, mode: 0o700 });
@@ -316,6 +328,10 @@ export class ValidationFiles {
         old === null ? names.includes(nameOf(path)) : isSameHardware(old, result),
       );
       for (const { newer } of replaced) if (newer !== undefined) throw newer;
+      for (const old of replaced.flatMap((each) => each.result ?? [])) {
+        await makeDirectory(join(this.#directory, 'history'));
+        await this.#write(historyName(old), old);
+      }
       const other = records.find((record) => nameOf(record.path) === name && !replaced.includes(record))?.result;
       if (other) await this.#write(hardwareName(other), other);
       await this.#write(name, result);
@@ -457,11 +473,19 @@ interface ResultRecord {
   readonly newer?: NewerFormat;
 }
 
-async function readRecord(path: string): Promise<ResultRecord> {
-  const content = await readPart(path, 'head', maxFileBytes).then(
+function historyName({ run }: Validation): string {
+  return join('history', run.replace(/\W/g, '_').slice(0, 64));
+}
+
+function contentOf(path: string): Promise<string> {
+  return readPart(path, 'head', maxFileBytes).then(
     ({ text: whole, cut }) => (cut ? '' : whole),
     () => '',
   );
+}
+
+async function readRecord(path: string): Promise<ResultRecord> {
+  const content = await contentOf(path);
   try {
     const result = parsed(resultSchema, path, content);
     return { path, result: result && recordNames(result).includes(nameOf(path)) ? result : null };

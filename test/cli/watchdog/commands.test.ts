@@ -25,7 +25,8 @@ import {
   refuseIfInUse,
 } from '../../../src/cli/watchdog/refusals.js';
 import { renderValidation, renderWatchdogs } from '../../../src/cli/watchdog/render.js';
-import { confirm, flushDisks, timeoutWithinLimits, verdictOfBoot } from '../../../src/cli/watchdog/validate.js';
+import { flushDisks, timeoutWithinLimits } from '../../../src/cli/watchdog/run.js';
+import { confirm, verdictOfBoot } from '../../../src/cli/watchdog/validate.js';
 import { blankRecord } from '../../../src/core/log/log.js';
 import { type ClusterState, emptyState } from '../../../src/core/state/cluster-state.js';
 import { parseConfig } from '../../../src/host/config.js';

@@ -5,12 +5,13 @@ import { buildPackage } from '../../debian-package.js';
 import type { Say } from '../../images.js';
 import { inParallel } from '../../runner/runner.js';
 import { type Choice, isChosen } from '../bench.js';
-import { drivers, i6300esb, neverResets, softdog } from '../drivers.js';
+import { drivers, i6300esb, itco, neverResets, softdog } from '../drivers.js';
 import type { ValidationResult } from '../validate-part.js';
 import type { Workshop } from '../workshop.js';
 import { fenceBoth } from './fencing.js';
 import { preparePackagedRoot } from './image.js';
 import { Site, type Tell } from './node.js';
+import { signsOff, signsOffDespitePowerLosses } from './sign-off.js';
 import { crashKernel, refuseNoboot, restartAgent } from './unvalidated.js';
 import { validateAndChange } from './validated.js';
 
@@ -22,6 +23,10 @@ interface Scenario {
 
 /** The scenarios with one guest. The longest comes first, so that the others run beside it. */
 const singles: readonly Scenario[] = [
+  { driver: i6300esb.name, name: 'power-losses', run: signsOffDespitePowerLosses(i6300esb) },
+  { driver: i6300esb.name, name: 'sign-off', run: signsOff(i6300esb, 'passed') },
+  { driver: itco.name, name: 'sign-off', run: signsOff(itco, 'passed') },
+  { driver: neverResets.name, name: 'sign-off', run: signsOff(neverResets, 'failed') },
   { driver: i6300esb.name, name: 'validated', run: validateAndChange },
   { driver: i6300esb.name, name: 'restart', run: restartAgent },
   { driver: i6300esb.name, name: 'panic', run: crashKernel },
