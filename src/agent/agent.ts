@@ -26,12 +26,14 @@ import { DoubleRuns } from './double-runs.js';
 import type { AgentDrbd } from './drbd/drbd.js';
 import { ShutdownPreparation, WatchdogCommands } from './effects.js';
 import { EventLog } from './event-log.js';
+import type { FailedStart } from './failed-starts.js';
 import type { HealthWatch } from './health/watch.js';
 import type { Decision } from './history.js';
 import { HostMonitors } from './host-monitors.js';
 import { Interruptions } from './interruptions.js';
 import type { AgentLoop } from './loop.js';
 import { Messenger } from './messenger.js';
+import { NearMisses } from './near-misses.js';
 import { Operations } from './operations.js';
 import { PendingRequests } from './pending-requests.js';
 import type { AgentPorts } from './ports.js';
@@ -63,6 +65,7 @@ export class Agent {
   readonly #succession: Succession;
   readonly #doubleRuns: DoubleRuns;
   readonly #interruptions: Interruptions;
+  readonly #nearMisses: NearMisses;
   readonly #shutdown = new ShutdownPreparation(() => this.#watchdogCommands?.done ?? Promise.resolve());
   #revision = 0;
   #connected = false;
@@ -78,15 +81,18 @@ export class Agent {
   readonly drbd: AgentDrbd | undefined;
   readonly #forecast = new LossForecast();
   readonly supplies: HealthWatch;
-  readonly counts = new EventCounts();
+  readonly counts: EventCounts;
   readonly #logError = (error: Error): void => this.#ports.log.error({ err: error }, error.message);
 
   constructor(options: NodeOptions, record: DurableRecord, ports: AgentPorts, onFailure: (error: Error) => void) {
     this.#ports = ports;
+    this.counts = new EventCounts(Math.round(ports.clock.wallMs()));
     const listener = { event: (event: NodeEvent) => this.dispatch(event), failed: (error: Error) => this.#fail(error) };
     this.#requests = new PendingRequests(ports.clock);
     this.#saver = new RecordSaver(ports.store, {
       ...listener,
+      nowMs: () => ports.clock.bootMs(),
+      took: (ms) => this.counts.onStored(ms),
       archived: (replaced, name) => {
         this.#lastArchive = name;
         this.#report('archives', () => this.#archived(replaced, name));
@@ -94,12 +100,13 @@ export class Agent {
     });
     this.#messenger = new Messenger(ports);
     this.#succession = new Succession(ports.successorNote, options.bootId);
-    const { wasIdle, ...inherited } = this.#succession.take();
+    const { wasIdle, hasCrashed, ...inherited } = this.#succession.take();
     this.node = newNode({ ...options, ...inherited }, record);
     this.#onFailure = onFailure;
     this.#events = new EventLog(this.node, ports, this.counts);
     this.#doubleRuns = new DoubleRuns(this.node, ports.incidents, this.counts, this.#events, wasIdle);
     this.#interruptions = new Interruptions(this.node, ports.incidents, ports.clock);
+    this.#nearMisses = new NearMisses(this.node, ports, this.counts, hasCrashed);
     this.#archiveReports = new ArchiveReports(this.node, ports, (notice) => this.#events.notice(notice));
     this.#startRulings =
       ports.startGuard && new StartRulings(ports.startGuard, (sid) => this.checks.dataRefusalOf(sid));
@@ -194,6 +201,8 @@ export class Agent {
         this.#report('start guard', () => this.#startRulings?.follow(this.node, effects, now.bootMs));
       this.#report('double runs', () => this.#doubleRuns.follow(event, effects, now.bootMs));
       this.#report('incidents', () => this.#interruptions.follow(event, effects));
+      this.#report('near misses', () => this.#nearMisses.follow(event, effects, now.bootMs));
+      this.counts.onView(this.node.cluster?.replica.view ?? null);
       this.#carryOutAll(effects);
       const tickAtMs = now.bootMs + this.#nextTickMs(now.bootMs);
       if (event.type === 'tick' || tickAtMs < this.#tickAtMs) this.#planTick(tickAtMs, now.bootMs);
@@ -309,9 +318,14 @@ export class Agent {
     this.dispatch({ type: 'set-aside' });
     if (!this.#stopped) throw new HoldfastError('HF_BUSY', busy);
     await this.#saver.done;
-    const failure = this.failed?.message ?? this.#saver.problem;
+    const failure = this.failed?.message ?? this.#saver.problem?.text ?? null;
     if (failure !== null) throw new HoldfastError('HF_STORE', `the log was not set aside: ${failure}`);
     return this.#lastArchive;
+  }
+
+  /** Oldest first. */
+  get failedStarts(): readonly FailedStart[] {
+    return this.#operations.failedStarts.items;
   }
 
   get tasks(): Pick<Tasks, 'list'> {

@@ -43,7 +43,7 @@ export async function operate(
   effect: Effect & { type: 'operate' },
   resource: ResourceDefinition,
   circumstances: Circumstances,
-): Promise<OperationOutcome & Pick<OperationResult, 'definition' | 'summary' | 'paused'>> {
+): Promise<OperationOutcome & Pick<OperationResult, 'definition' | 'summary' | 'paused' | 'failure'>> {
   const { operationId, isToResume, sparesJob } = effect;
   const isAsDescribed = resource.isToResume === isToResume && !sparesJob;
   const service = isAsDescribed ? resource : { ...resource, isToResume, ...(sparesJob && { sparesJob }) };

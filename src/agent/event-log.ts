@@ -34,7 +34,7 @@ const staleAfterS = 5;
 interface EventPorts {
   readonly clock: Clock;
   readonly log: AgentLog;
-  readonly incidents?: Pick<IncidentBook, 'follow'>;
+  readonly incidents?: Pick<IncidentBook, 'follow' | 'clear'>;
 }
 
 export class EventLog {
@@ -128,6 +128,7 @@ export class EventLog {
 
   notice({ kind: type, level, text, detail }: Notice): void {
     const { clock } = this.#ports;
+    if (detail.hasJoined) this.#ports.incidents?.clear();
     if (detail.duplicate === 'proved') this.#counts.onDuplicate(String(detail.sid), clock.wallMs());
     this.#publishEvent({ type, bootMs: clock.bootMs(), wallMs: clock.wallMs(), level, text, detail });
   }

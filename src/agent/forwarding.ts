@@ -1,5 +1,5 @@
 /**
- * Passes a user's request to the nodes that have the guests. It has its own exchange, because a node that adds a VM makes
+ * Passes a user's request to the nodes that have the guests or the records. It has its own exchange, because a node that adds a VM makes
  * an inquiry, which must not wait for a request that the same node has forwarded.
  */
 
@@ -17,7 +17,7 @@ export interface ForwardedAnswer {
 }
 
 /** The socket reports the outcome of a change as unknown after two minutes. */
-const timeoutsMs = { guests: replyMs, add: 110_000 } as const;
+const timeoutsMs = { guests: replyMs, record: replyMs, add: 110_000 } as const;
 
 export class Forwarding {
   readonly #questions: Questions<ForwardedRequest, ForwardedReply>;
@@ -26,7 +26,7 @@ export class Forwarding {
   constructor(ports: QuestionPorts, serve: (request: ForwardedRequest) => Promise<unknown>) {
     this.#questions = new Questions(ports, {
       partOf: ({ forwarding }) => forwarding,
-      isFor: (request, node) => request.kind !== 'add' || request.node === node,
+      isFor: (request, node) => request.kind === 'guests' || (request.node ?? node) === node,
       reply: (request) => serve(request).then(answering, refusing),
     });
   }

@@ -2,17 +2,20 @@
 
 import type { Effect } from '../core/protocol/effects.js';
 import { siteOf } from '../core/state/data-evidence.js';
+import { type KeptList, listInMemory } from '../ports/kept-list.js';
 import type { MoveWatch } from '../ports/resource-driver.js';
 import type { EventCounts } from '../status/event-counts.js';
 import { afterDriverBug, type Circumstances, operate } from './effects.js';
 import type { EventLog } from './event-log.js';
+import { type FailedStart, noteFailedStart } from './failed-starts.js';
 import type { HostMonitors } from './host-monitors.js';
 import type { AgentLoop } from './loop.js';
 import type { AgentPorts } from './ports.js';
 
 export class Operations {
+  readonly failedStarts: KeptList<FailedStart>;
   readonly #loop: AgentLoop;
-  readonly #ports: Pick<AgentPorts, 'drivers' | 'fenceDevices'>;
+  readonly #ports: Pick<AgentPorts, 'drivers' | 'fenceDevices' | 'clock'>;
   readonly #monitors: HostMonitors;
   readonly #counts: EventCounts;
   readonly #events: Pick<EventLog, 'nodeName'>;
@@ -20,6 +23,7 @@ export class Operations {
   readonly #moves = new Map<number, AbortController>();
 
   constructor(loop: AgentLoop, ports: AgentPorts, monitors: HostMonitors, counts: EventCounts, events: EventLog) {
+    this.failedStarts = ports.failedStarts ?? listInMemory();
     this.#loop = loop;
     this.#ports = ports;
     this.#monitors = monitors;
@@ -37,10 +41,14 @@ export class Operations {
     // The promise settles after the other effects of this step have been executed, as the core requires.
     operate(this.#ports.drivers, effect, resource, { site, move, drbd })
       .finally(() => this.#moves.delete(operationId))
-      .then(({ definition, summary = '', paused, ...outcome }) => {
+      .then(({ definition, summary = '', paused, failure, ...outcome }) => {
         report('operations', () => {
           supplies.noteResult(service.sid, { outcome: outcome.outcome, ...(paused && { paused }) });
           if (operation === 'start' && outcome.outcome === 'unable') checks.recheckDisksOf(service);
+          if (operation === 'start' && outcome.outcome !== 'running') {
+            const when = { sid: service.sid, atMs: Math.round(this.#ports.clock.wallMs()) };
+            noteFailedStart(this.failedStarts, when, { detail: outcome.detail, ...(failure && { failure }) });
+          }
           this.#counts.onOperated(operation, outcome.outcome, resource.place === 'here');
         });
         // This comes first: as soon as the manager knows the outcome, another node may start the resource.

@@ -9,6 +9,7 @@ import type { Drbd } from '../ports/drbd.js';
 import type { FenceDevices } from '../ports/fence-devices.js';
 import type { GuestNetworks } from '../ports/guest-networks.js';
 import type { HeartbeatDisk } from '../ports/heartbeat-disk.js';
+import type { KeptList } from '../ports/kept-list.js';
 import type { LoadMeter } from '../ports/load-meter.js';
 import type { Pulses } from '../ports/pulses.js';
 import type { ResourceDriver } from '../ports/resource-driver.js';
@@ -21,6 +22,7 @@ import type { MessageCodec } from '../wire/codec.js';
 import type { ArchivePorts } from './archive-reports.js';
 import type { DoubleRunBook } from './double-runs.js';
 import type { AgentLog } from './event-log.js';
+import type { FailedStart } from './failed-starts.js';
 import type { Forwarding } from './forwarding.js';
 import type { HostChecks } from './host-checks.js';
 import type { Inquiries } from './inquiries.js';
@@ -42,7 +44,9 @@ export interface AgentPorts extends ArchivePorts {
   /** Null if loads are not measured, in which case placement only counts resources. */
   readonly loads: LoadMeter | null;
   /** Records the incidents. If absent, none are recorded. */
-  readonly incidents?: Pick<IncidentBook, 'follow' | 'news' | 'hear'> & DoubleRunBook & InterruptionBook;
+  readonly incidents?: Pick<IncidentBook, 'follow' | 'news' | 'hear' | 'clear'> & DoubleRunBook & InterruptionBook;
+  /** If absent, the failed starts are kept only in memory. */
+  readonly failedStarts?: KeptList<FailedStart>;
   /** If absent, DRBD is not promoted. */
   readonly drbd?: Drbd;
   /** If absent, VM storage is not monitored. */

@@ -7,6 +7,9 @@ import type { Store } from '../ports/store.js';
 interface Listener {
   readonly event: (event: NodeEvent) => void;
   readonly archived: (replaced: ReplacedLog, name: string) => void;
+  readonly nowMs: () => number;
+  /** Called for each successful save. */
+  readonly took: (ms: number) => void;
   /** The store has failed in a way that its contract does not allow. */
   readonly failed: (error: Error) => void;
 }
@@ -54,7 +57,9 @@ export class RecordSaver {
           this.#unarchived.shift();
           this.#listener.archived(replaced, name);
         }
+        const beganMs = this.#listener.nowMs();
         await this.#store.save(record);
+        this.#listener.took(this.#listener.nowMs() - beganMs);
         this.problem = null;
         this.#listener.event({ type: 'saved', record });
       } catch (error) {

@@ -17,13 +17,14 @@ export class Succession {
 
   /** Returns what the previous agent has left. Call it once, first. */
   take() {
-    const { grants, wasIdle = false, awaitsReboot = false, hold } = this.#content;
+    const { grants, wasIdle = false, awaitsReboot = false, isRunning = false, hold } = this.#content;
     // This agent may start resources, and then crash without leaving a note of its own.
-    if (wasIdle) this.#write({ ...this.#content, wasIdle: false });
+    this.#write({ ...this.#content, wasIdle: false, isRunning: true });
     return {
       earlierGrantMs: new Map(grants),
       awaitedReboot: awaitsReboot,
       wasIdle,
+      hasCrashed: isRunning,
       ...(hold && { inheritedHold: hold }),
     };
   }
@@ -39,7 +40,7 @@ export class Succession {
   leave({ options, cluster }: LocalNode, wasIdle: boolean): void {
     const grants = new Map([...(options.earlierGrantMs ?? []), ...(cluster?.grants.lastGrantMs ?? [])]);
     const awaitsReboot = options.awaitedReboot === true || cluster?.fencedBoot.phase === 'awaiting-reboot';
-    this.#write({ ...this.#content, grants: [...grants], wasIdle, awaitsReboot });
+    this.#write({ ...this.#content, grants: [...grants], wasIdle, awaitsReboot, isRunning: false });
   }
 
   #write(content: NoteContent): void {

@@ -20,6 +20,7 @@ import type {
 import type { DecisionAnswer } from '../control/decision-search.js';
 import type { NameKind } from '../control/fields.js';
 import type { GuestList } from '../control/guests.js';
+import type { FailedStarts } from '../control/node-records.js';
 import type { CheckReport } from '../control/resource-check.js';
 import type { Explanation } from '../core/explain/explanation.js';
 import type { Preview } from '../core/explain/preview.js';
@@ -29,6 +30,7 @@ import type { ClusterOptions } from '../core/state/settings.js';
 import type { Incident } from '../incidents/story.js';
 import type { ResetsReport } from '../resets/report.js';
 import type { ShutdownStatus } from '../status/cluster-shutdown.js';
+import type { Health } from '../status/health-check.js';
 import type { ProxmoxStatus } from '../status/proxmox.js';
 import type {
   AgentEvent,
@@ -52,6 +54,7 @@ export interface Reads {
   '/metrics': string;
   '/v1/access': { readonly isAdmin: boolean };
   '/v1/status': StatusReport;
+  '/v1/health': Health;
   '/v1/timing': TimingReport;
   '/v1/disks': DiskReport;
   '/v1/host-checks': { readonly hosts: readonly CheckedHost[] };
@@ -64,6 +67,7 @@ export interface Reads {
   '/v1/decisions': DecisionAnswer;
   '/v1/history': History;
   '/v1/tasks': { readonly tasks: readonly Task[] };
+  '/v1/failed-starts': FailedStarts;
   '/v1/resets': ResetsReport;
   '/v1/incidents': { readonly incidents: readonly Incident[] };
   '/v1/resources': { readonly resources: readonly ShownResource[] };
@@ -81,6 +85,8 @@ export interface Reads {
   '/v1/configuration': Exported & { readonly isCurrent: boolean };
   '/v1/nodes': { readonly nodes: readonly NodeStatus[] };
   '/v1/nodes/{node}/loss': LossReport;
+  '/v1/nodes/{node}/resets': ResetsReport;
+  '/v1/nodes/{node}/history': History;
 }
 
 /** The answers to those POST requests that are not in the table of changes. */

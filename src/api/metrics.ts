@@ -10,7 +10,11 @@ import type { ResourceFaults } from '../status/resource-faults.js';
 
 export const metricsMediaType = 'text/plain; version=0.0.4; charset=utf-8';
 
-export type MetricsInput = StatusSummary & { readonly faults?: ResourceFaults };
+export type MetricsInput = StatusSummary & {
+  readonly faults?: ResourceFaults;
+  /** By node, the share of its last direct heartbeats that have not arrived here. */
+  readonly linkLoss?: Readonly<Record<string, number>>;
+};
 
 const mostNamed = 200;
 
@@ -171,6 +175,33 @@ const metrics: readonly Metric[] = [
     ({ losses }) => Object.fromEntries(losses.map(({ node, lackingMemory }) => [node, lackingMemory.length])),
     'node',
   ],
+
+  // What comes before a reset.
+  ['holdfast_start_time_seconds', 'Time at which this agent started.', ({ counts }) => counts.startedMs / 1_000],
+  [
+    'holdfast_near_misses_total',
+    'Near misses of this node since its agent started, by kind. An unplanned restart is counted by the next agent.',
+    ({ counts }) => counts.nearMisses,
+    'kind',
+  ],
+  [
+    'holdfast_link_loss_ratio',
+    'Share of the last direct heartbeats from each other node that have not arrived here.',
+    ({ linkLoss = {} }) => linkLoss,
+    'node',
+  ],
+  [
+    'holdfast_leader_changes_total',
+    'Changes of the leader that this node has seen.',
+    (s) => s.counts.views.leaderChanges,
+  ],
+  [
+    'holdfast_membership_changes_total',
+    'How often this node has seen agents leave or join the cluster.',
+    ({ counts }) => counts.views.membershipChanges,
+  ],
+  ['holdfast_store_writes_total', "Writes of the log to this node's disk.", ({ counts }) => counts.store.writes],
+  ['holdfast_store_write_seconds_total', 'Time that these writes have taken.', (s) => s.counts.store.totalMs / 1_000],
 
   // Events since the agent started. Each is counted on one node only, so the sum over all nodes is correct.
   [

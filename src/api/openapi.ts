@@ -6,6 +6,9 @@
 import { readFileSync } from 'node:fs';
 import * as z from 'zod';
 import { changeTable } from '../control/changes/table.js';
+import { configurationSchema } from '../control/configuration/schema.js';
+import { resourceSettings } from '../core/state/settings.js';
+import { examples } from './examples.js';
 import { allowedQuery, isPrivileged, type Route } from './route.js';
 import { packageVersion } from './version.js';
 
@@ -22,7 +25,15 @@ interface AnswerSchemas {
 const description =
   'HTTP on the Unix socket /run/holdfast/holdfast.sock. Releases may add routes, fields and enumerated values. See holdfast-api(7).';
 
-const json = (schema: Schema | undefined) => ({ 'application/json': { schema } });
+type Settings = Readonly<Record<string, { readonly help: string }>>;
+
+/** The requests whose fields are settings. They are described as on the command line. */
+const settingsIn: Readonly<Record<string, Settings>> = {
+  '/v1/resources': resourceSettings,
+  '/v1/resources/{sid}': resourceSettings,
+};
+
+const json = (schema: Schema | undefined, example?: object) => ({ 'application/json': { schema, example } });
 
 export function openApiDocument(routes: readonly Route[]): Schema {
   const file = new URL('../../../dist/bundle/bin/answer-schemas.json', import.meta.url);
@@ -45,7 +56,9 @@ function operationOf(route: Route, answers: AnswerSchemas): Schema {
     summary: route.description,
     ...(isPrivileged(route) && { description: 'Needs root or the admin group.' }),
     parameters: parametersOf(route),
-    ...(body && { requestBody: { content: json(requestSchemaOf(body)) } }),
+    ...(body && {
+      requestBody: { content: json(requestSchemaOf(body, settingsIn[route.path]), Reflect.get(examples, route.path)) },
+    }),
     responses: {
       200: { description: 'The answer.', content: contentOf(route, answers) },
       default: { description: 'An error.', content: json(answers.others.error) },
@@ -66,9 +79,13 @@ function parametersOf(route: Route): Schema[] {
 }
 
 /** The agent checks more than JSON Schema can express, such as the form of names. */
-function requestSchemaOf(body: z.ZodType): Schema {
+function requestSchemaOf(body: z.ZodType, settings: Settings = {}): Schema {
   const { $schema: _dialect, ...schema } = z.toJSONSchema(body, { io: 'input', unrepresentable: 'any' });
-  return schema;
+  const described = Object.entries(schema.properties ?? {}).map(([name, field]) => {
+    if (name === 'configuration') return [name, configurationSchema()];
+    return [name, { ...Object(field), description: settings[name]?.help }];
+  });
+  return { ...schema, properties: Object.fromEntries(described) };
 }
 
 function contentOf(route: Route, { reads, acts, others }: AnswerSchemas): Schema {

@@ -98,6 +98,7 @@ export const routes: readonly Route[] = [
     ...local('/metrics', 'the Prometheus metrics', (control) => metricsText(control.reports.summary())),
     mediaType: metricsMediaType,
   },
+  local('/v1/health', 'one verdict for monitoring: ok, warning or critical', (control) => control.reports.health()),
   local('/v1/timing', 'the time limits behind fencing', (control) => control.reports.timing()),
   local('/v1/disks', 'the heartbeat disk on each node, and the storage that could serve as one', (control) =>
     control.disks(),
@@ -118,6 +119,9 @@ export const routes: readonly Route[] = [
   read('/v1/tasks', 'the starts, stops and moves in progress, and the newest that have ended', (control) => ({
     tasks: control.tasks(),
   })),
+  ask('/v1/failed-starts', 'the last failed starts on all nodes, with what their commands printed', (control) =>
+    control.nodeRecords.failedStarts(),
+  ),
   local('/v1/resets', 'the resets of this node with their causes, newest first', resets, true),
   read('/v1/incidents', 'failures and user changes, oldest first; ?since=MILLISECONDS', incidents, {
     query: ['since'],
@@ -191,6 +195,12 @@ export const routes: readonly Route[] = [
     '/v1/nodes/{node}/loss',
     'the nodes on which its resources would start if it failed now',
     (control, name, _query, _seesAll, signal) => control.loss(name, signal),
+  ),
+  ask('/v1/nodes/{node}/resets', 'the resets of that node with their causes, newest first', (control, _changes, name) =>
+    control.nodeRecords.of(name, 'resets'),
+  ),
+  ask('/v1/nodes/{node}/history', 'the latest events of that node, oldest first', (control, _changes, name) =>
+    control.nodeRecords.of(name, 'history'),
   ),
   ...changeRoutes('/v1/nodes/{node}/maintenance', '/v1/fence-devices'),
   read('/v1/fence-devices', 'the fence devices, and whether they work', (control) => ({

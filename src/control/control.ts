@@ -11,6 +11,7 @@ import type { ChannelReport } from '../ports/notifier.js';
 import type { AgentDescription } from '../ports/resource-driver.js';
 import type { ResetsReport } from '../resets/report.js';
 import type { ShutdownStatus } from '../status/cluster-shutdown.js';
+import type { Health } from '../status/health-check.js';
 import type { ProxmoxStatus } from '../status/proxmox.js';
 import type {
   AgentEvent,
@@ -30,6 +31,7 @@ import type { Configuration } from './configuration/configuration.js';
 import type { DecisionAnswer, DecisionFilter } from './decision-search.js';
 import type { CheckedDevice } from './fence-check.js';
 import type { GuestList } from './guests.js';
+import type { NodeRecords } from './node-records.js';
 import type { CheckReport, CheckRequest } from './resource-check.js';
 
 export type { AgentDescription };
@@ -72,6 +74,7 @@ export interface StoredDefinition {
 export interface NodeReports {
   status(): StatusReport;
   summary(): StatusSummary;
+  health(): Health;
   timing(): TimingReport;
   /** Returns when and why this node was reset. */
   resets(): ResetsReport;
@@ -101,6 +104,7 @@ export interface AgentControl {
   readonly isCurrent: boolean;
   readonly reports: NodeReports;
   readonly changes: Pick<ClusterChanges, 'mutate' | 'mutateAll' | 'preview' | 'previewAll' | 'rehearse'>;
+  readonly nodeRecords: Pick<NodeRecords, 'of' | 'failedStarts'>;
   readonly configuration: Pick<Configuration, 'export' | 'preview' | 'apply'>;
   /** @throws HF_CONFLICT unless this is a Proxmox VE host */
   proxmox(): ProxmoxControl;

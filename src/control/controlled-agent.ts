@@ -2,6 +2,7 @@
 
 import type { Checks } from '../agent/checks.js';
 import type { AgentDrbd } from '../agent/drbd/drbd.js';
+import type { FailedStart } from '../agent/failed-starts.js';
 import type { Decision } from '../agent/history.js';
 import { HoldfastError } from '../core/errors.js';
 import type { ManagerInput } from '../core/manager/input.js';
@@ -37,6 +38,7 @@ export interface ControlledAgent extends InspectedAgent {
   /** To corosync. */
   readonly connected: boolean;
   readonly tasks: Pick<Tasks, 'list'>;
+  readonly failedStarts: readonly FailedStart[];
   request(command: Command, user: string | null): Promise<number>;
   subscribe(listener: (event: AgentEvent) => void): () => void;
   decisions(limit: number): readonly Decision[];

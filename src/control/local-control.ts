@@ -8,6 +8,7 @@ import { compareText, typeOf } from '../core/names.js';
 import { stallOf } from '../core/node/progress.js';
 import { compileRules } from '../core/placement/compiled-rules.js';
 import type { CompiledRules } from '../core/placement/rules.js';
+import type { ForwardedRequest } from '../core/protocol/messages.js';
 import { channelNames } from '../core/secrets.js';
 import { optionsInEffect } from '../core/state/apply/policies.js';
 import type { ClusterState, Group, Rule, ServiceRecord } from '../core/state/cluster-state.js';
@@ -42,6 +43,7 @@ import { type DecisionAnswer, type DecisionFilter, findDecisions } from './decis
 import { type CheckedDevice, checkFenceDevices } from './fence-check.js';
 import type { GuestList } from './guests.js';
 import { groupNamed, ruleNamed } from './known-names.js';
+import { NodeRecords } from './node-records.js';
 import type { CheckReport, CheckRequest } from './resource-check.js';
 import { createWork, type Work, type WorkPorts } from './work.js';
 import { inPlace, type Workers } from './workers.js';
@@ -57,6 +59,7 @@ export class LocalControl implements AgentControl {
   readonly reports: Reports;
   readonly changes: ClusterChanges;
   readonly configuration: Configuration;
+  readonly nodeRecords: NodeRecords;
   /** Does the work of a request at once, on this thread. That is for the simulator, whose time stands still meanwhile. */
   readonly work: Work;
   readonly #workers: Workers;
@@ -84,6 +87,16 @@ export class LocalControl implements AgentControl {
     this.#workers = workersFor?.(ports) ?? inPlace(this.work);
     this.changes = new ClusterChanges(agent, drivers, { veto, hosts, workers: this.#workers });
     this.configuration = new Configuration(agent, this.#workers);
+    this.nodeRecords = new NodeRecords(agent, hosts, {
+      resets: () => reports.resets(),
+      history: () => this.history(0),
+      'failed-starts': () => agent.failedStarts,
+    });
+  }
+
+  /** Carries out what another node has forwarded. */
+  async serve(request: ForwardedRequest): Promise<unknown> {
+    return request.kind === 'record' ? this.nodeRecords.serve(request.record) : this.changes.serve(request);
   }
 
   get revision(): number {

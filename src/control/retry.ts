@@ -8,7 +8,7 @@ import type { LocalNode } from '../core/node/local-node.js';
 import { beingRemoved } from '../core/state/apply/resources.js';
 import type { Command } from '../core/state/cluster-state.js';
 import type { RequestedState } from '../core/state/settings.js';
-import type { ChangeContext, PlannedChange } from './changes/planned-change.js';
+import { type ChangeContext, fulfilled, type PlannedChange } from './changes/planned-change.js';
 import { serviceNamed } from './known-names.js';
 
 /** The manager clears the error within a second or two, unless the resource's node is unreachable. */
@@ -17,10 +17,10 @@ export const clearingMs = 10_000;
 export function planRetry({ state }: Pick<ChangeContext, 'state'>, name: string): PlannedChange {
   const { sid, state: now, requested, removing } = serviceNamed(state, name);
   if (removing) throw new HoldfastError('HF_CONFLICT', beingRemoved(sid));
-  if (now !== 'error') {
-    const text = `${sid} is not in error, so there is nothing to retry: its state is ${now}`;
-    throw new HoldfastError('HF_CONFLICT', text);
-  }
+  const request = (wanted: RequestedState): Command => {
+    return { type: 'resource-set', sid, changes: { requested: wanted }, unset: [] };
+  };
+  if (now !== 'error') return fulfilled(sid, request(requested));
   if (requested === 'disabled') {
     const text = `${sid} is disabled, so it is not retried: run 'holdfast enable ${sid}' to start it`;
     throw new HoldfastError('HF_CONFLICT', text);
@@ -31,9 +31,6 @@ export function planRetry({ state }: Pick<ChangeContext, 'state'>, name: string)
       `${sid} cannot be retried while the cluster is disarmed: run 'holdfast arm' first`,
     );
   }
-  const request = (wanted: RequestedState): Command => {
-    return { type: 'resource-set', sid, changes: { requested: wanted }, unset: [] };
-  };
   const then = request(requested === 'stopped' ? 'stopped' : 'started');
   return { command: request('disabled'), then, subject: sid, warnings: [], comigrated: [] };
 }

@@ -1,7 +1,9 @@
 /** Opens what this node has stored, and connects the adapters that exist before its agent does. */
 
 import { existsSync } from 'node:fs';
+import { join } from 'node:path';
 import type { Logger } from 'pino';
+import { failedStartSchema } from '../agent/failed-starts.js';
 import { blankRecord, openLog } from '../core/log/log.js';
 import type { LocalNode } from '../core/node/local-node.js';
 import type { DurableRecord } from '../core/protocol/durable-record.js';
@@ -16,9 +18,11 @@ import type { Native } from '../host/os/native.js';
 import { HostStartGuard } from '../host/start-guard.js';
 import { FileStore } from '../host/store/file-store.js';
 import { IncidentFile } from '../host/store/incident-file.js';
+import { openListFile } from '../host/store/list-file.js';
 import { guardGenerators } from '../host/unit-guard.js';
 import { IncidentBook } from '../incidents/book.js';
 import { doubleRunText, likelyCause } from '../incidents/double-runs.js';
+import { openAlertSchema } from '../notify/open-alerts.js';
 import type { Clock } from '../ports/clock.js';
 import type { Store } from '../ports/store.js';
 import { ResetFiles, ResetHistory } from '../resets/history.js';
@@ -96,7 +100,10 @@ async function openHistories(resetFiles: ResetFiles, { stateDir }: Config, clock
     const run = incidents.outlived(bootId);
     return run && { fact: doubleRunText('it', run), cause: likelyCause(run.proof) };
   });
-  return { history, incidents };
+  const warn = (text: string): void => log.warn({}, text);
+  const openAlerts = await openListFile(join(stateDir, 'open-alerts.json'), openAlertSchema, warn);
+  const failedStarts = await openListFile(join(stateDir, 'failed-starts.json'), failedStartSchema, warn);
+  return { history, incidents, openAlerts, failedStarts };
 }
 
 /** The guard's script cannot read the configuration, and uses the directories of the unit. */

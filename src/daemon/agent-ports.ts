@@ -43,6 +43,7 @@ export function agentPorts(
     archives: store.archives,
     noteArchive: (incident) => incidents.noteArchive(incident),
     watchdog: adapters.watchdog.keeper,
+    failedStarts: adapters.failedStarts,
     drbd: host.drbd,
     fenceDevices: adapters.isObserving ? withoutPowerOff(fenceDevices) : fenceDevices,
     loads: new HostLoadMeter(drivers),

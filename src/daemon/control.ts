@@ -15,6 +15,7 @@ import { hypervisorOf } from '../host/os/machine.js';
 import { pollEvery } from '../host/os/polling.js';
 import { Notifications } from '../notify/notifications.js';
 import { resourceFaults } from '../status/resource-faults.js';
+import { linkLoss } from '../status/warnings/nodes.js';
 import type { Adapters, Basics } from './adapters.js';
 import { clusterDoctor, createHostChecks } from './host-checks.js';
 import { createInquiries } from './inquiries.js';
@@ -47,7 +48,7 @@ export function createExchanges(
 export function createControl(
   agent: Agent,
   { config, log }: Basics,
-  { watchdog, history, clock, incidents, drivers, proxmox, pulses, host }: Adapters,
+  { watchdog, history, clock, incidents, openAlerts, drivers, proxmox, pulses, host }: Adapters,
   { doctor, hostChecks, forwarding, inquiries }: Exchanges,
   configProblem: UsableConfig['problem'],
 ): { readonly control: LocalControl; readonly workers: WorkerPool } {
@@ -55,12 +56,17 @@ export function createControl(
   const notifier = new HostNotifier(config.notify, { log, run: host.run, clusterChannels });
   const reports = createReports({
     ...{ agent, configProblem, watchdog, history, notifier, clock, incidents, version, drivers, proxmox },
+    stateDir: config.stateDir,
     hypervisor: hypervisorOf(),
     otherKeyIds: () => pulses.otherKeyIds(),
   });
-  const notifications = new Notifications({ agent, input: reports.input, notifier, incidents, clock, log });
+  const notifications = new Notifications({ agent, input: reports.input, notifier, incidents, openAlerts, clock, log });
   notifications.start(pollEvery);
-  const summary = (): MetricsInput => ({ ...reports.summary(), faults: resourceFaults(agent.node, clock.bootMs()) });
+  const summary = (): MetricsInput => ({
+    ...reports.summary(),
+    faults: resourceFaults(agent.node, clock.bootMs()),
+    linkLoss: linkLoss(agent.node.cluster, clock.bootMs()),
+  });
   const workers = new WorkerPool(openWorkerProgram(), log);
   process.on('exit', () => workers.close());
   const control = new LocalControl(

@@ -48,7 +48,7 @@ async function main(argv: readonly string[]): Promise<void> {
   const adapters = await openAdapters(basics, node);
   const { clock, watchdog, options, proxmox, drivers, incidents } = adapters;
   const exchanges: Exchanges = createExchanges(adapters, { configFile, socket: config.socket }, node, (request) =>
-    control.changes.serve(request),
+    control.serve(request),
   );
   const { agent, notes } = createAgent(basics, adapters, exchanges);
   followKeeper(watchdog, agent, log);

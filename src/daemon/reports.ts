@@ -11,6 +11,7 @@ import type { Clock } from '../ports/clock.js';
 import type { ResourceDriver } from '../ports/resource-driver.js';
 import type { ResetHistory } from '../resets/history.js';
 import { resetWarnings } from '../resets/report.js';
+import { healthOf } from '../status/health-check.js';
 import type { ReportInput } from '../status/input.js';
 import { aboutCorosyncConf } from '../status/proxmox.js';
 import { statusReport, statusSummary, timingReport } from '../status/status.js';
@@ -26,6 +27,7 @@ export interface ReportSources {
   readonly clock: Clock;
   readonly incidents: IncidentBook;
   readonly version: string;
+  readonly stateDir: string;
   readonly drivers: ReadonlyMap<string, ResourceDriver>;
   readonly hypervisor: string | null;
   readonly proxmox: ProxmoxControl | null;
@@ -48,6 +50,7 @@ export function createReports(sources: ReportSources): Omit<Reports, 'testNotifi
     protection,
     watchdogProblem: problem,
     storeProblem: agent.storeProblem,
+    stateDir: sources.stateDir,
     hypervisor,
     resourceTypes,
     titleOf,
@@ -88,6 +91,7 @@ export function createReports(sources: ReportSources): Omit<Reports, 'testNotifi
     input,
     status: () => statusReport(input()),
     summary: () => statusSummary(input()),
+    health: () => healthOf(input()),
     timing: () => {
       const report = timingReport(agent.node, kappaSource);
       if (report.fits || sources.proxmox === null) return report;

@@ -46,6 +46,7 @@ const noteSchema = z.object({
   bootId: z.string(),
   grants: z.array(z.tuple([z.int(), z.int()])),
   wasIdle: z.exactOptional(z.boolean()),
+  isRunning: z.exactOptional(z.boolean()),
   awaitsReboot: z.exactOptional(z.boolean()),
   hold: z.exactOptional(
     z.object({

@@ -13,6 +13,7 @@ import type { Committed, Records } from './committed.js';
 import { type DoubleRun, doubleRunPrefix, withResources } from './double-runs.js';
 import { endOf, type Folded, fold, idOf, isFailed, isUnseen, seriesFor } from './fold.js';
 import { follow } from './follow.js';
+import { nearMissKind } from './near-misses.js';
 import type { ViewStart } from './outage.js';
 import {
   earlierOf,
@@ -40,7 +41,7 @@ const mostOutdated = 1_000;
 /** A node that releases its resources because it is shutting down is off within this time. */
 const shutdownMs = 60_000;
 
-const repeatingKinds: ReadonlySet<string> = new Set(['services', 'trouble', 'restart', 'forced-stop']);
+const repeatingKinds: ReadonlySet<string> = new Set(['services', 'trouble', 'restart', 'forced-stop', nearMissKind]);
 
 /** A record changes with each resource that recovers, so its text and hash are computed lazily. */
 interface Kept {
@@ -86,7 +87,7 @@ export class IncidentBook {
   /** The file may still contain records that were dropped earlier. */
   #isPruned = false;
   /** How far the stored records have followed the log. */
-  readonly #marks: readonly Mark[];
+  #marks: readonly Mark[];
   #view: ViewStart | null = null;
   /** Another node has sent a different digest since this node's last gossip. */
   #differs = false;
@@ -96,6 +97,8 @@ export class IncidentBook {
   #partsSent = 0;
   #unsaved = new Set<string>();
   #lines = 0;
+  /** The file has to be rewritten. */
+  #isCleared = false;
   #isSaving = false;
   #problem: string | null = null;
 
@@ -145,6 +148,14 @@ export class IncidentBook {
   /** Call it after a record that no other node can derive from the log. That saves two rounds of digests. */
   spread(): void {
     this.#differs = true;
+  }
+
+  /** This host has dropped the log that it had alone. Its records are not about the cluster that it joins. */
+  clear(): void {
+    for (const id of [...this.#kept.keys()]) this.#drop(id);
+    [this.#marks, this.#view, this.#isCleared] = [[], null, true];
+    // The agent may be restarted soon after a join.
+    this.#saveSoon(null, 0);
   }
 
   /** Processes the next committed command. A restarted agent sees the last ones again. */
@@ -393,19 +404,21 @@ export class IncidentBook {
 
   // ---- the file ----
 
-  #saveSoon(id: string): void {
-    this.#unsaved.add(id);
+  #saveSoon(id: string | null, delayMs = saveDelayMs): void {
+    if (id !== null) this.#unsaved.add(id);
     if (this.#isSaving) return;
     this.#isSaving = true;
-    this.#options.clock.after(saveDelayMs, () => void this.#save());
+    this.#options.clock.after(delayMs, () => void this.#save());
   }
 
   async #save(): Promise<void> {
     const ids = [...this.#unsaved];
+    const wasCleared = this.#isCleared;
     this.#unsaved.clear();
+    this.#isCleared = false;
     try {
       const changed = ids.flatMap((id) => this.#kept.get(id) ?? []);
-      if (this.#lines + changed.length > this.#kept.size + mostOutdated) {
+      if (wasCleared || this.#lines + changed.length > this.#kept.size + mostOutdated) {
         const all = [...this.#kept.values()].map((each) => lineOf(each).text);
         await this.#options.store.replace(all);
         this.#lines = all.length;
@@ -416,11 +429,12 @@ export class IncidentBook {
       this.#problem = null;
     } catch (error) {
       for (const id of ids) this.#unsaved.add(id);
+      this.#isCleared ||= wasCleared;
       this.#warn(error, 'new incidents are not stored yet');
     }
     this.#isSaving = false;
     const [next] = this.#unsaved;
-    if (next !== undefined) this.#saveSoon(next);
+    if (next !== undefined || this.#isCleared) this.#saveSoon(null);
   }
 
   /** Logs a problem once, until it changes. */

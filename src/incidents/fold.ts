@@ -24,6 +24,10 @@ export interface FoldedOutage {
 const briefMs = 15_000;
 /** A failure that recurs within this time after its end is a repeat. */
 const repeatMs = 3_600_000;
+/** The near misses of a night are one incident. */
+const nearMissRepeatMs = 86_400_000;
+/** So many brief absences in a row are no coincidence. */
+const leastAbsences = 3;
 /** A node that stopped longer than this before the last one is an incident of its own. A shutdown can take ten minutes. */
 const sameOutageMs = 900_000;
 
@@ -36,7 +40,7 @@ export function seriesFor(record: IncidentRecord, all: readonly IncidentRecord[]
       each.id !== record.id &&
       each.endedMs !== null &&
       each.atMs <= record.atMs &&
-      record.atMs - each.endedMs < repeatMs &&
+      record.atMs - each.endedMs < (record.miss === undefined ? repeatMs : nearMissRepeatMs) &&
       subjectOf(each) === subject,
   );
   if (before === undefined) return undefined;
@@ -73,7 +77,32 @@ export function fold(all: readonly IncidentRecord[], nowMs: number): readonly Fo
     const lead = records.at(-1);
     return lead === undefined ? [] : [{ form: 'series', lead, records }];
   });
-  return [...rest, ...outages].sort((a, b) => a.lead.atMs - b.lead.atMs);
+  const brief = all.filter((record) => !inOutage.has(record) && isBrief(record, nowMs));
+  return [...rest, ...outages, ...recurringAbsences(brief, all)].sort((a, b) => a.lead.atMs - b.lead.atMs);
+}
+
+/** An absence for which its node has recorded a near miss is a part of that incident. */
+function recurringAbsences(brief: readonly IncidentRecord[], all: readonly IncidentRecord[]): Folded[] {
+  const causes = all.filter(({ miss }) => miss === 'agent-restart' || miss === 'left-ring');
+  const isExplained = ({ node, atMs }: IncidentRecord): boolean =>
+    causes.some((cause) => cause.node === node && Math.abs(cause.atMs - atMs) < 2 * briefMs);
+  const runs: IncidentRecord[][] = [];
+  const lastRuns = new Map<string | null, IncidentRecord[]>();
+  for (const record of brief.filter((each) => each.endedMs !== null && !each.isPlanned && !isExplained(each))) {
+    const run = lastRuns.get(record.node);
+    if (run !== undefined && record.atMs - (run.at(-1)?.atMs ?? 0) < repeatMs) run.push(record);
+    else {
+      const next = [record];
+      runs.push(next);
+      lastRuns.set(record.node, next);
+    }
+  }
+  return runs.flatMap((records): Folded[] => {
+    const [first, last] = [records[0], records.at(-1)];
+    if (first === undefined || last === undefined || records.length < leastAbsences) return [];
+    const series = { id: first.id, atMs: first.atMs, count: records.length };
+    return [{ form: 'series', lead: { ...last, series }, records }];
+  });
 }
 
 /** A crash whose restart has failed is the beginning of that failure, and no incident of its own. */

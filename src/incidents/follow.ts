@@ -5,7 +5,7 @@
 
 import { userOf } from '../core/protocol/origin.js';
 import { isShutDown, tookPart } from '../core/state/cluster-shutdown.js';
-import { type Command, partsOf, type ServiceRecord } from '../core/state/cluster-state.js';
+import { type Command, isSameHost, partsOf, type ServiceRecord } from '../core/state/cluster-state.js';
 import { mayRun } from '../core/state/service-states.js';
 import { isNew } from '../core/state/workloads.js';
 import type { Committed, Records } from './committed.js';
@@ -114,7 +114,8 @@ function followNode(
     // A node also sends `node-up` when its times change.
     if (open === undefined) return;
     const hasBooted = open.bootId !== command.bootId;
-    records.put(ended(add(open, committed, { back: { atMs, hasBooted } }), atMs));
+    const isReplaced = !isSameHost(open.bootId ?? command.bootId, command.bootId);
+    records.put(ended(add(open, committed, { back: { atMs, hasBooted }, ...(isReplaced && { isReplaced }) }), atMs));
     return;
   }
   if (isGone) {

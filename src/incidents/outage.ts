@@ -120,6 +120,8 @@ function outageRecord(id: string, { index, wallMs }: Committed['entry']): Incide
 function recognized(records: Records, committed: Committed, view: ViewStart): IncidentRecord | null {
   const { entry, state, nameOf, isWitness } = committed;
   const nodes = Object.values(state.nodes).filter((node) => node.state !== 'gone' && isWitness?.(node.nodeId) !== true);
+  // A host that has not joined its cluster yet runs Debian's sample cluster of one node.
+  if (Object.keys(state.nodes).length === 1 && Object.keys(state.services).length === 0) return null;
   const all = records.all();
   const parts: IncidentRecord[] = [];
   // The records say where each node stands. The state may already include later commands.

@@ -75,7 +75,7 @@ const recordSchema = z.looseObject({
    * `node`: a node was lost. `services`: resources have failed. `trouble`: another fault. `change`: a user change.
    * `outage`: the whole cluster was down; it begins when a user shuts it down, or else when it is back, and ends when
    * the resources are running again. `archive`: the log of a node was replaced. `double-run`: see double-runs.ts.
-   * `restart` and `forced-stop`: see interruptions.ts.
+   * `restart` and `forced-stop`: see interruptions.ts. `near-miss`: see near-misses.ts.
    */
   kind: z.string().max(64),
   atMs: instant,
@@ -120,10 +120,14 @@ const recordSchema = z.looseObject({
   outlivedMs: z.exactOptional(instant),
   doubleRun: z.exactOptional(doubleRunSchema),
   restart: z.exactOptional(restartSchema),
+  /** The kind of a near miss. */
+  miss: z.exactOptional(z.string().max(64)),
   /** The last notification about a double run that has been sent. */
   notified: z.exactOptional(z.enum(['problem', 'solved'])),
   /** When the node came back, and whether it had rebooted. */
   back: z.exactOptional(z.object({ atMs: instant, hasBooted: z.boolean() })),
+  /** Another host has taken the place of the one that was lost. */
+  isReplaced: z.exactOptional(z.boolean()),
   /** The cause of its reset, as determined by the node itself. */
   cause: z.exactOptional(text),
   services: z.exactOptional(z.record(z.string().regex(sidPattern), fateSchema)),
@@ -174,7 +178,9 @@ export function subjectOf({
   proved,
   sid,
   isPlanned,
+  miss,
 }: IncidentRecord): string {
+  if (miss !== undefined) return `${kind} ${node} ${miss} ${isPlanned === true}`;
   if (kind === 'change') return `${kind} ${by?.user} ${command}`;
   if (sid !== undefined) return `${kind} ${node} ${sid} ${isPlanned === true}`;
   if (kind === 'node') return `${kind} ${node} ${proved !== undefined}`;
@@ -228,6 +234,7 @@ function addedFacts(base: IncidentRecord, other: IncidentRecord): Partial<Incide
     if (ms !== undefined && ms > (base[key] ?? -1)) facts[key] = ms;
   }
   if (other.isPlanned && !base.isPlanned) facts.isPlanned = true;
+  if (other.isReplaced && !base.isReplaced) facts.isReplaced = true;
   const { series } = other;
   if (series !== undefined && series.count > (base.series?.count ?? 0) && subjectOf(base) === subjectOf(other))
     facts.series = series;

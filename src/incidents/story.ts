@@ -185,8 +185,9 @@ function titleOf(record: IncidentRecord): string {
   return `${names} failed${failure === undefined ? '' : `: ${failure.reason}`}`;
 }
 
-function whatHappened({ isPlanned, proved, back, cause, outlivedMs }: IncidentRecord): string {
+function whatHappened({ isPlanned, proved, back, cause, outlivedMs, isReplaced }: IncidentRecord): string {
   if (outlivedMs !== undefined) return 'was declared fenced, but was still running';
+  if (isReplaced) return `was ${isPlanned ? 'shut down' : 'lost'}, and was replaced by another host`;
   if (isPlanned && back === undefined) return 'was shut down, or its agent was stopped';
   if (isPlanned) return back?.hasBooted === true ? 'was rebooted' : 'ran without its agent for a while';
   if (cause !== undefined) return `was reset: ${cause}`;
@@ -268,6 +269,7 @@ function stepsOf(record: IncidentRecord): Incident['steps'] {
     return record.doubleRun.sids.map((sid) => ({ atMs, text: `${sid} may have run on both ${node} and another node` }));
   if (kind === 'trouble' && series !== undefined)
     return [{ atMs, text: text ?? '' }, ...(endedMs === null ? [] : [{ atMs: endedMs, text: 'resolved' }])];
+  if (record.miss !== undefined) return series === undefined ? [] : [{ atMs, text: text ?? '' }];
   const aftermath = aftermathOf(record);
   if (aftermath !== null) return series === undefined ? [] : [{ atMs, text: `${text}; ${aftermath}` }];
   const steps = Object.entries(record.services ?? {}).flatMap(([sid, fate]) => [

@@ -96,6 +96,11 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "If {{ $labels.node }} fails, {{ $value }} of its resources cannot fail over: see 'holdfast explain --without {{ $labels.node }}'"
+      - alert: HoldfastNearMiss
+        expr: increase(holdfast_near_misses_total{kind!="agent-restart"}[1h]) > 0 or (holdfast_near_misses_total{kind="agent-restart"} > 0 and on (instance) time() - holdfast_start_time_seconds < 3600)
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} has had a near miss ({{ $labels.kind }}): see 'holdfast incidents'"
       - alert: HoldfastDisarmed
         expr: holdfast_disarmed == 1 and holdfast_leader == 1
         for: 1h

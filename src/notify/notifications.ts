@@ -13,7 +13,9 @@ import { type AdoptedView, leads } from '../core/log/replica.js';
 import type { Channels } from '../core/state/cluster-state.js';
 import { nodeName } from '../core/state/electorate.js';
 import type { IncidentBook } from '../incidents/book.js';
+import type { IncidentRecord } from '../incidents/record.js';
 import type { Clock } from '../ports/clock.js';
+import { type KeptList, listInMemory } from '../ports/kept-list.js';
 import type { ChannelReport, Notification, Notifier } from '../ports/notifier.js';
 import type { ReportInput } from '../status/input.js';
 import type { AgentEvent } from '../status/report.js';
@@ -24,6 +26,7 @@ import { shutdownAlert } from './cluster-shutdown.js';
 import { DoubleRunMessages } from './double-runs.js';
 import { duplicateAlert } from './duplicates.js';
 import { interruptionAlert } from './interruptions.js';
+import { type OpenAlert, OpenAlerts } from './open-alerts.js';
 import { WarningAlerts } from './warnings.js';
 
 export interface NotificationOptions {
@@ -31,6 +34,8 @@ export interface NotificationOptions {
   readonly notifier: Notifier;
   /** Records what is not in the log. */
   readonly incidents?: Pick<IncidentBook, 'noteFault' | 'endFaultsOf' | 'all' | 'put'>;
+  /** If absent, the next agent does not end the alerts of this one. */
+  readonly openAlerts?: KeptList<OpenAlert>;
   readonly input: () => ReportInput;
   readonly clock: Clock;
   readonly log: Pick<AgentLog, 'error'>;
@@ -56,6 +61,8 @@ interface Outgoing {
 }
 
 const pollIntervalMs = 1_000;
+/** A new agent has found the faults that persist within this time. */
+const recurMs = 60_000;
 const repeatedMs = 60_000;
 /** An entry is committed in the view in which it was ordered, or in one soon after. */
 const viewsKept = 8;
@@ -67,6 +74,9 @@ export class Notifications {
   readonly #warnings: WarningAlerts;
   #lastIdMs = 0;
   readonly #doubleRuns: DoubleRunMessages | undefined;
+  readonly #open: OpenAlerts;
+  /** Since when this agent has been a part of the cluster; null while it is not. */
+  #inViewSinceMs: number | null = null;
   #followed: Followed[] = [];
   #outgoing: Outgoing[] = [];
   #view: AdoptedView | null = null;
@@ -78,6 +88,7 @@ export class Notifications {
     this.#options = options;
     this.#known = { node: options.agent.node, status: () => statusReport(options.input()) };
     this.#warnings = new WarningAlerts(this.#known, options.input, (error) => this.#logBug(error));
+    this.#open = new OpenAlerts(options.openAlerts ?? listInMemory());
     this.#doubleRuns = options.incidents && new DoubleRunMessages(options.incidents);
   }
 
@@ -109,6 +120,7 @@ export class Notifications {
       this.#followView();
       this.#endEarlierFaults();
       this.#followWarnings();
+      this.#endInherited();
       const { node } = this.#known;
       this.#followed = this.#followed.filter((each) => isQuiet(node, each.alert) || this.#keepsRunning(each));
       this.#send();
@@ -173,6 +185,28 @@ export class Notifications {
     this.#options.incidents?.endFaultsOf(this.#name);
   }
 
+  /** An alert whose cause persists is raised again under a new id. Both end together. */
+  #endInherited(): void {
+    const { clock, notifier, incidents } = this.#options;
+    this.#inViewSinceMs =
+      this.#known.node.cluster?.replica.view == null ? null : (this.#inViewSinceMs ?? clock.bootMs());
+    if (this.#inViewSinceMs === null || clock.bootMs() - this.#inViewSinceMs < recurMs) return;
+    const lasts = ({ event, node, resources, codes }: OpenAlert): boolean => {
+      if (codes !== undefined) return this.#warnings.isOpen(event);
+      const open = (incidents?.all() ?? []).filter(({ endedMs, kind }) => endedMs === null && kind !== 'trouble');
+      const isAbout = ({ node: lost, sid = '', services = {} }: IncidentRecord): boolean =>
+        (node !== null && lost === node) || resources.some((each) => each === sid || each in services);
+      return open.some((record) => record.kind === 'outage' || isAbout(record));
+    };
+    for (const { title, resources, codes, ...about } of this.#open.takeEnded(lasts)) {
+      const more = `It was raised before the agent on ${this.#name} was restarted.`;
+      const account = { title: `This alert has ended: ${title}`, more, resources, ...(codes && { codes }) };
+      const notification = this.#notification(about, 'solved', account);
+      notifier.send(notification);
+      this.#open.note(notification, true);
+    }
+  }
+
   #followWarnings(): void {
     const name = this.#name;
     for (const alert of this.#warnings.look(name)) {
@@ -226,6 +260,7 @@ export class Notifications {
     const { clock } = this.#options;
     const beganMs = clock.wallMs() - Math.max(clock.bootMs() - sinceMs, account.ageMs ?? 0);
     const notification = this.#notification({ id, event, node }, status, account);
+    this.#open.note(notification, false);
     this.#outgoing.push({ notification, isIncident, beganMs, atMs: clock.bootMs(), sender, isSent: false });
   }
 
@@ -253,6 +288,7 @@ export class Notifications {
       if (outgoing.isSent || outgoing.sender !== this.#self) continue;
       outgoing.isSent = true;
       notifier.send(outgoing.notification);
+      this.#open.note(outgoing.notification, true);
       if (outgoing.isIncident && this.#isIncident(outgoing.notification))
         incidents?.noteFault(outgoing.notification, outgoing.beganMs);
     }

@@ -172,6 +172,11 @@ export class WarningAlerts {
     };
   }
 
+  /** True if a row of this event has a warning. A mute solves nothing. */
+  isOpen(event: string): boolean {
+    return this.#byEvent.get(event)?.some((each) => isActive(each) || each.muted.length > 0) ?? false;
+  }
+
   /** Forgets the alerts that have not been sent, because their follower has dropped them. */
   reset(): void {
     this.#waiting.clear();

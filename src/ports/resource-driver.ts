@@ -284,6 +284,8 @@ export type DriverOutcome = Outcome & {
    * soon as the storage works. If it was so when it migrated away, its new node has to resume it.
    */
   readonly paused?: 'storage' | 'other';
+  /** What has failed in a start. Unlike `detail`, it may contain secrets. */
+  readonly failure?: { readonly command: string | null; readonly exitStatus: number | null; readonly output: string };
   /** The guest has rebooted since the last operation. */
   readonly hasRebooted?: true;
   /** Present if the definition was edited on this node. It replaces the one in the cluster. */

@@ -13,6 +13,8 @@ export interface NoteContent {
   readonly wasIdle?: boolean;
   /** Its boot was declared fenced, and it has proved that nothing runs there. */
   readonly awaitsReboot?: boolean;
+  /** It has started, and has not stopped in order. */
+  readonly isRunning?: boolean;
   /** It is kept up to date while the agent runs, so it also outlasts a crash. */
   readonly hold?: InheritedHold;
 }

@@ -1,8 +1,12 @@
+import type { AdoptedView } from '../core/log/replica.js';
 import type { Operation } from '../core/protocol/effects.js';
 import type { Entry } from '../core/protocol/messages.js';
 import { type FencingProof, fencingProofs } from '../core/state/cluster-state.js';
 import { type ServiceState, serviceStates } from '../core/state/service-states.js';
+import { type NearMiss, nearMisses } from '../incidents/near-misses.js';
 import type { OperationResult } from '../ports/resource-driver.js';
+
+type View = Pick<AdoptedView, 'leaderId' | 'members'>;
 
 const mostDuplicates = 100;
 
@@ -19,11 +23,38 @@ export class EventCounts {
   readonly transitions = zeros<ServiceState>(serviceStates);
   /** When each resource last ran twice, with a copy on this node or on a fenced one, in wall-clock milliseconds. */
   readonly duplicates: Record<string, number> = {};
+  readonly nearMisses = zeros<NearMiss>(nearMisses);
+  /** The writes of the log to this node's disk, and the time that they have taken together. */
+  readonly store = { writes: 0, totalMs: 0 };
+  /** Unlike the others, every node counts these. */
+  readonly views = { leaderChanges: 0, membershipChanges: 0 };
+  /** When this agent started, in wall-clock milliseconds. */
+  readonly startedMs: number;
+  #view: View | null = null;
   /**
    * The last epoch in which this agent has ordered commands. Those of its earlier epochs were committed by then. A node
    * that catches up applies only commands of other epochs, so it does not count them again.
    */
   #orderedEpoch = 0;
+
+  constructor(startedMs = 0) {
+    this.startedMs = startedMs;
+  }
+
+  onStored(tookMs: number): void {
+    this.store.writes++;
+    this.store.totalMs += Math.round(tookMs);
+  }
+
+  /** A node whose agent was restarted is a new member. */
+  onView(view: View | null): void {
+    const before = this.#view;
+    if (view === null || view === before) return;
+    this.#view = view;
+    const membersOf = ({ members }: View): string => members.map(({ incarnation }) => incarnation).join();
+    if (before !== null && before.leaderId !== view.leaderId) this.views.leaderChanges++;
+    if (before !== null && membersOf(before) !== membersOf(view)) this.views.membershipChanges++;
+  }
 
   /** Remembers that a resource ran twice. The second copy is stopped too quickly for a scrape to see it. */
   onDuplicate(sid: string, wallMs: number): void {

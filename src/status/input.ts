@@ -29,7 +29,9 @@ export interface ReportInput {
   readonly watchdogCaveat?: Problem | null;
   readonly secondaryWatchdog?: SecondaryWatchdog | null;
   readonly keeper: KeeperStats | null;
+  /** Why the last write of the log has failed. */
   readonly storeProblem: Problem | null;
+  readonly stateDir?: string;
   /** The hypervisor, if this node is a VM; otherwise null. */
   readonly hypervisor: string | null;
   readonly resourceTypes: readonly string[];

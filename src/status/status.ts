@@ -55,7 +55,7 @@ import type {
   WatchdogStatus,
 } from './report.js';
 import { hasRebooted } from './resource-faults.js';
-import { storeState } from './store.js';
+import { storeProblemOf, storeState } from './store.js';
 import { versionStatus } from './upgrade.js';
 import { survivedStall } from './vm-nodes.js';
 import { countedVotes, unusableVotes, voteStatus } from './votes.js';
@@ -140,7 +140,7 @@ export function statusSummary(given: ReportInput, gaps: Problem[] = []): StatusS
     cutOff: cluster && isolationOf(node, cluster, input.nowMs),
     store: {
       ok: cluster?.replica.storing ?? true,
-      detail: input.storeProblem?.text ?? null,
+      detail: storeProblemOf(input)?.text ?? null,
       state: storeState(node, input.nowMs),
       clusterId: node.log.committed.clusterId ?? null,
     },

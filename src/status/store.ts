@@ -5,6 +5,8 @@ import { livePeers, type Peer } from '../core/log/membership.js';
 import type { ClusterPart, LocalNode } from '../core/node/local-node.js';
 import { isWitness } from '../core/node/members.js';
 import { type Problem, problem } from '../core/problem.js';
+import { durationText } from '../core/text.js';
+import type { ReportInput } from './input.js';
 import { logConflicts } from './replicas.js';
 import type { StoreState } from './report.js';
 
@@ -15,6 +17,15 @@ export function storeState({ cluster, log }: LocalNode, nowMs: number): StoreSta
   if (cluster === null) return 'ok';
   if (logConflicts(cluster, nowMs).length > 0) return 'conflict';
   return cluster.replica.slowSaveMs > 0 ? 'slow' : 'ok';
+}
+
+/** Returns why this node does not store the log; null if it does. A hung disk reports no error. */
+export function storeProblemOf({ node, nowMs, storeProblem, stateDir }: ReportInput): Problem | null {
+  const replica = node.cluster?.replica;
+  if (storeProblem !== null || replica?.storing !== false) return storeProblem;
+  const waitedMs = Math.max(replica.slowSaveMs, replica.unsavedSinceMs === 0 ? 0 : nowMs - replica.unsavedSinceMs);
+  const cause = `a write to ${stateDir ?? 'its state directory'} has not finished within ${durationText(waitedMs)}`;
+  return problem(cause, "check that disk, and the kernel's log");
 }
 
 export function presentPeers({ replica, peers, selfId }: ClusterPart, nowMs: number): readonly Peer[] {

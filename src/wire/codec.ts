@@ -11,7 +11,7 @@
 import * as z from 'zod';
 import { type ErrorCode, errorCodes } from '../core/errors.js';
 import { bugLimits } from '../core/protocol/bugs.js';
-import { findingLevels, type Message, proxmoxStages } from '../core/protocol/messages.js';
+import { findingLevels, type Message, nodeRecordKinds, proxmoxStages } from '../core/protocol/messages.js';
 import { limits } from '../core/state/cluster-state.js';
 import { drbdConnections, drbdDisks } from '../core/state/drbd.js';
 import { compiled } from './compiled.js';
@@ -242,6 +242,7 @@ const inquiry = z.object({
 const forwardedText = z.string().max(hostLimits.forwardedCharacters);
 const forwardedRequest = z.discriminatedUnion('kind', [
   z.object({ kind: z.literal('guests') }),
+  z.object({ kind: z.literal('record'), node: longText.nullable(), record: z.enum(nodeRecordKinds) }),
   z.object({
     kind: z.literal('add'),
     node: longText,

@@ -50,6 +50,7 @@ function controlOf({ agent, clock, driver }: World): LocalControl {
   return new LocalControl(agent, new Map([[driver.type, driver]]), {
     status,
     summary: status,
+    health: () => ({ status: 'ok' as const, text: '', warnings: [], muted: 0 }),
     timing: () => timingReport(agent.node, ''),
     resets: () => ({ resets: [], problem: null, examining: false }),
     acknowledgeResets: async () => 0,

@@ -2,6 +2,7 @@
 
 import t, { type Test } from 'tap';
 import * as z from 'zod';
+import { examples } from '../../src/api/examples.js';
 import { routes } from '../../src/api/route-table.js';
 import { checkingDrivers } from '../fixtures/configuration.js';
 import { ServedCluster } from '../fixtures/sim/served-cluster.js';
@@ -89,10 +90,33 @@ t.test('requests and answers fit their schemas', async (t) => {
     ['/v1/rehearsal', { changes }],
     ['/v1/node/shutdown/preview', { kind: 'reboot' }],
     ['/v1/incidents/acknowledge', {}],
-    ['/v1/configuration/preview', { configuration: { format: 1, options: { 'max-workers': 2 } } }],
+    ['/v1/configuration/preview', { configuration: { format: 1, options: { max_workers: 2 } } }],
   ] as const)
     t.equal(await check(t, 'POST', path, body), 200, path);
-  t.equal(await check(t, 'POST', '/v1/resources', { sid: 'ocf:web', agent: 'Dummy' }), 409);
+  t.equal(await check(t, 'POST', '/v1/resources', { sid: 'ocf:web', agent: 'Dummy', maxRestart: 3 }), 409);
+});
+
+t.test('an export fits the schema of a configuration', async (t) => {
+  const { configuration } = (await cluster.ask('GET', '/v1/configuration')).body as { configuration: object };
+  t.equal(await check(t, 'POST', '/v1/configuration/preview', { configuration }), 200);
+  const { content } = document.paths['/v1/configuration/preview']?.post?.requestBody ?? {};
+  t.notSame(problemsOf(content, { configuration: { resources: { 'ocf:web': { colour: 1 } } } }), []);
+});
+
+t.test('the examples are accepted', async (t) => {
+  const fresh = await ServedCluster.start(t, checkingDrivers);
+  for (const [pattern, example] of Object.entries(examples)) {
+    const { content } = document.paths[pattern]?.post?.requestBody ?? {};
+    t.match(content, { 'application/json': { example } });
+    t.strictSame(problemsOf(content, example), []);
+    const { status, body } = await fresh.ask(
+      'POST',
+      pattern.replace(/\{(\w+)\}/, (_, kind: string) => names[kind] ?? ''),
+      example,
+    );
+    t.match({ status, errors: [], ...Object(body) }, { status: 200, errors: { length: 0 } }, pattern);
+    await fresh.world.runFor(10_000);
+  }
 });
 
 t.test('answers also fit during a failover, after it, and without quorum', async (t) => {
@@ -108,7 +132,14 @@ t.test('answers also fit during a failover, after it, and without quorum', async
   const unanswered = routes.filter(({ method, path }) => method === 'GET' && !answered.has(`GET ${path}`));
   t.strictSame(
     unanswered.map(({ path }) => path),
-    ['/v1/events', '/v1/resources/{sid}/definition', '/v1/agents/{agent}', '/v1/proxmox'],
+    [
+      '/v1/events',
+      '/v1/resources/{sid}/definition',
+      '/v1/agents/{agent}',
+      '/v1/nodes/{node}/resets',
+      '/v1/nodes/{node}/history',
+      '/v1/proxmox',
+    ],
     'only these need what the simulator lacks',
   );
   t.notSame(

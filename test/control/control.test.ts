@@ -31,6 +31,7 @@ const unasked = (): never => {
 const unaskedReports = {
   status: unasked,
   summary: unasked,
+  health: unasked,
   timing: unasked,
   resets: unasked,
   acknowledgeResets: unasked,
@@ -578,6 +579,7 @@ t.test('no resource is reported as missing while this node knows nothing of the 
   const unconnected = new LocalControl(
     {
       tasks: running.tasks,
+      failedStarts: [],
       node: { ...node, cluster: null },
       revision: 0,
       connected: false,
@@ -631,6 +633,7 @@ t.test('reports and events are passed on', async (t) => {
   const control = new LocalControl(all.agent, new Map(), {
     status: () => status,
     summary: () => status,
+    health: unasked,
     timing: () => timing,
     resets: () => resets,
     acknowledgeResets: async () => 2,

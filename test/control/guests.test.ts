@@ -37,6 +37,7 @@ async function start(t: Test, guests: Readonly<Record<string, readonly HostGuest
         asked.map(async (node) => {
           if (silent.has(node.name)) return { node: node.name, answer: null };
           const { changes } = controlOf(node, new Map([['vm', driverOf(node.name)]]), hosts);
+          if (request.kind === 'record') throw new Error('no guest has a record');
           return { node: node.name, answer: await changes.serve(request).catch((error: Error) => error) };
         }),
       );

@@ -112,11 +112,21 @@ for (const [code, each] of Object.entries(cases)) {
     await play(...clear, 5);
     t.ok(await within(700, () => !has(code)), 'it clears');
     t.notMatch(metrics(), metric);
-    const open = about('problem').filter(({ sender }) => sender === `node${on}` && !each.endsSender);
+    const open = about('problem').filter(({ sender }) => sender === `node${on}`);
     const isSolved = () => open.every(({ id }) => about('solved').some((solved) => solved.id === id));
-    t.ok(await within(lookS, isSolved), 'its end is notified with the same id');
+    t.ok(await within(2 * lookS, isSolved), 'its end is notified with the same id');
   });
 }
+
+t.test('an alert is ended although its sender was reset, and only once its cause is gone', async (t) => {
+  const { world, play, sent } = await clusterFor({ before: [vm(3)] });
+  const own = () => sent.filter(({ event, sender }) => event === 'no-quorum' && sender === 'node3');
+  await play({ kind: 'partition', groups: [[1, 2], [3]] }, 300);
+  t.same([world.resets.length, own().map(({ status }) => status)], [1, ['problem', 'problem']]);
+  await play({ kind: 'heal' }, 120);
+  const idsOf = (wanted: string) => own().flatMap(({ id, status }) => (status === wanted ? id : []));
+  t.same(idsOf('solved').sort(), idsOf('problem').sort());
+});
 
 t.test('maintenance pages nobody, unless it seems forgotten', async (t) => {
   const { play, pass, has, told } = await clusterFor({ before: [vm(1, 1, 80_000), vm(2, 2, 80_000)] });

@@ -27,6 +27,7 @@ import type { GuestLab } from './lab.js';
 import { many } from './many.js';
 import { migrationNetwork } from './migration-network.js';
 import { migrationTrust, sshPackages } from './migration-trust.js';
+import { night, nightPackages } from './night.js';
 import { noReset } from './no-reset.js';
 import { operations, shutdown } from './operations.js';
 import { randomAdmin } from './random-admin/scenario.js';
@@ -72,6 +73,7 @@ export const scenarios: readonly Scenario[] = [
   { name: 'degraded-nodes', run: degradedNodes },
   { name: 'false-alarms', run: (lab, step, { minutes }) => falseAlarms(lab, step, minutes) },
   { name: 'hung-restart', run: hungRestart },
+  { name: 'night', packages: nightPackages, run: night },
   { name: 'no-reset', run: noReset },
   { name: 'removed-programs', run: removedPrograms },
   { name: 'unit-parts', run: unitParts },

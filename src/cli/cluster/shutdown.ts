@@ -40,7 +40,13 @@ export async function shutDownCluster(
 
 export async function startCluster(nodeWaitS: number | undefined, options: ClusterOptions): Promise<ExitCode> {
   const done = (): string => "the cluster is starting: 'holdfast status' shows the progress";
-  const wanted: Change = { path: '/v1/cluster/start', body: nodeWaitS === undefined ? {} : { nodeWaitS }, done };
+  const unchanged = (): string => 'the cluster is not shut down: nothing was changed';
+  const wanted: Change = {
+    path: '/v1/cluster/start',
+    body: nodeWaitS === undefined ? {} : { nodeWaitS },
+    done,
+    unchanged,
+  };
   try {
     if (options.dryRun || !options.waits) return await change(wanted, options);
     await request(wanted, 'the cluster is starting', options, true);
@@ -82,9 +88,9 @@ async function confirm(wanted: Change, settings: ShutdownSettings, options: Chan
 }
 
 async function request(wanted: Change, what: string, options: ChangeOptions, showsWarnings: boolean): Promise<void> {
-  const { warnings } = await commit(wanted, options);
+  const { warnings, unchanged } = await commit(wanted, options);
   if (showsWarnings) for (const warning of warnings) warn(warning);
-  if (!options.json) await printLines([`${what}: Ctrl-C ends only the wait`]);
+  if (!options.json && !unchanged) await printLines([`${what}: Ctrl-C ends only the wait`]);
 }
 
 type Last = ShutdownStatus & { readonly isInterrupted: boolean };

@@ -370,7 +370,7 @@ export interface Change {
   readonly body: unknown;
   /** Returns the success message, such as "added ocf:web". The argument is the full name of the changed thing. */
   readonly done: (name: string) => string;
-  /** The same if the cluster was already as requested. By default: it already exists with these settings. */
+  /** The same if the cluster was already as requested. */
   readonly unchanged?: (name: string) => string;
   /** Makes the change if that takes more than one request. */
   readonly make?: (client: AgentClient, timeoutMs: number) => Promise<ChangeAnswer>;

@@ -3,21 +3,10 @@
 import type { Acts, ChangeAnswer } from '../../api/answers.js';
 import { HoldfastError } from '../../core/errors.js';
 import { type Goal, goalsOf, type Outcome } from '../../status/verdicts/wait.js';
-import { nothingToDo } from '../proxmox/ha-manager.js';
 import { AgentClient, type Change, type CommonOptions } from './agent-client.js';
 import { printAnswer, printLines } from './answers.js';
 import { awaitOutcomes, conclude } from './outcomes.js';
-import {
-  type ExitCode,
-  exitCodes,
-  interruption,
-  paintFor,
-  print,
-  printable,
-  printJson,
-  warn,
-  withProgress,
-} from './output.js';
+import { type ExitCode, exitCodes, interruption, paintFor, printJson, warn, withProgress } from './output.js';
 import { renderPreview } from './preview.js';
 
 export interface ChangeOptions extends CommonOptions {
@@ -25,24 +14,11 @@ export interface ChangeOptions extends CommonOptions {
   readonly dryRun: boolean;
   /** How long to wait for the goal of the change; absent if not at all. */
   readonly waitMs?: number;
-  /** A change that has already been made is not an error. */
   readonly asHaManager?: boolean;
 }
 
 /** Requests a change and waits until it is committed. A dry run requests a preview instead. */
 export async function change(wanted: Change, options: ChangeOptions): Promise<ExitCode> {
-  try {
-    return await makeChange(wanted, options);
-  } catch (error) {
-    const isLenient = options.asHaManager === true && !options.json;
-    const why = isLenient ? await nothingToDo(error, wanted, options.socket) : null;
-    if (why === null) throw error;
-    await print(printable(why));
-    return exitCodes.done;
-  }
-}
-
-async function makeChange(wanted: Change, options: ChangeOptions): Promise<ExitCode> {
   const { json, timeoutMs } = options;
   if (options.dryRun) {
     const client = new AgentClient(options.socket);
@@ -112,15 +88,14 @@ export async function madeAll(
   return (await interruptibly('the commit', message, answer)).results;
 }
 
-function alreadyExists(name: string): string {
-  return `${name} already exists with these settings: nothing was changed`;
+export function asRequested(name: string): string {
+  return `${name === '' ? 'the cluster' : name} is already as requested: nothing was changed`;
 }
 
-async function printChange(answer: ChangeAnswer, { done, unchanged }: Change): Promise<void> {
+async function printChange(answer: ChangeAnswer, { done, unchanged = asRequested }: Change): Promise<void> {
   const name = answer.sid ?? answer.group ?? answer.rule ?? answer.device ?? answer.node ?? '';
   const others = answer.comigrated.map((sid) => `${sid} moves too, because a rule keeps them on the same node`);
-  const ifUnchanged = unchanged ?? (name === '' ? done : alreadyExists);
-  await printLines([answer.unchanged ? ifUnchanged(name) : done(name), ...others]);
+  await printLines([answer.unchanged ? unchanged(name) : done(name), ...others]);
   for (const warning of answer.warnings) warn(warning);
 }
 

@@ -25,6 +25,7 @@ export function renderListPreview(
 }
 
 export function previewLines(preview: Preview, paint: Paint): readonly string[] {
+  if (preview.unchanged) return ['it is already as requested, so nothing would change'];
   const { before, after, moves, unplaced, staying, warnings } = preview;
   const sids = [...new Set([...Object.keys(before), ...Object.keys(after)])].sort();
   const changed = sids.map((sid) => `  ${printable(sid)}: ${placeOf(before[sid])} -> ${placeOf(after[sid])}`);

@@ -17,7 +17,7 @@ import { plural } from '../../core/text.js';
 import { type Goal, goalsOf } from '../../status/verdicts/wait.js';
 import { AgentClient, type Change } from './agent-client.js';
 import { ask } from './answers.js';
-import { type ChangeOptions, change, made, madeAll, outcomesOf } from './changes.js';
+import { asRequested, type ChangeOptions, change, made, madeAll, outcomesOf } from './changes.js';
 import { olderAgentContact } from './older-agent.js';
 import { conclude } from './outcomes.js';
 import {
@@ -96,12 +96,8 @@ export interface ChangeList {
   readonly isKnown?: boolean;
 }
 
-/** The result of one of the changes. It is `unchanged` if there was nothing to do. */
-type Result = { readonly sid: string } & (
-  | { readonly answer: ChangeAnswer; readonly done: string }
-  | { readonly unchanged: string; readonly answer: ChangeAnswer }
-  | ErrorAnswer
-);
+/** The result of one of the changes. */
+type Result = { readonly sid: string } & ({ readonly answer: ChangeAnswer; readonly done: string } | ErrorAnswer);
 
 /** Shows the combined effect of the changes, asks for confirmation, and makes them. */
 export async function changeAll(
@@ -181,21 +177,19 @@ function resultsOf(changes: readonly Named[], answers: readonly (ChangeAnswer | 
     const answer = answers[at];
     assert(answer !== undefined, 'each change of a list has a result');
     if ('error' in answer) return { sid, ...answer };
-    if (answer.unchanged && change.unchanged) return { sid, answer, unchanged: change.unchanged(sid) };
-    return { sid, answer, done: change.done(sid) };
+    const { done, unchanged = asRequested } = change;
+    return { sid, answer, done: (answer.unchanged ? unchanged : done)(sid) };
   });
 }
 
 async function printResult(result: Result): Promise<void> {
-  if ('unchanged' in result) await print(printable(result.unchanged));
-  else if ('answer' in result) {
+  if ('answer' in result) {
     await print(printable(result.done));
     for (const warning of result.answer.warnings) warn(warning);
   }
 }
 
 function shown(result: Result): object {
-  if ('unchanged' in result) return { sid: result.sid, unchanged: result.unchanged };
   return 'answer' in result ? { ...result.answer, sid: result.sid } : result;
 }
 

@@ -95,14 +95,17 @@ function maintenance(name: string, enabled: boolean) {
 /** Returns false if someone else has begun it since the last status. It is then theirs to end. */
 async function beginMaintenance({ client, name, timeoutMs, say }: Validation): Promise<boolean> {
   let begun: ChangeAnswer | null;
+  let isFirstTry = true;
   try {
     begun = await commitStep(client, maintenance(name, true), timeoutMs);
   } catch (error) {
     const code = error instanceof HoldfastError ? error.code : null;
     if (code === 'HF_EXISTS') return false;
     if (code !== 'HF_OUTCOME_UNKNOWN') throw error;
+    isFirstTry = false;
     begun = await retried(client, maintenance(name, true), timeoutMs).catch(unlessMade);
   }
+  if (begun?.unchanged && isFirstTry) return false;
   await say(`${name} is being evacuated: its resources move to other nodes`);
   for (const warning of begun?.warnings ?? []) await say(warning);
   return true;

@@ -15,7 +15,7 @@ export async function emptyAndWait(given: string, wanted: Change, options: WaitO
   const { json } = options;
   const begun = await commit(wanted, options).catch(unlessMade);
   const { node: name = given, warnings = [] } = begun ?? {};
-  if (begun !== null && !json) {
+  if (begun !== null && !begun.unchanged && !json) {
     await print(printable(`${name} is entering maintenance mode: Ctrl-C ends only the wait`));
     for (const warning of warnings) warn(warning);
   }

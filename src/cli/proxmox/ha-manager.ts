@@ -8,7 +8,6 @@ import { HoldfastError } from '../../core/errors.js';
 import { sidRule } from '../../core/names.js';
 import type { Group } from '../../core/state/cluster-state.js';
 import type { NodeStatus, ServiceStatus, StatusReport } from '../../status/report.js';
-import { AgentClient, type Change } from '../kit/agent-client.js';
 import { nodeList } from '../kit/format.js';
 import { printable } from '../kit/output.js';
 import { chosenSettings } from '../resources/chosen-settings.js';
@@ -22,17 +21,6 @@ export function isGuest(sid: string): boolean {
 export function checkTyped(sid: string): void {
   if (sid.includes(':') || isGuest(sid)) return;
   throw new HoldfastError('HF_ARGUMENT', `the name of the resource ${sidRule}, not "${sid}"`);
-}
-
-/** Changes that Proxmox VE accepts although there is nothing to do. */
-const repeatable = /\/(maintenance|arm|disarm|migrate|relocate)$/;
-
-/** Returns the explanation if the agent refused the change only because there is nothing to do; otherwise null. */
-export async function nothingToDo(error: unknown, { path, body }: Change, socket: string): Promise<string | null> {
-  if (!(error instanceof HoldfastError) || error.code !== 'HF_EXISTS' || !repeatable.test(path)) return null;
-  if (!path.endsWith('/disarm')) return error.message;
-  const { disarm } = await new AgentClient(socket).get('/v1/status');
-  return disarm?.mode === Reflect.get(Object(body), 'mode') ? error.message : null;
 }
 
 // ---- config ----

@@ -34,6 +34,8 @@ export interface ReportOptions {
   readonly file: string | undefined;
   /** Include the values of the resources' parameters, except for known secrets. */
   readonly withParameters?: boolean;
+  /** Ask the other nodes for their records, too. */
+  readonly isClusterWide?: boolean;
 }
 
 /** Runs another command of this program. */
@@ -128,6 +130,7 @@ async function collect(options: ReportOptions, run: Run): Promise<Collected> {
     const text = await attempt(name, get);
     if (text !== null) files.set(name, `${scrubber.text(text).trimEnd()}\n`);
   };
+  const jsonOf = (value: object): string => `${withEscapedControls(JSON.stringify(scrubber.value(value), null, 2))}\n`;
   const command = (...args: readonly string[]) => outputOf(() => run(['--socket', socket, ...args]));
   const withConfig = options.config === undefined ? [] : ['--config', options.config];
   for (const [name, conf] of Object.entries(confs)) if (conf !== null) await add(name, Promise.resolve(conf.text));
@@ -138,11 +141,19 @@ async function collect(options: ReportOptions, run: Run): Promise<Collected> {
     );
   if (secrets !== null) {
     await add('status.txt', command('status', '--verbose'));
-    if (status !== null)
-      files.set('status.json', `${withEscapedControls(JSON.stringify(scrubber.value(status), null, 2))}\n`);
+    if (status !== null) files.set('status.json', jsonOf(status));
     await add('timing.txt', command('timing'));
     await add('incidents.txt', command('incidents', '--since', '52w'));
     await add('decisions.txt', command('decisions', '--limit', '1000'));
+    await add('failed-starts.txt', command('failed-starts'));
+    for (const { nodeId, name } of (options.isClusterWide && status?.nodes) || []) {
+      for (const record of ['resets', 'history'] as const) {
+        // A path in the archive has at most 100 bytes.
+        const path = `nodes/${`${nodeId}-${name}`.replace(/[^\w-]/g, '_').slice(0, 15)}-${record}.json`;
+        const answer = await attempt(path, client.get(`/v1/nodes/{node}/${record}`, { name }));
+        if (answer !== null) files.set(path, jsonOf(answer));
+      }
+    }
   }
   await add('doctor.txt', command('doctor', ...withConfig));
   await add('resets.txt', command('why', '--all', ...withConfig));

@@ -253,12 +253,14 @@ function addRestartCommand(program: Command, finish: Finish): void {
 }
 
 function addRetryCommand(program: Command, finish: Finish): void {
-  severally(program, `retry ${sidArgument(program)}`, 'retry resources in the error state now').action(
+  waitable(severally(program, `retry ${sidArgument(program)}`, 'retry resources in the error state now')).action(
     async (sids: string | readonly string[], _options, command: Command) => {
       const changeOf = (sid: string): Change => ({
         path: resourcePath(sid, 'retry'),
         body: {},
+        goal: requested,
         done: (name) => `retrying ${name}`,
+        unchanged: (name) => `${name} is not in error: nothing was changed`,
         ifUnknown: `${sid} may have stayed disabled: if 'holdfast status' says so, run 'holdfast enable ${sid}'`,
       });
       finish(await runSeveral(command, { names: [sids].flat(), verb: 'Retry', changeOf, state: 'error' }));
@@ -321,7 +323,8 @@ export function addMoveCommands(parent: Command, finish: Finish): void {
   severally(parent, `cancel ${sid}`, 'cancel live migrations, so that the resources stay where they are').action(
     async (sids: string | readonly string[], _options, command: Command) => {
       const done = (name: string) => `cancelling the move of ${name}`;
-      const changeOf = (each: string): Change => ({ path: resourcePath(each, 'cancel'), body: {}, done });
+      const unchanged = (name: string) => `${name} is not moving: nothing was changed`;
+      const changeOf = (each: string): Change => ({ path: resourcePath(each, 'cancel'), body: {}, done, unchanged });
       finish(
         await runSeveral(command, { names: [sids].flat(), verb: 'Cancel the moves of', changeOf, state: 'migrate' }),
       );

@@ -65,6 +65,20 @@ export function addInformationCommands(program: Command, finish: Finish): void {
       .command('tasks')
       .description('list the starts, stops and moves in progress, and those that have recently ended')
       .action(async (_options, command) => finish(await (await import('./tasks.js')).tasks(common(command))));
+  if (!isHaManager(program)) {
+    program
+      .command('health')
+      .description(
+        'print one line for a monitoring system, and exit with 0 (OK), 1 (WARNING), 2 (CRITICAL) or 3 (UNKNOWN)',
+      )
+      .action(async (_options, command) => finish(await (await import('./health.js')).health(common(command))));
+    program
+      .command('failed-starts [sid]')
+      .description('show the last failed starts on all nodes, with what their commands printed')
+      .action(async (sid: string | undefined, _options, command) =>
+        finish(await (await import('./failed-starts.js')).failedStarts(sid, common(command))),
+      );
+  }
   program
     .command('watch')
     .description('print events as they happen, one per line, until Ctrl-C')
@@ -130,12 +144,13 @@ export function addMuteCommands(program: Command, finish: Finish): void {
 }
 
 export function addWhy(program: Command, finish: Finish): void {
-  withConfig(program.command('why').description('show why this node was last reset, with the evidence'))
+  withConfig(program.command('why').description('show why a node was last reset, with the evidence'))
     .option('--all', 'show all known resets, one per line')
     .option('--ack', 'acknowledge all resets and their incidents, so that the status no longer shows them')
-    .action(async ({ all, ack, config }, command) => {
+    .addOption(new Option('--node <node>', 'ask that node instead of this one').conflicts('ack'))
+    .action(async ({ all, ack, node, config }, command) => {
       const { acknowledge, why } = await import('./why.js');
-      const options = { json: common(command).json, socket: namedSocket(command), config, all: all === true };
+      const options = { json: common(command).json, socket: namedSocket(command), config, all: all === true, node };
       finish(ack === true ? await acknowledge(options) : await why(options));
     });
 }

@@ -1,4 +1,4 @@
-/** `holdfast why`: explains why this node was reset. */
+/** `holdfast why`: explains why a node was reset. */
 
 import { readFileSync } from 'node:fs';
 import { readdir } from 'node:fs/promises';
@@ -25,23 +25,26 @@ export interface WhyOptions {
   readonly config: string | undefined;
   /** Show all resets instead of the newest one. */
   readonly all: boolean;
+  /** Another node to ask. */
+  readonly node?: string | undefined;
 }
 
-const noReset = 'no reset of this node is known';
-const notKnown = 'it is unknown whether this node was reset, because its history cannot be read';
 const acknowledgeMs = 30_000;
 /** The polling interval while the agent is still reading the logs. */
 const pollMs = 500;
 
-export async function why({ json, all, ...where }: WhyOptions): Promise<ExitCode> {
-  const report = await withProgress('the logs of the last boot', reportFrom(socketOf(where), where.config));
+export async function why({ json, all, node, ...where }: WhyOptions): Promise<ExitCode> {
+  const report = await withProgress('the logs of the last boot', reportFrom(socketOf(where), where.config, node));
+  const name = printable(node ?? 'this node');
+  const noReset = `no reset of ${name} is known`;
+  const notKnown = `it is unknown whether ${name} was reset, because its history cannot be read`;
   const { problem } = report;
   if (problem !== null) warn(problem);
   const resets = all ? report.resets : report.resets.slice(0, 1);
   const paint = paintFor();
   await printAnswer({ ...report, resets }, json, () => {
     if (resets.length === 0) return [problem === null ? noReset : notKnown];
-    return resets.flatMap((reset) => (all ? renderLine(reset, paint) : renderReset(reset, paint)));
+    return resets.flatMap((reset) => (all ? renderLine(reset, paint, node) : renderReset(reset, paint, node)));
   });
   return problem !== null && (all || resets.length === 0) ? exitCodes.failed : exitCodes.done;
 }
@@ -67,16 +70,18 @@ function settingsFrom(named: string | undefined): UsableConfig {
   return named === undefined ? loadConfigOrDefaults(named) : { config: loadConfig(named), problem: null };
 }
 
-async function reportFrom(socket: string, config: string | undefined): Promise<ResetsReport> {
+async function reportFrom(socket: string, config: string | undefined, node?: string): Promise<ResetsReport> {
   try {
     const client = new AgentClient(socket, warn);
     for (;;) {
-      const report = await client.get('/v1/resets');
+      const report = await (node === undefined
+        ? client.get('/v1/resets')
+        : client.get('/v1/nodes/{node}/resets', { name: node }));
       if (!report.examining) return report;
       await sleep(pollMs);
     }
   } catch (error) {
-    if (!(error instanceof HoldfastError) || error.code !== 'HF_UNREACHABLE') throw error;
+    if (!(error instanceof HoldfastError) || error.code !== 'HF_UNREACHABLE' || node !== undefined) throw error;
     if (process.getuid?.() !== 0)
       throw new HoldfastError('HF_FORBIDDEN', `${error.message}; only root can read its files instead`);
     warn(`${error.message}; reading its files instead`);
@@ -118,11 +123,11 @@ async function watchdogsInSysfs(): Promise<readonly WatchdogWord[]> {
   );
 }
 
-function renderReset(reset: ResetReport, paint: Paint): readonly string[] {
+function renderReset(reset: ResetReport, paint: Paint, node?: string): readonly string[] {
   const { evidence, lastLines, lastSeenMs, bootedMs } = reset;
   const seen = lastSeenMs === null ? '' : `last seen alive at ${localTime(lastSeenMs)}, `;
   return [
-    headline(reset, paint),
+    headline(reset, paint, node),
     `  ${seen}booted again at ${localTime(bootedMs)}`,
     'evidence:',
     ...evidence.map(({ source, text }) => `  ${source.padEnd(8)}  ${printable(text)}`),
@@ -131,12 +136,13 @@ function renderReset(reset: ResetReport, paint: Paint): readonly string[] {
   ];
 }
 
-function renderLine(reset: ResetReport, paint: Paint): string {
-  return `${localTime(reset.lastSeenMs ?? reset.bootedMs)}  ${headline(reset, paint)}`;
+function renderLine(reset: ResetReport, paint: Paint, node?: string): string {
+  return `${localTime(reset.lastSeenMs ?? reset.bootedMs)}  ${headline(reset, paint, node)}`;
 }
 
-function headline(reset: ResetReport, paint: Paint): string {
+function headline(reset: ResetReport, paint: Paint, node?: string): string {
+  const remedy = `run 'holdfast why --ack'${node === undefined ? '' : ' there'}`;
   const summary = paint(isIntended(reset) ? 'good' : 'bad', printable(reset.summary));
   if (isIntended(reset)) return summary;
-  return `${summary} (${reset.acknowledgedMs === null ? "not acknowledged: run 'holdfast why --ack'" : 'acknowledged'})`;
+  return `${summary} (${reset.acknowledgedMs === null ? `not acknowledged: ${remedy}` : 'acknowledged'})`;
 }

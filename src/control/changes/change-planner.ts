@@ -27,6 +27,7 @@ import { Draft } from './draft.js';
 import type { HostAccess, PlannedChange, RowContext } from './planned-change.js';
 import { stackNamed } from './stacks.js';
 import { type ChangePath, changeTable, type Mutation } from './table.js';
+import { changesNothing } from './unchanged.js';
 
 /** The answers that a list of changes would get if made in sequence, up to the first refusal. */
 export interface Rehearsal {
@@ -100,7 +101,8 @@ export class ChangePlanner {
     const preview = previewCommands(managerInputOf(this.#agent), steps, found);
     const warnings = [...accepted.flatMap((change) => change.warnings), ...untested];
     const stops = interruptions(managerInputOf(this.#agent), steps[0] ?? [], preview);
-    return { ...preview, warnings: distinct([...warnings, ...stops, ...preview.warnings]), refusals };
+    const unchanged = made.length === 0 && refusals.length === 0 && ({ unchanged: true } as const);
+    return { ...preview, ...unchanged, warnings: distinct([...warnings, ...stops, ...preview.warnings]), refusals };
   }
 
   /** Tries out a list of changes without making them. Rejects with HF_NO_QUORUM. */
@@ -167,7 +169,9 @@ export class ChangePlanner {
     { path, name, body }: Mutation<Path>,
     context: RowContext,
   ): Promise<PlannedChange> {
-    const change = await changeTable[path].plan(context, name, body);
+    const planned = await changeTable[path].plan(context, name, body);
+    const isNone = planned.then === undefined && changesNothing(context.state, planned.command);
+    const change: PlannedChange = isNone ? { ...planned, unchanged: true } : planned;
     const refusal = this.vetoOf(change) ?? this.#agent.whyTooNew(change.command);
     if (refusal !== null) throw new HoldfastError('HF_CONFLICT', refusal);
     // An addition has been reviewed before anything was fixed for it.

@@ -23,7 +23,7 @@ export interface Committed {
   readonly warnings: readonly string[];
   /** Resources that move too, because a rule keeps them together with the moved one. */
   readonly comigrated: readonly string[];
-  /** Set if the added object already existed, with the same settings. */
+  /** The cluster was already as requested, so nothing was committed. Absent otherwise. */
   readonly unchanged?: true;
 }
 
@@ -63,7 +63,7 @@ export class ClusterChanges {
   }
 
   /** Carries out what another node has forwarded. */
-  async serve(request: ForwardedRequest): Promise<unknown> {
+  async serve(request: Exclude<ForwardedRequest, { kind: 'record' }>): Promise<unknown> {
     if (request.kind === 'guests') return this.guests.here();
     const mutation = parseMutation('/v1/resources', '', JSON.parse(request.body));
     return request.isDryRun ? this.#previewOne(mutation) : this.#commit(mutation, request.user);

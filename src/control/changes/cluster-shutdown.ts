@@ -6,7 +6,7 @@ import { isShutDown, type ShutdownSettings, tookPart } from '../../core/state/cl
 import { counted, list, plural } from '../../core/text.js';
 import { settingsOf } from '../../status/cluster-shutdown.js';
 import { clusterOf, managerInputOf } from '../controlled-agent.js';
-import { type PlannedChange, planned, type RowContext } from './planned-change.js';
+import { fulfilled, type PlannedChange, planned, type RowContext } from './planned-change.js';
 
 /** A node that is still up this long after it began to power off has failed to. */
 const powerOffMs = 120_000;
@@ -44,7 +44,7 @@ export function planClusterStart(
   nodeWaitS: number | undefined,
 ): PlannedChange {
   const { shutdown } = state;
-  if (shutdown === undefined) throw new HoldfastError('HF_EXISTS', 'the cluster is not shut down: nothing was changed');
+  if (shutdown === undefined) return fulfilled('', { type: 'cluster-start', nodeWaitS: 0 });
   const { members, nowMs } = managerInputOf(agent);
   const { stoppedMs } = clusterOf(agent).shutdownWatch;
   const isRecent = shutdown.powersOff && stoppedMs !== null && nowMs - stoppedMs < powerOffMs;

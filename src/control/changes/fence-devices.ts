@@ -9,7 +9,7 @@ import { addressOf, devicesOf, type FenceDevice, levelsOf } from '../../core/sta
 import type { PoweredBy } from '../../ports/fence-devices.js';
 import { knownNode } from '../known-nodes.js';
 import type { FenceAdd, FenceSet } from './bodies.js';
-import { type ChangeContext, type PlannedChange, planned } from './planned-change.js';
+import { type ChangeContext, fulfilled, type PlannedChange, planned } from './planned-change.js';
 
 export async function planFenceAdd(
   context: ChangeContext,
@@ -33,7 +33,6 @@ export function fencedNode({ state, isWitness }: ChangeContext, given: string): 
   throw new HoldfastError('HF_CONFLICT', `${node.name} is a witness, which is never fenced and needs no fence device`);
 }
 
-/** The command changes nothing. It is still committed, so that a node without quorum cannot report success. */
 function planRepeatedAdd(existing: FenceDevice, parameters: PoweredBy['parameters']): PlannedChange {
   const { machine: _machine, problem: _problem, ...device } = existing;
   const { id } = device;
@@ -43,7 +42,7 @@ function planRepeatedAdd(existing: FenceDevice, parameters: PoweredBy['parameter
       `this device already exists as ${id}, with different parameters: change them with 'holdfast fence set ${id}'`,
     );
   }
-  return { ...planned(id, { type: 'fence-device-set', device, mode: 'set' }), unchanged: true };
+  return fulfilled(id, { type: 'fence-device-set', device, mode: 'set' });
 }
 
 export async function planFenceSet(

@@ -1,6 +1,5 @@
 /** Plans the maintenance of a node. Its command names the VMs that may be restarted, and its answer announces each of them. */
 
-import { HoldfastError } from '../../core/errors.js';
 import { unmigratedAfter } from '../../core/explain/preview.js';
 import { consequenceOf } from '../../core/log/usable-votes.js';
 import { movesLive } from '../../core/manager/input.js';
@@ -15,14 +14,8 @@ import { type ChangeContext, type PlannedChange, planned } from './planned-chang
 export async function planMaintenance(context: ChangeContext, node: string, enabled: boolean): Promise<PlannedChange> {
   const { state, agent } = context;
   const { nodeId, name, maintenance } = knownNode(state, node);
-  if (maintenance === enabled) {
-    throw new HoldfastError(
-      'HF_EXISTS',
-      `${name} is ${enabled ? 'already' : 'not'} in maintenance: nothing was changed`,
-    );
-  }
   const command = { type: 'node-maintenance', nodeId, enabled } as const;
-  if (!enabled) return planned(name, command);
+  if (!enabled || maintenance) return planned(name, command);
   const risk = riskOfMaintenance(context, nodeId) ?? [];
   const host = agent?.node.cluster?.peers.get(nodeId)?.heartbeat ?? undefined;
   const vms = Object.values(state.services).filter(

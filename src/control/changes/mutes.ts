@@ -23,8 +23,11 @@ export function planMute(
 ): PlannedChange {
   refuseUnknown(code);
   const added = [...new Set(subjects.length === 0 ? [''] : subjects)];
-  const kept = mutesIn(context).filter((mute) => mute.code !== code || !added.includes(mute.subject));
-  return changeTo([...kept, ...added.map((each) => ({ code, subject: each, untilMs: untilMs ?? null }))]);
+  const all = mutesIn(context);
+  const kept = all.filter((mute) => mute.code !== code || !added.includes(mute.subject));
+  const wanted = added.map((each) => ({ code, subject: each, untilMs: untilMs ?? null }));
+  const isKnown = (mute: Mute): boolean => all.some((each) => showMutes([each]) === showMutes([mute]));
+  return { ...changeTo([...kept, ...wanted]), ...(wanted.every(isKnown) && { unchanged: true }) };
 }
 
 export function planUnmute(context: ChangeContext, { code, subjects }: z.output<typeof unmuteBody>): PlannedChange {

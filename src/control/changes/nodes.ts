@@ -13,7 +13,7 @@ import { lostRequirement } from '../../core/state/dependencies.js';
 import { mayRun, type ServiceState } from '../../core/state/service-states.js';
 import { serviceNamed } from '../known-names.js';
 import { knownNode, nameById } from '../known-nodes.js';
-import { type ChangeContext, type PlannedChange, planned, ruleInput } from './planned-change.js';
+import { type ChangeContext, fulfilled, type PlannedChange, planned, ruleInput } from './planned-change.js';
 import { movedFor } from './stacks.js';
 import { tpmWarnings } from './tpm.js';
 import { refuseColdMove } from './unstored.js';
@@ -27,14 +27,13 @@ export function planConfirmOff({ state, livesOutside }: ChangeContext, node: str
       former === undefined ? 'check the name' : `the previous host with that name is '${nameById(former)}'`;
     throw new HoldfastError('HF_CONFLICT', `${name} is online, so it is not powered off: ${remedy}`);
   }
-  if (isOff(state, record)) {
-    throw new HoldfastError('HF_EXISTS', `${name} is already known to run nothing, so there is nothing to confirm`);
-  }
+  const command = { type: 'node-fenced', nodeId, bootId, proof: 'operator' } as const;
+  if (isOff(state, record)) return fulfilled(name, command);
   if (livesOutside(nodeId)) {
     const why = `${name} is isolated, but its agent still sends heartbeats, so it is up and may be running resources`;
     throw new HoldfastError('HF_CONFLICT', `${why}: power it off first`);
   }
-  return planned(name, { type: 'node-fenced', nodeId, bootId, proof: 'operator' });
+  return planned(name, command);
 }
 
 /** True if the node is unreachable, and may still run a resource. */
@@ -83,7 +82,7 @@ export function planMove(context: ChangeContext, sid: string, node: string, kind
   // A request of the other kind replaces one that has not begun.
   const isRepeated = order === null || order.kind === kind;
   if (isRepeated && (order?.nodeId ?? service.targetId ?? service.nodeId) === target.nodeId)
-    return { ...planned(service.sid, command), unchanged: true };
+    return fulfilled(service.sid, command);
   refuseTarget(context, service, target);
   const { state, nodeNames, draft } = context;
   const rules = draft?.links.inputAround(state, [service.sid], nodeNames) ?? ruleInput(state, nodeNames);
@@ -116,18 +115,18 @@ export function planMove(context: ChangeContext, sid: string, node: string, kind
 }
 
 export function planCancel({ state }: ChangeContext, name: string): PlannedChange {
-  const { sid, state: now, nodeId, targetId } = serviceNamed(state, name);
+  const { sid, state: now, nodeId, targetId, order } = serviceNamed(state, name);
   const nameOf = (id: number | null): string => state.nodes[id ?? 0]?.name ?? `node ${id}`;
   if (now === 'relocate') {
     const text = `${sid} is being stopped, to start on ${nameOf(targetId)}: move it back once it is running there`;
     throw new HoldfastError('HF_CONFLICT', text);
   }
-  if (now !== 'migrate' || nodeId === null) {
-    throw new HoldfastError('HF_CONFLICT', `${sid} is not moving, so there is nothing to cancel`);
-  }
-  const { command, subject } = planned(sid, { type: 'resource-move', sid, kind: 'migrate', nodeId });
+  const command = { type: 'resource-move', sid, kind: 'migrate', nodeId: nodeId ?? 0 } as const;
+  if (now !== 'migrate' && order !== null)
+    throw new HoldfastError('HF_CONFLICT', `the move of ${sid} has not begun yet: cancel it once it has`);
+  if (now !== 'migrate' || order?.nodeId === nodeId) return fulfilled(sid, command);
   const again = `${nameOf(nodeId)} is in maintenance, so the move will be retried soon`;
-  return { command, subject, warnings: state.nodes[nodeId]?.maintenance ? [again] : [], comigrated: [] };
+  return planned(sid, command, state.nodes[command.nodeId]?.maintenance ? [again] : []);
 }
 
 /** The states in which a resource cannot be moved, with the reason and what to do instead. */

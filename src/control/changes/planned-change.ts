@@ -80,6 +80,11 @@ export function planned(subject: string, command: Command, warnings: readonly st
   return { command, subject, warnings, comigrated: [] };
 }
 
+/** For a request that is already fulfilled. The command is never submitted. */
+export function fulfilled(subject: string, command: Command): PlannedChange {
+  return { ...planned(subject, command), unchanged: true };
+}
+
 export function ruleInput(state: ClusterState, nodeNames: readonly string[]): RuleInput {
   return {
     rules: Object.values(state.rules),

@@ -6,6 +6,7 @@ import type { Group, NodePriority, Rule } from '../../core/state/cluster-state.j
 import { groupNamed, ruleNamed, serviceNamed, settingOf } from '../known-names.js';
 import type { GroupAdd, GroupOptions, GroupSet, RuleAdd, RuleOptions, RuleSet } from './bodies.js';
 import { type ChangeContext, type PlannedChange, planned } from './planned-change.js';
+import { isSame } from './unchanged.js';
 import { unknownName } from './unset.js';
 
 const groupDefaults = { restricted: false, nofailback: false, comment: '' } as const;
@@ -65,9 +66,10 @@ function loggedNodes(nodes: readonly NodePriority[]): NodePriority[] {
 const ruleDefaults = { strict: false, affinity: 'positive', disabled: false, comment: '' } as const;
 
 export function planRuleAdd(context: ChangeContext, { force = false, ...body }: RuleAdd): PlannedChange {
-  if (Object.hasOwn(context.state.rules, body.id))
+  const rule = newRule(context, body);
+  if (Object.hasOwn(context.state.rules, body.id) && !isSame(rule, context.state.rules[body.id]))
     throw new HoldfastError('HF_EXISTS', `rule ${body.id} already exists: change it with 'holdfast rules set'`);
-  return planRule(newRule(context, body), force, 'add');
+  return planRule(rule, force, 'add');
 }
 
 export function planRuleSet(context: ChangeContext, id: string, { force = false, ...body }: RuleSet): PlannedChange {

@@ -3,7 +3,7 @@
 import { HoldfastError } from '../../core/errors.js';
 import { typeOf } from '../../core/names.js';
 import { beingRemoved, refuseAddition } from '../../core/state/apply/resources.js';
-import type { ServiceRecord } from '../../core/state/cluster-state.js';
+import { configuredState, type ServiceRecord } from '../../core/state/cluster-state.js';
 import { asConfigured } from '../../core/state/pending-change.js';
 import type { RequestedState, ResourceSettings } from '../../core/state/settings.js';
 import { agentNamed, defaultsFor, driverOf } from '../drivers.js';
@@ -13,9 +13,10 @@ import { knownNode } from '../known-nodes.js';
 import { review } from '../review/review.js';
 import type { ResourceAdd, ResourceOptions, ResourceSet } from './bodies.js';
 import { withDiskLocations } from './data.js';
-import { type ChangeContext, type PlannedChange, planned } from './planned-change.js';
+import { type ChangeContext, fulfilled, type PlannedChange, planned } from './planned-change.js';
 import { movedFor, stackedRequires } from './stacks.js';
 import { withTpm } from './tpm.js';
+import { isSame } from './unchanged.js';
 import { resolveUnset } from './unset.js';
 
 export async function planAdd(
@@ -38,13 +39,16 @@ export async function planAdd(
   const place = knownPlace(context, sid, node);
   const driver = driverOf(context, sid);
   const agent = await agentNamed(driver, typed);
+  const given = { ...rest, ...dependenciesOf(context, options) };
+  const known = context.state.services[sid];
+  if (known !== undefined && hasSettings(known, { ...given, agent, parameters, requested }))
+    return fulfilled(sid, { type: 'resource-set', sid, changes: {}, unset: [] });
   const { definition = '', ...found } = (await driver.vms?.find(sid)) ?? {};
   const resource = { sid, agent, parameters, definition };
   await driver.validate(resource);
   // Until its replicas are recorded, the manager does not know which nodes have one.
   const replicaId = context.agent?.drbd?.uses(resource) ? context.selfId : null;
   const nodeId = place ?? replicaId ?? firstOwner(context, { definition, requested });
-  const given = { ...rest, ...dependenciesOf(context, options) };
   const settings = {
     ...defaultsFor(driver, context.state),
     ...found,
@@ -64,6 +68,12 @@ export async function planAdd(
   const { added, unshared } = await withDiskLocations(context, tpm.added);
   const all = [...fixes, ...unshared, ...warnings, ...tpm.warnings, ...verdict.warnings];
   return { ...planned(sid, added, all), found: verdict.found };
+}
+
+/** The settings that an addition leaves out do not count, because a script may set them afterwards. */
+function hasSettings(known: ServiceRecord, wanted: Partial<ResourceSettings>): boolean {
+  const configured = { ...asConfigured(known), requested: configuredState(known) };
+  return !known.removing && isSame({ ...configured, ...wanted }, configured);
 }
 
 function refuseAgentless(sid: string, agent: string): void {

@@ -7,7 +7,7 @@ import { nodeName } from '../../core/state/electorate.js';
 import { list } from '../../core/text.js';
 import { releaseOf } from '../../core/versions.js';
 import { dataWarnings } from '../../status/data.js';
-import { type PlannedChange, planned } from './planned-change.js';
+import { fulfilled, type PlannedChange, planned } from './planned-change.js';
 
 /**
  * A reachable agent that is too old already fails the check that all proposals pass.
@@ -16,7 +16,7 @@ import { type PlannedChange, planned } from './planned-change.js';
 export function planFinishUpgrade(cluster: ClusterPart, force: boolean): PlannedChange {
   const { replica, electorate } = cluster;
   const command = { type: 'cluster-version', version: replica.protocol } as const;
-  if (replica.log.committed.clusterVersion === replica.protocol) return { ...planned('', command), unchanged: true };
+  if (replica.log.committed.clusterVersion === replica.protocol) return fulfilled('', command);
   const missing = unheardVoters(cluster).map((nodeId) => nodeName(electorate, nodeId));
   const final = `at cluster version ${replica.protocol}, no node can be downgraded below ${releaseOf(replica.protocol)}`;
   const warnings = [final, ...dataWarnings(replica.log.committed, cluster, 'warned').map(({ text }) => text)];

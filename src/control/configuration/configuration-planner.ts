@@ -40,6 +40,8 @@ export type ApplyRequest = z.output<typeof applyRequest>;
 export interface Applied {
   /** False if the cluster already matches the document. */
   readonly changed: boolean;
+  /** The opposite, as in the answers to all other changes. Absent if something has changed. */
+  readonly unchanged?: true;
   /** The log index of the changes, once they are committed. */
   readonly index?: number;
   readonly differences: readonly Difference[];
@@ -90,7 +92,7 @@ export class ConfigurationPlanner {
     const { plan, verdict, errors, command, differences } = await this.#plan(request);
     if (errors.length > 0) return { ...unchanged, unlisted: [], errors };
     const { unlisted } = plan;
-    if (plan.parts.length === 0) return { ...unchanged, unlisted, errors };
+    if (plan.parts.length === 0) return { ...unchanged, unchanged: true, unlisted, errors };
     const input = managerInputOf(this.#agent);
     const preview = previewCommands(input, [[command]], verdict.found);
     const { moves, interrupted = [], unplaced, staying } = preview;

@@ -36,7 +36,7 @@ export class Configuration {
       const submitted = command && submitWithWarnings(work, [command], () => this.#agent.request(command, user));
       return { ...planned, submitted: await submitted };
     });
-    if (submitted === null) return { changed: false, differences, warnings };
+    if (submitted === null) return { changed: false, unchanged: true, differences, warnings };
     const index = await submitted.committed;
     return { changed: true, index, differences, warnings: distinct([...warnings, ...submitted.sideEffects]) };
   }

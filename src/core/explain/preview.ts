@@ -10,6 +10,7 @@ import type { PlacementContext } from '../placement/context.js';
 import type { Reason } from '../placement/filters.js';
 import { type ClusterState, type Command, partsOf } from '../state/cluster-state.js';
 import { seeksNode } from '../state/service-states.js';
+import { list } from '../text.js';
 import { type BlockedResource, blockedResources, misplacedResources, withheldFailbacks } from './blocked.js';
 import { whyWaiting } from './explanation.js';
 import { causedMoves, Forecast, finished, interruptedBy, type PreviewedMove } from './forecast.js';
@@ -22,6 +23,8 @@ export interface Place {
 export interface Preview {
   /** Why the change would be refused; null if it would be accepted. */
   readonly refused: string | null;
+  /** The cluster is already as requested, so nothing would be committed. Absent otherwise. */
+  readonly unchanged?: true;
   /** The resources whose node or state would change, as they are now. */
   readonly before: Readonly<Record<string, Place>>;
   /** The same resources after the change. */
@@ -34,7 +37,7 @@ export interface Preview {
   readonly unplaced: readonly { readonly sid: string; readonly reason: string }[];
   /** Resources that would be blocked on a node being drained, unless they are blocked already. */
   readonly staying: readonly (BlockedResource & { readonly node: string })[];
-  /** New resources that may end up elsewhere, because a degraded node has not checked them yet. Absent if there are none. */
+  /** Resources that may end up elsewhere, for a reason that is among the warnings. Absent if there are none. */
   readonly unchecked?: readonly string[];
   /** For instance rules that would no longer be in force. */
   readonly warnings: readonly string[];
@@ -84,7 +87,7 @@ export function previewCommands(
   );
   const moves = causedMoves(forecast, baseline);
   const unsettled = forecast.hasSettled ? [] : ['the cluster would not settle: some resources would keep moving'];
-  const unchecked = uncheckedArrivals(present, moves);
+  const unchecked = [...uncheckedArrivals(present, moves), ...racingMoves(forecast, moves)];
   return {
     refused: null,
     ...changesOf(state, baseline.state, forecast),
@@ -94,7 +97,7 @@ export function previewCommands(
     staying: newlyBlocked(anyway, final),
     ...(unchecked.length > 0 && { unchecked: unchecked.map(({ sid }) => sid) }),
     warnings: [
-      ...unchecked.map(({ warning }) => warning),
+      ...new Set(unchecked.map(({ warning }) => warning)),
       ...unmigratedIn(forecast).flatMap(({ sid, warning }) => (baseline.failedMigrations.has(sid) ? [] : warning)),
       ...newly(withheldFailbacks, anyway, final).map(([sid, cause]) => `${sid} stays where it is, because ${cause}`),
       ...arrivalWarnings(present, moves),
@@ -182,6 +185,21 @@ function uncheckedArrivals({ loads, state }: ManagerInput, moves: readonly Previ
       warning: `${sid} starts on another node than ${to} if it needs the storage or network that ${to} has lost`,
     };
   });
+}
+
+/** Moves that wait for a probe, or for their migrations to fail, choose their nodes in an order that no forecast knows. */
+function racingMoves({ failedMigrations, state }: Forecast, moves: readonly PreviewedMove[]) {
+  const adopted = new Set(moves.flatMap(({ sid, how }) => (how === 'adopt' ? sid : [])));
+  const afterProbe = moves.flatMap(({ sid, how }) =>
+    adopted.has(sid) && (how === 'migrate' || how === 'relocate') ? sid : [],
+  );
+  const rivals = Object.values(state.rules).flatMap(({ type, affinity, resources }) => {
+    const failing = resources.filter((sid) => failedMigrations.has(sid));
+    return type === 'resource-affinity' && affinity === 'negative' && failing.length > 1 ? failing : [];
+  });
+  const sids = [...new Set([...(afterProbe.length > 1 ? afterProbe : []), ...rivals])];
+  const warning = `${list(sids)} may end up on other nodes than shown, depending on which of them moves first`;
+  return sids.map((sid) => ({ sid, warning }));
 }
 
 /** Names the media and disks that resources would lack on their new nodes. */

@@ -207,7 +207,7 @@ export function isExcludedByOthers({ heard }: Links, nowMs: number): boolean {
 }
 
 /** Returns how many of the node's last 32 pulses are missing here. */
-function missingPulses({ heard, startedMs }: Links, nodeId: number, nowMs: number): number {
+export function missingPulses({ heard, startedMs }: Links, nodeId: number, nowMs: number): number {
   const node = heard.get(nodeId);
   if (nowMs - (node?.atMs ?? startedMs) > silentMs) return countedPulses;
   return zerosIn(node?.arrived ?? ~0);

@@ -64,6 +64,7 @@ export function onConfiguration(node: LocalNode, configuration: Configuration, e
       'cluster',
       'info',
       'this host is now part of a cluster, and drops the empty state that it had alone',
+      { hasJoined: true },
     );
   }
   const otherIds = configured.nodes.map(({ nodeId }) => nodeId).filter((id) => id !== configuration.localNodeId);

@@ -232,6 +232,8 @@ function logBadLinks(cluster: ClusterPart, reports: readonly LinkReport[], nowMs
   const links = badLinks(reports);
   const present = links.length > 0;
   if (present !== known.present) Object.assign(known, { present, sinceMs: nowMs });
+  // A node that hears nobody knows nothing about the links of the others.
+  if (!present && reports.length === 1) known.sinceMs = nowMs;
   if (present === known.logged || nowMs - known.sinceMs < lastingMs) return;
   known.logged = present;
   if (!present) {

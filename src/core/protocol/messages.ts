@@ -342,6 +342,8 @@ export type Inquiry = Exchange<HostQuestion, InquiryReply>;
 
 export type ForwardedRequest =
   | { readonly kind: 'guests' }
+  /** From version 6. `node` is null for all nodes. */
+  | { readonly kind: 'record'; readonly node: string | null; readonly record: NodeRecordKind }
   /** `body` is that of `POST /v1/resources`, as JSON. */
   | {
       readonly kind: 'add';
@@ -352,6 +354,9 @@ export type ForwardedRequest =
     };
 
 /** `answer` is JSON. A newer agent may know more error codes. */
+export const nodeRecordKinds = ['resets', 'history', 'failed-starts'] as const;
+export type NodeRecordKind = (typeof nodeRecordKinds)[number];
+
 export type ForwardedReply = { readonly answer: string } | { readonly code: string; readonly message: string };
 
 /** A VM or container that a host has. */

@@ -74,6 +74,12 @@ export const migrationLinksSince = 6;
 /** The version from which a running VM counts with the size of its run. */
 export const runningSizeSince = 6;
 
+/** The version from which a host does not inherit the crashes of the one that it replaces. */
+export const crashesPerHostSince = 6;
+
+/** The version from which agents answer for each other's resets, history and failed starts. */
+export const nodeRecordsSince = 6;
+
 /** The newest feature that a command uses. */
 export interface Need {
   readonly version: number;

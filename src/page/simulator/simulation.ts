@@ -153,6 +153,7 @@ export class Simulation {
       checks: agent.checks,
       fenceDevices: agent.fenceDevices,
       tasks: agent.tasks,
+      failedStarts: agent.failedStarts,
       managerInput: () => {
         const input = agent.managerInput();
         return input && { ...input, leader: input.leader.copy() };

@@ -4,6 +4,7 @@ import type { Agent } from '../../agent/agent.js';
 import type { Reports } from '../../control/local-control.js';
 import { AssertionError } from '../../core/errors.js';
 import type { Clock } from '../../ports/clock.js';
+import { healthOf } from '../../status/health-check.js';
 import type { ReportInput } from '../../status/input.js';
 import { statusReport, statusSummary, timingReport } from '../../status/status.js';
 import type { HostedAgent } from './agent.js';
@@ -24,6 +25,7 @@ export function reportsOf(host: Pick<SimNode, 'clock'>, agent: HostedAgent): Rep
   return {
     status: () => statusReport(reportInputOf(host, agent)),
     summary: () => statusSummary(reportInputOf(host, agent)),
+    health: () => healthOf(reportInputOf(host, agent)),
     timing: () => timingReport(agent.node, 'the simulator'),
     resets: notHere,
     acknowledgeResets: notHere,

@@ -164,6 +164,7 @@ export class SimKeeper implements Watchdog {
   /** How long the thread will stall between its next check of the lease and the pet. */
   #stallMs = 0;
   #stalled = false;
+  #worstLatenessMs = 0;
   #effectiveMs = 0;
   /** False once the device was removed, until it is armed again. */
   #reachesDevice = false;
@@ -251,7 +252,7 @@ export class SimKeeper implements Watchdog {
       pets: this.#pets,
       failedPets: 0,
       wakeups: this.#pets,
-      worstLatenessMs: 0,
+      worstLatenessMs: this.#worstLatenessMs,
       realtime: true,
       memoryLocked: true,
     };
@@ -394,6 +395,7 @@ export class SimKeeper implements Watchdog {
   #stall(): void {
     const { timeline, mayRun } = this.#world;
     this.#stalled = true;
+    this.#worstLatenessMs = Math.max(this.#worstLatenessMs, this.#stallMs);
     const petLate = (): void => {
       if (this.#state !== 'armed' && this.#state !== 'parked') return;
       if (!mayRun()) {

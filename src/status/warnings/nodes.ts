@@ -1,6 +1,6 @@
 /** The warnings about single nodes, and about the links between them. */
 
-import { countedPulses, provenBadLinks } from '../../core/links/links.js';
+import { countedPulses, missingPulses, provenBadLinks } from '../../core/links/links.js';
 import { instabilityOf } from '../../core/manager/planner/nodes.js';
 import { refusalOf } from '../../core/node/configuration.js';
 import { rebootRequest } from '../../core/node/fenced-boot.js';
@@ -83,6 +83,15 @@ export function badLinkStatus(cluster: ClusterPart, nowMs: number): StatusReport
     nodes: [name(a), name(b)],
     lost: pulses / countedPulses,
   }));
+}
+
+/** Returns by node the share of its last direct heartbeats that have not arrived here. */
+export function linkLoss(cluster: ClusterPart | null, nowMs: number): Record<string, number> {
+  if (cluster === null) return {};
+  const { otherIds, electorate, links } = cluster;
+  return Object.fromEntries(
+    otherIds.map((id) => [nodeName(electorate, id), missingPulses(links, id, nowMs) / countedPulses]),
+  );
 }
 
 export function linkWarnings(cluster: ClusterPart, { nowMs }: ReportInput): Found[] {

@@ -13,6 +13,8 @@ export interface Row extends Pick<Warning, 'about' | 'level'> {
   readonly limit?: readonly [count: number, remedy: string];
   /** A text says why no notification is sent. */
   readonly notify: Notice | string;
+  /** The status says this in lines of its own. */
+  readonly onlyIn?: 'health';
 }
 
 /** What the words of a notification are made from. */

@@ -25,10 +25,12 @@ import { lossWarnings } from '../losses.js';
 import { brokenLinkWarnings, migrationNetworkWarnings } from '../migration-network.js';
 import { observingWarning, proxmoxWarnings } from '../proxmox.js';
 import { bugWarnings, leadershipWarnings, logConflicts, slowDiskWarnings } from '../replicas.js';
+import { storeProblemOf } from '../store.js';
 import { versionWarnings } from '../upgrade.js';
 import { suspendedWarnings, vmWarning } from '../vm-nodes.js';
 import * as nodes from './nodes.js';
 import * as notices from './notices.js';
+import * as outages from './outages.js';
 import * as quorum from './quorum.js';
 import * as resources from './resources.js';
 import { inCluster, type Row } from './row.js';
@@ -47,6 +49,11 @@ const disk = (fault: DiskFault) =>
   withSameKey(inCluster((cluster) => heartbeatDiskWarnings(heartbeatDiskStatus(cluster), fault)));
 const drbd = (isDown: boolean) =>
   inCluster((cluster, { node, nowMs }) => drbdWarnings(drbdStatus(node.log.committed, cluster, nowMs), isDown));
+
+const storeWarning: Row['find'] = (input) => {
+  const found = storeProblemOf(input);
+  return found && prefixed('this node cannot store the log: ', found);
+};
 
 const { lasting, lastingOnNode, noSpare } = notices;
 const inStatus = [5, "see 'holdfast status'"] as const;
@@ -100,6 +107,9 @@ export const warningTable = {
   'fence-device-unvalidated': { about: 'fence-devices', level: 'warning', find: ({ node }) => unvalidatedDeviceWarning(fenceDeviceStatus(node, node.cluster)), notify: noLoss },
   'fence-device-failed': { about: 'fence-devices', level: 'warning', find: ({ node }) => failedDeviceWarnings(fenceDeviceStatus(node, node.cluster)), notify: notices.devicesFailed },
 
+  'resource-down': { about: 'services', level: 'problem', find: (input) => outages.downWarnings(input, false), limit: inStatus, notify: 'resource-failed or node-lost is sent', onlyIn: 'health' },
+  'resource-starting': { about: 'services', level: 'warning', find: (input) => outages.downWarnings(input, true), limit: inStatus, notify: noLoss, onlyIn: 'health' },
+  'node-offline': { about: 'nodes', level: 'warning', find: inCluster(outages.absenceWarnings), notify: byNodeLost, onlyIn: 'health' },
   'resource-duplicate': { about: 'services', level: 'problem', find: inCluster((cluster, { node }) => duplicateWarnings(node.log.committed, cluster)), limit: [10, "see 'holdfast incidents'"], notify: 'resource-duplicate is sent when the copy is found' },
   'resource-unknown': { about: 'services', level: 'problem', find: inCluster(resources.unknownWarnings), limit: inStatus, notify: notices.unknownState },
   'resource-crashing': { about: 'services', level: 'warning', find: inCluster(resources.crashWarnings), limit: [5, "see 'holdfast incidents'"], notify: { ...lasting('Resources keep crashing', 120), since: 6 } },
@@ -130,7 +140,7 @@ export const warningTable = {
   'no-quorum': { about: 'quorum', level: 'problem', find: inCluster(quorum.noQuorumWarning), notify: notices.noQuorum },
   'cannot-commit': { about: 'quorum', level: 'problem', find: inCluster(quorum.noCommitWarning), notify: notices.noDecisions },
   'resource-blocked': { about: 'services', level: 'warning', find: (input) => blockedWarnings(input.node, blockedIn(input)), limit: inStatus, notify: byRequest },
-  'store-failed': { about: 'store', level: 'problem', find: ({ storeProblem }) => storeProblem && prefixed('this node cannot store the log: ', storeProblem), notify: notices.storeFailed },
+  'store-failed': { about: 'store', level: 'problem', find: storeWarning, notify: notices.storeFailed },
   'keeper-weak': { about: 'watchdog', level: 'warning', find: ({ keeper }) => keeper?.state === 'armed' && watchdog.keeperWeaknesses(keeper), notify: lastingOnNode('may pet its watchdog too late') },
   disarmed: { about: 'watchdog', level: 'warning', find: ({ node }) => node.log.committed.disarm && problem('the cluster is disarmed, so failed resources are not recovered', "run 'holdfast arm' when you are done"), notify: notices.disarmed },
 
@@ -140,6 +150,7 @@ export const warningTable = {
   'config-invalid': { about: 'agent', level: 'warning', find: ({ configProblem }) => configProblem, notify: lastingOnNode('has an invalid holdfast.conf') },
   'channel-failed': { about: 'notifications', level: 'warning', find: ({ channelProblems }) => channelProblems, notify: lastingOnNode('cannot send notifications through a channel') },
   'unexpected-reset': { about: 'resets', level: 'warning', find: ({ resets }) => resets, notify: byNodeLost },
+  'incident-unacknowledged': { about: 'resets', level: 'warning', find: outages.incidentWarnings, notify: 'failures are notified when they happen', onlyIn: 'health' },
   'status-incomplete': { about: 'agent', level: 'problem', find: ({ gap }) => gap, notify: 'it is found only when the status is read' },
 } as const satisfies Readonly<Record<string, Row>>;
 

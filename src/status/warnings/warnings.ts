@@ -34,10 +34,12 @@ export function warningsOf(code: string, { about, level, find, notify }: Row, in
 export function allWarnings(
   input: ReportInput,
   contain: (find: () => RowWarning[]) => RowWarning[],
+  display?: Row['onlyIn'],
 ): Pick<StatusReport, 'warnings' | 'mutedWarnings'> {
   const warnings: Warning[] = [];
   const mutedWarnings: Warning[] = [];
   for (const [code, row] of rows) {
+    if (row.onlyIn !== undefined && row.onlyIn !== display) continue;
     const all = contain(() => warningsOf(code, row, input)).map(({ node: _, ...warning }) => warning);
     const unmuted = all.filter(({ mutedUntilMs }) => mutedUntilMs === undefined);
     warnings.push(...limited(unmuted, row));

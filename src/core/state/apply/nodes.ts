@@ -7,6 +7,7 @@ import {
   type Command,
   done,
   isHeldByOther,
+  isSameHost,
   limits,
   type NodeRecord,
   provedDead,
@@ -15,7 +16,14 @@ import {
 } from '../cluster-state.js';
 import type { Electorate } from '../electorate.js';
 import { devicesOf } from '../fence-devices.js';
-import { hasStartGate, managesWorkloads, recordsShutdowns, renamesNodes } from '../needed-version.js';
+import {
+  crashesPerHostSince,
+  hasStartGate,
+  managesWorkloads,
+  recordsShutdowns,
+  renamesNodes,
+  versionOfState,
+} from '../needed-version.js';
 import { mayRun, needsFencing } from '../service-states.js';
 import { noteReturn } from './cluster-shutdown.js';
 import { powerCycleInProgress, removeDevice } from './fence-devices.js';
@@ -38,6 +46,7 @@ export function raiseNode(state: ClusterState, command: Command & { type: 'node-
   if (lost)
     return refuse('HF_CONFLICT', `${name} held resources in an earlier boot, which has to be declared fenced first`);
   const sameBoot = old?.bootId === bootId;
+  const isReplaced = versionOfState(state) >= crashesPerHostSince && !isSameHost(old?.bootId ?? bootId, bootId);
   state.nodes[nodeId] = {
     nodeId,
     name,
@@ -54,7 +63,7 @@ export function raiseNode(state: ClusterState, command: Command & { type: 'node-
     ...(sameBoot && old.announcedRestarts && { announcedRestarts: old.announcedRestarts }),
     ...(old?.power === undefined ? {} : { power: old.power }),
     ...(old?.isValidationCancelled && old.state !== 'gone' && { isValidationCancelled: true }),
-    ...(old?.crashes !== undefined && old.state !== 'gone' && { crashes: old.crashes }),
+    ...(old?.crashes !== undefined && old.state !== 'gone' && !isReplaced && { crashes: old.crashes }),
   };
   if (old !== undefined && !sameBoot) forgetFailures(state, nodeId);
   noteReturn(state, nodeId);

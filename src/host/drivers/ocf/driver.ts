@@ -317,15 +317,21 @@ export class OcfDriver implements ResourceDriver {
       keepBytes,
     };
     const classified = await this.#operations.run(queue, request, operation === 'monitor').then(
-      (end) => classify(operation, name, end, timeoutMs, definition.parameters),
+      (end): DriverOutcome => {
+        const found = classify(operation, name, end, timeoutMs, definition.parameters);
+        if (operation !== 'start' || found.outcome === 'running') return found;
+        const exitStatus = end.kind === 'exit' ? end.status : null;
+        return {
+          ...found,
+          failure: { command: `${file.path} start`, exitStatus, output: `${end.stdout}\n${end.stderr}` },
+        };
+      },
       (error: unknown) => lost(operation, error),
     );
     if (operation !== 'start' || classified.outcome !== 'unable') return classified;
     // Some resource agents bail out in the middle of a start, and leave running what they have already started.
     const { outcome } = await this.run('monitor', definition);
-    return outcome === 'stopped' || outcome === 'unable'
-      ? classified
-      : { outcome: 'failed', detail: classified.detail };
+    return outcome === 'stopped' || outcome === 'unable' ? classified : { ...classified, outcome: 'failed' };
   }
 }
 

@@ -1,6 +1,7 @@
 /** Finds out why a unit has ended, and how often systemd has restarted it by itself. */
 
 import type { DriverOutcome } from '../../../ports/resource-driver.js';
+import { runProgram } from '../../os/programs.js';
 import { RestartCounts } from '../restart-counts.js';
 import type { Systemd, UnitState } from './systemd.js';
 
@@ -17,6 +18,22 @@ const unrunnable: ReadonlyMap<number, string> = new Map([
   [216, 'its group does not exist on this node'],
   [217, 'its user does not exist on this node'],
 ]);
+
+/** An entry of `ExecStart` and the like, as org.freedesktop.systemd1(5) has it. */
+type ExecCommand = readonly [
+  path: string,
+  argv: readonly string[],
+  ignoresFailure: boolean,
+  ...timesAndPid: [unknown, unknown, unknown, unknown, unknown],
+  code: number,
+  status: number,
+];
+
+const startCommands = ['ExecStartPre', 'ExecStart', 'ExecStartPost'];
+/** CLD_EXITED of waitid(2). */
+const exited = 1;
+/** The next attempt waits for the journal. */
+const journalMs = 1_000;
 
 export class Supervision {
   readonly #systemd: Systemd;
@@ -36,8 +53,30 @@ export class Supervision {
     const result = String(await this.#systemd.property(state, isService(state) ? 'Service' : 'Mount', 'Result'));
     const status = isService(state) ? Number(await this.#systemd.property(state, 'Service', 'ExecMainStatus')) : 0;
     const obstacle = result === 'exit-code' ? unrunnable.get(status) : undefined;
-    const detail = `${obstacle ?? describeResult(result, status)}: ${seeJournal(unit)}`;
-    return { detail, isLasting: obstacle !== undefined };
+    const other = result === 'exit-code' && status === 0 && isService(state) ? await this.#failedCommand(state) : null;
+    const ending = other
+      ? `its command ${other.program} exited with status ${other.exitStatus}`
+      : describeResult(result, status);
+    return { detail: `${obstacle ?? ending}: ${seeJournal(unit)}`, isLasting: obstacle !== undefined };
+  }
+
+  /** Returns the command that has failed in the last start of a unit, and the end of its journal. Never rejects. */
+  async failureOf(unit: string, state: UnitState): Promise<NonNullable<DriverOutcome['failure']>> {
+    const args = [`--unit=${unit}`, '--boot', '--lines=15', '--output=cat', '--quiet', '--no-pager'];
+    const { stdout: output } = await runProgram({ file: 'journalctl', args, timeoutMs: journalMs, keepBytes: 16_384 });
+    const { command = null, exitStatus = null } = (isService(state) && (await this.#failedCommand(state))) || {};
+    return { command, exitStatus, output };
+  }
+
+  /** Returns null if no command has exited with an error, or systemd does not tell. */
+  async #failedCommand(state: UnitState) {
+    const lists = await Promise.all(
+      startCommands.map((name) => this.#systemd.property(state, 'Service', name).catch(() => [])),
+    );
+    const failed = (lists.flat() as ExecCommand[]).find(
+      (each) => Array.isArray(each) && !each[2] && each[8] === exited && each[9] !== 0,
+    );
+    return failed === undefined ? null : { program: failed[0], command: failed[1].join(' '), exitStatus: failed[9] };
   }
 
   /** Call it while systemd waits to restart the unit. */

@@ -423,10 +423,11 @@ export class UnitDriver implements ResourceDriver {
     if (runs(state)) return this.#supervision.restartsOf(unit, state).then(() => running);
     this.#running.delete(state.path);
     const { detail, isLasting } = await this.#supervision.endingOf(unit, state);
+    const failure = await this.#supervision.failureOf(unit, state);
     const isOver = isLasting && (await this.#isOver(unit, state));
     // Its parts may have started without it.
     const hasParts = isOver && (await this.#monitorParts(definition.sid, state, 0, false)) !== null;
-    return isOver && !hasParts ? unable(detail) : { outcome: 'failed', detail };
+    return { ...(isOver && !hasParts ? unable(detail) : { outcome: 'failed', detail }), failure };
   }
 
   async #stop(unit: string, definition: ResourceDefinition, timeoutMs?: number): Promise<DriverOutcome> {

@@ -44,7 +44,7 @@ export async function tryChange(stage: Stage, trial: Trial & { readonly kind: Ch
   const isDelayed = preview.moves.some((move) => move.isDelayed && !move.isPending && !bystanders.includes(move.sid));
   // The forecast takes the bystander's probe to have succeeded by then, and cannot know better.
   if (isDelayed && trial.hasBystander) return;
-  // The preview says so itself: a degraded node checks a resource only once that is added.
+  // The preview says so itself: the outcome depends on a check or a race that is still to come.
   if (preview.unchecked !== undefined) return;
   const before = stage.watch();
   // The removal of an ignored resource leaves it running.

@@ -1,0 +1,35 @@
+/** The last failed starts on this node, with what their commands printed. That may contain secrets, so it is not in the log. */
+
+import { z } from 'zod';
+import type { KeptList } from '../ports/kept-list.js';
+import type { DriverOutcome } from '../ports/resource-driver.js';
+
+export const failedStartSchema = z.object({
+  sid: z.string(),
+  atMs: z.number(),
+  detail: z.string(),
+  /** Null if no command has failed, as for a VM. */
+  command: z.string().nullable(),
+  /** Null if the command has not exited by itself. */
+  exitStatus: z.number().nullable(),
+  lastLines: z.array(z.string()).readonly(),
+});
+
+export type FailedStart = z.infer<typeof failedStartSchema>;
+
+/** All of them fit into one forwarded answer. A resource that keeps failing displaces only itself. */
+const limits = { starts: 30, ofOneResource: 3, lines: 15, characters: 300 } as const;
+
+export function noteFailedStart(
+  list: KeptList<FailedStart>,
+  { sid, atMs }: Pick<FailedStart, 'sid' | 'atMs'>,
+  { detail, failure }: Pick<DriverOutcome, 'detail' | 'failure'>,
+): void {
+  const cut = (text: string): string => text.slice(0, limits.characters);
+  const { command = null, exitStatus = null, output = '' } = failure ?? {};
+  const lines = output.split('\n').filter((line) => line.trim() !== '');
+  const lastLines = lines.slice(-limits.lines).map(cut);
+  const displaced = list.items.filter((each) => each.sid === sid).at(-limits.ofOneResource);
+  const failed = { sid, atMs, detail: cut(detail), command: command && cut(command), exitStatus, lastLines };
+  list.replace([...list.items.filter((each) => each !== displaced), failed].slice(-limits.starts));
+}

@@ -1,0 +1,107 @@
+/** Lets any node answer with what only one node has recorded: its resets, its history and its failed starts. */
+
+import type { FailedStart } from '../agent/failed-starts.js';
+import { HoldfastError } from '../core/errors.js';
+import type { NodeRecordKind } from '../core/protocol/messages.js';
+import { nodeRecordsSince, versionOfState } from '../core/state/needed-version.js';
+import type { ResetsReport } from '../resets/report.js';
+import { hostLimits } from '../wire/codec.js';
+import type { HostAccess } from './changes/planned-change.js';
+import type { History } from './control.js';
+import type { ControlledAgent } from './controlled-agent.js';
+import { knownNode } from './known-nodes.js';
+
+export interface Recorded {
+  readonly resets: ResetsReport;
+  readonly history: History;
+  readonly 'failed-starts': readonly FailedStart[];
+}
+
+export interface FailedStarts {
+  /** Newest first. */
+  readonly failedStarts: readonly (FailedStart & { readonly node: string })[];
+  /** The nodes whose failed starts are missing, each with the reason. */
+  readonly unknown: readonly { readonly node: string; readonly reason: string }[];
+}
+
+type Readers = { readonly [Kind in NodeRecordKind]: () => Recorded[Kind] };
+
+export class NodeRecords {
+  readonly #agent: ControlledAgent;
+  readonly #hosts: HostAccess;
+  readonly #own: Readers;
+
+  constructor(agent: ControlledAgent, hosts: HostAccess, own: Readers) {
+    this.#agent = agent;
+    this.#hosts = hosts;
+    this.#own = own;
+  }
+
+  /** Rejects with HF_NOT_FOUND, or with HF_CONFLICT if the node does not answer. */
+  async of<Kind extends NodeRecordKind>(given: string, record: Kind): Promise<Recorded[Kind]> {
+    const { nodeId, name } = knownNode(this.#agent.node.log.committed, given);
+    if (nodeId === this.#agent.node.cluster?.selfId) return this.#own[record]();
+    const [{ answer = null } = {}] = this.#mayAsk
+      ? await this.#hosts.forward({ kind: 'record', node: name, record })
+      : [];
+    // The other agent has built it with the same code as this one would.
+    if (answer !== null && !(answer instanceof HoldfastError)) return answer as Recorded[Kind];
+    throw new HoldfastError('HF_CONFLICT', `${name} cannot be asked, because ${this.#whySilent(answer)}`);
+  }
+
+  async failedStarts(): Promise<FailedStarts> {
+    const { cluster, log } = this.#agent.node;
+    const answers = this.#mayAsk
+      ? await this.#hosts.forward({ kind: 'record', node: null, record: 'failed-starts' })
+      : [];
+    const nodes = Object.values(log.committed.nodes).filter(({ state }) => state !== 'gone');
+    const all = nodes.map(({ nodeId, name: node }) => {
+      const isOwn = nodeId === cluster?.selfId;
+      return {
+        node,
+        answer: isOwn ? this.#own['failed-starts']() : answers.find((each) => each.node === node)?.answer,
+      };
+    });
+    const found = all.flatMap(({ node, answer }) =>
+      Array.isArray(answer) ? answer.map((each: FailedStart) => ({ ...each, node })) : [],
+    );
+    return {
+      failedStarts: found.sort((a, b) => b.atMs - a.atMs),
+      unknown: all.flatMap(({ node, answer }) =>
+        Array.isArray(answer) ? [] : { node, reason: this.#whySilent(answer) },
+      ),
+    };
+  }
+
+  /** Answers another node. The oldest entries are left out if the answer would be too long to be forwarded. */
+  serve(record: NodeRecordKind): unknown {
+    if (record === 'failed-starts') return this.#own[record]();
+    if (record === 'history') {
+      const { events, ...rest } = this.#own.history();
+      return { ...rest, events: fitting(events.toReversed()).reverse() };
+    }
+    const report = this.#own.resets();
+    return { ...report, resets: fitting(report.resets) };
+  }
+
+  /** An older agent would drop the heartbeats that carry such a question. */
+  get #mayAsk(): boolean {
+    return versionOfState(this.#agent.node.log.committed) >= nodeRecordsSince;
+  }
+
+  #whySilent(answer: unknown): string {
+    if (answer instanceof HoldfastError) return answer.message;
+    return this.#mayAsk
+      ? 'it is unreachable: bring it back, or ask there'
+      : "the upgrade of the cluster is not finished: ask there, or run 'holdfast upgrade finish'";
+  }
+}
+
+/** Returns the first items, as many as leave some room in a forwarded answer. */
+function fitting<Item>(items: readonly Item[]): Item[] {
+  let room = hostLimits.forwardedCharacters / 2;
+  return items.filter((item) => {
+    room -= JSON.stringify(item).length;
+    return room > 0;
+  });
+}
