@@ -3,6 +3,7 @@
 import t from 'tap';
 import type { ChangeAnswer } from '../../src/api/answers.js';
 import { type ChangePath, changePaths } from '../../src/control/changes/table.js';
+import { FaultInjection } from '../../src/sim/fault-injection.js';
 import { type Request, requests } from '../../src/sim/fuzz/trials/requests.js';
 import { add } from '../fixtures/core/add-resource.js';
 import { ServedCluster } from '../fixtures/sim/served-cluster.js';
@@ -64,9 +65,26 @@ t.test('an addition with other settings is still refused, and another value is a
   const cluster = await ServedCluster.start(t, [driver]);
   const run = async (line: string) => (await cluster.holdfast(...line.split(' '))).stdout;
   await run('add vm:1 --comment one');
+  await run('disable vm:1');
   t.match(await run('add vm:1'), 'vm:1 is already as requested');
   t.match(await run('--json add vm:1 --comment two'), 'HF_EXISTS');
   t.match(await run('set vm:1 --comment one --dry-run'), 'nothing would change');
   t.notMatch(await run('set vm:1 --comment two --dry-run'), 'nothing would change');
   t.notMatch(await run('--json set vm:1 --comment two'), 'unchanged');
+});
+
+t.test('a change that undoes one in flight is not taken for unchanged', async (t) => {
+  const cluster = await ServedCluster.start(t, [driver]);
+  const { world } = cluster;
+  await cluster.holdfast('add', 'vm:1');
+  await world.runFor(20_000);
+  const faults = new FaultInjection(world, () => undefined);
+  for (const node of [2, 3]) faults.inject({ kind: 'disk-hangs', node, whileMs: 3_000 });
+  const disabled = world
+    .node(1)
+    .agent?.request({ type: 'resource-set', sid: 'vm:1', changes: { requested: 'disabled' }, unset: [] }, 'root');
+  await world.runFor(500);
+  t.notMatch((await cluster.ask('POST', '/v1/resources/vm:1/enable', {})).body, { unchanged: true });
+  await Promise.all([disabled, world.runFor(10_000)]);
+  t.equal(world.state.services['vm:1']?.requested, 'started');
 });

@@ -12,6 +12,7 @@ import { inPlace, submitWithWarnings, type Workers } from '../workers.js';
 import { type ErrorAnswer, failed, inRounds } from './change-list.js';
 import { ChangePlanner, distinct, type ListPreview, type PlanningPorts, type Rehearsal } from './change-planner.js';
 import { forcedQuorumPlan } from './forced-quorum.js';
+import { InFlight } from './in-flight.js';
 import { noHosts, type PlannedChange } from './planned-change.js';
 import { type Mutation, parseMutation } from './table.js';
 
@@ -41,6 +42,7 @@ export class ClusterChanges {
   readonly #workers: Workers;
   /** Only for what must not depend on a worker, and takes no time. */
   readonly #planner: ChangePlanner;
+  readonly #inFlight: InFlight;
   readonly guests: Guests;
 
   constructor(agent: ControlledAgent, drivers: ReadonlyMap<string, ResourceDriver>, options: ChangeOptions = {}) {
@@ -48,6 +50,7 @@ export class ClusterChanges {
     const ports = { agent, drivers, hosts, veto };
     this.guests = new Guests(agent, drivers, hosts);
     this.#agent = agent;
+    this.#inFlight = new InFlight(agent);
     this.#planner = new ChangePlanner(ports);
     this.#workers = options.workers ?? inPlace(createWork(ports));
   }
@@ -70,7 +73,11 @@ export class ClusterChanges {
   }
 
   async #commit(mutation: Mutation, user: string | null, signal?: AbortSignal): Promise<Committed> {
-    const { change, committed, sideEffects } = await this.#submit(mutation, user, signal);
+    const earlier = this.#inFlight.now();
+    let submitted = await this.#submit(mutation, user, signal);
+    if (submitted.change.unchanged && earlier !== null)
+      submitted = await earlier().then(() => this.#submit(mutation, user, signal));
+    const { change, committed, sideEffects } = submitted;
     return withWarnings(await this.#finish(change, await committed, user), sideEffects);
   }
 
@@ -83,6 +90,7 @@ export class ClusterChanges {
     user: string,
     signal?: AbortSignal,
   ): Promise<(Committed | ErrorAnswer)[]> {
+    await this.#inFlight.now()?.();
     const { committed, sideEffects } = await this.#workers.run('change', signal, async (work) => {
       const planned = await work.planAll(mutations);
       const commands = planned.flatMap((each) => ('error' in each || each.unchanged ? [] : each.command));
@@ -106,7 +114,9 @@ export class ClusterChanges {
   }
 
   async #request({ command, unchanged }: PlannedChange, user: string | null): Promise<number> {
-    return unchanged ? this.#agent.node.log.record.commitIndex : this.#agent.request(command, user);
+    return unchanged
+      ? this.#agent.node.log.record.commitIndex
+      : this.#inFlight.track(this.#agent.request(command, user));
   }
 
   /** @param first the log index of the change's command */

@@ -41,7 +41,7 @@ export async function planAdd(
   const agent = await agentNamed(driver, typed);
   const given = { ...rest, ...dependenciesOf(context, options) };
   const known = context.state.services[sid];
-  if (known !== undefined && hasSettings(known, { ...given, agent, parameters, requested }))
+  if (known !== undefined && hasSettings(known, { ...given, agent, parameters, ...(options.state && { requested }) }))
     return fulfilled(sid, { type: 'resource-set', sid, changes: {}, unset: [] });
   const { definition = '', ...found } = (await driver.vms?.find(sid)) ?? {};
   const resource = { sid, agent, parameters, definition };
@@ -73,7 +73,8 @@ export async function planAdd(
 /** The settings that an addition leaves out do not count, because a script may set them afterwards. */
 function hasSettings(known: ServiceRecord, wanted: Partial<ResourceSettings>): boolean {
   const configured = { ...asConfigured(known), requested: configuredState(known) };
-  return !known.removing && isSame({ ...configured, ...wanted }, configured);
+  const parameters = { ...configured.parameters, ...wanted.parameters };
+  return !known.removing && isSame({ ...configured, ...wanted, parameters }, configured);
 }
 
 function refuseAgentless(sid: string, agent: string): void {
