@@ -12,12 +12,12 @@ import { completeValidation } from '../../host/watchdog/validation-verdict.js';
 import { hostFindings } from '../doctor/doctor.js';
 import { printLines } from '../kit/answers.js';
 import { type ExitCode, exitCodes, paintFor, print } from '../kit/output.js';
-import { refusalOfCrash, refusalOfDevice } from '../watchdog/refusals.js';
+import { refusalOfCrash } from '../watchdog/refusals.js';
 import { fenceBoundMs, type ReportOptions, useOf } from '../watchdog/report.js';
 import { firstStep, runTest, Signals } from '../watchdog/run.js';
 import { nextStep, type Outcome } from './next-step.js';
 import { type SignOff, SignOffRecords } from './record.js';
-import { whyInUse } from './refusals.js';
+import { whyInUse, whyUnfit } from './refusals.js';
 import { renderSheet, sheetOf } from './sheet.js';
 
 const unit = 'holdfast-sign-off.service';
@@ -68,15 +68,15 @@ async function advance(signOff: SignOff, records: SignOffRecords, options: Repor
   );
   await sleep(waitMs);
   // A driver may have been loaded meanwhile.
-  const { board, ...situation } = await situationOf(signOff, options);
+  const situation = await situationOf(signOff, options);
   const step = nextStep(situation);
   if ('result' in step) return step;
   const { stage, plan, known } = step;
   const use = await whyInUse(options);
   if (use !== null) return { result: 'cancelled', reason: use } as const;
-  const refusal = refusalOfDevice(known) ?? (plan.crashes ? await refusalOfCrash(known) : null);
+  const refusal = whyUnfit(known) ?? (plan.crashes ? await refusalOfCrash(known) : null);
   if (refusal !== null) return { result: 'failed', reason: refusal } as const;
-  const begin = await firstStep(known, board, bootId, plan.timeoutS);
+  const begin = await firstStep(known, situation.board, bootId, plan.timeoutS);
   const attempt = { stage, run: begin.run, when: new Date().toISOString() };
   await records.write({ ...signOff, attempts: [...signOff.attempts, attempt] });
   const signals = new Signals();

@@ -2,7 +2,7 @@
 
 import type { KnownWatchdog } from '../../host/watchdog/choice.js';
 import { timeoutToTestS } from '../../host/watchdog/timing.js';
-import { hasFailed, type Validation } from '../../host/watchdog/validation-record.js';
+import { type Board, hasFailed, type Validation } from '../../host/watchdog/validation-record.js';
 import type { Plan } from '../watchdog/run.js';
 import { planOf } from '../watchdog/validate.js';
 import type { End, SignOff, Stage } from './record.js';
@@ -19,6 +19,7 @@ export interface Situation {
   readonly signOff: SignOff;
   /** Its watchdog as it is now; undefined if that is gone. */
   readonly known: KnownWatchdog | undefined;
+  readonly board: Board;
   /** The verdicts by run. */
   readonly verdicts: ReadonlyMap<string, Validation>;
   readonly fenceBoundMs: number;
@@ -27,8 +28,10 @@ export interface Situation {
 
 const failed = (reason: string): Outcome => ({ result: 'failed', reason });
 
-export function nextStep({ signOff, known, verdicts, fenceBoundMs, wallMs }: Situation): Step {
+export function nextStep({ signOff, known, board, verdicts, fenceBoundMs, wallMs }: Situation): Step {
   const { attempts, loadS, crashes } = signOff;
+  if (board.board !== signOff.board || board.machine !== signOff.serial || board.firmware !== signOff.firmware)
+    return { result: 'cancelled', reason: 'the board or its firmware has changed since the sign-off began' };
   if (known === undefined) return failed(whyMissing(signOff));
   const verdictsOf = (...wanted: readonly Stage[]) =>
     attempts.flatMap(({ stage, run }) => (wanted.includes(stage) && verdicts.get(run)) || []);
@@ -42,11 +45,12 @@ export function nextStep({ signOff, known, verdicts, fenceBoundMs, wallMs }: Sit
       return failed(
         `the ${stage} test has no result after ${attemptsPerStage} attempts: ${doubt ?? 'it was cut short'}`,
       );
-    if (wallMs - Date.parse(attempts.at(-1)?.when ?? signOff.startedAt) > loadS * 1_000 + expiryMs)
+    const { stage: last, when = signOff.startedAt } = attempts.at(-1) ?? {};
+    // A clock that has jumped back hides how long it was.
+    if (Math.abs(wallMs - Date.parse(when)) > (last === 'load' ? loadS * 1_000 : 0) + expiryMs)
       return { result: 'cancelled', reason: 'this host was off for hours, so another reset might be a surprise' };
     return { stage, known, plan: planOf(known, { timeoutS: null, ...asked }, fenceBoundMs) };
   };
-  // A verdict lapses with a firmware update.
   const current = latest && known.validation;
   if (current?.verdict !== 'resets') return attempt('reset', {}, current?.sentence);
   // Slow pets under load lengthen the timeout, and the load test holds for no shorter one than it has used.

@@ -3,9 +3,17 @@
 import { HoldfastError } from '../../core/errors.js';
 import { isDebianDefault } from '../../host/corosync/conf.js';
 import { readBootId } from '../../host/os/machine.js';
+import type { KnownWatchdog } from '../../host/watchdog/choice.js';
 import { readCorosyncConf } from '../doctor/corosync-facts.js';
-import { refuseIfInUse } from '../watchdog/refusals.js';
+import { refusalOfDevice, refuseIfInUse } from '../watchdog/refusals.js';
 import type { ReportOptions } from '../watchdog/report.js';
+
+/** Returns why the watchdog cannot be tested, or null. With nowayout, the end of a test would itself reset the host. */
+export function whyUnfit(known: KnownWatchdog): string | null {
+  const cause = `${known.device} cannot be disarmed, so a sign-off could not be cancelled`;
+  const remedy = "load its driver with nowayout=0, or use 'holdfast watchdog validate'";
+  return refusalOfDevice(known) ?? (known.nowayout ? `${cause}: ${remedy}` : null);
+}
 
 /** Returns why this host may be in use, or null. */
 export async function whyInUse({ socket, config }: ReportOptions): Promise<string | null> {

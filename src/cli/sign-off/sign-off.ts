@@ -10,12 +10,12 @@ import { type KnownWatchdog, knownWatchdogs, watchdogAt } from '../../host/watch
 import type { Board } from '../../host/watchdog/validation-record.js';
 import { printAnswer } from '../kit/answers.js';
 import { type ExitCode, exitCodes, paintFor, printable } from '../kit/output.js';
-import { refusalOfDevice, refusalOfDirectory } from '../watchdog/refusals.js';
+import { refusalOfDirectory } from '../watchdog/refusals.js';
 import type { ReportOptions } from '../watchdog/report.js';
 import { askForHostName, defaultSubject } from '../watchdog/validate.js';
 import { finish, systemctl, verdictsIn } from './continue.js';
 import { type SignOff, SignOffRecords } from './record.js';
-import { whyInUse } from './refusals.js';
+import { whyInUse, whyUnfit } from './refusals.js';
 import { anonymous, renderSheet, type Sheet, sheetOf } from './sheet.js';
 
 export interface Request {
@@ -71,7 +71,7 @@ async function refuseUnfit(
   const refusal =
     ((await records.all()).at(-1)?.end === null ? underWay : null) ??
     (await whyInUse(options)) ??
-    (known && refusalOfDevice(known)) ??
+    (known && whyUnfit(known)) ??
     (await refusalOfDirectory(options.config.stateDir)) ??
     (crashes && (await hasCrashKernel()) ? kdump : null);
   if (refusal !== null) throw new HoldfastError('HF_CONFLICT', refusal);

@@ -18,7 +18,7 @@ const fresh: SignOff = {
 /** Returns what differs from a pass; null if the run leaves no verdict. */
 type Board = (stage: Stage, attempt: number) => Partial<Validation> | null;
 
-function play(board: Board, offMs = 0) {
+function play(board: Board, offMs = 0, machine = fresh.serial) {
   let signOff = fresh;
   let validation: Validation | null = null;
   const verdicts = new Map<string, Validation>();
@@ -26,7 +26,7 @@ function play(board: Board, offMs = 0) {
   for (;;) {
     const known = { ...watchdog, minTimeoutS: 3, maxTimeoutS: 600, validation } as KnownWatchdog;
     const wallMs = Date.parse(startedAt) + (tests.length > 0 ? offMs : 0);
-    const step = nextStep({ signOff, known, verdicts, fenceBoundMs: 60_000, wallMs });
+    const step = nextStep({ signOff, known, board: { ...fresh, machine }, verdicts, fenceBoundMs: 60_000, wallMs });
     if ('result' in step) return { ...step, tests, signOff, verdicts };
     const { stage, plan } = step;
     const run = String(tests.push(`${stage} ${plan.timeoutS}`));
@@ -89,6 +89,13 @@ t.test('a server that was off for a day is not reset again', async (t) => {
   t.match(
     play(() => ({}), 86_400_000),
     { result: 'cancelled', tests: { length: 1 } },
+  );
+});
+
+t.test('nor is another server that gets its disk', async (t) => {
+  t.match(
+    play(() => ({}), 0, 'SN-2'),
+    { result: 'cancelled', tests: { length: 0 } },
   );
 });
 
