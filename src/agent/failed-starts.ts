@@ -1,6 +1,9 @@
 /** The last failed starts on this node, with what their commands printed. That may contain secrets, so it is not in the log. */
 
 import { z } from 'zod';
+import { isSecret } from '../core/secrets.js';
+import type { ServiceRecord } from '../core/state/cluster-state.js';
+import { secretMarksOf } from '../core/state/settings.js';
 import type { KeptList } from '../ports/kept-list.js';
 import type { DriverOutcome } from '../ports/resource-driver.js';
 
@@ -22,12 +25,19 @@ const limits = { starts: 30, ofOneResource: 3, lines: 15, characters: 300 } as c
 
 export function noteFailedStart(
   list: KeptList<FailedStart>,
-  { sid, atMs }: Pick<FailedStart, 'sid' | 'atMs'>,
+  resource: ServiceRecord,
+  atMs: number,
   { detail, failure }: Pick<DriverOutcome, 'detail' | 'failure'>,
 ): void {
-  const cut = (text: string): string => text.slice(0, limits.characters);
+  const [{ sid, parameters }, marks] = [resource, secretMarksOf(resource)];
+  // Half a secret would no longer be recognized.
+  const cut = (text: string): string =>
+    text.length <= limits.characters ? text : text.slice(0, limits.characters).replace(/\S*$/, '…');
   const { command = null, exitStatus = null, output = '' } = failure ?? {};
-  const lines = output.split('\n').filter((line) => line.trim() !== '');
+  // The list outlasts the resource, after which nothing knows its secrets.
+  const secrets = Object.entries(parameters).filter(([name, value]) => value !== '' && isSecret(name, value, marks));
+  const masked = secrets.reduce((text, [name, value]) => text.replaceAll(value, () => `(${name})`), output);
+  const lines = masked.split('\n').filter((line) => line.trim() !== '');
   const lastLines = lines.slice(-limits.lines).map(cut);
   const displaced = list.items.filter((each) => each.sid === sid).at(-limits.ofOneResource);
   const failed = { sid, atMs, detail: cut(detail), command: command && cut(command), exitStatus, lastLines };

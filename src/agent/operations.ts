@@ -46,8 +46,8 @@ export class Operations {
           supplies.noteResult(service.sid, { outcome: outcome.outcome, ...(paused && { paused }) });
           if (operation === 'start' && outcome.outcome === 'unable') checks.recheckDisksOf(service);
           if (operation === 'start' && outcome.outcome !== 'running') {
-            const when = { sid: service.sid, atMs: Math.round(this.#ports.clock.wallMs()) };
-            noteFailedStart(this.failedStarts, when, { detail: outcome.detail, ...(failure && { failure }) });
+            const atMs = Math.round(this.#ports.clock.wallMs());
+            noteFailedStart(this.failedStarts, service, atMs, { detail: outcome.detail, ...(failure && { failure }) });
           }
           this.#counts.onOperated(operation, outcome.outcome, resource.place === 'here');
         });

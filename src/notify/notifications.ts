@@ -63,6 +63,8 @@ interface Outgoing {
 const pollIntervalMs = 1_000;
 /** A new agent has found the faults that persist within this time. */
 const recurMs = 60_000;
+/** Looking for the cause of an inherited alert may be expensive. */
+const inheritedGapMs = 20_000;
 const repeatedMs = 60_000;
 /** An entry is committed in the view in which it was ordered, or in one soon after. */
 const viewsKept = 8;
@@ -77,6 +79,7 @@ export class Notifications {
   readonly #open: OpenAlerts;
   /** Since when this agent has been a part of the cluster; null while it is not. */
   #inViewSinceMs: number | null = null;
+  #inheritedDueMs = 0;
   #followed: Followed[] = [];
   #outgoing: Outgoing[] = [];
   #view: AdoptedView | null = null;
@@ -191,6 +194,8 @@ export class Notifications {
     this.#inViewSinceMs =
       this.#known.node.cluster?.replica.view == null ? null : (this.#inViewSinceMs ?? clock.bootMs());
     if (this.#inViewSinceMs === null || clock.bootMs() - this.#inViewSinceMs < recurMs) return;
+    if (clock.bootMs() < this.#inheritedDueMs) return;
+    this.#inheritedDueMs = clock.bootMs() + inheritedGapMs;
     const lasts = ({ event, node, resources, codes }: OpenAlert): boolean => {
       if (codes !== undefined) return this.#warnings.isOpen(event);
       const open = (incidents?.all() ?? []).filter(({ endedMs, kind }) => endedMs === null && kind !== 'trouble');

@@ -174,7 +174,11 @@ export class WarningAlerts {
 
   /** True if a row of this event has a warning. A mute solves nothing. */
   isOpen(event: string): boolean {
-    return this.#byEvent.get(event)?.some((each) => isActive(each) || each.muted.length > 0) ?? false;
+    const input = this.#input();
+    // The last look may have left the row to another node.
+    const isFound = ({ code, row, notice }: Watch): boolean =>
+      warningsOf(code, row, input).some(({ node = this.#name }) => notice.scope !== 'node' || node === this.#name);
+    return this.#byEvent.get(event)?.some((each) => each.isUnknown || isFound(each)) ?? false;
   }
 
   /** Forgets the alerts that have not been sent, because their follower has dropped them. */

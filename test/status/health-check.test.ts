@@ -23,7 +23,7 @@ t.test('the verdict follows the faults and the mutes', async (t) => {
   world.resources.setBehaviour('ocf:db', { fault });
   t.match(
     await after('add', 'ocf:db', '--agent', 'Dummy'),
-    /^2 HOLDFAST CRITICAL - ocf:db should be running, but is not/,
+    /^2 HOLDFAST CRITICAL - ocf:db (is in error|should be running)/,
   );
   t.match(await after('mute', 'resource-down', 'ocf:db'), /^0 .* muted=1/);
   await cluster.holdfast('remove', 'ocf:db');
@@ -32,6 +32,17 @@ t.test('the verdict follows the faults and the mutes', async (t) => {
   t.match((await cluster.ask('GET', '/v1/health')).body, { status: 'warning' });
   world.node(2).powerOff();
   t.match(await after(), /^2 HOLDFAST CRITICAL - /);
+});
+
+t.test('a resource that cannot be stopped is critical', async (t) => {
+  const cluster = await ServedCluster.start(t, checkingDrivers);
+  await cluster.holdfast('add', 'ocf:web', '--agent', 'Dummy', '--on-stop-failure', 'error', '--wait');
+  const fault = ({ operation }: { operation: string }) =>
+    operation === 'stop' ? ({ kind: 'fail', detail: 'busy' } as const) : null;
+  cluster.world.resources.setBehaviour('ocf:web', { fault });
+  await cluster.holdfast('stop', 'ocf:web');
+  await cluster.world.runFor(120_000);
+  t.match(await cluster.holdfast('health'), { exitCode: 2, stdout: /ocf:web is in error/ });
 });
 
 t.test('a node without its agent is critical', async (t) => {

@@ -4,6 +4,7 @@ import { type FileHandle, open, rm } from 'node:fs/promises';
 import { arch, hostname, release } from 'node:os';
 import { packageVersion } from '../../api/version.js';
 import type { Exported } from '../../control/configuration/export.js';
+import type { FailedStarts } from '../../control/node-records.js';
 import { HoldfastError } from '../../core/errors.js';
 import { isSecret } from '../../core/secrets.js';
 import { secretMarksOf } from '../../core/state/settings.js';
@@ -145,7 +146,8 @@ async function collect(options: ReportOptions, run: Run): Promise<Collected> {
     await add('timing.txt', command('timing'));
     await add('incidents.txt', command('incidents', '--since', '52w'));
     await add('decisions.txt', command('decisions', '--limit', '1000'));
-    await add('failed-starts.txt', command('failed-starts'));
+    const failed = await attempt('failed-starts.json', client.get('/v1/failed-starts'));
+    if (failed !== null) files.set('failed-starts.json', jsonOf(withoutArguments(failed)));
     for (const { nodeId, name } of (options.isClusterWide && status?.nodes) || []) {
       for (const record of ['resets', 'history'] as const) {
         // A path in the archive has at most 100 bytes.
@@ -191,6 +193,14 @@ function withoutValues({ configuration }: Exported, keepsParameters: boolean): E
     return Object.fromEntries(Object.keys(value).map((name) => [name, redacted]));
   });
   return { ...configuration, resources: JSON.parse(resources) };
+}
+
+/** The command line of a unit may have a password that Holdfast does not know. */
+function withoutArguments({ failedStarts, unknown }: FailedStarts): FailedStarts {
+  return {
+    failedStarts: failedStarts.map((each) => ({ ...each, command: each.command?.split(' ')[0] ?? null })),
+    unknown,
+  };
 }
 
 /** Returns what a command prints, with its warnings. */

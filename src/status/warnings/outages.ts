@@ -16,10 +16,13 @@ function isPassing({ nodes }: ClusterState, { state, nodeId, failedStarts }: Ser
 /** @param passing those that are being started or moved, in place of the others */
 export function downWarnings({ node, nowMs }: ReportInput, passing: boolean): Found[] {
   const { committed } = node.log;
-  return (resourceFaults(node, nowMs).down ?? []).flatMap((sid) => {
+  // One that could not be stopped is in error, too.
+  const failed = Object.values(committed.services).flatMap(({ sid, state }) => (state === 'error' ? sid : []));
+  return [...new Set([...(resourceFaults(node, nowMs).down ?? []), ...failed])].flatMap((sid) => {
     const service = committed.services[sid];
     if (service === undefined || isPassing(committed, service) !== passing) return [];
-    const cause = passing ? `${sid} is not running yet` : `${sid} should be running, but is not (${service.state})`;
+    const down = service.state === 'error' ? 'is in error' : `should be running, but is not (${service.state})`;
+    const cause = `${sid} ${passing ? 'is not running yet' : down}`;
     return { ...problem(cause, `run 'holdfast explain ${sid}'`), subjects: [sid] };
   });
 }
